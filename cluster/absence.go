@@ -17,7 +17,7 @@ import (
 // When it is back they take their word back, and it gets replicas anew.
 const (
 	lookEvery = 10 * time.Second
-	downAfter = time.Minute      // it shows in the status
+	downAfter = time.Minute      // it shows in the status, and replicas on their way to it go elsewhere
 	deadAfter = 10 * time.Minute // its replicas move
 )
 
@@ -28,7 +28,7 @@ type contacts struct {
 }
 
 // look asks all nodes of the directory, and returns those that were away for long.
-func (c *contacts) look(ctx context.Context, n *Node, d *directory.Directory) (gone []ident.NodeID) {
+func (c *contacts) look(ctx context.Context, n *Node, d *directory.Directory) (gone dirstate.Missed) {
 	var nodes []ident.NodeID
 	for i := range d.Nodes {
 		if d.Nodes[i].State != directory.Removed {
@@ -48,8 +48,11 @@ func (c *contacts) look(ctx context.Context, n *Node, d *directory.Directory) (g
 			at = now
 		}
 		last[id] = at
-		if now.Sub(at) >= deadAfter {
-			gone = append(gone, id)
+		switch away := now.Sub(at); {
+		case away >= deadAfter:
+			gone.Dead = append(gone.Dead, id)
+		case away >= downAfter:
+			gone.Down = append(gone.Down, id)
 		}
 	}
 	c.last = last
@@ -81,9 +84,9 @@ func (g *dirGroup) watchNodes(ctx context.Context) {
 		}
 		gone := g.n.contacts.look(ctx, g.n, d)
 		var serial uint64
-		var said []ident.NodeID
+		var said dirstate.Missed
 		g.fsm.with(func(s *dirstate.State) { serial, said = s.Said(g.n.cfg.Identity.Public()) })
-		if slices.Equal(said, gone) {
+		if slices.Equal(said.Dead, gone.Dead) && slices.Equal(said.Down, gone.Down) {
 			continue
 		}
 		serial = max(serial+1, uint64(g.n.now().UnixMilli()))

@@ -342,7 +342,8 @@ func FuzzDecode(f *testing.F) {
 		found(3), register(file, 0, 1, nil), Encode(&Reissue{Now: 1}),
 		Encode(SignCurrent(nodeKey(0), 0, 1, []byte("x"))),
 		Encode(NewOperate(adminKey, &Order{Cluster: file.ID, Serial: 1, Verb: Drain})),
-		Encode(NewAbsent(nodeKey(0), file.ID, 1, []ident.NodeID{{1}})),
+		Encode(NewAbsent(nodeKey(0), file.ID, 1, Missed{Dead: []ident.NodeID{{1}}})),
+		Encode(NewAbsent(nodeKey(0), file.ID, 1, Missed{Down: []ident.NodeID{{2}}})),
 		Encode(NewReport(nodeKey(0), file.ID, &directory.Swarm{ID: 1, Config: 2})),
 	} {
 		f.Add(c)

@@ -16,12 +16,17 @@ import (
 
 const labelAbsent = "starling/v1/absent-nodes\x00"
 
-// Absent says which nodes one signer of the directory has not reached for long. It replaces what the signer
-// said before.
+// Missed is which nodes a signer of the directory does not reach.
+type Missed struct {
+	Dead []ident.NodeID // for so long that their replicas shall move
+	Down []ident.NodeID // for less: they keep what they have, and others get replicas before them
+}
+
+// Absent is what one signer misses. It replaces what the signer said before.
 type Absent struct {
-	Key       [32]byte // the signer's
-	Serial    uint64   // rises
-	Nodes     []ident.NodeID
+	Key    [32]byte // the signer's
+	Serial uint64   // rises
+	Missed
 	Signature [64]byte // by Key, over label, cluster, serial and nodes
 }
 
@@ -29,43 +34,59 @@ type Absent struct {
 type absence struct {
 	key    [32]byte
 	serial uint64
-	nodes  []ident.NodeID
+	Missed
 }
 
+// withDown is set in the count of dead nodes if those that are down follow.
+const withDown = 1 << 15
+
 func (a *absence) append(b *cryptobyte.Builder) {
+	list := func(nodes []ident.NodeID, flags uint16) {
+		b.AddUint16(flags | uint16(len(nodes)))
+		for _, id := range nodes {
+			b.AddBytes(id[:])
+		}
+	}
 	b.AddBytes(a.key[:])
 	b.AddUint64(a.serial)
-	b.AddUint16(uint16(len(a.nodes)))
-	for _, id := range a.nodes {
-		b.AddBytes(id[:])
+	if len(a.Down) == 0 {
+		list(a.Dead, 0)
+		return
 	}
+	list(a.Dead, withDown)
+	list(a.Down, 0)
 }
 
 func (a *absence) read(s *cryptobyte.String) bool {
+	list := func(nodes *[]ident.NodeID, n uint16) bool {
+		if n > directory.MaxNodes || len(*s) < 32*int(n) {
+			return false
+		}
+		for range n {
+			var id ident.NodeID
+			s.CopyBytes(id[:])
+			*nodes = append(*nodes, id)
+		}
+		return true
+	}
 	var n uint16
-	if !s.CopyBytes(a.key[:]) || !s.ReadUint64(&a.serial) || !s.ReadUint16(&n) || n > directory.MaxNodes ||
-		len(*s) < 32*int(n) {
+	if !s.CopyBytes(a.key[:]) || !s.ReadUint64(&a.serial) || !s.ReadUint16(&n) || !list(&a.Dead, n&^withDown) {
 		return false
 	}
-	for range n {
-		var id ident.NodeID
-		s.CopyBytes(id[:])
-		a.nodes = append(a.nodes, id)
-	}
-	return true
+	return n&withDown == 0 || s.ReadUint16(&n) && n > 0 && list(&a.Down, n)
 }
 
 func (*Absent) kind() commandKind { return kindAbsent }
 
 func (c *Absent) body(b *cryptobyte.Builder) {
-	(&absence{c.Key, c.Serial, c.Nodes}).append(b)
+	(&absence{c.Key, c.Serial, c.Missed}).append(b)
 	b.AddBytes(c.Signature[:])
 }
 
 func (c *Absent) read(s *cryptobyte.String) bool {
 	var a absence
 	ok := a.read(s) && s.CopyBytes(c.Signature[:])
-	c.Key, c.Serial, c.Nodes = a.key, a.serial, a.nodes
+	c.Key, c.Serial, c.Missed = a.key, a.serial, a.Missed
 	return ok
 }
 
@@ -73,13 +94,13 @@ func (c *Absent) signed(cluster ident.ClusterID) []byte {
 	var b cryptobyte.Builder
 	b.AddBytes([]byte(labelAbsent))
 	b.AddBytes(cluster[:])
-	(&absence{c.Key, c.Serial, c.Nodes}).append(&b)
+	(&absence{c.Key, c.Serial, c.Missed}).append(&b)
 	return b.BytesOrPanic()
 }
 
 // NewAbsent signs what a signer of the directory says.
-func NewAbsent(key private.SigningKey, cluster ident.ClusterID, serial uint64, nodes []ident.NodeID) *Absent {
-	c := &Absent{Key: key.Public(), Serial: serial, Nodes: nodes}
+func NewAbsent(key private.SigningKey, cluster ident.ClusterID, serial uint64, nodes Missed) *Absent {
+	c := &Absent{Key: key.Public(), Serial: serial, Missed: nodes}
 	c.Signature = key.Sign(c.signed(cluster))
 	return c
 }
@@ -98,36 +119,49 @@ func (s *State) absent(c *Absent) Result {
 	case !ok:
 		s.absences = slices.Insert(s.absences, at, absence{})
 	}
-	s.absences[at] = absence{c.Key, c.Serial, slices.Clone(c.Nodes)}
+	s.absences[at] = absence{c.Key, c.Serial, c.Missed}
 	return s.settle(s.clock, false)
 }
 
 // Said returns what a signer said last: the serial, and the nodes that it missed.
-func (s *State) Said(key [32]byte) (serial uint64, nodes []ident.NodeID) {
+func (s *State) Said(key [32]byte) (serial uint64, nodes Missed) {
 	for _, a := range s.absences {
 		if a.key == key {
-			return a.serial, a.nodes
+			return a.serial, a.Missed
 		}
 	}
-	return 0, nil
+	return 0, Missed{}
 }
 
-// witnesses returns how many signers must miss a node for it to be dead: two, and more than may lie.
+// witnesses returns how many signers must miss a node for it to be dead, or down: two, and more than may lie.
 func witnesses(signers int) int { return min(signers, max(2, (signers-1)/3+1)) }
+
+// missing reports whether enough signers call a node dead, and whether enough call it at least down.
+func (s *State) missing(id ident.NodeID) (dead, down bool) {
+	long, short := 0, 0
+	for _, a := range s.absences {
+		switch {
+		case !s.signs(a.key):
+		case slices.Contains(a.Dead, id):
+			long++
+		case slices.Contains(a.Down, id):
+			short++
+		}
+	}
+	if long+short == 0 {
+		return false, false
+	}
+	need := witnesses(len(s.Signers().Signers))
+	return long >= need, long+short >= need
+}
 
 // stateOf returns what a node is: by the operator's word, then by the signers'.
 func (s *State) stateOf(m *member) directory.State {
 	if m.node.State == directory.Removed || m.wanted == Remove && !s.signs(m.node.Key) && !s.holds(m.node.ID) {
 		return directory.Removed
 	}
-	missed := 0
-	for _, a := range s.absences {
-		if s.signs(a.key) && slices.Contains(a.nodes, m.node.ID) {
-			missed++
-		}
-	}
-	switch {
-	case missed >= witnesses(len(s.Signers().Signers)):
+	switch dead, _ := s.missing(m.node.ID); {
+	case dead:
 		return directory.Dead
 	case m.wanted != 0:
 		return directory.Draining

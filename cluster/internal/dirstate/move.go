@@ -129,7 +129,7 @@ func (s *State) move() (changed bool) {
 	l := s.layout()
 	for i := range s.swarms {
 		w := &s.swarms[i]
-		if n := l.nodes[w.Joining]; n != nil && !n.homes() {
+		if n := l.nodes[w.Joining]; n != nil && (!n.homes() || n.down && l.hasOtherHome(w)) {
 			// It will not get there: it leaves as if it had been a replica.
 			w.Joining, w.Leaving = ident.NodeID{}, w.Joining
 			w.Config++
@@ -175,6 +175,7 @@ func (s *State) layout() *layout {
 	total, homes := 0, 0
 	for i := range s.nodes {
 		c := &candidate{node: &s.nodes[i].node}
+		_, c.down = s.missing(c.node.ID)
 		l.nodes[c.node.ID] = c
 		l.sorted = append(l.sorted, c)
 		if c.homes() {
@@ -244,6 +245,12 @@ func (l *layout) home(w *directory.Swarm, from ident.NodeID) (best *candidate) {
 	return best
 }
 
+// hasOtherHome reports whether a node that is reached could get the replica that is on its way.
+func (l *layout) hasOtherHome(w *directory.Swarm) bool {
+	other := l.home(w, w.Leaving)
+	return other != nil && !other.down
+}
+
 func (l *layout) takes(c *candidate, w *directory.Swarm) bool {
 	return c.homes() && c.load < maxPerNode && len(c.node.Rebuilt) < directory.MaxRebuilt &&
 		!slices.Contains(w.Members(), c.node.ID)
@@ -259,12 +266,13 @@ func (l *layout) without(w *directory.Swarm, from ident.NodeID) (rest []*candida
 	return rest
 }
 
-// compare orders two homes for a replica beside others, the better one first: one that has not more than its
-// share, in another zone and on another host, with few replicas, and the one that ranks first for the swarm.
+// compare orders two homes for a replica beside others, the better one first: one that is reached, has not more
+// than its share, in another zone and on another host, with few replicas, and the one that ranks first for the
+// swarm.
 func (l *layout) compare(swarm ident.SwarmID, rest []*candidate, a, b *candidate) int {
 	full := func(c *candidate) int { return int(flag(c.load >= c.limit)) }
 	for _, d := range []int{
-		full(a) - full(b), clashes(rest, a) - clashes(rest, b),
+		int(flag(a.down)) - int(flag(b.down)), full(a) - full(b), clashes(rest, a) - clashes(rest, b),
 		a.load*weight(b.node) - b.load*weight(a.node),
 	} {
 		if d != 0 {
@@ -293,7 +301,7 @@ func (l *layout) better(w *directory.Swarm) (from, to *candidate) {
 	for _, id := range w.Replicas {
 		f, rest := l.nodes[id], l.without(w, id)
 		for _, t := range l.sorted {
-			if !l.takes(t, w) || t.coming > 0 {
+			if !l.takes(t, w) || t.coming > 0 || t.down {
 				continue
 			}
 			before, after := clashes(rest, f), clashes(rest, t)

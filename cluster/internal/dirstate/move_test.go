@@ -56,7 +56,7 @@ func (w *town) misses(nodes ...int) (last Result) {
 	w.serial++
 	for i := range w.signed {
 		if !slices.Contains(nodes, i) {
-			last = w.Apply(Encode(NewAbsent(nodeKey(i), w.f.ID, w.serial, ids)))
+			last = w.Apply(Encode(NewAbsent(nodeKey(i), w.f.ID, w.serial, Missed{Dead: ids})))
 		}
 	}
 	return last
@@ -253,11 +253,11 @@ func TestDrainedNodeIsEmptiedAndFilledAgain(t *testing.T) {
 func TestDeadNodeIsReplacedOnceEnoughSignersMissIt(t *testing.T) {
 	w := newTown(t, 5, 6)
 	w.serial++
-	w.Apply(Encode(NewAbsent(nodeKey(0), w.f.ID, w.serial, []ident.NodeID{idOf(5)})))
+	w.Apply(Encode(NewAbsent(nodeKey(0), w.f.ID, w.serial, Missed{Dead: []ident.NodeID{idOf(5)}})))
 	if w.state(5) != directory.Alive {
 		t.Error("one signer declared a node dead")
 	}
-	if r := w.Apply(Encode(NewAbsent(nodeKey(5), w.f.ID, w.serial, []ident.NodeID{idOf(5)}))); r.Err == nil {
+	if r := w.Apply(Encode(NewAbsent(nodeKey(5), w.f.ID, w.serial, Missed{Dead: []ident.NodeID{idOf(5)}}))); r.Err == nil {
 		t.Error("a node that signs nothing is heard")
 	}
 	w.misses(5)
@@ -421,5 +421,23 @@ func TestLimitsAreTheAdmins(t *testing.T) {
 	bad.Now = begin
 	if r := w.Apply(Encode(bad)); !errors.Is(r.Err, fault.Invalid) || current(t, w.State).Params != want {
 		t.Errorf("a mailbox of a byte: got %v, want invalid", r.Err)
+	}
+}
+
+func TestDrainDoesNotWaitForANodeThatIsDown(t *testing.T) {
+	w := newTown(t, 3, 7)
+	w.order(Order{Verb: Drain, Node: idOf(6)})
+	chosen := w.swarms[slices.IndexFunc(w.swarms, func(s directory.Swarm) bool { return moving(&s) })].Joining
+	had := w.load()[chosen]
+	for signer, want := range []bool{true, false} { // one signer's word is not enough
+		apply(t, w.State, Encode(NewAbsent(nodeKey(signer), w.f.ID, 1, Missed{Down: []ident.NodeID{chosen}})))
+		waits := slices.ContainsFunc(w.swarms, func(s directory.Swarm) bool { return s.Joining == chosen })
+		if waits != want {
+			t.Fatalf("%d signers miss the node, and a move waits for it: got %t, want %t", signer+1, waits, want)
+		}
+	}
+	if w.rests(t); w.load()[idOf(6)] != 0 || w.load()[chosen] != had {
+		t.Errorf("got %d replicas on the drained node and %d on the one that is down, want 0 and %d",
+			w.load()[idOf(6)], w.load()[chosen], had)
 	}
 }

@@ -18,9 +18,10 @@ const labelPlace = "starling/v1/placement\x00"
 // candidate is a node with its rank for one swarm and what it has been given so far.
 type candidate struct {
 	node   *directory.Node
-	load   int // replicas given
-	limit  int // replicas that keep it within a quarter of its fair share
-	coming int // replicas on their way to it
+	load   int  // replicas given
+	limit  int  // replicas that keep it within a quarter of its fair share
+	coming int  // replicas on their way to it
+	down   bool // the signers do not reach it
 }
 
 // limit returns how many of all replicas a node may have: five quarters of its share, rounded up.
