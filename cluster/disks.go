@@ -75,19 +75,8 @@ func (n *Node) measureDisk(ctx context.Context) error {
 	return nil
 }
 
-// full reports whether this replica should not get more to store. While the disk is full, what was deleted
-// makes room inside of the store's file, and no other.
-func (r *replica) full() bool {
-	switch level := r.n.disk.Room().Level; {
-	case level == disk.Full:
-		return r.store.Reusable() < reusableLow
-	default:
-		return level > disk.Full
-	}
-}
-
-// reusableLow is how many bytes of a store's file must be free inside for it to take more on a full disk.
-const reusableLow = 16 << 20
+// full reports whether this replica should not get more to store.
+func (r *replica) full() bool { return r.n.disk.Room().Level >= disk.Full }
 
 // watchRoom decides, on the leader, whether the swarm takes more to store: a majority of its replicas must
 // have room, because what only a minority could keep would never be acknowledged. A leader that is full or

@@ -40,7 +40,7 @@ func filled(t testing.TB) (dir string, entries []mailstore.Batch, file, state []
 // it, or it has all rows once the log was played again.
 func TestDamagedFileIsNeverServed(t *testing.T) {
 	dir, entries, whole, want := filled(t)
-	path := filepath.Join(dir, mailstore.FileName)
+	path, files := filepath.Join(dir, mailstore.FileName), filesOf(t, dir)
 	used := len(bytes.TrimRight(whole, "\x00"))
 	random := rand.New(rand.NewPCG(11, 4))
 	damage := map[string]func(b []byte) []byte{
@@ -67,6 +67,7 @@ func TestDamagedFileIsNeverServed(t *testing.T) {
 	found := 0
 	for what, f := range damage {
 		for round := range rounds {
+			files.writeTo(t, dir)
 			if err := os.WriteFile(path, f(bytes.Clone(whole)), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -137,21 +138,27 @@ func TestDamageUnderARunningStoreTakesItOutOfUse(t *testing.T) {
 	acc := storetest.NewAccount("history")
 	inbox := []envelope.Namespace{envelope.Inbox}
 	body := bytes.Repeat([]byte{39}, 100) // inside the newest message
-	flipBody := func(t *testing.T, path string, whole []byte) {
-		flip(t, path, int64(bytes.Index(whole, body)+50), body[0]^4)
+	flipBody := func(t *testing.T, path string) { flipIn(t, filepath.Dir(path), body) }
+	noSegments := func(t *testing.T, path string) {
+		for _, segment := range segmentsOf(t, filepath.Dir(path)) {
+			if err := os.Remove(segment); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
-	cut := func(size int64) func(*testing.T, string, []byte) {
-		return func(t *testing.T, path string, _ []byte) {
+	cut := func(size int64) func(*testing.T, string) {
+		return func(t *testing.T, path string) {
 			if err := os.Truncate(path, size); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	for name, damage := range map[string]func(*testing.T, string, []byte){
+	for name, damage := range map[string]func(*testing.T, string){
 		"a flipped bit": flipBody, "cut to two pages": cut(2 * 4096), "cut to nothing": cut(0),
+		"no segments": noSegments,
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, entries, whole, _ := filled(t)
+			dir, entries, _, _ := filled(t)
 			path := filepath.Join(dir, mailstore.FileName)
 			var told []error
 			s, err := mailstore.Open(dir, mailstore.Options{
@@ -159,7 +166,7 @@ func TestDamageUnderARunningStoreTakesItOutOfUse(t *testing.T) {
 			if err != nil {
 				t.Fatalf("open: %v", err)
 			}
-			damage(t, path, whole)
+			damage(t, path)
 			for range 2 {
 				if _, err := s.ReadAfter(acc.Mailbox(), inbox, 0, 0, 0); !errors.Is(err, fault.Corrupt) {
 					t.Errorf("read: got %v, want corrupt", err)
@@ -195,7 +202,7 @@ func TestDamageUnderARunningStoreTakesItOutOfUse(t *testing.T) {
 }
 
 func TestCheckFindsWhatNobodyReads(t *testing.T) {
-	dir, _, whole, _ := filled(t)
+	dir, _, _, _ := filled(t)
 	var told []error
 	s, err := mailstore.Open(dir, mailstore.Options{OnFatal: func(err error) { told = append(told, err) }})
 	if err != nil {
@@ -211,8 +218,7 @@ func TestCheckFindsWhatNobodyReads(t *testing.T) {
 	if err := s.Check(func(int) error { return stop }); !errors.Is(err, stop) || len(told) > 0 {
 		t.Errorf("got %v and damage %v, want the check stopped", err, told)
 	}
-	at := bytes.Index(whole, bytes.Repeat([]byte{30}, 100))
-	flip(t, filepath.Join(dir, mailstore.FileName), int64(at), 31)
+	flipIn(t, dir, bytes.Repeat([]byte{30}, 100))
 	if err := s.Check(count); !errors.Is(err, fault.Corrupt) || len(told) != 1 {
 		t.Errorf("got %v and damage %v, want corrupt, and told once", err, told)
 	}

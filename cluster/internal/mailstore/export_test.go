@@ -19,7 +19,7 @@ const FileName = fileName
 // SetSchema makes the file look like one of another program version.
 func SetSchema(t *testing.T, path string, version uint16) {
 	t.Helper()
-	db, err := openFile(path)
+	db, err := openFile(path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,15 +42,14 @@ func (s *Store) Flush() error { return s.flush() }
 func (s *Store) Edit(fn func(statemachine.Tx)) error {
 	s.pending.mu.Lock()
 	defer s.pending.mu.Unlock()
-	return s.db.view(func(tx *bbolt.Tx) error {
-		e := &edits{rows: rows{tx: tx, pending: &s.pending}}
+	return s.withRows(func(r *rows) {
+		e := &edits{rows: r}
 		fn(e)
 		at := &s.pending.fresh.at
 		at.sum += e.sum
 		at.index++
 		s.index.Store(at.index)
 		s.flushIfDue()
-		return e.err
 	})
 }
 
@@ -63,7 +62,8 @@ func (s *Store) Audit() error {
 		return err
 	}
 	return s.db.view(func(tx *bbolt.Tx) error {
-		r := &rows{tx: tx, pending: new(pending)}
+		r := &rows{tx: tx, pending: new(pending), files: resolver{segments: &s.segments}}
+		defer r.files.close()
 		if err := statemachine.Audit(r); err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (s *Store) Audit() error {
 // Trees says where the trees of a store's file are.
 func Trees(t testing.TB, path string) (root uint64, pageSize int) {
 	t.Helper()
-	db, err := openBolt(path, os.O_RDONLY)
+	db, err := openBolt(path, os.O_RDONLY, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func ReadPages(file []byte, root uint64, pageSize int) (uint64, error) {
 		return &pages{file: bytes.NewReader(file), before: func(int) error { return nil }, size: pageSize,
 			end: end, seen: make([]bool, end)}
 	}
-	if err := checkRows(read(), root); err != nil {
+	if _, err := checkRows(read(), root); err != nil {
 		return 0, err
 	}
 	h := fnv.New64a()
@@ -105,4 +105,29 @@ func ReadPages(file []byte, root uint64, pageSize int) (uint64, error) {
 		return nil
 	})
 	return h.Sum64(), err
+}
+
+// PutInTree writes a row as schema 3 did, whatever its size.
+func (s *Store) PutInTree(key, value []byte) error {
+	return s.db.Update(func(tx *bbolt.Tx) error {
+		stored := seal(statemachine.TableMail, key, value)
+		if err := writeMeta(tx, position{index: 1, sum: weight(stored)}); err != nil {
+			return err
+		}
+		return tx.Bucket(bucketOf(statemachine.TableMail)).Put(key, stored)
+	})
+}
+
+// ReadRecords reads a segment until something is wrong, and its beginning as a pointer.
+func ReadRecords(b []byte) (n int) {
+	if len(b) >= pointerSize {
+		_, _ = decodePointer(b[pointerSize:], b[:pointerSize])
+	}
+	for r := (records{from: bytes.NewReader(b)}); ; {
+		key, stored, err := r.next()
+		if err != nil {
+			return n
+		}
+		n += recordHeader + len(key) + len(stored)
+	}
 }

@@ -2,10 +2,12 @@ package mailstore
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -23,9 +25,11 @@ import (
 const (
 	fileName = "mailboxes.db"
 
-	// schema is the version of the rows. A store with a higher one is refused; one with a lower one counts as
-	// damaged, and is made again from a snapshot and the log.
-	schema = 3
+	// schema is the version of the rows. A store with a higher one is refused. One from oldestSchema on is read as
+	// it is: it has all envelopes in the tree. An older one counts as damaged, and is made again from a snapshot
+	// and the log.
+	schema       = 4
+	oldestSchema = 3
 
 	// mapSize is the address space that a store maps at first. Growing a mapping waits for every reader,
 	// snapshots among them, so it should be rare; address space costs nothing: 4 GiB, and 64 MiB where there
@@ -54,7 +58,7 @@ func makeFile(path string) error {
 	if err := removeIfThere(next); err != nil {
 		return err
 	}
-	db, err := openBolt(next, os.O_RDWR)
+	db, err := openBolt(next, os.O_RDWR, nil)
 	if err != nil {
 		return err
 	}
@@ -69,6 +73,8 @@ type database struct {
 	*bbolt.DB
 	file *os.File
 	page int // bytes of a page
+
+	segments *segments // what its pointers lead to
 }
 
 // begin starts a transaction. bbolt reads the first two pages then, with locks taken that a fault would leave
@@ -91,17 +97,17 @@ func (d *database) view(fn func(*bbolt.Tx) error) error {
 }
 
 // openFile opens a file whose rows and pages are as they were written: see pages.
-func openFile(path string) (*database, error) {
+func openFile(path string, in *segments) (*database, error) {
 	if err := checkFile(path, func(int) error { return nil }); err != nil {
 		return nil, err
 	}
-	return openBolt(path, os.O_RDWR)
+	return openBolt(path, os.O_RDWR, in)
 }
 
 // openBolt opens the file with os.O_RDWR or os.O_RDONLY. Only the latter is safe with a file that nobody has
 // checked: bbolt then reads no more than the first two pages.
-func openBolt(path string, access int) (*database, error) {
-	d := new(database)
+func openBolt(path string, access int, in *segments) (*database, error) {
+	d := &database{segments: in}
 	err := guard("open mailbox store", func() (err error) {
 		d.DB, err = bbolt.Open(path, 0o600, &bbolt.Options{
 			Timeout: lockWait, ReadOnly: access == os.O_RDONLY,
@@ -141,51 +147,70 @@ func checkFile(path string, read func(bytes int) error) error {
 	if size := fileSize(path); size < uint64(2*os.Getpagesize()) {
 		return fault.New(fault.Corrupt, "open mailbox store", "%s has %d bytes", path, size)
 	}
-	d, err := openBolt(path, os.O_RDONLY)
+	d, err := openBolt(path, os.O_RDONLY, &segments{dir: filepath.Join(filepath.Dir(path), segmentsDir)})
 	if err != nil {
 		return err
 	}
 	return errors.Join(guard("open mailbox store", func() error { return d.check(read) }), d.Close())
 }
 
-// check reads all pages of the newest committed state, with every row's checksum, and compares the sum of all
-// rows with what was written beside them.
+// check reads all pages and segments of the newest committed state, with every row's checksum, and compares
+// the sum of all rows with what was written beside them.
 func (d *database) check(read func(bytes int) error) error {
-	return d.view(func(tx *bbolt.Tx) error {
+	defer d.segments.pin()()
+	var table segmentTable
+	err := d.view(func(tx *bbolt.Tx) (err error) {
 		end := uint64(tx.Size()) / uint64(d.page)
 		if st, err := d.file.Stat(); err != nil || st.Size() < tx.Size() {
 			return fault.New(fault.Corrupt, "read mailbox store", "%s ends before byte %d (%v)", d.file.Name(),
 				tx.Size(), err)
 		}
 		p := &pages{file: d.file, before: read, size: d.page, end: end, seen: make([]bool, end)}
-		return checkRows(p, uint64(tx.Cursor().Bucket().Root()))
+		table, err = checkRows(p, uint64(tx.Cursor().Bucket().Root()))
+		return err
 	})
+	for id, s := range table {
+		if err == nil {
+			err = d.segments.scan(id, s.size, func(at pointer, _, _ []byte) error { return read(int(at.length)) })
+		}
+	}
+	return err
 }
 
-func checkRows(p *pages, root uint64) error {
+// checkRows checks the tree, and returns the segments that it points to.
+func checkRows(p *pages, root uint64) (segmentTable, error) {
 	var sum uint64
 	var applied position
+	table, pointed := make(segmentTable), make(map[uint32]uint32)
 	err := p.buckets(root, func(bucket, key, stored []byte) error {
 		t := metaTable
 		if len(bucket) == 1 {
 			t = statemachine.Table(bucket[0])
+			sum += weight(stored)
+		}
+		switch {
+		case bytes.Equal(bucket, bucketSegments):
+			return table.add(key, stored)
+		case isPointer(t, stored):
+			to, err := decodePointer(key, stored)
+			pointed[to.segment] += to.length
+			return err
 		}
 		value, err := unseal(t, key, stored)
-		switch {
-		case err != nil:
-			return err
-		case t != metaTable:
-			sum += weight(stored)
-		case bytes.Equal(key, keyApplied) && len(value) == positionSize:
+		if t == metaTable && bytes.Equal(key, keyApplied) && len(value) == positionSize {
 			applied = decodePosition(value)
 		}
-		return nil
+		return err
 	})
-	if err == nil && sum != applied.sum {
+	switch {
+	case err != nil:
+	case sum != applied.sum:
 		err = fault.New(fault.Corrupt, "read mailbox store", "rows are missing, or older ones are in their "+
 			"place: they add up to %x, want %x", sum, applied.sum)
+	case !maps.EqualFunc(table, pointed, func(s segment, bytes uint32) bool { return s.live == bytes }):
+		err = fault.New(fault.Corrupt, "read mailbox store", "rows point to other segments than it lists")
 	}
-	return err
+	return table, err
 }
 
 // initialise makes the buckets of a new file in one transaction.
@@ -196,15 +221,10 @@ func initialise(db *bbolt.DB) error {
 				return err
 			}
 		}
-		b, err := tx.CreateBucket(bucketMeta)
-		if err != nil {
+		if _, err := tx.CreateBucket(bucketMeta); err != nil {
 			return err
 		}
-		if err := b.Put(keySchema, seal(metaTable, keySchema, binary.BigEndian.AppendUint16(nil,
-			schema))); err != nil {
-			return err
-		}
-		return writeApplied(tx, position{})
+		return writeMeta(tx, position{})
 	}))
 }
 
@@ -217,7 +237,7 @@ func checkSchema(tx *bbolt.Tx) error {
 	switch found := binary.BigEndian.Uint16(p); {
 	case found > schema:
 		return &fault.Error{Kind: fault.Invalid, Op: "open mailbox store", Cause: errSchema{found}}
-	case found < schema:
+	case found < oldestSchema:
 		return fault.New(fault.Corrupt, "open mailbox store", "schema %d, want %d", found, schema)
 	}
 	return nil
@@ -232,7 +252,8 @@ func (e errSchema) Error() string {
 
 func (e errSchema) Unwrap() error { return ErrNewer }
 
-// reload takes the cached figures from the file; the caller keeps Restore away.
+// reload takes the cached figures from the file, and removes segments that it does not know; the
+// caller keeps Restore away.
 func (s *Store) reload() error {
 	return guard("open mailbox store", func() error {
 		return s.db.view(func(tx *bbolt.Tx) error {
@@ -248,7 +269,11 @@ func (s *Store) reload() error {
 			r := &rows{tx: tx, pending: &s.pending}
 			v := statemachine.NewView(r)
 			s.note(v.Clock(), v.Config(), at.index, at.term)
-			return r.err
+			table, err := readSegments(tx)
+			if err = cmp.Or(r.err, err); err != nil {
+				return err
+			}
+			return s.segments.sweep(table)
 		})
 	})
 }
@@ -283,9 +308,13 @@ func metaRow(tx *bbolt.Tx, key []byte, size int) ([]byte, error) {
 	return p, nil
 }
 
-func writeApplied(tx *bbolt.Tx, p position) error {
+func writeMeta(tx *bbolt.Tx, p position) error {
+	b := tx.Bucket(bucketMeta)
+	if err := b.Put(keySchema, seal(metaTable, keySchema, binary.BigEndian.AppendUint16(nil, schema))); err != nil {
+		return err
+	}
 	value := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(u64(p.index), p.term), p.sum)
-	return tx.Bucket(bucketMeta).Put(keyApplied, seal(metaTable, keyApplied, value))
+	return b.Put(keyApplied, seal(metaTable, keyApplied, value))
 }
 
 // guard turns a panic of bbolt, which is how it meets a damaged page, into Corrupt.
@@ -316,12 +345,18 @@ func removeIfThere(path string) error {
 	return nil
 }
 
-// Discard moves a damaged store in dir aside, as mailboxes.db.damaged, for people to look at; Open then makes
-// an empty one, which the replica fills from a snapshot and its log.
+// Discard moves a damaged store in dir aside, as mailboxes.db.damaged and segments.damaged, for people to look
+// at; Open then makes an empty one, which the replica fills from a snapshot and its log.
 func Discard(dir string) error {
-	path := filepath.Join(dir, fileName)
-	if err := os.Rename(path, path+".damaged"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fault.Wrap(fault.Internal, "discard mailbox store", err)
+	for _, name := range []string{fileName, segmentsDir} {
+		path := filepath.Join(dir, name)
+		err := os.RemoveAll(path + ".damaged")
+		if err == nil {
+			err = os.Rename(path, path+".damaged")
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fault.Wrap(fault.Internal, "discard mailbox store", err)
+		}
 	}
 	return classified("discard mailbox store", safefile.SyncDir(dir))
 }

@@ -4,14 +4,15 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
-	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// flushIfDue begins to write what was applied when enough has come together. On a full disk it can wait
-// longer: it is in the log, and a write that fails would end the store. The caller holds pending.mu.
+// flushIfDue begins to write what was applied when enough has come together, or enough was deleted. On a full
+// disk it can wait longer: it is in the log, and a write that fails would end the store. The caller holds
+// pending.mu.
 func (s *Store) flushIfDue() {
 	p := &s.pending
-	if p.leaving == nil && p.fresh.bytes >= s.flushBytes && p.disk.Fits(2*uint64(p.fresh.bytes)) {
+	due := p.fresh.bytes+p.fresh.freed >= s.flushBytes || p.sparse
+	if due && p.leaving == nil && p.disk.Fits(2*uint64(p.fresh.bytes)) {
 		s.beginFlush()
 	}
 }
@@ -27,15 +28,25 @@ func (s *Store) beginFlush() {
 	s.flushing.Store(&now)
 	go func() {
 		defer close(written)
-		err := guard("write mailbox store", func() error { return db.write(m, p.disk.Write) })
+		var out flushed
+		err := guard("write mailbox store", func() error {
+			return db.update(func(w *writer) (err error) {
+				out, err = s.write(w, m)
+				return err
+			})
+		})
 		s.flushing.Store(nil)
 		p.mu.Lock()
-		defer p.mu.Unlock()
 		if err != nil {
 			p.lost = s.fail(err)
+			p.mu.Unlock()
 			return
 		}
-		p.leaving = nil
+		p.mu.Unlock() // whoever read the tree before has ended, or has pinned its segments
+		s.segments.remove(out.dead)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.leaving, p.sparse = nil, out.sparse
 		s.onDisk.Store(m.at.index)
 	}()
 }
@@ -57,35 +68,45 @@ func (s *Store) flush() error {
 	return nil
 }
 
-// write brings a memtable into the file, in one synced transaction.
-func (d *database) write(m *memtable, synced func(what string, commit func() error) error) error {
-	tx, err := d.begin(true)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }() // gives back bbolt's lock when a damaged page makes Commit panic
-	for t := range m.tables {
-		if m.tables[t].inOrder.Len() == 0 {
-			continue
+// flushed is what a flush leaves to do.
+type flushed struct {
+	dead   []uint32 // segments to delete
+	sparse bool     // there are more to compact
+}
+
+// A segment is compacted when less than this share of it lives: copying writes, and waiting takes room.
+const (
+	sparseShare      = 0.3
+	sparseShareTight = 0.8 // on a disk that fills up
+)
+
+// write brings a memtable to the disk, in one synced transaction.
+func (s *Store) write(w *writer, m *memtable) (out flushed, err error) {
+	for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
+		b, err := w.table(t)
+		if err != nil {
+			return out, err
 		}
-		b := tx.Bucket(bucketOf(statemachine.Table(t)))
-		if b == nil {
-			return fault.New(fault.Corrupt, "write mailbox store", "table %d is missing", t)
-		}
-		m.tables[t].inOrder.Ascend(func(c *change) bool {
-			if c.stored == nil {
-				err = b.Delete(c.key)
-			} else {
-				err = b.Put(c.key, c.stored)
-			}
+		m.tables[t].inOrder().Ascend(func(c *change) bool {
+			err = w.put(b, t, c)
 			return err == nil
 		})
 		if err != nil {
-			return err
+			return out, err
 		}
 	}
-	if err := writeApplied(tx, m.at); err != nil {
-		return err
+	d, share := s.pending.disk, sparseShare
+	if d.Room().Tight {
+		share = sparseShareTight
 	}
-	return synced("mailboxes", tx.Commit)
+	if d.Spares(uint64(m.bytes+s.flushBytes) + uint64(s.segments.full)) {
+		if out.sparse, err = w.compact(share, s.flushBytes); err != nil {
+			return out, err
+		}
+	}
+	err = d.Write("mailboxes", func() (err error) {
+		out.dead, err = w.commit(m.at)
+		return err
+	})
+	return out, err
 }

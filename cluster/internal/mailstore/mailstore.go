@@ -1,4 +1,5 @@
-// Package mailstore keeps a replica's mailboxes on disk: the state machine's tables in one bbolt file.
+// Package mailstore keeps a replica's mailboxes on disk: the state machine's tables in one bbolt file, and
+// the envelopes in append-only segments beside it.
 //
 // Open a directory, feed committed Raft entries to ApplyBatch in order, and read with Read, ReadAfter and
 // Mailbox. An acknowledgement rests on Raft's log, not on this file: ApplyBatch changes a memtable, which
@@ -6,7 +7,7 @@
 // transaction, while further entries go to a new one. Each transaction carries the applied index, so the file
 // is always the exact state after some entry: after kill -9 at any point the rest is replayed from the log.
 //
-// Damage is found and never served. Open reads the whole file, Check does so while the store is in use, every
+// Damage is found and never served. Open reads all files, Check does so while the store is in use, every
 // row's checksum is looked at whenever the row is read, and a panic or a fault within bbolt counts as damage
 // too. Open and Restore return it as Corrupt. Options.OnFatal gets it from a store that is in use, which
 // fails with Corrupt from then on. The log is not touched by it, so the replica may keep its votes: it closes
@@ -17,6 +18,7 @@
 package mailstore
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -27,7 +29,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
@@ -35,6 +36,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -57,6 +59,8 @@ type Options struct {
 	// FlushBytes is how many bytes of changed rows come together before they are written. While that lasts
 	// twice as many may come, and a crash leaves all of them to replay. 0: 8 MiB.
 	FlushBytes int
+	// SegmentBytes is the size from which on a segment takes no more envelopes. 0: 16 MiB.
+	SegmentBytes uint32
 	// Signatures knows requests that were verified before they came into the log. Nil: none.
 	Signatures *Signatures
 	Disk       *disk.Disk // what the store lies on; nil: nobody watches it
@@ -73,7 +77,8 @@ type Store struct {
 	mu sync.RWMutex // guards db against Restore and Close; taken before pending.mu
 	db *database
 
-	pending pending
+	pending  pending
+	segments segments
 
 	leaving     atomic.Bool                 // Restore or Close wants the file: a Check gives up
 	flushing    atomic.Pointer[time.Time]   // when the flush began that is at work
@@ -95,7 +100,9 @@ func Open(dir string, o Options) (*Store, error) {
 	if s.flushBytes == 0 {
 		s.flushBytes = 8 << 20
 	}
-	if err := removeIfThere(s.path + ".restore"); err != nil {
+	s.segments.dir, s.segments.full = filepath.Join(dir, segmentsDir), cmp.Or(o.SegmentBytes, 16<<20)
+	if err := errors.Join(removeIfThere(s.path+".restore"), os.MkdirAll(s.segments.dir, 0o700),
+		safefile.SyncDir(dir)); err != nil {
 		return nil, fault.Wrap(fault.Internal, "open mailbox store", err)
 	}
 	if _, err := os.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
@@ -104,7 +111,7 @@ func Open(dir string, o Options) (*Store, error) {
 		}
 	}
 	var err error
-	if s.db, err = openFile(s.path); err != nil {
+	if s.db, err = openFile(s.path, &s.segments); err != nil {
 		return nil, err
 	}
 	if err := s.reload(); err != nil {
@@ -142,8 +149,8 @@ func (s *Store) apply(entries []Batch, results [][]any) error {
 	s.pending.mu.Lock()
 	defer s.pending.mu.Unlock()
 	return guard("apply commands", func() error {
-		return s.db.view(func(tx *bbolt.Tx) error {
-			r := &edits{rows: rows{tx: tx, pending: &s.pending}}
+		return s.withRows(func(under *rows) {
+			r := &edits{rows: under}
 			m := statemachine.New(r)
 			at := s.pending.fresh.at
 			for i, e := range entries {
@@ -159,13 +166,12 @@ func (s *Store) apply(entries []Batch, results [][]any) error {
 				at.index, at.term = e.Index, e.Term
 			}
 			if r.err != nil {
-				return r.err
+				return
 			}
 			at.sum += r.sum
 			s.pending.fresh.at = at
 			s.note(m.Clock(), m.Config(), at.index, at.term)
 			s.flushIfDue()
-			return nil
 		})
 	})
 }
@@ -291,13 +297,6 @@ func (s *Store) Slot(slot ident.Slot) (st statemachine.SlotState, err error) {
 	return st, nil
 }
 
-// Reusable returns how many bytes of the file are free for new rows: it does not shrink when rows go.
-func (s *Store) Reusable() uint64 {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return uint64(s.db.Stats().FreePageN * s.db.Info().PageSize)
-}
-
 // Digest adds up the state: the clock, the configuration, and every slot's digest and figures. Equal states
 // have equal digests. Errors: Corrupt.
 func (s *Store) Digest() (sum [32]byte, err error) {
@@ -326,7 +325,6 @@ func (s *Store) Digest() (sum [32]byte, err error) {
 type Stats struct {
 	Mailboxes, Envelopes uint64
 	Bytes                uint64 // of bodies and their overhead, as quotas count them
-	FileBytes            uint64
 }
 
 // Stats returns the store's figures. Errors: Corrupt.
@@ -342,7 +340,6 @@ func (s *Store) Stats() (st Stats, err error) {
 	if ferr != nil {
 		return Stats{}, ferr
 	}
-	st.FileBytes = fileSize(s.path)
 	return st, nil
 }
 
@@ -408,11 +405,7 @@ func (s *Store) view(fn func(*statemachine.View)) *fault.Error {
 	s.pending.mu.RLock()
 	defer s.pending.mu.RUnlock()
 	err := guard("read mailbox store", func() error {
-		return s.db.view(func(tx *bbolt.Tx) error {
-			r := &rows{tx: tx, pending: &s.pending}
-			fn(statemachine.NewView(r))
-			return r.err
-		})
+		return s.withRows(func(r *rows) { fn(statemachine.NewView(r)) })
 	})
 	if err != nil {
 		return s.fail(err)
@@ -454,5 +447,6 @@ func (s *Store) close(flush bool) (err error) {
 		err = s.flush()
 	}
 	s.pending.await()
+	s.segments.pin() // for good: a Check that ends late must not delete what the next store has made
 	return classified("close mailbox store", errors.Join(err, s.db.Close()))
 }

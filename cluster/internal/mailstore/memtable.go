@@ -19,20 +19,38 @@ type change struct {
 
 func before(a, b *change) bool { return bytes.Compare(a.key, b.key) < 0 }
 
+// changes are those of one table. Most are never looked for by their order before they are written, so they
+// are sorted when somebody asks.
+type changes struct {
+	byKey map[string]*change
+
+	mu       sync.Mutex // readers sort, too; who changes rows is alone
+	unsorted []*change
+	sorted   *btree.BTreeG[*change]
+}
+
+func (c *changes) inOrder() *btree.BTreeG[*change] {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, next := range c.unsorted {
+		c.sorted.ReplaceOrInsert(next)
+	}
+	c.unsorted = nil
+	return c.sorted
+}
+
 // memtable holds what entries changed until it is in the file.
 type memtable struct {
-	tables [statemachine.TableCount]struct {
-		byKey   map[string]*change
-		inOrder *btree.BTreeG[*change]
-	}
-	bytes int      // of all changes made, those that others have replaced included
-	at    position // after the last entry
+	tables [statemachine.TableCount]changes
+	bytes  int      // of all changes made, those that others have replaced included
+	freed  int      // bytes in segments that the changes give up
+	at     position // after the last entry
 }
 
 func newMemtable(at position) *memtable {
 	m := &memtable{at: at}
 	for t := range m.tables {
-		m.tables[t].byKey, m.tables[t].inOrder = make(map[string]*change), btree.NewG(16, before)
+		m.tables[t].byKey, m.tables[t].sorted = make(map[string]*change), btree.NewG(16, before)
 	}
 	return m
 }
@@ -47,10 +65,10 @@ func (m *memtable) get(t statemachine.Table, key []byte) *change {
 
 // next returns the first change whose key is not below from, nil if there is none.
 func (m *memtable) next(t statemachine.Table, from []byte) (first *change) {
-	if m == nil || m.tables[t].inOrder.Len() == 0 {
+	if m == nil || len(m.tables[t].byKey) == 0 {
 		return nil
 	}
-	m.tables[t].inOrder.AscendGreaterOrEqual(&change{key: from}, func(c *change) bool {
+	m.tables[t].inOrder().AscendGreaterOrEqual(&change{key: from}, func(c *change) bool {
 		first = c
 		return false
 	})
@@ -66,11 +84,11 @@ func (m *memtable) put(t statemachine.Table, key, stored, old []byte) {
 	case c == nil && (stored != nil || old != nil):
 		c = &change{bytes.Clone(key), stored, old != nil}
 		table.byKey[string(key)] = c
-		table.inOrder.ReplaceOrInsert(c)
+		table.unsorted = append(table.unsorted, c)
 	case c == nil:
 	case stored == nil && !c.below: // it came and went
 		delete(table.byKey, string(key))
-		table.inOrder.Delete(c)
+		table.inOrder().Delete(c)
 	default:
 		c.stored = stored
 	}
@@ -86,6 +104,7 @@ type pending struct {
 	leaving *memtable     // nil: nothing is being written
 	written chan struct{} // closed when leaving is on disk, or lost
 	lost    error         // why leaving could not be written: it stays, for its rows are nowhere else
+	sparse  bool          // the last flush has left segments to compact
 	gone    [statemachine.TableCount]*spans
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 )
 
-// TestRowsAreTheSameWhereverTheyLie changes and reads rows, in the memtables, in the file and between them, and
+// TestRowsAreTheSameWhereverTheyLie changes and reads rows, in the memtables, in the file and in segments, and
 // compares each answer with tables in memory.
 func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 	dir := t.TempDir()
@@ -21,7 +21,7 @@ func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 		if err := mailstore.Discard(dir); err != nil {
 			t.Fatal(err)
 		}
-		s, err := mailstore.Open(dir, mailstore.Options{FlushBytes: 500})
+		s, err := mailstore.Open(dir, mailstore.Options{FlushBytes: 500, SegmentBytes: 1000})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,6 +46,9 @@ func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 						wantK, wantV := want.Next(table, key)
 						same("next key", k, wantK)
 						same("next value", v, wantV)
+						_, v = tx.NextIn(table, key[:1], key)
+						_, wantV = want.NextIn(table, key[:1], key)
+						same("next value with the prefix", v, wantV)
 					case "take": // as expiry does
 						for {
 							k, _ := tx.Next(table, nil)
@@ -60,6 +63,7 @@ func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 						}
 					case "put":
 						value := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "value")
+						value = bytes.Repeat(value, rapid.SampledFrom([]int{1, 30}).Draw(t, "times"))
 						tx.Put(table, key, value)
 						want.Put(table, key, value)
 					case "delete":

@@ -54,14 +54,24 @@ func weight(stored []byte) uint64 {
 type rows struct {
 	tx      *bbolt.Tx
 	pending *pending
-	buckets [statemachine.TableCount]*bbolt.Bucket
+	files   resolver
 	cursors [statemachine.TableCount]*bbolt.Cursor
-	seen    [statemachine.TableCount]change // what was looked at last: most changes come after a look
-	from    []byte                          // where next looks on, kept for its room
+	seen    [statemachine.TableCount]row // what was looked at last: most changes come after a look
+	from    []byte                       // where next looks on, kept for its room
 	err     error
 }
 
 var _ statemachine.Reader = (*rows)(nil)
+
+// withRows runs fn on the newest state, and returns what it met. The caller holds pending.mu.
+func (s *Store) withRows(fn func(*rows)) error {
+	return s.db.view(func(tx *bbolt.Tx) error {
+		r := &rows{tx: tx, pending: &s.pending, files: resolver{segments: &s.segments}}
+		defer r.files.close()
+		fn(r)
+		return r.err
+	})
+}
 
 func (r *rows) Fail(err error) {
 	if r.err == nil {
@@ -69,48 +79,62 @@ func (r *rows) Fail(err error) {
 	}
 }
 
-func (r *rows) bucket(t statemachine.Table) *bbolt.Bucket {
-	if r.buckets[t] == nil {
-		if r.buckets[t] = r.tx.Bucket(bucketOf(t)); r.buckets[t] == nil {
-			r.Fail(fault.New(fault.Corrupt, "read mailbox store", "table %d is missing", t))
-		}
-	}
-	return r.buckets[t]
+func (r *rows) Get(t statemachine.Table, key []byte) []byte { return r.value(t, r.find(t, key)) }
+
+// row is the newest that there is under a key.
+type row struct {
+	key    []byte
+	stored []byte // with its checksum; nil: nothing
+	inFile bool   // then stored may be a pointer
 }
 
-func (r *rows) Get(t statemachine.Table, key []byte) []byte {
-	return r.value(t, key, r.stored(t, key))
-}
-
-// stored returns a row with its checksum, nil if there is none.
-func (r *rows) stored(t statemachine.Table, key []byte) []byte {
+func (r *rows) find(t statemachine.Table, key []byte) row {
 	if seen := &r.seen[t]; seen.key == nil || !bytes.Equal(seen.key, key) {
-		r.saw(t, key, r.lookUp(t, key))
+		r.saw(t, r.lookUp(t, key))
 	}
-	return r.seen[t].stored
+	return r.seen[t]
 }
 
-func (r *rows) saw(t statemachine.Table, key, stored []byte) {
-	r.seen[t].key, r.seen[t].stored = append(r.seen[t].key[:0], key...), stored
+func (r *rows) saw(t statemachine.Table, found row) {
+	found.key = append(r.seen[t].key[:0], found.key...)
+	r.seen[t] = found
 }
 
-func (r *rows) lookUp(t statemachine.Table, key []byte) []byte {
+func (r *rows) lookUp(t statemachine.Table, key []byte) row {
 	for _, m := range [...]*memtable{r.pending.fresh, r.pending.leaving} {
 		if c := m.get(t, key); c != nil {
-			return c.stored
+			return row{key: key, stored: c.stored}
 		}
 	}
-	if b := r.bucket(t); b != nil {
-		return b.Get(key)
+	if found := r.seek(t, key); bytes.Equal(found.key, key) {
+		return found
 	}
-	return nil
+	return row{key: key}
 }
 
-func (r *rows) value(t statemachine.Table, key, stored []byte) []byte {
-	if stored == nil {
-		return nil
+// seek returns the file's first row whose key is not below from.
+func (r *rows) seek(t statemachine.Table, from []byte) row {
+	if r.cursors[t] == nil {
+		b := r.tx.Bucket(bucketOf(t))
+		if b == nil {
+			r.Fail(fault.New(fault.Corrupt, "read mailbox store", "table %d is missing", t))
+			return row{}
+		}
+		r.cursors[t] = b.Cursor()
 	}
-	value, err := unseal(t, key, stored)
+	key, stored := r.cursors[t].Seek(from)
+	return row{key, stored, true}
+}
+
+func (r *rows) value(t statemachine.Table, of row) (value []byte) {
+	var err error
+	switch {
+	case of.stored == nil:
+	case of.inFile:
+		value, err = r.files.value(t, of.key, of.stored)
+	default:
+		value, err = unseal(t, of.key, of.stored)
+	}
 	if err != nil {
 		r.Fail(err)
 	}
@@ -118,20 +142,25 @@ func (r *rows) value(t statemachine.Table, key, stored []byte) []byte {
 }
 
 func (r *rows) Next(t statemachine.Table, from []byte) (key, value []byte) {
-	key, value, _ = r.next(t, from)
+	key, value, _ = r.next(t, nil, from)
 	return key, value
 }
 
-// next is Next, and reports whether rows were passed that had been deleted.
-func (r *rows) next(t statemachine.Table, from []byte) (key, value []byte, passed bool) {
+func (r *rows) NextIn(t statemachine.Table, prefix, from []byte) (key, value []byte) {
+	key, value, _ = r.next(t, prefix, from)
+	return key, value
+}
+
+// next is NextIn, and reports whether rows were passed that had been deleted.
+func (r *rows) next(t statemachine.Table, prefix, from []byte) (key, value []byte, passed bool) {
 	for from = r.pending.gone[t].skip(from); ; passed = true {
 		c := r.first(t, from)
-		if c.key == nil {
+		if c.key == nil || !bytes.HasPrefix(c.key, prefix) {
 			return nil, nil, passed
 		}
 		if c.stored != nil {
-			r.saw(t, c.key, c.stored)
-			if value = r.value(t, c.key, c.stored); value == nil {
+			r.saw(t, c)
+			if value = r.value(t, c); value == nil {
 				return nil, nil, false
 			}
 			return c.key, value, passed
@@ -142,16 +171,11 @@ func (r *rows) next(t statemachine.Table, from []byte) (key, value []byte, passe
 }
 
 // first returns the newest change of the first row whose key is not below from, one that was deleted included.
-func (r *rows) first(t statemachine.Table, from []byte) (first change) {
-	if b := r.bucket(t); b != nil {
-		if r.cursors[t] == nil {
-			r.cursors[t] = b.Cursor()
-		}
-		first.key, first.stored = r.cursors[t].Seek(from)
-	}
+func (r *rows) first(t statemachine.Table, from []byte) row {
+	first := r.seek(t, from)
 	for _, m := range [...]*memtable{r.pending.leaving, r.pending.fresh} {
 		if c := m.next(t, from); c != nil && (first.key == nil || bytes.Compare(c.key, first.key) <= 0) {
-			first = *c
+			first = row{key: c.key, stored: c.stored}
 		}
 	}
 	return first
@@ -159,14 +183,14 @@ func (r *rows) first(t statemachine.Table, from []byte) (first change) {
 
 // edits are rows that can be changed: the changes go into the fresh memtable.
 type edits struct {
-	rows
+	*rows
 	sum uint64 // what was added to the sum of all rows
 }
 
 var _ statemachine.Tx = (*edits)(nil)
 
 func (e *edits) Next(t statemachine.Table, from []byte) (key, value []byte) {
-	key, value, passed := e.rows.next(t, from)
+	key, value, passed := e.rows.next(t, nil, from)
 	if passed {
 		e.pending.gone[t].add(from, key)
 	}
@@ -181,8 +205,12 @@ func (e *edits) Put(t statemachine.Table, key, value []byte) {
 func (e *edits) Delete(t statemachine.Table, key []byte) { e.change(t, key, nil) }
 
 func (e *edits) change(t statemachine.Table, key, stored []byte) {
-	old := e.stored(t, key)
-	e.sum += weight(stored) - weight(old)
-	e.pending.fresh.put(t, key, stored, old)
-	e.saw(t, key, stored)
+	old := e.find(t, key)
+	if old.inFile && isPointer(t, old.stored) {
+		p, _ := decodePointer(key, old.stored) // the flush reports a damaged one
+		e.pending.fresh.freed += int(p.length)
+	}
+	e.sum += weight(stored) - weight(old.stored)
+	e.pending.fresh.put(t, key, stored, old.stored)
+	e.saw(t, row{key: key, stored: stored})
 }

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"hash"
 	"io"
+	"maps"
 	"os"
+	"slices"
 
 	"go.etcd.io/bbolt"
 
@@ -36,6 +38,7 @@ const (
 type Snapshot struct {
 	store       *Store
 	tx          *bbolt.Tx
+	unpin       func()
 	index, term uint64
 }
 
@@ -49,7 +52,7 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	if err := s.flush(); err != nil {
 		return nil, err
 	}
-	snap := &Snapshot{store: s}
+	snap := &Snapshot{store: s, unpin: s.segments.pin()}
 	err := guard("snapshot mailbox store", func() (err error) {
 		if snap.tx, err = s.db.begin(false); err != nil {
 			return err
@@ -59,9 +62,7 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 		return err
 	})
 	if err != nil {
-		if snap.tx != nil {
-			snap.Release()
-		}
+		snap.Release()
 		return nil, s.fail(classified("snapshot mailbox store", err))
 	}
 	return snap, nil
@@ -72,7 +73,10 @@ func (s *Snapshot) Applied() (index, term uint64) { return s.index, s.term }
 
 // Release frees the snapshot.
 func (s *Snapshot) Release() {
-	_ = s.tx.Rollback() // a read transaction has nothing to lose; a second release is harmless
+	if s.tx != nil {
+		_ = s.tx.Rollback() // a read transaction has nothing to lose; a second release is harmless
+	}
+	s.unpin()
 }
 
 // Persist writes the snapshot's stream to w. Equal states give equal bytes. Errors: Corrupt (a damaged row),
@@ -81,6 +85,8 @@ func (s *Snapshot) Persist(w io.Writer) error {
 	err := guard("snapshot mailbox store", func() error {
 		out := &snapshotWriter{w: bufio.NewWriterSize(w, 64<<10), sum: sha256.New()}
 		out.write([]byte(snapshotMagic), []byte{snapshotVersion}, u64(s.index), u64(s.term))
+		files := resolver{segments: &s.store.segments}
+		defer files.close()
 		count := uint64(0)
 		for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
 			b := s.tx.Bucket(bucketOf(t))
@@ -89,7 +95,7 @@ func (s *Snapshot) Persist(w io.Writer) error {
 			}
 			c := b.Cursor()
 			for k, stored := c.First(); k != nil && out.err == nil; k, stored = c.Next() {
-				v, err := unseal(t, k, stored)
+				v, err := files.value(t, k, stored)
 				if err != nil {
 					return err
 				}
@@ -136,7 +142,7 @@ func (s *Store) Restore(r io.Reader) error {
 	if err := removeIfThere(next); err != nil {
 		return fault.Wrap(fault.Internal, "restore mailbox store", err)
 	}
-	if err := writeRestored(next, r); err != nil {
+	if err := s.writeRestored(next, r); err != nil {
 		return errors.Join(err, removeIfThere(next))
 	}
 	s.leaving.Store(true)
@@ -163,15 +169,20 @@ func (s *Store) swap(next string) (*database, error) {
 	if err := safefile.Rename(next, s.path); err != nil {
 		return nil, err
 	}
-	return openFile(s.path)
+	return openFile(s.path, &s.segments)
 }
 
-func writeRestored(path string, r io.Reader) (err error) {
-	db, err := openBolt(path, os.O_RDWR)
+func (s *Store) writeRestored(path string, r io.Reader) (err error) {
+	db, err := openBolt(path, os.O_RDWR, &s.segments)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, db.Close()) }()
+	var made []uint32 // segments
+	defer func() {
+		if err = errors.Join(err, db.Close()); err != nil {
+			s.segments.remove(made)
+		}
+	}()
 	if err := initialise(db.DB); err != nil {
 		return err
 	}
@@ -182,32 +193,39 @@ func writeRestored(path string, r io.Reader) (err error) {
 	}
 	at := position{index: index, term: term}
 	for done := false; !done; {
-		err := db.Update(func(tx *bbolt.Tx) error {
-			for size := 0; size < restoreChunk; {
-				t, k, v, err := in.row()
-				if err != nil {
-					return err
-				}
-				if t == 0 {
-					done = true
-					return writeApplied(tx, at)
-				}
-				b := tx.Bucket(bucketOf(t))
-				b.FillPercent = 0.9 // rows come in order
-				stored := seal(t, k, v)
-				if err := b.Put(k, stored); err != nil {
-					return err
-				}
-				at.sum += weight(stored)
-				size += len(k) + len(v)
+		err := db.update(func(w *writer) (err error) {
+			if done, err = in.copyTo(w, &at); err == nil {
+				_, err = w.commit(at)
 			}
-			return nil
+			made = slices.Collect(maps.Keys(w.after))
+			return err
 		})
 		if err != nil {
 			return classified("restore mailbox store", err)
 		}
 	}
 	return nil
+}
+
+// copyTo writes the next rows, and adds them to the sum in at. done: they were the last.
+func (i *snapshotReader) copyTo(w *writer, at *position) (done bool, err error) {
+	for size := 0; size < restoreChunk; {
+		t, k, v, err := i.row()
+		if err != nil || t == 0 {
+			return true, err
+		}
+		stored := seal(t, k, v)
+		b, err := w.table(t)
+		if err == nil {
+			err = w.put(b, t, &change{key: k, stored: stored})
+		}
+		if err != nil {
+			return false, err
+		}
+		at.sum += weight(stored)
+		size += len(k) + len(v)
+	}
+	return false, nil
 }
 
 type snapshotReader struct {

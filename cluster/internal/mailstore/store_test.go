@@ -212,12 +212,12 @@ func TestNewerSchemaIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	_ = s.Close()
-	mailstore.SetSchema(t, filepath.Join(dir, mailstore.FileName), 4)
+	mailstore.SetSchema(t, filepath.Join(dir, mailstore.FileName), 5)
 	_, err := mailstore.Open(dir, mailstore.Options{})
 	if !errors.Is(err, fault.Invalid) || !errors.Is(err, mailstore.ErrNewer) {
 		t.Fatalf("got %v, want invalid: made by a newer version", err)
 	}
-	want := "open mailbox store: schema 4, want at most 3: made by a newer version: upgrade this node"
+	want := "open mailbox store: schema 5, want at most 4: made by a newer version: upgrade this node"
 	if err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}

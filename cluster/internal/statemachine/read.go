@@ -1,7 +1,6 @@
 package statemachine
 
 import (
-	"bytes"
 	"iter"
 
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -170,9 +169,9 @@ func (v *View) living(o owner, namespaces []envelope.Namespace,
 func (v *View) following(o owner, ns envelope.Namespace, after envelope.Seq) envelope.Envelope {
 	prefix := mailKey(o, ns, 0)[:ownerSize+2]
 	for from := mailKey(o, ns, after+1); ; {
-		k, p := v.r.Next(TableMail, from)
+		k, p := v.r.NextIn(TableMail, prefix, from)
 		_, _, seq, ok := splitMailKey(k)
-		if !ok || !bytes.HasPrefix(k, prefix) {
+		if !ok {
 			return envelope.Envelope{}
 		}
 		e, ok := decodeMail(p)

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"sort"
+	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 
@@ -110,8 +111,7 @@ func (m *mailbox) clone() mailbox {
 }
 
 func (m *mailbox) encode() []byte {
-	var b cryptobyte.Builder
-	b.AddBytes(m.owner.key())
+	b := cryptobyte.NewBuilder(m.owner.append(make([]byte, 0, 128+22*len(m.heads))))
 	for _, v := range []uint64{uint64(m.next), m.bytes, m.count} {
 		b.AddUint64(v)
 	}
@@ -203,6 +203,13 @@ func decodeMail(p []byte) (e mail, ok bool) {
 	return e, true
 }
 
+// LifeOf returns how long the envelope in a row of TableMail lives from when it was stored; ends is false if
+// it is permanent.
+func LifeOf(row []byte) (life time.Duration, ends bool) {
+	e, _ := decodeMail(row)
+	return time.Duration(e.expiry-e.storedAt) * time.Millisecond, e.expiry != 0
+}
+
 // size is what the envelope counts for in quotas.
 func (e *mail) size() uint64 { return uint64(len(e.body)) + EntryOverhead }
 
@@ -232,7 +239,7 @@ type dup struct {
 }
 
 func (d dup) encode() []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, 18), uint64(d.seq))
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, 18+spare), uint64(d.seq))
 	b = binary.BigEndian.AppendUint16(b, uint16(d.ns))
 	return binary.BigEndian.AppendUint64(b, uint64(d.until))
 }
@@ -264,7 +271,7 @@ func (s *SlotState) add(digest [32]byte, count int, bytes int64) {
 }
 
 func (s *SlotState) encode() []byte {
-	b := append(make([]byte, 0, 56), s.Digest[:]...)
+	b := append(make([]byte, 0, 56+spare), s.Digest[:]...)
 	b = binary.BigEndian.AppendUint64(b, s.Count)
 	b = binary.BigEndian.AppendUint64(b, s.Bytes)
 	return binary.BigEndian.AppendUint64(b, s.Mailboxes)

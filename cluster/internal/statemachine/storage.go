@@ -40,6 +40,8 @@ type Reader interface {
 	Get(t Table, key []byte) []byte
 	// Next returns the first row whose key is not below from; a nil key: there is none.
 	Next(t Table, from []byte) (key, value []byte)
+	// NextIn is Next among the keys with a prefix: the row behind them, which may be large, is not read.
+	NextIn(t Table, prefix, from []byte) (key, value []byte)
 	// Fail marks the transaction as having met damage: its results are thrown away. A reader that fails by
 	// itself answers as if rows were absent.
 	Fail(err error)

@@ -41,6 +41,14 @@ func (m *Memory) Next(t statemachine.Table, from []byte) (key, value []byte) {
 	return nil, nil
 }
 
+// NextIn implements statemachine.Reader.
+func (m *Memory) NextIn(t statemachine.Table, prefix, from []byte) (key, value []byte) {
+	if key, value = m.Next(t, from); !bytes.HasPrefix(key, prefix) {
+		return nil, nil
+	}
+	return key, value
+}
+
 // Fail implements statemachine.Reader.
 func (m *Memory) Fail(err error) {
 	if m.err == nil {
