@@ -151,13 +151,13 @@ type Config struct {
 	LeaseTimeout     time.Duration // a leader without a majority for this long steps down (1 s)
 	CommitTimeout    time.Duration // how late followers learn what is committed when the log rests (50 ms)
 
-	InFlight        int // entries in flight before commands are coalesced (4)
+	InFlight        int // entries in flight, at most (4)
 	QueueBytes      int // bytes of commands that wait; beyond it Propose answers Limited (32 MiB)
 	WALSegmentBytes int // preallocated size of a log segment (32 MiB; 4 MiB suits tests)
 	CacheBytes      int // newest log entries kept in memory for followers (4 MiB)
 	// log kept behind a snapshot, so that followers catch up without it (32 MiB)
 	RetainBytes   int64
-	SnapshotBytes int64         // take a snapshot when the log has grown by this (64 MiB)
+	SnapshotBytes int64         // take a snapshot when the log has grown by this (64 MiB); see Group.grew
 	SnapshotAge   time.Duration // or when it has grown at all and the last snapshot is this old (1 h)
 	TallyAge      time.Duration // between two tallies (1 min); see Group.Tally
 

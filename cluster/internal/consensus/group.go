@@ -35,19 +35,17 @@ type Group struct {
 	wake       chan raft.Observation // from Raft: leader or state changed
 	crowded    chan struct{}         // from the log: time for a snapshot
 
-	submit sync.Mutex // orders proposals; see fly
-
-	mu      sync.Mutex
-	queue   []*proposal
-	queued  int // bytes in queue
-	flights int
-	closing bool
-	changed chan struct{} // closed and replaced at every change of leader
-	fatal   error
-	unread  error                    // the last committed entry that did not decode
-	unsent  map[raft.ServerID]unsent // whom this replica could not send a snapshot
-	renewed time.Time                // the last snapshot because others had none to compare
-	gone    raft.ServerID            // the leader that was found dead, last; see succession.go
+	mu        sync.Mutex
+	batching  batching
+	due       *time.Timer   // calls launch
+	submitted chan struct{} // closed when Raft has the newest entry; see fly
+	closing   bool
+	changed   chan struct{} // closed and replaced at every change of leader
+	fatal     error
+	unread    error                    // the last committed entry that did not decode
+	unsent    map[raft.ServerID]unsent // whom this replica could not send a snapshot
+	renewed   time.Time                // the last snapshot because others had none to compare
+	gone      raft.ServerID            // the leader that was found dead, last; see succession.go
 	// who led, and what was refused of it; see screen.go
 	watchman watchman
 
@@ -77,6 +75,8 @@ func Open(cfg Config) (*Group, error) {
 		crowded: make(chan struct{}, 1), changed: make(chan struct{}), summed: make(chan struct{}),
 		opened: make(chan struct{}), unsent: make(map[raft.ServerID]unsent)}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
+	g.due, g.submitted = time.AfterFunc(time.Hour, g.launch), g.opened
+	g.due.Stop()
 	if err := g.open(); err != nil {
 		g.cancel()
 		var f *fault.Error
@@ -90,7 +90,7 @@ func Open(cfg Config) (*Group, error) {
 
 func (g *Group) open() (err error) {
 	hlog := newLogger(g.cfg.Logger)
-	if g.log, err = openLog(g.cfg, hlog, g.onFatal, func() { signal(g.crowded) }); err != nil {
+	if g.log, err = openLog(g.cfg, hlog, g.onFatal, g.grew); err != nil {
 		return err
 	}
 	defer func() {
@@ -135,7 +135,8 @@ func (g *Group) open() (err error) {
 		return err
 	}
 	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 30 * g.cfg.CommitTimeout,
-		committed: g.committedIn, calls: g.calls, heir: g.answerHeir, screen: g.screen, sent: g.sentSnapshot})
+		committed: g.committedIn, busy: g.busy, calls: g.calls, heir: g.answerHeir, screen: g.screen,
+		sent: g.sentSnapshot})
 	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, passed: g.passed, captured: g.captured,
 		halted: g.log.isDamaged, tally: g.addUp}
 	g.log.early = g.sendEarly
@@ -417,6 +418,15 @@ func (g *Group) Shorten() {
 	}
 }
 
+// grew asks for a snapshot once the log has grown by as much as the last one has, too: a snapshot writes the
+// whole state, and at fixed distances a large one would be all that the disk does (D. Ongaro, "Consensus:
+// Bridging Theory and Practice", 5.1.2).
+func (g *Group) grew() {
+	if uint64(g.log.grown()) >= g.snaps.newest().Size {
+		signal(g.crowded)
+	}
+}
+
 // roleChanged wakes those who wait on LeaderChanges.
 func (g *Group) roleChanged() {
 	g.mu.Lock()
@@ -476,7 +486,7 @@ func (g *Group) Stats() Stats {
 	s.Applied, _ = g.cfg.FSM.Applied()
 	s.FirstIndex, _ = g.log.FirstIndex()
 	g.mu.Lock()
-	s.Queued = g.queued
+	s.Queued = g.batching.queued
 	g.mu.Unlock()
 	s.Servers, _, _ = g.Servers()
 	return s

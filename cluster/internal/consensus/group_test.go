@@ -108,7 +108,7 @@ func TestProposeRefusesWhatDoesNotFit(t *testing.T) {
 		t.Errorf("largest command: got %v, want it committed", err)
 	}
 	g.mu.Lock()
-	g.queued += MaxCommand
+	g.batching.queued += MaxCommand
 	g.mu.Unlock()
 	if _, err := g.Propose(t.Context(), []byte("one more")); !errors.Is(err, fault.Limited) {
 		t.Errorf("full queue: got %v, want %v", err, fault.Limited)

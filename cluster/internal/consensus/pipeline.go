@@ -58,6 +58,7 @@ type follower struct {
 	noted func(f raft.AppendFuture, took time.Duration) // called with each answer
 	// the last entry that is committed, as the leader of a term knows; false if this replica leads it no longer
 	committed func(term uint64) (uint64, bool)
+	busy      func() bool     // whether further entries follow soon
 	gone      func(*pipeline) // called when it closes
 }
 
@@ -78,7 +79,9 @@ func (p *pipeline) pass() {
 	for refused := false; ; {
 		select {
 		case <-announce.C:
-			p.tasks.Go(p.tellCommitted)
+			if !p.busy() {
+				p.tasks.Go(p.tellCommitted)
+			}
 		case f := <-p.AppendPipeline.Consumer():
 			if refused {
 				continue
@@ -169,6 +172,9 @@ func (p *pipeline) sendEarly(entries []*raft.Log, own *writing) {
 	}
 	req := p.last
 	req.Entries = entries
+	if index, leads := p.committed(req.Term); leads {
+		req.LeaderCommitIndex = index
+	}
 	p.early.Store(&early{&req, own})
 	_, _ = p.send(&req, new(raft.AppendEntriesResponse)) // raft's next message fails, too
 }

@@ -92,6 +92,7 @@ func TestPipelineRepeatsWhatIsNotAnswered(t *testing.T) {
 		knows:     func(time.Time) bool { return true },
 		noted:     func(raft.AppendFuture, time.Duration) {},
 		committed: func(uint64) (uint64, bool) { return 0, false },
+		busy:      func() bool { return false },
 		gone:      func(*pipeline) {},
 	})
 	defer p.Close()

@@ -3,7 +3,8 @@ package consensus
 import (
 	"context"
 	"errors"
-	"fmt"
+	"strconv"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -14,6 +15,7 @@ import (
 // proposal is a command that waits for its entry, and then for its result.
 type proposal struct {
 	command []byte
+	since   time.Time
 	done    chan outcome // buffered
 }
 
@@ -66,96 +68,98 @@ func (g *Group) enqueue(command []byte) (*proposal, error) {
 	if g.cfg.Disk.Room().Level == disk.Out {
 		return nil, disk.ErrFull(op)
 	}
-	p := &proposal{command: command, done: make(chan outcome, 1)}
+	p := &proposal{command: command, since: time.Now(), done: make(chan outcome, 1)}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closing {
 		return nil, fault.Wrap(fault.Unavailable, op, ErrClosed)
 	}
-	if g.queued+len(command) > g.cfg.QueueBytes {
-		return nil, fault.New(fault.Limited, op, "%d bytes are waiting, limit is %d", g.queued,
-			g.cfg.QueueBytes)
+	b := &g.batching
+	if b.queued+len(command) > g.cfg.QueueBytes {
+		return nil, fault.New(fault.Limited, op, "%d bytes are waiting, limit is %d", b.queued, g.cfg.QueueBytes)
 	}
-	g.queue = append(g.queue, p)
-	g.queued += len(command)
-	if g.flights < g.cfg.InFlight {
-		g.flights++
-		g.background.Go(g.fly)
-	}
+	b.queue, b.queued = append(b.queue, p), b.queued+len(command)
+	g.launchLocked()
 	return p, nil
 }
 
-// fly takes what waits, proposes it as one entry, waits for it, and repeats until nothing waits. Up to
-// Config.InFlight of these run at a time; while all are busy the queue grows, and so does the next entry:
-// batches form without a timer, and a lone command never waits.
-func (g *Group) fly() {
-	for {
-		g.submit.Lock() // held over Apply, so that entries are proposed in the order of the queue
-		batch := g.take()
-		if len(batch) == 0 {
-			g.submit.Unlock()
+// launchLocked makes entries of what has waited enough, and sets the timer for the rest.
+func (g *Group) launchLocked() {
+	b := &g.batching
+	for len(b.queue) > 0 && b.flights < g.cfg.InFlight {
+		if delay := b.delay(time.Now()); delay > 0 && !g.closing {
+			g.due.Reset(delay)
 			return
 		}
-		commands := make([][]byte, len(batch))
-		for i, p := range batch {
-			commands[i] = p.command
-		}
-		data, err := encodeEntry(commands)
-		var future raft.ApplyFuture
-		if err == nil {
-			future = g.raft.Apply(data, 0)
-		}
-		g.submit.Unlock()
-		if err == nil {
-			err = future.Error()
-		}
-		if err == nil && g.log.isDamaged() {
-			err = raft.ErrRaftShutdown // committed perhaps, and not applied
-		}
+		batch, before, submitted := b.take(), g.submitted, make(chan struct{})
+		g.submitted = submitted
+		g.background.Go(func() { g.fly(batch, before, submitted) })
+	}
+	g.due.Stop()
+}
+
+// launch is what the timer does.
+func (g *Group) launch() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.launchLocked()
+}
+
+// fly proposes commands as one entry and hands out their results. Raft gets it once before is closed, and then
+// submitted is: so entries have the order of the queue.
+func (g *Group) fly(batch []*proposal, before <-chan struct{}, submitted chan<- struct{}) {
+	began := time.Now()
+	commands := make([][]byte, len(batch))
+	for i, p := range batch {
+		commands[i] = p.command
+	}
+	data, err := encodeEntry(commands)
+	<-before
+	var future raft.ApplyFuture
+	if err == nil {
+		future = g.raft.Apply(data, 0)
+	}
+	close(submitted)
+	var results []any
+	if err == nil {
+		results, err = g.resultsOf(future, len(batch))
+	}
+	g.mu.Lock()
+	g.batching.landed(len(batch), began, time.Now())
+	g.launchLocked()
+	g.mu.Unlock()
+	for i, p := range batch {
 		if err != nil {
-			err = g.classify("propose to", err)
-			for _, p := range batch {
-				p.done <- outcome{err: err}
-			}
-			continue
-		}
-		g.entries.Add(1)
-		g.commands.Add(uint64(len(batch)))
-		results, ok := future.Response().([]any)
-		for i, p := range batch {
-			if !ok || len(results) != len(batch) {
-				p.done <- outcome{err: fault.New(fault.Internal, g.op("propose to"),
-					"%d results for %d commands", len(results), len(batch))}
-				continue
-			}
+			p.done <- outcome{err: err}
+		} else {
 			p.done <- outcome{result: results[i]}
 		}
 	}
 }
 
-// take removes from the queue what fits into one entry. With an empty queue it ends the caller's flight.
-func (g *Group) take() []*proposal {
+// resultsOf waits for an entry of so many commands.
+func (g *Group) resultsOf(future raft.ApplyFuture, commands int) ([]any, error) {
+	err := future.Error()
+	if err == nil && g.log.isDamaged() {
+		err = raft.ErrRaftShutdown // committed perhaps, and not applied
+	}
+	if err != nil {
+		return nil, g.classify("propose to", err)
+	}
+	g.entries.Add(1)
+	g.commands.Add(uint64(commands))
+	results, _ := future.Response().([]any)
+	if len(results) != commands {
+		return nil, fault.New(fault.Internal, g.op("propose to"), "%d results for %d commands", len(results), commands)
+	}
+	return results, nil
+}
+
+// busy reports whether an entry will follow within maxDelay.
+func (g *Group) busy() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	n, size := 0, entryOverhead
-	for n < len(g.queue) && n < MaxCommands {
-		size += commandOverhead + len(g.queue[n].command)
-		if size > MaxEntry {
-			break
-		}
-		n++
-	}
-	if n == 0 {
-		g.queue = nil
-		g.flights--
-		return nil
-	}
-	batch := g.queue[:n:n]
-	g.queue = g.queue[n:]
-	for _, p := range batch {
-		g.queued -= len(p.command)
-	}
-	return batch
+	return len(g.batching.queue) > 0
 }
 
 // classify turns an error of Raft into one that says what the caller can do.
@@ -179,4 +183,6 @@ func (g *Group) classify(verb string, err error) error {
 	return e
 }
 
-func (g *Group) op(verb string) string { return fmt.Sprintf("%s group %d", verb, g.cfg.Group) }
+func (g *Group) op(verb string) string {
+	return verb + " group " + strconv.FormatUint(uint64(g.cfg.Group), 10)
+}

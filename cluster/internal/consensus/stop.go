@@ -40,6 +40,7 @@ func (g *Group) refuse() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closing = true
+	g.launchLocked()
 }
 
 // halt stops everything and waits for it. Nothing may be written any more, and no peer is heard.

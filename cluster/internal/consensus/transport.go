@@ -47,6 +47,7 @@ type filters struct {
 	calls *founding
 	// the last committed entry, as the leader of a term knows; false if this replica leads it no longer
 	committed func(term uint64) (uint64, bool)
+	busy      func() bool // whether further entries follow soon
 	// nil, or an answer of nil: Raft answers
 	heir func(*raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse
 	// why a call is refused; nil: everything is taken
@@ -265,6 +266,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID,
 			t.paces.note(id, f.Request(), f.Response(), took)
 		},
 		committed: t.committed,
+		busy:      t.busy,
 		gone: func(p *pipeline) {
 			t.mu.Lock()
 			defer t.mu.Unlock()

@@ -1,0 +1,65 @@
+package consensus
+
+import "time"
+
+// An entry costs each replica a sync and some messages, far more than a command in it. So commands that come
+// side by side wait for each other, and one that comes alone waits for nothing (group commit; PostgreSQL's
+// commit_delay and commit_siblings do the same with fixed numbers).
+const (
+	// maxDelay is the longest that a command waits, for others or for the entry before it, unless
+	// Config.InFlight entries are under way.
+	maxDelay = 12 * time.Millisecond
+	// minCrowd is how many commands must have been there at a time for the next ones to wait for each other.
+	minCrowd = 3
+	// enoughBytes of commands cost more than their entry, and wait for nothing.
+	enoughBytes = 128 << 10
+)
+
+// batching decides when the commands that wait become an entry. It reads no clock.
+type batching struct {
+	queue   []*proposal
+	queued  int // bytes in queue
+	flights int // entries under way
+
+	crowd int       // commands that were there when the last entry was applied, its own included
+	until time.Time // as many are waited for
+}
+
+// delay returns how much longer the queue, which is not empty, should wait; 0: no longer.
+func (b *batching) delay(now time.Time) time.Duration {
+	left := b.queue[0].since.Add(maxDelay).Sub(now)
+	switch {
+	case b.queued >= enoughBytes || len(b.queue) >= MaxCommands:
+		return 0
+	case b.flights > 0:
+		return max(left, 0)
+	case b.crowd < minCrowd || len(b.queue) >= b.crowd:
+		return 0
+	}
+	return max(min(left, b.until.Sub(now)), 0)
+}
+
+// take removes from the queue what fits into one entry.
+func (b *batching) take() []*proposal {
+	n, size := 0, entryOverhead
+	for n < len(b.queue) && n < MaxCommands {
+		if size += commandOverhead + len(b.queue[n].command); size > MaxEntry {
+			break
+		}
+		b.queued -= len(b.queue[n].command)
+		n++
+	}
+	batch := b.queue[:n:n]
+	if b.queue = b.queue[n:]; len(b.queue) == 0 {
+		b.queue = nil
+	}
+	b.flights++
+	return batch
+}
+
+// landed notes the end of an entry of so many commands. The longer it took, the busier are processors and disks,
+// and the more is gained by waiting.
+func (b *batching) landed(commands int, began, now time.Time) {
+	b.flights--
+	b.crowd, b.until = commands+len(b.queue), now.Add(3*now.Sub(began))
+}
