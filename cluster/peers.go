@@ -139,6 +139,21 @@ func (n *Node) DialPeer(_ context.Context, id ident.NodeID) (grpc.ClientConnInte
 	return n.peers.get(id)
 }
 
+// DialLink makes a link of circuits to another node. Errors: Unavailable, Denied.
+func (n *Node) DialLink(ctx context.Context, id ident.NodeID) (net.Conn, error) {
+	n.mu.Lock()
+	listener := n.listener
+	n.mu.Unlock()
+	if listener == nil {
+		return nil, fault.New(fault.Unavailable, "dial node "+id.Short(), "this node is not running")
+	}
+	addr, err := n.addrOf(id)
+	if err != nil {
+		return nil, err
+	}
+	return listener.DialLink(ctx, n.peers.dialer, addr, id)
+}
+
 func (n *Node) peer(id ident.NodeID) (wire.Peer, error) {
 	c, err := n.peers.get(id)
 	return wire.Peer{Conn: c}, err

@@ -28,9 +28,9 @@ func (r *Router) RegisterClient(s grpc.ServiceRegistrar) {
 }
 
 // RegisterPeer serves circuits on the peer listener: hops 2 to 4.
-func (r *Router) RegisterPeer(s grpc.ServiceRegistrar) {
-	cellstream.Register(s, func(ctx context.Context, st cellstream.Stream) error {
-		r.serve(ctx, st, entry{})
-		return errEnded
-	})
+func (r *Router) RegisterPeer(s grpc.ServiceRegistrar) { cellstream.Register(s, r.servePeer) }
+
+func (r *Router) servePeer(ctx context.Context, s cellstream.Stream) error {
+	r.serve(ctx, s, entry{})
+	return errEnded
 }

@@ -124,6 +124,16 @@ func (n *testNet) start(i int, change func(int, *Config)) {
 			return conns[id], nil
 		},
 	}
+	cfg.DialLink = func(_ context.Context, id ident.NodeID) (net.Conn, error) {
+		for _, m := range n.nodes {
+			if m.id == id {
+				own, other := net.Pipe()
+				m.router.TakeLink(node.id, other)
+				return own, nil
+			}
+		}
+		return nil, errors.New("unknown node")
+	}
 	if change != nil {
 		change(i, &cfg)
 	}

@@ -117,6 +117,11 @@ func (r *Router) dial(ctx context.Context, node ident.NodeID) (cellstream.Stream
 	if node == r.cfg.Self {
 		return r.handover(ctx), nil
 	}
+	if link := r.linkTo(node); link != nil {
+		if s, err := link.Open(ctx); err == nil {
+			return s, nil
+		}
+	}
 	cc, err := r.cfg.DialPeer(ctx, node)
 	if err != nil {
 		return nil, err

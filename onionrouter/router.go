@@ -3,8 +3,8 @@
 //
 // New checks a Config and loads onion keys and the replay set from disk; Run rotates the keys and ends every
 // circuit when its context ends; RegisterClient and RegisterPeer put the one gRPC method (a bidirectional
-// stream of raw cells, see internal/cellstream) on the two listeners. The node publishes what OnionKeys
-// returns in the directory.
+// stream of raw cells, see internal/cellstream) on the two listeners, and TakeLink gets the connections that
+// circuits between nodes share. The node publishes what OnionKeys returns in the directory.
 //
 // A relay keeps no log of circuits. Whatever goes wrong with one, its neighbours see the same: the stream
 // ends with one constant status. Only the client learns more, from a cell or a CREATED sealed for it. Formats
@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"runtime"
 	"sync"
@@ -58,6 +59,9 @@ type Config struct {
 	// DialPeer returns the connection to another node's peer listener; it is shared and never closed here.
 	DialPeer func(ctx context.Context, node ident.NodeID) (grpc.ClientConnInterface, error)
 
+	// DialLink makes a connection whose other end goes to the other node's TakeLink. Nil: none is made.
+	DialLink func(ctx context.Context, node ident.NodeID) (net.Conn, error)
+
 	NoRelay bool // hops 1 to 3 are refused: the node is a storage end only
 
 	Now    func() time.Time // nil: time.Now; the time that buckets and periods are counted on
@@ -78,9 +82,10 @@ type Router struct {
 	keys   *keyring
 	replay *replaySet
 	limits limits
+	links  *links
 	crypto chan struct{} // a share of the CPU: who opens create packets holds one
 
-	running sync.WaitGroup // circuits
+	running sync.WaitGroup // circuits and links
 	mu      sync.Mutex
 	live    map[*circuit]struct{}
 	closed  bool
@@ -116,7 +121,7 @@ func New(cfg Config) (*Router, error) {
 	}
 	return &Router{
 		cfg: cfg, keys: keys, replay: replay,
-		limits: newLimits(),
+		limits: newLimits(), links: newLinks(),
 		crypto: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 		live:   map[*circuit]struct{}{},
 	}, nil
@@ -157,9 +162,20 @@ func (r *Router) stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true
+	r.links.stop()
 	for c := range r.live {
 		c.cancel()
 	}
+}
+
+// spawn runs f until Run ends; false: it has.
+func (r *Router) spawn(f func()) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.closed {
+		r.running.Go(f)
+	}
+	return !r.closed
 }
 
 // inUse returns the newest period not later than now of which the directory lists a key of this node; 0 if

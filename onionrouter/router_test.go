@@ -32,7 +32,7 @@ func TestSizesAreConstantOnAllLinks(t *testing.T) {
 
 func checkSizes(t *testing.T, class onion.Class, want ...int) {
 	t.Helper()
-	n := startNet(t, 4, nil)
+	n := startNet(t, 4, func(_ int, c *Config) { c.DialLink = nil }) // it is gRPC that tells the sizes
 	p := n.params(0, 1, 2, 3)
 	p.Class = class
 	c, _, err := n.create(p, 0)

@@ -1,5 +1,6 @@
-// Package cellstream carries the frames of a circuit over gRPC: one bidirectional stream per circuit and
-// link, method /starling.v1.Onion/Circuit, whose messages are raw bytes without any encoding around them.
+// Package cellstream carries the frames of a circuit from one hop to the next, as a Stream. Between nodes all
+// streams share a Link. A client has a bidirectional gRPC stream for each circuit, method
+// /starling.v1.Onion/Circuit, whose messages are raw bytes without any encoding around them.
 //
 // Frames live in pooled buffers of the sizes that circuits use. Recv hands a buffer to its caller; Send takes
 // one over, also when it fails. One goroutine may send while another receives. A blocking Send is the only

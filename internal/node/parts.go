@@ -56,7 +56,7 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 		return nil, err
 	}
 	p.peer = rpc.NewPeerListener(n.faults.Listen(peer), rpc.PeerConfig{Identity: p.cluster.Identity(),
-		Trust: p.cluster.Trust, Logger: n.log})
+		Trust: p.cluster.Trust, Link: p.router.TakeLink, Logger: n.log})
 	client, err := n.listen("clients", n.cfg.Listen.Client)
 	if err != nil {
 		return nil, err
@@ -85,6 +85,7 @@ func (n *Node) routerConfig(c *cluster.Node) onionrouter.Config {
 		Dir:       filepath.Join(n.cfg.DataDir, "onion"),
 		Directory: &view{cluster: c},
 		DialPeer:  c.DialPeer,
+		DialLink:  c.DialLink,
 		Now:       c.Now,
 		NoRelay:   n.cfg.roles()&directory.RoleRelay == 0,
 		Logger:    n.log,

@@ -54,7 +54,11 @@ func (d *PeerDialer) GRPC(want ident.NodeID, resolve func() (addr string,
 		if err != nil {
 			return nil, err
 		}
-		return dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoGRPC))
+		c, err := dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoGRPC))
+		if err != nil {
+			return nil, err
+		}
+		return coalesce(c), nil
 	})
 }
 

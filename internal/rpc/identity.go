@@ -18,6 +18,7 @@ import (
 const (
 	protoGRPC = "h2"
 	protoRaft = "starling-raft/1"
+	protoLink = "starling-link/1"
 )
 
 // Identity is a node's key and the certificate it presents on both listeners.

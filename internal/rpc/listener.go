@@ -49,6 +49,8 @@ type PeerConfig struct {
 	Identity *Identity
 	Trust    func(ident.NodeID) Trust // asked in each handshake and for each call; must not block
 	Logger   *slog.Logger             // nil discards
+	// Link takes over a connection that a Member has made with DialLink, and must not block. Nil: they are refused.
+	Link func(ident.NodeID, net.Conn)
 }
 
 func orDiscard(log *slog.Logger) *slog.Logger {
@@ -147,11 +149,15 @@ func (p *PeerListener) Recheck() {
 func (p *PeerListener) handshake(ctx context.Context, raw net.Conn) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
+	protos := []string{protoGRPC, protoRaft}
+	if p.cfg.Link != nil {
+		protos = append(protos, protoLink)
+	}
 	conn := tls.Server(raw, &tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{p.cfg.Identity.cert},
 		ClientAuth:   tls.RequireAnyClientCert,
-		NextProtos:   []string{protoGRPC, protoRaft},
+		NextProtos:   protos,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			id, err := peerID(&s)
 			if err != nil {
@@ -160,7 +166,7 @@ func (p *PeerListener) handshake(ctx context.Context, raw net.Conn) {
 			switch trust := p.cfg.Trust(id); {
 			case trust == Stranger:
 				return fault.New(fault.Denied, "accept peer", "node %s is not of the cluster", id.Short())
-			case trust != Member && s.NegotiatedProtocol == protoRaft:
+			case trust != Member && s.NegotiatedProtocol != protoGRPC:
 				return fault.New(fault.Denied, "accept peer", "node %s is not a member yet", id.Short())
 			}
 			return nil
@@ -176,22 +182,55 @@ func (p *PeerListener) handshake(ctx context.Context, raw net.Conn) {
 		_ = conn.Close()
 		return
 	}
-	pc := &peerConn{Conn: conn, id: id, owner: p, trust: p.cfg.Trust(id)}
-	p.mu.Lock()
-	p.conns[pc] = struct{}{}
-	p.mu.Unlock()
-	queue := p.grpc
-	if state.NegotiatedProtocol == protoRaft {
-		queue = p.raft
+	pc, trust := p.track(conn, id)
+	taken := false
+	switch state.NegotiatedProtocol {
+	case protoRaft:
+		taken = p.raft.put(pc)
+	case protoLink:
+		if taken = trust == Member; taken {
+			p.cfg.Link(id, coalesce(pc))
+		}
+	default:
+		taken = p.grpc.put(pc)
 	}
-	if !queue.put(pc) {
+	if !taken {
 		_ = pc.Close()
 	}
 }
 
+// track has a connection closed by Close and Recheck. To a listener that is closed everybody is a Stranger.
+func (p *PeerListener) track(c net.Conn, id ident.NodeID) (*peerConn, Trust) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	pc := &peerConn{Conn: c, id: id, owner: p}
+	if !p.grpc.isClosed() {
+		pc.trust = p.cfg.Trust(id)
+	}
+	p.conns[pc] = struct{}{}
+	return pc, pc.trust
+}
+
+// DialLink makes a link to the node want at addr. That node opens circuits on it too, so it ends as those do
+// that were accepted: with the listener, and with the node's membership. Errors: Unavailable (also a node that
+// has no links), Denied.
+func (p *PeerListener) DialLink(ctx context.Context, d *PeerDialer, addr string,
+	want ident.NodeID) (net.Conn, error) {
+	c, err := dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoLink))
+	if err != nil {
+		return nil, err
+	}
+	pc, trust := p.track(c, want)
+	if trust != Member {
+		_ = pc.Close()
+		return nil, fault.New(fault.Denied, "dial "+addr, "node %s is not a member", want.Short())
+	}
+	return coalesce(pc), nil
+}
+
 // peerConn is an authenticated connection of a peer.
 type peerConn struct {
-	*tls.Conn
+	net.Conn
 	id    ident.NodeID
 	owner *PeerListener
 	trust Trust // the highest so far; PeerListener.mu guards it
@@ -230,7 +269,7 @@ func (authInfo) AuthType() string { return "starling-pin" }
 type established struct{}
 
 func (established) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return c, infoOf(c), nil
+	return coalesce(c), infoOf(c), nil
 }
 
 func (established) ClientHandshake(_ context.Context, _ string,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -98,6 +99,8 @@ func startPeer(t *testing.T) *peerFixture {
 	f.listener = NewPeerListener(l, PeerConfig{Identity: f.server, Trust: func(id ident.NodeID) Trust {
 		v, _ := f.trust.LoadOrStore(id, Stranger)
 		return v.(Trust)
+	}, Link: func(_ ident.NodeID, c net.Conn) {
+		go func() { defer c.Close(); _, _ = io.Copy(c, c) }()
 	}, Logger: slog.New(slog.NewTextHandler(&f.log, nil))})
 	pb.RegisterNodesServer(f.listener.Server(), f.failing)
 	pb.RegisterDirectoriesServer(f.listener.Server(), f.failing)
@@ -344,5 +347,39 @@ func TestRaftConnectionsAreForMembers(t *testing.T) {
 	f.listener.Recheck()
 	if _, err := c.Read(make([]byte, 1)); err == nil {
 		t.Error("the connection of a removed node stays open")
+	}
+}
+
+func TestLinksAreForMembersWhoeverDialed(t *testing.T) {
+	from, to := startPeer(t), startPeer(t) // both have the same key
+	id := to.server.ID
+	dial := func() net.Conn {
+		c, err := from.listener.DialLink(t.Context(), NewPeerDialer(from.server, nil), to.listener.Addr().String(), id)
+		if err != nil {
+			return nil
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+	works := func(c net.Conn) bool {
+		if c == nil {
+			return false
+		}
+		_, _ = c.Write([]byte{1})
+		_, err := c.Read(make([]byte, 1))
+		return err == nil
+	}
+	for name, end := range map[string]*peerFixture{"who dialed": from, "who accepted": to} {
+		from.trust.Store(id, Member)
+		to.trust.Store(id, Member)
+		c := dial()
+		if !works(c) {
+			t.Fatal("members have no link")
+		}
+		end.trust.Store(id, Applicant)
+		end.listener.Recheck()
+		if works(c) || works(dial()) {
+			t.Errorf("%s has a link with a node that was removed", name)
+		}
 	}
 }

@@ -178,13 +178,18 @@ func (c *testCluster) start(n *testNode) {
 			return through{cc, c, n, id}, err
 		},
 	}
+	if _, measured := c.t.(*testing.B); measured { // tests come between nodes in DialPeer
+		cfg.DialLink = func(ctx context.Context, id ident.NodeID) (net.Conn, error) {
+			return n.peers.DialLink(ctx, dialer, c.node(id).peer, id)
+		}
+	}
 	if !n.idle {
 		cfg.Storage = saying{storage{c.boxes, n.id}, c, n}
 	}
 	if n.router, err = onionrouter.New(cfg); err != nil {
 		c.t.Fatal(err)
 	}
-	n.peers = rpc.NewPeerListener(peer, rpc.PeerConfig{Identity: identity,
+	n.peers = rpc.NewPeerListener(peer, rpc.PeerConfig{Identity: identity, Link: n.router.TakeLink,
 		Trust: func(ident.NodeID) rpc.Trust { return rpc.Member }})
 	n.guests = rpc.NewClientListener(client, rpc.ClientConfig{Identity: identity})
 	n.router.RegisterPeer(n.peers.Server())

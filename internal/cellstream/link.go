@@ -1,0 +1,269 @@
+package cellstream
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// On a link: stream u64 | kind u8 | number u24 | of a frame: so many bytes. See docs/formats.md, section 2.
+const (
+	headerSize = 8 + 1 + 3
+
+	kindOpen   = 1
+	kindFrame  = 2
+	kindCredit = 3 // number: bytes that may be sent again
+	kindEnd    = 4
+	kindPing   = 5 // of no stream
+
+	// theirs is set in the number of a stream that the other end opened. Each end counts its own, so the bit
+	// flips on the way.
+	theirs = 1 << 63
+)
+
+const (
+	window     = 64 << 10 // bytes that a stream may send beyond what its receiver has taken
+	maxStreams = 1 << 18  // of a link, when the other end opens one more
+
+	pingEvery = 5 * time.Second
+	silence   = 15 * time.Second // after which a link has ended, as it has if it takes nothing for as long
+)
+
+var errEnded = fault.New(fault.Unavailable, "use link", "the stream has ended")
+
+// Link carries the streams of all circuits between two nodes on one connection, whichever of them opened a
+// stream: so whatever waits for a node can leave in one write. A stream that is not read holds up no other.
+type Link struct {
+	conn    net.Conn
+	writing Lock
+	out     []byte // under writing
+
+	mu      sync.Mutex
+	streams map[uint64]*linkStream // nil: the link has ended
+	last    uint64                 // that this end opened
+}
+
+// NewLink takes over a connection, and starts nothing.
+func NewLink(conn net.Conn) *Link {
+	return &Link{conn: conn, writing: NewLock(), streams: make(map[uint64]*linkStream)}
+}
+
+// Run hands the streams that the other end opens to serve, until the connection or ctx ends. It closes the
+// connection, and returns why once all streams are served. Errors: Invalid (the other end breaks the protocol),
+// those of the connection.
+func (l *Link) Run(ctx context.Context, serve Handler) error {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer l.endAll()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	tasks.Go(func() { <-ctx.Done(); _ = l.conn.Close() })
+	tasks.Go(func() { l.ping(ctx) })
+	in := bufio.NewReaderSize(impatient{l.conn}, 32<<10)
+	for {
+		s, err := l.read(in)
+		if err != nil {
+			return err
+		}
+		if s != nil {
+			var served context.Context
+			served, s.cancel = context.WithCancel(ctx)
+			tasks.Go(func() {
+				defer s.close()
+				_ = serve(served, s) // all streams end alike
+			})
+		}
+	}
+}
+
+// impatient reads with a deadline.
+type impatient struct{ conn net.Conn }
+
+func (r impatient) Read(p []byte) (int, error) {
+	_ = r.conn.SetReadDeadline(time.Now().Add(silence)) // then Read fails, too
+	return r.conn.Read(p)
+}
+
+func (l *Link) ping(ctx context.Context) {
+	tick := time.NewTicker(pingEvery)
+	defer tick.Stop()
+	for {
+		_ = l.conn.SetWriteDeadline(time.Now().Add(silence))
+		select {
+		case <-tick.C:
+			_ = l.write(0, kindPing, 0, nil)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// read takes one message, and waits for nothing but its bytes. It returns the stream that it opens, if any.
+func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
+	const op = "read link"
+	head, err := in.Peek(headerSize)
+	if err != nil {
+		return nil, err
+	}
+	id, kind, n := binary.BigEndian.Uint64(head)^theirs, head[8], int(binary.BigEndian.Uint32(head[8:])&(1<<24-1))
+	_, _ = in.Discard(headerSize)
+	var f Frame
+	if kind == kindFrame {
+		if n > MaxFrame {
+			return nil, fault.New(fault.Invalid, op, "frame has %d bytes, want at most %d", n, MaxFrame)
+		}
+		f = Get(n)
+		if _, err := io.ReadFull(in, *f); err != nil {
+			return nil, err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch s := l.streams[id]; {
+	case kind == kindOpen && s == nil && id&theirs != 0 && len(l.streams) < maxStreams:
+		return l.addLocked(id), nil
+	case kind == kindPing:
+	case kind < kindFrame || kind > kindEnd:
+		return nil, fault.New(fault.Invalid, op, "message of kind %d for stream %x is out of place", kind, id)
+	case s == nil: // it crossed this end's kindEnd
+		Put(f)
+	case kind == kindEnd:
+		s.endLocked()
+	case kind == kindCredit:
+		s.credit = min(s.credit+n, window)
+		s.changed.Broadcast()
+	case s.unpaid+cost(f) > window:
+		return nil, fault.New(fault.Invalid, op, "stream %x sends more than %d bytes ahead", id, window)
+	default:
+		s.frames, s.unpaid = append(s.frames, f), s.unpaid+cost(f)
+		s.changed.Broadcast()
+	}
+	return nil, nil
+}
+
+// cost is what a frame takes of the window: no buffer is smaller than a cell.
+func cost(f Frame) int { return max(len(*f), msgSize) }
+
+// write sends one message. If it fails the link ends.
+func (l *Link) write(id uint64, kind uint8, n int, frame []byte) error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.out = binary.BigEndian.AppendUint64(l.out[:0], id)
+	l.out = append(binary.BigEndian.AppendUint32(l.out, uint32(kind)<<24|uint32(n)), frame...)
+	if _, err := l.conn.Write(l.out); err != nil {
+		_ = l.conn.Close()
+		return errEnded
+	}
+	return nil
+}
+
+// Open starts a circuit's stream to the other end. Cancelling ctx ends it. Errors: Unavailable.
+func (l *Link) Open(ctx context.Context) (Stream, error) {
+	l.mu.Lock()
+	if l.streams == nil {
+		l.mu.Unlock()
+		return nil, errEnded
+	}
+	l.last++
+	s := l.addLocked(l.last)
+	l.mu.Unlock()
+	if err := l.write(s.id, kindOpen, 0, nil); err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, s.close)
+	return s, nil
+}
+
+func (l *Link) addLocked(id uint64) *linkStream {
+	s := &linkStream{link: l, id: id, credit: window, cancel: func() {}}
+	s.changed.L = &l.mu
+	l.streams[id] = s
+	return s
+}
+
+func (l *Link) endAll() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.streams {
+		s.endLocked()
+	}
+	l.streams = nil
+}
+
+// linkStream is one end of a stream on a Link.
+type linkStream struct {
+	link   *Link
+	id     uint64
+	cancel context.CancelFunc // of who serves it
+
+	changed sync.Cond // of those below, which Link.mu guards
+	frames  []Frame   // that came and are not taken
+	unpaid  int       // cost of what came since it was given back as credit
+	taken   int       // the part of it that Recv has returned
+	credit  int       // what may be sent
+	ended   bool
+}
+
+func (s *linkStream) Send(f Frame) error {
+	defer Put(f)
+	s.link.mu.Lock()
+	for s.credit < cost(f) && !s.ended {
+		s.changed.Wait()
+	}
+	s.credit -= cost(f)
+	ended := s.ended
+	s.link.mu.Unlock()
+	if ended {
+		return errEnded
+	}
+	return s.link.write(s.id, kindFrame, len(*f), *f)
+}
+
+// Recv returns what was sent before the end, too.
+func (s *linkStream) Recv() (Frame, error) {
+	s.link.mu.Lock()
+	for len(s.frames) == 0 && !s.ended {
+		s.changed.Wait()
+	}
+	if len(s.frames) == 0 {
+		s.link.mu.Unlock()
+		return nil, errEnded
+	}
+	f, back := s.frames[0], 0
+	s.frames = slices.Delete(s.frames, 0, 1)
+	if s.taken += cost(f); s.taken >= window/4 && !s.ended {
+		back, s.taken, s.unpaid = s.taken, 0, s.unpaid-s.taken
+	}
+	s.link.mu.Unlock()
+	if back > 0 {
+		_ = s.link.write(s.id, kindCredit, back, nil) // the next Recv fails
+	}
+	return f, nil
+}
+
+// close ends the stream at this end, and tells the other.
+func (s *linkStream) close() {
+	s.link.mu.Lock()
+	open := !s.ended
+	if open {
+		s.endLocked()
+	}
+	s.link.mu.Unlock()
+	if open {
+		_ = s.link.write(s.id, kindEnd, 0, nil) // or all streams end
+	}
+}
+
+func (s *linkStream) endLocked() {
+	delete(s.link.streams, s.id)
+	s.ended = true
+	s.changed.Broadcast()
+	s.cancel()
+}

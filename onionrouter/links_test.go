@@ -1,0 +1,42 @@
+package onionrouter
+
+import (
+	"context"
+	"errors"
+	"net"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/onionrouter/onion"
+)
+
+func TestCircuitsShareALinkInBothDirections(t *testing.T) {
+	n := startNet(t, 2, func(_ int, c *Config) {
+		c.DialLink = nil
+		c.DialPeer = func(context.Context, ident.NodeID) (grpc.ClientConnInterface, error) {
+			return nil, errors.New("there is only the link")
+		}
+	})
+	a, b := net.Pipe()
+	n.nodes[0].router.TakeLink(n.nodes[1].id, a)
+	n.nodes[1].router.TakeLink(n.nodes[0].id, b)
+	for _, c := range []*rawClient{n.mustCreate(0, 1, 0, 1), n.mustCreate(1, 0, 1, 0)} {
+		c.message(onion.Req, 1, make([]byte, 100_000))
+		c.hearMessage()
+	}
+}
+
+func TestNodeWithoutLinksIsReachedAllTheSame(t *testing.T) {
+	for name, dial := range map[string]func(context.Context, ident.NodeID) (net.Conn, error){
+		"refused": func(context.Context, ident.NodeID) (net.Conn, error) { return nil, errors.New("no") },
+		"slow":    func(ctx context.Context, _ ident.NodeID) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := startNet(t, 4, func(_ int, c *Config) { c.DialLink = dial }).mustCreate(0, 1, 2, 3)
+			c.message(onion.Req, 1, nil)
+			c.hearMessage()
+		})
+	}
+}
