@@ -240,6 +240,27 @@ func TestKickedAndInvitedWhileAwayComesBack(t *testing.T) {
 	})
 }
 
+// A device whose nodes are slow to answer may be sure of a removal only when the account is back.
+func TestLateNewsOfARemovalDoesNotEndTheNextStay(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		mailbox, err := bob.core.MailboxOf(id.Key())
+		ok(t, "mailbox", err)
+		slow := &worker{c: bob.Groups, id: id, mailbox: mailbox}
+		old, err := slow.course(slow.memberCourse)
+		ok(t, "keys", err)
+		ok(t, "remove", alice.Remove(patient(t), id, Remove, bob.id()))
+		bob.in(t, id, "removed", status(Removed))
+		log, err := slow.fetchLog(patient(t), seedKey{old.key}, 0, 0)
+		ok(t, "read log", err)
+		alice.add(t, id, bob)
+		bob.in(t, id, "Bob is back", status(Joined))
+		ok(t, "end", slow.end(log[len(log)-1], Removed))
+		ok(t, "say", bob.sayAtOnce(patient(t), id, nil))
+	})
+}
+
 func TestWhoIsBannedStaysOut(t *testing.T) {
 	testenv.Slow(t)
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {

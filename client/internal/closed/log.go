@@ -317,11 +317,19 @@ func (w *worker) commitTo(tx *store.Tx, a *core.Batch, g *group, e envelope.Enve
 	return nil, tx.Err()
 }
 
-// end erases the keys of the group: the account was removed, had left, or has to return.
+// beyond reports whether the state has a commit behind it.
+func (g *group) beyond(commit envelope.Envelope) bool {
+	c, err := envelope.DecodeCommit(commit.Body)
+	index, _ := g.state.Head()
+	return err == nil && c.Index <= index
+}
+
+// end erases the keys of the group: by the commit e the account was removed, had left, or has to return. To find
+// that out takes several requests. Meanwhile another device may have said so, and the next stay have begun.
 func (w *worker) end(e envelope.Envelope, how Status) error {
 	err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
 		g, err := w.c.get(tx, w.id)
-		if err != nil || g.state == nil {
+		if err != nil || g.state == nil || g.beyond(e) {
 			return err
 		}
 		if g.Leaving {
