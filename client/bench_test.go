@@ -3,6 +3,8 @@ package client_test
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -73,4 +75,74 @@ func BenchmarkQueue(b *testing.B) {
 		leaving += time.Since(start)
 	}
 	b.ReportMetric(float64(n*b.N)/leaving.Seconds(), "messages/s")
+}
+
+// BenchmarkWaiting measures how long a device that comes online takes to fetch, open and store 1,000 messages of
+// 1 KiB, from the opening of its profile on.
+func BenchmarkWaiting(b *testing.B) {
+	const n = 1_000
+	cluster := swarmtest.Start(b, node.EmbeddedConfig{NoOps: true})
+	alice, _ := create(b, cluster, "Alice")
+	bob, _ := create(b, cluster, "Bob")
+	befriend(b, alice, bob)
+	for round := 0; b.Loop(); round++ {
+		b.StopTimer()
+		bob.stop()
+		var text string
+		var last client.Sent
+		var err error
+		for i := range n {
+			text = fmt.Sprint(strings.Repeat("kilobyte", 127), round*n+i)
+			last, err = alice.Send(b.Context(), bob.id(), client.Outgoing{Text: text})
+			must(b, err)
+		}
+		_, err = alice.Wait(patient(b), last.ID, client.StateStored)
+		must(b, err)
+		alice.stop() // what she does with receipts would take the same processors
+		b.StartTimer()
+		bob = bob.reopen(b)
+		bob.message(b, text)
+		b.StopTimer()
+		alice = alice.reopen(b)
+		b.StartTimer()
+	}
+}
+
+// BenchmarkGrowth measures what a command does first, in profiles of several sizes with all mail unread: each
+// thing in a profile that was just opened, so that no page is cached.
+func BenchmarkGrowth(b *testing.B) {
+	cluster := swarmtest.Start(b, node.EmbeddedConfig{NoOps: true})
+	for _, size := range []struct{ conversations, messages int }{{50, 100}, {50, 100_000}, {5_000, 100_000}} {
+		b.Run(fmt.Sprintf("conversations=%d/messages=%d", size.conversations, size.messages), func(b *testing.B) {
+			ctx, cfg := b.Context(), config(b, cluster, "large")
+			c, _, err := client.Create(ctx, cfg, "Alice")
+			must(b, err)
+			must(b, c.Seed(size.conversations, size.conversations, size.messages))
+			all, err := c.Conversations(ctx)
+			must(b, errors.Join(err, c.Close()))
+			steps := map[string]func() (any, error){
+				"list":     func() (any, error) { return c.Conversations(ctx) },
+				"contacts": func() (any, error) { return c.Contacts(ctx) },
+				"log": func() (any, error) {
+					return c.Messages(ctx, client.Filter{Conversation: all[0].ID, Newest: true, Limit: 20})
+				},
+			}
+			took := map[string][]time.Duration{}
+			for b.Loop() {
+				for name, step := range steps {
+					began := time.Now()
+					c, err = client.Open(cfg)
+					must(b, err)
+					open := time.Now()
+					_, err := step()
+					took["open"], took[name] = append(took["open"], open.Sub(began)), append(took[name], time.Since(open))
+					must(b, errors.Join(err, c.Close()))
+				}
+			}
+			for name, times := range took {
+				slices.Sort(times)
+				b.ReportMetric(times[len(times)/2].Seconds()*1000, name+"-ms")
+			}
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package account
 
 import (
+	"bytes"
 	"crypto/ecdh"
 	"crypto/ed25519"
 	"crypto/hpke"
@@ -104,6 +105,11 @@ type deviceKey struct{ signKey }
 type dhKey struct {
 	private.Redacted
 	key *ecdh.PrivateKey
+
+	// The last exchange: the next message is mostly of the same conversation. It tells nothing that key does not,
+	// and goes with it.
+	peer   [32]byte
+	shared *secret
 }
 
 func newDHKey(b [32]byte) dhKey {
@@ -121,11 +127,18 @@ func (k *dhKey) public() (p [32]byte) {
 
 // exchange fails for peers that have no point of large order.
 func (k *dhKey) exchange(peer [32]byte) ([]byte, error) {
+	if k.shared != nil && k.peer == peer {
+		return bytes.Clone(k.shared.b[:]), nil
+	}
 	p, err := ecdh.X25519().NewPublicKey(peer[:])
 	if err != nil {
 		return nil, err
 	}
-	return k.key.ECDH(p)
+	shared, err := k.key.ECDH(p)
+	if err == nil {
+		k.peer, k.shared = peer, &secret{b: [32]byte(shared)}
+	}
+	return shared, err
 }
 
 // boxKey is an X-Wing key: kem_{g,d} opens messages, dk a slot of a device group, vault_sk wraps.

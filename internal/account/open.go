@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -47,23 +48,66 @@ type opened struct {
 // Errors: fault.NotFound no key of this device opens it; fault.Unauthenticated the sender's authentication is
 // wrong: drop it; fault.Corrupt malformed, inside or outside.
 func (s *State) Open(e envelope.Envelope, chainOf func(ident.AccountID) *Chain) (*Incoming, error) {
+	return s.Finish(s.Trial(e), chainOf)
+}
+
+// Trial is Open in three steps, for many envelopes: State.Trial finds the keys, Decrypt does most of the work
+// and needs no State, so that many can run side by side, and State.Finish does the rest.
+type Trial struct {
+	private.Redacted
+	envelope envelope.Envelope
+	untried  []opened // with their keys, the likeliest first
+	opened   *opened  // nil: not yet, or no key opens it
+	plain    []byte
+	err      error
+}
+
+// Trial begins to open an inbox envelope.
+func (s *State) Trial(e envelope.Envelope) *Trial {
+	t := &Trial{envelope: e}
 	if len(e.Body) < minBlob || len(e.Body) > MaxBlob || e.Body[0] != blobVersion {
-		return nil, fault.New(fault.Corrupt, "open message", "no blob of this version")
+		t.err = fault.New(fault.Corrupt, "open message", "no blob of this version")
+		return t
 	}
 	for _, v := range s.candidates(e) {
-		keys, ok := s.dayKeys(v)
-		if !ok {
-			continue
-		}
-		o, err := s.trialOpen(e.Body, v, keys)
-		if err != nil {
-			return nil, err
-		}
-		if o != nil {
-			return s.authenticate(o, chainOf)
+		if keys, ok := s.dayKeys(v); ok {
+			t.untried = append(t.untried, opened{keys: keys, version: v, info: messageInfo(s.account, v),
+				enc: e.Body[1 : 1+kemEncSize]})
 		}
 	}
-	return nil, fault.New(fault.NotFound, "open message", "no key opens envelope %d", e.Seq)
+	return t
+}
+
+// Decrypt tries the keys, unless it has.
+func (t *Trial) Decrypt() {
+	for ; len(t.untried) > 0 && t.opened == nil; t.untried = t.untried[1:] {
+		o := &t.untried[0]
+		r, err := hpke.NewRecipient(o.enc, o.keys.kem.key, hpke.HKDFSHA256(), hpke.ChaCha20Poly1305(), o.info)
+		if err == nil {
+			t.plain, err = r.Open([]byte{blobVersion}, t.envelope.Body[1+kemEncSize:])
+		}
+		if err != nil {
+			continue // the usual outcome of a trial with another day's key
+		}
+		t.opened = o
+		if o.export, err = r.Export(labelMessageExport, 32); err != nil {
+			t.err = fault.Wrap(fault.Internal, "open message", err)
+		}
+	}
+}
+
+// Finish ends a Trial, and decrypts if nobody has. Errors: those of Open.
+func (s *State) Finish(t *Trial, chainOf func(ident.AccountID) *Chain) (*Incoming, error) {
+	switch t.Decrypt(); {
+	case t.err != nil:
+		return nil, t.err
+	case t.opened == nil:
+		return nil, fault.New(fault.NotFound, "open message", "no key opens envelope %d", t.envelope.Seq)
+	}
+	if err := s.decode(t.opened, t.plain); err != nil {
+		return nil, err
+	}
+	return s.authenticate(t.opened, chainOf)
 }
 
 // candidates lists the day keys that the envelope can be sealed to, the likeliest first: the generation
@@ -86,23 +130,6 @@ func (s *State) candidates(e envelope.Envelope) []DayVersion {
 		}
 	}
 	return out
-}
-
-// trialOpen returns nil without an error if the keys do not open the blob.
-func (s *State) trialOpen(blob []byte, v DayVersion, keys *dayKeys) (*opened, error) {
-	o := &opened{keys: keys, version: v, info: messageInfo(s.account, v), enc: blob[1 : 1+kemEncSize]}
-	r, err := hpke.NewRecipient(o.enc, keys.kem.key, hpke.HKDFSHA256(), hpke.ChaCha20Poly1305(), o.info)
-	if err != nil {
-		return nil, nil //nolint:nilerr // an encapsulation that does not parse opens with no key
-	}
-	plain, err := r.Open([]byte{blobVersion}, blob[1+kemEncSize:])
-	if err != nil {
-		return nil, nil //nolint:nilerr // the usual outcome of a trial with another day's key
-	}
-	if o.export, err = r.Export(labelMessageExport, 32); err != nil {
-		return nil, fault.Wrap(fault.Internal, "open message", err)
-	}
-	return o, s.decode(o, plain)
 }
 
 // decode reads a plaintext. What is inside a valid AEAD may still come from anybody: it is as foreign as any

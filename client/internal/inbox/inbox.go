@@ -223,16 +223,6 @@ func (c *Inbox) takeCert(ctx context.Context, e envelope.Envelope) error {
 	})
 }
 
-// opened is one envelope after decryption.
-type opened struct {
-	env  envelope.Envelope
-	in   *account.Incoming // of the inbox
-	kind account.CopyKind  // of a copy
-	copy []byte
-	doc  []byte // of a delta
-	err  error
-}
-
 // takeStretch opens envelopes and applies them in one transaction, publishing what happened right after it.
 func (c *Inbox) takeStretch(ctx context.Context, envs []envelope.Envelope) error {
 	if len(envs) == 0 {
@@ -245,10 +235,13 @@ func (c *Inbox) takeStretch(ctx context.Context, envs []envelope.Envelope) error
 		if e.Seq <= cursor {
 			continue // a resumed subscription may repeat what was under way
 		}
-		all = append(all, c.open(e))
+		all = append(all, opened{env: e})
 	}
 	if len(all) == 0 {
 		return nil
+	}
+	if err := c.open(all); err != nil {
+		return &core.StoreError{Cause: err}
 	}
 	c.lookAhead(ctx, all)
 	return c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
@@ -263,51 +256,6 @@ func (c *Inbox) takeStretch(ctx context.Context, envs []envelope.Envelope) error
 		c.took(tx, envs)
 		return c.queueReceipts(tx, a)
 	})
-}
-
-// open decrypts one envelope.
-func (c *Inbox) open(e envelope.Envelope) opened {
-	o := opened{env: e}
-	switch {
-	case e.Namespace == envelope.Inbox:
-		o.err = c.core.View(func(tx *store.Tx) (err error) {
-			o.in, err = c.openInbox(tx, e, nil)
-			return err
-		})
-	case e.Namespace == envelope.Sync:
-		c.core.Keys.Read(func(s *account.State) {
-			doc, err := s.OpenDocument(e.Body)
-			if err == nil {
-				o.doc = doc
-				return
-			}
-			// Documents alone are permanent, but what is permanent a storage node says.
-			if o.kind, o.copy, o.err = s.OpenCopy(e.Body); o.err != nil && e.Expiry == 0 {
-				o.err = err
-			}
-		})
-	}
-	return o
-}
-
-// openInbox decrypts a message. chain is what is known of its sender's certificates; nil: what the store has.
-func (c *Inbox) openInbox(tx *store.Tx, e envelope.Envelope, chain *account.Chain) (in *account.Incoming,
-	err error) {
-	// The sender's name is inside of the envelope, so chains are looked up from within Open; the store's lock
-	// comes before the keyring's everywhere.
-	c.core.Keys.Read(func(s *account.State) {
-		in, err = s.Open(e, func(id ident.AccountID) *account.Chain {
-			if chain != nil {
-				return chain
-			}
-			p, perr := c.people.Get(tx, id)
-			if perr != nil {
-				return nil
-			}
-			return p.Certs
-		})
-	})
-	return in, err
 }
 
 // comesWithin is how long what a storage node has may take to come.

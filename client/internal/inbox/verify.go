@@ -165,7 +165,7 @@ func (c *Inbox) settle(tx *store.Tx, a *core.Batch, id ident.AccountID, chain *a
 			continue
 		}
 		o := opened{env: e}
-		o.in, o.err = c.openInbox(tx, e, chain)
+		c.core.Keys.Read(func(s *account.State) { o.in, o.err = s.Open(e, c.chains(tx, chain)) })
 		switch {
 		case fault.KindOf(o.err) == fault.NotFound:
 			tx.KeepClaimText(e.Seq)

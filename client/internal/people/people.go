@@ -189,7 +189,7 @@ func (c *People) Name(tx *store.Tx, id ident.AccountID) string {
 	if nick, ok := c.core.Docs.Get(devicesync.ContactNick, string(id[:])); ok && len(nick) > 0 {
 		return naming.Clean(string(nick))
 	}
-	if p, err := c.Get(tx, id); err == nil && p.Name != "" {
+	if p := tx.Peer(id); p.Name != "" { // Get would derive the mailbox and check the certificates
 		return p.Name
 	}
 	name, _ := c.core.Docs.Get(devicesync.ContactName, string(id[:]))

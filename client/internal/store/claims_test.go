@@ -58,7 +58,9 @@ func TestOldConversationsLoseWhatNobodyProved(t *testing.T) {
 			"INDEX messages_with_files", "TABLE claims", "TABLE sent_files", "TABLE sent_file_uses",
 			"TABLE pictures", "TABLE events", "TABLE consumers", "TABLE aside",
 			"INDEX outbox_to_leave", "INDEX outbox_of_message", "INDEX messages_with_timer",
-			"TRIGGER messages_text_update", "TRIGGER messages_text_delete", "TABLE messages_text_upto"} {
+			"TRIGGER messages_text_update", "TRIGGER messages_text_delete", "TABLE messages_text_upto",
+			"TRIGGER message_counts_insert", "TRIGGER message_counts_delete", "TRIGGER message_counts_update",
+			"TABLE message_counts"} {
 			tx.Exec("DROP " + later)
 		}
 		for _, later := range []string{"messages DROP COLUMN placed", "history_chunks DROP COLUMN files",

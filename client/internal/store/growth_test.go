@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/ncruces/go-sqlite3"
+	"pgregory.net/rapid"
+
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -68,4 +70,45 @@ func BenchmarkConversations(b *testing.B) {
 			}))
 		}
 	})
+}
+
+func TestUnreadCountsFollowEveryChange(t *testing.T) {
+	db := fresh(t)
+	place := rapid.SampledFrom([]envelope.Seq{0, 1, 4095, 4096, 4097, 8192, 1 << 41})
+	rapid.Check(t, func(rt *rapid.T) {
+		must(t, db.UpdateLazy(func(tx *Tx) error {
+			flag := func(name string) bool { return rapid.IntRange(0, 3).Draw(rt, name) == 3 }
+			m := newMessage(1, "text")
+			m.Conversation, m.MailboxSeq = "05", place.Draw(rt, "place")
+			m.Mine, m.Notice, m.Mentioned = flag("mine"), flag("notice"), flag("mentioned")
+			tx.AddMessage(m)
+			m.Deleted, m.MailboxSeq = flag("deleted"), place.Draw(rt, "later place")
+			tx.SaveMessage(m)
+			tx.SetPlace(m)
+			tx.SetMentioned(m.Seq, flag("mentioned after an edit"))
+			if flag("another goes") {
+				tx.Exec("DELETE FROM messages WHERE seq = (SELECT min(seq) FROM messages)")
+			}
+			all, err := tx.Messages(Query{})
+			read, unread, mentions := place.Draw(rt, "read up to"), 0, 0
+			for _, m := range all {
+				if !m.Mine && !m.Notice && !m.Deleted && m.MailboxSeq > read {
+					if unread++; m.Mentioned {
+						mentions++
+					}
+				}
+			}
+			if got, _ := tx.Conversation("05", read); got.Unread != unread || got.Mentions != mentions {
+				rt.Errorf("got %d unread with %d mentions, want %d with %d", got.Unread, got.Mentions, unread, mentions)
+			}
+			return err
+		}))
+	})
+	must(t, db.Update(func(tx *Tx) error {
+		tx.Exec("DELETE FROM messages")
+		if n := tx.Exec("DELETE FROM message_counts"); n > 0 {
+			t.Errorf("%d counts tell of a conversation that is gone", n)
+		}
+		return nil
+	}))
 }

@@ -118,16 +118,14 @@ func (m *markFile) load() (mark, error) {
 
 // save keeps a mark. Where it cannot be kept the one before stays, which demands less.
 func (m *markFile) save(now mark) {
+	b := now.encode(m.key)
 	if m.f == nil {
 		f, err := os.OpenFile(m.path, os.O_CREATE|os.O_RDWR, 0o600)
 		if err != nil {
 			return
 		}
 		m.f = f
-	}
-	b := now.encode(m.key)
-	if info, err := m.f.Stat(); err == nil && info.Size() > int64(len(b)) {
-		_ = m.f.Truncate(0)
+		_ = f.Truncate(int64(len(b))) // a damaged one may be longer
 	}
 	_, _ = m.f.WriteAt(b, 0)
 }

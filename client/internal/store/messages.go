@@ -345,12 +345,3 @@ func (tx *Tx) Conversation(id string, readUpTo envelope.Seq) (out ConversationRo
 	tx.countUnread(&out, readUpTo)
 	return out, true
 }
-
-func (tx *Tx) countUnread(r *ConversationRow, readUpTo envelope.Seq) {
-	tx.Query("SELECT count(*), coalesce(sum(mentioned), 0) FROM messages WHERE conversation = ? "+
-		"AND mine = 0 AND mailbox_seq > ? AND deleted = 0 AND notice = 0",
-		[]any{r.ID, readUpTo}, func(s *sqlite3.Stmt) bool {
-			r.Unread, r.Mentions = s.ColumnInt(0), s.ColumnInt(1)
-			return false
-		})
-}

@@ -106,14 +106,15 @@ func (tx *Tx) CountMessages() (n int) {
 	return n
 }
 
-// contentsOf returns the version of a database and the tables whose rows make it: indices and the words to
-// search are made of them.
+// contentsOf returns the version of a database and the tables whose rows make it: indices, counts and the
+// words to search are made of them.
 func contentsOf(c *sqlite3.Conn) (version int, names []string, err error) {
 	if err := registerSearch(c); err != nil {
 		return 0, nil, err
 	}
 	s, _, err := c.Prepare("SELECT name, (SELECT user_version FROM pragma_user_version) FROM sqlite_schema " +
-		"WHERE type = 'table' AND name NOT LIKE 'messages\\_text%' ESCAPE '\\' ORDER BY name")
+		"WHERE type = 'table' AND name NOT LIKE 'messages\\_text%' ESCAPE '\\' AND name <> 'message_counts' " +
+		"ORDER BY name")
 	if err != nil {
 		return 0, nil, err
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
-const schemaVersion = 19
+const schemaVersion = 20
 
 // schema makes the tables of a new profile at once, and says what they are for. Whoever changes it adds a
 // migration that does the same for older ones.
@@ -22,7 +22,7 @@ var schema string
 // migrations[v] leads from version v to v+1.
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
-	schema19}
+	schema19, messageCounts}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -328,7 +328,7 @@ func (db *DB) migrate(version, want int) error {
 	}
 	script := strings.Join(migrations[version:want], "")
 	if version == 0 && want == schemaVersion {
-		script = schema // SQLite reads all tables again after most migrations
+		script = schema + messageCounts // SQLite reads all tables again after most migrations
 	}
 	// One transaction for all: a new profile waits for the disk once.
 	if err := db.conn.Exec(fmt.Sprintf("BEGIN IMMEDIATE;%sPRAGMA user_version=%d;COMMIT;", script,

@@ -48,7 +48,7 @@ CREATE INDEX messages_placed ON messages (placed, mailbox_seq, id);
 CREATE INDEX messages_placed_in ON messages (conversation, placed, mailbox_seq, id);
 CREATE INDEX messages_with_files ON messages (placed, mailbox_seq, id)
   WHERE octet_length(body) > octet_length(text) + 64; -- mayHaveFiles
--- To count unread messages without reading them.
+-- To count unread messages without reading them, with the table message_counts of unread.go.
 CREATE INDEX messages_by_mailbox ON messages (conversation, mailbox_seq, deleted, notice, mentioned)
   WHERE mine = 0;
 CREATE INDEX messages_with_timer ON messages (conversation, mailbox_seq)

@@ -1,0 +1,49 @@
+package store
+
+import (
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/starling-swarm/starling/internal/envelope"
+)
+
+// messageCounts keeps how many messages of others a conversation has in each block of 4,096 numbers of its
+// mailbox. How far it was read is in the documents and changes on any device, so the counts do not depend on it.
+// Triggers keep them, whoever writes messages; a damaged database is copied without them.
+const messageCounts = `
+CREATE TABLE message_counts (
+  conversation TEXT NOT NULL, block INTEGER NOT NULL, messages INTEGER NOT NULL, mentions INTEGER NOT NULL,
+  PRIMARY KEY (conversation, block)
+) WITHOUT ROWID;
+INSERT INTO message_counts SELECT conversation, mailbox_seq >> 12, count(*), sum(mentioned) FROM messages
+  WHERE mine = 0 AND deleted = 0 AND notice = 0 GROUP BY 1, 2;
+CREATE TRIGGER message_counts_insert AFTER INSERT ON messages BEGIN` + countNew + `END;
+CREATE TRIGGER message_counts_delete AFTER DELETE ON messages BEGIN` + uncountOld + `END;
+CREATE TRIGGER message_counts_update AFTER UPDATE OF mailbox_seq, deleted, mentioned ON messages
+  WHEN (old.mailbox_seq, old.deleted, old.mentioned) <> (new.mailbox_seq, new.deleted, new.mentioned)
+  BEGIN` + uncountOld + countNew + `END;
+`
+
+const countNew = `
+  INSERT INTO message_counts SELECT new.conversation, new.mailbox_seq >> 12, 1, new.mentioned
+    WHERE new.mine = 0 AND new.deleted = 0 AND new.notice = 0
+    ON CONFLICT DO UPDATE SET messages = messages + 1, mentions = mentions + excluded.mentions;
+`
+
+const uncountOld = `
+  UPDATE message_counts SET messages = messages - 1, mentions = mentions - old.mentioned
+    WHERE conversation = old.conversation AND block = old.mailbox_seq >> 12
+    AND old.mine = 0 AND old.deleted = 0 AND old.notice = 0;
+  DELETE FROM message_counts WHERE conversation = old.conversation AND block = old.mailbox_seq >> 12
+    AND messages = 0;
+`
+
+// countUnread counts the rest of the block in which a conversation was read last, and adds the blocks behind it.
+func (tx *Tx) countUnread(r *ConversationRow, readUpTo envelope.Seq) {
+	tx.Query("SELECT count(*), sum(mentioned) FROM messages WHERE conversation = ?1 AND mine = 0 "+
+		"AND mailbox_seq > ?2 AND mailbox_seq <= (?2 | 4095) AND deleted = 0 AND notice = 0 UNION ALL "+
+		"SELECT sum(messages), sum(mentions) FROM message_counts WHERE conversation = ?1 AND block > (?2 >> 12)",
+		[]any{r.ID, readUpTo}, func(s *sqlite3.Stmt) bool {
+			r.Unread, r.Mentions = r.Unread+s.ColumnInt(0), r.Mentions+s.ColumnInt(1)
+			return true
+		})
+}
