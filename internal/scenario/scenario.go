@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net"
 	"os"
 	"slices"
 	"time"
@@ -35,7 +36,8 @@ type Config struct {
 	Devices int    // of the account, 2 or more
 	Seed    uint64 // of everything that is random in the scenario itself
 	Logger  *slog.Logger
-	Pause   time.Duration // before every change that is measured
+	Dial    func(ctx context.Context, addr string) (net.Conn, error) // of all devices; nil: TCP
+	Pause   time.Duration                                            // before every change that is measured
 
 	Contacts int // in the largest address book; 0: 20,000
 	File     int // bytes of the largest file; 0: 25 MB

@@ -63,7 +63,7 @@ type device struct {
 func (s *stage) config(label string) client.Config {
 	s.made++
 	return client.Config{Dir: filepath.Join(s.dir, fmt.Sprintf("%d-%s", s.made, label)),
-		Cluster: s.cfg.Cluster, Label: label, Logger: s.cfg.Logger}
+		Cluster: s.cfg.Cluster, Label: label, Logger: s.cfg.Logger, Dial: s.cfg.Dial}
 }
 
 // enter runs an opened client.

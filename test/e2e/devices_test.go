@@ -1,145 +1,118 @@
 package e2e
 
 import (
-	"context"
-	"runtime"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/scenario"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-// TestScenarios plays the list of sessionctl e2e on one cluster: with two devices, and with three.
+// Most of what a scenario does is to wait for delays that are there on purpose. So the list is played on sockets
+// once, and in fake time otherwise.
+
+// TestScenarios plays the list of sessionctl e2e: with two devices on sockets, and with three.
 func TestScenarios(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
-	c := scenarioCluster(t)
 	all := slices.DeleteFunc(scenario.All(), func(s scenario.Scenario) bool { return s.Fixed })
-	t.Run("two devices", func(t *testing.T) { playTogether(t, c, all, 2) })
-	t.Run("three devices", func(t *testing.T) { playTogether(t, c, all, 3) })
+	t.Run("two devices", func(t *testing.T) {
+		t.Parallel()
+		c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: nodes, NoOps: true})
+		report(t, play(t, all, together, scenario.Config{Cluster: c.ClusterFile(), Devices: 2}))
+	})
+	t.Run("three devices", func(t *testing.T) { playInFakeTime(t, all, 3, nil) })
 }
 
 // TestGroupScenarios plays what people do in groups: each play has six devices of its own.
 func TestGroupScenarios(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	c := scenarioCluster(t)
-	playTogether(t, c, slices.DeleteFunc(scenario.All(), func(s scenario.Scenario) bool { return !s.Fixed }),
-		2)
+	playInFakeTime(t, slices.DeleteFunc(scenario.All(), func(s scenario.Scenario) bool { return !s.Fixed }), 2, nil)
 }
 
 // TestGroupScenariosWhileLeadersDie breaks what the group's mailbox rests on in the middle: its leader dies,
 // or is cut off.
 func TestGroupScenariosWhileLeadersDie(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
-	c := scenarioCluster(t)
-	for _, how := range []struct {
-		name    string
-		disturb scenario.Disturb
-	}{{"dies", scenario.KillLeader(c)}, {"is cut off", scenario.CutLeader(c)}} {
-		for _, name := range []string{"group-talk", "group-two-admins", "group-kill-in-rekey",
-			"group-public"} {
-			s, ok := scenario.Find(name)
-			if !ok {
-				t.Fatalf("no scenario is called %s", name)
-			}
-			t.Run(name+" while the leader "+how.name, func(t *testing.T) {
-				report(t, scenario.Play(t.Context(), s, scenarioConfig(t, c, 2, how.disturb)))
-			})
-		}
-	}
+	all := find(t, "group-talk", "group-two-admins", "group-kill-in-rekey", "group-public")
+	t.Run("dies", func(t *testing.T) { playInFakeTime(t, all, 2, scenario.KillLeader) })
+	t.Run("is cut off", func(t *testing.T) { playInFakeTime(t, all, 2, scenario.CutLeader) })
 }
 
 // TestScenariosWhileLeadersDie kills the node that leads the account's swarm in the middle, and moves its
 // leadership.
 func TestScenariosWhileLeadersDie(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	c := scenarioCluster(t)
-	for _, name := range []string{"link-by-code", "link-by-phrase", "restore-and-return", "revoke", "petname",
-		"read", "both-offline", "kill-in-push", "file"} {
+	playInFakeTime(t, find(t, "link-by-code", "link-by-phrase", "restore-and-return", "revoke", "petname", "read",
+		"both-offline", "kill-in-push", "file"), 2, scenario.KillLeader)
+}
+
+func find(t *testing.T, names ...string) (all []scenario.Scenario) {
+	t.Helper()
+	for _, name := range names {
 		s, ok := scenario.Find(name)
 		if !ok {
 			t.Fatalf("no scenario is called %s", name)
 		}
-		t.Run(name, func(t *testing.T) {
-			report(t, scenario.Play(t.Context(), s, scenarioConfig(t, c, 2, scenario.KillLeader(c))))
-		})
+		all = append(all, s)
 	}
+	return all
 }
 
-// scenarioCluster is a cluster for scenarios that ends with the test.
-func scenarioCluster(t *testing.T) *node.Embedded {
-	t.Helper()
-	swarmtest.Full(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	c, err := node.StartEmbedded(ctx, node.EmbeddedConfig{Name: "e2e", Nodes: nodes,
-		Dir: t.TempDir(), NoOps: true})
-	if err != nil {
-		t.Fatalf("start cluster: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Errorf("close cluster: %v", err)
+// together is how many scenarios are under way at a time on a cluster that none of them disturbs.
+const together = 6
+
+// playInFakeTime plays scenarios on one cluster. disturb may be nil.
+func playInFakeTime(t *testing.T, all []scenario.Scenario, devices int,
+	disturb func(*node.Embedded) scenario.Disturb) {
+	testenv.Slow(t)
+	var results []scenario.Result
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: nodes}, func(t *testing.T, w *swarmtest.World) {
+		w.Net.Shape(memnet.Quality{Delay: 2 * time.Millisecond}, "devices") // so that what follows is later
+		cfg, atOnce := scenario.Config{Cluster: w.ClusterFile(), Dial: w.Dialer("devices"), Devices: devices}, together
+		if disturb != nil {
+			cfg.Disturb, atOnce = disturb(w.Embedded), 1
 		}
+		results = play(t, all, atOnce, cfg)
 	})
-	return c
+	report(t, results)
 }
 
-func scenarioConfig(t *testing.T, c *node.Embedded, devices int, d scenario.Disturb) scenario.Config {
-	cfg := scenario.Config{Cluster: c.ClusterFile(), Dir: t.TempDir(), Devices: devices, Seed: 1,
-		Contacts: 500, Disturb: d}
-	if d == nil {
+// play plays so many scenarios at a time, the heavy ones first.
+func play(t *testing.T, all []scenario.Scenario, atOnce int, cfg scenario.Config) []scenario.Result {
+	cfg.Dir, cfg.Seed, cfg.Contacts = t.TempDir(), 1, 500
+	if cfg.Disturb == nil {
 		cfg.File = 1 << 20
 	}
-	return cfg
-}
-
-// together is how many scenarios are under way at a time: most of what they do is to wait for delays that are
-// there on purpose.
-var together = 2 * runtime.GOMAXPROCS(0)
-
-// playTogether plays scenarios side by side, those that take longest first.
-func playTogether(t *testing.T, c *node.Embedded, all []scenario.Scenario, devices int) {
-	rank := func(s scenario.Scenario) int {
-		switch {
-		case s.Name == "group-restored": // its only device waits a minute before it asks the admins
-			return 0
-		case s.Heavy:
-			return 1
-		}
-		return 2
-	}
-	slices.SortStableFunc(all, func(a, b scenario.Scenario) int { return rank(a) - rank(b) })
-	results, next := make(chan scenario.Result, len(all)), make(chan scenario.Scenario, len(all))
-	for _, s := range all {
-		next <- s
-	}
-	close(next)
-	for range together {
-		cfg := scenarioConfig(t, c, devices, nil)
-		go func() {
-			for s := range next {
-				results <- scenario.Play(t.Context(), s, cfg)
+	results, places := make([]scenario.Result, len(all)), make(chan struct{}, atOnce)
+	var playing sync.WaitGroup
+	for _, heavy := range []bool{true, false} {
+		for i, s := range all {
+			if s.Heavy != heavy {
+				continue
 			}
-		}()
+			places <- struct{}{}
+			playing.Go(func() {
+				defer func() { <-places }()
+				results[i] = scenario.Play(t.Context(), s, cfg)
+			})
+		}
 	}
-	for range all {
-		r := <-results
-		t.Run(r.Name, func(t *testing.T) { report(t, r) })
-	}
+	playing.Wait()
+	return results
 }
 
-func report(t *testing.T, r scenario.Result) {
-	t.Helper()
-	if r.Err != nil {
-		t.Error(r.Err)
+func report(t *testing.T, results []scenario.Result) {
+	for _, r := range results {
+		t.Run(r.Name, func(t *testing.T) {
+			if r.Err != nil {
+				t.Error(r.Err)
+			}
+			t.Logf("took %s; %d changes converged, p50 %s, p95 %s %s", r.Took.Round(time.Millisecond), len(r.Times),
+				r.Percentile(0.5).Round(time.Millisecond), r.Percentile(0.95).Round(time.Millisecond), r.Note)
+		})
 	}
-	t.Logf("took %s; %d changes converged, p50 %s, p95 %s %s", r.Took.Round(time.Millisecond), len(r.Times),
-		r.Percentile(0.5).Round(time.Millisecond), r.Percentile(0.95).Round(time.Millisecond), r.Note)
 }
