@@ -163,11 +163,11 @@ func (n *Node) do(ctx context.Context, tag [32]byte, raw []byte) ([]byte, error)
 	}
 }
 
-// has reports whether the directory still has a mailbox in this swarm.
+// has reports whether the directory still has a mailbox in this swarm, and this node among its replicas.
 func (r *replica) has(m ident.MailboxID) bool {
 	d, _ := r.n.view.current()
 	w, ok := d.SwarmOf(m)
-	return ok && w.ID == r.id
+	return ok && w.ID == r.id && slices.Contains(w.Replicas, r.n.id)
 }
 
 // errElsewhere is the answer of a swarm that does not have a slot, or not yet. It says that nothing was done,
