@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -102,6 +103,11 @@ func (v *view) version() uint64 {
 // adopt takes over a newer directory, or newer signers, once the signatures are checked and it is on disk.
 // What is older or equal is ignored.
 func (v *view) adopt(signed *directory.Signed) error {
+	// Every version comes from several signers, and again with each further signature.
+	if _, have := v.current(); have != nil && bytes.Equal(have.Body, signed.Body) &&
+		v.file.Newest(signed.Sets).Number <= v.file.Newest(have.Sets).Number {
+		return nil
+	}
 	d, err := v.file.Verify(signed)
 	if err != nil {
 		return err
