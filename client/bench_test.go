@@ -77,8 +77,8 @@ func BenchmarkQueue(b *testing.B) {
 	b.ReportMetric(float64(n*b.N)/leaving.Seconds(), "messages/s")
 }
 
-// BenchmarkWaiting measures how long a device that comes online takes to fetch, open and store 1,000 messages of
-// 1 KiB, from the opening of its profile on.
+// BenchmarkWaiting measures how long a device that comes online takes to fetch, open and store 1,000 messages
+// of 1 KiB, from the opening of its profile on.
 func BenchmarkWaiting(b *testing.B) {
 	const n = 1_000
 	cluster := swarmtest.Start(b, node.EmbeddedConfig{NoOps: true})

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // patience bounds every wait of these tests; nothing is expected to take that long.
@@ -37,7 +37,7 @@ var one struct {
 }
 
 func TestMain(m *testing.M) {
-	swarmtest.SideBySide(4)
+	testenv.SideBySide(4)
 	code := m.Run()
 	if one.Cluster != nil {
 		if err := one.Close(); err != nil {

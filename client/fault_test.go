@@ -19,6 +19,7 @@ import (
 // TestNodesThatCrashLoseNoMessage crashes one node after the other under a stream of messages.
 func TestNodesThatCrashLoseNoMessage(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	cluster := swarmtest.Start(t, node.EmbeddedConfig{NoOps: true})
 	alice, _ := create(t, cluster, "Alice")
 	bob, _ := create(t, cluster, "Bob")

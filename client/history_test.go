@@ -231,6 +231,7 @@ func TestHistoryIsDeclinedAndSentLater(t *testing.T) {
 
 func TestHistoryLargerThanItsMailbox(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	cluster := swarmtest.Start(t, node.EmbeddedConfig{NoOps: true, QuotaBytes: 1 << 20})
 	net := &tapped{}
 	cfg := config(t, cluster, "alice-1")

@@ -107,6 +107,7 @@ func (l *liar) begin(now time.Time, group func([]byte) []byte) {
 // every device that is left and on a new one.
 func TestDeviceThatLiesIsRemovedAndForgotten(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, lie := range map[string]func(l *liar, about ident.AccountID){
 		"deltas": func(l *liar, about ident.AccountID) {
 			for _, r := range l.documents(about) {

@@ -27,6 +27,7 @@ type stored struct {
 // store began lies before it.
 func TestHistoryUnderFaultsIsLinear(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 5, 5)
 	stable := c.nodes[:2] // these serve the clients; any node may lead
 	var boxes []*mailbox

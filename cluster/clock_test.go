@@ -63,6 +63,7 @@ func (n *testNode) clockProblems(t *testing.T) (out []string) {
 // Whoever's clock is wrong, by however much: every store is accepted, no message ends early, and once all
 // clocks are right again it is at once as if nothing had been.
 func TestWrongClocks(t *testing.T) {
+	t.Parallel()
 	const day = 24 * time.Hour
 	offsets := []time.Duration{time.Minute, -time.Minute, 2 * time.Hour, -2 * time.Hour, 2 * day, -2 * day,
 		365 * day, -365 * day}

@@ -78,6 +78,7 @@ func (c *damagedCluster) heal(t *testing.T) {
 
 func TestReplicasThatAreGoneAreRebuilt(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, gone := range map[string][]string{
 		"all swarms":    {"swarms"},
 		"one swarm":     {"swarms/2"},
@@ -105,6 +106,7 @@ func TestReplicasThatAreGoneAreRebuilt(t *testing.T) {
 
 func TestDamagedStoresAreMadeAnew(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, harm := range map[string]func(b []byte) []byte{
 		"empty":      func([]byte) []byte { return nil },
 		"cut":        func(b []byte) []byte { return b[:len(b)/2] },
@@ -147,6 +149,7 @@ func TestStatusNamesAReplicaThatIsRebuilt(t *testing.T) {
 // One flipped bit anywhere in a stopped follower's log loses nothing, also when that follower leads next.
 func TestFlippedBitsInALogLoseNothing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -247,6 +250,7 @@ func TestReplicaWithAnotherStateIsRebuilt(t *testing.T) {
 // copy that the operator accepts.
 func TestOperatorAcceptsTheLastCopy(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, harm := range map[string]func(dir string) error{
 		"whole": func(string) error { return nil },
 		"damaged": func(dir string) error {

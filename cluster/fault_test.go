@@ -191,6 +191,7 @@ func TestLeavingNodeHandsOverAndComesBack(t *testing.T) {
 // have voted, whether a file beside its key still says that it ran or only the other nodes know.
 func TestNodeThatLostItsDataComesBackUnderOtherNames(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, ran := range map[string]bool{"its key tells": true, "only others know": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

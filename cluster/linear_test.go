@@ -151,6 +151,7 @@ func (r *racer) race(ctx context.Context, client int, h *logHistory) error {
 // cut off, and looks for an order of all that they were answered that respects real time.
 func TestRacingCommitsAreLinear(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 5, 5)
 	stable := c.nodes[:2] // these serve the racers; any node may lead
 	var g *storetest.Group

@@ -81,6 +81,7 @@ func TestSlotsMoveUnderAStreamOfStores(t *testing.T) {
 // of the one that gets them, and of the directory. The move goes on or starts again, and no slot is taken by
 // two swarms.
 func TestSlotsMoveWhoeverDies(t *testing.T) {
+	t.Parallel()
 	steps := map[string]func(d *directory.Directory) bool{
 		"before": func(d *directory.Directory) bool { return d.Moving != nil },
 		"frozen": func(d *directory.Directory) bool { return d.Moving != nil && d.Moving.Frozen },

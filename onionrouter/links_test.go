@@ -31,7 +31,10 @@ func TestCircuitsShareALinkInBothDirections(t *testing.T) {
 func TestNodeWithoutLinksIsReachedAllTheSame(t *testing.T) {
 	for name, dial := range map[string]func(context.Context, ident.NodeID) (net.Conn, error){
 		"refused": func(context.Context, ident.NodeID) (net.Conn, error) { return nil, errors.New("no") },
-		"slow":    func(ctx context.Context, _ ident.NodeID) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() },
+		"slow": func(ctx context.Context, _ ident.NodeID) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := startNet(t, 4, func(_ int, c *Config) { c.DialLink = dial }).mustCreate(0, 1, 2, 3)

@@ -10,7 +10,10 @@ import (
 
 func TestGroupRunMeasuresEveryMember(t *testing.T) {
 	for name, own := range map[string]bool{"shared keys": false, "own keys": true} {
-		t.Run(name, func(t *testing.T) { measuresEveryMember(t, own) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			measuresEveryMember(t, own)
+		})
 	}
 }
 

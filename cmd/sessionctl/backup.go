@@ -93,9 +93,16 @@ func (a *app) sealer(passphrase, recipient string) (to []age.Recipient, back age
 	if err != nil {
 		return nil, nil, err
 	}
+	if workFactor != 0 {
+		r.SetWorkFactor(workFactor)
+	}
 	back, err = age.NewScryptIdentity(secret)
 	return []age.Recipient{r}, back, err
 }
+
+// workFactor is the logarithm of what a guess at a passphrase costs; 0: age's own, a second and 256 MiB. Only
+// tests set it.
+var workFactor int
 
 // writeBackup encrypts what write writes into f, and reads it back.
 func writeBackup(f *os.File, to []age.Recipient, back age.Identity, write func(io.Writer) error) error {

@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/swarmtest"
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 func TestMain(m *testing.M) {
+	workFactor = 10
 	testscript.Main(tests{m}, map[string]func(){"sessionctl": command})
 }
 
@@ -28,7 +28,7 @@ type tests struct{ *testing.M }
 
 func (t tests) Run() int {
 	defer stopShared()
-	swarmtest.SideBySide(4)
+	testenv.SideBySide(4)
 	return t.M.Run()
 }
 

@@ -15,6 +15,7 @@ import (
 
 func TestCheckDiskSaysWhatIsDamagedOfAStoppedNode(t *testing.T) {
 	swarmtest.Full(t)
+	t.Parallel()
 	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: 3})
 	c.Stop(t, 1)
 	dir := filepath.Join(c.Dir(), "node-2")

@@ -131,6 +131,7 @@ func TestDevRemovesEverything(t *testing.T) {
 
 func TestDevWithADataDirectoryGoesOn(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	home, data := t.TempDir(), t.TempDir()
 	d := startDev(t, home, "--data-dir", data)
 	if !strings.HasPrefix(d.ready, "ready: 3 nodes at 127.0.0.1:") {

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -107,10 +108,16 @@ func (o *operator) until(ok func(status string) bool) {
 	o.t.Fatalf("status says %s%s", out, errs)
 }
 
+// Tests run side by side, and each gets ports that no other of them was given.
+var (
+	firstPort  = rand.IntN(18_000)
+	portsGiven atomic.Int32
+)
+
 // freePorts returns the first of n ports that nobody has.
 func freePorts(n int) int {
 	for {
-		base, free := 12_000+rand.IntN(18_000), true
+		base, free := 12_000+(firstPort+int(portsGiven.Add(int32(n)))-n)%18_000, true
 		for p := base; p < base+n && free; p++ {
 			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", p))
 			if free = err == nil; free {
@@ -126,6 +133,7 @@ func freePorts(n int) int {
 // TestOperatorLetsNodesComeAndGo types what docs/operations.md says.
 func TestOperatorLetsNodesComeAndGo(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	o := newOperator(t)
 	home, config := o.home, o.config
 
@@ -196,6 +204,7 @@ func TestOperatorLetsNodesComeAndGo(t *testing.T) {
 // TestOperatorAcceptsTheLastCopy types what the status says after most replicas of a swarm were lost.
 func TestOperatorAcceptsTheLastCopy(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	o := newOperator(t)
 	for i := 1; i <= 3; i++ {
 		o.stops(i)

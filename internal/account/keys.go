@@ -106,8 +106,8 @@ type dhKey struct {
 	private.Redacted
 	key *ecdh.PrivateKey
 
-	// The last exchange: the next message is mostly of the same conversation. It tells nothing that key does not,
-	// and goes with it.
+	// The last exchange: the next message is mostly of the same conversation. It tells nothing that key does
+	// not, and goes with it.
 	peer   [32]byte
 	shared *secret
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// On a link: stream u64 | kind u8 | number u24 | of a frame: so many bytes. See docs/formats.md, section 2.
+// On a link: stream u64 | kind u8 | number u24 | of a frame: so many bytes. See docs/formats.md, 2.6.
 const (
 	headerSize = 8 + 1 + 3
 
@@ -56,8 +56,8 @@ func NewLink(conn net.Conn) *Link {
 }
 
 // Run hands the streams that the other end opens to serve, until the connection or ctx ends. It closes the
-// connection, and returns why once all streams are served. Errors: Invalid (the other end breaks the protocol),
-// those of the connection.
+// connection, and returns why once all streams are served. Errors: Invalid (the other end breaks the
+// protocol), those of the connection.
 func (l *Link) Run(ctx context.Context, serve Handler) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -112,7 +112,8 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	if err != nil {
 		return nil, err
 	}
-	id, kind, n := binary.BigEndian.Uint64(head)^theirs, head[8], int(binary.BigEndian.Uint32(head[8:])&(1<<24-1))
+	id, kind := binary.BigEndian.Uint64(head)^theirs, head[8]
+	n := int(binary.BigEndian.Uint32(head[8:]) & (1<<24 - 1))
 	_, _ = in.Discard(headerSize)
 	var f Frame
 	if kind == kindFrame {

@@ -23,6 +23,7 @@ import (
 )
 
 func TestClusterSurvivesACrashAndTakesTheNodeBack(t *testing.T) {
+	t.Parallel()
 	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: 3})
 	before := c.Nodes()[1]
 	c.Crash(t, 1)
@@ -47,6 +48,7 @@ func TestClusterSurvivesACrashAndTakesTheNodeBack(t *testing.T) {
 
 func TestClusterGoesOnFromItsDirectory(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	dir := t.TempDir()
 	start := func() *node.Embedded {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -112,6 +114,7 @@ func get(t *testing.T, addr, path string) (int, string) {
 }
 
 func TestOpsListenerTellsTheStateOfTheNode(t *testing.T) {
+	t.Parallel()
 	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: 3, Name: "ops <test>"})
 	self := c.Nodes()[0]
 	for _, tt := range []struct {
@@ -271,6 +274,7 @@ func TestAdminSocketCutsAndHealsOnlyWhereTestsMay(t *testing.T) {
 
 func TestStoppedNodeIsNotReady(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	nodes, stop := process(t, func(c *node.Config) { c.AdminSocket = "" })
 	stop()
 	if err := nodes[0].Ready(); !errors.Is(err, fault.Unavailable) {

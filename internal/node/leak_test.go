@@ -5,11 +5,12 @@ import (
 
 	"go.uber.org/goleak"
 
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // A node that has stopped or crashed leaves no goroutine behind, but for a probe of memberlist, which waits
 // for its answer or timeout whatever happens to the list.
 func TestMain(m *testing.M) {
+	testenv.SideBySide(3)
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probe"))
 }

@@ -9,9 +9,9 @@ import (
 // maxCoalesced is how many bytes may wait for the network before Write does.
 const maxCoalesced = 256 << 10
 
-// coalescing is a connection whose writes leave together: a write to a socket, and the wake-up of who reads it,
-// cost more than all else that a relay does with a cell. Nothing waits for a timer. What was written leaves
-// once the goroutines that can run have had their turn; what has not left at Close is lost.
+// coalescing is a connection whose writes leave together: a write to a socket, and the wake-up of who reads
+// it, cost more than all else that a relay does with a cell. Nothing waits for a timer. What was written
+// leaves once the goroutines that can run have had their turn; what has not left at Close is lost.
 type coalescing struct {
 	net.Conn
 	ended chan struct{} // closed when flush has returned

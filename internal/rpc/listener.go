@@ -49,7 +49,8 @@ type PeerConfig struct {
 	Identity *Identity
 	Trust    func(ident.NodeID) Trust // asked in each handshake and for each call; must not block
 	Logger   *slog.Logger             // nil discards
-	// Link takes over a connection that a Member has made with DialLink, and must not block. Nil: they are refused.
+	// Link takes over a connection that a Member has made with DialLink, and must not block. Nil: they are
+	// refused.
 	Link func(ident.NodeID, net.Conn)
 }
 
@@ -212,8 +213,8 @@ func (p *PeerListener) track(c net.Conn, id ident.NodeID) (*peerConn, Trust) {
 }
 
 // DialLink makes a link to the node want at addr. That node opens circuits on it too, so it ends as those do
-// that were accepted: with the listener, and with the node's membership. Errors: Unavailable (also a node that
-// has no links), Denied.
+// that were accepted: with the listener, and with the node's membership. Errors: Unavailable (also a node
+// that has no links), Denied.
 func (p *PeerListener) DialLink(ctx context.Context, d *PeerDialer, addr string,
 	want ident.NodeID) (net.Conn, error) {
 	c, err := dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoLink))

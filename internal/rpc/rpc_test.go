@@ -354,7 +354,8 @@ func TestLinksAreForMembersWhoeverDialed(t *testing.T) {
 	from, to := startPeer(t), startPeer(t) // both have the same key
 	id := to.server.ID
 	dial := func() net.Conn {
-		c, err := from.listener.DialLink(t.Context(), NewPeerDialer(from.server, nil), to.listener.Addr().String(), id)
+		c, err := from.listener.DialLink(t.Context(), NewPeerDialer(from.server, nil),
+			to.listener.Addr().String(), id)
 		if err != nil {
 			return nil
 		}

@@ -9,8 +9,12 @@
 package testenv
 
 import (
+	"flag"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -23,15 +27,38 @@ func Slow(t testing.TB) {
 	}
 }
 
+// SideBySide lets a package run n parallel tests for each processor, unless -parallel says how many run at a
+// time: tests on a cluster wait most of their time. Under the race detector they do not, and it is one for
+// each: what takes so long that it is given up and tried again costs more than it saves. TestMain calls it
+// before it runs the tests.
+func SideBySide(n int) {
+	if slowed {
+		n = 1
+	}
+	flag.Parse()
+	chosen := false
+	flag.Visit(func(f *flag.Flag) { chosen = chosen || f.Name == "test.parallel" })
+	if !chosen {
+		_ = flag.Set("test.parallel", strconv.Itoa(n*runtime.GOMAXPROCS(0))) // fails for no number
+	}
+}
+
 // room is how many bytes must be free in memory: far more than the tests of all packages use at a time.
 const room = 4 << 30
 
+// gcPercent has tests collect garbage less often: they lack processors, not memory.
+const gcPercent = 300
+
 func init() {
 	measures := slices.ContainsFunc(os.Args, func(a string) bool { return strings.HasPrefix(a, "-test.bench=") })
-	if os.Getenv("TMPDIR") != "" || measures {
+	if measures {
 		return
 	}
-	if dir := inMemory(); dir != "" {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+		_ = os.Setenv("GOGC", strconv.Itoa(gcPercent)) // for the commands that tests start
+	}
+	if dir := inMemory(); dir != "" && os.Getenv("TMPDIR") == "" {
 		_ = os.Setenv("TMPDIR", dir) // else they stay on the disk
 	}
 }

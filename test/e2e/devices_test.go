@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-// Most of what a scenario does is to wait for delays that are there on purpose. So the list is played on sockets
-// once, and in fake time otherwise.
+// Most of what a scenario does is to wait for delays that are there on purpose. So the list is played on
+// sockets once, and in fake time otherwise.
 
 // TestScenarios plays the list of sessionctl e2e: with two devices on sockets, and with three.
 func TestScenarios(t *testing.T) {
@@ -31,7 +31,8 @@ func TestScenarios(t *testing.T) {
 
 // TestGroupScenarios plays what people do in groups: each play has six devices of its own.
 func TestGroupScenarios(t *testing.T) {
-	playInFakeTime(t, slices.DeleteFunc(scenario.All(), func(s scenario.Scenario) bool { return !s.Fixed }), 2, nil)
+	fixed := slices.DeleteFunc(scenario.All(), func(s scenario.Scenario) bool { return !s.Fixed })
+	playInFakeTime(t, fixed, 2, nil)
 }
 
 // TestGroupScenariosWhileLeadersDie breaks what the group's mailbox rests on in the middle: its leader dies,
@@ -46,8 +47,8 @@ func TestGroupScenariosWhileLeadersDie(t *testing.T) {
 // TestScenariosWhileLeadersDie kills the node that leads the account's swarm in the middle, and moves its
 // leadership.
 func TestScenariosWhileLeadersDie(t *testing.T) {
-	playInFakeTime(t, find(t, "link-by-code", "link-by-phrase", "restore-and-return", "revoke", "petname", "read",
-		"both-offline", "kill-in-push", "file"), 2, scenario.KillLeader)
+	playInFakeTime(t, find(t, "link-by-code", "link-by-phrase", "restore-and-return", "revoke", "petname",
+		"read", "both-offline", "kill-in-push", "file"), 2, scenario.KillLeader)
 }
 
 func find(t *testing.T, names ...string) (all []scenario.Scenario) {
@@ -72,7 +73,8 @@ func playInFakeTime(t *testing.T, all []scenario.Scenario, devices int,
 	var results []scenario.Result
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: nodes}, func(t *testing.T, w *swarmtest.World) {
 		w.Net.Shape(memnet.Quality{Delay: 2 * time.Millisecond}, "devices") // so that what follows is later
-		cfg, atOnce := scenario.Config{Cluster: w.ClusterFile(), Dial: w.Dialer("devices"), Devices: devices}, together
+		cfg := scenario.Config{Cluster: w.ClusterFile(), Dial: w.Dialer("devices"), Devices: devices}
+		atOnce := together
 		if disturb != nil {
 			cfg.Disturb, atOnce = disturb(w.Embedded), 1
 		}

@@ -15,8 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/swarmtest"
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // nodes is the size of every cluster here.
@@ -50,7 +49,7 @@ var binaries struct {
 }
 
 func TestMain(m *testing.M) {
-	swarmtest.SideBySide(2)
+	testenv.SideBySide(3)
 	code := m.Run()
 	if binaries.dir != "" {
 		_ = os.RemoveAll(binaries.dir)

@@ -108,6 +108,7 @@ func TestDevicesShowTheSameConversation(t *testing.T) {
 // but whom it wrote to is a contact again.
 func TestRemovedContactIsGoneOnAllDevices(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, wrote := range []bool{false, true} {
 		t.Run(fmt.Sprint("written to ", wrote), func(t *testing.T) {
 			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {

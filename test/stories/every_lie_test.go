@@ -14,6 +14,7 @@ import (
 // TestEveryLieOfOneNodeOnlyDelays has one storage node lie about each field of what clients read, while
 // people talk, change names and use a group on several devices.
 func TestEveryLieOfOneNodeOnlyDelays(t *testing.T) {
+	t.Parallel()
 	manyLies(t)
 	all := hostile.Every()
 	const shares = 2

@@ -89,6 +89,7 @@ func TestPartitionOfAMinorityWithAClientHeals(t *testing.T) {
 // TestHowManyNodesMayBeAway: clients need three relays, and a mailbox two of its three replicas.
 func TestHowManyNodesMayBeAway(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, tc := range []struct {
 		nodes, away int
 		works       bool

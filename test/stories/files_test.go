@@ -128,6 +128,7 @@ func TestFilesGoOnWhereTheyWere(t *testing.T) {
 }
 
 func TestFilesInGroupsAndNotes(t *testing.T) {
+	t.Parallel()
 	for _, form := range formsOfGroups {
 		t.Run(string(form), func(t *testing.T) {
 			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {

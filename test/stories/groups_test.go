@@ -105,6 +105,7 @@ func (d *device) getsAll(t *testing.T, texts ...string) {
 }
 
 func TestInvitedFriendSpeaksWithNoAdminOnline(t *testing.T) {
+	t.Parallel()
 	for _, form := range formsOfGroups {
 		t.Run(string(form), func(t *testing.T) {
 			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
@@ -134,6 +135,7 @@ func TestInvitedFriendSpeaksWithNoAdminOnline(t *testing.T) {
 // TestRemovedAndAddedAgainOnTwoDevices: the newer stay wins on both, whichever comes back first, and with
 // clocks that differ by hours.
 func TestRemovedAndAddedAgainOnTwoDevices(t *testing.T) {
+	t.Parallel()
 	for _, form := range formsOfGroups {
 		for _, first := range []string{"laptop", "phone"} {
 			if testing.Short() && form != client.GroupPublic {

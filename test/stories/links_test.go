@@ -16,6 +16,7 @@ import (
 // arrives.
 func TestPeopleTalkOverPoorLinks(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		quality memnet.Quality
 		befalls func(w *swarmtest.World) // before each message; nil: nothing

@@ -324,8 +324,9 @@ func (g *group) beyond(commit envelope.Envelope) bool {
 	return err == nil && c.Index <= index
 }
 
-// end erases the keys of the group: by the commit e the account was removed, had left, or has to return. To find
-// that out takes several requests. Meanwhile another device may have said so, and the next stay have begun.
+// end erases the keys of the group: by the commit e the account was removed, had left, or has to return. To
+// find that out takes several requests. Meanwhile another device may have said so, and the next stay have
+// begun.
 func (w *worker) end(e envelope.Envelope, how Status) error {
 	err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
 		g, err := w.c.get(tx, w.id)

@@ -21,8 +21,8 @@ type opened struct {
 	err  error
 }
 
-// open decrypts envelopes: messages on all processors, and without a lock that a Send would wait for. An error
-// is one of the store.
+// open decrypts envelopes: messages on all processors, and without a lock that a Send would wait for. An
+// error is one of the store.
 func (c *Inbox) open(all []opened) error {
 	var mail []*opened
 	var trials []*account.Trial
@@ -41,8 +41,8 @@ func (c *Inbox) open(all []opened) error {
 	}
 	decrypt(trials)
 	return c.core.View(func(tx *store.Tx) error {
-		// The sender's name is inside of the envelope, so chains are looked up from within; the store's lock comes
-		// before the keyring's everywhere.
+		// The sender's name is inside of the envelope, so chains are looked up from within; the store's lock
+		// comes before the keyring's everywhere.
 		c.core.Keys.Read(func(s *account.State) {
 			for i, o := range mail {
 				o.in, o.err = s.Finish(trials[i], c.chains(tx, nil))

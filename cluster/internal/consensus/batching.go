@@ -57,8 +57,8 @@ func (b *batching) take() []*proposal {
 	return batch
 }
 
-// landed notes the end of an entry of so many commands. The longer it took, the busier are processors and disks,
-// and the more is gained by waiting.
+// landed notes the end of an entry of so many commands. The longer it took, the busier are processors and
+// disks, and the more is gained by waiting.
 func (b *batching) landed(commands int, began, now time.Time) {
 	b.flights--
 	b.crowd, b.until = commands+len(b.queue), now.Add(3*now.Sub(began))

@@ -105,8 +105,8 @@ func (g *Group) launch() {
 	g.launchLocked()
 }
 
-// fly proposes commands as one entry and hands out their results. Raft gets it once before is closed, and then
-// submitted is: so entries have the order of the queue.
+// fly proposes commands as one entry and hands out their results. Raft gets it once before is closed, and
+// then submitted is: so entries have the order of the queue.
 func (g *Group) fly(batch []*proposal, before <-chan struct{}, submitted chan<- struct{}) {
 	began := time.Now()
 	commands := make([][]byte, len(batch))
@@ -150,7 +150,8 @@ func (g *Group) resultsOf(future raft.ApplyFuture, commands int) ([]any, error) 
 	g.commands.Add(uint64(commands))
 	results, _ := future.Response().([]any)
 	if len(results) != commands {
-		return nil, fault.New(fault.Internal, g.op("propose to"), "%d results for %d commands", len(results), commands)
+		return nil, fault.New(fault.Internal, g.op("propose to"), "%d results for %d commands",
+			len(results), commands)
 	}
 	return results, nil
 }

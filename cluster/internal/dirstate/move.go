@@ -266,9 +266,9 @@ func (l *layout) without(w *directory.Swarm, from ident.NodeID) (rest []*candida
 	return rest
 }
 
-// compare orders two homes for a replica beside others, the better one first: one that is reached, has not more
-// than its share, in another zone and on another host, with few replicas, and the one that ranks first for the
-// swarm.
+// compare orders two homes for a replica beside others, the better one first: one that is reached, has not
+// more than its share, in another zone and on another host, with few replicas, and the one that ranks first
+// for the swarm.
 func (l *layout) compare(swarm ident.SwarmID, rest []*candidate, a, b *candidate) int {
 	full := func(c *candidate) int { return int(flag(c.load >= c.limit)) }
 	for _, d := range []int{

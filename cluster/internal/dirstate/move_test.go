@@ -257,7 +257,8 @@ func TestDeadNodeIsReplacedOnceEnoughSignersMissIt(t *testing.T) {
 	if w.state(5) != directory.Alive {
 		t.Error("one signer declared a node dead")
 	}
-	if r := w.Apply(Encode(NewAbsent(nodeKey(5), w.f.ID, w.serial, Missed{Dead: []ident.NodeID{idOf(5)}}))); r.Err == nil {
+	itself := Missed{Dead: []ident.NodeID{idOf(5)}}
+	if r := w.Apply(Encode(NewAbsent(nodeKey(5), w.f.ID, w.serial, itself))); r.Err == nil {
 		t.Error("a node that signs nothing is heard")
 	}
 	w.misses(5)

@@ -25,9 +25,9 @@ import (
 const (
 	fileName = "mailboxes.db"
 
-	// schema is the version of the rows. A store with a higher one is refused. One from oldestSchema on is read as
-	// it is: it has all envelopes in the tree. An older one counts as damaged, and is made again from a snapshot
-	// and the log.
+	// schema is the version of the rows. A store with a higher one is refused. One from oldestSchema on is
+	// read as it is: it has all envelopes in the tree. An older one counts as damaged, and is made again from
+	// a snapshot and the log.
 	schema       = 4
 	oldestSchema = 3
 
@@ -310,7 +310,8 @@ func metaRow(tx *bbolt.Tx, key []byte, size int) ([]byte, error) {
 
 func writeMeta(tx *bbolt.Tx, p position) error {
 	b := tx.Bucket(bucketMeta)
-	if err := b.Put(keySchema, seal(metaTable, keySchema, binary.BigEndian.AppendUint16(nil, schema))); err != nil {
+	version := binary.BigEndian.AppendUint16(nil, schema)
+	if err := b.Put(keySchema, seal(metaTable, keySchema, version)); err != nil {
 		return err
 	}
 	value := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(u64(p.index), p.term), p.sum)
@@ -345,8 +346,8 @@ func removeIfThere(path string) error {
 	return nil
 }
 
-// Discard moves a damaged store in dir aside, as mailboxes.db.damaged and segments.damaged, for people to look
-// at; Open then makes an empty one, which the replica fills from a snapshot and its log.
+// Discard moves a damaged store in dir aside, as mailboxes.db.damaged and segments.damaged, for people to
+// look at; Open then makes an empty one, which the replica fills from a snapshot and its log.
 func Discard(dir string) error {
 	for _, name := range []string{fileName, segmentsDir} {
 		path := filepath.Join(dir, name)

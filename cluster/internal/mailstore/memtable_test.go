@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 )
 
-// TestRowsAreTheSameWhereverTheyLie changes and reads rows, in the memtables, in the file and in segments, and
-// compares each answer with tables in memory.
+// TestRowsAreTheSameWhereverTheyLie changes and reads rows, in the memtables, in the file and in segments,
+// and compares each answer with tables in memory.
 func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {

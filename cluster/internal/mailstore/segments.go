@@ -54,7 +54,8 @@ func (t segmentTable) add(key, stored []byte) error {
 	if err != nil || len(key) != 4 || len(b) != segmentSize {
 		return fault.New(fault.Corrupt, "read mailbox store", "the row of segment %x is damaged", key)
 	}
-	t[binary.BigEndian.Uint32(key)] = segment{b[0], binary.BigEndian.Uint32(b[1:]), binary.BigEndian.Uint32(b[5:])}
+	u32 := binary.BigEndian.Uint32
+	t[u32(key)] = segment{class: b[0], size: u32(b[1:]), live: u32(b[5:])}
 	return nil
 }
 
@@ -107,7 +108,8 @@ func (s *segments) path(id uint32) string {
 	return filepath.Join(s.dir, fmt.Sprintf(segmentFormat, id))
 }
 
-// open opens a segment. A process without a free descriptor waits some seconds for one, before its store fails.
+// open opens a segment. A process without a free descriptor waits some seconds for one, before its store
+// fails.
 func (s *segments) open(id uint32, flags int) (*os.File, error) {
 	for pause := time.Millisecond; ; pause *= 2 {
 		f, err := os.OpenFile(s.path(id), flags, 0o600)

@@ -226,7 +226,8 @@ func TestAnyDamageOfASegmentIsFound(t *testing.T) {
 func TestStoreWithoutSegmentsIsReadAsItIs(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
-	must(t, errors.Join(s.PutInTree([]byte{1}, rowOf(1, 0)), s.Crash(), os.Remove(filepath.Join(dir, "segments"))))
+	must(t, errors.Join(s.PutInTree([]byte{1}, rowOf(1, 0)), s.Crash(),
+		os.Remove(filepath.Join(dir, "segments"))))
 	mailstore.SetSchema(t, filepath.Join(dir, mailstore.FileName), 3)
 	s = open(t, dir)
 	change(t, s, map[byte][]byte{2: rowOf(2, 0)})

@@ -18,8 +18,8 @@ import (
 )
 
 // lives are the longest lives of the classes of expiry; one more class has what is permanent. What came at
-// about the same time and lives about as long shares a segment, which then goes without any copying. Each class
-// costs a flush one sync, so there are few.
+// about the same time and lives about as long shares a segment, which then goes without any copying. Each
+// class costs a flush one sync, so there are few.
 var lives = []time.Duration{time.Hour, 2 * 24 * time.Hour, 14 * 24 * time.Hour, 90 * 24 * time.Hour}
 
 func classOf(stored []byte) uint8 {

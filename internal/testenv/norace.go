@@ -1,5 +1,5 @@
 //go:build !race
 
-package swarmtest
+package testenv
 
 const slowed = false

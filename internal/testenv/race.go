@@ -1,6 +1,6 @@
 //go:build race
 
-package swarmtest
+package testenv
 
 // slowed is whether the race detector makes every computation several times as long.
 const slowed = true
