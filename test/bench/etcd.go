@@ -33,7 +33,7 @@ func etcd(ctx context.Context, r run) (out []result, err error) {
 				return err
 			}
 			return store, func() { _ = c.Close() }, eventually(ctx, func() error { return store(ctx, nil) })
-		}, m.spent)
+		}, m.processes)
 		if err != nil {
 			return nil, err
 		}

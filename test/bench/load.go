@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"os/exec"
 	"slices"
 	"time"
 
@@ -13,10 +14,9 @@ import (
 // put stores a body and returns once a majority has it on disk.
 type put func(ctx context.Context, body []byte) error
 
-// load has so many clients store one body after the other. connect gives each its own connection; spent
-// returns the processor time that all processes have used.
+// load has so many clients store one body after the other. connect gives each its way to the servers.
 func load(ctx context.Context, r run, clients int, connect func(client int) (put, func(), error),
-	spent func() (time.Duration, error)) (result, error) {
+	servers []*exec.Cmd) (result, error) {
 	puts := make([]put, clients)
 	for i := range puts {
 		p, leave, err := connect(i)
@@ -29,7 +29,7 @@ func load(ctx context.Context, r run, clients int, connect func(client int) (put
 		}
 		puts[i] = p
 	}
-	before, err := spent()
+	before, err := spent(servers)
 	if err != nil {
 		return result{}, err
 	}
@@ -55,7 +55,7 @@ func load(ctx context.Context, r run, clients int, connect func(client int) (put
 	}
 	all := slices.Concat(took...)
 	seconds := time.Since(began).Seconds()
-	after, err := spent()
+	after, err := spent(servers)
 	if err != nil || len(all) == 0 {
 		return result{}, fmt.Errorf("%d stores: %w", len(all), err)
 	}

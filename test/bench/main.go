@@ -1,7 +1,7 @@
 // Command bench stores bodies of 1 KiB with Starling, etcd and NATS JetStream, in turn on one machine, and
 // prints how many each acknowledged a second. All of them answer when a body is on the disks of a majority:
-// etcd and JetStream with three members and one log, synced always, Starling through three relays on three or
-// five nodes.
+// etcd and JetStream with three members and one log, synced always, Starling directly and through three
+// relays, on clusters of several sizes.
 //
 //	cd test/bench && go run . --rounds 3
 //
@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -65,7 +66,8 @@ func bench(ctx context.Context) error {
 	r := run{}
 	clients := flag.String("clients", "1,16,64,256", "how many clients at a time: `N,N`")
 	rounds := flag.Int("rounds", 3, "print the medians of `N` rounds")
-	only := flag.String("only", "", "measure one system: `NAME`")
+	var only regexp.Regexp
+	flag.TextVar(&only, "only", regexp.MustCompile(""), "measure the systems whose names match `REGEXP`")
 	flag.DurationVar(&r.duration, "duration", 5*time.Second, "measure each for `D`")
 	flag.IntVar(&r.size, "size", 1024, "bodies of `BYTES`")
 	flag.StringVar(&r.dir, "dir", "", "keep files in `DIR` (default a temporary directory)")
@@ -82,17 +84,24 @@ func bench(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(base)
-	programs, err := build(ctx, base)
+	p, err := build(ctx, base)
 	if err != nil {
 		return err
 	}
 	var t table
 	for round := range *rounds {
 		for i, s := range []system{
-			{"etcd, 3 members", etcd}, {"NATS JetStream, 3 replicas", nats},
-			{"Starling, 5 nodes", programs.nodes(5, 0)}, {"Starling, 3 nodes and 1 swarm", programs.nodes(3, 1)},
+			{"etcd, 3 members", etcd},
+			{"NATS JetStream, 3 replicas", nats},
+			{"Starling directly, 3 nodes, 1 swarm", p.on(3, 1, direct(0))},
+			{"Starling directly, 10 mailboxes", p.on(3, 1, direct(10))},
+			{"Starling directly, 10,000 mailboxes", p.on(3, 1, direct(10_000))},
+			{"Starling with relays, 3 nodes, 1 swarm", p.on(3, 1, p.throughRelays)},
+			{"Starling with relays, 3 nodes, 10 swarms", p.on(3, 10, p.throughRelays)},
+			{"Starling with relays, 5 nodes, 5 swarms", p.on(5, 5, p.throughRelays)},
+			{"Starling with relays, 9 nodes, 9 swarms", p.on(9, 9, p.throughRelays)},
 		} {
-			if *only != "" && !strings.Contains(s.name, *only) {
+			if !only.MatchString(s.name) {
 				continue
 			}
 			r.dir = filepath.Join(base, fmt.Sprintf("%d-%d", round, i)) // short: paths of sockets are bounded

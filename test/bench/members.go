@@ -80,10 +80,10 @@ func (m *members) stop() (err error) {
 	return err
 }
 
-// spent returns the processor time, user and system, that this process and the members have used.
-func (m *members) spent() (total time.Duration, err error) {
+// spent returns the processor time, user and system, that this process and the others have used.
+func spent(others []*exec.Cmd) (total time.Duration, err error) {
 	pids := []int{os.Getpid()}
-	for _, p := range m.processes {
+	for _, p := range others {
 		pids = append(pids, p.Process.Pid)
 	}
 	for _, pid := range pids {

@@ -46,7 +46,7 @@ func nats(ctx context.Context, r run) (out []result, err error) {
 				_, err := js.Publish(ctx, fmt.Sprintf("bench.%d", client), body)
 				return err
 			}, leave, err
-		}, m.spent)
+		}, m.processes)
 		if err != nil {
 			return nil, err
 		}

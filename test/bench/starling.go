@@ -25,50 +25,75 @@ func build(ctx context.Context, dir string) (p programs, err error) {
 	return p, nil
 }
 
-// portsPerNode is what `swarmd init --for procs` takes for each node; the last is that of its metrics.
-const portsPerNode = 4
+// The ports of a node, in the order in which `swarmd init` gives them out.
+const (
+	peerPort     = 1
+	opsPort      = 3
+	portsPerNode = 4
+)
 
-// nodes measures a cluster of so many processes. 0 swarms: as many as there are nodes.
-func (p programs) nodes(count, swarms int) func(context.Context, run) ([]result, error) {
+// cluster is nodes in processes of their own.
+type cluster struct {
+	dir       string
+	firstPort int
+	nodes     []*exec.Cmd
+}
+
+func (c *cluster) file(node int, name string) string {
+	return filepath.Join(c.dir, fmt.Sprintf("node-%d", node+1), name)
+}
+
+func (c *cluster) addr(node, port int) string {
+	return fmt.Sprintf("127.0.0.1:%d", c.firstPort+node*portsPerNode+port)
+}
+
+// on starts a cluster, has measure measure it, and ends it.
+func (p programs) on(nodes, swarms int,
+	measure func(context.Context, run, *cluster) ([]result, error)) func(context.Context, run) ([]result, error) {
 	return func(ctx context.Context, r run) (out []result, err error) {
-		first, err := freePorts(count * portsPerNode)
-		if err != nil {
+		c := &cluster{dir: filepath.Join(r.dir, "c")}
+		if c.firstPort, err = freePorts(nodes * portsPerNode); err != nil {
 			return nil, err
 		}
-		cluster := filepath.Join(r.dir, "c")
 		if said, err := exec.CommandContext(ctx, p.swarmd, "init", "--cluster", "bench", "--nodes",
-			fmt.Sprint(count), "--swarms", fmt.Sprint(swarms), "--base-port", fmt.Sprint(first),
-			"--mailbox-quota", fmt.Sprint(1<<30), "--out", cluster).CombinedOutput(); err != nil {
+			fmt.Sprint(nodes), "--swarms", fmt.Sprint(swarms), "--base-port", fmt.Sprint(c.firstPort),
+			"--mailbox-quota", fmt.Sprint(1<<30), "--out", c.dir).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("%w: %s", err, said)
 		}
-		var ops []string
-		for i := range count {
-			config := filepath.Join(cluster, fmt.Sprintf("node-%d", i+1), "swarmd.yaml")
-			node := exec.Command(p.swarmd, "run", "--config", config)
-			if err := errors.Join(logTo(node, filepath.Join(r.dir, fmt.Sprint(i)+".log")), node.Start()); err != nil {
+		for i := range nodes {
+			node := exec.Command(p.swarmd, "run", "--config", c.file(i, "swarmd.yaml"))
+			if err := errors.Join(logTo(node, c.file(i, "log")), node.Start()); err != nil {
 				return nil, err
 			}
 			defer func() { err = errors.Join(err, node.Process.Signal(os.Interrupt), node.Wait()) }()
-			ops = append(ops, fmt.Sprintf("127.0.0.1:%d", first+i*portsPerNode+portsPerNode-1))
+			c.nodes = append(c.nodes, node)
 		}
-		for i := range count {
-			config := filepath.Join(cluster, fmt.Sprintf("node-%d", i+1), "swarmd.yaml")
-			if err := eventually(ctx, func() error {
-				return exec.CommandContext(ctx, p.swarmd, "health", "--ready", "--config", config).Run()
-			}); err != nil {
+		for i := range nodes {
+			args := []string{"health", "--ready", "--config", c.file(i, "swarmd.yaml")}
+			ready := func() error { return exec.CommandContext(ctx, p.swarmd, args...).Run() }
+			if err := eventually(ctx, ready); err != nil {
 				return nil, fmt.Errorf("node %d is not ready: %w", i+1, err)
 			}
 		}
-		bench := exec.CommandContext(ctx, p.sessionctl, "--json", "--home", filepath.Join(r.dir, "h"), "--cluster",
-			filepath.Join(cluster, "cluster.json"), "bench", "store", "--clients", join(r.clients), "--duration",
-			r.duration.String(), "--size", fmt.Sprint(r.size), "--ops", strings.Join(ops, ","))
-		bench.Stderr = os.Stderr
-		said, err := bench.Output()
-		if err != nil {
-			return nil, err
-		}
-		return parse(said)
+		return measure(ctx, r, c)
 	}
+}
+
+// throughRelays has sessionctl store, with a circuit for each client.
+func (p programs) throughRelays(ctx context.Context, r run, c *cluster) ([]result, error) {
+	var ops []string
+	for i := range c.nodes {
+		ops = append(ops, c.addr(i, opsPort))
+	}
+	bench := exec.CommandContext(ctx, p.sessionctl, "--json", "--home", filepath.Join(r.dir, "h"), "--cluster",
+		filepath.Join(c.dir, "cluster.json"), "bench", "store", "--clients", join(r.clients), "--duration",
+		r.duration.String(), "--size", fmt.Sprint(r.size), "--ops", strings.Join(ops, ","))
+	bench.Stderr = os.Stderr
+	said, err := bench.Output()
+	if err != nil {
+		return nil, err
+	}
+	return parse(said)
 }
 
 func join(numbers []int) string {
