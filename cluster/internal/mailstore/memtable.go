@@ -78,10 +78,11 @@ func (m *memtable) next(t statemachine.Table, from []byte) (first *change) {
 // put changes a row; stored nil deletes it. old is what was there before.
 func (m *memtable) put(t statemachine.Table, key, stored, old []byte) {
 	const overhead = 128 // what a change takes beside its key and value
-	m.bytes += len(key) + len(stored) + overhead
+	m.bytes += len(stored)
 	table, c := &m.tables[t], m.get(t, key)
 	switch {
 	case c == nil && (stored != nil || old != nil):
+		m.bytes += len(key) + overhead
 		c = &change{bytes.Clone(key), stored, old != nil}
 		table.byKey[string(key)] = c
 		table.unsorted = append(table.unsorted, c)

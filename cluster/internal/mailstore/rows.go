@@ -18,10 +18,16 @@ func bucketOf(t statemachine.Table) []byte { return []byte{byte(t)} }
 
 // checksum covers a row with its place, so that a row under a damaged key is found out too.
 func checksum(t statemachine.Table, key, value []byte) uint32 {
-	sum := crc32.Update(0, castagnoli, []byte{byte(t)})
-	sum = crc32.Update(sum, castagnoli, key)
-	return crc32.Update(sum, castagnoli, value)
+	return crc32.Update(crc32.Update(tableSums[t], castagnoli, key), castagnoli, value)
 }
+
+// tableSums are the checksums of the numbers of tables, also of those that a damaged file may name.
+var tableSums = func() (sums [256]uint32) {
+	for t := range sums {
+		sums[t] = crc32.Checksum([]byte{byte(t)}, castagnoli)
+	}
+	return sums
+}()
 
 // seal appends a row's checksum to its value, for which values of large rows have room.
 func seal(t statemachine.Table, key, value []byte) []byte {

@@ -227,6 +227,8 @@ const maxOpen = 16
 type resolver struct {
 	segments *segments
 	open     map[uint32]*os.File
+	last     []byte  // what was read last; values lie in it, so it is never written again
+	lastAt   pointer // from where
 }
 
 // value returns the value of a row of which the tree has stored. Errors: Corrupt, Internal.
@@ -238,19 +240,42 @@ func (r *resolver) value(t statemachine.Table, key, stored []byte) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	f, err := r.file(p.segment)
+	record, err := r.read(p)
 	if err != nil {
 		return nil, unreadable(p.segment, err)
 	}
-	skip := uint32(recordHeader + len(key))
-	row := make([]byte, p.length-skip)
-	if _, err := f.ReadAt(row, int64(p.offset)+int64(skip)); err != nil {
-		return nil, unreadable(p.segment, err)
-	}
+	row := record[recordHeader+len(key):]
 	if weight(row) != weight(stored) {
 		return nil, unreadable(p.segment, fault.New(fault.Corrupt, "", "row %x is not where it was put", key))
 	}
 	return unseal(t, key, row)
+}
+
+// readAhead bounds the bytes that are read beyond a record.
+const readAhead = 32 << 10
+
+// read returns a record. A flush writes the envelopes of a mailbox one after the other, and so they are read:
+// the longer that goes on, the more is read at a time.
+func (r *resolver) read(p pointer) ([]byte, error) {
+	size := int(p.length)
+	if from := int64(p.offset) - int64(r.lastAt.offset); p.segment == r.lastAt.segment && from >= 0 &&
+		from <= int64(len(r.last)) {
+		if rest := r.last[from:]; len(rest) >= size {
+			return rest[:size], nil
+		}
+		size += min(4*len(r.last), readAhead) / size * size
+	}
+	f, err := r.file(p.segment)
+	if err != nil {
+		return nil, err
+	}
+	b := make([]byte, size)
+	n, err := f.ReadAt(b, int64(p.offset))
+	if n < int(p.length) {
+		return nil, err
+	}
+	r.last, r.lastAt = b[:n], p
+	return b[:p.length], nil
 }
 
 func (r *resolver) file(id uint32) (*os.File, error) {

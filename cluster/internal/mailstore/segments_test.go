@@ -247,3 +247,28 @@ func FuzzRecords(f *testing.F) {
 		}
 	})
 }
+
+// TestRowsStayWhileOthersAreRead: they come out of one read with their neighbours, or of one of their own.
+func TestRowsStayWhileOthersAreRead(t *testing.T) {
+	s, rows := openSmall(t, t.TempDir()), map[byte][]byte{}
+	defer s.Close()
+	for key := range byte(100) {
+		rows[key] = rowOf(key, time.Hour)[:rowSize-int(key)%7*100]
+	}
+	change(t, s, rows)
+	rapid.Check(t, func(t *rapid.T) {
+		steps := rapid.SliceOf(rapid.SampledFrom([]byte{0, 1, 1, 1, 2, 40, 99})).Draw(t, "steps")
+		must(t, s.Edit(func(tx statemachine.Tx) {
+			got, key := map[byte][]byte{}, byte(0)
+			for _, step := range steps {
+				key = (key + step) % 100
+				got[key] = tx.Get(statemachine.TableMail, []byte{key})
+			}
+			for key, row := range got {
+				if !bytes.Equal(row, rows[key]) {
+					t.Errorf("row %d: got %.8x, want %.8x", key, row, rows[key])
+				}
+			}
+		}))
+	})
+}
