@@ -149,7 +149,7 @@ type Config struct {
 	HeartbeatTimeout time.Duration
 	ElectionTimeout  time.Duration // an election without a winner is repeated after 1 to 2 times this (2 s)
 	LeaseTimeout     time.Duration // a leader without a majority for this long steps down (1 s)
-	CommitTimeout    time.Duration // how late followers learn what is committed when the log rests (50 ms)
+	CommitTimeout    time.Duration // how often a leader looks for what a follower has not been told (150 ms)
 
 	InFlight        int // entries in flight, at most (4)
 	QueueBytes      int // bytes of commands that wait; beyond it Propose answers Limited (32 MiB)
@@ -187,7 +187,7 @@ func (c Config) withDefaults() (Config, error) {
 	or(&c.HeartbeatTimeout, 1500*time.Millisecond)
 	or(&c.ElectionTimeout, max(2*time.Second, c.HeartbeatTimeout))
 	or(&c.LeaseTimeout, min(time.Second, c.HeartbeatTimeout))
-	or(&c.CommitTimeout, min(50*time.Millisecond, c.HeartbeatTimeout/4))
+	or(&c.CommitTimeout, min(150*time.Millisecond, c.HeartbeatTimeout/4))
 	or(&c.InFlight, 4)
 	or(&c.QueueBytes, 32<<20)
 	or(&c.WALSegmentBytes, 32<<20)

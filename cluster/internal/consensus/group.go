@@ -134,7 +134,7 @@ func (g *Group) open() (err error) {
 	if g.stream, err = g.cfg.Mux.open(g.cfg.Group, g.cfg.Self); err != nil {
 		return err
 	}
-	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 30 * g.cfg.CommitTimeout,
+	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 10 * g.cfg.CommitTimeout,
 		committed: g.committedIn, busy: g.busy, calls: g.calls, heir: g.answerHeir, screen: g.screen,
 		sent: g.sentSnapshot})
 	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, passed: g.passed, captured: g.captured,
