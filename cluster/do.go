@@ -317,8 +317,9 @@ func (n *Node) handleForwarded(ctx context.Context, from ident.NodeID, q *wire.R
 		return notLeader("another node leads swarm " + q.Swarm.String())
 	}
 	if !n.isReplica(q.Swarm, from) {
-		return refuse(fault.New(fault.Denied, "", "node %s has no replica of swarm %s", from.Short(),
-			q.Swarm))
+		// It may have had one until now. Then it tries again until its directory says where the mailbox is.
+		return refuse(&fault.Error{Kind: fault.Denied, Cause: consensus.ErrNotLeader,
+			Detail: fmt.Sprintf("node %s has no replica of swarm %s", from.Short(), q.Swarm)})
 	}
 	in := statemachine.Ingress{Node: from, Tag: q.Tag}
 	var err error

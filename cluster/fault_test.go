@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -295,6 +296,17 @@ func TestOnlyReplicasSpeakInASwarm(t *testing.T) {
 		a := n.handleForwarded(t.Context(), id, &wire.Request{Swarm: w.ID})
 		if denied := a.Fault != nil && a.Fault.Kind == fault.Denied; denied == want {
 			t.Errorf("request forwarded by node %s: got %v, want allowed %v", id.Short(), a.Fault, want)
+		}
+		if want {
+			continue
+		}
+		// Its replica may have moved away a moment ago: its clients are not refused for that.
+		sub := &envelope.Subscribe{Mailbox: m.id, Authority: publicOf(m.own),
+			Namespaces: []envelope.Namespace{envelope.Inbox}}
+		err := n.serveForwarded(t.Context(), &subscription{in: statemachine.Ingress{Node: id}},
+			&wire.Subscription{Swarm: w.ID, Signed: m.sign(id, m.own, envelope.LabelSubscribe, sub.Encode())})
+		if !a.NotLeader || fault.KindOf(err) != fault.Unavailable {
+			t.Errorf("node %s: tries a request again: %v; its subscription: %v", id.Short(), a.NotLeader, err)
 		}
 	}
 }

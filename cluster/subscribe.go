@@ -165,8 +165,8 @@ func (n *Node) serveForwarded(ctx context.Context, s *subscription, w *wire.Subs
 			w.Cursor, s.sub.Cursor)
 	}
 	s.cursor = w.Cursor
-	if !n.isReplica(w.Swarm, s.in.Node) {
-		return fault.New(fault.Denied, op, "node %s has no replica of swarm %s", s.in.Node.Short(), w.Swarm)
+	if !n.isReplica(w.Swarm, s.in.Node) { // not Denied: the subscriber would take it for a word about its key
+		return fault.New(fault.Unavailable, op, "node %s has no replica of swarm %s", s.in.Node.Short(), w.Swarm)
 	}
 	r := n.replica(w.Swarm)
 	if r == nil {
