@@ -3,18 +3,20 @@ package client_test
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/vfs"
-	"github.com/ncruces/go-sqlite3/vfs/adiantum"
+
+	"github.com/starling-swarm/starling/client/internal/store"
 )
 
 // The databases of these tests lie on a file system that counts writes, and from a given one on does nothing
 // any more: what is on the disk then is what a process leaves behind that dies there.
-func init() { vfs.Register("adiantum", adiantum.Wrap(mortal{vfs.Find("")}, nil)) }
+func init() { vfs.Register(store.TestVFS, mortal{vfs.Find("")}) }
 
 var errDied = errors.New("died here")
 
@@ -92,14 +94,21 @@ type mortalFile struct {
 	disk *mortalDisk
 }
 
-func (f *mortalFile) WriteAt(b []byte, off int64) (int, error) {
+// WriteAt counts each block as a write: a process can die between two of them.
+func (f *mortalFile) WriteAt(b []byte, off int64) (n int, err error) {
 	if f.disk != nil && f.disk.full.Load() {
 		return 0, sqlite3.FULL
 	}
-	if f.disk.write() != nil {
-		return 0, sqlite3.IOERR_WRITE
+	for block := range slices.Chunk(b, 4096) {
+		if f.disk.write() != nil {
+			return n, sqlite3.IOERR_WRITE
+		}
+		if _, err := f.File.WriteAt(block, off+int64(n)); err != nil {
+			return n, err
+		}
+		n += len(block)
 	}
-	return f.File.WriteAt(b, off)
+	return n, nil
 }
 
 func (f *mortalFile) Truncate(size int64) error {

@@ -247,6 +247,9 @@ func TestDeathAtEveryWriteOfTheStoreLosesNothing(t *testing.T) {
 		})
 		if alive.Load() || t.Failed() {
 			t.Logf("fewer than %d writes", n+batch*stride)
+			if !t.Failed() && n+batch*stride < 100 {
+				t.Error("that is too few: the disk of the tests is not below the store")
+			}
 			return
 		}
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"math"
+	"os"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -33,6 +34,10 @@ func (db *DB) checkpointLater() {
 }
 
 func (db *DB) checkpoint() {
+	// The log has to be on disk first. That takes longest, and needs no lock.
+	if log, err := os.OpenFile(db.path+"-wal", os.O_WRONLY, 0); err == nil {
+		_, _ = log.Sync(), log.Close() // SQLite syncs again, and meets what has failed
+	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.resting = false

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ncruces/go-sqlite3"
+	"github.com/ncruces/go-sqlite3/util/vfsutil"
 	"github.com/ncruces/go-sqlite3/vfs"
 )
 
@@ -30,6 +31,7 @@ const (
 // encrypted and written. What ends a transaction is in the file when WriteAt returns.
 type logFile struct {
 	vfs.File
+	raw  *gatherer // below the encryption
 	seed maphash.Seed
 	sums map[int64]uint64 // by the page's place
 
@@ -42,7 +44,8 @@ type logFile struct {
 const mostWaits = 64 * frameSize
 
 func newLogFile(f vfs.File) *logFile {
-	return &logFile{File: f, seed: maphash.MakeSeed(), sums: map[int64]uint64{}}
+	raw, _ := vfsutil.UnwrapFile[*gatherer](f)
+	return &logFile{File: f, raw: raw, seed: maphash.MakeSeed(), sums: map[int64]uint64{}}
 }
 
 // pageIn returns the page that b, read or written at off, holds as a whole, and the place of the page that
@@ -133,7 +136,10 @@ func (f *logFile) flush() error {
 	f.last = slices.Grow(f.last, rest)
 	clear(f.last[n : n+rest])
 	f.waits = 0
-	if _, err := f.File.WriteAt(f.last[:n+rest], begin); err != nil {
+	if err := f.raw.gather(func() error {
+		_, err := f.File.WriteAt(f.last[:n+rest], begin)
+		return err
+	}); err != nil {
 		f.last = f.last[:0]
 		return err
 	}

@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/vfs"
-	"github.com/ncruces/go-sqlite3/vfs/adiantum"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -71,7 +71,7 @@ var room atomic.Int64
 
 func init() {
 	room.Store(-1)
-	vfs.Register("adiantum", adiantum.Wrap(full{vfs.Find("")}, nil))
+	vfs.Register(TestVFS, full{vfs.Find("")})
 }
 
 func (v full) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, error) {
@@ -81,15 +81,21 @@ func (v full) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File, vf
 
 type fullFile struct{ vfs.File }
 
-func (f fullFile) WriteAt(b []byte, off int64) (int, error) {
-	left := room.Load()
-	if left == 0 {
-		return 0, sqlite3.FULL
+func (f fullFile) WriteAt(b []byte, off int64) (n int, err error) {
+	for block := range slices.Chunk(b, pageSize) {
+		left := room.Load()
+		if left == 0 {
+			return n, sqlite3.FULL
+		}
+		if left > 0 {
+			room.Add(-1)
+		}
+		if _, err := f.File.WriteAt(block, off+int64(n)); err != nil {
+			return n, err
+		}
+		n += len(block)
 	}
-	if left > 0 {
-		room.Add(-1)
-	}
-	return f.File.WriteAt(b, off)
+	return n, nil
 }
 
 // TestFullDiskTakesNothingBack lets the disk run full in the middle of transactions. What was written is read

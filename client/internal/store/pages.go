@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"sync"
@@ -9,7 +10,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/util/vfsutil"
 	"github.com/ncruces/go-sqlite3/vfs"
-	_ "github.com/ncruces/go-sqlite3/vfs/adiantum" // registers the encrypting file system
+	"github.com/ncruces/go-sqlite3/vfs/adiantum"
 )
 
 // What is read of the database is what was written. Adiantum encrypts a page as one block: whoever changes a
@@ -19,9 +20,13 @@ import (
 
 const vfsName = "starling"
 
+// TestVFS is the name under which tests register a file system that fails, in place of the machine's.
+const TestVFS = "starling-test"
+
 // register is called before a database is opened.
 var register = sync.OnceFunc(func() {
-	vfs.Register(vfsName, pages{vfs.Find("adiantum").(vfs.VFSFilename)})
+	encrypted := adiantum.Wrap(gathering{cmp.Or(vfs.Find(TestVFS), vfs.Find("")).(vfs.VFSFilename)}, nil)
+	vfs.Register(vfsName, pages{encrypted.(vfs.VFSFilename)})
 })
 
 // tailSize is how many zeros end a page.

@@ -1,0 +1,45 @@
+package store
+
+import "github.com/ncruces/go-sqlite3/vfs"
+
+// gathering is the file system below the encryption, which writes one block of 4 KiB at a time. Here the
+// blocks of a transaction become one system call again.
+type gathering struct{ vfs.VFSFilename }
+
+func (g gathering) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, error) {
+	f, out, err := g.VFSFilename.OpenFilename(name, flags)
+	if err == nil && flags&vfs.OPEN_WAL != 0 {
+		f = &gatherer{File: f}
+	}
+	return f, out, err
+}
+
+// gatherer is a file that can make one write of several.
+type gatherer struct {
+	vfs.File
+	on    bool
+	at    int64 // where waits belongs
+	waits []byte
+}
+
+// gather runs write, and has all that it wrote in the file when it returns nil. write must not read or
+// overwrite what it has written.
+func (g *gatherer) gather(write func() error) error {
+	g.on, g.waits = true, g.waits[:0]
+	err := write()
+	if g.on = false; err == nil {
+		_, err = g.File.WriteAt(g.waits, g.at)
+	}
+	return err
+}
+
+func (g *gatherer) WriteAt(b []byte, off int64) (int, error) {
+	if len(g.waits) == 0 {
+		g.at = off
+	}
+	if !g.on || off != g.at+int64(len(g.waits)) {
+		return g.File.WriteAt(b, off)
+	}
+	g.waits = append(g.waits, b...)
+	return len(b), nil
+}
