@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // BenchmarkDeliver measures from Send to the message event in the online recipient's client: three hops, 1
@@ -58,16 +59,19 @@ func BenchmarkQueue(b *testing.B) {
 	bob, _ := create(b, cluster, "Bob")
 	befriend(b, alice, bob)
 	var leaving time.Duration
+	var written float64
 	for b.Loop() {
 		alice.stop()
 		c, err := client.Open(alice.cfg) // does not run: what it queues waits
 		must(b, err)
 		var last client.Sent
+		before := testenv.Written(b)
 		for range n {
 			last, err = c.Send(b.Context(), bob.id(), client.Outgoing{Text: strings.Repeat("kilobyte", 128)})
 			must(b, err)
 		}
 		must(b, c.Close())
+		written += testenv.Written(b) - before
 		alice = alice.reopen(b)
 		start := time.Now()
 		_, err = alice.Wait(patient(b), last.ID, client.StateStored)
@@ -75,6 +79,7 @@ func BenchmarkQueue(b *testing.B) {
 		leaving += time.Since(start)
 	}
 	b.ReportMetric(float64(n*b.N)/leaving.Seconds(), "messages/s")
+	b.ReportMetric(written/float64(n*b.N)/1000, "KB/queued")
 }
 
 // BenchmarkWaiting measures how long a device that comes online takes to fetch, open and store 1,000 messages
@@ -112,7 +117,7 @@ func BenchmarkWaiting(b *testing.B) {
 // thing in a profile that was just opened, so that no page is cached.
 func BenchmarkGrowth(b *testing.B) {
 	cluster := swarmtest.Start(b, node.EmbeddedConfig{NoOps: true})
-	for _, size := range []struct{ conversations, messages int }{{50, 100}, {50, 100_000}, {5_000, 100_000}} {
+	for _, size := range []struct{ conversations, messages int }{{10, 100}, {50, 100}, {50, 100_000}, {5_000, 100_000}} {
 		b.Run(fmt.Sprintf("conversations=%d/messages=%d", size.conversations, size.messages), func(b *testing.B) {
 			ctx, cfg := b.Context(), config(b, cluster, "large")
 			c, _, err := client.Create(ctx, cfg, "Alice")
@@ -123,6 +128,7 @@ func BenchmarkGrowth(b *testing.B) {
 			steps := map[string]func() (any, error){
 				"list":     func() (any, error) { return c.Conversations(ctx) },
 				"contacts": func() (any, error) { return c.Contacts(ctx) },
+				"requests": func() (any, error) { return c.Requests(ctx) },
 				"log": func() (any, error) {
 					return c.Messages(ctx, client.Filter{Conversation: all[0].ID, Newest: true, Limit: 20})
 				},

@@ -1,8 +1,10 @@
 package client
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,6 +49,7 @@ func (c *Client) Contacts(ctx context.Context) (out []Contact, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	labels := map[ident.AccountID]string{}
 	err = c.core.View(func(tx *store.Tx) error {
 		for _, subject := range c.core.Docs.Subjects(devicesync.Contacts) {
 			if len(subject) != len(ident.AccountID{}) {
@@ -54,12 +57,14 @@ func (c *Client) Contacts(ctx context.Context) (out []Contact, err error) {
 			}
 			p := c.contact(tx, ident.AccountID([]byte(subject)))
 			if p.chosen() || p.Blocked { // what is left of somebody who was blocked once is no contact
-				out = append(out, p)
+				out, labels[p.ID] = append(out, p), p.label()
 			}
 		}
 		return nil
 	})
-	sort.SliceStable(out, func(i, j int) bool { return out[i].label() < out[j].label() })
+	slices.SortFunc(out, func(a, b Contact) int {
+		return cmp.Or(strings.Compare(labels[a.ID], labels[b.ID]), bytes.Compare(a.ID[:], b.ID[:]))
+	})
 	return out, err
 }
 

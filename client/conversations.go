@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/hex"
 	"math"
-	"slices"
 	"sort"
 	"time"
 
@@ -111,7 +110,7 @@ func (c *Client) conversationOf(tx *store.Tx, peer ident.Peer) (Conversation, bo
 	row, ok := tx.Conversation(id, c.rows.ReadUpTo(tx, id))
 	switch peer := peer.(type) {
 	case ident.AccountID:
-		ok = ok || slices.Contains(c.core.Docs.Subjects(devicesync.Conversations), conv.SubjectOfPeer(peer))
+		ok = ok || c.core.Docs.Has(devicesync.Conversations, conv.SubjectOfPeer(peer))
 	case ident.GroupID:
 		ok = ok || c.groups.IsOpen(tx, peer)
 	}
@@ -192,7 +191,7 @@ func (c *Client) changeDocuments(ctx context.Context, op string, peer ident.Peer
 func (c *Client) checkPeer(peer ident.Peer) error {
 	switch peer := peer.(type) {
 	case ident.AccountID:
-		return account.CheckID(peer)
+		return c.people.CheckID(peer)
 	case ident.GroupID:
 		_, err := account.GroupMailboxOf(peer, c.core.Cluster.ID)
 		return err

@@ -167,17 +167,18 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 		return nil, err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		for _, r := range tx.Conversations(c.rows.ReadUpTo) {
-			id, err := ident.ParseAccountID(r.ID)
-			if err != nil || !r.Last.Request || c.people.Blocked(id) {
+		for _, conversation := range tx.WithRequests() {
+			id, err := ident.ParseAccountID(conversation)
+			if err != nil || c.people.Blocked(id) {
 				continue
 			}
-			rows, err := tx.Messages(store.Query{Conversation: r.ID})
+			rows, err := tx.Messages(store.Query{Conversation: conversation})
 			if err != nil {
 				return err
 			}
-			out = append(out, Request{Contact: c.contact(tx, id), Messages: len(rows),
-				Last: c.message(tx, r.Last)})
+			if n := len(rows); n > 0 && rows[n-1].Request {
+				out = append(out, Request{Contact: c.contact(tx, id), Messages: n, Last: c.message(tx, rows[n-1])})
+			}
 		}
 		for _, r := range tx.ClaimRows() {
 			if id := r.Last.Sender; !c.people.Blocked(id) {

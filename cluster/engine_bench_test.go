@@ -3,13 +3,12 @@ package cluster
 import (
 	"crypto/rand"
 	"fmt"
-	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // BenchmarkWritten stores mail that stays, from 64 clients, and reports what each replica writes to its disk
@@ -29,7 +28,7 @@ func BenchmarkWritten(b *testing.B) {
 				boxes[i] = newMailbox(fmt.Sprint(i))
 				boxes[i].genesis(b, leader)
 			}
-			before := written(b)
+			before := testenv.Written(b)
 			b.SetBytes(total)
 			for b.Loop() {
 				var clients sync.WaitGroup
@@ -47,19 +46,9 @@ func BenchmarkWritten(b *testing.B) {
 				}
 				clients.Wait()
 			}
-			b.ReportMetric((written(b)-before)/float64(b.N*total*replicas), "written/byte")
+			b.ReportMetric((testenv.Written(b)-before)/float64(b.N*total*replicas), "written/byte")
 		})
 	}
-}
-
-// written returns how many bytes this process has sent to disks.
-func written(b *testing.B) (n float64) {
-	counts, _ := os.ReadFile("/proc/self/io")
-	_, rest, _ := strings.Cut(string(counts), "\nwrite_bytes:")
-	if _, err := fmt.Sscan(rest, &n); err != nil {
-		b.Skip("only Linux says what a process writes")
-	}
-	return n
 }
 
 // BenchmarkSubscribers is from a store at the leader until all subscribers at a follower have it.

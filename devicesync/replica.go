@@ -347,5 +347,8 @@ func (r *Replica) Subjects(doc Doc) []string {
 	return out
 }
 
+// Has reports whether Subjects lists a subject.
+func (r *Replica) Has(doc Doc, subject string) bool { return r.exists(subjectKey{doc, subject}) }
+
 // Dirty is how many changes wait for an acknowledgement.
 func (r *Replica) Dirty() int { return r.dirty }

@@ -34,7 +34,10 @@ const ledgerLife = 7 * 24 * 3600
 
 // Ledger is a load that remembers every answer, so that what a cluster has in the end can be held against
 // what it acknowledged: for tests that break the cluster meanwhile.
-type Ledger struct{ books []*book }
+type Ledger struct {
+	Pause time.Duration // of a writer after each store; set before Write
+	books []*book
+}
 
 // Entry is a store whose answer is known. A store on a condition, Chain, wants the chain's head to be After:
 // either it was Stored as Seq, or Seq is the head that was there instead.
@@ -110,14 +113,14 @@ func (l *Ledger) Write(ctx context.Context, stop <-chan struct{}) error {
 			return err
 		}
 		for i := range b.writers {
-			g.Go(func() error { return b.write(ctx, i, stop) })
+			g.Go(func() error { return b.write(ctx, i, l.Pause, stop) })
 		}
 	}
 	return g.Wait()
 }
 
 // write alternates between the two namespaces.
-func (b *book) write(ctx context.Context, writer int, stop <-chan struct{}) error {
+func (b *book) write(ctx context.Context, writer int, pause time.Duration, stop <-chan struct{}) error {
 	var head envelope.Seq
 	for n := 0; ; n++ {
 		select {
@@ -156,6 +159,7 @@ func (b *book) write(ctx context.Context, writer int, stop <-chan struct{}) erro
 		b.entries = append(b.entries, e)
 		b.progress.Broadcast()
 		b.mu.Unlock()
+		time.Sleep(pause)
 	}
 }
 

@@ -2,6 +2,7 @@ package naming
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -18,8 +19,8 @@ const Max = 64
 // maxMarks is how many accents one letter can have: a pile of them covers the lines around it.
 const maxMarks = 4
 
-// reserved are the words by which programs call the user.
-var reserved = []string{"me", "you"}
+// reserved are the keys of the words by which programs call the user.
+var reserved = []string{Key("me"), Key("you")}
 
 // idLike is what reads as the ID of an account or a group, or as the beginning of one.
 var idLike = regexp.MustCompile(`^0[35][0-9A-Fa-f]{6,}…?$`)
@@ -38,6 +39,9 @@ func Check(op, name string) (string, error) {
 // seems, is a mark in its place, and a long name is cut. "" is what is no name: blank, or a word or an ID
 // that stands for somebody else.
 func Clean(name string) string {
+	if name == "" {
+		return ""
+	}
 	name = strings.Join(strings.Fields(strings.ToValidUTF8(name, "�")), " ")
 	if wrong(name) == "" {
 		return name
@@ -130,12 +134,7 @@ func readsAsID(name string) bool {
 }
 
 func isReserved(name string) bool {
-	for _, word := range reserved {
-		if Alike(name, word) {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(reserved, confusables.Skeleton(unjoined(name))) || slices.Contains(reserved, Key(name))
 }
 
 // visible reports whether a character of a name can be seen by itself.

@@ -10,6 +10,7 @@ package testenv
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -41,6 +42,20 @@ func SideBySide(n int) {
 	if !chosen {
 		_ = flag.Set("test.parallel", strconv.Itoa(n*runtime.GOMAXPROCS(0))) // fails for no number
 	}
+}
+
+// Brief is the environment of a command that ends within moments, beside many others. A fifth of its time
+// would go to collecting garbage, and to threads for processors that are not free.
+func Brief() []string { return []string{"GOGC=1000", "GOMAXPROCS=1"} }
+
+// Written returns how many bytes this process has sent to disks. It skips b where the system does not say.
+func Written(b *testing.B) (n float64) {
+	counts, _ := os.ReadFile("/proc/self/io")
+	_, rest, _ := strings.Cut(string(counts), "\nwrite_bytes:")
+	if _, err := fmt.Sscan(rest, &n); err != nil {
+		b.Skip("only Linux says what a process writes")
+	}
+	return n
 }
 
 // room is how many bytes must be free in memory: far more than the tests of all packages use at a time.

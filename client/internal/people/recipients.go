@@ -25,6 +25,17 @@ type Person struct {
 // VerifyTimeout bounds the look-up of a sender's certificates.
 const VerifyTimeout = 5 * time.Second
 
+// CheckID is account.CheckID, which takes as long as a signature, but for somebody who has passed it before.
+func (c *People) CheckID(id ident.AccountID) error {
+	c.mu.Lock()
+	_, known := c.known[id]
+	c.mu.Unlock()
+	if known {
+		return nil
+	}
+	return account.CheckID(id)
+}
+
 // Get returns what is known of an account.
 func (c *People) Get(tx *store.Tx, id ident.AccountID) (Person, error) {
 	c.mu.Lock()

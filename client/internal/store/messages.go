@@ -296,6 +296,16 @@ func (tx *Tx) SetRequests(a ident.AccountID, on bool) {
 		a.String(), a[:])
 }
 
+// WithRequests returns the conversations that have a message which is a request.
+func (tx *Tx) WithRequests() (ids []string) {
+	tx.Query("SELECT DISTINCT conversation FROM messages INDEXED BY messages_of_strangers WHERE request = 1 "+
+		"ORDER BY 1", nil, func(s *sqlite3.Stmt) bool {
+		ids = append(ids, s.ColumnText(0))
+		return true
+	})
+	return ids
+}
+
 // Seen records (sender, id) and reports whether it was new.
 func (tx *Tx) Seen(sender ident.AccountID, id ident.MessageID, at unixms.Time) (first bool) {
 	return tx.Exec("INSERT INTO seen (sender, id, at) VALUES (?, ?, ?) ON CONFLICT DO NOTHING",
@@ -325,13 +335,13 @@ func (tx *Tx) Conversations(readUpTo func(tx *Tx, conversation string) envelope.
 }
 
 // conversationAfter returns the next conversation that has messages, "" behind the last one. SELECT DISTINCT
-// would read the index of all messages.
+// would read the index of all messages. It takes the index that the newest message is looked up in next.
 func (tx *Tx) conversationAfter(id string) (next string) {
-	tx.Query("SELECT conversation FROM messages WHERE conversation > ? ORDER BY conversation LIMIT 1", []any{id},
-		func(s *sqlite3.Stmt) bool {
-			next = s.ColumnText(0)
-			return false
-		})
+	tx.Query("SELECT conversation FROM messages INDEXED BY messages_placed_in WHERE conversation > ? "+
+		"ORDER BY conversation LIMIT 1", []any{id}, func(s *sqlite3.Stmt) bool {
+		next = s.ColumnText(0)
+		return false
+	})
 	return next
 }
 
