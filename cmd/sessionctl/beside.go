@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -181,7 +182,7 @@ func (a *app) commandLine(cmd *cobra.Command) (sessionapi.CommandLine, error) {
 	args := cmd.Flags().Args()
 	reads := slices.Contains(args, "-") || cmd.Name() == "send" && len(args) == 1 && len(attached(cmd)) == 0
 	var err error
-	if out.Dir, err = os.Getwd(); err != nil {
+	if out.Dir, err = filepath.Abs(a.Dir); err != nil {
 		return out, err
 	}
 	if reads && !out.Person && !out.Live {

@@ -125,7 +125,8 @@ func TestExamples(t *testing.T) {
 	}
 
 	echo := filepath.Join(t.TempDir(), "echo")
-	if out, err := exec.Command("go", "build", "-o", echo, "../../examples/echo").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", echo, "../../examples/echo")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the bot in Go: %v\n%s", err, out)
 	}
 	id := term.do("-p", "echo", "init", "--name", "Echo")["account_id"].(string)

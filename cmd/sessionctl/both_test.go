@@ -13,42 +13,76 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
+	"github.com/starling-swarm/starling/internal/cli"
 )
 
 // besideDaemon says in the environment of a script that its commands are played by a daemon.
 const besideDaemon = "TEST_BESIDE_DAEMON"
 
-// command is the program as scripts run it. Beside a daemon, each command has one of its own for as long as it
-// runs, and what it says must be what the schema of its method describes.
+// command is the program as scripts start it.
 func command() {
 	if os.Getenv(besideDaemon) == "" {
 		main()
 	}
 	ctx, unhear := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer unhear()
-	stop := startDaemon(os.Args[1:])
-	var out bytes.Buffer
-	code := run(ctx, os.Args[1:], os.Stdin, io.MultiWriter(os.Stdout, &out), os.Stderr)
-	stop()
-	if m := methodOf(os.Args[1:]); code == 0 && m != nil {
-		if err := fits(*m, out.Bytes()); err != nil {
-			fmt.Fprintf(os.Stderr, "%s is not as its schema says: %v\n%s", m.Name, err, out.Bytes())
-			code = 99
-		}
-	}
-	os.Exit(code)
+	os.Exit(script{getenv: os.Getenv}.run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// startDaemon keeps the profile that a command is about, if a daemon would play the command.
-func startDaemon(args []string) (stop func()) {
-	a := newApp(strings.NewReader(""), io.Discard, io.Discard)
+// cmdRun is exec without a process, whose start takes twice as long as most commands.
+func cmdRun(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) < 2 || args[0] != "sessionctl" {
+		ts.Fatalf("usage: run sessionctl ARG...")
+	}
+	s := script{dir: ts.MkAbs("."), getenv: ts.Getenv}
+	if code := s.run(context.Background(), args[1:], strings.NewReader(""), ts.Stdout(), ts.Stderr()); code != 0 {
+		ts.Fatalf("exit code %d", code)
+	}
+}
+
+// script is where a command runs.
+type script struct {
+	dir    string
+	getenv func(string) string
+}
+
+func (s script) newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
+	a := newApp(stdin, cli.NewOutput(stdout), cli.NewOutput(stderr))
+	a.Dir, a.getenv = s.dir, s.getenv
+	return a
+}
+
+// run returns the exit code of a command. Beside a daemon, each command has one of its own for as long as it
+// runs, and what it says must be what the schema of its method describes.
+func (s script) run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	if s.getenv(besideDaemon) == "" {
+		return s.newApp(stdin, stdout, stderr).run(ctx, args)
+	}
+	defer s.startDaemon(args)()
+	var out bytes.Buffer
+	code := s.newApp(stdin, io.MultiWriter(stdout, &out), stderr).run(ctx, args)
+	if m := methodOf(args); code == 0 && m != nil {
+		if err := fits(*m, out.Bytes()); err != nil {
+			fmt.Fprintf(stderr, "%s is not as its schema says: %v\n%s", m.Name, err, out.Bytes())
+			return 99
+		}
+	}
+	return code
+}
+
+// startDaemon keeps the profile that a command is about, if a daemon would play the command and none is there.
+func (s script) startDaemon(args []string) (stop func()) {
+	a := s.newApp(strings.NewReader(""), io.Discard, io.Discard)
 	cmd, rest, err := a.rootCommand().Find(args)
 	if err == nil {
 		err = cmd.ParseFlags(rest)
 	}
 	ctx := context.Background()
-	if err != nil || a.settle() != nil || !isBeside(cmd) {
+	if err != nil || a.settle() != nil || !isBeside(cmd) || !isEndless(cmd) && client.InUse(a.ProfileDir()) {
 		return func() {}
 	}
 	a.Timeout = 0

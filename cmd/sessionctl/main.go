@@ -29,20 +29,22 @@ func main() {
 }
 
 // run executes one command line and returns the exit code.
-func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (code int) {
-	out, errs := cli.NewOutput(stdout), cli.NewOutput(stderr)
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	return newApp(stdin, cli.NewOutput(stdout), cli.NewOutput(stderr)).run(ctx, args)
+}
+
+func (a *app) run(ctx context.Context, args []string) (code int) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	a := newApp(stdin, out, errs)
 	a.args, a.Fail = args, fail
 	defer func() {
 		// A panic is our bug and must not look like wrong usage, which is what Go's own exit code 2 means
 		// here.
 		if p := recover(); p != nil {
-			code = cli.Report(errs, a.JSON, fault.New(fault.Internal, "sessionctl", "%v\n%s",
+			code = cli.Report(a.Err, a.JSON, fault.New(fault.Internal, "sessionctl", "%v\n%s",
 				p, debug.Stack()))
 		}
 	}()
 	defer a.Close()
-	return cli.Main(ctx, a.rootCommand(), args, stdin, out, errs)
+	return cli.Main(ctx, a.rootCommand(), args, a.In, a.Out, a.Err)
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/zalando/go-keyring"
@@ -20,8 +19,8 @@ const keyringService = "starling"
 
 // givenPassword takes the password that the command line or the environment names.
 func (a *app) givenPassword() (err error) {
-	a.Password = os.Getenv("SESSIONCTL_PASSWORD")
-	if a.secret != "" {
+	a.Password = a.getenv("SESSIONCTL_PASSWORD")
+	if a.secret != "" && !a.Guest { // the profile of a guest is open, and the file is of another process
 		a.Password, err = a.ReadPassword("The password", a.secret, "--password-file")
 	}
 	return err

@@ -28,13 +28,14 @@ type app struct {
 	*terminal.Terminal
 	*session.Session
 
-	args    []string     // the command line, without the program
-	many    bool         // the verb takes several profiles
-	ends    bool         // only a verb that ends by itself is played
-	daemon  *running     // that plays this command; nil: none does
-	begins  func()       // called once the flags are read; nil: nothing
-	seat    *daemon.Seat // of the user, if they type to this command in another process
-	note    string       // what the messenger says first
+	args    []string            // the command line, without the program
+	getenv  func(string) string // for the variables that stand in for flags
+	many    bool                // the verb takes several profiles
+	ends    bool                // only a verb that ends by itself is played
+	daemon  *running            // that plays this command; nil: none does
+	begins  func()              // called once the flags are read; nil: nothing
+	seat    *daemon.Seat        // of the user, if they type to this command in another process
+	note    string              // what the messenger says first
 	verbose bool
 	secret  string        // file of the profile's password
 	timeout time.Duration // as the flag says; Session.Timeout is zero unless the user gave it
@@ -48,7 +49,7 @@ type app struct {
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 	a := &app{Terminal: &terminal.Terminal{In: stdin, Out: stdout, Err: stderr}, Session: &session.Session{}}
-	a.Report, a.Unlock = a.Terminal, a.askPassword
+	a.Report, a.Unlock, a.getenv = a.Terminal, a.askPassword, os.Getenv
 	a.OnEvent = func(ctx context.Context, c *client.Client, e client.Event) {
 		if text := a.alerts.Text(ctx, c, e); text != "" {
 			a.Warn("%s", text)
@@ -86,7 +87,8 @@ Without a command it leads you to an account, and later says what is unread.`,
   sessionctl -p alice log bob -n 20              # what was said`,
 	}
 	f := root.PersistentFlags()
-	f.StringVarP(&a.Profile, "profile", "p", cmp.Or(a.Profile, "default"), "`NAME` of the profile (one account on this machine)")
+	f.StringVarP(&a.Profile, "profile", "p", cmp.Or(a.Profile, "default"),
+		"`NAME` of the profile (one account on this machine)")
 	f.StringVar(&a.Home, "home", a.Home,
 		"`DIR` of all profiles and contexts (env SESSIONCTL_HOME; default "+"the XDG data directory)")
 	f.StringVar(&a.Cluster, "cluster", "",
@@ -171,13 +173,13 @@ func (a *app) judge(c *cobra.Command) {
 // settle fills in what the environment says where no flag does.
 func (a *app) settle() error {
 	if a.Home == "" {
-		a.Home = os.Getenv("SESSIONCTL_HOME")
+		a.Home = a.getenv("SESSIONCTL_HOME")
 	}
 	if a.Home == "" {
 		a.Home = clictx.DefaultHome()
 	}
 	if a.Cluster == "" {
-		a.Cluster = os.Getenv("SESSIONCTL_CLUSTER")
+		a.Cluster = a.getenv("SESSIONCTL_CLUSTER")
 	}
 	if err := a.givenPassword(); err != nil {
 		return err

@@ -46,12 +46,15 @@ func setup(env *testscript.Env) error {
 	env.Setenv("SESSIONCTL_HOME", env.WorkDir+"/home")
 	env.Setenv("XDG_DATA_HOME", env.WorkDir+"/xdg")
 	env.Setenv("SESSIONCTL_CLUSTER", "")
+	env.Vars = append(env.Vars, testenv.Brief()...)
 	return errors.Join(os.WriteFile(filepath.Join(env.WorkDir, "photo.png"), photo(), 0o600),
 		os.WriteFile(filepath.Join(env.WorkDir, "voice.ogg"), voice(), 0o600))
 }
 
 // commands of the scripts:
 //
+//	run sessionctl ...   exec within the process of the tests: no stdin, and only a verb that a daemon
+//	                     plays finds files in the directory of the script
 //	exit N COMMAND...    COMMAND ends with exit code N, and what it says to try are commands
 //	typed                what the last command said to try works as it stands
 //	field VAR PATH [stderr]  VAR = the field PATH (a.b.0.c) of the last line of JSON on stdout (or stderr)
@@ -60,6 +63,7 @@ func setup(env *testscript.Env) error {
 //	fields COUNT LIST... the COUNT lines of JSON each have exactly the named fields besides v and kind;
 //	                     "x?" may be absent
 var commands = map[string]func(ts *testscript.TestScript, neg bool, args []string){
+	"run":     cmdRun,
 	"exit":    cmdExit,
 	"typed":   cmdTyped,
 	"field":   cmdField,
