@@ -7,11 +7,21 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/starling-swarm/starling/internal/testenv"
+
 	_ "github.com/starling-swarm/starling/internal/testenv"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"swarmd": main})
+	testscript.Main(tests{m}, map[string]func(){"swarmd": main})
+}
+
+// tests are run where the process is not the command.
+type tests struct{ *testing.M }
+
+func (t tests) Run() int {
+	testenv.SideBySide(3)
+	return t.M.Run()
 }
 
 func TestScripts(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 // TestStatusNamesWhatWorks takes the commands that the status of a cluster with a dead node says to try, and
 // types them.
 func TestStatusNamesWhatWorks(t *testing.T) {
-	swarmtest.Full(t)
+	t.Parallel()
 	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: 3})
 	run := func(args ...string) (int, string) {
 		var out bytes.Buffer

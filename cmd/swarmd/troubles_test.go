@@ -197,6 +197,7 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ledger.Pause = 25 * time.Millisecond // or they take all processors for as long as the test waits
 	ctx, cancel := context.WithCancel(t.Context())
 	ran, wrote, stop := make(chan error, 1), make(chan error, 1), make(chan struct{})
 	go func() { ran <- ledger.Run(ctx) }()
@@ -216,15 +217,6 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 	}{
 		{"a clock is wrong", 1, func() {}, func() { c.SetClock(1, 0) }, // from its start
 			[]string{"its clock is 3600 s ahead of the other nodes'"}, "", true},
-		{"a node is not seen", 4, func() { c.Crash(t, 4) }, func() { c.Restart(t, 4) },
-			[]string{"does not answer"}, "", false},
-		{"a disk is full", 4, func() { c.disks[4].used.Store(984 << 20) }, func() { c.disks[4].used.Store(0) },
-			[]string{"the disk is full, "}, "", true},
-		{"a disk hangs", 4, c.disks[4].frozen.Lock, c.disks[4].frozen.Unlock,
-			[]string{"the disk has not answered for"}, "the disk hangs", false},
-		{"a disk is slow, and its replicas lag", 3, func() { c.disks[3].delay.Store(int64(time.Second)) },
-			func() { c.disks[3].delay.Store(0) },
-			[]string{"the disk is slow", `its replica of swarm \d is \d+ entries behind`}, "", true},
 		{"no file descriptors are left", 2, func() {
 			if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 				t.Fatal(err)
@@ -241,7 +233,17 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 			if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 				t.Fatal(err)
 			}
+			t.Parallel() // not before: all tests of the process have the same limit
 		}, []string{"file descriptors are in use"}, "", true},
+		{"a node is not seen", 4, func() { c.Crash(t, 4) }, func() { c.Restart(t, 4) },
+			[]string{"does not answer"}, "", false},
+		{"a disk is full", 4, func() { c.disks[4].used.Store(984 << 20) }, func() { c.disks[4].used.Store(0) },
+			[]string{"the disk is full, "}, "", true},
+		{"a disk hangs", 4, c.disks[4].frozen.Lock, c.disks[4].frozen.Unlock,
+			[]string{"the disk has not answered for"}, "the disk hangs", false},
+		{"a disk is slow, and its replicas lag", 3, func() { c.disks[3].delay.Store(int64(time.Second)) },
+			func() { c.disks[3].delay.Store(0) },
+			[]string{"the disk is slow", `its replica of swarm \d is \d+ entries behind`}, "", true},
 		{"what a node stored is damaged", 2, func() {
 			for i := 2; i < 5; i++ { // two others are away, so that nobody heals it yet
 				c.Crash(t, i)

@@ -24,6 +24,7 @@ func TestStreamsKeepTheRulesOfNet(t *testing.T) {
 	slow := Quality{Delay: time.Millisecond, Jitter: time.Millisecond}
 	for name, q := range map[string]Quality{"perfect": {}, "slow": slow} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			nettest.TestConn(t, func() (net.Conn, net.Conn, func(), error) {
 				n := New(1)
 				n.Shape(q)

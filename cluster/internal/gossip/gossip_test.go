@@ -10,12 +10,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/testenv"
@@ -223,21 +225,23 @@ func TestNodeRestartedOnItsPortRejoins(t *testing.T) {
 }
 
 func TestHealedPartitionClosesByItself(t *testing.T) {
-	testenv.Slow(t)
-	var sw netfault.Switch
-	peers := ring(t, 3, func(i int, cfg *Config) {
-		if i == 2 {
-			cfg.Switch = &sw
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // probes run out
+		network := memnet.New(1)
+		peers := ring(t, 3, func(i int, cfg *Config) {
+			host := network.Host(fmt.Sprint("node-", i))
+			cfg.Switch, cfg.Bind = netfault.Over(host), net.JoinHostPort(host.IP(), "0")
+		})
+		sw := peers[2].cfg.Switch
+		sw.Cut(true)
+		peers[0].sees(t, peers[2].id, Gone)
+		peers[1].sees(t, peers[2].id, Gone)
+		peers[2].wait(t, "lost the others", alive(0))
+		sw.Cut(false)
+		for _, p := range peers {
+			p.wait(t, "saw all again", alive(2))
 		}
 	})
-	sw.Cut(true)
-	peers[0].sees(t, peers[2].id, Gone)
-	peers[1].sees(t, peers[2].id, Gone)
-	peers[2].wait(t, "lost the others", alive(0))
-	sw.Cut(false)
-	for _, p := range peers {
-		p.wait(t, "saw all again", alive(2))
-	}
 }
 
 func TestOtherSecretIsNotHeard(t *testing.T) {
