@@ -46,6 +46,7 @@ type Group struct {
 	unsent    map[raft.ServerID]unsent // whom this replica could not send a snapshot
 	renewed   time.Time                // the last snapshot because others had none to compare
 	gone      raft.ServerID            // the leader that was found dead, last; see succession.go
+	led       raft.ServerID            // the last leader that this replica has known
 	// who led, and what was refused of it; see screen.go
 	watchman watchman
 
@@ -429,8 +430,12 @@ func (g *Group) grew() {
 
 // roleChanged wakes those who wait on LeaderChanges.
 func (g *Group) roleChanged() {
+	_, leader := g.raft.LeaderWithID()
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if leader != "" {
+		g.led = leader
+	}
 	close(g.changed)
 	g.changed = make(chan struct{})
 }

@@ -57,6 +57,11 @@ func (g *Group) watchLeader() {
 func (g *Group) lookAtLeader() {
 	_, leader := g.raft.LeaderWithID()
 	lost, terms := time.Now(), terms{now: g.raft.CurrentTerm()}
+	if leader == "" { // another survivor has stood before the connection closed here
+		g.mu.Lock()
+		leader, terms.since = g.led, lost
+		g.mu.Unlock()
+	}
 	defer g.setGone("")
 	for pause := lookPause; leader != "" && leader != g.id() &&
 		time.Since(lost) < g.cfg.HeartbeatTimeout; pause = min(2*pause, maxLookPause) {
