@@ -96,7 +96,10 @@ type mortalFile struct {
 
 // WriteAt counts each block as a write: a process can die between two of them.
 func (f *mortalFile) WriteAt(b []byte, off int64) (n int, err error) {
-	if f.disk != nil && f.disk.full.Load() {
+	if f.disk == nil {
+		return f.File.WriteAt(b, off)
+	}
+	if f.disk.full.Load() {
 		return 0, sqlite3.FULL
 	}
 	for block := range slices.Chunk(b, 4096) {

@@ -105,6 +105,7 @@ func TestReplicasMoveUnderAStreamOfStores(t *testing.T) {
 				began := time.Now()
 				m.storeAnywhere(t, first, &nodes, stored[i])
 				slowest[i] = max(slowest[i], time.Since(began))
+				time.Sleep(3 * time.Millisecond) // or they take all processors for as long as the test waits
 			}
 		})
 	}

@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"slices"
 	"strings"
@@ -35,13 +37,23 @@ func command() {
 
 // cmdRun is exec without a process, whose start takes twice as long as most commands.
 func cmdRun(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 || args[0] != "sessionctl" {
-		ts.Fatalf("usage: run sessionctl ARG...")
+	cmdExit(ts, neg, append([]string{"0", "run"}, args...))
+}
+
+// exitOf returns the exit code and the stderr of a command of a script, which may begin with run.
+func exitOf(ts *testscript.TestScript, args []string) (code int, stderr string) {
+	if len(args) > 1 && args[0] == "run" && args[1] == "sessionctl" {
+		var errs strings.Builder
+		code = script{ts.MkAbs("."), ts.Getenv}.run(context.Background(), args[2:], strings.NewReader(""),
+			ts.Stdout(), io.MultiWriter(ts.Stderr(), &errs))
+		return code, errs.String()
 	}
-	s := script{dir: ts.MkAbs("."), getenv: ts.Getenv}
-	if code := s.run(context.Background(), args[1:], strings.NewReader(""), ts.Stdout(), ts.Stderr()); code != 0 {
-		ts.Fatalf("exit code %d", code)
+	err := ts.Exec(args[0], args[1:]...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		code, err = exit.ExitCode(), nil
 	}
+	ts.Check(err)
+	return code, ts.ReadFile("stderr")
 }
 
 // script is where a command runs.

@@ -75,19 +75,12 @@ func cmdExit(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exit N COMMAND...")
 	}
-	got := "0"
-	if err := ts.Exec(args[1], args[2:]...); err != nil {
-		code, ok := err.(interface{ ExitCode() int })
-		if !ok {
-			ts.Fatalf("%v", err)
-		}
-		got = fmt.Sprint(code.ExitCode())
+	got, stderr := exitOf(ts, args[1:])
+	if fmt.Sprint(got) != args[0] {
+		ts.Fatalf("got exit code %d, want %s", got, args[0])
 	}
-	if got != args[0] {
-		ts.Fatalf("got exit code %s, want %s", got, args[0])
-	}
-	for l := range strings.Lines(ts.ReadFile("stderr")) {
-		if try, ok := strings.CutPrefix(l, "try: "); ok && got != "0" {
+	for l := range strings.Lines(stderr) {
+		if try, ok := strings.CutPrefix(l, "try: "); ok && got != 0 {
 			ts.Check(isCommand(try))
 		}
 	}

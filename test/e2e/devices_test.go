@@ -66,12 +66,18 @@ func find(t *testing.T, names ...string) (all []scenario.Scenario) {
 // together is how many scenarios are under way at a time on a cluster that none of them disturbs.
 const together = 6
 
+// computing is held by the one play in fake time that is at work. These never wait, and several of them
+// would leave no processor to the stories in real time, whose nodes cost time for as long as they run.
+var computing sync.Mutex
+
 // playInFakeTime plays scenarios on one cluster. disturb may be nil.
 func playInFakeTime(t *testing.T, all []scenario.Scenario, devices int,
 	disturb func(*node.Embedded) scenario.Disturb) {
 	testenv.Slow(t)
 	var results []scenario.Result
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: nodes}, func(t *testing.T, w *swarmtest.World) {
+		computing.Lock() // the clock stands still meanwhile
+		defer computing.Unlock()
 		w.Net.Shape(memnet.Quality{Delay: 2 * time.Millisecond}, "devices") // so that what follows is later
 		cfg := scenario.Config{Cluster: w.ClusterFile(), Dial: w.Dialer("devices"), Devices: devices}
 		atOnce := together

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // device is one installation: a profile of sessionctl.
@@ -48,7 +50,7 @@ func (d document) list(key string) []document {
 func (d *device) command(ctx context.Context, stdin string, args ...string) *exec.Cmd {
 	all := append([]string{"--home", d.home, "--cluster", d.cluster, "-p", d.name, "--json"}, args...)
 	cmd := exec.CommandContext(ctx, d.bin, all...)
-	cmd.Stdin = strings.NewReader(stdin)
+	cmd.Stdin, cmd.Env = strings.NewReader(stdin), append(os.Environ(), testenv.Brief()...)
 	return cmd
 }
 

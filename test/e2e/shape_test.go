@@ -49,7 +49,7 @@ var binaries struct {
 }
 
 func TestMain(m *testing.M) {
-	testenv.SideBySide(3)
+	testenv.SideBySide(6)
 	code := m.Run()
 	if binaries.dir != "" {
 		_ = os.RemoveAll(binaries.dir)
