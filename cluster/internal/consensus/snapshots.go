@@ -182,6 +182,10 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	if err == nil {
 		err = verifySnapshot(f, bodyAt+meta.Size, nil)
 	}
+	r := &stateReader{file: f, sum: sha256.New(), left: meta.Size}
+	if err == nil {
+		_, err = io.Copy(r.sum, io.NewSectionReader(f, 0, bodyAt))
+	}
 	if err == nil {
 		_, err = f.Seek(bodyAt, io.SeekStart)
 	}
@@ -189,13 +193,33 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 		_ = f.Close()
 		return nil, nil, s.setAside(id, fault.Wrap(fault.Corrupt, op, err))
 	}
-	return meta, limited{io.LimitReader(f, meta.Size), f}, nil
+	return meta, r, nil
 }
 
-type limited struct {
-	io.Reader
-	io.Closer
+// stateReader reads the state in a snapshot that was checked. A disk may give other bytes the second time, so
+// it keeps the last ones back unless the digest is right again.
+type stateReader struct {
+	file *os.File
+	sum  hash.Hash // of all that lies before
+	left int64
 }
+
+func (r *stateReader) Read(b []byte) (int, error) {
+	if r.left == 0 {
+		return 0, io.EOF
+	}
+	n, err := r.file.Read(b[:min(int64(len(b)), r.left)])
+	r.sum.Write(b[:n])
+	if r.left -= int64(n); r.left == 0 {
+		var want [sha256.Size]byte
+		if _, err := io.ReadFull(r.file, want[:]); err != nil || want != [sha256.Size]byte(r.sum.Sum(nil)) {
+			return 0, fault.New(fault.Corrupt, "read snapshot", "it has changed since it was checked")
+		}
+	}
+	return n, err
+}
+
+func (r *stateReader) Close() error { return r.file.Close() }
 
 // open reads a snapshot's header and leaves the file at the first byte of the state.
 func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, *os.File, error) {

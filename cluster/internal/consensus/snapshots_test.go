@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"os"
@@ -248,5 +249,35 @@ func TestFollowerIsNotHeldUpByALeadersDamagedSnapshot(t *testing.T) {
 			}
 			c.converge("after")
 		})
+	}
+}
+
+func TestSnapshotThatIsDamagedAfterItsCheckIsNotReadToItsEnd(t *testing.T) {
+	c := startCluster(t, 1, never)
+	c.propose("some state")
+	g := c.leader().group
+	if err := g.TakeSnapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	metas, err := g.snaps.List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	meta, state, err := g.snaps.Open(metas[0].ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer state.Close()
+	path := filepath.Join(g.snaps.dir, meta.ID+snapshotSuffix)
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b[len(b)-sha256.Size-1] ^= 1
+	if err := os.WriteFile(path, b, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := io.Copy(io.Discard, state); n == meta.Size || fault.KindOf(err) != fault.Corrupt {
+		t.Errorf("got %d of %d bytes and %v, want fewer and corrupt", n, meta.Size, err)
 	}
 }
