@@ -11,7 +11,7 @@ import (
 // A leader whose disk hangs stays the leader: Raft waits for its own log before it looks at anything else,
 // while its heartbeats go on by themselves. So the replica is led from outside then: it asks the follower
 // that is furthest to stand for election, and nobody hears it any more until the disk answers. What it was
-// writing is in no other log, and goes when it hears who leads.
+// writing counts only if that follower has it.
 
 // heirWait is how long a follower may take to say that it stands.
 const heirWait = 500 * time.Millisecond

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,7 +75,7 @@ func newPipeline(under raft.AppendPipeline, f follower) *pipeline {
 
 // pass hands answers to raft, up to the first refusal.
 func (p *pipeline) pass() {
-	announce := time.NewTimer(announceAfter)
+	announce, pause := time.NewTimer(math.MaxInt64), announceAfter
 	defer announce.Stop()
 	for refused := false; ; {
 		select {
@@ -82,11 +83,13 @@ func (p *pipeline) pass() {
 			if !p.busy() {
 				p.tasks.Go(p.tellCommitted)
 			}
+			pause = min(2*pause, time.Minute) // it may not be committed yet
+			announce.Reset(pause)
 		case f := <-p.AppendPipeline.Consumer():
 			if refused {
 				continue
 			}
-			took := time.Since(f.Start())
+			p.noted(f, time.Since(f.Start())) // at once: if this disk hangs, who has most is to lead
 			if e := p.early.Load(); e != nil && e.req == f.Request() {
 				select {
 				case <-e.own.done:
@@ -97,16 +100,20 @@ func (p *pipeline) pass() {
 					continue
 				}
 			}
-			p.noted(f, took)
 			refused = !f.Response().Success
 			select {
 			case p.answers <- f:
 			case <-p.closed:
 				return
 			}
-			if !refused {
-				p.has.Store(covered(f.Request()))
-				announce.Reset(announceAfter)
+			if refused {
+				continue
+			}
+			has := covered(f.Request())
+			p.has.Store(has)
+			if announce.Stop(); f.Request().LeaderCommitIndex < has {
+				pause = announceAfter
+				announce.Reset(pause)
 			}
 		case <-p.closed:
 			return
@@ -148,22 +155,16 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntries
 	return p.AppendPipeline.AppendEntries(req, resp)
 }
 
-// idle takes the turn to send if nobody has it.
-func (p *pipeline) idle() bool {
-	select {
-	case p.sending <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
 // sendEarly sends entries that this replica, which leads, is writing to its own log: so followers write at the
 // same time, and not after it (D. Ongaro, "Consensus: Bridging Theory and Practice", 10.2.1). Raft hears of the
 // answer when this replica has them too, as if the follower were quick. A follower that has not answered for
 // all before gets them from Raft.
 func (p *pipeline) sendEarly(entries []*raft.Log, own *writing) {
-	if !p.idle() {
+	select {
+	case p.sending <- struct{}{}:
+	case <-own.done:
+		return
+	case <-p.closed:
 		return
 	}
 	defer func() { <-p.sending }()
@@ -182,7 +183,9 @@ func (p *pipeline) sendEarly(entries []*raft.Log, own *writing) {
 // tellCommitted sends a message of its own, for which raft has no use, if the follower has all and does not
 // know that it is committed. What raft sends meanwhile is answered, and then it is this one's turn again.
 func (p *pipeline) tellCommitted() {
-	if !p.idle() {
+	select {
+	case p.sending <- struct{}{}:
+	default:
 		return
 	}
 	defer func() { <-p.sending }()

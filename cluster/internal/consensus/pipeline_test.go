@@ -15,7 +15,8 @@ import (
 // Without the pipeline's own message, followers would wait for raft's next one.
 func TestFollowersHearSoonWhatIsCommitted(t *testing.T) {
 	testenv.Slow(t)
-	c := startCluster(t, 3, func(cfg *Config) { cfg.CommitTimeout = time.Hour })
+	c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.CommitTimeout = time.Hour })
+	c.awaitPipelines()
 	c.propose("alone")
 	c.converge("alone")
 }
@@ -43,8 +44,9 @@ func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 		m.start()
 	}
 	c.bootstrap()
+	c.awaitPipelines()
 	c.propose("quick")
-	awaitRest(t, c.members[0].group.trans)
+	awaitRest(t, c.members[0].group)
 	acknowledged := make(chan struct{})
 	go func() {
 		defer close(acknowledged)
@@ -62,9 +64,22 @@ func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 	c.converge("slow")
 }
 
+// awaitPipelines returns when the leader has one to each follower. The first entries go by single calls, after
+// which only raft's next message tells what is committed.
+func (c *testCluster) awaitPipelines() {
+	leader := c.leader().group.trans
+	for open := 0; open < len(c.members)-1; {
+		c.propose("first")
+		leader.mu.Lock()
+		open = len(leader.pipelines)
+		leader.mu.Unlock()
+	}
+}
+
 // awaitRest waits until both followers have answered for all and know what is committed.
-func awaitRest(t *testing.T, leader *transport) {
+func awaitRest(t *testing.T, g *Group) {
 	t.Helper()
+	leader, last := g.trans, g.raft.LastIndex()
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		leader.mu.Lock()
 		open := slices.Collect(maps.Keys(leader.pipelines))
@@ -72,7 +87,7 @@ func awaitRest(t *testing.T, leader *transport) {
 		rest := 0
 		for _, p := range open {
 			p.sending <- struct{}{}
-			if p.told.last > 0 && p.has.Load() == p.told.last && p.told.committed == p.told.last {
+			if p.has.Load() == last && p.told == (told{last, last}) {
 				rest++
 			}
 			<-p.sending
