@@ -82,9 +82,9 @@ func (p *pipeline) pass() {
 		case <-announce.C:
 			if !p.busy() {
 				p.tasks.Go(p.tellCommitted)
+				pause = min(10*pause, time.Minute) // again, for it may not be committed yet
+				announce.Reset(pause)
 			}
-			pause = min(2*pause, time.Minute) // it may not be committed yet
-			announce.Reset(pause)
 		case f := <-p.AppendPipeline.Consumer():
 			if refused {
 				continue
