@@ -80,29 +80,6 @@ func BenchmarkChunk(b *testing.B) {
 	}
 }
 
-// BenchmarkBuild measures the making of a circuit: four hops, one round trip. A guard admits 100 circuits of
-// a client at once, so run it with -benchtime=90x.
-func BenchmarkBuild(b *testing.B) {
-	c := five(b)
-	m := c.mailboxIn(1, 1)
-	n, _ := c.connect(b.TempDir(), c.mailboxIn(0, 1), nil)
-	if err := n.Prepare(context.Background(), "send", m); err != nil {
-		b.Fatal(err)
-	}
-	var took []time.Duration
-	for b.Loop() {
-		start := time.Now()
-		l, err := n.build(context.Background(), key{purpose: "bench", mailbox: m})
-		if err != nil {
-			b.Fatal(err)
-		}
-		took = append(took, time.Since(start))
-		l.retire()
-	}
-	slices.Sort(took)
-	b.ReportMetric(float64(took[len(took)/2].Microseconds()), "p50-µs")
-}
-
 // BenchmarkIdleCircuit reports the memory of a circuit that nobody uses: client, three relays and storage
 // node together, all in this process. Run it with -benchtime=1x: a guard admits no more circuits than that at
 // once.

@@ -26,9 +26,7 @@ var subscribed = flag.Int("subscribed", 1000, "circuits that BenchmarkPush subsc
 // it rests: client, three relays and storage node together, all in this process. An op is a message.
 func BenchmarkPush(b *testing.B) {
 	c := five(b)
-	c.publish(func(d *directory.Directory) {
-		d.Params.CircuitsPerAddr, d.Params.CreatesPerConn, d.Params.CreatesPerAddr = 1<<20, 1000, 1<<20
-	})
+	c.publish(manyCircuits)
 	memory, worked := measureMemory(), processorTime(b)
 	arrived := make(chan time.Duration, 1000)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -98,4 +96,35 @@ func processorTime(b *testing.B) time.Duration {
 		b.Fatal(err)
 	}
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
+}
+
+// BenchmarkBuild measures the making of a circuit: four hops, one round trip. A guard admits 100 circuits of
+// a client at once, so run it with -benchtime=90x.
+func BenchmarkBuild(b *testing.B) {
+	c := five(b)
+	c.publish(manyCircuits)
+	m := c.mailboxIn(1, 1)
+	n, _ := c.connect(b.TempDir(), c.mailboxIn(0, 1), nil)
+	if err := n.Prepare(context.Background(), "send", m); err != nil {
+		b.Fatal(err)
+	}
+	var took []time.Duration
+	before := processorTime(b)
+	for b.Loop() {
+		start := time.Now()
+		l, err := n.build(context.Background(), key{purpose: "bench", mailbox: m})
+		if err != nil {
+			b.Fatal(err)
+		}
+		took = append(took, time.Since(start))
+		l.retire()
+	}
+	b.ReportMetric((processorTime(b)-before).Seconds()*1000/float64(b.N), "cpu-ms/create")
+	slices.Sort(took)
+	b.ReportMetric(float64(took[len(took)/2].Microseconds()), "p50-µs")
+}
+
+// manyCircuits lifts the limits that guards set for one client.
+func manyCircuits(d *directory.Directory) {
+	d.Params.CircuitsPerAddr, d.Params.CreatesPerConn, d.Params.CreatesPerAddr = 1<<20, 1000, 1<<20
 }
