@@ -15,6 +15,7 @@ import (
 // TestDoorMemberGoesOn plays what happens to somebody in the generation that it joined in, and after.
 func TestDoorMemberGoesOn(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	role := func(id ident.AccountID, r Role) func(t *testing.T, b *mailbox, alice *user) {
 		return func(t *testing.T, b *mailbox, alice *user) {
 			b.commit(t, alice, Change{Kind: KindRole, Targets: target(alice, id), Role: r})

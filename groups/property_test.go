@@ -20,6 +20,7 @@ import (
 // compares with a model that knows nothing of keys: who is in with which role, who is banned, and who is
 // invited, in the order of the log. In public groups strangers race them through doors.
 func TestHistoriesWithRacingAdminsFollowTheModel(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		b, first := foundForm(t, 1, Form(rapid.IntRange(0, 2).Draw(t, "form")))
 		w := &history{b: b, users: map[ident.AccountID]*user{first.id: first}, model: model{

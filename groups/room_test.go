@@ -13,6 +13,7 @@ import (
 // owes.
 func TestRemovalAlwaysFitsItsRequest(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, form := range []Form{FormShared, FormOwn} {
 		for _, n := range []int{1, 400, maxBeside, maxBeside + 1, 700, MaxMembers - MaxLeaves - 1} {
 			_, alice := foundForm(t, 1, form)

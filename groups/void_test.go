@@ -88,6 +88,7 @@ func (c bad) make(t fataler, b *mailbox, by *user) *Proposal {
 
 func TestVoidCommitsChangeNothingForAnybody(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	encode := func(c Change) []byte { return c.encode() }
 	info := encode(Change{Kind: KindInfo, Info: Info{Name: "by hand"}})
 	for name, c := range map[string]func(b *mailbox, alice, bob, carol *user) bad{
@@ -236,6 +237,7 @@ func (b *mailbox) goesOn(t testing.TB, alice, bob, carol *user) {
 
 func TestManyVoidGenerationsLeaveTheLogReadable(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	b, alice := found(t, 1)
 	bob, carol := b.add(t, alice, 2), b.add(t, alice, 3)
 	b.commit(t, alice, Change{Kind: KindRole, Targets: target(alice, bob.id), Role: Admin})

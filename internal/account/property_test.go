@@ -150,6 +150,7 @@ func (th *thief) opens(mail []sentMail) (n int) {
 // P1: the phrase and all bytes of all nodes open no message.
 func TestPhraseAndServersOpenNothing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	w := newWorld(t)
 	w.send()
 	w.alice.link("second", w.now)
@@ -187,6 +188,7 @@ func TestPhraseAndServersOpenNothing(t *testing.T) {
 // does come from the phrase is opened.
 func TestThiefOracleFindsPhraseDerivedSecrets(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	bad := derive([]byte{31: 0}, labelSync)
 	entropy := [32]byte{}
 	s, err := Create(repeat(bad), NewRoot(private.KeyOf(entropy)), testCluster, "weak", testStart, nil)
@@ -221,6 +223,7 @@ func (r *repeater) Read(b []byte) (int, error) {
 
 // P2: the full state of a device opens exactly the mail of the day keys that it retains.
 func TestStateOpensExactlyTheRetainedDays(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newWorld(t)
 		s := w.alice.devices[0]
@@ -288,6 +291,7 @@ func windows(b []byte) (out [][32]byte) {
 
 // P3: after a generation without it, a device's old state opens nothing new, whatever it sees.
 func TestOldStateOpensNothingOfTheNextGeneration(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newWorld(t)
 		gone := w.alice.link("stolen", w.now)
@@ -521,6 +525,7 @@ func TestCiphertextLengthIsABucket(t *testing.T) {
 // Nodes cannot count devices: groups of one to four look alike, and the own slot lies anywhere.
 func TestDeviceGroupHidesHowManyThereAre(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	alice := newPerson(t, 1, testStart)
 	size := func(g ident.Generation) int { return len(alice.box.keyed(envelope.Devices, GroupKey(g)).Body) }
 	for range 4 {

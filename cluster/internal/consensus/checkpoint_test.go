@@ -22,6 +22,7 @@ import (
 // them without a gap.
 func TestReplicasTakeTheSameSnapshots(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := newCluster(t, 3, func(cfg *Config) { cfg.RetainBytes = 1 })
 	for _, m := range c.members {
 		m.fsm.snapshotted = make(chan struct{}, 100)
@@ -118,6 +119,7 @@ func (d doubter) Snapshot(ident.NodeID, uint64, uint64) (*Sum, error) {
 // trusts the last one copies its snapshot.
 func TestCopiedSnapshotEndsTheDoubt(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	judge := doubter{make(chan struct{}, 1)}
 	c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.RetainBytes, cfg.Judge = 1, judge })
 	lead := c.leader()

@@ -20,10 +20,13 @@ import (
 
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/netfault"
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testenv.SideBySide(2)
+	goleak.VerifyTestMain(m)
+}
 
 var discard = slog.New(slog.DiscardHandler)
 

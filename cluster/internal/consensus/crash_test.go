@@ -67,6 +67,7 @@ func load(c *testCluster, live []*member, stop <-chan struct{}, started chan<- s
 
 func TestLeaderCrashKeepsAcknowledgedCommands(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	crashed := c.leader()
 	rest := others(c, crashed)
@@ -108,6 +109,7 @@ func TestAllReplicasCrashAndKeepAcknowledgedCommands(t *testing.T) {
 
 func TestFailedLogWriteStopsTheReplica(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	tests := map[string]func(*logHooks, *int){
 		"entries": func(h *logHooks, writes *int) {
 			h.store = func(logs []*raft.Log) error { // the log fails at the first command
@@ -208,6 +210,7 @@ func TestFailedVoteSilencesTheReplica(t *testing.T) {
 
 func TestPartitionedLeaderAcknowledgesNothing(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	alone := c.leader()
 	rest := others(c, alone)

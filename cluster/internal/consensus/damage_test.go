@@ -173,6 +173,7 @@ func harmSegments(t *testing.T, dir string) {
 
 func TestLeaderSendsNoDamagedEntry(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 3, func(cfg *Config) { cfg.CacheBytes = 1 })
 	leader := c.leader()
 	behind := others(c, leader)[0]
@@ -211,6 +212,7 @@ func TestLeaderSendsNoDamagedEntry(t *testing.T) {
 // be read of it.
 func TestLastReplicaFoundsItsGroupAnew(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for name, harm := range map[string]func(t *testing.T, m *member){
 		"as it was": func(*testing.T, *member) {},
 		"without its state": func(t *testing.T, m *member) {

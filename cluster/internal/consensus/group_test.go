@@ -131,6 +131,7 @@ func TestFollowerRefusesAndNamesTheLeader(t *testing.T) {
 
 func TestRestartReplaysFromTheAppliedIndex(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 1, never)
 	m := c.members[0]
 	for i := range 10 {
@@ -186,6 +187,7 @@ func TestGroupOpensOnce(t *testing.T) {
 
 func TestLaggingFollowerInstallsASnapshot(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.RetainBytes = 1 })
 	lead := c.leader()
 	c.propose("before")

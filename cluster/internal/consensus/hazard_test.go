@@ -117,6 +117,7 @@ func writeStagedLog(t *testing.T, c *testCluster, m *member, tail bool) {
 
 func TestFollowerNeverCommitsItsDivergentTail(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	leader, follower := stageDivergence(t, false)
 	if !slices.Equal(leader, follower) {
 		t.Errorf("follower applied %q, leader %q", follower, leader)
@@ -126,6 +127,7 @@ func TestFollowerNeverCommitsItsDivergentTail(t *testing.T) {
 // The staging is only worth something if it does harm without the remedy.
 func TestUnclampedFollowerDiverges(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for range 3 { // the back-off is raft's: on a busy machine it may end before the commit
 		if leader, follower := stageDivergence(t, true); !slices.Equal(leader, follower) {
 			if !slices.Contains(follower, fmt.Sprintf("tail %d", commonEntries+1)) {
@@ -213,6 +215,7 @@ func TestClampOnReceipt(t *testing.T) {
 // A follower whose log diverges where a snapshot ends must take the snapshot once, and then follow.
 func TestDivergentLogMeetsASnapshot(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	tests := map[string]int{ // distance of the divergent log's end from the snapshot's last entry
 		"ends before the snapshot": -2,
 		"ends with the snapshot":   0,

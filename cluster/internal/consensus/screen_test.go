@@ -161,6 +161,7 @@ func TestLeaderThatLiesIsReplaced(t *testing.T) {
 // A replica that took entries of a liar in some term does not stay deaf to who is elected in that term.
 func TestLiarDoesNotHoldATerm(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	c.propose("first")
 	c.converge("first")

@@ -60,6 +60,7 @@ func TestSurvivorWithTheLongestLogSucceeds(t *testing.T) {
 // A survivor whose log grew behind the answers has to stand after the one that stood first, and lost.
 func TestLostElectionIsFollowedByAnother(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	c := startCluster(t, 3, never)
 	c.propose("common")
 	c.converge("common")

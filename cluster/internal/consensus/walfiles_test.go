@@ -197,6 +197,7 @@ const modelSegment = 16 << 10
 // there as a whole or not at all, and it takes further entries, through more crashes.
 func TestLogSurvivesACrashAtEveryWrite(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	root := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp(root, "")

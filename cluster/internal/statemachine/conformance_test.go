@@ -10,6 +10,7 @@ import (
 
 func TestConformance(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	storetest.Run(t, func(t *testing.T) storetest.Harness {
 		m := new(storetest.Memory)
 		t.Cleanup(func() {

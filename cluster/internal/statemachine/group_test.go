@@ -28,6 +28,7 @@ type groupHistory struct {
 
 // TestRandomGroupHistoriesMatchModel is TestRandomHistoriesMatchModel for the mailbox of a group.
 func TestRandomGroupHistoriesMatchModel(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		form := envelope.GroupForm(rapid.IntRange(0, 2).Draw(t, "form"))
 		h := &groupHistory{history: newHistory(t), g: storetest.NewGroupOf("group", form), form: form}

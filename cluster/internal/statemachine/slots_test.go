@@ -128,6 +128,7 @@ const slotRoom = 32 + 100 + statemachine.EntryOverhead
 
 func TestRetiredSlotsMakeRoom(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	const n = 10
 	commit := uint64(len(storetest.NewGroup("account").Next(envelope.CommitRekey,
 		"rekey").Encode())) + statemachine.EntryOverhead
@@ -190,6 +191,7 @@ func TestRetiredSlotsMakeRoom(t *testing.T) {
 // TestGenerationsOfALargeGroupFindRoom begins generations of 1,000 members in a mailbox of the default quota
 // that messages have filled as far as they may.
 func TestGenerationsOfALargeGroupFindRoom(t *testing.T) {
+	t.Parallel()
 	const n, sealed = 1024, 1378 // with the root 1,410
 	m := newSlotMailbox(t, 0)
 	m.want(m.begin(n, sealed), 0)
