@@ -203,6 +203,9 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 	go func() { ran <- ledger.Run(ctx) }()
 	go func() { wrote <- ledger.Write(ctx, stop) }()
 	t.Cleanup(func() { cancel(); <-ran })
+	if err := ledger.Await(ctx, 10); err != nil {
+		t.Fatal(err)
+	}
 
 	var limit syscall.Rlimit
 	restarted := make(chan error)
