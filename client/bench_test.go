@@ -117,7 +117,8 @@ func BenchmarkWaiting(b *testing.B) {
 // thing in a profile that was just opened, so that no page is cached.
 func BenchmarkGrowth(b *testing.B) {
 	cluster := swarmtest.Start(b, node.EmbeddedConfig{NoOps: true})
-	for _, size := range []struct{ conversations, messages int }{{10, 100}, {50, 100}, {50, 100_000}, {5_000, 100_000}} {
+	for _, size := range []struct{ conversations, messages int }{{10, 100}, {50, 100}, {50, 100_000},
+		{5_000, 100_000}} {
 		b.Run(fmt.Sprintf("conversations=%d/messages=%d", size.conversations, size.messages), func(b *testing.B) {
 			ctx, cfg := b.Context(), config(b, cluster, "large")
 			c, _, err := client.Create(ctx, cfg, "Alice")

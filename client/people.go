@@ -177,7 +177,8 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 				return err
 			}
 			if n := len(rows); n > 0 && rows[n-1].Request {
-				out = append(out, Request{Contact: c.contact(tx, id), Messages: n, Last: c.message(tx, rows[n-1])})
+				out = append(out, Request{Contact: c.contact(tx, id), Messages: n,
+					Last: c.message(tx, rows[n-1])})
 			}
 		}
 		for _, r := range tx.ClaimRows() {

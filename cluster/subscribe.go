@@ -166,7 +166,8 @@ func (n *Node) serveForwarded(ctx context.Context, s *subscription, w *wire.Subs
 	}
 	s.cursor = w.Cursor
 	if !n.isReplica(w.Swarm, s.in.Node) { // not Denied: the subscriber would take it for a word about its key
-		return fault.New(fault.Unavailable, op, "node %s has no replica of swarm %s", s.in.Node.Short(), w.Swarm)
+		return fault.New(fault.Unavailable, op, "node %s has no replica of swarm %s", s.in.Node.Short(),
+			w.Swarm)
 	}
 	r := n.replica(w.Swarm)
 	if r == nil {

@@ -134,7 +134,8 @@ func readsAsID(name string) bool {
 }
 
 func isReserved(name string) bool {
-	return slices.Contains(reserved, confusables.Skeleton(unjoined(name))) || slices.Contains(reserved, Key(name))
+	return slices.Contains(reserved, confusables.Skeleton(unjoined(name))) ||
+		slices.Contains(reserved, Key(name))
 }
 
 // visible reports whether a character of a name can be seen by itself.

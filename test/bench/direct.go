@@ -42,7 +42,8 @@ func direct(mailboxes int) func(context.Context, run, *cluster) ([]result, error
 				op := envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: body}
 				return f.do(unsigned(&envelope.Request{Mailbox: all[rand.N(len(all))], Ops: []envelope.Op{op}}))
 			}
-			res, err := load(ctx, r, n, func(int) (put, func(), error) { return store, func() {}, nil }, c.nodes)
+			connect := func(int) (put, func(), error) { return store, func() {}, nil }
+			res, err := load(ctx, r, n, connect, c.nodes)
 			if err != nil {
 				return nil, err
 			}

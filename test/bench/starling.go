@@ -49,7 +49,8 @@ func (c *cluster) addr(node, port int) string {
 
 // on starts a cluster, has measure measure it, and ends it.
 func (p programs) on(nodes, swarms int,
-	measure func(context.Context, run, *cluster) ([]result, error)) func(context.Context, run) ([]result, error) {
+	measure func(context.Context, run, *cluster) ([]result, error),
+) func(context.Context, run) ([]result, error) {
 	return func(ctx context.Context, r run) (out []result, err error) {
 		c := &cluster{dir: filepath.Join(r.dir, "c")}
 		if c.firstPort, err = freePorts(nodes * portsPerNode); err != nil {

@@ -25,7 +25,7 @@ type Person struct {
 // VerifyTimeout bounds the look-up of a sender's certificates.
 const VerifyTimeout = 5 * time.Second
 
-// CheckID is account.CheckID, which takes as long as a signature, but for somebody who has passed it before.
+// CheckID is account.CheckID, which takes as long as a signature. Who has passed it is not checked again.
 func (c *People) CheckID(id ident.AccountID) error {
 	c.mu.Lock()
 	_, known := c.known[id]

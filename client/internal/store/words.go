@@ -21,8 +21,8 @@ import (
 const pieceSize = 3
 
 // Fold makes texts comparable that differ in case, accents and forms of the same character only. More than 30
-// marks on one letter, which no language has, are cut into runs (UAX #15, "Stream-Safe Text Format"): a part of
-// them may not be found.
+// marks on one letter, which no language has, are cut into runs (UAX #15, "Stream-Safe Text Format"): a part
+// of them may not be found.
 func Fold(s string) string {
 	if !isASCII(s) {
 		s = norm.NFKC.String(strings.Map(func(r rune) rune {
