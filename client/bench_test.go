@@ -50,8 +50,8 @@ func BenchmarkDeliver(b *testing.B) {
 	b.ReportMetric(float64(all[len(all)*99/100].Microseconds()), "p99-us")
 }
 
-// BenchmarkQueue writes 1,000 messages of 1 KiB without a network, and measures how long the nodes take to have
-// all of them once there is one.
+// BenchmarkQueue writes 1,000 messages of 1 KiB without a network, and measures how long the nodes take to
+// have all of them once there is one.
 func BenchmarkQueue(b *testing.B) {
 	const n = 1_000
 	cluster := swarmtest.Start(b, node.EmbeddedConfig{NoOps: true})

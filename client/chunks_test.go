@@ -37,7 +37,8 @@ func (n *wrongChunks) Do(ctx context.Context, purpose string, m ident.MailboxID,
 	return resp, path, err
 }
 
-// TestWrongChunksAreNotSaved: whoever fetches a file gets what was sent, or an error and nothing in the folder.
+// TestWrongChunksAreNotSaved: whoever fetches a file gets what was sent, or an error and nothing in the
+// folder.
 func TestWrongChunksAreNotSaved(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		n := &wrongChunks{Network: m}
@@ -78,8 +79,8 @@ func TestWrongChunksAreNotSaved(t *testing.T) {
 	})
 }
 
-// TestFileArrivesThoughOneNodeKeepsItsChunks has a node acknowledge chunks and pass none on, enough of them that
-// others are asked while the file leaves.
+// TestFileArrivesThoughOneNodeKeepsItsChunks has a node acknowledge chunks and pass none on, enough of them
+// that others are asked while the file leaves.
 func TestFileArrivesThoughOneNodeKeepsItsChunks(t *testing.T) {
 	testenv.Slow(t)
 	deceive(t, func(t *testing.T, m mailboxes, liar *oneLiar, cfg client.Config) {

@@ -98,8 +98,8 @@ func TestDamageIsSaidAndNothingIsOverwritten(t *testing.T) {
 	}
 }
 
-// TestAnyDamagedPageIsDamage damages one page of a store after the other: whatever reads it while the profile is
-// opened, it is damage.
+// TestAnyDamagedPageIsDamage damages one page of a store after the other: whatever reads it while the profile
+// is opened, it is damage.
 func TestAnyDamagedPageIsDamage(t *testing.T) {
 	testenv.Slow(t)
 	m := alone(t)

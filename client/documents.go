@@ -28,8 +28,8 @@ func (c *Client) setName(tx *store.Tx, name string, now unixms.Time) error {
 	return c.core.SaveDocuments(tx)
 }
 
-// noteProfile notes when the name or the picture of the account changed last: the same number on all devices, so
-// that contacts take the newest whoever tells them.
+// noteProfile notes when the name or the picture of the account changed last: the same number on all devices,
+// so that contacts take the newest whoever tells them.
 func (c *Client) noteProfile(tx *store.Tx) {
 	tx.SetNumber(store.MetaProfileChanged, uint64(max(c.core.Docs.ChangedAt(devicesync.ProfileName, ""),
 		c.core.Docs.ChangedAt(devicesync.ProfilePicture, ""))))

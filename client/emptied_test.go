@@ -29,8 +29,8 @@ func (n emptied) Subscribe(ctx context.Context, m ident.MailboxID, build func() 
 	})
 }
 
-// TestChangeThatWasPushedEmptyIsInTheSnapshot: the device reads its mailbox again once another replica has told
-// it, and by then the change is in a snapshot and nowhere else.
+// TestChangeThatWasPushedEmptyIsInTheSnapshot: the device reads its mailbox again once another replica has
+// told it, and by then the change is in a snapshot and nowhere else.
 func TestChangeThatWasPushedEmptyIsInTheSnapshot(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		bob, _ := create(t, m, "Bob")

@@ -83,7 +83,8 @@ func TestDamagedFileIsNotSaved(t *testing.T) {
 	}
 }
 
-// TestPlayedIsKnownOnAllDevices: one device plays a voice message, and the other one knows. Its sender does not.
+// TestPlayedIsKnownOnAllDevices: one device plays a voice message, and the other one knows. Its sender does
+// not.
 func TestPlayedIsKnownOnAllDevices(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")

@@ -11,8 +11,8 @@ const (
 	MaxAbout = content.MaxAbout
 )
 
-// Link is what a web page says of itself, as the sender of a message saw it: readers fetch nothing. Nothing proves
-// that the page says so.
+// Link is what a web page says of itself, as the sender of a message saw it: readers fetch nothing. Nothing
+// proves that the page says so.
 type Link struct {
 	URL     string // as it stands in the text
 	Title   string

@@ -10,9 +10,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// SetPicture gives the account a picture, a small JPEG of at most MaxPreview bytes; an empty one takes it away.
-// Contacts and groups learn of it with the next message to them. Errors: Invalid (it is too large), Denied (this
-// device was revoked).
+// SetPicture gives the account a picture, a small JPEG of at most MaxPreview bytes; an empty one takes it
+// away. Contacts and groups learn of it with the next message to them. Errors: Invalid (it is too large),
+// Denied (this device was revoked).
 func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 	const op = "change picture"
 	if len(picture) > MaxPreview {
@@ -27,8 +27,8 @@ func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 	})
 }
 
-// Picture returns the picture that an account gave itself, at most MaxPreview bytes that may be anything; nil if it
-// has none or has not told it yet.
+// Picture returns the picture that an account gave itself, at most MaxPreview bytes that may be anything; nil
+// if it has none or has not told it yet.
 func (h ContactHandle) Picture(ctx context.Context) (picture []byte, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

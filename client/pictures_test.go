@@ -16,7 +16,8 @@ func (d *device) picture(t testing.TB, of ident.AccountID) string {
 	return string(b)
 }
 
-// TestPicturesReachEveryDeviceOfContacts gives Alice a picture, and Bob a device that did not see how she told it.
+// TestPicturesReachEveryDeviceOfContacts gives Alice a picture, and Bob a device that did not see how she
+// told it.
 func TestPicturesReachEveryDeviceOfContacts(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")

@@ -10,8 +10,8 @@ import (
 
 const maxPreference = 64 << 10 // bytes
 
-// Preference returns what a program keeps in this profile under a name of its own choice, such as how it shows
-// pictures; "" if there is nothing. Other devices of the account do not know it.
+// Preference returns what a program keeps in this profile under a name of its own choice, such as how it
+// shows pictures; "" if there is nothing. Other devices of the account do not know it.
 func (c *Client) Preference(ctx context.Context, name string) (value string, err error) {
 	if err := ctx.Err(); err != nil {
 		return "", err

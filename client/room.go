@@ -18,15 +18,15 @@ const (
 	roomAgain  = 70
 )
 
-// The own mailbox is looked at now and then, and again after so much mail: somebody may write a thousand messages
-// in minutes.
+// The own mailbox is looked at now and then, and again after so much mail: somebody may write a thousand
+// messages in minutes.
 const (
 	roomEvery = 6 * time.Hour
 	roomMail  = 1_000
 )
 
-// crowded is how full the mailbox may be, in percent, before mail leaves it that still has keys. All devices have
-// that, and would get it from there once more after damage to a disk; new mail is worth more.
+// crowded is how full the mailbox may be, in percent, before mail leaves it that still has keys. All devices
+// have that, and would get it from there once more after damage to a disk; new mail is worth more.
 const crowded = 50
 
 // clockSkew is by how much the times at which devices fetched may differ from the nodes'.
@@ -52,7 +52,8 @@ func (c *Client) spent() (unixms.Time, error) {
 	return at, nil
 }
 
-// fetchedByAll fetches what is there, and returns an instant before which all devices have what the inbox held.
+// fetchedByAll fetches what is there, and returns an instant before which all devices have what the inbox
+// held.
 func (c *Client) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
 	t, err := c.core.SureTime(ctx)
 	if err != nil {
@@ -65,8 +66,8 @@ func (c *Client) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
 	if err != nil || acked.IsZero() {
 		return 0, err
 	}
-	// What this device has not seen yet is younger than what it has, whatever the clocks say. More may have come
-	// since it fetched: an Update syncs that, too, before the nodes forget it.
+	// What this device has not seen yet is younger than what it has, whatever the clocks say. More may have
+	// come since it fetched: an Update syncs that, too, before the nodes forget it.
 	err = c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
 		confirmed, _ := core.TailOf(tx)
 		at = tx.NewestMail(confirmed.From)
@@ -78,8 +79,8 @@ func (c *Client) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
 	return at, err
 }
 
-// empty deletes what the inbox held before an instant, unless that was done, and returns what a node says of the
-// mailbox then; nil: nothing.
+// empty deletes what the inbox held before an instant, unless that was done, and returns what a node says of
+// the mailbox then; nil: nothing.
 func (c *Client) empty(ctx context.Context, before unixms.Time) (*envelope.MailboxInfo, error) {
 	emptied := unixms.Time(0)
 	if err := c.core.View(func(tx *store.Tx) error {

@@ -25,11 +25,11 @@ import (
 // sends it; once that is late by othersAfter, any other does. Two that do so at once send one message: it has
 // one ID.
 
-// Files wait in a note to self, which all devices get, and so does whoever listens there: the nodes have them by
-// then, and the message passes them on. The note goes with it.
+// Files wait in a note to self, which all devices get, and so does whoever listens there: the nodes have them
+// by then, and the message passes them on. The note goes with it.
 
-// filesWithin is how far off a message with files may leave: they lie on the nodes for 14 days, and its readers are
-// to have time for them.
+// filesWithin is how far off a message with files may leave: they lie on the nodes for 14 days, and its
+// readers are to have time for them.
 const filesWithin = 7 * 24 * time.Hour
 
 // othersAfter is how long the other devices leave a message to the one that it was written on.
@@ -51,8 +51,8 @@ type Scheduled struct {
 }
 
 // Schedule has a message leave at a time, or as soon after it as one of the account's devices runs. All of
-// them know it, and can take it back until then. With files that is within a week. Errors: those of Send; Invalid
-// (the time has passed, or is too far off for files; the text is over about 8,000 bytes).
+// them know it, and can take it back until then. With files that is within a week. Errors: those of Send;
+// Invalid (the time has passed, or is too far off for files; the text is over about 8,000 bytes).
 func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at time.Time) (Scheduled, error) {
 	const op = "schedule message"
 	if err := ctx.Err(); err != nil {

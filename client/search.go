@@ -83,8 +83,8 @@ func has(m *store.Message, kind Content) bool {
 	})
 }
 
-// Texts wait for the index until nothing has come for a moment, or until many wait. A program that ends sooner
-// leaves them to a later one.
+// Texts wait for the index until nothing has come for a moment, or until many wait. A program that ends
+// sooner leaves them to a later one.
 const (
 	indexAfter = 2 * time.Second
 	indexMany  = 2_000

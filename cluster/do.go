@@ -25,7 +25,8 @@ const (
 	doTimeout = 10 * time.Second
 	// retryPause is how long a request waits before it looks for the leader again when nothing wakes it.
 	retryPause = 50 * time.Millisecond
-	// leaderless is how long a swarm may have no leader until a request asks whether full disks are the reason.
+	// leaderless is how long a swarm may have no leader until a request asks whether full disks are the
+	// reason.
 	leaderless = 5 * time.Second
 )
 

@@ -64,7 +64,8 @@ func refused(l *liar.Liar, n *testNode, g *consensus.Group, why string, entries 
 		if ok || err != nil && g.Stats().LastIndex == s.LastIndex || time.Now().After(deadline) {
 			return fmt.Errorf("got appended %v, %w, want it refused: %s", ok, err, why)
 		}
-		// Somebody else wrote meanwhile, or will: the last entry is of an earlier term until a leader is found.
+		// Somebody else wrote meanwhile, or will: the last entry is of an earlier term until a leader is
+		// found.
 		for g.Stats().LastIndex == s.LastIndex && time.Now().Before(deadline) {
 			time.Sleep(10 * time.Millisecond)
 		}

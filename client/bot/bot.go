@@ -5,10 +5,10 @@
 //		return m.Text, nil
 //	})
 //
-// It reads the log of events as a named consumer (client.Consumer), so a bot that dies goes on where it was. A
-// message may be handled twice then; its answer is sent once all the same, as its ID follows from the message.
-// What cannot be handled is tried again, with growing pauses in which its conversation waits, and then set
-// aside.
+// It reads the log of events as a named consumer (client.Consumer), so a bot that dies goes on where it was.
+// A message may be handled twice then; its answer is sent once all the same, as its ID follows from the
+// message. What cannot be handled is tried again, with growing pauses in which its conversation waits, and
+// then set aside.
 package bot
 
 import (

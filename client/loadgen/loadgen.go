@@ -43,7 +43,8 @@ type Config struct {
 	Size    int           // bytes of a body, 1 to MaxBody
 	For     time.Duration // how long to measure, after every client is ready
 
-	// Spent returns the processor time that all processes of the run have used so far. Nil: it is not measured.
+	// Spent returns the processor time that all processes of the run have used so far. Nil: it is not
+	// measured.
 	Spent func(context.Context) (time.Duration, error)
 }
 

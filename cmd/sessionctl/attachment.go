@@ -164,8 +164,8 @@ func outFlag(c *cobra.Command, out *string) {
 	_ = c.MarkFlagDirname("out")
 }
 
-// saveFiles fetches files into a directory, tells each that is there, and returns their paths. What cannot be had
-// keeps none of the others away.
+// saveFiles fetches files into a directory, tells each that is there, and returns their paths. What cannot be
+// had keeps none of the others away.
 func (a *app) saveFiles(cmd *cobra.Command, c *client.Client, files []client.Attachment, dir,
 	verb string) (paths []string, err error) {
 	if err := os.MkdirAll(a.Path(dir), 0o755); err != nil {

@@ -86,7 +86,8 @@ func (s script) run(ctx context.Context, args []string, stdin io.Reader, stdout,
 	return code
 }
 
-// startDaemon keeps the profile that a command is about, if a daemon would play the command and none is there.
+// startDaemon keeps the profile that a command is about, if a daemon would play the command and none is
+// there.
 func (s script) startDaemon(args []string) (stop func()) {
 	a := s.newApp(strings.NewReader(""), io.Discard, io.Discard)
 	cmd, rest, err := a.rootCommand().Find(args)

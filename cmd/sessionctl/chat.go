@@ -111,7 +111,8 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 	return chat.Run(ctx, c, screen, o)
 }
 
-// chatScreen returns the terminal that the messenger can fill: ours, or that of the one who asked us to play it.
+// chatScreen returns the terminal that the messenger can fill: ours, or that of the one who asked us to play
+// it.
 func (a *app) chatScreen() (s chat.Screen, ok bool) {
 	if a.seat == nil {
 		in, out := a.Screen()
@@ -147,7 +148,8 @@ func (a *app) chatConfig() (chat.Keys, chat.Theme, error) {
 var protocols = map[picture.Way]tea.ImageProtocol{picture.Blocks: tea.ImageProtocolHalfBlocks,
 	picture.Sixel: tea.ImageProtocolSixel, picture.Kitty: tea.ImageProtocolKitty}
 
-// previewPixels is what the longer side of a preview is read with: messages bring 192, 32 cells have some 320.
+// previewPixels is what the longer side of a preview is read with: messages bring 192, 32 cells have
+// some 320.
 const previewPixels = 320
 
 // previews returns what reads pictures for the messenger, nil where none are wanted, and how they are shown.

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/client"
 )
 
-// notes are what a daemon would tell its user, whom it does not see: whoever types the next command at a terminal
-// is told, as if there were no daemon.
+// notes are what a daemon would tell its user, whom it does not see: whoever types the next command at a
+// terminal is told, as if there were no daemon.
 type notes struct {
 	mu    sync.Mutex
 	texts []string
@@ -74,8 +74,8 @@ func (a *app) noteEvents() {
 	}
 }
 
-// tellGuest has a guest of the daemon told what waits, until stop. The messenger begins with it, and says itself
-// what comes.
+// tellGuest has a guest of the daemon told what waits, until stop. The messenger begins with it, and says
+// itself what comes.
 func (r *running) tellGuest(guest *app, fillsScreen bool) (stop func()) {
 	if !fillsScreen {
 		return r.notes.tell(guest.Warn)

@@ -67,7 +67,8 @@ func TestCommandsSayTheSameThroughADaemon(t *testing.T) {
 	}
 }
 
-// TestWhoTypesIsToldWhatTheDaemonWouldTell has Bob invited while nobody is there, and while he waits for mail.
+// TestWhoTypesIsToldWhatTheDaemonWouldTell has Bob invited while nobody is there, and while he waits for
+// mail.
 func TestWhoTypesIsToldWhatTheDaemonWouldTell(t *testing.T) {
 	term := newShell(t)
 	term.introduce("alice", "bob")

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// TestKilledTransfersGoOn kills who sends a file and then who fetches it, each in the middle, as kill -9 does.
+// TestKilledTransfersGoOn kills who sends a file and then who fetches it, each in the middle, as kill -9
+// does.
 func TestKilledTransfersGoOn(t *testing.T) {
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init")["account_id"].(string)

@@ -11,8 +11,8 @@ import (
 
 var webLink = regexp.MustCompile(`(?i)\bhttps?://[^\s<>"]+`)
 
-// previewLink reads the page of the first link in a text, if the user wants previews. The message leaves without
-// one if the page cannot be read.
+// previewLink reads the page of the first link in a text, if the user wants previews. The message leaves
+// without one if the page cannot be read.
 func (a *app) previewLink(ctx context.Context, c *client.Client, text string) *client.Link {
 	link := strings.TrimRight(webLink.FindString(text), ".,;:!?)'")
 	if link == "" {

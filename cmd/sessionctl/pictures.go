@@ -55,8 +55,8 @@ func (a *app) drawPicture(ctx context.Context, w io.Writer, id ident.AccountID) 
 	}
 }
 
-// smallPicture makes of a file what accounts and groups have for a picture: a small JPEG of its pixels and nothing
-// else.
+// smallPicture makes of a file what accounts and groups have for a picture: a small JPEG of its pixels and
+// nothing else.
 func (a *app) smallPicture(verb, path string) ([]byte, error) {
 	b, err := a.readPicture(path)
 	if err != nil {
@@ -84,8 +84,8 @@ func (a *app) readPicture(path string) ([]byte, error) {
 	return b, err
 }
 
-// drawPreviews returns what draws the previews of a message's files; nil if nobody asked for them: what strangers
-// send is not shown before they are contacts.
+// drawPreviews returns what draws the previews of a message's files; nil if nobody asked for them: what
+// strangers send is not shown before they are contacts.
 func (a *app) drawPreviews(m client.Message) func(io.Writer, []byte) {
 	if m.Request || m.Unverified {
 		return nil

@@ -86,8 +86,8 @@ func cmdExit(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// isCommand returns why a line that says what to type is no command of sessionctl; nil also for those of other
-// programs.
+// isCommand returns why a line that says what to type is no command of sessionctl; nil also for those of
+// other programs.
 func isCommand(line string) error {
 	if _, to, piped := strings.Cut(line, " | "); piped {
 		line = to

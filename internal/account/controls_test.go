@@ -11,20 +11,23 @@ import (
 // Where the properties of this design are shown, and the control of each, which shows that the test would
 // notice:
 //
-//	P1 phrase and nodes open nothing     TestPhraseAndServersOpenNothing               TestThiefOracleFindsPhraseDerivedSecrets
-//	P2 a state opens what it retains     TestStateOpensExactlyTheRetainedDays,         TestUnerasedStateOpensOldMail
-//	                                     TestDaysGoWhenAllDevicesHaveAcknowledged
-//	P3 an old state opens nothing new    TestOldStateOpensNothingOfTheNextGeneration   in it: a device that stayed
-//	P4 equal keys on any schedule        TestDevicesDeriveEqualKeysOnAnySchedule       TestOtherDaysAndGenerationsDiffer
-//	P5 tampering is refused              TestTamperedMessagesAreRefused                in it: the true sender
-//	P6 roll-back and forgery refused     TestOnlyTrueChainsVerify, TestPinnedChain..., in it: true chains;
-//	                                     TestOlderRecordsAreRefused                    the newest record
-//	P7 no erased seed on disk            TestErasedSeedsAreGoneWhereverTheProcess-     in it: seeds that are still needed;
-//	                                     IsKilled (package client), TestErased-        TestDiskKeepsWhatIsNotErased
-//	                                     SecretsAreGoneWhereverItDies (secrets)
-//	P8 no record, no message             TestNothingIsSealedWithoutAValidRecord,       in it: the valid record
-//	                                     TestNoDayKeyNoMessage (package client)
-//	P9 length is a bucket                TestCiphertextLengthIsABucket                 TestUnpaddedLengthsTellTheBody
+//   - P1, phrase and nodes open nothing: TestPhraseAndServersOpenNothing.
+//     Control: TestThiefOracleFindsPhraseDerivedSecrets.
+//   - P2, a state opens what it retains: TestStateOpensExactlyTheRetainedDays,
+//     TestDaysGoWhenAllDevicesHaveAcknowledged. Control: TestUnerasedStateOpensOldMail.
+//   - P3, an old state opens nothing new: TestOldStateOpensNothingOfTheNextGeneration.
+//     Control in it: a device that stayed.
+//   - P4, equal keys on any schedule: TestDevicesDeriveEqualKeysOnAnySchedule.
+//     Control: TestOtherDaysAndGenerationsDiffer.
+//   - P5, tampering is refused: TestTamperedMessagesAreRefused. Control in it: the true sender.
+//   - P6, roll-back and forgery are refused: TestOnlyTrueChainsVerify, TestPinnedChain...,
+//     TestOlderRecordsAreRefused. Controls in them: true chains, the newest record.
+//   - P7, no erased seed on disk: TestErasedSeedsAreGoneWhereverTheProcessIsKilled (package client),
+//     TestErasedSecretsAreGoneWhereverItDies (secrets).
+//     Controls: seeds that are still needed, TestDiskKeepsWhatIsNotErased.
+//   - P8, no record, no message: TestNothingIsSealedWithoutAValidRecord, TestNoDayKeyNoMessage (package
+//     client). Control in them: the valid record.
+//   - P9, length is a bucket: TestCiphertextLengthIsABucket. Control: TestUnpaddedLengthsTellTheBody.
 
 // TestUnerasedStateOpensOldMail is the control of P2.
 func TestUnerasedStateOpensOldMail(t *testing.T) {

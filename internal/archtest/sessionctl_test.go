@@ -94,7 +94,8 @@ func TestShapesKnowNoCommand(t *testing.T) {
 	}
 }
 
-// TestOnlyPaintedPicturesAreDrawn keeps bytes of others from the one way to a terminal that makes nothing safe.
+// TestOnlyPaintedPicturesAreDrawn keeps bytes of others from the one way to a terminal that makes nothing
+// safe.
 func TestOnlyPaintedPicturesAreDrawn(t *testing.T) {
 	for _, p := range load(t) {
 		if under(p.rel(), "internal/cli") {

@@ -49,8 +49,8 @@ func Preview(b []byte) (width, height int, small []byte) {
 }
 
 // Shown returns a picture as it is to be seen, upright and on white, scaled down until its longer side has at
-// most side pixels. One with more than most pixels is not decoded: those inside of messages come from anybody,
-// and a few bytes can claim millions. Errors: Invalid.
+// most side pixels. One with more than most pixels is not decoded: those inside of messages come from
+// anybody, and a few bytes can claim millions. Errors: Invalid.
 func Shown(b []byte, side, most int) (*image.RGBA, error) {
 	size, up, ok := sizeOf(b)
 	if !ok {
@@ -67,7 +67,8 @@ func Shown(b []byte, side, most int) (*image.RGBA, error) {
 	return turned(scaled(img, side), up), nil
 }
 
-// sizeOf returns how many pixels a picture has as it is stored, at most 1<<30 on a side, and which side is up.
+// sizeOf returns how many pixels a picture has as it is stored, at most 1<<30 on a side, and which side is
+// up.
 func sizeOf(b []byte) (size image.Point, up uint16, ok bool) {
 	c, _, err := image.DecodeConfig(bytes.NewReader(b))
 	if err != nil || c.Width <= 0 || c.Height <= 0 || max(c.Width, c.Height) > 1<<30 {

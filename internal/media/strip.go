@@ -37,8 +37,8 @@ func kindOf(b []byte) string {
 	return ""
 }
 
-// Talks returns what a file that begins so is, in words, if its kind can say where and with what it was made and
-// Clean does not take it; "" for any other.
+// Talks returns what a file that begins so is, in words, if its kind can say where and with what it was made
+// and Clean does not take it; "" for any other.
 func Talks(begin []byte) string {
 	switch {
 	case bytes.HasPrefix(begin, []byte("II*\x00")), bytes.HasPrefix(begin, []byte("MM\x00*")):

@@ -12,9 +12,9 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Ports of embedded clusters lie from lowestPort on. Nobody listens on those of a node that crashed, or has yet
-// to start, and still no other cluster of this machine must have them. So for every guarded ports of which a
-// cluster has one, its process listens on a port from lowestGuard on.
+// Ports of embedded clusters lie from lowestPort on. Nobody listens on those of a node that crashed, or has
+// yet to start, and still no other cluster of this machine must have them. So for every guarded ports of
+// which a cluster has one, its process listens on a port from lowestGuard on.
 const (
 	lowestGuard = 10_000
 	lowestPort  = 12_000

@@ -3,9 +3,9 @@
 // With -short the slow ones are left out: those that call Slow.
 //
 // Temporary files of a package that imports this one lie in memory, where the machine has room for them.
-// Clients and nodes sync whatever they acknowledge, and on a real disk tests wait for that half of the time. No
-// test sees the difference: those of crashes and of failing disks play a disk of their own. Benchmarks stay on
-// the disk, and so does whoever sets TMPDIR.
+// Clients and nodes sync whatever they acknowledge, and on a real disk tests wait for that half of the time.
+// No test sees the difference: those of crashes and of failing disks play a disk of their own. Benchmarks
+// stay on the disk, and so does whoever sets TMPDIR.
 package testenv
 
 import (

@@ -73,8 +73,8 @@ func (p Payload) Put(dst []byte) {
 	clear(dst[payloadHeader+n:])
 }
 
-// DecodePayload reads a payload, whose length tells its class, and checks that it is well formed; Data aliases
-// b. Errors: Invalid.
+// DecodePayload reads a payload, whose length tells its class, and checks that it is well formed; Data
+// aliases b. Errors: Invalid.
 func DecodePayload(b []byte) (p Payload, err error) {
 	const op = "decode payload"
 	if len(b) < PayloadSize {

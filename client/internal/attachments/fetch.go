@@ -15,8 +15,8 @@ import (
 )
 
 // Open returns a file of a message, which it fetches unless the profile has it: it can be read while it
-// comes, until ctx ends. Every byte is checked as it is read, and the end comes only if the whole file is what
-// was sent. Close it. It needs Run of the network. Errors, also of reading: NotFound (no node has it any
+// comes, until ctx ends. Every byte is checked as it is read, and the end comes only if the whole file is
+// what was sent. Close it. It needs Run of the network. Errors, also of reading: NotFound (no node has it any
 // more), Corrupt (it is not what was sent), Limited (the disk is full), Unavailable, ctx's.
 func (c *Attachments) Open(ctx context.Context, message ident.MessageID,
 	f *bodyv1.Attachment) (io.ReadCloser, error) {
@@ -88,7 +88,8 @@ type fetching struct {
 	fresh   int    // chunks that came from nodes
 }
 
-// fetch returns a file on its way, for one more reader, who leaves it. Errors: those of the file system, ctx's.
+// fetch returns a file on its way, for one more reader, who leaves it. Errors: those of the file system,
+// ctx's.
 func (c *Attachments) fetch(ctx context.Context, message ident.MessageID, key private.Key,
 	f *bodyv1.Attachment) (*fetching, error) {
 	id := idOf(key)

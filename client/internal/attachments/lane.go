@@ -22,8 +22,8 @@ func newLane(waits func(since time.Time) bool) *lane {
 	return &lane{waits: waits, window: window{size: firstWindow}}
 }
 
-// holdUp is how long a chunk keeps others waiting: what takes longer is on its way to nodes that do not answer,
-// and files that lie on others must not wait for those.
+// holdUp is how long a chunk keeps others waiting: what takes longer is on its way to nodes that do not
+// answer, and files that lie on others must not wait for those.
 const holdUp = 5 * time.Second
 
 // enter waits until another chunk may go of a file that began to travel then. Whoever carries it calls leave

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// carry has a path carry chunks, each after the other as soon as the window lets it, and returns how many were
-// under way on average of the last half. The path takes delay for a chunk, and passes them on one after the
-// other, each in service.
+// carry has a path carry chunks, each after the other as soon as the window lets it, and returns how many
+// were under way on average of the last half. The path takes delay for a chunk, and passes them on one after
+// the other, each in service.
 func carry(w *window, chunks int, delay, service time.Duration) (under float64) {
 	var now, free, quickest time.Duration
 	type sent struct{ at, back time.Duration }

@@ -90,8 +90,9 @@ func (n *Network) createFailed(p *plan, began time.Time, err error) {
 	}
 }
 
-// accused keeps an exit off new paths that a middle did not reach, by its own word. So is a middle that says so
-// of a second one meanwhile: it would have all nodes avoided but itself, and be on every path that is left.
+// accused keeps an exit off new paths that a middle did not reach, by its own word. So is a middle that says
+// so of a second one meanwhile: it would have all nodes avoided but itself, and be on every path that is
+// left.
 func (n *Network) accused(exit, by ident.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

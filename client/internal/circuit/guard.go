@@ -153,8 +153,8 @@ func (n *Network) passOver(g *guard, lost string) time.Duration {
 	return d
 }
 
-// guardLost records that nothing came any more on a circuit that stood, from the middle on. The guard may be the
-// one that keeps it back or spoils it.
+// guardLost records that nothing came any more on a circuit that stood, from the middle on. The guard may be
+// the one that keeps it back or spoils it.
 func (n *Network) guardLost(purpose string, id, middle ident.NodeID) {
 	n.mu.Lock()
 	over := false

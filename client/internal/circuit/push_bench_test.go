@@ -22,8 +22,8 @@ import (
 var subscribed = flag.Int("subscribed", 1000, "circuits that BenchmarkPush subscribes with")
 
 // BenchmarkPush subscribes with many circuits, each to a mailbox of its own, and then stores 100 messages a
-// second. It reports the time from the store to the subscriber, and what a circuit took to build and takes while
-// it rests: client, three relays and storage node together, all in this process. An op is a message.
+// second. It reports the time from the store to the subscriber, and what a circuit took to build and takes
+// while it rests: client, three relays and storage node together, all in this process. An op is a message.
 func BenchmarkPush(b *testing.B) {
 	c := five(b)
 	c.publish(manyCircuits)

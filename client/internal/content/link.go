@@ -18,8 +18,8 @@ func validLink(l *bodyv1.LinkPreview) bool {
 		len(l.GetImage().GetPreview()) <= MaxPreview
 }
 
-// ValidLink reports whether a preview is one of a link in a text. Any other would speak for a page that the reader
-// does not see.
+// ValidLink reports whether a preview is one of a link in a text. Any other would speak for a page that the
+// reader does not see.
 func ValidLink(l *bodyv1.LinkPreview, text string) bool {
 	return validLink(l) && l.GetTitle() != "" && l.GetUrl() != "" && strings.Contains(text, l.GetUrl())
 }

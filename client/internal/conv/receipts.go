@@ -18,8 +18,9 @@ import (
 // together is how many messages of a stream one receipt names. It is written anew for each of them.
 const together = 100
 
-// QueueReceipts tells somebody that messages of theirs were delivered or read, after a random delay: a node that
-// hosts both mailboxes must not pair a message and its receipt by time. What comes until then goes along.
+// QueueReceipts tells somebody that messages of theirs were delivered or read, after a random delay: a node
+// that hosts both mailboxes must not pair a message and its receipt by time. What comes until then goes
+// along.
 func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Receipt_Kind, ids []ident.MessageID,
 	now unixms.Time) error {
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {

@@ -82,8 +82,8 @@ type place struct {
 	state  uint8
 	head   envelope.Seq // of the envelope with the token
 	next   token        // one that may lie there; zero: none was sent
-	// Those that one node each has acknowledged since two showed the first of them: it may be any of them that
-	// lies there.
+	// Those that one node each has acknowledged since two showed the first of them: it may be any of them
+	// that lies there.
 	acked []token
 }
 

@@ -79,8 +79,8 @@ func (c *People) TellProfile(tx *store.Tx, p *Person, b *bodyv1.Body) {
 // 98,000. After a larger one the next tells.
 const maxBeside = 80_000
 
-// AddProfile adds our name and picture to a body for somebody who was told them last as they were at told, and
-// reports whether there is anything new. Only inside a transaction.
+// AddProfile adds our name and picture to a body for somebody who was told them last as they were at told,
+// and reports whether there is anything new. Only inside a transaction.
 func (c *People) AddProfile(tx *store.Tx, b *bodyv1.Body, told unixms.Time) bool {
 	name, at := c.core.ProfileName(), unixms.Time(tx.Number(store.MetaProfileChanged))
 	picture, _ := c.core.Docs.Get(devicesync.ProfilePicture, "")

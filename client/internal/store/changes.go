@@ -212,8 +212,8 @@ func (tx *Tx) NewestOf(conversation string) (seq envelope.Seq, sentAt unixms.Tim
 	return seq, sentAt
 }
 
-// NewestMail returns when the own mailbox got the newest message of somebody else up to a sequence number, or one
-// of the newest: all mail that is not here came at that time or later. 0: there is none.
+// NewestMail returns when the own mailbox got the newest message of somebody else up to a sequence number, or
+// one of the newest: all mail that is not here came at that time or later. 0: there is none.
 func (tx *Tx) NewestMail(upTo envelope.Seq) (storedAt unixms.Time) {
 	tx.Query("SELECT stored_at FROM messages WHERE mine = 0 AND stored_at > 0 AND conversation >= '05' AND "+
 		"mailbox_seq <= ? ORDER BY placed DESC LIMIT 1", []any{upTo}, func(s *sqlite3.Stmt) bool {

@@ -178,8 +178,8 @@ func (tx *Tx) LegsTo(peer ident.PeerKey, kind LegKind) (out []Leg) {
 	return out
 }
 
-// OpenLegs returns the newest legs of a kind to peer that are due after now and were not sealed yet: their bodies
-// may still change.
+// OpenLegs returns the newest legs of a kind to peer that are due after now and were not sealed yet: their
+// bodies may still change.
 func (tx *Tx) OpenLegs(peer ident.PeerKey, kind LegKind, now unixms.Time) (out []Leg) {
 	tx.Query("SELECT "+legColumns+" FROM outbox WHERE peer = ? AND "+toLeave+" AND due > ? AND due < ? "+
 		"AND kind = ? AND sealed IS NULL ORDER BY leg DESC LIMIT 4", []any{peer[:], now, Held, int(kind)},

@@ -104,7 +104,8 @@ func (tx *Tx) Picture(a ident.AccountID) (picture []byte) {
 	return picture
 }
 
-// SetPicture keeps the picture that an account had at some time, empty if none, and reports whether that is news.
+// SetPicture keeps the picture that an account had at some time, empty if none, and reports whether that is
+// news.
 func (tx *Tx) SetPicture(a ident.AccountID, picture []byte, at unixms.Time) bool {
 	if len(picture) == 0 {
 		return tx.Exec("UPDATE pictures SET picture = x'', at = ? WHERE account = ? AND at < ?", at, a[:], at) == 1

@@ -34,8 +34,8 @@ func (tx *Tx) Search(s Search) []Message {
 	return tx.read(&s, words, source{from: "messages", order: "placed DESC, mailbox_seq DESC, id DESC"})
 }
 
-// searchIndex has the index give messages one by one, by when they came here, so that no more are read than are
-// wanted, however many have the words. Those that came earlier and are newer all the same are few,
+// searchIndex has the index give messages one by one, by when they came here, so that no more are read than
+// are wanted, however many have the words. Those that came earlier and are newer all the same are few,
 // and messages_placed tells which without reading any other.
 func (tx *Tx) searchIndex(s *Search, words []string, match string) []Message {
 	out := tx.read(s, words, source{from: "messages", order: "seq DESC",
@@ -63,7 +63,8 @@ func (tx *Tx) searchIndex(s *Search, words []string, match string) []Message {
 	return out
 }
 
-// among keeps the index to messages that other indexes name, too: to read a row costs more than all of its entries.
+// among keeps the index to messages that other indexes name, too: to read a row costs more than all of its
+// entries.
 func (f *source) among(s *Search) (where string) {
 	if s.Conversation != "" {
 		where += " AND +rowid IN (SELECT seq FROM messages WHERE conversation = ?)"
@@ -124,8 +125,8 @@ func (tx *Tx) read(s *Search, words []string, f source) (out []Message) {
 	return out
 }
 
-// Unindexed returns how many messages the index does not have yet, and counts no more than most. They are found
-// all the same, by reading them.
+// Unindexed returns how many messages the index does not have yet, and counts no more than most. They are
+// found all the same, by reading them.
 func (tx *Tx) Unindexed(most int) (n int) {
 	tx.Query("SELECT count(*) FROM (SELECT 1 FROM messages WHERE seq > (SELECT seq FROM messages_text_upto) LIMIT ?)",
 		[]any{most},

@@ -124,8 +124,8 @@ func FuzzEveryPartIsInTheIndex(f *testing.F) {
 	})
 }
 
-// fill adds 100,000 messages of 3 to 27 words, few of which are common, and returns the words, the most common
-// first. Two of three of the oldest 60,000 have the word bygone, as has one of the newest.
+// fill adds 100,000 messages of 3 to 27 words, few of which are common, and returns the words, the most
+// common first. Two of three of the oldest 60,000 have the word bygone, as has one of the newest.
 func fill(b *testing.B, db *DB) []string {
 	r := rand.New(rand.NewPCG(1, 2))
 	words := make([]string, 20_000)
@@ -155,8 +155,8 @@ func fill(b *testing.B, db *DB) []string {
 	return words
 }
 
-// TestTheNewestAreFoundWhateverCameWhen has messages come in another order than the one in which they are shown, and
-// wants the index to find the same as reading all does.
+// TestTheNewestAreFoundWhateverCameWhen has messages come in another order than the one in which they are
+// shown, and wants the index to find the same as reading all does.
 func TestTheNewestAreFoundWhateverCameWhen(t *testing.T) {
 	db := fresh(t)
 	r := rand.New(rand.NewPCG(3, 4))
@@ -187,8 +187,8 @@ func TestTheNewestAreFoundWhateverCameWhen(t *testing.T) {
 	}))
 }
 
-// BenchmarkIndex puts 100,000 texts into the index: 32 at a time as they come, and all at once as for a profile of
-// an earlier version.
+// BenchmarkIndex puts 100,000 texts into the index: 32 at a time as they come, and all at once as for a
+// profile of an earlier version.
 func BenchmarkIndex(b *testing.B) {
 	db := fresh(b)
 	fill(b, db)
@@ -210,8 +210,8 @@ func BenchmarkIndex(b *testing.B) {
 	})
 }
 
-// BenchmarkSearch searches 100,000 messages for words that a third, a hundredth, some tens and none of them have,
-// and for one that was common long ago.
+// BenchmarkSearch searches 100,000 messages for words that a third, a hundredth, some tens and none of them
+// have, and for one that was common long ago.
 func BenchmarkSearch(b *testing.B) {
 	db := fresh(b)
 	words := fill(b, db)

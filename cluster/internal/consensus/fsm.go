@@ -32,8 +32,8 @@ type adapter struct {
 }
 
 // holdLimit is how long the state machine may wait for somebody who reads it, while a captured state is held
-// for Raft: a store that grows waits for all readers, and Raft fetches what is held on the very goroutine that
-// waits then. So it is dropped; the next checkpoint brings another.
+// for Raft: a store that grows waits for all readers, and Raft fetches what is held on the very goroutine
+// that waits then. So it is dropped; the next checkpoint brings another.
 const holdLimit = time.Second
 
 // ApplyBatch applies committed entries. One that does not decode changes nothing, on every replica alike: no

@@ -57,7 +57,8 @@ type follower struct {
 	clamp bool
 	knows func(since time.Time) bool                    // whether it still knows what it was told
 	noted func(f raft.AppendFuture, took time.Duration) // called with each answer
-	// the last entry that is committed, as the leader of a term knows; false if this replica leads it no longer
+	// the last entry that is committed, as the leader of a term knows; false if this replica leads it no
+	// longer
 	committed func(term uint64) (uint64, bool)
 	busy      func() bool     // whether further entries follow soon
 	gone      func(*pipeline) // called when it closes
@@ -155,10 +156,10 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntries
 	return p.AppendPipeline.AppendEntries(req, resp)
 }
 
-// sendEarly sends entries that this replica, which leads, is writing to its own log: so followers write at the
-// same time, and not after it (D. Ongaro, "Consensus: Bridging Theory and Practice", 10.2.1). Raft hears of the
-// answer when this replica has them too, as if the follower were quick. A follower that has not answered for
-// all before gets them from Raft.
+// sendEarly sends entries that this replica, which leads, is writing to its own log: so followers write at
+// the same time, and not after it (D. Ongaro, "Consensus: Bridging Theory and Practice", 10.2.1). Raft hears
+// of the answer when this replica has them too, as if the follower were quick. A follower that has not
+// answered for all before gets them from Raft.
 func (p *pipeline) sendEarly(entries []*raft.Log, own *writing) {
 	select {
 	case p.sending <- struct{}{}:

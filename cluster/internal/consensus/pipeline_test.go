@@ -64,8 +64,8 @@ func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 	c.converge("slow")
 }
 
-// awaitPipelines returns when the leader has one to each follower. The first entries go by single calls, after
-// which only raft's next message tells what is committed.
+// awaitPipelines returns when the leader has one to each follower. The first entries go by single calls,
+// after which only raft's next message tells what is committed.
 func (c *testCluster) awaitPipelines() {
 	leader := c.leader().group.trans
 	for open := 0; open < len(c.members)-1; {

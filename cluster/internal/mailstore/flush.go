@@ -17,8 +17,8 @@ func (s *Store) flushIfDue() {
 	}
 }
 
-// beginFlush writes the fresh memtable to the file, beside the entries that come. The caller holds pending.mu,
-// and nothing is being written.
+// beginFlush writes the fresh memtable to the file, beside the entries that come. The caller holds
+// pending.mu, and nothing is being written.
 func (s *Store) beginFlush() {
 	p := &s.pending
 	db, m, written := s.db, p.fresh, make(chan struct{})

@@ -3,9 +3,10 @@
 //
 // Open a directory, feed committed Raft entries to ApplyBatch in order, and read with Read, ReadAfter and
 // Mailbox. An acknowledgement rests on Raft's log, not on this file: ApplyBatch changes a memtable, which
-// readers see before the file. When it has grown to Options.FlushBytes it is written to the file in one synced
-// transaction, while further entries go to a new one. Each transaction carries the applied index, so the file
-// is always the exact state after some entry: after kill -9 at any point the rest is replayed from the log.
+// readers see before the file. When it has grown to Options.FlushBytes it is written to the file in one
+// synced transaction, while further entries go to a new one. Each transaction carries the applied index, so
+// the file is always the exact state after some entry: after kill -9 at any point the rest is replayed from
+// the log.
 //
 // Damage is found and never served. Open reads all files, Check does so while the store is in use, every
 // row's checksum is looked at whenever the row is read, and a panic or a fault within bbolt counts as damage

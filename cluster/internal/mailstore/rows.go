@@ -176,7 +176,8 @@ func (r *rows) next(t statemachine.Table, prefix, from []byte) (key, value []byt
 	}
 }
 
-// first returns the newest change of the first row whose key is not below from, one that was deleted included.
+// first returns the newest change of the first row whose key is not below from, one that was deleted
+// included.
 func (r *rows) first(t statemachine.Table, from []byte) row {
 	first := r.seek(t, from)
 	for _, m := range [...]*memtable{r.pending.leaving, r.pending.fresh} {

@@ -11,8 +11,8 @@ import (
 // a replica pays for each signature once. The zero value is ready; it may be used concurrently.
 type Signatures struct {
 	mu sync.Mutex
-	// Commands without their stamps, cut by apart. When the younger ones have grown to signaturesKept the older
-	// ones are forgotten: what was never applied must not stay for ever.
+	// Commands without their stamps, cut by apart. When the younger ones have grown to signaturesKept the
+	// older ones are forgotten: what was never applied must not stay for ever.
 	younger, older map[string][]byte
 	size           int
 }

@@ -7,7 +7,8 @@ import (
 )
 
 // spans are parts of a table without rows, from a key up to another. Who deletes rows looks for the next one
-// from the same key again and again: without spans it would pass all the deleted ones in a memtable each time.
+// from the same key again and again: without spans it would pass all the deleted ones in a memtable each
+// time.
 type spans struct{ inOrder *btree.BTreeG[span] }
 
 type span struct{ from, to []byte }

@@ -34,8 +34,8 @@ type painter struct {
 	picture func(client.Attachment) tea.Image // its preview and how large it is; the zero Image: none
 }
 
-// message returns the lines of a message, and the pictures that stand over empty ones among them; before is what
-// stands above it, nil if nothing does.
+// message returns the lines of a message, and the pictures that stand over empty ones among them; before is
+// what stands above it, nil if nothing does.
 func (p *painter) message(before, m *client.Message) (lines []string, pictures []tea.Image) {
 	date := func(m *client.Message) string { return m.SentAt.Local().Format(time.DateOnly) }
 	day := before == nil || date(before) != date(m)

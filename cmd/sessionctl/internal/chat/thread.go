@@ -140,8 +140,8 @@ func (t *thread) view(p *painter, height int) ([]string, []tea.Image) {
 	return out, pictures
 }
 
-// shown returns the lines that the screen has room for, the first message of which it shows all, and the pictures,
-// of which a part may be above or below those lines.
+// shown returns the lines that the screen has room for, the first message of which it shows all, and the
+// pictures, of which a part may be above or below those lines.
 func (t *thread) shown(p *painter, height int) (out []string, first int, pictures []tea.Image) {
 	under, first := t.under, t.last()+1
 	for i := t.last(); i >= 0 && len(out) < height; i-- {

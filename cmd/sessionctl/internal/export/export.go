@@ -35,7 +35,8 @@ type Conversation struct {
 	Called   func(ident.AccountID) string
 	Picture  func(ident.AccountID) []byte // that an account gave itself; empty: none
 
-	// Save puts a file into a directory and returns its path, "" if it cannot be had; nil: files are named only
+	// Save puts a file into a directory and returns its path, "" if it cannot be had; nil: files are named
+	// only
 	Save func(f client.Attachment, dir string) string
 }
 

@@ -14,8 +14,8 @@ import (
 // patience is how long a terminal may take to say what it can do; one behind a slow line takes a round trip.
 const patience = 400 * time.Millisecond
 
-// question asks for the graphics of kitty, for the size of a cell, and for what every terminal answers: with that
-// the answer ends.
+// question asks for the graphics of kitty, for the size of a cell, and for what every terminal answers: with
+// that the answer ends.
 var question = ansi.KittyGraphics([]byte("AAAA"), "i=31", "s=1", "v=1", "a=q", "t=d", "f=24") +
 	ansi.WindowOp(16) + ansi.RequestPrimaryDeviceAttributes
 
@@ -25,7 +25,8 @@ var (
 )
 
 // Ask returns how the terminal of this process shows pictures, as it says itself. It is to be asked while the
-// cursor is at the beginning of an empty line, and by nobody who reads keys at the same time. getenv is os.Getenv.
+// cursor is at the beginning of an empty line, and by nobody who reads keys at the same time. getenv is
+// os.Getenv.
 func Ask(getenv func(string) string) Screen {
 	if getenv("NO_COLOR") != "" || getenv("TERM") == "dumb" {
 		return Screen{Way: Off}

@@ -42,8 +42,8 @@ var usualCell = image.Pt(8, 16)
 // MaxSmall is how many pixels a picture may have that came inside of a message or a profile.
 const MaxSmall = 1 << 20
 
-// Paint returns what draws a picture into at most box cells, indented by two, and ends its last line; "" if the
-// screen shows none or it cannot be read. most is as in media.Shown.
+// Paint returns what draws a picture into at most box cells, indented by two, and ends its last line; "" if
+// the screen shows none or it cannot be read. most is as in media.Shown.
 func (s Screen) Paint(b []byte, box image.Point, most int) string {
 	if s.Way == "" || s.Way == Off {
 		return ""

@@ -66,8 +66,8 @@ func (r Reader) client() *http.Client {
 		}}
 }
 
-// Read reads the page at link, an http or https URL. Errors: Denied (it is not on the internet), Invalid (it is no
-// page, or has no title), those of the connection.
+// Read reads the page at link, an http or https URL. Errors: Denied (it is not on the internet), Invalid (it
+// is no page, or has no title), those of the connection.
 func (r Reader) Read(ctx context.Context, link string) (p Page, err error) {
 	c := r.client()
 	body, kind, at, err := get(ctx, c, link, maxPage)
