@@ -10,10 +10,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/pflag"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -56,6 +58,7 @@ func setup(env *testscript.Env) error {
 //	run sessionctl ...   exec within the process of the tests: no stdin, and only a verb that a daemon
 //	                     plays finds files in the directory of the script
 //	exit N COMMAND...    COMMAND ends with exit code N, and what it says to try are commands
+//	held PROFILE         waits until a command in the background has the profile
 //	typed                what the last command said to try works as it stands
 //	field VAR PATH [stderr]  VAR = the field PATH (a.b.0.c) of the last line of JSON on stdout (or stderr)
 //	                     that has it
@@ -65,6 +68,7 @@ func setup(env *testscript.Env) error {
 var commands = map[string]func(ts *testscript.TestScript, neg bool, args []string){
 	"run":     cmdRun,
 	"exit":    cmdExit,
+	"held":    cmdHeld,
 	"typed":   cmdTyped,
 	"field":   cmdField,
 	"nofield": cmdNoField,
@@ -113,6 +117,15 @@ func isCommand(line string) error {
 		return fmt.Errorf("%q is said to be a command: %w", line, err)
 	}
 	return nil
+}
+
+func cmdHeld(ts *testscript.TestScript, _ bool, args []string) {
+	dir := filepath.Join(ts.Getenv("SESSIONCTL_HOME"), "profiles", args[0])
+	for began := time.Now(); !client.InUse(dir); time.Sleep(10 * time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			ts.Fatalf("no command has profile %s", args[0])
+		}
+	}
 }
 
 func cmdTyped(ts *testscript.TestScript, neg bool, args []string) {
