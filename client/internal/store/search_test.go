@@ -106,9 +106,6 @@ func FuzzEveryPartIsInTheIndex(f *testing.F) {
 	f.Add("今日は午餐を", uint8(3), uint8(2))
 	f.Fuzz(func(t *testing.T, text string, from, n uint8) {
 		folded := []rune(Fold(text))
-		if slices.Contains(folded, '\u034f') {
-			t.Skip("more than 30 marks on one letter: see Fold")
-		}
 		from = min(from, uint8(min(len(folded), 255)))
 		part := string(folded[from:min(int(from)+int(n), len(folded))])
 		has := pieces(string(folded))
