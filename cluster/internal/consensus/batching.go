@@ -6,9 +6,10 @@ import "time"
 // side by side wait for each other, and one that comes alone waits for nothing (group commit; PostgreSQL's
 // commit_delay and commit_siblings do the same with fixed numbers).
 const (
-	// maxDelay is the longest that a command waits, for others or for the entry before it, unless
+	// maxDelay is the longest that a command waits for others, and maxBehind for the entry before it, unless
 	// Config.InFlight entries are under way.
-	maxDelay = 12 * time.Millisecond
+	maxDelay  = 30 * time.Millisecond
+	maxBehind = 12 * time.Millisecond
 	// minCrowd is how many commands must have been there at a time for the next ones to wait for each other.
 	minCrowd = 3
 	// enoughBytes of commands cost more than their entry, and wait for nothing.
@@ -27,16 +28,16 @@ type batching struct {
 
 // delay returns how much longer the queue, which is not empty, should wait; 0: no longer.
 func (b *batching) delay(now time.Time) time.Duration {
-	left := b.queue[0].since.Add(maxDelay).Sub(now)
+	waited := now.Sub(b.queue[0].since)
 	switch {
 	case b.queued >= enoughBytes || len(b.queue) >= MaxCommands:
 		return 0
 	case b.flights > 0:
-		return max(left, 0)
+		return max(maxBehind-waited, 0)
 	case b.crowd < minCrowd || len(b.queue) >= b.crowd:
 		return 0
 	}
-	return max(min(left, b.until.Sub(now)), 0)
+	return max(min(maxDelay-waited, b.until.Sub(now)), 0)
 }
 
 // take removes from the queue what fits into one entry.
@@ -61,5 +62,5 @@ func (b *batching) take() []*proposal {
 // disks, and the more is gained by waiting.
 func (b *batching) landed(commands int, began, now time.Time) {
 	b.flights--
-	b.crowd, b.until = commands+len(b.queue), now.Add(3*now.Sub(began))
+	b.crowd, b.until = commands+len(b.queue), now.Add(6*now.Sub(began))
 }

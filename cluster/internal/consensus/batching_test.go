@@ -16,11 +16,11 @@ func TestCommandsWaitOnlyWhereOthersAreLikely(t *testing.T) {
 	}{
 		"alone":                    {before: 1, took: ms, commands: 1},
 		"one of two":               {before: 2, took: ms, commands: 1},
-		"the first of a crowd":     {before: 8, took: ms, commands: 1, want: 3 * ms},
+		"the first of a crowd":     {before: 8, took: ms, commands: 1, want: 6 * ms},
 		"on a slow disk":           {before: 8, took: time.Second, commands: 1, want: maxDelay},
 		"the crowd is there":       {before: 8, took: ms, commands: 8},
 		"the crowd was long ago":   {before: 8, took: ms, ago: time.Second, commands: 1},
-		"behind an entry":          {flights: 1, commands: 1, waited: ms, want: maxDelay - ms},
+		"behind an entry":          {flights: 1, commands: 1, waited: ms, want: maxBehind - ms},
 		"behind one for too long":  {flights: 1, commands: 1, waited: time.Second},
 		"chunks of a file":         {flights: 1, commands: 2, size: enoughBytes / 2},
 		"all that an entry can be": {flights: 1, commands: MaxCommands},

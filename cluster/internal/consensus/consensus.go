@@ -10,8 +10,8 @@
 // commits entries of its own divergent tail (see clamp.go), one that is sent the same snapshot for ever
 // (align.go), a fresh group that waits out an election timeout (founding.go), a leader whose disk hangs and
 // who leads on (hung.go), logs and snapshots counted in entries instead of bytes (logstore.go, retention.go),
-// and a log that is written to after a failed fsync (logstore.go). Terms and indexes do not leave this
-// package and the FSM.
+// a log that is written to after a failed fsync (logstore.go), and groups that keep a node busy while
+// nothing happens (rest.go). Terms and indexes do not leave this package and the FSM.
 //
 // Failures are fault errors: Unavailable with ErrNotLeader when nothing was proposed, Unavailable with
 // ErrOutcomeUnknown when the command may still be committed. Both are safe to retry if commands are
@@ -102,7 +102,8 @@ type FSM interface {
 	// Applied returns the index and term of the last batch in the state. After a restart it is what is
 	// durable.
 	Applied() (index, term uint64)
-	// Snapshot captures the state as of now, and makes it durable first: the log behind it will be deleted.
+	// Snapshot captures the state as of now. That is durable by the time Persist returns nil: the log behind
+	// it will be deleted.
 	Snapshot() (Snapshot, error)
 	// Restore replaces the state with that of a snapshot, durably, including Applied.
 	Restore(io.Reader) error

@@ -54,6 +54,8 @@ type Group struct {
 	summed  chan struct{} // closed and replaced at every tally
 	tallied time.Time     // when this replica asked for the last
 
+	rest rest
+
 	commands, entries atomic.Uint64
 	snapshotting      atomic.Bool
 	missing           atomic.Bool // a damaged snapshot was set aside, and no other was taken
@@ -132,12 +134,12 @@ func (g *Group) open() (err error) {
 	if err := g.checkHistory(snapshot); err != nil {
 		return err
 	}
-	if g.stream, err = g.cfg.Mux.open(g.cfg.Group, g.cfg.Self); err != nil {
+	if g.stream, err = g.cfg.Mux.open(g.cfg.Group, g.cfg.Self, g.takeBeat); err != nil {
 		return err
 	}
 	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 10 * g.cfg.CommitTimeout,
 		committed: g.committedIn, busy: g.busy, calls: g.calls, heir: g.answerHeir, screen: g.screen,
-		sent: g.sentSnapshot})
+		sent: g.sentSnapshot, resting: g.resting, sendHeartbeat: g.sendHeartbeat})
 	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, passed: g.passed, captured: g.captured,
 		halted: g.log.isDamaged, tally: g.addUp}
 	g.log.early = g.sendEarly
@@ -159,6 +161,7 @@ func (g *Group) open() (err error) {
 	g.background.Go(g.watch)
 	g.background.Go(g.watchLeader)
 	g.background.Go(g.watchDisk)
+	g.background.Go(g.keepRest)
 	g.background.Go(func() {
 		if err := g.snaps.read(); err != nil {
 			g.cfg.Logger.Warn("newest snapshot is not readable", "err", err)
@@ -203,6 +206,7 @@ func (g *Group) sendEarly(entries []*raft.Log, own *writing) {
 	select {
 	case <-g.opened:
 		if g.raft.State() == raft.Leader {
+			g.stir()
 			g.trans.sendEarly(entries, own)
 		}
 	default:
@@ -430,6 +434,7 @@ func (g *Group) grew() {
 
 // roleChanged wakes those who wait on LeaderChanges.
 func (g *Group) roleChanged() {
+	g.stir()
 	_, leader := g.raft.LeaderWithID()
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -175,7 +175,7 @@ func TestClampOnReceipt(t *testing.T) {
 	out := NewMux(MuxConfig{Dial: func(ctx context.Context, node ident.NodeID) (net.Conn, error) {
 		return c.dial(ctx, other, node)
 	}})
-	s, err := out.open(testGroup, other.id)
+	s, err := out.open(testGroup, other.id, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,11 +37,14 @@ type MuxConfig struct {
 // Mux shares one listener among the groups of a node: a connection opens with the number of the group that it
 // is for. Run accepts; groups register themselves when they open.
 type Mux struct {
-	cfg MuxConfig
+	cfg  MuxConfig
+	born time.Time // resting groups count their beats from it
 
-	mu     sync.Mutex
-	groups map[ident.SwarmID]*stream
-	wait   sync.WaitGroup
+	mu      sync.Mutex
+	running context.Context // of Run; nil before and after
+	groups  map[ident.SwarmID]*stream
+	beats   map[ident.NodeID]chan beatCall // what waits for each node
+	wait    sync.WaitGroup
 }
 
 // NewMux returns a Mux; it accepts nothing before Run.
@@ -49,15 +52,20 @@ func NewMux(cfg MuxConfig) *Mux {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Mux{cfg: cfg, groups: make(map[ident.SwarmID]*stream)}
+	return &Mux{cfg: cfg, born: time.Now(), groups: make(map[ident.SwarmID]*stream),
+		beats: make(map[ident.NodeID]chan beatCall)}
 }
 
 // Run accepts connections and hands them to their groups until ctx ends or the listener fails. It closes the
 // listener and waits for the handshakes under way. The end of ctx is no error.
 func (m *Mux) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	defer m.wait.Wait()
+	defer cancel()
+	m.mu.Lock()
+	m.running = ctx
+	m.mu.Unlock()
+	defer m.stopped()
 	stop := context.AfterFunc(ctx, func() { _ = m.cfg.Listener.Close() })
 	defer stop()
 	for {
@@ -73,31 +81,60 @@ func (m *Mux) Run(ctx context.Context) error {
 	}
 }
 
+// stopped lets no more goroutines start.
+func (m *Mux) stopped() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.running = nil
+}
+
 // greet reads the preamble of an accepted connection and passes it on.
 func (m *Mux) greet(ctx context.Context, c net.Conn) {
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	group, incarnation, err := readPreamble(c)
+	if err == nil && group == beatsGroup {
+		err = m.answerBeats(c)
+	}
 	if !stop() {
 		return // ctx ended, c is closed
 	}
-	if err == nil && m.cfg.Admit != nil {
-		err = m.cfg.Admit(c, group)
-	}
 	if err != nil {
-		m.cfg.Logger.Debug("raft connection refused", "err", err)
+		m.cfg.Logger.Debug("raft connection ended", "err", err)
 		_ = c.Close()
 		return
 	}
-	m.mu.Lock()
-	s := m.groups[group]
-	m.mu.Unlock()
-	if s == nil || s.self.Incarnation != incarnation || !s.offer(c) {
-		_ = c.Close() // not (or no longer) the replica that is called; the peer retries
+	if s := m.streamFor(c, group, incarnation); s == nil || !s.offer(c) {
+		_ = c.Close() // the peer retries
 	}
 }
 
+// streamFor returns the replica that a peer calls; nil if it is not here, or not any more, or not for that
+// peer.
+func (m *Mux) streamFor(c net.Conn, group ident.SwarmID, incarnation uint32) *stream {
+	if m.cfg.Admit != nil {
+		if err := m.cfg.Admit(c, group); err != nil {
+			m.cfg.Logger.Debug("raft connection refused", "err", err)
+			return nil
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s := m.groups[group]; s != nil && s.self.Incarnation == incarnation && !peerOf(c).IsZero() {
+		return s
+	}
+	return nil
+}
+
+// peerOf returns the node at the other end of an accepted connection; zero if it names none.
+func peerOf(c net.Conn) (id ident.NodeID) {
+	if p, ok := c.(interface{ Peer() ident.NodeID }); ok {
+		id = p.Peer()
+	}
+	return id
+}
+
 // open registers a group and returns its stream layer.
-func (m *Mux) open(group ident.SwarmID, self ServerID) (*stream, error) {
+func (m *Mux) open(group ident.SwarmID, self ServerID, takeBeat func(ServerID, beat) bool) (*stream, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.groups[group] != nil {
@@ -105,7 +142,7 @@ func (m *Mux) open(group ident.SwarmID, self ServerID) (*stream, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &stream{mux: m, group: group, self: self, in: make(chan net.Conn), ctx: ctx, cancel: cancel,
-		conns: make(map[*tracked]struct{}), lost: make(chan struct{}, 1)}
+		conns: make(map[*tracked]struct{}), lost: make(chan struct{}, 1), takeBeat: takeBeat}
 	m.groups[group] = s
 	return s, nil
 }
@@ -120,6 +157,8 @@ type stream struct {
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
 
+	takeBeat func(from ServerID, b beat) (agreed bool)
+
 	mu    sync.Mutex
 	conns map[*tracked]struct{}
 	quiet bool // for good
@@ -129,15 +168,11 @@ type stream struct {
 
 // offer hands an accepted connection to the group; false if the group takes no more.
 func (s *stream) offer(c net.Conn) bool {
-	p, named := c.(interface{ Peer() ident.NodeID })
-	if !named {
-		return false
-	}
 	t, ok := s.track(c)
 	if !ok {
 		return false
 	}
-	t.accepted, t.peer = true, p.Peer()
+	t.accepted, t.peer = true, peerOf(c)
 	select {
 	case s.in <- t:
 		return true
@@ -215,6 +250,13 @@ func (s *stream) pause(on bool) {
 	for t := range conns {
 		_ = t.Conn.Close()
 	}
+}
+
+// audible reports whether the group hears others, and is heard.
+func (s *stream) audible() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.quiet && !s.paused
 }
 
 func (s *stream) track(c net.Conn) (*tracked, bool) {

@@ -58,12 +58,12 @@ func closed(t *testing.T, c net.Conn) {
 func TestPreambleChoosesTheGroup(t *testing.T) {
 	m, addr := startMux(t, nil)
 	self := ServerID{Node: nodeID(0), Incarnation: 1}
-	one, err := m.open(1, self)
+	one, err := m.open(1, self, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer one.Close()
-	other, err := m.open(0x01020304, self)
+	other, err := m.open(0x01020304, self, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestPreambleChoosesTheGroup(t *testing.T) {
 
 func TestCallsOfOthersAreClosed(t *testing.T) {
 	m, addr := startMux(t, nil)
-	one, err := m.open(1, ServerID{Node: nodeID(0), Incarnation: 2})
+	one, err := m.open(1, ServerID{Node: nodeID(0), Incarnation: 2}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func TestRefusedPeerIsClosed(t *testing.T) {
 		asked <- group
 		return errors.New("not a member")
 	})
-	s, err := m.open(5, ServerID{Node: nodeID(0), Incarnation: 1})
+	s, err := m.open(5, ServerID{Node: nodeID(0), Incarnation: 1}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestRefusedPeerIsClosed(t *testing.T) {
 
 func TestSilentStreamIsHeardByNobody(t *testing.T) {
 	m, _ := startMux(t, nil)
-	s, err := m.open(5, ServerID{Node: nodeID(0), Incarnation: 1})
+	s, err := m.open(5, ServerID{Node: nodeID(0), Incarnation: 1}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

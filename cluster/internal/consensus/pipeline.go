@@ -60,8 +60,9 @@ type follower struct {
 	// the last entry that is committed, as the leader of a term knows; false if this replica leads it no
 	// longer
 	committed func(term uint64) (uint64, bool)
-	busy      func() bool     // whether further entries follow soon
-	gone      func(*pipeline) // called when it closes
+	busy      func() bool            // whether further entries follow soon
+	resting   func() <-chan struct{} // see rest.go; nil: the group never does
+	gone      func(*pipeline)        // called when it closes
 }
 
 // told is what a follower knows from a message.
@@ -125,9 +126,24 @@ func (p *pipeline) pass() {
 // AppendEntries sends a message; for one that is left out there is no future, which raft does not look at.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if over := p.restsUntil(req); over != nil {
+		select { // Raft sets no timer while it waits here
+		case <-over:
+		case <-p.closed:
+		}
+		return nil, nil
+	}
 	p.sending <- struct{}{}
 	defer func() { <-p.sending }()
 	return p.send(req, resp)
+}
+
+// restsUntil returns what is closed when the group's rest ends, if it rests and req has no entries.
+func (p *pipeline) restsUntil(req *raft.AppendEntriesRequest) <-chan struct{} {
+	if p.resting == nil || len(req.Entries) > 0 {
+		return nil
+	}
+	return p.resting()
 }
 
 // send leaves out what the follower was sent or told before.

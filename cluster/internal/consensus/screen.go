@@ -219,6 +219,10 @@ func (g *Group) recent(c *raft.AppendEntriesRequest) bool {
 	if c.PrevLogEntry == 0 && len(c.Entries) == 0 {
 		return false // a heartbeat, which comes even when the log does not
 	}
+	return g.heardOfLog()
+}
+
+func (g *Group) heardOfLog() (recent bool) {
 	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -54,6 +54,10 @@ type filters struct {
 	screen func(call any) error
 	// called after a snapshot was sent, or was not taken, if not nil
 	sent func(to raft.ServerID, err error)
+	// see rest.go; nil: the group never rests
+	resting       func() <-chan struct{}
+	sendHeartbeat func(to raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+		alone func() error) error
 }
 
 // startTransport takes calls from the stream until Close.
@@ -102,7 +106,11 @@ func (t *transport) callerOf(peer ident.NodeID) *caller {
 	c := t.callers[peer]
 	if c == nil {
 		c = newCaller(t.stream, peer, t.logger)
-		c.SetHeartbeatHandler(func(rpc raft.RPC) { t.beat(c, rpc) })
+		c.SetHeartbeatHandler(func(rpc raft.RPC) {
+			if !t.refuses(c, rpc) {
+				t.takeHeartbeat(rpc)
+			}
+		})
 		t.callers[peer] = c
 		t.tasks.Go(func() { t.receive(c) })
 	}
@@ -162,18 +170,16 @@ func (t *transport) refuses(from *caller, rpc raft.RPC) bool {
 	return true
 }
 
-// beat passes a heartbeat to Raft, beside the calls that are under way.
-func (t *transport) beat(from *caller, rpc raft.RPC) {
+// takeHeartbeat passes a heartbeat to Raft, beside the calls that are under way.
+func (t *transport) takeHeartbeat(rpc raft.RPC) {
 	t.mu.Lock()
 	heartbeat := t.heartbeat
 	t.mu.Unlock()
-	switch {
-	case t.refuses(from, rpc):
-	case heartbeat != nil:
-		heartbeat(rpc)
-	default:
+	if heartbeat == nil {
 		t.deliver(rpc)
+		return
 	}
+	heartbeat(rpc)
 }
 
 // SetHeartbeatHandler sets what takes heartbeats.
@@ -202,8 +208,13 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 	if t.clamp {
 		clampCommit(req)
 	}
-	began := time.Now()
-	err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+	began, alone := time.Now(), func() error { return t.NetworkTransport.AppendEntries(id, to, req, resp) }
+	var err error
+	if covered(req) == 0 && t.sendHeartbeat != nil {
+		err = t.sendHeartbeat(id, req, resp, alone)
+	} else {
+		err = alone()
+	}
 	t.paces.answered(id, err == nil)
 	if err == nil {
 		t.paces.note(id, req, resp, time.Since(began))
@@ -267,6 +278,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID,
 		},
 		committed: t.committed,
 		busy:      t.busy,
+		resting:   t.resting,
 		gone: func(p *pipeline) {
 			t.mu.Lock()
 			defer t.mu.Unlock()

@@ -1,0 +1,146 @@
+package consensus
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+// restful starts a group whose beats a busy machine can keep up with.
+func restful(t *testing.T) *testCluster {
+	testenv.Slow(t)
+	t.Parallel()
+	c := startCluster(t, 3, func(c *Config) {
+		c.HeartbeatTimeout, c.LeaseTimeout = 750*time.Millisecond, 500*time.Millisecond
+		c.ElectionTimeout = time.Second
+	})
+	c.propose("first")
+	return c
+}
+
+// until asks until ok holds.
+func until(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// atRest returns the leader once its group has rested for so long that both followers were sent heartbeats.
+func (c *testCluster) atRest(t *testing.T) (leader *member) {
+	t.Helper()
+	var rest <-chan struct{}
+	var since time.Time
+	until(t, "the group rests", func() bool {
+		leader = c.leader()
+		if now := leader.group.resting(); now != rest || now == nil {
+			rest, since = now, time.Now().Add(leader.group.cfg.beatEvery())
+		}
+		return !slices.ContainsFunc(others(c, leader),
+			func(m *member) bool { return m.group.raft.LastContact().Before(since) })
+	})
+	return leader
+}
+
+func TestCommandEndsTheRestOfAGroup(t *testing.T) {
+	c := restful(t)
+	leader := c.atRest(t)
+	rest := leader.group.resting()
+	c.propose("second")
+	if rest != nil {
+		<-rest
+	}
+	mustContain(t, c.converge("second"), []string{"first"})
+	c.atRest(t)
+}
+
+func TestRestingLeaderThatIsCutOffIsReplaced(t *testing.T) {
+	c := restful(t)
+	old := c.atRest(t)
+	old.sw.Cut(true)
+	c.propose("without it", others(c, old)...)
+	until(t, "the old leader steps down, and waits as long as others", func() bool {
+		return !old.group.IsLeader() &&
+			old.group.raft.ReloadableConfig().HeartbeatTimeout == old.group.cfg.HeartbeatTimeout
+	})
+	old.sw.Cut(false)
+	c.converge("without it")
+}
+
+// The replica starts again, and its node does not: the connection for heartbeats stays.
+func TestReplicaThatStartsDuringARestHearsWhatIsCommitted(t *testing.T) {
+	c := restful(t)
+	m := others(c, c.atRest(t))[0]
+	cfg := m.group.cfg
+	m.group.Crash()
+	m.fsm = newListFSM()
+	cfg.FSM = m.fsm
+	var err error
+	if m.group, err = Open(cfg); err != nil {
+		t.Fatal(err)
+	}
+	m.fsm.waitFor(t, "first")
+}
+
+func TestFollowerAgreesOnlyToTheBeatOfItsLeader(t *testing.T) {
+	c := restful(t)
+	leader := c.atRest(t)
+	rest := others(c, leader)
+	right := beat{term: leader.group.raft.CurrentTerm(), committed: leader.group.raft.CommitIndex()}
+	for name, wrong := range map[string]struct {
+		from ServerID
+		beat
+	}{
+		"another node":        {rest[1].id, right},
+		"another incarnation": {ServerID{leader.id.Node, 9}, right},
+		"a later term":        {leader.id, beat{term: right.term + 100, committed: right.committed}},
+		"more is committed":   {leader.id, beat{term: right.term, committed: right.committed + 100}},
+	} {
+		if rest[0].group.takeBeat(wrong.from, wrong.beat) {
+			t.Errorf("%s: the follower agrees", name)
+		}
+	}
+}
+
+// As with nodes of an earlier version, there is no connection for the heartbeats of resting groups.
+func TestHeartbeatThatCannotTravelWithOthersGoesAlone(t *testing.T) {
+	c := restful(t)
+	leader := c.atRest(t)
+	to := others(c, leader)[0].id
+	to.Node[0]++ // no such node is reached
+	if leader.mux.sendBeat(to.Node, beat{group: testGroup}, time.Millisecond) {
+		t.Error("a node that is not reached has agreed")
+	}
+	alone := errors.New("sent alone")
+	err := leader.group.sendHeartbeat(raft.ServerID(to.String()), new(raft.AppendEntriesRequest),
+		new(raft.AppendEntriesResponse), func() error { return alone })
+	if err != alone {
+		t.Errorf("got %v, want %v", err, alone)
+	}
+}
+
+func TestLayoutOfBeatsIsFrozen(t *testing.T) {
+	const want = "0001" + "00000001" + "00000002" + "00000003" + "0000000000000004" + "0000000000000005"
+	if got := hex.EncodeToString(appendBeats(nil, []beat{{1, 2, 3, 4, 5}})); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func FuzzReadBeats(f *testing.F) {
+	f.Add(appendBeats(nil, []beat{{1, 2, 3, 4, 5}, {6, 7, 8, 9, 10}}))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		beats, err := readBeats(bytes.NewReader(b))
+		if err == nil && !bytes.HasPrefix(b, appendBeats(nil, beats)) {
+			t.Errorf("%x was read as %v", b, beats)
+		}
+	})
+}
