@@ -23,11 +23,13 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
+	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -53,6 +55,9 @@ type Node struct {
 	peers        *peerConns
 	lastSigner   atomic.Int64             // index of the signer that took our last command
 	dirGroup     atomic.Pointer[dirGroup] // nil: not a signer, or its replica is not open
+
+	memtables mailstore.Budget   // of all its replicas
+	asking    singleflight.Group // see sharedStatus
 
 	started atomic.Bool
 	ended   chan struct{} // closed when Run has returned
@@ -98,6 +103,7 @@ func New(cfg Config) (*Node, error) {
 	m.disk = below
 	n := &Node{
 		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, marks: m, disk: below,
+		memtables:    mailstore.Budget{Bytes: 24 << 20},
 		clock:        newClock(cfg.Faults.Now),
 		registration: registration{want: 1, changed: make(chan struct{})},
 		ended:        make(chan struct{}), crash: make(chan struct{}),

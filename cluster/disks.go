@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -104,7 +105,7 @@ func (r *replica) watchRoom(ctx context.Context) {
 				r.n.cfg.Logger.Warn("node with a full or slow disk still leads", "swarm", r.id, "err", err)
 			}
 		}
-		wait(ctx, changes, cmp.Or(r.n.cfg.roomEvery, roomEvery))
+		wait(ctx, changes, untilNext(cmp.Or(r.n.cfg.roomEvery, roomEvery)))
 	}
 }
 
@@ -125,7 +126,7 @@ func (r *replica) lookForRoom(ctx context.Context, replicas []ident.NodeID) (hei
 	if tight = r.n.disk.Room().Tight; !tight {
 		wide++
 	}
-	for node, a := range r.n.ask(ctx, replicas, wire.Peer.BriefStatus) {
+	for node, a := range r.n.ask(ctx, replicas, r.n.sharedStatus) {
 		i := slices.IndexFunc(a.Groups, func(g wire.GroupStatus) bool { return g.Group == r.id })
 		if i >= 0 && a.Groups[i].Tight {
 			tight = true
@@ -145,6 +146,19 @@ func (r *replica) lookForRoom(ctx context.Context, replicas []ident.NodeID) (hei
 		}
 	}
 	return heir, any, any && roomy <= len(replicas)/2, tight && wide <= len(replicas)/2
+}
+
+// untilNext returns how long it is until the next multiple of every. What all swarms of a node do now and
+// then they do at the same instants: each time that a process wakes up costs more than most of it.
+func untilNext(every time.Duration) time.Duration {
+	return every - time.Duration(time.Now().UnixNano())%every
+}
+
+// sharedStatus is Peer.BriefStatus, asked once for all who want it at the same time. Nobody may change it.
+func (n *Node) sharedStatus(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
+	peer := fmt.Sprintf("%p", p.Conn) // each has one connection
+	s, err, _ := n.asking.Do(peer, func() (any, error) { return p.BriefStatus(ctx) })
+	return s.(*wire.NodeStatus), err
 }
 
 // outOfRoom reports whether most replicas have no room left: then nobody can lead either.

@@ -223,7 +223,6 @@ func errRebuilt(id ident.SwarmID) error {
 // was certainly not proposed is tried again here: the rest is for the client to decide.
 func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []byte,
 	req *envelope.Request) ([]byte, error) {
-	readOnly := req.ReadOnly()
 	for began := time.Now(); ; {
 		reign, leader, known, changed := r.role()
 		var resp []byte
@@ -231,14 +230,14 @@ func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 		retry := true
 		switch {
 		case reign != nil:
-			resp, err = r.handle(ctx, in, readOnly)
+			resp, err = r.handle(ctx, in, req)
 			retry = errors.Is(err, consensus.ErrNotLeader)
 		case known:
 			moved, stop := r.whenMoved(leader)
 			resp, retry, err = r.n.forward(ctx, leader, &wire.Request{Swarm: r.id, Tag: in.Tag, Signed: raw},
 				moved)
 			stop()
-			retry = retry || readOnly
+			retry = retry || req.ReadOnly()
 		default:
 			err = fault.New(fault.Unavailable, "handle request", "swarm %s has no leader", r.id)
 			if time.Since(began) > leaderless && r.outOfRoom(ctx) {
@@ -259,12 +258,9 @@ func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 }
 
 // handle carries out a request on the leader.
-func (r *replica) handle(ctx context.Context, in *statemachine.Ingress, readOnly bool) ([]byte, error) {
-	req, err := envelope.DecodeRequest(in.Signed.Bytes)
-	if err != nil {
-		return nil, err
-	}
-	if readOnly {
+func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
+	req *envelope.Request) ([]byte, error) {
+	if req.ReadOnly() {
 		resp, _ := r.store.Read(*in, req)
 		if errors.Is(resp.Err(), fault.WrongSwarm) {
 			return nil, errElsewhere(req.Mailbox.Slot())
@@ -277,7 +273,7 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress, readOnly
 	if err := r.takes(req); err != nil {
 		return nil, err
 	}
-	if config := r.store.Config(); !config.Slots.Has(req.Mailbox.Slot()) { // spares the log what waits
+	if !r.store.Owns(req.Mailbox.Slot()) { // spares the log what waits
 		return nil, errElsewhere(req.Mailbox.Slot())
 	}
 	r.n.heed(ctx, in.Signed.TimeMS)
@@ -336,7 +332,7 @@ func (n *Node) handleForwarded(ctx context.Context, from ident.NodeID, q *wire.R
 		ctx, cancel = context.WithTimeout(ctx, q.Timeout)
 		defer cancel()
 	}
-	resp, err := r.handle(ctx, &in, req.ReadOnly())
+	resp, err := r.handle(ctx, &in, req)
 	if err != nil {
 		return refuse(err)
 	}
@@ -351,5 +347,5 @@ func (n *Node) isReplica(id ident.SwarmID, node ident.NodeID) bool {
 		return false
 	}
 	w, ok := d.Swarm(id)
-	return ok && slices.Contains(w.Members(), node)
+	return ok && w.HasMember(node)
 }

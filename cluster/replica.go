@@ -115,7 +115,7 @@ func (n *Node) openStore(id ident.SwarmID, o mailstore.Options) (*mailstore.Stor
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(fault.Internal, "open replica of swarm "+id.String(), err)
 	}
-	o.Disk = n.disk
+	o.Disk, o.Budget = n.disk, &n.memtables
 	store, err := mailstore.Open(dir, o)
 	if !errors.Is(err, fault.Corrupt) {
 		return store, err
@@ -391,7 +391,7 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 func (r *replica) keepConfigured(ctx context.Context) {
 	for ctx.Err() == nil {
 		viewed := r.n.view.changes()
-		pause := expireEvery
+		pause := untilNext(expireEvery)
 		if err := r.configure(ctx); err != nil && ctx.Err() == nil {
 			r.n.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
 			pause = membersPause

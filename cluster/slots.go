@@ -90,7 +90,7 @@ func (r *replica) copySlots(ctx context.Context, c *copying) (pause time.Duratio
 	d, _ := r.n.view.current()
 	m := d.Moving
 	if m == nil || m.To != r.id || r.store.Config().Move.Number != m.Number {
-		return expireEvery, nil
+		return untilNext(expireEvery), nil
 	}
 	if c.number != m.Number {
 		c.step(m, time.Now())

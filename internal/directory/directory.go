@@ -101,6 +101,11 @@ func (w *Swarm) Members() []ident.NodeID {
 	return out
 }
 
+// HasMember reports whether a node is among the Members.
+func (w *Swarm) HasMember(id ident.NodeID) bool {
+	return slices.Contains(w.Replicas, id) || !id.IsZero() && (id == w.Joining || id == w.Leaving)
+}
+
 // Wanted returns the nodes that shall have a vote in the swarm's group.
 func (w *Swarm) Wanted() []ident.NodeID {
 	out := slices.Clone(w.Replicas)

@@ -222,7 +222,9 @@ func DecodeEnvelope(p []byte) (e Envelope, err error) {
 
 // DecodeResponse reads what Encode wrote. Bodies alias p. Errors: Invalid.
 func DecodeResponse(p []byte) (*Response, error) {
-	bad := fault.New(fault.Invalid, "decode response", "is malformed")
+	bad := func() (*Response, error) {
+		return nil, fault.New(fault.Invalid, "decode response", "is malformed")
+	}
 	s := cryptobyte.String(p)
 	var version, failed, count uint8
 	var clock uint64
@@ -230,16 +232,16 @@ func DecodeResponse(p []byte) (*Response, error) {
 	if !s.ReadUint8(&version) || version != Version || !s.ReadUint64(&clock) ||
 		!s.ReadUint64((*uint64)(&r.CertsHead)) ||
 		!s.ReadUint8(&failed) || failed > MaxOps || !s.ReadUint8(&count) || count > MaxOps {
-		return nil, bad
+		return bad()
 	}
 	r.Clock, r.Failed, r.Results = unixms.Time(clock), int(failed)-1, make([]Result, count)
 	for i := range r.Results {
 		if !r.Results[i].decode(&s) {
-			return nil, bad
+			return bad()
 		}
 	}
 	if !s.Empty() {
-		return nil, bad
+		return bad()
 	}
 	return r, nil
 }

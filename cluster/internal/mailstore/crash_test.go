@@ -30,7 +30,7 @@ func applyForever(dir string) {
 		fmt.Println("error", err)
 		os.Exit(1)
 	}
-	s, err := mailstore.Open(dir, mailstore.Options{FlushBytes: flush})
+	s, err := mailstore.Open(dir, mailstore.Options{Budget: &mailstore.Budget{Bytes: flush}})
 	if err != nil {
 		fmt.Println("error", err)
 		os.Exit(1)
@@ -125,7 +125,7 @@ func TestReplayAfterACrashGivesTheSameState(t *testing.T) {
 	want := snapshot(t, whole)
 	for cut := range batches {
 		dir := t.TempDir()
-		o := mailstore.Options{FlushBytes: 2000}
+		o := mailstore.Options{Budget: &mailstore.Budget{Bytes: 2000}}
 		s, err := mailstore.Open(dir, o)
 		if err != nil {
 			t.Fatal(err)

@@ -71,7 +71,7 @@ func TestDamagedFileIsNeverServed(t *testing.T) {
 			if err := os.WriteFile(path, f(bytes.Clone(whole)), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			s, err := mailstore.Open(dir, mailstore.Options{FlushBytes: 1})
+			s, err := mailstore.Open(dir, mailstore.Options{Budget: &mailstore.Budget{Bytes: 1}})
 			if errors.Is(err, fault.Corrupt) {
 				found++
 				continue

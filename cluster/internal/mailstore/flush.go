@@ -11,15 +11,15 @@ import (
 // pending.mu.
 func (s *Store) flushIfDue() {
 	p := &s.pending
-	due := p.fresh.bytes+p.fresh.freed >= s.flushBytes || p.sparse
+	due := float64(p.fresh.bytes+p.fresh.freed) >= p.dueAt*float64(s.share()) || p.sparse
 	if due && p.leaving == nil && p.disk.Fits(2*uint64(p.fresh.bytes)) {
-		s.beginFlush()
+		s.beginFlush(func(error) {})
 	}
 }
 
-// beginFlush writes the fresh memtable to the file, beside the entries that come. The caller holds
-// pending.mu, and nothing is being written.
-func (s *Store) beginFlush() {
+// beginFlush writes the fresh memtable to the file, beside the entries that come. It calls then before
+// any later one is written. The caller holds pending.mu, and nothing is being written.
+func (s *Store) beginFlush(then func(error)) {
 	p := &s.pending
 	db, m, written := s.db, p.fresh, make(chan struct{})
 	p.leaving, p.written = m, written
@@ -39,15 +39,18 @@ func (s *Store) beginFlush() {
 		p.mu.Lock()
 		if err != nil {
 			p.lost = s.fail(err)
+			then(p.lost)
 			p.mu.Unlock()
 			return
 		}
 		p.mu.Unlock() // whoever read the tree before has ended, or has pinned its segments
 		s.segments.remove(out.dead)
+		then(nil)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.leaving, p.sparse = nil, out.sparse
 		s.onDisk.Store(m.at.index)
+		m.release()
 	}()
 }
 
@@ -57,7 +60,7 @@ func (s *Store) flush() error {
 	for index := s.index.Load(); s.onDisk.Load() < index; p.await() {
 		p.mu.Lock()
 		if p.leaving == nil {
-			s.beginFlush()
+			s.beginFlush(func(error) {})
 		}
 		lost := p.lost
 		p.mu.Unlock()
@@ -80,6 +83,9 @@ const (
 	sparseShareTight = 0.8 // on a disk that fills up
 )
 
+// maxCopied bounds the bytes that one flush copies to empty segments.
+const maxCopied = 8 << 20
+
 // write brings a memtable to the disk, in one synced transaction.
 func (s *Store) write(w *writer, m *memtable) (out flushed, err error) {
 	for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
@@ -87,20 +93,18 @@ func (s *Store) write(w *writer, m *memtable) (out flushed, err error) {
 		if err != nil {
 			return out, err
 		}
-		m.tables[t].inOrder().Ascend(func(c *change) bool {
-			err = w.put(b, t, c)
-			return err == nil
-		})
-		if err != nil {
-			return out, err
+		for c := range m.inOrder(t) {
+			if err := w.put(b, t, c); err != nil {
+				return out, err
+			}
 		}
 	}
-	d, share := s.pending.disk, sparseShare
+	d, share, copied := s.pending.disk, sparseShare, min(s.share(), maxCopied)
 	if d.Room().Tight {
 		share = sparseShareTight
 	}
-	if d.Spares(uint64(m.bytes+s.flushBytes) + uint64(s.segments.full)) {
-		if out.sparse, err = w.compact(share, s.flushBytes); err != nil {
+	if d.Spares(uint64(m.bytes+copied) + uint64(s.segments.full)) {
+		if out.sparse, err = w.compact(share, copied); err != nil {
 			return out, err
 		}
 	}

@@ -3,7 +3,7 @@
 //
 // Open a directory, feed committed Raft entries to ApplyBatch in order, and read with Read, ReadAfter and
 // Mailbox. An acknowledgement rests on Raft's log, not on this file: ApplyBatch changes a memtable, which
-// readers see before the file. When it has grown to Options.FlushBytes it is written to the file in one
+// readers see before the file. When it has used its share of Options.Budget it is written to the file in one
 // synced transaction, while further entries go to a new one. Each transaction carries the applied index, so
 // the file is always the exact state after some entry: after kill -9 at any point the rest is replayed from
 // the log.
@@ -57,9 +57,8 @@ type Options struct {
 	// damage, Internal for a failed write. All calls fail with that kind then, until a Restore. It must not
 	// call the store. Nil: nothing is called.
 	OnFatal func(error)
-	// FlushBytes is how many bytes of changed rows come together before they are written. While that lasts
-	// twice as many may come, and a crash leaves all of them to replay. 0: 8 MiB.
-	FlushBytes int
+	// Budget is the memory that the store shares with others. Nil: it has 8 MiB alone.
+	Budget *Budget
 	// SegmentBytes is the size from which on a segment takes no more envelopes. 0: 16 MiB.
 	SegmentBytes uint32
 	// Signatures knows requests that were verified before they came into the log. Nil: none.
@@ -72,7 +71,8 @@ type Options struct {
 type Store struct {
 	dir, path  string
 	onFatal    func(error)
-	flushBytes int
+	budget     *Budget
+	counted    atomic.Bool // among those that share it
 	signatures *Signatures
 
 	mu sync.RWMutex // guards db against Restore and Close; taken before pending.mu
@@ -96,11 +96,8 @@ type Store struct {
 // Errors: Invalid (made by a newer program: ErrNewer), Corrupt (see Discard), Unavailable (in use by another
 // process), Internal.
 func Open(dir string, o Options) (*Store, error) {
-	s := &Store{dir: dir, path: filepath.Join(dir, fileName), onFatal: o.OnFatal, flushBytes: o.FlushBytes,
-		signatures: o.Signatures, pending: pending{disk: o.Disk}}
-	if s.flushBytes == 0 {
-		s.flushBytes = 8 << 20
-	}
+	s := &Store{dir: dir, path: filepath.Join(dir, fileName), onFatal: o.OnFatal, signatures: o.Signatures,
+		budget: cmp.Or(o.Budget, &Budget{Bytes: 8 << 20}), pending: pending{disk: o.Disk}}
 	s.segments.dir, s.segments.full = filepath.Join(dir, segmentsDir), cmp.Or(o.SegmentBytes, 16<<20)
 	if err := errors.Join(removeIfThere(s.path+".restore"), os.MkdirAll(s.segments.dir, 0o700),
 		safefile.SyncDir(dir)); err != nil {
@@ -119,6 +116,8 @@ func Open(dir string, o Options) (*Store, error) {
 		_ = s.db.Close() // nothing was written
 		return nil, err
 	}
+	s.counted.Store(true)
+	s.budget.stores.Add(1)
 	return s, nil
 }
 
@@ -146,7 +145,7 @@ func (s *Store) apply(entries []Batch, results [][]any) error {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	s.pending.makeRoom(s.flushBytes)
+	s.pending.makeRoom(s.share())
 	s.pending.mu.Lock()
 	defer s.pending.mu.Unlock()
 	return guard("apply commands", func() error {
@@ -201,6 +200,9 @@ func (s *Store) Clock() unixms.Time { return unixms.Time(s.clock.Load()) }
 
 // Config returns the last Config applied.
 func (s *Store) Config() statemachine.Config { return *s.config.Load() }
+
+// Owns reports whether the last Config applied gives the swarm a slot.
+func (s *Store) Owns(slot ident.Slot) bool { return s.config.Load().Slots.Has(slot) }
 
 func (s *Store) note(clock unixms.Time, config statemachine.Config, index, term uint64) {
 	s.clock.Store(int64(clock))
@@ -442,6 +444,9 @@ func (s *Store) Crash() error { return s.close(false) }
 
 func (s *Store) close(flush bool) (err error) {
 	s.leaving.Store(true)
+	if s.counted.Swap(false) {
+		s.budget.stores.Add(-1)
+	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if flush {

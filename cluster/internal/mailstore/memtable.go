@@ -2,11 +2,15 @@ package mailstore
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
+	"hash/maphash"
+	"iter"
+	"slices"
 	"sync"
 
 	"github.com/google/btree"
 
-	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 )
 
@@ -17,130 +21,169 @@ type change struct {
 	below  bool   // an older one lies in the file, or in the memtable before
 }
 
-func before(a, b *change) bool { return bytes.Compare(a.key, b.key) < 0 }
+// void reports whether the row came and went within one memtable: the file need not hear of it.
+func (c change) void() bool { return c.stored == nil && !c.below }
 
-// changes are those of one table. Most are never looked for by their order before they are written, so they
-// are sorted when somebody asks.
-type changes struct {
-	byKey map[string]*change
-
-	mu       sync.Mutex // readers sort, too; who changes rows is alone
-	unsorted []*change
-	sorted   *btree.BTreeG[*change]
-}
-
-func (c *changes) inOrder() *btree.BTreeG[*change] {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, next := range c.unsorted {
-		c.sorted.ReplaceOrInsert(next)
-	}
-	c.unsorted = nil
-	return c.sorted
-}
-
-// memtable holds what entries changed until it is in the file.
+// memtable holds what entries changed until it is in the file. A nil memtable has no changes.
 type memtable struct {
-	tables [statemachine.TableCount]changes
+	arena
+	tables [statemachine.TableCount]index
 	bytes  int      // of all changes made, those that others have replaced included
 	freed  int      // bytes in segments that the changes give up
 	at     position // after the last entry
 }
 
-func newMemtable(at position) *memtable {
-	m := &memtable{at: at}
-	for t := range m.tables {
-		m.tables[t].byKey, m.tables[t].sorted = make(map[string]*change), btree.NewG(16, before)
-	}
-	return m
+// index finds the changes of one table. Most are never looked for by their order before they are written, so
+// they are sorted when somebody asks.
+type index struct {
+	slots []slot // a hash table with linear probing, at most half full
+	used  int
+
+	mu       sync.Mutex // readers sort, too; who changes rows is alone
+	unsorted []ref
+	sorted   *btree.BTreeG[[]byte] // keys of the changes that are not void
 }
 
-// get returns the change of a row, nil if there is none. A nil memtable has none.
-func (m *memtable) get(t statemachine.Table, key []byte) *change {
-	if m == nil {
-		return nil
-	}
-	return m.tables[t].byKey[string(key)]
+type slot struct {
+	hash uint32 // of the key; 0: the slot is free
+	ref  ref
 }
 
-// next returns the first change whose key is not below from, nil if there is none.
-func (m *memtable) next(t statemachine.Table, from []byte) (first *change) {
-	if m == nil || len(m.tables[t].byKey) == 0 {
-		return nil
+// seed keeps strangers from choosing keys that collide.
+var seed = maphash.MakeSeed()
+
+// find returns the slot of a key, or the free one where it belongs, and the key's hash.
+func (m *memtable) find(x *index, key []byte) (*slot, uint32) {
+	hash := uint32(maphash.Bytes(seed, key)) | 1<<31
+	for i, mask := hash, uint32(len(x.slots)-1); ; i++ {
+		if s := &x.slots[i&mask]; s.hash == 0 || s.hash == hash && bytes.Equal(m.arena.at(s.ref).key, key) {
+			return s, hash
+		}
 	}
-	m.tables[t].inOrder().AscendGreaterOrEqual(&change{key: from}, func(c *change) bool {
-		first = c
+}
+
+func (x *index) grow() {
+	old := x.slots
+	x.slots = make([]slot, max(2*len(old), 16))
+	mask := uint32(len(x.slots) - 1)
+	for _, s := range old {
+		i := s.hash
+		for s.hash != 0 && x.slots[i&mask].hash != 0 {
+			i++
+		}
+		if s.hash != 0 {
+			x.slots[i&mask] = s
+		}
+	}
+}
+
+// get returns the change of a row.
+func (m *memtable) get(t statemachine.Table, key []byte) (c change, ok bool) {
+	if m == nil || m.tables[t].used == 0 {
+		return c, false
+	}
+	s, _ := m.find(&m.tables[t], key)
+	if s.hash == 0 {
+		return c, false
+	}
+	return m.arena.at(s.ref), true
+}
+
+// next returns the first change whose key is not below from, and that is not void.
+func (m *memtable) next(t statemachine.Table, from []byte) (first change, ok bool) {
+	if m == nil || m.tables[t].used == 0 {
+		return first, false
+	}
+	m.sortedKeys(t).AscendGreaterOrEqual(from, func(key []byte) bool {
+		first, ok = m.get(t, key)
 		return false
 	})
-	return first
+	return first, ok
 }
 
-// put changes a row; stored nil deletes it. old is what was there before.
-func (m *memtable) put(t statemachine.Table, key, stored, old []byte) {
-	const overhead = 128 // what a change takes beside its key and value
-	m.bytes += len(stored)
-	table, c := &m.tables[t], m.get(t, key)
+func (m *memtable) sortedKeys(t statemachine.Table) *btree.BTreeG[[]byte] {
+	x := &m.tables[t]
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.sorted == nil {
+		x.sorted = btree.NewG(16, func(a, b []byte) bool { return bytes.Compare(a, b) < 0 })
+	}
+	for _, r := range x.unsorted {
+		if c, _ := m.get(t, m.arena.at(r).key); !c.void() {
+			x.sorted.ReplaceOrInsert(c.key)
+		}
+	}
+	x.unsorted = x.unsorted[:0]
+	return x.sorted
+}
+
+// put changes a row, and returns it with its checksum; value nil deletes it. had says that there was one.
+func (m *memtable) put(t statemachine.Table, key, value []byte, had bool) (stored []byte) {
+	const overhead = changeHeader + 32 // what a change takes beside its key and row
+	if value == nil && !had {
+		return nil
+	}
+	x := &m.tables[t]
+	if 2*x.used >= len(x.slots) {
+		x.grow()
+	}
+	s, hash := m.find(x, key)
+	old := change{below: had}
+	if s.hash != 0 {
+		old = m.arena.at(s.ref)
+	}
+	size := 0
+	if value != nil {
+		size = len(value) + crc32Size
+	}
+	s.ref = m.add(key, size, old.below)
+	m.bytes += overhead + len(key) + size
+	c := m.arena.at(s.ref)
+	if value != nil {
+		seal(t, key, append(c.stored[:0], value...))
+	}
 	switch {
-	case c == nil && (stored != nil || old != nil):
-		m.bytes += len(key) + overhead
-		c = &change{bytes.Clone(key), stored, old != nil}
-		table.byKey[string(key)] = c
-		table.unsorted = append(table.unsorted, c)
-	case c == nil:
-	case stored == nil && !c.below: // it came and went
-		delete(table.byKey, string(key))
-		table.inOrder().Delete(c)
-	default:
-		c.stored = stored
+	case c.void() && x.sorted != nil:
+		x.sorted.Delete(key)
+	case s.hash == 0 || old.void():
+		x.unsorted = append(x.unsorted, s.ref)
 	}
-}
-
-// pending is what was applied and is not known to be in the file. Entries change fresh, while a goroutine
-// writes leaving to the file: nobody waits for the disk but who is far ahead of it.
-type pending struct {
-	disk *disk.Disk
-
-	mu      sync.RWMutex // ApplyBatch holds it alone, readers share it
-	fresh   *memtable
-	leaving *memtable     // nil: nothing is being written
-	written chan struct{} // closed when leaving is on disk, or lost
-	lost    error         // why leaving could not be written: it stays, for its rows are nowhere else
-	sparse  bool          // the last flush has left segments to compact
-	gone    [statemachine.TableCount]*spans
-}
-
-// start empties pending for a file that is at an entry.
-func (p *pending) start(at position) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.renew(at)
-	p.leaving, p.lost = nil, nil
-}
-
-// renew begins a new memtable. The caller holds mu.
-func (p *pending) renew(at position) {
-	p.fresh = newMemtable(at)
-	for t := range p.gone {
-		p.gone[t] = newSpans()
+	if s.hash == 0 {
+		s.hash, x.used = hash, x.used+1
 	}
+	return c.stored
 }
 
-// await returns when nothing is being written.
-func (p *pending) await() {
-	p.mu.RLock()
-	written := p.written
-	p.mu.RUnlock()
-	if written != nil {
-		<-written
+// inOrder yields the changes of a table that are not void, by their keys.
+func (m *memtable) inOrder(t statemachine.Table) iter.Seq[change] {
+	// With the beginning of its key beside each, few comparisons have to look into the arena.
+	type sortable struct {
+		high, low uint64
+		ref       ref
 	}
-}
-
-// makeRoom lets entries wait that are further ahead of the disk than two memtables of limit bytes.
-func (p *pending) makeRoom(limit int) {
-	p.mu.RLock()
-	ahead := p.leaving != nil && p.fresh.bytes >= 2*limit
-	p.mu.RUnlock()
-	if ahead {
-		p.await()
+	all := make([]sortable, 0, m.tables[t].used)
+	for _, s := range m.tables[t].slots {
+		if s.hash == 0 {
+			continue
+		}
+		if c := m.arena.at(s.ref); !c.void() {
+			var head [16]byte
+			copy(head[:], c.key)
+			high, low := binary.BigEndian.Uint64(head[:]), binary.BigEndian.Uint64(head[8:])
+			all = append(all, sortable{high, low, s.ref})
+		}
+	}
+	slices.SortFunc(all, func(a, b sortable) int {
+		if order := cmp.Or(cmp.Compare(a.high, b.high), cmp.Compare(a.low, b.low)); order != 0 {
+			return order
+		}
+		return bytes.Compare(m.arena.at(a.ref).key, m.arena.at(b.ref).key)
+	})
+	return func(yield func(change) bool) {
+		for _, s := range all {
+			if !yield(m.arena.at(s.ref)) {
+				return
+			}
+		}
 	}
 }

@@ -2,12 +2,14 @@ package mailstore_test
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore/storetest"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
@@ -21,7 +23,8 @@ func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 		if err := mailstore.Discard(dir); err != nil {
 			t.Fatal(err)
 		}
-		s, err := mailstore.Open(dir, mailstore.Options{FlushBytes: 500, SegmentBytes: 1000})
+		small := mailstore.Options{Budget: &mailstore.Budget{Bytes: 500}, SegmentBytes: 1000}
+		s, err := mailstore.Open(dir, small)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,8 +66,12 @@ func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 						}
 					case "put":
 						value := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "value")
-						value = bytes.Repeat(value, rapid.SampledFrom([]int{1, 30}).Draw(t, "times"))
-						tx.Put(table, key, value)
+						value = bytes.Repeat(value, rapid.SampledFrom([]int{1, 30, 30, 1700}).Draw(t, "times"))
+						if want.Get(table, key) == nil && rapid.Bool().Draw(t, "insert") {
+							tx.Insert(table, key, value)
+						} else {
+							tx.Put(table, key, value)
+						}
 						want.Put(table, key, value)
 					case "delete":
 						tx.Delete(table, key)
@@ -117,5 +124,58 @@ func TestWhatCameAndWentIsNotWritten(t *testing.T) {
 	}
 	if !written("it stays") || written("it goes") {
 		t.Error("the file has what went, or lacks what stays")
+	}
+}
+
+// put applies an entry with one row of a size.
+func put(t *testing.T, s *mailstore.Store, key string, size int) {
+	t.Helper()
+	row := make([]byte, size)
+	must(t, s.Edit(func(tx statemachine.Tx) { tx.Put(statemachine.TableDue, []byte(key), row) }))
+}
+
+func TestStoresShareTheirBudget(t *testing.T) {
+	o := mailstore.Options{Budget: &mailstore.Budget{Bytes: 4 << 20}}
+	for _, c := range []struct {
+		stores  int
+		written bool
+	}{{4, true}, {1, false}} { // who was closed counts no more
+		var all []*mailstore.Store
+		dir := ""
+		for range c.stores {
+			dir = t.TempDir()
+			s, err := mailstore.Open(dir, o)
+			must(t, err)
+			all = append(all, s)
+		}
+		for i := range 20 {
+			put(t, all[len(all)-1], fmt.Sprint(i), 64<<10)
+		}
+		for _, s := range all {
+			must(t, s.Crash())
+		}
+		if index, _ := open(t, dir).Applied(); index > 0 != c.written {
+			t.Errorf("one of %d stores: got entry %d in its file, want some: %t", c.stores, index, c.written)
+		}
+	}
+}
+
+func TestEntriesGoOnWhileTheStateOfASnapshotIsWritten(t *testing.T) {
+	slow := make(chan struct{})
+	below := disk.New(disk.Config{Before: func() { <-slow }})
+	s, err := mailstore.Open(t.TempDir(), mailstore.Options{Disk: below})
+	must(t, err)
+	defer s.Close()
+	put(t, s, "before", 1)
+	snap, err := s.Snapshot()
+	must(t, err)
+	defer snap.Release()
+	put(t, s, "behind", 1)
+	close(slow)
+	must(t, s.Flush())
+	var state bytes.Buffer
+	must(t, snap.Persist(&state))
+	if !bytes.Contains(state.Bytes(), []byte("before")) || bytes.Contains(state.Bytes(), []byte("behind")) {
+		t.Errorf("got %q, want the row from before and no other", state.Bytes())
 	}
 }

@@ -29,7 +29,9 @@ var tableSums = func() (sums [256]uint32) {
 	return sums
 }()
 
-// seal appends a row's checksum to its value, for which values of large rows have room.
+const crc32Size = 4
+
+// seal appends a row's checksum to its value.
 func seal(t statemachine.Table, key, value []byte) []byte {
 	return binary.BigEndian.AppendUint32(value, checksum(t, key, value))
 }
@@ -108,7 +110,7 @@ func (r *rows) saw(t statemachine.Table, found row) {
 
 func (r *rows) lookUp(t statemachine.Table, key []byte) row {
 	for _, m := range [...]*memtable{r.pending.fresh, r.pending.leaving} {
-		if c := m.get(t, key); c != nil {
+		if c, ok := m.get(t, key); ok {
 			return row{key: key, stored: c.stored}
 		}
 	}
@@ -181,7 +183,7 @@ func (r *rows) next(t statemachine.Table, prefix, from []byte) (key, value []byt
 func (r *rows) first(t statemachine.Table, from []byte) row {
 	first := r.seek(t, from)
 	for _, m := range [...]*memtable{r.pending.leaving, r.pending.fresh} {
-		if c := m.next(t, from); c != nil && (first.key == nil || bytes.Compare(c.key, first.key) <= 0) {
+		if c, ok := m.next(t, from); ok && (first.key == nil || bytes.Compare(c.key, first.key) <= 0) {
 			first = row{key: c.key, stored: c.stored}
 		}
 	}
@@ -205,19 +207,27 @@ func (e *edits) Next(t statemachine.Table, from []byte) (key, value []byte) {
 }
 
 func (e *edits) Put(t statemachine.Table, key, value []byte) {
-	e.change(t, key, seal(t, key, value))
+	if value == nil {
+		value = []byte{}
+	}
+	e.change(t, key, value)
 	e.pending.gone[t].cut(key)
+}
+
+func (e *edits) Insert(t statemachine.Table, key, value []byte) {
+	e.saw(t, row{key: key}) // spares the search
+	e.Put(t, key, value)
 }
 
 func (e *edits) Delete(t statemachine.Table, key []byte) { e.change(t, key, nil) }
 
-func (e *edits) change(t statemachine.Table, key, stored []byte) {
+func (e *edits) change(t statemachine.Table, key, value []byte) {
 	old := e.find(t, key)
 	if old.inFile && isPointer(t, old.stored) {
 		p, _ := decodePointer(key, old.stored) // the flush reports a damaged one
 		e.pending.fresh.freed += int(p.length)
 	}
+	stored := e.pending.fresh.put(t, key, value, old.stored != nil)
 	e.sum += weight(stored) - weight(old.stored)
-	e.pending.fresh.put(t, key, stored, old.stored)
 	e.saw(t, row{key: key, stored: stored})
 }

@@ -37,33 +37,50 @@ const (
 // Snapshot is the state at one applied index. It holds a read transaction: release it soon.
 type Snapshot struct {
 	store       *Store
-	tx          *bbolt.Tx
-	unpin       func()
 	index, term uint64
+
+	ready chan struct{} // closed when the file has that state, or cannot get it; then the rest is set
+	tx    *bbolt.Tx
+	unpin func()
+	err   error
 }
 
-// Snapshot freezes the current state for Persist. It must be released.
+// Snapshot freezes the current state for Persist. The state is brought to the disk beside the entries that
+// follow, and Persist waits for that. It must be released, and is called as ApplyBatch is.
 func (s *Store) Snapshot() (*Snapshot, error) {
 	if err := s.failed.Load(); err != nil {
 		return nil, err
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if err := s.flush(); err != nil {
-		return nil, err
+	p, db := &s.pending, s.db
+	for p.mu.Lock(); p.leaving != nil && p.lost == nil; p.mu.Lock() {
+		p.mu.Unlock()
+		p.await()
 	}
-	snap := &Snapshot{store: s, unpin: s.segments.pin()}
-	err := guard("snapshot mailbox store", func() (err error) {
-		if snap.tx, err = s.db.begin(false); err != nil {
-			return err
+	defer p.mu.Unlock()
+	if p.lost != nil {
+		return nil, p.lost
+	}
+	snap := &Snapshot{store: s, index: p.fresh.at.index, term: p.fresh.at.term, ready: make(chan struct{}),
+		unpin: func() {}}
+	hold := func(err error) {
+		defer close(snap.ready)
+		if snap.err = err; err != nil {
+			return
 		}
-		at, err := readApplied(snap.tx)
-		snap.index, snap.term = at.index, at.term
-		return err
-	})
-	if err != nil {
-		snap.Release()
-		return nil, s.fail(classified("snapshot mailbox store", err))
+		snap.unpin = s.segments.pin()
+		if err := guard("snapshot mailbox store", func() (err error) {
+			snap.tx, err = db.begin(false)
+			return err
+		}); err != nil {
+			snap.err = s.fail(classified("snapshot mailbox store", err))
+		}
+	}
+	if s.onDisk.Load() == snap.index {
+		hold(nil)
+	} else {
+		s.beginFlush(hold)
 	}
 	return snap, nil
 }
@@ -73,7 +90,7 @@ func (s *Snapshot) Applied() (index, term uint64) { return s.index, s.term }
 
 // Release frees the snapshot.
 func (s *Snapshot) Release() {
-	if s.tx != nil {
+	if <-s.ready; s.tx != nil {
 		_ = s.tx.Rollback() // a read transaction has nothing to lose; a second release is harmless
 	}
 	s.unpin()
@@ -82,6 +99,9 @@ func (s *Snapshot) Release() {
 // Persist writes the snapshot's stream to w. Equal states give equal bytes. Errors: Corrupt (a damaged row),
 // and those of w.
 func (s *Snapshot) Persist(w io.Writer) error {
+	if <-s.ready; s.err != nil {
+		return s.err
+	}
 	err := guard("snapshot mailbox store", func() error {
 		out := &snapshotWriter{w: bufio.NewWriterSize(w, 64<<10), sum: sha256.New()}
 		out.write([]byte(snapshotMagic), []byte{snapshotVersion}, u64(s.index), u64(s.term))
@@ -217,7 +237,7 @@ func (i *snapshotReader) copyTo(w *writer, at *position) (done bool, err error) 
 		stored := seal(t, k, v)
 		b, err := w.table(t)
 		if err == nil {
-			err = w.put(b, t, &change{key: k, stored: stored})
+			err = w.put(b, t, change{key: k, stored: stored})
 		}
 		if err != nil {
 			return false, err

@@ -90,7 +90,7 @@ func (w *writer) table(t statemachine.Table) (*bbolt.Bucket, error) {
 }
 
 // put makes a change in the bucket b of table t.
-func (w *writer) put(b *bbolt.Bucket, t statemachine.Table, c *change) error {
+func (w *writer) put(b *bbolt.Bucket, t statemachine.Table, c change) error {
 	if t == statemachine.TableMail && c.below {
 		if old := b.Get(c.key); isPointer(t, old) {
 			if err := w.release(c.key, old); err != nil {
@@ -126,6 +126,10 @@ func (w *writer) release(key, stored []byte) error {
 	return nil
 }
 
+// syncStep is how many bytes of a segment go to the disk at a time. Writes of the logs, for which clients
+// wait, pass between two steps.
+const syncStep = 1 << 20
+
 // append adds a record to the newest segment of its class.
 func (w *writer) append(key, stored []byte) (pointer, error) {
 	class := classOf(stored)
@@ -142,6 +146,9 @@ func (w *writer) append(key, stored []byte) (pointer, error) {
 	head := appendU32(t.out.AvailableBuffer(), uint32(len(key))<<24|uint32(len(stored)))
 	_, _ = t.out.Write(append(head, key...)) // an error stays
 	_, err := t.out.Write(stored)
+	if err == nil && s.size/syncStep != (s.size+p.length)/syncStep {
+		err = t.file.Sync()
+	}
 	return p, err
 }
 
@@ -199,7 +206,7 @@ func (w *writer) compact(share float64, budget int) (more bool, err error) {
 				return nil
 			}
 			left -= at.length
-			return w.put(b, statemachine.TableMail, &change{key: key, stored: stored})
+			return w.put(b, statemachine.TableMail, change{key: key, stored: stored})
 		})
 		if err == nil && left != 0 {
 			err = fault.New(fault.Corrupt, "write mailbox store", "rows of segment %d are not pointed to", id)

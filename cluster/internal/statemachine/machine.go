@@ -170,6 +170,7 @@ type Machine struct {
 	View
 	tx     journal
 	leaver leaver
+	row    []byte // of the last envelope, kept for its room
 }
 
 // New returns a Machine over tx.
@@ -256,10 +257,11 @@ func (m *Machine) addSlot(id ident.MailboxID, change func(*SlotState)) {
 
 // insert puts an envelope's rows; the caller saves box.
 func (m *Machine) insert(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *mail) {
-	m.tx.Put(TableMail, mailKey(box.owner, ns, seq), e.encode())
+	m.row = e.append(m.row[:0])
+	m.tx.Insert(TableMail, mailKey(box.owner, ns, seq), m.row)
 	m.tx.Put(TableDup, dupKey(box.owner, e.hash), dup{seq, ns, e.expiry}.encode())
 	if e.expiry != 0 {
-		m.tx.Put(TableDue, dueKey(e.expiry, box.owner, seq), e.hash[:])
+		m.tx.Insert(TableDue, dueKey(e.expiry, box.owner, seq), e.hash[:])
 	}
 	if r, _ := envelope.RulesOf(ns); r.Keyed {
 		m.tx.Put(TableKey, keyKey(box.owner, ns, e.key), binary.BigEndian.AppendUint64(nil, uint64(seq)))
@@ -278,7 +280,7 @@ func (m *Machine) setExpiry(box *mailbox, ns envelope.Namespace, seq envelope.Se
 	if e.expiry != 0 {
 		m.tx.Put(TableDue, dueKey(e.expiry, box.owner, seq), e.hash[:])
 	}
-	m.tx.Put(TableMail, mailKey(box.owner, ns, seq), e.encode())
+	m.tx.Put(TableMail, mailKey(box.owner, ns, seq), e.append(nil))
 	m.tx.Put(TableDup, dupKey(box.owner, e.hash), dup{seq, ns, e.expiry}.encode())
 	m.addSlot(box.id, func(s *SlotState) {
 		s.add(old, 0, 0)

@@ -111,7 +111,7 @@ func (m *mailbox) clone() mailbox {
 }
 
 func (m *mailbox) encode() []byte {
-	b := cryptobyte.NewBuilder(m.owner.append(make([]byte, 0, 128+22*len(m.heads))))
+	b := cryptobyte.NewBuilder(m.owner.append(make([]byte, 0, 140+22*len(m.heads))))
 	for _, v := range []uint64{uint64(m.next), m.bytes, m.count} {
 		b.AddUint64(v)
 	}
@@ -175,13 +175,9 @@ type mail struct {
 	body     []byte
 }
 
-// spare is room for a storage to append a checksum without a copy of the body.
-const spare = 4
-
 const mailHeader = 16 + envelope.KeySize + 8 + 8 + 4
 
-func (e *mail) encode() []byte {
-	b := make([]byte, 0, mailHeader+len(e.body)+spare)
+func (e *mail) append(b []byte) []byte {
 	b = append(append(b, e.hash[:]...), e.key[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(e.storedAt))
 	b = binary.BigEndian.AppendUint64(b, uint64(e.expiry))
@@ -189,7 +185,7 @@ func (e *mail) encode() []byte {
 	return append(b, e.body...)
 }
 
-// decodeMail reads what encode wrote; body aliases p.
+// decodeMail reads what append wrote; body aliases p.
 func decodeMail(p []byte) (e mail, ok bool) {
 	if len(p) < mailHeader || len(p) > mailHeader+envelope.MaxBody {
 		return e, false
@@ -239,7 +235,7 @@ type dup struct {
 }
 
 func (d dup) encode() []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, 18+spare), uint64(d.seq))
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, 18), uint64(d.seq))
 	b = binary.BigEndian.AppendUint16(b, uint16(d.ns))
 	return binary.BigEndian.AppendUint64(b, uint64(d.until))
 }
@@ -271,7 +267,7 @@ func (s *SlotState) add(digest [32]byte, count int, bytes int64) {
 }
 
 func (s *SlotState) encode() []byte {
-	b := append(make([]byte, 0, 56+spare), s.Digest[:]...)
+	b := append(make([]byte, 0, 56), s.Digest[:]...)
 	b = binary.BigEndian.AppendUint64(b, s.Count)
 	b = binary.BigEndian.AppendUint64(b, s.Bytes)
 	return binary.BigEndian.AppendUint64(b, s.Mailboxes)

@@ -173,7 +173,7 @@ func strangerKey(o owner, seq envelope.Seq) []byte {
 
 // mark counts a message that was just inserted as a stranger's; the caller saves box.
 func (m *Machine) mark(box *mailbox, seq envelope.Seq, e *mail) {
-	m.tx.Put(TableKey, strangerKey(box.owner, seq), binary.BigEndian.AppendUint64(nil, uint64(seq)))
+	m.tx.Insert(TableKey, strangerKey(box.owner, seq), binary.BigEndian.AppendUint64(nil, uint64(seq)))
 	box.strangers.count++
 	box.strangers.bytes += e.size()
 }

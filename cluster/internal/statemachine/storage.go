@@ -47,11 +47,12 @@ type Reader interface {
 	Fail(err error)
 }
 
-// Tx is a transaction on the tables. It reads its own writes, and owns the slices given to it with
-// their spare capacity.
+// Tx is a transaction on the tables. It reads its own writes, and copies what it is given.
 type Tx interface {
 	Reader
 	Put(t Table, key, value []byte)
+	// Insert is Put under a key that has no row, as one with a new sequence number: none is looked for.
+	Insert(t Table, key, value []byte)
 	Delete(t Table, key []byte)
 }
 
@@ -136,6 +137,16 @@ func (j *journal) Put(t Table, key, value []byte) {
 	}
 	j.undo = append(j.undo, row{t, key, j.Get(t, key)})
 	j.Tx.Put(t, key, value)
+}
+
+func (j *journal) Insert(t Table, key, value []byte) {
+	if j.note != nil {
+		j.note(t, key)
+	}
+	if j.keep {
+		j.undo = append(j.undo, row{t, key, nil})
+	}
+	j.Tx.Insert(t, key, value)
 }
 
 func (j *journal) Delete(t Table, key []byte) {

@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"sort"
 
@@ -63,6 +64,14 @@ func (m *Memory) Put(t statemachine.Table, key, value []byte) {
 		m.tables[t] = slices.Insert(m.tables[t], i, nil)
 	}
 	m.tables[t][i] = &memoryRow{bytes.Clone(key), append([]byte{}, value...)}
+}
+
+// Insert implements statemachine.Tx, and fails if the row is there.
+func (m *Memory) Insert(t statemachine.Table, key, value []byte) {
+	if _, there := m.find(t, key); there {
+		m.Fail(fmt.Errorf("row %x of table %d is inserted, and is there", key, t))
+	}
+	m.Put(t, key, value)
 }
 
 // Delete implements statemachine.Tx.
