@@ -101,12 +101,29 @@ func (a *app) play(ctx context.Context, cmd sessionapi.CommandLine, seat *daemon
 	return cli.Main(ctx, guest.rootCommand(), cmd.Args, guest.In, guest.Out, guest.Err)
 }
 
-// askHost has a command played by the process that has the profile, if there is one; cmd has only its exit
-// code to return then.
-func (a *app) askHost(cmd *cobra.Command) {
+// playOrAsk has a command played by the process that has the profile, also if that takes it only after this
+// one has looked. Where there is none it is played here.
+func (a *app) playOrAsk(cmd *cobra.Command) {
+	here := cmd.RunE
+	a.Yields = true
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		for {
+			if asked, err := a.askHost(cmd); asked {
+				return err
+			}
+			a.Yielded = false
+			if err := here(cmd, args); !a.Yielded {
+				return err
+			}
+		}
+	}
+}
+
+// askHost has a command played by the process that has the profile, if there is one.
+func (a *app) askHost(cmd *cobra.Command) (asked bool, err error) {
 	conn := a.DialHost(cmd.Context())
 	if conn == nil {
-		return
+		return false, nil
 	}
 	defer conn.Close()
 	exit := 0
@@ -118,25 +135,22 @@ func (a *app) askHost(cmd *cobra.Command) {
 		if errors.Is(err, io.EOF) && verb(cmd) == "chat" {
 			a.note = "the daemon has ended; the messenger goes on without it"
 			time.Sleep(restarts)
-			a.askHost(cmd)
-			return
+			return a.askHost(cmd)
 		}
 	default:
 		exit, err = daemon.Run(cmd.Context(), conn, line, nil, a.Out, a.Err)
 	}
-	if err != nil && cmd.Context().Err() != nil && isEndless(cmd) {
+	switch {
+	case err != nil && cmd.Context().Err() != nil && isEndless(cmd):
 		err = nil // Ctrl-C is how it ends
+	case errors.Is(err, io.EOF):
+		err = cli.Fail("the answer broke off", fault.New(fault.Unavailable, "",
+			"the command that has the profile has ended"))
 	}
-	cmd.RunE = func(*cobra.Command, []string) error {
-		if err == nil && exit != cli.ExitOK {
-			return &cli.Error{Code: "SYS-100", Exit: exit, Silent: true}
-		}
-		if errors.Is(err, io.EOF) {
-			return cli.Fail("the answer broke off", fault.New(fault.Unavailable, "",
-				"the command that has the profile has ended"))
-		}
-		return err
+	if err == nil && exit != cli.ExitOK {
+		err = &cli.Error{Code: "SYS-100", Exit: exit, Silent: true}
 	}
+	return true, err
 }
 
 // restarts is how soon a daemon that is started again has the profile.
@@ -186,7 +200,15 @@ func (a *app) commandLine(cmd *cobra.Command) (sessionapi.CommandLine, error) {
 		return out, err
 	}
 	if reads && !out.Person && !out.Live {
-		out.In, err = io.ReadAll(io.LimitReader(a.In, 2*client.MaxText))
+		out.In, err = a.readInput(2 * client.MaxText)
 	}
 	return out, err
+}
+
+// readInput returns stdin up to its end, or limit bytes of it. It remembers them: another process may have to
+// play the command after all.
+func (a *app) readInput(limit int) ([]byte, error) {
+	more, err := io.ReadAll(io.LimitReader(a.In, int64(limit-len(a.input))))
+	a.input = append(a.input, more...)
+	return a.input[:min(len(a.input), limit)], err
 }

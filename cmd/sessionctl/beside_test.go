@@ -44,3 +44,37 @@ func TestOthersWorkBesideListen(t *testing.T) {
 	}
 	term.do("-p", "alice", "log")
 }
+
+// readerFunc is an io.Reader.
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+// A command finds nobody to ask. While it reads its text, listen takes the profile.
+func TestCommandThatIsOvertakenByListenAsksIt(t *testing.T) {
+	term := newShell(t)
+	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
+	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	came, ended := make(chan string, 64), make(chan int, 1)
+	overtake := readerFunc(func([]byte) (int, error) {
+		go func() {
+			ended <- run(ctx, term.args([]string{"-p", "alice", "listen"}), strings.NewReader(""),
+				writerFunc(func(b []byte) (int, error) { came <- string(b); return len(b), nil }), io.Discard)
+		}()
+		term.do("-p", "bob", "send", alice, "hello")
+		await(t, "the message", came)
+		return 0, io.EOF
+	})
+	var errs strings.Builder
+	text := io.MultiReader(overtake, strings.NewReader("from a pipe"))
+	send := term.args([]string{"-p", "alice", "send", bob, "-"})
+	if code := run(ctx, send, text, io.Discard, &errs); code != 0 {
+		t.Errorf("send: got exit code %d, want 0: %s", code, &errs)
+	} else if m := term.do("-p", "bob", "receive"); m["text"] != "from a pipe" {
+		t.Errorf("Bob got %v, want the text", m)
+	}
+	stop()
+	await(t, "the end of listen", ended)
+}

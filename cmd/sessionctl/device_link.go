@@ -112,7 +112,7 @@ func (a *app) joinError(err error) error {
 // linkDevice is the side of a device that is in the account.
 func (a *app) linkDevice(cmd *cobra.Command, invite string, what *handover) error {
 	if invite == "-" {
-		b, err := io.ReadAll(io.LimitReader(a.In, terminal.MaxPhraseBytes))
+		b, err := a.readInput(terminal.MaxPhraseBytes)
 		if err != nil {
 			return fault.Wrap(fault.Invalid, "read invitation", err)
 		}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,7 +38,7 @@ func (a *app) groupInfoCommands() []*cobra.Command {
 			do: func(ctx context.Context, c *client.Client, g client.Group, args []string) (string, error) {
 				text := args[0]
 				if text == "-" {
-					b, err := io.ReadAll(io.LimitReader(a.In, 1<<16))
+					b, err := a.readInput(1 << 16)
 					if err != nil {
 						return "", cli.Fail("read stdin", err)
 					}

@@ -36,6 +36,7 @@ type app struct {
 	begins  func()              // called once the flags are read; nil: nothing
 	seat    *daemon.Seat        // of the user, if they type to this command in another process
 	note    string              // what the messenger says first
+	input   []byte              // what was read of stdin
 	verbose bool
 	secret  string        // file of the profile's password
 	timeout time.Duration // as the flag says; Session.Timeout is zero unless the user gave it
@@ -117,7 +118,7 @@ Without a command it leads you to an account, and later says what is unread.`,
 		case a.Guest && (!isBeside(cmd) || a.ends && isEndless(cmd)):
 			return cli.Usage("%s: not while another command has the profile", cmd.CommandPath())
 		case !a.Guest && isBeside(cmd):
-			a.askHost(cmd)
+			a.playOrAsk(cmd)
 		}
 		if cmd == root && a.isForPerson() && cmd.Flags().NArg() == 0 {
 			cmd.RunE = a.alone

@@ -128,7 +128,7 @@ func (a *app) sendArgs(args []string, files ...string) (peers []string, text str
 		return nil, "", cli.Usage("send: stdin is either the text or a file")
 	}
 	if text == "-" {
-		b, err := io.ReadAll(io.LimitReader(a.In, client.MaxText+2))
+		b, err := a.readInput(client.MaxText + 2)
 		if err != nil {
 			return nil, "", cli.Fail("read stdin", err)
 		}

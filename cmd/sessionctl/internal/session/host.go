@@ -61,6 +61,15 @@ const (
 	hostPatience = 2 * time.Second
 )
 
+// isHosted reports whether a process answers others now.
+func (s *Session) isHosted() bool {
+	conn, err := net.Dial("unix", s.Socket())
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
+
 // DialHost returns a connection to the process that has the profile, nil if none answers others.
 func (s *Session) DialHost(ctx context.Context) net.Conn {
 	for deadline := time.Now().Add(hostPatience); ctx.Err() == nil; time.Sleep(hostPoll) {

@@ -62,9 +62,13 @@ type Session struct {
 	Password string
 	Unlock   func(*client.Locked) (string, error)
 
-	Client  *client.Client // the open client; nil before and after
-	Guest   bool           // Client was given, runs, and stays open: see Host
-	Dir     string         // where a guest's names of files begin; "": in this process's directory
+	Client *client.Client // the open client; nil before and after
+	Guest  bool           // Client was given, runs, and stays open: see Host
+	Dir    string         // where a guest's names of files begin; "": in this process's directory
+
+	// Yields lets a wait for the profile end once the process that has it answers others; Yielded is set then.
+	Yields, Yielded bool
+
 	stopRun context.CancelFunc
 	ran     chan error // receives the end of client.Run
 	stale   error      // why the answer is what the profile knew last
@@ -209,6 +213,9 @@ func (s *Session) inTurn(ctx context.Context, open func() error) error {
 	for client.IsBusy(err) {
 		select {
 		case <-poll.C:
+			if s.Yielded = s.Yields && s.isHosted(); s.Yielded {
+				return err
+			}
 			err = open()
 		case <-limited.Done():
 			if ctx.Err() != nil {
