@@ -127,7 +127,10 @@ func BenchmarkGrowth(b *testing.B) {
 			all, err := c.Conversations(ctx)
 			must(b, errors.Join(err, c.Close()))
 			steps := map[string]func() (any, error){
-				"list":     func() (any, error) { return c.Conversations(ctx) },
+				"list": func() (any, error) { return c.Conversations(ctx) },
+				"first-50": func() (any, error) {
+					return c.ListConversations(ctx, client.ConversationFilter{Limit: 50})
+				},
 				"contacts": func() (any, error) { return c.Contacts(ctx) },
 				"requests": func() (any, error) { return c.Requests(ctx) },
 				"log": func() (any, error) {

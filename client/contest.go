@@ -169,7 +169,7 @@ func (c *Client) tellContest(ctx context.Context, id ident.AccountID, k *account
 		if err != nil {
 			return err
 		}
-		_, err = c.core.Mail(ctx, core.PurposeSend, p.Mailbox, p.AccessKey(), envelope.Store{
+		_, err = c.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), envelope.Store{
 			Namespace: envelope.Inbox, TTL: content.MailTTL, IfCerts: &p.CertsHead, Body: blob})
 		if !errors.Is(err, fault.Stale) {
 			return err

@@ -1,10 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"math"
-	"sort"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/closed"
@@ -52,48 +53,91 @@ func Forever() time.Time { return time.UnixMilli(forever) }
 // Conversations returns the conversation list: pinned ones first, then newest first, without those that are
 // hidden.
 func (c *Client) Conversations(ctx context.Context) ([]Conversation, error) {
-	all, err := c.AllConversations(ctx)
-	out := all[:0]
-	for _, v := range all {
-		if !v.Hidden {
-			out = append(out, v)
-		}
-	}
-	return out, err
+	return c.ListConversations(ctx, ConversationFilter{})
 }
 
 // AllConversations is Conversations with the hidden ones.
-func (c *Client) AllConversations(ctx context.Context) (out []Conversation, err error) {
+func (c *Client) AllConversations(ctx context.Context) ([]Conversation, error) {
+	return c.ListConversations(ctx, ConversationFilter{Hidden: true})
+}
+
+// ConversationFilter selects a part of the conversation list.
+type ConversationFilter struct {
+	Hidden bool // hidden ones, too
+	Limit  int  // the first so many, and the messages of the others are not read; 0: all
+}
+
+// ListConversations is Conversations for those that f selects.
+func (c *Client) ListConversations(ctx context.Context, f ConversationFilter) ([]Conversation, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	err = c.core.View(func(tx *store.Tx) error {
-		listed := map[string]bool{}
-		for _, r := range tx.Conversations(c.rows.ReadUpTo) {
-			out, listed[r.ID] = append(out, c.conversation(tx, r)), true
-		}
-		// A device that was linked or restored knows conversations whose messages it does not have.
-		for _, subject := range c.core.Docs.Subjects(devicesync.Conversations) {
-			if id := hex.EncodeToString([]byte(subject)); !listed[id] &&
-				len(subject) == len(ident.AccountID{}) {
-				out, listed[id] = append(out, c.conversation(tx, store.ConversationRow{ID: id})), true
+	var out []Conversation
+	full := func() bool { return f.Limit > 0 && len(out) >= f.Limit }
+	err := c.core.View(func(tx *store.Tx) error {
+		for _, best := range c.atBest(tx) {
+			if full() && inListOrder(best, out[f.Limit-1].place()) > 0 {
+				break
 			}
-		}
-		for _, id := range tx.GroupIDs() {
-			if !listed[id.String()] && c.groups.IsOpen(tx, id) {
-				out = append(out, c.conversation(tx, store.ConversationRow{ID: id.String()}))
+			v, listed := c.conversationOf(tx, best.peer)
+			listed = listed || c.core.Docs.Has(devicesync.Conversations, conv.SubjectOfPeer(best.peer))
+			if listed && (f.Hidden || !v.Hidden) {
+				i, _ := slices.BinarySearchFunc(out, v.place(), func(o Conversation, p place) int {
+					return inListOrder(o.place(), p)
+				})
+				out = slices.Insert(out, i, v)
 			}
 		}
 		return tx.Err()
 	})
-	sort.SliceStable(out, func(i, j int) bool {
-		a, b := &out[i], &out[j]
-		if a.Pinned != b.Pinned {
-			return a.Pinned
-		}
-		return a.lastAt().After(b.lastAt())
-	})
+	if full() {
+		out = out[:f.Limit]
+	}
 	return out, err
+}
+
+// place is where a conversation stands in the list.
+type place struct {
+	id     string
+	pinned bool
+	at     unixms.Time
+	peer   ident.Peer
+}
+
+func (v *Conversation) place() place {
+	return place{id: v.ID, pinned: v.Pinned, at: unixms.Of(v.lastAt())}
+}
+
+func inListOrder(a, b place) int {
+	switch {
+	case a.pinned == b.pinned:
+		return cmp.Or(cmp.Compare(b.at, a.at), cmp.Compare(a.id, b.id))
+	case a.pinned:
+		return -1
+	}
+	return 1
+}
+
+// atBest returns, in their order, the best places that conversations may have. It reads no message.
+func (c *Client) atBest(tx *store.Tx) (all []place) {
+	times := tx.ConversationTimes()
+	// A device that was linked or restored knows conversations whose messages it does not have.
+	for _, subject := range c.core.Docs.Subjects(devicesync.Conversations) {
+		id := hex.EncodeToString([]byte(subject))
+		times[id] = max(times[id], c.core.Millis(devicesync.ConvStartedAt, subject))
+	}
+	for _, id := range tx.GroupIDs() {
+		g, _ := tx.Group(id)
+		times[id.String()] = max(times[id.String()], g.Since)
+	}
+	for id, at := range times {
+		if peer, err := ident.ParsePeer(id); err == nil {
+			pinned := c.core.IsTrue(devicesync.ConvPinned, conv.SubjectOfPeer(peer))
+			all = append(all, place{id, pinned, at, peer})
+		}
+	}
+	slices.SortFunc(all, inListOrder)
+	return all
 }
 
 // lastAt is when something last happened in a conversation.

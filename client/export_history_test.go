@@ -21,6 +21,7 @@ import (
 // long. Half of the messages are our own; text is theirs, between a few words and a few lines.
 func (c *Client) Seed(contacts, conversations, messages int) error {
 	now := c.core.NowMS()
+	began := now.Add(-time.Duration(messages+1) * time.Minute)
 	ids := make([]ident.AccountID, contacts)
 	for i := range ids {
 		var entropy [32]byte
@@ -36,7 +37,7 @@ func (c *Client) Seed(contacts, conversations, messages int) error {
 				return err
 			}
 			p.Name, p.NameAt = fmt.Sprintf("Contact %d", i), now
-			if _, err := c.people.Approve(tx, &p, now); err != nil {
+			if _, err := c.people.Approve(tx, &p, began); err != nil {
 				return err
 			}
 			c.people.Save(tx, p)

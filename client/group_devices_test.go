@@ -171,6 +171,7 @@ func TestRemovedAccountLosesTheKeysOnAllDevices(t *testing.T) {
 	if err := bob.Contact(alice.id()).Remove(patient(t)); err != nil { // so that an invitation waits
 		t.Fatal(err)
 	}
+	must(t, errors.Join(bob.Flush(patient(t)), bob2.SyncToHeads(patient(t)))) // or the other device accepts it
 	alice.add(t, id, bob)
 	bob.in(t, id, "invitation", status(client.GroupInvited))
 	bob = bob.reopen(t)

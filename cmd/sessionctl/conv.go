@@ -24,23 +24,19 @@ func (a *app) convCommand() *cobra.Command {
 		GroupID: "talk",
 		Example: "  sessionctl conv list",
 	}
-	var all bool
+	var which client.ConversationFilter
 	list := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List conversations: pinned ones, then newest first",
-		Example: "  sessionctl conv list --json",
+		Example: "  sessionctl conv list --json\n  sessionctl conv list -n 20",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := a.FreshOrOffline(cmd.Context())
 			if err != nil {
 				return err
 			}
-			list := c.Conversations
-			if all {
-				list = c.AllConversations
-			}
-			convs, err := list(cmd.Context())
+			convs, err := c.ListConversations(cmd.Context(), which)
 			if err != nil {
 				return err
 			}
@@ -52,7 +48,8 @@ func (a *app) convCommand() *cobra.Command {
 				func(w io.Writer, _ render.Style) { view.WriteConversations(w, convs, time.Now()) })
 		},
 	}
-	list.Flags().BoolVar(&all, "all", false, "hidden ones, too")
+	list.Flags().BoolVar(&which.Hidden, "all", false, "hidden ones, too")
+	list.Flags().IntVarP(&which.Limit, "number", "n", 0, "print the first `N` conversations (default all)")
 	c.AddCommand(list)
 	c.AddCommand(a.convChangeCommands()...)
 	return c

@@ -166,7 +166,7 @@ func (c *Groups) learnNewcomer(ctx context.Context, id ident.AccountID, missed i
 		if err != nil {
 			return err
 		}
-		c.core.Net.Elsewhere(p.Mailbox)
+		c.core.Net.Elsewhere(p.Mailbox())
 	}
 	return c.people.Fetch(ctx, id, 0)
 }

@@ -307,7 +307,7 @@ func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.T
 	if err != nil {
 		return at, err
 	}
-	certs, _, err := c.core.ReadAll(ctx, core.Stretch{Purpose: core.PurposeFetch, Mailbox: p.Mailbox,
+	certs, _, err := c.core.ReadAll(ctx, core.Stretch{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
 		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead})
 	for _, e := range certs {
 		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {

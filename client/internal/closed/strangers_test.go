@@ -65,8 +65,10 @@ func TestContactCannotPutSomebodyIntoAnyNumberOfGroups(t *testing.T) {
 func (d *device) conversations() int {
 	listed := map[string]bool{}
 	d.core.View(func(tx *store.Tx) error {
-		for _, r := range tx.Conversations(d.rows.ReadUpTo) {
-			listed[r.ID] = true
+		for id := range tx.ConversationTimes() {
+			if _, has := tx.Conversation(id, 0); has {
+				listed[id] = true
+			}
 		}
 		for _, id := range tx.GroupIDs() {
 			if d.IsOpen(tx, id) {

@@ -88,7 +88,7 @@ func (c *Outbox) deliverInbox(ctx context.Context, leg store.Leg) (path ident.Pa
 		if err != nil {
 			return path, err
 		}
-		path, err = c.core.Mail(ctx, core.PurposeSend, p.Mailbox, p.AccessKey(), mailOf(leg))
+		path, err = c.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), mailOf(leg))
 		var f *fault.Error
 		if !errors.As(err, &f) || f.Kind != fault.Stale {
 			return path, err

@@ -59,7 +59,7 @@ func (o *Outbox) deliverTogether(ctx context.Context, legs []store.Leg) (alone i
 		return 0, nil
 	}
 	var by ident.NodeID
-	path, err := o.core.Mail(core.NoteStorage(ctx, &by), core.PurposeSend, p.Mailbox, p.AccessKey(), mail...)
+	path, err := o.core.Mail(core.NoteStorage(ctx, &by), core.PurposeSend, p.Mailbox(), p.AccessKey(), mail...)
 	switch {
 	case err == nil:
 		return 0, o.legsDone(path, by, passed...)

@@ -97,7 +97,7 @@ func (c *People) lookForContest(ctx context.Context, id ident.AccountID) error {
 	if err != nil || p.Certs == nil || p.Certs.Certs()[0].Kind != account.CertRecover {
 		return err
 	}
-	k, err := c.ReadContest(ctx, core.PurposeFetch, id, p.Mailbox, p.Certs.Certs()[0].G)
+	k, err := c.ReadContest(ctx, core.PurposeFetch, id, p.Mailbox(), p.Certs.Certs()[0].G)
 	if err != nil || k == nil {
 		return err
 	}

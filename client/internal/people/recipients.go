@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -17,9 +18,9 @@ import (
 // Person is what is known of another account: the row in the store, and what it decodes to.
 type Person struct {
 	store.Peer
-	Mailbox ident.MailboxID
-	Certs   *account.Chain       // nil: no certificate is known
-	DayKey  *account.EpochRecord // nil: no day key is known
+	Mailbox func() ident.MailboxID // takes 0.1 ms the first time, and most contacts are not written to
+	Certs   *account.Chain         // nil: no certificate is known
+	DayKey  *account.EpochRecord   // nil: no day key is known
 }
 
 // VerifyTimeout bounds the look-up of a sender's certificates.
@@ -44,8 +45,12 @@ func (c *People) Get(tx *store.Tx, id ident.AccountID) (Person, error) {
 		return p, nil
 	}
 	p := Person{Peer: tx.Peer(id)}
-	var err error
-	if p.Mailbox, err = account.MailboxOf(id, c.core.Cluster.ID); err != nil {
+	p.Mailbox = sync.OnceValue(func() ident.MailboxID {
+		m, _ := account.MailboxOf(id, c.core.Cluster.ID) // fails as CheckID does
+		return m
+	})
+	err := account.CheckID(id)
+	if err != nil {
 		return p, err
 	}
 	if len(p.Chain) > 0 {
@@ -151,11 +156,11 @@ func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.
 		return err
 	}
 	after := p.CertsHead
-	public, err := c.FetchPublic(ctx, core.PurposeFetch, p.Mailbox, after, minSeq)
+	public, err := c.FetchPublic(ctx, core.PurposeFetch, p.Mailbox(), after, minSeq)
 	if err == nil && after > 0 && len(public.Certs) == 0 && minSeq != 0 && minSeq != after {
 		// A store met another head than the one that is known: that one may not be true.
 		after = 0
-		public, err = c.FetchPublic(ctx, core.PurposeFetch, p.Mailbox, after, 0)
+		public, err = c.FetchPublic(ctx, core.PurposeFetch, p.Mailbox(), after, 0)
 	}
 	if core.IsGone(err) {
 		return fault.New(fault.NotFound, "look up "+core.Short(id), "no such account in cluster %q",
@@ -172,7 +177,7 @@ func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.
 	}
 	if p, err = c.Lookup(id); err == nil && !p.Sealable(public.Now) {
 		// The account was not online for weeks, or this replica keeps its day keys back.
-		c.core.Net.Elsewhere(p.Mailbox)
+		c.core.Net.Elsewhere(p.Mailbox())
 	}
 	return errors.Join(err, c.lookForContest(ctx, id))
 }

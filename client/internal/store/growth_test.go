@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/hex"
 	"math"
 	"strings"
 	"testing"
@@ -54,8 +55,12 @@ func BenchmarkConversations(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				must(b, db.View(func(tx *Tx) error {
-					if n := len(tx.Conversations(func(*Tx, string) envelope.Seq { return upTo })); n != 20 {
-						b.Fatalf("%d conversations, want 20", n)
+					all := tx.ConversationTimes()
+					if len(all) != 20 {
+						b.Fatalf("%d conversations, want 20", len(all))
+					}
+					for id := range all {
+						tx.Conversation(id, upTo)
 					}
 					return tx.Err()
 				}))
@@ -111,4 +116,23 @@ func TestUnreadCountsFollowEveryChange(t *testing.T) {
 		}
 		return nil
 	}))
+}
+
+func TestNoMessageIsPlacedAfterTheTimeOfItsConversation(t *testing.T) {
+	db := fresh(t)
+	at := rapid.Map(rapid.IntRange(0, 1<<20), func(ms int) unixms.Time { return unixms.Time(ms) })
+	rapid.Check(t, func(rt *rapid.T) {
+		must(t, db.UpdateLazy(func(tx *Tx) error {
+			m := newMessage(1, "text")
+			m.Conversation, m.Mine = hex.EncodeToString(m.ID[:]), rapid.Bool().Draw(rt, "mine")
+			m.SentAt, m.StoredAt = at.Draw(rt, "sent"), at.Draw(rt, "stored")
+			tx.AddMessage(m)
+			tx.Correct(m.Sender, m.ID, 0, at.Draw(rt, "stored after all"), at.Draw(rt, "sent after all"))
+			row, _ := tx.Conversation(m.Conversation, 0)
+			if got := tx.ConversationTimes()[m.Conversation]; got < row.Last.Placed {
+				rt.Errorf("got %d, want %d at least", got, row.Last.Placed)
+			}
+			return tx.Err()
+		}))
+	})
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -88,38 +89,41 @@ const recentOfEach = 20
 // newest message of every conversation, the newest few of each, people, and then the rest, newest first.
 // conversations is how many there are, top the largest seq.
 func (tx *Tx) PlanHistory() (refs []Ref, messages, conversations int, top int64) {
-	changed := tx.changedMessages()
-	peers := tx.planPeers()
-	tx.Query("SELECT seq, id, sender, size, rank FROM (SELECT seq, id, sender, length(body) AS size, "+
-		"row_number() OVER latest AS rank, max(seq) OVER (PARTITION BY conversation) AS last FROM messages "+
-		"WINDOW latest AS (PARTITION BY conversation ORDER BY seq DESC)) ORDER BY rank > 1, rank > ?, "+
-		"CASE WHEN rank <= ? THEN last END DESC, seq DESC", []any{recentOfEach,
-		recentOfEach}, func(s *sqlite3.Stmt) bool {
-		r := Ref{Kind: RefMessage, Seq: s.ColumnInt64(0), Size: s.ColumnInt(3) + 200}
-		copy(r.ID[:], s.ColumnRawBlob(1))
-		copy(r.Account[:], s.ColumnRawBlob(2))
-		rank := s.ColumnInt64(4)
-		if rank > recentOfEach {
-			refs, peers = append(refs, peers...), nil
+	changed, peers := tx.changedMessages(), tx.planPeers()
+	var newest, older []Ref
+	var recent [][]Ref         // of each conversation, behind its newest
+	places := map[string]int{} // in recent
+	tx.Query("SELECT seq, id, sender, length(body), conversation FROM messages ORDER BY seq DESC", nil,
+		func(s *sqlite3.Stmt) bool {
+			r := Ref{Kind: RefMessage, Seq: s.ColumnInt64(0), Size: s.ColumnInt(3) + 200}
+			copy(r.ID[:], s.ColumnRawBlob(1))
+			copy(r.Account[:], s.ColumnRawBlob(2))
+			switch i, known := places[string(s.ColumnRawText(4))]; {
+			case !known:
+				places[s.ColumnText(4)], newest, recent = len(recent), append(newest, r), append(recent, nil)
+			case 1+len(recent[i]) < recentOfEach:
+				recent[i] = append(recent[i], r)
+			default:
+				older = append(older, r)
+			}
+			messages, top = messages+1, max(top, r.Seq)
+			return true
+		})
+	refs = make([]Ref, 0, messages+len(peers)+len(changed))
+	for _, part := range slices.Concat([][]Ref{newest}, recent, [][]Ref{peers, older}) {
+		for _, r := range part {
+			refs = append(refs, r)
+			key := changedKey{r.ID, r.Account}
+			if size, ok := changed[key]; ok && r.Kind == RefMessage {
+				refs = append(refs, Ref{Kind: RefChanges, ID: r.ID, Account: r.Account, Size: size})
+				delete(changed, key)
+			}
 		}
-		refs = append(refs, r)
-		key := changedKey{r.ID, r.Account}
-		if size, ok := changed[key]; ok {
-			refs = append(refs, Ref{Kind: RefChanges, ID: r.ID, Account: r.Account, Size: size})
-			delete(changed, key)
-		}
-		messages++
-		if rank == 1 {
-			conversations++
-		}
-		top = max(top, r.Seq)
-		return true
-	})
-	refs = append(refs, peers...)
+	}
 	for key, size := range changed { // their messages are gone, or have not come
 		refs = append(refs, Ref{Kind: RefChanges, ID: key.id, Account: key.author, Size: size})
 	}
-	return refs, messages, conversations, top
+	return refs, messages, len(newest), top
 }
 
 type changedKey struct {

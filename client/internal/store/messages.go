@@ -323,28 +323,6 @@ type ConversationRow struct {
 	Last     Message
 }
 
-// Conversations returns a row for every conversation that has messages. readUpTo gives the sequence number in
-// the mailbox up to which a conversation is read.
-func (tx *Tx) Conversations(readUpTo func(tx *Tx, conversation string) envelope.Seq) (out []ConversationRow) {
-	for id := tx.conversationAfter(""); id != ""; id = tx.conversationAfter(id) {
-		if r, ok := tx.Conversation(id, readUpTo(tx, id)); ok {
-			out = append(out, r)
-		}
-	}
-	return out
-}
-
-// conversationAfter returns the next conversation that has messages, "" behind the last one. SELECT DISTINCT
-// would read the index of all messages. It takes the index that the newest message is looked up in next.
-func (tx *Tx) conversationAfter(id string) (next string) {
-	tx.Query("SELECT conversation FROM messages INDEXED BY messages_placed_in WHERE conversation > ? "+
-		"ORDER BY conversation LIMIT 1", []any{id}, func(s *sqlite3.Stmt) bool {
-		next = s.ColumnText(0)
-		return false
-	})
-	return next
-}
-
 // Conversation is the row of one conversation; false: it has no messages.
 func (tx *Tx) Conversation(id string, readUpTo envelope.Seq) (out ConversationRow, ok bool) {
 	last, err := tx.Messages(Query{Conversation: id, Newest: true, Limit: 1})

@@ -11,7 +11,7 @@ import (
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
-const schemaVersion = 20
+const schemaVersion = 22
 
 // schema makes the tables of a new profile at once, and says what they are for. Whoever changes it adds a
 // migration that does the same for older ones.
@@ -22,7 +22,7 @@ var schema string
 // migrations[v] leads from version v to v+1.
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
-	schema19, messageCounts}
+	schema19, messageCounts, messageTimes, schema22}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -302,6 +302,12 @@ CREATE INDEX messages_with_timer ON messages (conversation, mailbox_seq)
   WHERE ` + timerWaits + `;
 `
 
+// schema22 indexes all texts anew: Fold leaves out the marks beyond maxMarks.
+const schema22 = `
+INSERT INTO messages_text (messages_text) VALUES ('rebuild');
+UPDATE messages_text_upto SET seq = (SELECT coalesce(max(seq), 0) FROM messages);
+`
+
 // timerWaits selects the messages that disappear some time after they are read, and were not.
 const timerWaits = "mine = 0 AND expire_after > 0 AND expires_at = 0"
 
@@ -328,7 +334,7 @@ func (db *DB) migrate(version, want int) error {
 	}
 	script := strings.Join(migrations[version:want], "")
 	if version == 0 && want == schemaVersion {
-		script = schema + messageCounts // SQLite reads all tables again after most migrations
+		script = schema + messageCounts + messageTimes // SQLite reads all tables again after most migrations
 	}
 	// One transaction for all: a new profile waits for the disk once.
 	if err := db.conn.Exec(fmt.Sprintf("BEGIN IMMEDIATE;%sPRAGMA user_version=%d;COMMIT;", script,

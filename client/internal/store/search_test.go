@@ -104,6 +104,7 @@ func TestSearchFollowsEditsAndDeletions(t *testing.T) {
 func FuzzEveryPartIsInTheIndex(f *testing.F) {
 	f.Add("the quick brown fox", uint8(5), uint8(3))
 	f.Add("今日は午餐を", uint8(3), uint8(2))
+	f.Add("a"+strings.Repeat("\u20d0\u0e38\u1dc2", 15), uint8(5), uint8(36))
 	f.Fuzz(func(t *testing.T, text string, from, n uint8) {
 		folded := []rune(Fold(text))
 		from = min(from, uint8(min(len(folded), 255)))

@@ -20,20 +20,29 @@ import (
 // pieceSize is the length of a piece in characters.
 const pieceSize = 3
 
-// Fold makes texts comparable that differ in case, accents and forms of the same character only. More than 30
-// marks on one letter, which no language has, are cut into runs (UAX #15, "Stream-Safe Text Format"): a part
-// of them may not be found.
+// maxMarks is how many marks on one letter count. No language has as many, and from 30 on Unicode's
+// normalization depends on where a text begins (UAX #15, "Stream-Safe Text Format").
+const maxMarks = 20
+
+// Fold makes texts comparable that differ in case, accents and forms of the same character only.
 func Fold(s string) string {
-	if !isASCII(s) {
-		s = norm.NFKC.String(strings.Map(func(r rune) rune {
-			if isAccent(r) {
-				return -1
-			}
-			return r
-		}, norm.NFKD.String(s)))
-		return cases.Fold().String(s)
+	if isASCII(s) {
+		return strings.ToLower(s)
 	}
-	return strings.ToLower(s)
+	var kept strings.Builder
+	marks, whole := 0, norm.NFKD.String(s)
+	for i, r := range whole {
+		if isAccent(r) {
+			continue
+		}
+		if marks++; norm.NFKC.PropertiesString(whole[i:]).BoundaryBefore() {
+			marks = 0
+		}
+		if marks <= maxMarks {
+			kept.WriteRune(r)
+		}
+	}
+	return cases.Fold().String(norm.NFKC.String(kept.String()))
 }
 
 func isASCII(s string) bool {
