@@ -32,6 +32,9 @@ func (a *app) convCommand() *cobra.Command {
 		Example: "  sessionctl conv list --json\n  sessionctl conv list -n 20",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if which.Limit < 1 && cmd.Flags().Changed("number") {
+				return cli.Usage("-n %d: want 1 or more", which.Limit)
+			}
 			c, err := a.FreshOrOffline(cmd.Context())
 			if err != nil {
 				return err

@@ -57,7 +57,8 @@ func NewMux(cfg MuxConfig) *Mux {
 }
 
 // Run accepts connections and hands them to their groups until ctx ends or the listener fails. It closes the
-// listener and waits for the handshakes under way. The end of ctx is no error.
+// listener and the connections for heartbeats, and waits for the handshakes under way. The end of ctx is no
+// error.
 func (m *Mux) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer m.wait.Wait()
