@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/hashicorp/raft-wal/types"
@@ -29,6 +30,8 @@ const (
 // implements types.MetaStore. Layout: docs/formats.md, section 8.
 type table struct {
 	disk *disk.Disk // what keeps room for the file; nil: nothing does
+
+	failed atomic.Pointer[error] // why a segment could not be made or entered; nil: all could
 
 	mu   sync.Mutex
 	path string
@@ -119,7 +122,15 @@ func overwrite(path string, b []byte) error {
 
 // CommitState replaces the list of segments.
 func (t *table) CommitState(s types.PersistentState) error {
-	return t.change(func(c *tableContent) { c.State = s })
+	err := t.change(func(c *tableContent) { c.State = s })
+	t.noteFailure(err)
+	return err
+}
+
+func (t *table) noteFailure(err error) {
+	if err != nil {
+		t.failed.Store(&err)
+	}
 }
 
 // SetStable stores a value of Raft's; nil deletes it.

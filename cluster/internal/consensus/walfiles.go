@@ -23,6 +23,7 @@ import (
 // walFiles is a raft-wal whose entries carry a checksum of ours, which it checks at every read.
 type walFiles struct {
 	*wal.WAL
+	table *table
 }
 
 // openWAL opens the log in dir, which it makes if need be. vfs: where segments lie, nil for the file system;
@@ -54,7 +55,7 @@ func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 	if err != nil {
 		return nil, err
 	}
-	return &walFiles{w}, nil
+	return &walFiles{w, meta}, nil
 }
 
 // StoreLog appends an entry.
@@ -66,7 +67,13 @@ func (w *walFiles) StoreLogs(logs []*raft.Log) error {
 	for i, l := range logs {
 		sealed[i] = seal(l, logs[0].Index)
 	}
-	return w.WAL.StoreLogs(sealed)
+	err := w.WAL.StoreLogs(sealed)
+	// raft-wal begins the next segment in the background. If that fails, it says only that the last one is
+	// sealed, and a full disk would pass for a broken one.
+	if cause := w.table.failed.Load(); cause != nil && errors.Is(err, types.ErrSealed) {
+		return fmt.Errorf("begin the next segment: %w", *cause)
+	}
+	return err
 }
 
 // GetLog reads an entry. Errors: raft.ErrLogNotFound, Corrupt (it is damaged, or the disk cannot read it).
@@ -94,6 +101,7 @@ type ownersFiles struct {
 }
 
 func (v ownersFiles) Create(dir, name string, size uint64) (f types.WritableFile, err error) {
+	defer func() { v.table.noteFailure(err) }()
 	var base, id uint64
 	if _, err := fmt.Sscanf(name, "%020d-%016x.wal", &base, &id); err != nil {
 		return nil, fmt.Errorf("make log segment %q: %w", name, err)

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -322,5 +324,51 @@ func TestLogFilesAreTheOwnersOnly(t *testing.T) {
 		if info, err := f.Info(); err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("%s: got %v, %v, want mode 0600", f.Name(), info.Mode(), err)
 		}
+	}
+}
+
+// fullDisk has no room for a new file while full is set.
+type fullDisk struct {
+	types.VFS
+	full atomic.Bool
+}
+
+func (d *fullDisk) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	if d.full.Load() {
+		return nil, syscall.ENOSPC
+	}
+	return d.VFS.Create(dir, name, size)
+}
+
+// A node outlives a full disk and ends at a broken one, so the error has to say which it is.
+func TestLogWithoutRoomForItsNextSegmentSaysSo(t *testing.T) {
+	dir, d := t.TempDir(), &fullDisk{VFS: fs.New()}
+	w, err := openWAL(dir, modelSegment, newLogger(discard), d, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.full.Store(true)
+	next := uint64(1)
+	for ; next < 40; next++ {
+		if err = w.StoreLog(logEntry(next, modelSegment/8)); err != nil {
+			break
+		}
+	}
+	if !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("entry %d: got %v, want no space left", next, err)
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	d.full.Store(false)
+	if w, err = openWAL(dir, modelSegment, newLogger(discard), d, nil); err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	if last, _ := w.LastIndex(); last != next-1 {
+		t.Errorf("last entry with room again: got %d, want %d", last, next-1)
+	}
+	if err := w.StoreLog(logEntry(next, 1)); err != nil {
+		t.Errorf("entry %d with room again: %v", next, err)
 	}
 }
