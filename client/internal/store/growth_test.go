@@ -136,3 +136,23 @@ func TestNoMessageIsPlacedAfterTheTimeOfItsConversation(t *testing.T) {
 		}))
 	})
 }
+
+// A message that has disappeared must not tell with whom somebody spoke, or when.
+func TestTimeOfAConversationGoesWithItsMessages(t *testing.T) {
+	must(t, fresh(t).UpdateLazy(func(tx *Tx) error {
+		older, newer := newMessage(1, "older"), newMessage(2, "newer")
+		newer.Conversation = older.Conversation
+		older.SentAt, older.StoredAt, newer.SentAt, newer.StoredAt = 1<<20, 1<<20, 1<<30, 1<<30
+		tx.AddMessage(older)
+		tx.AddMessage(newer)
+		tx.RemoveMessage(newer)
+		if got := tx.ConversationTimes()[older.Conversation]; got < older.SentAt || got >= newer.SentAt {
+			t.Errorf("without the newer message: got %d, want the minute of %d", got, older.SentAt)
+		}
+		tx.RemoveMessage(older)
+		if got := tx.ConversationTimes(); len(got) != 0 {
+			t.Errorf("without messages: got %v, want no times", got)
+		}
+		return tx.Err()
+	}))
+}

@@ -7,14 +7,19 @@ import (
 )
 
 // messageTimes keeps for each conversation a time that none of its messages is placed after. It is rounded up
-// by up to a minute and never goes back, so that few messages have to write it. Triggers keep it, as they do
-// messageCounts.
+// by about a minute, so that few messages have to write it, and it goes with the messages: those that have
+// disappeared leave no time behind. Triggers keep it, as they do messageCounts.
 const messageTimes = `
 CREATE TABLE message_times (conversation TEXT PRIMARY KEY, newest INTEGER NOT NULL) WITHOUT ROWID;
 INSERT INTO message_times SELECT conversation, max(placed) | 65535 FROM messages GROUP BY 1;
 CREATE TRIGGER message_times_insert AFTER INSERT ON messages BEGIN` + raiseTime + `END;
 CREATE TRIGGER message_times_update AFTER UPDATE OF sent_at, stored_at ON messages
   WHEN new.placed > old.placed BEGIN` + raiseTime + `END;
+CREATE TRIGGER message_times_delete AFTER DELETE ON messages BEGIN
+  DELETE FROM message_times WHERE conversation = old.conversation;
+  INSERT INTO message_times SELECT conversation, placed | 65535 FROM messages
+    WHERE conversation = old.conversation ORDER BY placed DESC LIMIT 1;
+END;
 `
 
 const raiseTime = `
@@ -22,8 +27,8 @@ const raiseTime = `
     ON CONFLICT DO UPDATE SET newest = excluded.newest WHERE newest < excluded.newest;
 `
 
-// ConversationTimes returns, for each conversation that has or had messages, a time that none of them is
-// placed after. It reads no message.
+// ConversationTimes returns, for each conversation that has messages, a time that none of them is placed
+// after. It reads no message.
 func (tx *Tx) ConversationTimes() map[string]unixms.Time {
 	times := map[string]unixms.Time{}
 	tx.Query("SELECT conversation, newest FROM message_times", nil, func(s *sqlite3.Stmt) bool {
