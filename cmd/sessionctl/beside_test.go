@@ -7,12 +7,9 @@ import (
 	"testing"
 )
 
-func TestOthersWorkBesideListen(t *testing.T) {
-	term := newShell(t)
-	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
-	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
+// listenAsAlice returns once her listen has printed a message of Bob. stop ends it, and returns its exit code.
+func listenAsAlice(t *testing.T, term *shell, alice string) (stop func() int) {
+	ctx, cancel := context.WithCancel(t.Context())
 	came, ended := make(chan string, 64), make(chan int, 1)
 	go func() {
 		ended <- run(ctx, term.args([]string{"-p", "alice", "listen"}), strings.NewReader(""),
@@ -20,6 +17,17 @@ func TestOthersWorkBesideListen(t *testing.T) {
 	}()
 	term.do("-p", "bob", "send", alice, "hello")
 	await(t, "the message", came)
+	return func() int {
+		cancel()
+		return await(t, "the end of listen", ended)
+	}
+}
+
+func TestOthersWorkBesideListen(t *testing.T) {
+	term := newShell(t)
+	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
+	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)
+	stop := listenAsAlice(t, term, alice)
 
 	if m := term.do("-p", "alice", "log"); m["text"] != "hello" {
 		t.Errorf("log: got %v, want the message", m)
@@ -38,8 +46,7 @@ func TestOthersWorkBesideListen(t *testing.T) {
 	if m := term.do("-p", "bob", "receive"); m["text"] != "hi" {
 		t.Errorf("Bob got %v, want the answer", m)
 	}
-	stop()
-	if code := await(t, "the end of listen", ended); code != 0 {
+	if code := stop(); code != 0 {
 		t.Errorf("listen after Ctrl-C: got exit code %d, want 0", code)
 	}
 	term.do("-p", "alice", "log")
@@ -55,26 +62,18 @@ func TestCommandThatIsOvertakenByListenAsksIt(t *testing.T) {
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	came, ended := make(chan string, 64), make(chan int, 1)
+	var stop func() int
 	overtake := readerFunc(func([]byte) (int, error) {
-		go func() {
-			ended <- run(ctx, term.args([]string{"-p", "alice", "listen"}), strings.NewReader(""),
-				writerFunc(func(b []byte) (int, error) { came <- string(b); return len(b), nil }), io.Discard)
-		}()
-		term.do("-p", "bob", "send", alice, "hello")
-		await(t, "the message", came)
+		stop = listenAsAlice(t, term, alice)
 		return 0, io.EOF
 	})
 	var errs strings.Builder
 	text := io.MultiReader(overtake, strings.NewReader("from a pipe"))
 	send := term.args([]string{"-p", "alice", "send", bob, "-"})
-	if code := run(ctx, send, text, io.Discard, &errs); code != 0 {
+	if code := run(t.Context(), send, text, io.Discard, &errs); code != 0 {
 		t.Errorf("send: got exit code %d, want 0: %s", code, &errs)
 	} else if m := term.do("-p", "bob", "receive"); m["text"] != "from a pipe" {
 		t.Errorf("Bob got %v, want the text", m)
 	}
 	stop()
-	await(t, "the end of listen", ended)
 }
