@@ -1,11 +1,14 @@
-// Package testenv is how tests run. Only tests import it.
+// Package testenv selects and configures tests. Only tests import it.
 //
-// With -short the slow ones are left out: those that call Slow.
+// There are three sets of tests. With -short, those that call Slow are skipped. Those that call Long run only
+// with STARLING_LONG=1, which .ci/long sets.
 //
-// Temporary files of a package that imports this one lie in memory, where the machine has room for them.
-// Clients and nodes sync whatever they acknowledge, and on a real disk tests wait for that half of the time.
-// No test sees the difference: those of crashes and of failing disks play a disk of their own. Benchmarks
-// stay on the disk, and so does whoever sets TMPDIR.
+// Importing the package fixes the seed of property tests; see Seed.
+//
+// It also moves temporary files to memory, if the machine has room. Clients and nodes sync everything they
+// acknowledge, and on a real disk tests would spend half of their time waiting for that. Tests of crashes and
+// disk failures simulate their own disk, so they are not affected. Benchmarks stay on the disk, as do runs
+// that set TMPDIR.
 package testenv
 
 import (
@@ -25,6 +28,25 @@ func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("slow: run without -short")
+	}
+}
+
+// Long skips t unless STARLING_LONG=1, and with -short. Tests call it if they kill or freeze processes, need
+// root, mounts or Docker, inject faults in real time, or take too long for the gate.
+func Long(t testing.TB) {
+	t.Helper()
+	if os.Getenv("STARLING_LONG") != "1" {
+		t.Skip("long: run with STARLING_LONG=1, or through .ci/long")
+	}
+	Slow(t)
+}
+
+// NoRace skips t under the race detector. It is for tests that the detector slows tenfold while seeing little:
+// hours of fake time, or work that is done in child processes.
+func NoRace(t testing.TB) {
+	t.Helper()
+	if slowed {
+		t.Skip("too slow under the race detector: run without -race")
 	}
 }
 
