@@ -21,6 +21,7 @@ func (a *app) accountCommand() *cobra.Command {
 		Example: `  sessionctl account show
   sessionctl account qr`,
 	}
+	c.AddCommand(a.wipeCommand())
 	c.AddCommand(&cobra.Command{
 		Use:     "show",
 		Short:   "Print the account ID, the name, the cluster and the link to share",

@@ -31,7 +31,7 @@ var apart = []string{
 	"__complete", "__completeNoDesc", "bench", "bot", "completion", "context", "demo",
 	"e2e", "help", "init", "licenses", "man", "password", "profile", "recovery", "restore", "rpc",
 	"schema", "version", "conv export", "daemon install", "daemon run", "device resume",
-	"wait cluster",
+	"wait cluster", "account wipe",
 }
 
 // endless are the commands that go on until their user stops them. They are no methods: events.read is.

@@ -25,7 +25,7 @@ func (a *app) profileCommand() *cobra.Command {
   sessionctl -p alice profile repair
   sessionctl -p old profile remove`,
 	}
-	c.AddCommand(a.repairCommand(), a.removeCommand(), a.exportCommand(), a.importCommand())
+	c.AddCommand(a.repairCommand(), a.removeCommand("profile.removed"), a.exportCommand(), a.importCommand())
 	c.AddCommand(&cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
@@ -54,7 +54,15 @@ func (a *app) profileCommand() *cobra.Command {
 	return c
 }
 
-func (a *app) removeCommand() *cobra.Command {
+// wipeCommand is "account wipe", the deprecated name of "profile remove".
+func (a *app) wipeCommand() *cobra.Command {
+	c := a.removeCommand("profile.wiped")
+	c.Use, c.Hidden = "wipe", true
+	return c
+}
+
+// removeCommand deletes the profile and prints a document of the given kind.
+func (a *app) removeCommand(kind string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove",
 		Short: "Remove the profile from this machine; the account itself stays",
@@ -91,7 +99,7 @@ other devices go on, and the recovery phrase brings it back.`,
 			if err := os.RemoveAll(dir); err != nil {
 				return cli.Fail("profile remove", err)
 			}
-			return a.Answer("profile.removed", sessionapi.Profile{Name: a.Profile, Dir: dir},
+			return a.Answer(kind, sessionapi.Profile{Name: a.Profile, Dir: dir},
 				func(w io.Writer, st render.Style) {
 					fmt.Fprintf(w, "%s profile %s is gone from this machine\n", st.Green("✓"), a.Profile)
 				})
