@@ -330,4 +330,6 @@ const (
 	PurposeInbox = core.PurposeInbox // our own mailbox
 	PurposeSend  = core.PurposeSend  // somebody else's mailbox
 	PurposeFetch = core.PurposeFetch // somebody's public records
+
+	PurposeHistory = histories.PurposeHistory // the one-time mailbox of a history
 )

@@ -213,12 +213,8 @@ func (c *Client) DocumentKeys() (lies, newest ident.Generation) {
 	return lies, newest
 }
 
-// Network and SignFunc are what the client needs of the cluster, for networks that lie.
-type (
-	Network   = core.Network
-	SignFunc  = core.SignFunc
-	NetReport = circuit.Status
-)
+// NetReport is the result of Network.Status, for networks that tests implement.
+type NetReport = circuit.Status
 
 // ShareDocuments returns once every change of the documents is stored.
 func (c *Client) ShareDocuments(ctx context.Context) error { return c.shareDocuments(ctx) }

@@ -6,21 +6,27 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // Pin keeps the message at hand for everybody in its conversation. In a group moderators and admins do.
 // Errors: NotFound (no such message), Invalid (a deleted one), Denied (a plain member, or somebody blocked).
-func (h MessageHandle) Pin(ctx context.Context) (Message, error) { return h.pin(ctx, &bodyv1.Pin{}) }
+func (h MessageHandle) Pin(ctx context.Context) (Message, error) {
+	return h.pin(ctx, nil, &bodyv1.Pin{})
+}
 
 // Unpin lets the message go. Errors: as for Pin.
 func (h MessageHandle) Unpin(ctx context.Context) (Message, error) {
-	return h.pin(ctx, &bodyv1.Pin{Remove: true})
+	return h.pin(ctx, nil, &bodyv1.Pin{Remove: true})
 }
 
-func (h MessageHandle) pin(ctx context.Context, p *bodyv1.Pin) (Message, error) {
+// pin sends p. If in is not nil, the message must belong to that conversation.
+func (h MessageHandle) pin(ctx context.Context, in ident.Peer, p *bodyv1.Pin) (Message, error) {
 	return h.change(ctx, "pin", func(s *conv.Said, m store.Message) (*bodyv1.Body, error) {
 		switch {
+		case in != nil && m.Conversation != in.String():
+			return nil, fault.New(fault.NotFound, "pin "+m.ID.Short(), "it is in another conversation")
 		case s.InGroup && !s.Moderates:
 			return nil, fault.New(fault.Denied, "pin "+m.ID.Short(),
 				"moderators and admins of the group pin messages")

@@ -104,7 +104,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, marks: m, disk: below,
 		memtables:    mailstore.Budget{Bytes: 24 << 20},
-		clock:        newClock(cfg.Faults.Now),
+		clock:        newClock(cfg.wallClock),
 		registration: registration{want: 1, changed: make(chan struct{})},
 		ended:        make(chan struct{}), crash: make(chan struct{}),
 		replicas: make(map[ident.SwarmID]*replica), troubles: make(map[ident.SwarmID]trouble),

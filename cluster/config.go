@@ -45,6 +45,8 @@ type Config struct {
 	// ignores
 	OnHung func(error)
 	Disk   DiskConfig // tests only: a disk that hangs, is slow or full
+	// tests only: added to the machine's clock
+	ClockOffset time.Duration
 
 	roomEvery   time.Duration // tests only: how often a leader asks how full its followers are
 	retainBytes int64         // tests only: log kept behind a snapshot
@@ -52,6 +54,9 @@ type Config struct {
 	// tests only: between two tallies (1 min), and from one to the comparison (3 s)
 	tallyAge, compareAfter time.Duration
 }
+
+// wallClock reads the machine's clock, with the offsets that tests set.
+func (c Config) wallClock() time.Time { return c.Faults.Now().Add(c.ClockOffset) }
 
 // DiskConfig is how a node's disk is watched.
 type DiskConfig = disk.Config

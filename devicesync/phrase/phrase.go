@@ -137,3 +137,7 @@ func (e *ChecksumError) Error() string {
 func (e *CountError) Is(target error) bool    { return target == fault.Invalid }
 func (e *WordError) Is(target error) bool     { return target == fault.Invalid }
 func (e *ChecksumError) Is(target error) bool { return target == fault.Invalid }
+
+// KeyOf returns b as a key. It lets programs outside this module, which cannot import the key's type, make the
+// argument of Encode and of other functions that take a key.
+func KeyOf(b [32]byte) private.Key { return private.KeyOf(b) }

@@ -107,7 +107,7 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type Receipt_Kind int32
@@ -156,7 +156,7 @@ func (x Receipt_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Receipt_Kind.Descriptor instead.
 func (Receipt_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type Timer_Mode int32
@@ -208,7 +208,7 @@ func (x Timer_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Timer_Mode.Descriptor instead.
 func (Timer_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type CallSignal_Kind int32
@@ -269,7 +269,7 @@ func (x CallSignal_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallSignal_Kind.Descriptor instead.
 func (CallSignal_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22, 0}
 }
 
 type MediaNotice_Kind int32
@@ -318,7 +318,7 @@ func (x MediaNotice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MediaNotice_Kind.Descriptor instead.
 func (MediaNotice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23, 0}
 }
 
 // Body is what one envelope says. The envelope carries sender, message ID and time.
@@ -334,6 +334,7 @@ type Body struct {
 	//	*Body_Timer
 	//	*Body_Typing
 	//	*Body_RequestResponse
+	//	*Body_Voice
 	//	*Body_GroupInvitation
 	//	*Body_CallSignal
 	//	*Body_MediaNotice
@@ -459,6 +460,16 @@ func (x *Body) GetRequestResponse() *RequestResponse {
 	if x != nil {
 		if x, ok := x.Kind.(*Body_RequestResponse); ok {
 			return x.RequestResponse
+		}
+	}
+	return nil
+}
+
+// Deprecated: Marked as deprecated in starling/body/v1/body.proto.
+func (x *Body) GetVoice() *Voice {
+	if x != nil {
+		if x, ok := x.Kind.(*Body_Voice); ok {
+			return x.Voice
 		}
 	}
 	return nil
@@ -611,6 +622,13 @@ type Body_RequestResponse struct {
 	RequestResponse *RequestResponse `protobuf:"bytes,8,opt,name=request_response,json=requestResponse,proto3,oneof"`
 }
 
+type Body_Voice struct {
+	// Ignored by clients. A voice message is a Text with an attachment that has a waveform.
+	//
+	// Deprecated: Marked as deprecated in starling/body/v1/body.proto.
+	Voice *Voice `protobuf:"bytes,9,opt,name=voice,proto3,oneof"`
+}
+
 type Body_GroupInvitation struct {
 	GroupInvitation *GroupInvitation `protobuf:"bytes,10,opt,name=group_invitation,json=groupInvitation,proto3,oneof"`
 }
@@ -666,6 +684,8 @@ func (*Body_Timer) isBody_Kind() {}
 func (*Body_Typing) isBody_Kind() {}
 
 func (*Body_RequestResponse) isBody_Kind() {}
+
+func (*Body_Voice) isBody_Kind() {}
 
 func (*Body_GroupInvitation) isBody_Kind() {}
 
@@ -905,7 +925,11 @@ type Attachment struct {
 	// A small picture of it: JPEG, at most 8,192 bytes.
 	Preview []byte `protobuf:"bytes,10,opt,name=preview,proto3" json:"preview,omitempty"`
 	// Of a voice message: loudness, 0 to 255, 64 values evenly spaced. Nothing else has one.
-	Waveform      []byte `protobuf:"bytes,11,opt,name=waveform,proto3" json:"waveform,omitempty"`
+	Waveform []byte `protobuf:"bytes,11,opt,name=waveform,proto3" json:"waveform,omitempty"`
+	// Ignored by clients. Use mailboxes.
+	//
+	// Deprecated: Marked as deprecated in starling/body/v1/body.proto.
+	BlobId        []byte `protobuf:"bytes,12,opt,name=blob_id,json=blobId,proto3" json:"blob_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1017,6 +1041,77 @@ func (x *Attachment) GetWaveform() []byte {
 	return nil
 }
 
+// Deprecated: Marked as deprecated in starling/body/v1/body.proto.
+func (x *Attachment) GetBlobId() []byte {
+	if x != nil {
+		return x.BlobId
+	}
+	return nil
+}
+
+// Voice is ignored by clients. Use an Attachment with duration_ms and waveform.
+//
+// Deprecated: Marked as deprecated in starling/body/v1/body.proto.
+type Voice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Audio         *Attachment            `protobuf:"bytes,1,opt,name=audio,proto3" json:"audio,omitempty"`
+	DurationMs    uint32                 `protobuf:"varint,2,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
+	Waveform      []byte                 `protobuf:"bytes,3,opt,name=waveform,proto3" json:"waveform,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Voice) Reset() {
+	*x = Voice{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Voice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Voice) ProtoMessage() {}
+
+func (x *Voice) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Voice.ProtoReflect.Descriptor instead.
+func (*Voice) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Voice) GetAudio() *Attachment {
+	if x != nil {
+		return x.Audio
+	}
+	return nil
+}
+
+func (x *Voice) GetDurationMs() uint32 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
+}
+
+func (x *Voice) GetWaveform() []byte {
+	if x != nil {
+		return x.Waveform
+	}
+	return nil
+}
+
 type LinkPreview struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
@@ -1029,7 +1124,7 @@ type LinkPreview struct {
 
 func (x *LinkPreview) Reset() {
 	*x = LinkPreview{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	mi := &file_starling_body_v1_body_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1136,7 @@ func (x *LinkPreview) String() string {
 func (*LinkPreview) ProtoMessage() {}
 
 func (x *LinkPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	mi := &file_starling_body_v1_body_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1149,7 @@ func (x *LinkPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkPreview.ProtoReflect.Descriptor instead.
 func (*LinkPreview) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{5}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LinkPreview) GetUrl() string {
@@ -1099,7 +1194,7 @@ type Reaction struct {
 
 func (x *Reaction) Reset() {
 	*x = Reaction{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[6]
+	mi := &file_starling_body_v1_body_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1206,7 @@ func (x *Reaction) String() string {
 func (*Reaction) ProtoMessage() {}
 
 func (x *Reaction) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[6]
+	mi := &file_starling_body_v1_body_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1219,7 @@ func (x *Reaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reaction.ProtoReflect.Descriptor instead.
 func (*Reaction) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{6}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Reaction) GetMessageId() []byte {
@@ -1166,7 +1261,7 @@ type Edit struct {
 
 func (x *Edit) Reset() {
 	*x = Edit{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[7]
+	mi := &file_starling_body_v1_body_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1273,7 @@ func (x *Edit) String() string {
 func (*Edit) ProtoMessage() {}
 
 func (x *Edit) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[7]
+	mi := &file_starling_body_v1_body_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1286,7 @@ func (x *Edit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edit.ProtoReflect.Descriptor instead.
 func (*Edit) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{7}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Edit) GetMessageId() []byte {
@@ -1221,7 +1316,7 @@ type Deletion struct {
 
 func (x *Deletion) Reset() {
 	*x = Deletion{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[8]
+	mi := &file_starling_body_v1_body_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1233,7 +1328,7 @@ func (x *Deletion) String() string {
 func (*Deletion) ProtoMessage() {}
 
 func (x *Deletion) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[8]
+	mi := &file_starling_body_v1_body_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1246,7 +1341,7 @@ func (x *Deletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deletion.ProtoReflect.Descriptor instead.
 func (*Deletion) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{8}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Deletion) GetMessageIds() [][]byte {
@@ -1274,7 +1369,7 @@ type Pin struct {
 
 func (x *Pin) Reset() {
 	*x = Pin{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[9]
+	mi := &file_starling_body_v1_body_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1381,7 @@ func (x *Pin) String() string {
 func (*Pin) ProtoMessage() {}
 
 func (x *Pin) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[9]
+	mi := &file_starling_body_v1_body_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1394,7 @@ func (x *Pin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pin.ProtoReflect.Descriptor instead.
 func (*Pin) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{9}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Pin) GetMessage() *MessageRef {
@@ -1333,7 +1428,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[10]
+	mi := &file_starling_body_v1_body_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1440,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[10]
+	mi := &file_starling_body_v1_body_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1453,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -1400,7 +1495,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[11]
+	mi := &file_starling_body_v1_body_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1412,7 +1507,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[11]
+	mi := &file_starling_body_v1_body_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1425,7 +1520,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Removal) GetMessages() []*MessageRef {
@@ -1445,7 +1540,7 @@ type Played struct {
 
 func (x *Played) Reset() {
 	*x = Played{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[12]
+	mi := &file_starling_body_v1_body_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1552,7 @@ func (x *Played) String() string {
 func (*Played) ProtoMessage() {}
 
 func (x *Played) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[12]
+	mi := &file_starling_body_v1_body_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1565,7 @@ func (x *Played) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Played.ProtoReflect.Descriptor instead.
 func (*Played) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Played) GetMessages() []*MessageRef {
@@ -1493,7 +1588,7 @@ type MessageRef struct {
 
 func (x *MessageRef) Reset() {
 	*x = MessageRef{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[13]
+	mi := &file_starling_body_v1_body_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1600,7 @@ func (x *MessageRef) String() string {
 func (*MessageRef) ProtoMessage() {}
 
 func (x *MessageRef) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[13]
+	mi := &file_starling_body_v1_body_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1613,7 @@ func (x *MessageRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageRef.ProtoReflect.Descriptor instead.
 func (*MessageRef) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{13}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MessageRef) GetMessageId() []byte {
@@ -1548,7 +1643,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[14]
+	mi := &file_starling_body_v1_body_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1655,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[14]
+	mi := &file_starling_body_v1_body_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1668,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Receipt) GetKind() Receipt_Kind {
@@ -1608,7 +1703,7 @@ type Timer struct {
 
 func (x *Timer) Reset() {
 	*x = Timer{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[15]
+	mi := &file_starling_body_v1_body_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1715,7 @@ func (x *Timer) String() string {
 func (*Timer) ProtoMessage() {}
 
 func (x *Timer) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[15]
+	mi := &file_starling_body_v1_body_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1728,7 @@ func (x *Timer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timer.ProtoReflect.Descriptor instead.
 func (*Timer) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Timer) GetMode() Timer_Mode {
@@ -1659,7 +1754,7 @@ type Typing struct {
 
 func (x *Typing) Reset() {
 	*x = Typing{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[16]
+	mi := &file_starling_body_v1_body_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1766,7 @@ func (x *Typing) String() string {
 func (*Typing) ProtoMessage() {}
 
 func (x *Typing) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[16]
+	mi := &file_starling_body_v1_body_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1779,7 @@ func (x *Typing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Typing.ProtoReflect.Descriptor instead.
 func (*Typing) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Typing) GetStopped() bool {
@@ -1707,7 +1802,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[17]
+	mi := &file_starling_body_v1_body_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1814,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[17]
+	mi := &file_starling_body_v1_body_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1827,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Profile) GetName() string {
@@ -1766,7 +1861,7 @@ type RequestResponse struct {
 
 func (x *RequestResponse) Reset() {
 	*x = RequestResponse{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[18]
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1873,7 @@ func (x *RequestResponse) String() string {
 func (*RequestResponse) ProtoMessage() {}
 
 func (x *RequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[18]
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1886,7 @@ func (x *RequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestResponse.ProtoReflect.Descriptor instead.
 func (*RequestResponse) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RequestResponse) GetAccepted() bool {
@@ -1819,7 +1914,7 @@ type GroupInvitation struct {
 
 func (x *GroupInvitation) Reset() {
 	*x = GroupInvitation{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +1926,7 @@ func (x *GroupInvitation) String() string {
 func (*GroupInvitation) ProtoMessage() {}
 
 func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +1939,7 @@ func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInvitation.ProtoReflect.Descriptor instead.
 func (*GroupInvitation) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GroupInvitation) GetGroupId() []byte {
@@ -1905,7 +2000,7 @@ type GroupReturn struct {
 
 func (x *GroupReturn) Reset() {
 	*x = GroupReturn{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +2012,7 @@ func (x *GroupReturn) String() string {
 func (*GroupReturn) ProtoMessage() {}
 
 func (x *GroupReturn) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2025,7 @@ func (x *GroupReturn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReturn.ProtoReflect.Descriptor instead.
 func (*GroupReturn) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GroupReturn) GetGroupId() []byte {
@@ -1966,7 +2061,7 @@ type CallSignal struct {
 
 func (x *CallSignal) Reset() {
 	*x = CallSignal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1978,7 +2073,7 @@ func (x *CallSignal) String() string {
 func (*CallSignal) ProtoMessage() {}
 
 func (x *CallSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1991,7 +2086,7 @@ func (x *CallSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallSignal.ProtoReflect.Descriptor instead.
 func (*CallSignal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CallSignal) GetKind() CallSignal_Kind {
@@ -2026,7 +2121,7 @@ type MediaNotice struct {
 
 func (x *MediaNotice) Reset() {
 	*x = MediaNotice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2133,7 @@ func (x *MediaNotice) String() string {
 func (*MediaNotice) ProtoMessage() {}
 
 func (x *MediaNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2146,7 @@ func (x *MediaNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaNotice.ProtoReflect.Descriptor instead.
 func (*MediaNotice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MediaNotice) GetKind() MediaNotice_Kind {
@@ -2081,7 +2176,7 @@ type Draft struct {
 
 func (x *Draft) Reset() {
 	*x = Draft{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2188,7 @@ func (x *Draft) String() string {
 func (*Draft) ProtoMessage() {}
 
 func (x *Draft) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2201,7 @@ func (x *Draft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draft.ProtoReflect.Descriptor instead.
 func (*Draft) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Draft) GetConversation() string {
@@ -2141,7 +2236,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2248,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2261,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Contest) GetEntry() []byte {
@@ -2180,7 +2275,7 @@ var File_starling_body_v1_body_proto protoreflect.FileDescriptor
 
 const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
-	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\xb3\t\n" +
+	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\xe2\t\n" +
 	"\x04Body\x12,\n" +
 	"\x04text\x18\x01 \x01(\v2\x16.starling.body.v1.TextH\x00R\x04text\x128\n" +
 	"\breaction\x18\x02 \x01(\v2\x1a.starling.body.v1.ReactionH\x00R\breaction\x12,\n" +
@@ -2189,7 +2284,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\areceipt\x18\x05 \x01(\v2\x19.starling.body.v1.ReceiptH\x00R\areceipt\x12/\n" +
 	"\x05timer\x18\x06 \x01(\v2\x17.starling.body.v1.TimerH\x00R\x05timer\x122\n" +
 	"\x06typing\x18\a \x01(\v2\x18.starling.body.v1.TypingH\x00R\x06typing\x12N\n" +
-	"\x10request_response\x18\b \x01(\v2!.starling.body.v1.RequestResponseH\x00R\x0frequestResponse\x12N\n" +
+	"\x10request_response\x18\b \x01(\v2!.starling.body.v1.RequestResponseH\x00R\x0frequestResponse\x123\n" +
+	"\x05voice\x18\t \x01(\v2\x17.starling.body.v1.VoiceB\x02\x18\x01H\x00R\x05voice\x12N\n" +
 	"\x10group_invitation\x18\n" +
 	" \x01(\v2!.starling.body.v1.GroupInvitationH\x00R\x0fgroupInvitation\x12?\n" +
 	"\vcall_signal\x18\v \x01(\v2\x1c.starling.body.v1.CallSignalH\x00R\n" +
@@ -2205,8 +2301,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\aprofile\x18\x0e \x01(\v2\x19.starling.body.v1.ProfileR\aprofile\x12/\n" +
 	"\x06expire\x18\x0f \x01(\v2\x17.starling.body.v1.TimerR\x06expire\x120\n" +
 	"\x06access\x18\x17 \x01(\v2\x18.starling.body.v1.AccessR\x06accessB\x06\n" +
-	"\x04kindJ\x04\b\t\x10\n" +
-	"\"2\n" +
+	"\x04kind\"2\n" +
 	"\x06Access\x12\x12\n" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\"\xe7\x01\n" +
@@ -2220,7 +2315,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
 	"message_id\x18\x01 \x01(\fR\tmessageId\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\fR\x06author\x12\x18\n" +
-	"\aexcerpt\x18\x03 \x01(\tR\aexcerpt\"\xa0\x02\n" +
+	"\aexcerpt\x18\x03 \x01(\tR\aexcerpt\"\xbd\x02\n" +
 	"\n" +
 	"Attachment\x12\x1c\n" +
 	"\tmailboxes\x18\x01 \x03(\fR\tmailboxes\x12\x10\n" +
@@ -2236,7 +2331,13 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"durationMs\x12\x18\n" +
 	"\apreview\x18\n" +
 	" \x01(\fR\apreview\x12\x1a\n" +
-	"\bwaveform\x18\v \x01(\fR\bwaveform\"\x8b\x01\n" +
+	"\bwaveform\x18\v \x01(\fR\bwaveform\x12\x1b\n" +
+	"\ablob_id\x18\f \x01(\fB\x02\x18\x01R\x06blobId\"|\n" +
+	"\x05Voice\x122\n" +
+	"\x05audio\x18\x01 \x01(\v2\x1c.starling.body.v1.AttachmentR\x05audio\x12\x1f\n" +
+	"\vduration_ms\x18\x02 \x01(\rR\n" +
+	"durationMs\x12\x1a\n" +
+	"\bwaveform\x18\x03 \x01(\fR\bwaveform:\x02\x18\x01\"\x8b\x01\n" +
 	"\vLinkPreview\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12 \n" +
@@ -2377,7 +2478,7 @@ func file_starling_body_v1_body_proto_rawDescGZIP() []byte {
 }
 
 var file_starling_body_v1_body_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_starling_body_v1_body_proto_goTypes = []any{
 	(Notice_Kind)(0),        // 0: starling.body.v1.Notice.Kind
 	(Receipt_Kind)(0),       // 1: starling.body.v1.Receipt.Kind
@@ -2389,69 +2490,72 @@ var file_starling_body_v1_body_proto_goTypes = []any{
 	(*Text)(nil),            // 7: starling.body.v1.Text
 	(*Quote)(nil),           // 8: starling.body.v1.Quote
 	(*Attachment)(nil),      // 9: starling.body.v1.Attachment
-	(*LinkPreview)(nil),     // 10: starling.body.v1.LinkPreview
-	(*Reaction)(nil),        // 11: starling.body.v1.Reaction
-	(*Edit)(nil),            // 12: starling.body.v1.Edit
-	(*Deletion)(nil),        // 13: starling.body.v1.Deletion
-	(*Pin)(nil),             // 14: starling.body.v1.Pin
-	(*Notice)(nil),          // 15: starling.body.v1.Notice
-	(*Removal)(nil),         // 16: starling.body.v1.Removal
-	(*Played)(nil),          // 17: starling.body.v1.Played
-	(*MessageRef)(nil),      // 18: starling.body.v1.MessageRef
-	(*Receipt)(nil),         // 19: starling.body.v1.Receipt
-	(*Timer)(nil),           // 20: starling.body.v1.Timer
-	(*Typing)(nil),          // 21: starling.body.v1.Typing
-	(*Profile)(nil),         // 22: starling.body.v1.Profile
-	(*RequestResponse)(nil), // 23: starling.body.v1.RequestResponse
-	(*GroupInvitation)(nil), // 24: starling.body.v1.GroupInvitation
-	(*GroupReturn)(nil),     // 25: starling.body.v1.GroupReturn
-	(*CallSignal)(nil),      // 26: starling.body.v1.CallSignal
-	(*MediaNotice)(nil),     // 27: starling.body.v1.MediaNotice
-	(*Draft)(nil),           // 28: starling.body.v1.Draft
-	(*Contest)(nil),         // 29: starling.body.v1.Contest
+	(*Voice)(nil),           // 10: starling.body.v1.Voice
+	(*LinkPreview)(nil),     // 11: starling.body.v1.LinkPreview
+	(*Reaction)(nil),        // 12: starling.body.v1.Reaction
+	(*Edit)(nil),            // 13: starling.body.v1.Edit
+	(*Deletion)(nil),        // 14: starling.body.v1.Deletion
+	(*Pin)(nil),             // 15: starling.body.v1.Pin
+	(*Notice)(nil),          // 16: starling.body.v1.Notice
+	(*Removal)(nil),         // 17: starling.body.v1.Removal
+	(*Played)(nil),          // 18: starling.body.v1.Played
+	(*MessageRef)(nil),      // 19: starling.body.v1.MessageRef
+	(*Receipt)(nil),         // 20: starling.body.v1.Receipt
+	(*Timer)(nil),           // 21: starling.body.v1.Timer
+	(*Typing)(nil),          // 22: starling.body.v1.Typing
+	(*Profile)(nil),         // 23: starling.body.v1.Profile
+	(*RequestResponse)(nil), // 24: starling.body.v1.RequestResponse
+	(*GroupInvitation)(nil), // 25: starling.body.v1.GroupInvitation
+	(*GroupReturn)(nil),     // 26: starling.body.v1.GroupReturn
+	(*CallSignal)(nil),      // 27: starling.body.v1.CallSignal
+	(*MediaNotice)(nil),     // 28: starling.body.v1.MediaNotice
+	(*Draft)(nil),           // 29: starling.body.v1.Draft
+	(*Contest)(nil),         // 30: starling.body.v1.Contest
 }
 var file_starling_body_v1_body_proto_depIdxs = []int32{
 	7,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
-	11, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
-	12, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
-	13, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
-	19, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
-	20, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
-	21, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
-	23, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
-	24, // 8: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
-	26, // 9: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
-	27, // 10: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
-	28, // 11: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
-	29, // 12: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
-	16, // 13: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
-	25, // 14: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
-	14, // 15: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
-	15, // 16: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
-	17, // 17: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
-	22, // 18: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
-	20, // 19: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
-	6,  // 20: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
-	8,  // 21: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
-	9,  // 22: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
-	10, // 23: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
-	9,  // 24: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
-	7,  // 25: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
-	18, // 26: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
-	18, // 27: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
-	0,  // 28: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
-	18, // 29: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
-	18, // 30: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
-	1,  // 31: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
-	2,  // 32: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
-	9,  // 33: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
-	3,  // 34: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
-	4,  // 35: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	12, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
+	13, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
+	14, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
+	20, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
+	21, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
+	22, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
+	24, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
+	10, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
+	25, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
+	27, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
+	28, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
+	29, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
+	30, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
+	17, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
+	26, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
+	15, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
+	16, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
+	18, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
+	23, // 19: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
+	21, // 20: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
+	6,  // 21: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
+	8,  // 22: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
+	9,  // 23: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
+	11, // 24: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
+	9,  // 25: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
+	9,  // 26: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
+	7,  // 27: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
+	19, // 28: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
+	19, // 29: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
+	0,  // 30: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
+	19, // 31: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
+	19, // 32: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
+	1,  // 33: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
+	2,  // 34: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
+	9,  // 35: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
+	3,  // 36: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
+	4,  // 37: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_starling_body_v1_body_proto_init() }
@@ -2468,6 +2572,7 @@ func file_starling_body_v1_body_proto_init() {
 		(*Body_Timer)(nil),
 		(*Body_Typing)(nil),
 		(*Body_RequestResponse)(nil),
+		(*Body_Voice)(nil),
 		(*Body_GroupInvitation)(nil),
 		(*Body_CallSignal)(nil),
 		(*Body_MediaNotice)(nil),
@@ -2485,7 +2590,7 @@ func file_starling_body_v1_body_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_body_v1_body_proto_rawDesc), len(file_starling_body_v1_body_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
