@@ -20,6 +20,8 @@ type Host struct {
 	name string
 	ip   netip.Addr
 
+	up, down line // guarded by Network.mu
+
 	mu        sync.Mutex
 	listeners map[int]*listener
 	packets   map[int]*packetConn
@@ -175,7 +177,7 @@ func (l *link) cross(ctx context.Context) error {
 				return ctx.Err()
 			}
 		}
-		delay, lost := l.draw()
+		delay, lost := l.draw(0)
 		if lost {
 			delay = redial
 		}

@@ -48,6 +48,9 @@ type Quality struct {
 	Delay  time.Duration // one way
 	Jitter time.Duration // at most so much is added by chance; packets may then overtake each other
 	Loss   float64       // share of packets and segments lost, 0 to 1
+	// Rate limits a host's line, in bytes a second in each direction; 0: unlimited. All streams and packets
+	// of the host share the line and queue for it.
+	Rate int
 }
 
 // Network is a set of hosts. Its methods may be called at any time from any goroutine.
@@ -201,9 +204,9 @@ func (n *Network) link(from, to *Host) *link {
 	return l
 }
 
-// draw decides what happens to the next thing sent: how long it takes and whether it is lost on the way. A
+// draw decides what happens to the next size bytes sent: how long it takes and whether it is lost on the way. A
 // host's way to itself is perfect.
-func (l *link) draw() (delay time.Duration, lost bool) {
+func (l *link) draw(size int) (delay time.Duration, lost bool) {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
 	if l.ends[0] == l.ends[1] {
@@ -215,7 +218,7 @@ func (l *link) draw() (delay time.Duration, lost bool) {
 			q = own
 		}
 	}
-	delay = q.Delay
+	delay = q.Delay + l.transmitLocked(size)
 	if q.Jitter > 0 {
 		delay += time.Duration(l.rng.Int64N(int64(q.Jitter)))
 	}

@@ -74,7 +74,7 @@ func (c *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 		return fail(err)
 	}
 	l := c.host.net.link(c.host, host)
-	delay, lost := l.draw()
+	delay, lost := l.draw(len(b))
 	if cut, _ := l.isCut(); lost || cut {
 		return len(b), nil
 	}

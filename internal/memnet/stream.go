@@ -141,9 +141,9 @@ func (p *pipe) notifyLocked() {
 	}
 }
 
-// dueLocked decides when the next thing sent arrives.
-func (p *pipe) dueLocked() time.Time {
-	delay, lost := p.link.draw()
+// dueLocked decides when the next size bytes arrive.
+func (p *pipe) dueLocked(size int) time.Time {
+	delay, lost := p.link.draw(size)
 	if lost {
 		delay += retransmit
 	}
@@ -158,13 +158,13 @@ func (p *pipe) end() {
 	defer p.mu.Unlock()
 	if !p.ended {
 		p.ended = true
-		p.dueLocked()
+		p.dueLocked(0)
 		p.notifyLocked()
 	}
 }
 
 func (p *pipe) abandon() {
-	delay, _ := p.back.draw()
+	delay, _ := p.back.draw(0)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.deserted, p.refused = true, time.Now().Add(delay)
@@ -312,7 +312,7 @@ func (p *pipe) putLocked(b []byte) (n int, err error) {
 	}
 	for n < len(b) && p.queued < maxQueued {
 		k := min(len(b)-n, maxSegment, maxQueued-p.queued)
-		p.queue = append(p.queue, segment{due: p.dueLocked(), data: append([]byte(nil), b[n:n+k]...)})
+		p.queue = append(p.queue, segment{due: p.dueLocked(k), data: append([]byte(nil), b[n:n+k]...)})
 		p.queued += k
 		n += k
 	}

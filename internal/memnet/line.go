@@ -1,0 +1,48 @@
+package memnet
+
+import "time"
+
+// Mbit is one megabit a second, as a Quality's Rate.
+const Mbit = 1_000_000 / 8
+
+// line is one direction of a host's connection to the network.
+type line struct {
+	free  time.Time // when everything queued so far has passed
+	bytes int64
+}
+
+// pass queues size bytes that reach the line at a time, and returns when they have passed it.
+func (l *line) pass(at time.Time, size, rate int) time.Time {
+	l.bytes += int64(size)
+	if rate == 0 || size == 0 {
+		return at
+	}
+	if l.free.Before(at) {
+		l.free = at
+	}
+	l.free = l.free.Add(time.Duration(size) * time.Second / time.Duration(rate))
+	return l.free
+}
+
+// transmitLocked counts size bytes and returns how long the slower of the two hosts' lines takes to carry them.
+func (l *link) transmitLocked(size int) time.Duration {
+	now, from, to := time.Now(), l.ends[0], l.ends[1]
+	sent := from.up.pass(now, size, l.net.rateLocked(from))
+	received := to.down.pass(now, size, l.net.rateLocked(to))
+	return max(sent.Sub(now), received.Sub(now))
+}
+
+func (n *Network) rateLocked(h *Host) int {
+	if q, ok := n.special[h]; ok {
+		return q.Rate
+	}
+	return n.usual.Rate
+}
+
+// Traffic returns how many bytes of streams and packets the host has sent to other hosts, and how many were
+// sent to it.
+func (h *Host) Traffic() (sent, received int64) {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	return h.up.bytes, h.down.bytes
+}
