@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -23,11 +22,11 @@ const (
 // upkeep is what a device does besides messages: it keeps day records published, moves the day keys on and
 // erases what is over, makes the weekly generation, and writes snapshots.
 type upkeep struct {
-	round sync.Mutex // one at a time
+	round chan struct{} // held during a round; not a mutex, because a round waits for the network
 	woken chan struct{}
 }
 
-func (u *upkeep) init() { u.woken = make(chan struct{}, 1) }
+func (u *upkeep) init() { u.round, u.woken = make(chan struct{}, 1), make(chan struct{}, 1) }
 
 // wake makes the next round start now.
 func (u *upkeep) wake() {
@@ -87,8 +86,12 @@ func (c *Client) awaitChange(ctx context.Context) bool {
 }
 
 func (c *Client) upkeepRound(ctx context.Context) error {
-	c.records.round.Lock()
-	defer c.records.round.Unlock()
+	select {
+	case c.records.round <- struct{}{}:
+		defer func() { <-c.records.round }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	if c.core.Keys.Out("") != nil {
 		return nil
 	}
