@@ -29,14 +29,16 @@ type move struct {
 	ahead time.Duration
 }
 
+// pass moves the clock ahead by d. Nodes stamp envelopes in milliseconds, so the move begins with a new one.
 func (k *clock) pass(d time.Duration) {
+	time.Sleep(time.Millisecond)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	last := time.Duration(0)
 	if n := len(k.moves); n > 0 {
 		last = k.moves[n-1].ahead
 	}
-	k.moves = append(k.moves, move{time.Now(), last + d})
+	k.moves = append(k.moves, move{time.Now().Truncate(time.Millisecond), last + d})
 }
 
 // at turns a real instant into one of the test.

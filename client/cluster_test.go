@@ -81,8 +81,8 @@ type mailboxes struct{ *clustertest.Mailboxes }
 
 func (mailboxes) Status() client.NetReport { return client.NetReport{Connected: true} }
 
-// alone returns mailboxes that nobody shares, for a test that asks nothing else of a cluster. It runs beside
-// others.
+// alone returns mailboxes of its own to a parallel test on the real clock. It is for tests whose subtests
+// share an account, which a bubble does not allow; others use inFakeTime.
 func alone(t *testing.T) home {
 	t.Helper()
 	t.Parallel()
@@ -94,6 +94,12 @@ func inFakeTime(t *testing.T, story func(t *testing.T, m mailboxes)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { story(t, mailboxes{clustertest.New()}) })
+}
+
+// onNodes runs a story against a cluster of its own, in fake time, beside other tests.
+func onNodes(t *testing.T, story func(t *testing.T, w *swarmtest.World)) {
+	t.Helper()
+	swarmtest.Bubble(t, node.EmbeddedConfig{}, story)
 }
 
 // device is a client that runs.
@@ -196,6 +202,9 @@ func config(t testing.TB, cluster home, label string) client.Config {
 	if m, ok := cluster.(mailboxes); ok {
 		cfg.SetNetwork(func(client.Network) client.Network { return m })
 	}
+	if w, ok := cluster.(*swarmtest.World); ok {
+		cfg.Dial = w.Dialer("clients")
+	}
 	return cfg
 }
 
@@ -264,23 +273,24 @@ func TestMessageTravelsAndIsAcknowledged(t *testing.T) {
 }
 
 func TestUnknownAccountIsNotFound(t *testing.T) {
-	cluster := shared(t)
-	alice, _ := create(t, cluster, "Alice")
-	stranger := alice.id()
-	for { // a point of the curve that nobody owns
-		stranger[5]++
-		if _, err := alice.Send(patient(t), stranger, client.Outgoing{Text: "x"}); err == nil {
-			break
-		} else if !errors.Is(err, fault.NotFound) {
-			t.Fatalf("send to no point: got %v, want not found", err)
+	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+		alice, _ := create(t, cluster, "Alice")
+		stranger := alice.id()
+		for { // a point of the curve that nobody owns
+			stranger[5]++
+			if _, err := alice.Send(patient(t), stranger, client.Outgoing{Text: "x"}); err == nil {
+				break
+			} else if !errors.Is(err, fault.NotFound) {
+				t.Fatalf("send to no point: got %v, want not found", err)
+			}
 		}
-	}
-	sent := alice.send(t, stranger, "anybody?")
-	if r, err := alice.Wait(patient(t), sent.ID, client.StateStored); !errors.Is(err, fault.NotFound) ||
-		r.State != client.StateFailed {
-		t.Errorf("wait: got %+v, %v, want failed, not found", r, err)
-	}
-	if _, err := alice.AddContact(patient(t), stranger, "ghost"); !errors.Is(err, fault.NotFound) {
-		t.Errorf("add contact: got %v, want not found", err)
-	}
+		sent := alice.send(t, stranger, "anybody?")
+		if r, err := alice.Wait(patient(t), sent.ID, client.StateStored); !errors.Is(err, fault.NotFound) ||
+			r.State != client.StateFailed {
+			t.Errorf("wait: got %+v, %v, want failed, not found", r, err)
+		}
+		if _, err := alice.AddContact(patient(t), stranger, "ghost"); !errors.Is(err, fault.NotFound) {
+			t.Errorf("add contact: got %v, want not found", err)
+		}
+	})
 }

@@ -102,38 +102,40 @@ func TestDamageIsSaidAndNothingIsOverwritten(t *testing.T) {
 // is opened, it is damage.
 func TestAnyDamagedPageIsDamage(t *testing.T) {
 	testenv.Slow(t)
-	m := alone(t)
-	alice, _ := create(t, m, "Alice")
-	alice.stop()
-	whole := written(t, alice.cfg.Dir)
-	const page = 4096
-	found := 0
-	for at := page / 2; at < len(whole["store.db"]); at += page {
-		cfg := alice.cfg
-		cfg.Dir = t.TempDir()
-		lay(t, cfg.Dir, whole)
-		flipped := bytes.Clone(whole["store.db"])
-		flipped[at] ^= 4
-		lay(t, cfg.Dir, map[string][]byte{"store.db": flipped})
-		c, err := client.Open(cfg)
-		var damage *client.Damage
-		switch {
-		case err == nil:
-			must(t, c.Close()) // nothing has read the page yet
-		case !errors.As(err, &damage):
-			t.Errorf("byte %d: got %v, want that the store is damaged", at, err)
-		default:
-			found++
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, _ := create(t, m, "Alice")
+		alice.stop()
+		whole := written(t, alice.cfg.Dir)
+		const page = 4096
+		found := 0
+		for at := page / 2; at < len(whole["store.db"]); at += page {
+			cfg := alice.cfg
+			cfg.Dir = t.TempDir()
+			lay(t, cfg.Dir, whole)
+			flipped := bytes.Clone(whole["store.db"])
+			flipped[at] ^= 4
+			lay(t, cfg.Dir, map[string][]byte{"store.db": flipped})
+			c, err := client.Open(cfg)
+			var damage *client.Damage
+			switch {
+			case err == nil:
+				must(t, c.Close()) // nothing has read the page yet
+			case !errors.As(err, &damage):
+				t.Errorf("byte %d: got %v, want that the store is damaged", at, err)
+			default:
+				found++
+			}
 		}
-	}
-	if found == 0 {
-		t.Error("no damage was found")
-	}
+		if found == 0 {
+			t.Error("no damage was found")
+		}
+	})
 }
 
 // TestRepairKeepsWhatReadsAndFetchesTheRest damages several pages of a store at a time.
 func TestRepairKeepsWhatReadsAndFetchesTheRest(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
+	testenv.NoRace(t)
 	m := alone(t)
 	alice, _ := create(t, m, "Alice")
 	bob, _ := create(t, m, "Bob")
@@ -197,80 +199,88 @@ func TestRepairKeepsWhatReadsAndFetchesTheRest(t *testing.T) {
 
 // TestLostKeysComeBackWithThePhrase restores the account over messages that are still there.
 func TestLostKeysComeBackWithThePhrase(t *testing.T) {
-	m := alone(t)
-	alice, words := create(t, m, "Alice")
-	alice.send(t, alice.id(), "a note")
-	alice.stop()
-	must(t, os.Truncate(filepath.Join(alice.cfg.Dir, "secrets"), 60))
-	r, err := client.Repair(alice.cfg.Dir, "")
-	if err != nil || r.Keys || r.Messages != 1 {
-		t.Fatalf("repair: got %+v, %v, want a message and no keys", r, err)
-	}
-	if _, _, err := client.Restore(patient(t), alice.cfg, phrase.Encode(private.KeyOf([32]byte{9})),
-		client.RestoreOptions{NoWait: true}); !errors.Is(err, fault.Denied) {
-		t.Errorf("restore another account: got %v, want denied", err)
-	}
-	c, _, err := client.Restore(patient(t), alice.cfg, words, client.RestoreOptions{NoWait: true})
-	must(t, err)
-	d := run(t, c, alice.cfg)
-	all, err := d.Messages(patient(t), client.Filter{})
-	if err != nil || len(all) == 0 || all[0].Text != "a note" {
-		t.Errorf("got %v, %v, want the message of before", all, err)
-	}
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, words := create(t, m, "Alice")
+		alice.send(t, alice.id(), "a note")
+		alice.stop()
+		must(t, os.Truncate(filepath.Join(alice.cfg.Dir, "secrets"), 60))
+		r, err := client.Repair(alice.cfg.Dir, "")
+		if err != nil || r.Keys || r.Messages != 1 {
+			t.Fatalf("repair: got %+v, %v, want a message and no keys", r, err)
+		}
+		if _, _, err := client.Restore(patient(t), alice.cfg, phrase.Encode(private.KeyOf([32]byte{9})),
+			client.RestoreOptions{NoWait: true}); !errors.Is(err, fault.Denied) {
+			t.Errorf("restore another account: got %v, want denied", err)
+		}
+		c, _, err := client.Restore(patient(t), alice.cfg, words, client.RestoreOptions{NoWait: true})
+		must(t, err)
+		d := run(t, c, alice.cfg)
+		all, err := d.Messages(patient(t), client.Filter{})
+		if err != nil || len(all) == 0 || all[0].Text != "a note" {
+			t.Errorf("got %v, %v, want the message of before", all, err)
+		}
+	})
 }
 
 // TestFullDiskIsSaidAndOutlasted fills the disk of a client that runs.
 func TestFullDiskIsSaidAndOutlasted(t *testing.T) {
 	testenv.Slow(t)
-	m := alone(t)
-	alice, _ := create(t, m, "Alice")
-	bob, _ := create(t, m, "Bob")
-	alice.stop()
-	disk := watch(alice.cfg.Dir, -1)
-	defer unwatch(alice.cfg.Dir)
-	alice = alice.reopen(t)
-	alice.send(t, bob.id(), "hello")
-	bob.message(t, "hello")
-	disk.full.Store(true)
-	if _, err := alice.Send(patient(t), bob.id(), client.Outgoing{Text: "lost"}); !client.IsDiskFull(err) {
-		t.Errorf("send: got %v, want that the disk is full", err)
-	}
-	bob.send(t, alice.id(), "one")
-	alice.next(t, "full disk", func(e client.Event) bool { return e.Kind == client.EventDisk && e.Cause != nil })
-	time.Sleep(50 * time.Millisecond) // it meets the full disk again
-	disk.full.Store(false)
-	alice.message(t, "one")
-	alice.send(t, bob.id(), "two")
-	bob.message(t, "two")
-	all, err := bob.Messages(patient(t), client.Filter{})
-	must(t, err)
-	for _, m := range all {
-		if m.Text == "lost" {
-			t.Error("a message that was refused left all the same")
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, _ := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		alice.stop()
+		disk := watch(alice.cfg.Dir, -1)
+		defer unwatch(alice.cfg.Dir)
+		alice = alice.reopen(t)
+		alice.send(t, bob.id(), "hello")
+		bob.message(t, "hello")
+		disk.full.Store(true)
+		if _, err := alice.Send(patient(t), bob.id(),
+			client.Outgoing{Text: "lost"}); !client.IsDiskFull(err) {
+			t.Errorf("send: got %v, want that the disk is full", err)
 		}
-	}
+		bob.send(t, alice.id(), "one")
+		alice.next(t, "full disk", func(e client.Event) bool {
+			return e.Kind == client.EventDisk && e.Cause != nil
+		})
+		time.Sleep(50 * time.Millisecond) // it meets the full disk again
+		disk.full.Store(false)
+		alice.message(t, "one")
+		alice.send(t, bob.id(), "two")
+		bob.message(t, "two")
+		all, err := bob.Messages(patient(t), client.Filter{})
+		must(t, err)
+		for _, m := range all {
+			if m.Text == "lost" {
+				t.Error("a message that was refused left all the same")
+			}
+		}
+	})
 }
 
 // TestFullDiskAtTheStartIsOutlasted fails every transaction of a client that starts, also those that write
 // only now and then.
 func TestFullDiskAtTheStartIsOutlasted(t *testing.T) {
 	testenv.Slow(t)
-	m := alone(t)
-	alice, _ := create(t, m, "Alice")
-	bob, _ := create(t, m, "Bob")
-	alice.stop()
-	c, err := client.Open(alice.cfg)
-	must(t, err)
-	var room atomic.Bool
-	c.SetStoreHook(func(string) error {
-		if room.Load() {
-			return nil
-		}
-		return syscall.ENOSPC
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, _ := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		alice.stop()
+		c, err := client.Open(alice.cfg)
+		must(t, err)
+		var room atomic.Bool
+		c.SetStoreHook(func(string) error {
+			if room.Load() {
+				return nil
+			}
+			return syscall.ENOSPC
+		})
+		alice = run(t, c, alice.cfg)
+		alice.next(t, "full disk", func(e client.Event) bool {
+			return e.Kind == client.EventDisk && e.Cause != nil
+		})
+		room.Store(true)
+		bob.send(t, alice.id(), "hello")
+		alice.message(t, "hello")
 	})
-	alice = run(t, c, alice.cfg)
-	alice.next(t, "full disk", func(e client.Event) bool { return e.Kind == client.EventDisk && e.Cause != nil })
-	room.Store(true)
-	bob.send(t, alice.id(), "hello")
-	alice.message(t, "hello")
 }

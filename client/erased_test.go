@@ -6,10 +6,13 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // P7: a process that is killed at any write point while it erases leaves no erased seed on its disk.
 func TestErasedSeedsAreGoneWhereverTheProcessIsKilled(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	alice, _ := create(t, shared(t), "Alice")
 	alice.round(t)
 	seeds := alice.Seeds()

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -19,130 +18,134 @@ import (
 // TestNodesThatCrashLoseNoMessage crashes one node after the other under a stream of messages.
 func TestNodesThatCrashLoseNoMessage(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
-	cluster := swarmtest.Start(t, node.EmbeddedConfig{NoOps: true})
-	alice, _ := create(t, cluster, "Alice")
-	bob, _ := create(t, cluster, "Bob")
-	const n = 60
-	crash := make(chan int, n)
-	crashed := make(chan struct{})
-	go func() {
-		defer close(crashed)
-		for i := range 3 {
-			<-crash
-			cluster.Crash(t, i)
-			<-crash
-			cluster.Restart(t, i)
+	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, _ := create(t, cluster, "Bob")
+		const n = 60
+		crash := make(chan int, n)
+		crashed := make(chan struct{})
+		go func() {
+			defer close(crashed)
+			for i := range 3 {
+				<-crash
+				cluster.Crash(t, i)
+				<-crash
+				cluster.Restart(t, i)
+			}
+		}()
+		for i := range n {
+			alice.send(t, bob.id(), fmt.Sprintf("message %d", i))
+			if i%10 == 5 {
+				crash <- i
+			}
+			bob.message(t, fmt.Sprintf("message %d", i))
 		}
-	}()
-	for i := range n {
-		alice.send(t, bob.id(), fmt.Sprintf("message %d", i))
-		if i%10 == 5 {
-			crash <- i
+		<-crashed
+		all, err := bob.Messages(t.Context(), client.Filter{})
+		if err != nil || len(all) != n {
+			t.Fatalf("Bob has %d messages, %v, want %d", len(all), err, n)
 		}
-		bob.message(t, fmt.Sprintf("message %d", i))
-	}
-	<-crashed
-	all, err := bob.Messages(t.Context(), client.Filter{})
-	if err != nil || len(all) != n {
-		t.Fatalf("Bob has %d messages, %v, want %d", len(all), err, n)
-	}
-	for i, m := range all {
-		if want := fmt.Sprintf("message %d", i); m.Text != want {
-			t.Errorf("message %d: got %q, want %q", i, m.Text, want)
+		for i, m := range all {
+			if want := fmt.Sprintf("message %d", i); m.Text != want {
+				t.Errorf("message %d: got %q, want %q", i, m.Text, want)
+			}
 		}
-	}
+	})
 }
 
 func TestWaitingMailArrivesOnceInOrder(t *testing.T) {
-	cluster := shared(t)
-	alice, _ := create(t, cluster, "Alice")
-	bob, _ := create(t, cluster, "Bob")
-	bob.stop()
-	const n = 40
-	var last ident.MessageID
-	for i := range n {
-		last = alice.send(t, bob.id(), fmt.Sprint(i)).ID
-	}
-	if _, err := alice.Wait(patient(t), last, client.StateStored); err != nil {
-		t.Fatal(err)
-	}
-	bob = bob.reopen(t)
-	if err := bob.SyncToHeads(patient(t)); err != nil {
-		t.Fatalf("sync: %v", err)
-	}
-	all, err := bob.Messages(t.Context(), client.Filter{NotHandedOut: true})
-	if err != nil || len(all) != n {
-		t.Fatalf("got %d messages, %v, want %d", len(all), err, n)
-	}
-	for i, m := range all {
-		if m.Text != fmt.Sprint(i) {
-			t.Errorf("message %d: got %q", i, m.Text)
+	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, _ := create(t, cluster, "Bob")
+		bob.stop()
+		const n = 40
+		var last ident.MessageID
+		for i := range n {
+			last = alice.send(t, bob.id(), fmt.Sprint(i)).ID
 		}
-		if err := bob.MarkHandedOut(t.Context(), m.ID); err != nil {
+		if _, err := alice.Wait(patient(t), last, client.StateStored); err != nil {
 			t.Fatal(err)
 		}
-	}
-	bob = bob.reopen(t)
-	if err := bob.SyncToHeads(patient(t)); err != nil {
-		t.Fatalf("sync: %v", err)
-	}
-	if all, err := bob.Messages(t.Context(), client.Filter{NotHandedOut: true}); err != nil || len(all) != 0 {
-		t.Errorf("handed out twice: got %d messages, %v", len(all), err)
-	}
+		bob = bob.reopen(t)
+		if err := bob.SyncToHeads(patient(t)); err != nil {
+			t.Fatalf("sync: %v", err)
+		}
+		all, err := bob.Messages(t.Context(), client.Filter{NotHandedOut: true})
+		if err != nil || len(all) != n {
+			t.Fatalf("got %d messages, %v, want %d", len(all), err, n)
+		}
+		for i, m := range all {
+			if m.Text != fmt.Sprint(i) {
+				t.Errorf("message %d: got %q", i, m.Text)
+			}
+			if err := bob.MarkHandedOut(t.Context(), m.ID); err != nil {
+				t.Fatal(err)
+			}
+		}
+		bob = bob.reopen(t)
+		if err := bob.SyncToHeads(patient(t)); err != nil {
+			t.Fatalf("sync: %v", err)
+		}
+		if all, err := bob.Messages(t.Context(), client.Filter{NotHandedOut: true}); err != nil ||
+			len(all) != 0 {
+			t.Errorf("handed out twice: got %d messages, %v", len(all), err)
+		}
+	})
 }
 
 // TestTwoDevicesApproveAtOnce lets both of an account's devices grant the same request at the same time.
 func TestTwoDevicesApproveAtOnce(t *testing.T) {
-	cluster := alone(t)
-	alice1, words := create(t, cluster, "Alice")
-	alice2 := link(t, cluster, alice1, words, "alice-2")
-	cfg := config(t, cluster, "alice-3")
-	codes, done := make(chan string, 1), make(chan *client.Client, 1)
-	go func() {
-		c, _, err := client.Restore(patient(t), cfg, words, client.RestoreOptions{OnPending: func(code string,
-			_ ident.DeviceID) {
-			codes <- code
-		}})
-		if err != nil {
-			t.Errorf("restore: %v", err)
-		}
-		done <- c
-	}()
-	code := <-codes
-	for _, d := range []*device{alice1, alice2} { // who hears that it was granted is not asked any more
-		d.next(t, "request", func(e client.Event) bool {
-			return e.Kind == client.EventLink &&
-				e.Link.Code == code
-		})
-	}
-	var both sync.WaitGroup
-	for _, d := range []*device{alice1, alice2} {
-		both.Go(func() {
-			// The loser may find the request granted before it looks for it.
-			if _, err := d.Approve(patient(t), code); err != nil && !errors.Is(err, fault.NotFound) {
-				t.Errorf("approve: %v", err)
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice1, words := create(t, cluster, "Alice")
+		alice2 := link(t, cluster, alice1, words, "alice-2")
+		cfg := config(t, cluster, "alice-3")
+		codes, done := make(chan string, 1), make(chan *client.Client, 1)
+		go func() {
+			c, _, err := client.Restore(patient(t), cfg, words,
+				client.RestoreOptions{OnPending: func(code string,
+					_ ident.DeviceID) {
+					codes <- code
+				}})
+			if err != nil {
+				t.Errorf("restore: %v", err)
 			}
-		})
-	}
-	both.Wait()
-	c := <-done
-	if c == nil {
-		t.FailNow()
-	}
-	alice3 := run(t, c, cfg)
-	for _, d := range []*device{alice1, alice2, alice3} {
-		if err := d.SyncToHeads(patient(t)); err != nil {
-			t.Errorf("sync: %v", err)
+			done <- c
+		}()
+		code := <-codes
+		for _, d := range []*device{alice1, alice2} { // who hears that it was granted is not asked any more
+			d.next(t, "request", func(e client.Event) bool {
+				return e.Kind == client.EventLink &&
+					e.Link.Code == code
+			})
 		}
-		if list, err := d.Devices(t.Context()); err != nil || len(list.Devices) != 3 ||
-			len(list.Pending) != 0 {
-			t.Errorf("devices: got %+v, %v, want three and nothing pending", list, err)
+		var both sync.WaitGroup
+		for _, d := range []*device{alice1, alice2} {
+			both.Go(func() {
+				// The loser may find the request granted before it looks for it.
+				if _, err := d.Approve(patient(t), code); err != nil && !errors.Is(err, fault.NotFound) {
+					t.Errorf("approve: %v", err)
+				}
+			})
 		}
-		if g := d.Account().Generation; g != 3 {
-			t.Errorf("generation: got %d, want 3: the request was granted once", g)
+		both.Wait()
+		c := <-done
+		if c == nil {
+			t.FailNow()
 		}
-	}
+		alice3 := run(t, c, cfg)
+		for _, d := range []*device{alice1, alice2, alice3} {
+			if err := d.SyncToHeads(patient(t)); err != nil {
+				t.Errorf("sync: %v", err)
+			}
+			if list, err := d.Devices(t.Context()); err != nil || len(list.Devices) != 3 ||
+				len(list.Pending) != 0 {
+				t.Errorf("devices: got %+v, %v, want three and nothing pending", list, err)
+			}
+			if g := d.Account().Generation; g != 3 {
+				t.Errorf("generation: got %d, want 3: the request was granted once", g)
+			}
+		}
+	})
 }
 
 // TestSnapshotsReplaceDeltas has a device away while the others write more deltas than a snapshot waits for.
@@ -186,70 +189,73 @@ func TestSnapshotsReplaceDeltas(t *testing.T) {
 // TestUnknownSenderIsKeptAndVerifiedOnceApproved takes away what Bob knows of Alice, whose messages say no
 // more than what he once showed to know.
 func TestUnknownSenderIsKeptAndVerifiedOnceApproved(t *testing.T) {
-	cluster := alone(t)
-	alice, _ := create(t, cluster, "Alice")
-	bob, _ := create(t, cluster, "Bob")
-	alice.send(t, bob.id(), "hello")
-	bob.message(t, "hello")
-	bob.send(t, alice.id(), "hi")
-	alice.message(t, "hi")
-	if err := bob.Idle(patient(t)); err != nil {
-		t.Fatal(err)
-	}
-	if err := bob.Forget(alice.id()); err != nil {
-		t.Fatal(err)
-	}
-	sent := alice.send(t, bob.id(), "remember me?")
-	bob.until(t, "claim", func() bool {
-		_, claimed := bob.talk(t, alice.id())
-		return claimed == 1
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, _ := create(t, cluster, "Bob")
+		alice.send(t, bob.id(), "hello")
+		bob.message(t, "hello")
+		bob.send(t, alice.id(), "hi")
+		alice.message(t, "hi")
+		if err := bob.Idle(patient(t)); err != nil {
+			t.Fatal(err)
+		}
+		if err := bob.Forget(alice.id()); err != nil {
+			t.Fatal(err)
+		}
+		sent := alice.send(t, bob.id(), "remember me?")
+		bob.until(t, "claim", func() bool {
+			_, claimed := bob.talk(t, alice.id())
+			return claimed == 1
+		})
+		if texts, _ := bob.talk(t, alice.id()); len(texts) != 2 {
+			t.Errorf("got %q, want no unverified message", texts)
+		}
+		if _, err := bob.AddContact(patient(t), alice.id(), ""); err != nil {
+			t.Fatal(err)
+		}
+		if m := bob.message(t, "remember me?"); m.Unverified || m.Request || m.ID != sent.ID {
+			t.Errorf("once approved: got %+v, want verified", m)
+		}
+		if all, err := bob.Messages(t.Context(), client.Filter{IDPrefix: sent.ID.String()[:7]}); err != nil ||
+			len(all) != 1 {
+			t.Errorf("got %d rows, %v, want one", len(all), err)
+		}
 	})
-	if texts, _ := bob.talk(t, alice.id()); len(texts) != 2 {
-		t.Errorf("got %q, want no unverified message", texts)
-	}
-	if _, err := bob.AddContact(patient(t), alice.id(), ""); err != nil {
-		t.Fatal(err)
-	}
-	if m := bob.message(t, "remember me?"); m.Unverified || m.Request || m.ID != sent.ID {
-		t.Errorf("once approved: got %+v, want verified", m)
-	}
-	if all, err := bob.Messages(t.Context(), client.Filter{IDPrefix: sent.ID.String()[:7]}); err != nil ||
-		len(all) != 1 {
-		t.Errorf("got %d rows, %v, want one", len(all), err)
-	}
 }
 
 // TestRecordsArePublishedAhead moves a device's clock: it publishes the days that are missing then.
 func TestRecordsArePublishedAhead(t *testing.T) {
-	cluster := shared(t)
-	net := &tapped{skew: 3 * 24 * time.Hour}
-	published := make(chan int, 16)
-	net.tap(func(_ string, r *envelope.Request, _ *envelope.Response) error {
-		n := 0
-		for _, op := range r.Ops {
-			if put, ok := op.(envelope.Store); ok && put.Namespace == envelope.Days && put.IfCerts != nil {
-				n++
+	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+		net := &tapped{skew: 3 * 24 * time.Hour}
+		published := make(chan int, 16)
+		net.tap(func(_ string, r *envelope.Request, _ *envelope.Response) error {
+			n := 0
+			for _, op := range r.Ops {
+				if put, ok := op.(envelope.Store); ok && put.Namespace == envelope.Days &&
+					put.IfCerts != nil {
+					n++
+				}
 			}
+			if n > 0 {
+				published <- n
+			}
+			return nil
+		})
+		cfg := config(t, cluster, "alice-1")
+		alice, _ := createWith(t, cfg, "Alice")
+		alice.stop()
+		alice.cfg.SetNetwork(func(inner client.Network) client.Network {
+			net.Network = inner
+			return net
+		})
+		alice.reopen(t)
+		select {
+		case n := <-published:
+			if n != 3 {
+				t.Errorf("got %d new day records, want 3", n)
+			}
+		case <-patient(t).Done():
+			t.Error("no day record was published")
 		}
-		if n > 0 {
-			published <- n
-		}
-		return nil
 	})
-	cfg := config(t, cluster, "alice-1")
-	alice, _ := createWith(t, cfg, "Alice")
-	alice.stop()
-	alice.cfg.SetNetwork(func(inner client.Network) client.Network {
-		net.Network = inner
-		return net
-	})
-	alice.reopen(t)
-	select {
-	case n := <-published:
-		if n != 3 {
-			t.Errorf("got %d new day records, want 3", n)
-		}
-	case <-patient(t).Done():
-		t.Error("no day record was published")
-	}
 }

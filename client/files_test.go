@@ -60,27 +60,29 @@ func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
 // TestDamagedFileIsNotSaved flips a bit of a file on the disk: no name appears, and what was there stays.
 func TestDamagedFileIsNotSaved(t *testing.T) {
-	cluster := alone(t)
-	alice, _ := create(t, cluster, "alice")
-	sent, err := alice.Send(patient(t), alice.Account().ID, client.Outgoing{Files: []client.File{
-		{Name: "a.txt", Data: strings.NewReader("what was sent")}}})
-	must(t, err)
-	m, err := alice.Messages(patient(t), client.Filter{ID: &sent.ID})
-	must(t, err)
-	sealed, err := filepath.Glob(filepath.Join(alice.cfg.Dir, "files", "*"))
-	must(t, err)
-	b, err := os.ReadFile(sealed[0])
-	must(t, err)
-	b[7] ^= 1
-	must(t, os.WriteFile(sealed[0], b, 0o600))
-	dir := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(dir, "a.txt"), []byte("mine"), 0o600))
-	if _, err := alice.SaveAttachment(patient(t), m[0].Attachments[0], dir); !errors.Is(err, client.ErrCorrupt) {
-		t.Errorf("got %v, want Corrupt", err)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("the directory has %v, %v, want the file that was there", left, err)
-	}
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "alice")
+		sent, err := alice.Send(patient(t), alice.Account().ID, client.Outgoing{Files: []client.File{
+			{Name: "a.txt", Data: strings.NewReader("what was sent")}}})
+		must(t, err)
+		m, err := alice.Messages(patient(t), client.Filter{ID: &sent.ID})
+		must(t, err)
+		sealed, err := filepath.Glob(filepath.Join(alice.cfg.Dir, "files", "*"))
+		must(t, err)
+		b, err := os.ReadFile(sealed[0])
+		must(t, err)
+		b[7] ^= 1
+		must(t, os.WriteFile(sealed[0], b, 0o600))
+		dir := t.TempDir()
+		must(t, os.WriteFile(filepath.Join(dir, "a.txt"), []byte("mine"), 0o600))
+		if _, err := alice.SaveAttachment(patient(t), m[0].Attachments[0], dir); !errors.Is(err,
+			client.ErrCorrupt) {
+			t.Errorf("got %v, want Corrupt", err)
+		}
+		if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
+			t.Errorf("the directory has %v, %v, want the file that was there", left, err)
+		}
+	})
 }
 
 // TestPlayedIsKnownOnAllDevices: one device plays a voice message, and the other one knows. Its sender does

@@ -47,127 +47,131 @@ func asksToReturn(id ident.AccountID) func(client.Group) bool {
 
 func TestRestoredAccountReturnsByItselfOnceTheRecoveryIsOld(t *testing.T) {
 	testenv.Slow(t)
-	cluster := alone(t)
-	var k clock
-	alice, _ := createWith(t, k.config(t, cluster, "alice-1"), "Alice")
-	bob, words := create(t, cluster, "Bob")
-	approve(t, alice, bob)
-	id := alice.group(t, "walkers").ID
-	alice.let(t, id, bob)
-	settleDocuments(t, bob)
-	bob.stop()
-	cfg := k.config(t, cluster, "rescue")
-	c, _, err := client.Restore(patient(t), cfg, words, client.RestoreOptions{NoWait: true})
-	ok(t, "restore", err)
-	restored := run(t, c, cfg)
-	alice.in(t, id, "bob's wish", asksToReturn(bob.id()))
-	k.pass(71 * time.Hour)
-	alice.LookAfterGroups()
-	if g, err := restored.Group(id).Get(t.Context()); err != nil || g.Status != client.GroupReturning {
-		t.Errorf("after 71 hours: got %s, %v, want returning", g.Status, err)
-	}
-	k.pass(2 * time.Hour)
-	restored.Upkeep() // keys of the day
-	alice.LookAfterGroups()
-	restored.in(t, id, "it is back", status(client.GroupJoined))
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		var k clock
+		alice, _ := createWith(t, k.config(t, cluster, "alice-1"), "Alice")
+		bob, words := create(t, cluster, "Bob")
+		approve(t, alice, bob)
+		id := alice.group(t, "walkers").ID
+		alice.let(t, id, bob)
+		settleDocuments(t, bob)
+		bob.stop()
+		cfg := k.config(t, cluster, "rescue")
+		c, _, err := client.Restore(patient(t), cfg, words, client.RestoreOptions{NoWait: true})
+		ok(t, "restore", err)
+		restored := run(t, c, cfg)
+		alice.in(t, id, "bob's wish", asksToReturn(bob.id()))
+		k.pass(71 * time.Hour)
+		alice.LookAfterGroups()
+		if g, err := restored.Group(id).Get(t.Context()); err != nil || g.Status != client.GroupReturning {
+			t.Errorf("after 71 hours: got %s, %v, want returning", g.Status, err)
+		}
+		k.pass(2 * time.Hour)
+		restored.Upkeep() // keys of the day
+		alice.LookAfterGroups()
+		restored.in(t, id, "it is back", status(client.GroupJoined))
+	})
 }
 
 func TestAnyAdminFinishesAReturn(t *testing.T) {
 	testenv.Slow(t)
-	cluster := alone(t)
-	var armed atomic.Bool
-	reached := make(chan struct{})
-	cfg := config(t, cluster, "alice-1")
-	cfg.AtCommit(func(ctx context.Context, at string) {
-		if at == "stored" && armed.Swap(false) {
-			close(reached)
-			<-ctx.Done()
-		}
-	})
-	alice, _ := createWith(t, cfg, "Alice")
-	bob, words := create(t, cluster, "Bob")
-	carol, _ := create(t, cluster, "Carol")
-	approve(t, alice, bob)
-	approve(t, alice, carol)
-	approve(t, bob, carol)
-	id := alice.group(t, "walkers").ID
-	alice.let(t, id, bob)
-	alice.let(t, id, carol)
-	ok(t, "role", alice.Group(id).SetRole(patient(t), carol.id(), client.RoleAdmin))
-	for _, d := range []*device{bob, carol} {
-		d.in(t, id, "two admins", func(g client.Group) bool {
-			n := 0
-			for _, m := range g.Members {
-				if m.Role == client.RoleAdmin {
-					n++
-				}
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		var armed atomic.Bool
+		reached := make(chan struct{})
+		cfg := config(t, cluster, "alice-1")
+		cfg.AtCommit(func(ctx context.Context, at string) {
+			if at == "stored" && armed.Swap(false) {
+				close(reached)
+				<-ctx.Done()
 			}
-			return n == 2
 		})
-	}
-	settleDocuments(t, bob)
-	bob.stop()
-	restored := recovered(t, cluster, words, "rescue")
-	for _, d := range []*device{alice, carol} {
-		d.in(t, id, "bob's wish", asksToReturn(bob.id()))
-	}
-	armed.Store(true)
-	go alice.Group(id).Approve(t.Context(), bob.id()) //nolint:errcheck // it dies
-	select {
-	case <-reached:
-	case <-patient(t).Done():
-		t.Fatal(errors.New("no removal"))
-	}
-	alice.kill(t) // bob is out, and only Carol is there to let him in
-	restored.in(t, id, "it is back", status(client.GroupJoined))
-	carol.in(t, id, "bob is back", isMember(bob.id()))
-	carol.sawReturn(t, id, bob.id())
+		alice, _ := createWith(t, cfg, "Alice")
+		bob, words := create(t, cluster, "Bob")
+		carol, _ := create(t, cluster, "Carol")
+		approve(t, alice, bob)
+		approve(t, alice, carol)
+		approve(t, bob, carol)
+		id := alice.group(t, "walkers").ID
+		alice.let(t, id, bob)
+		alice.let(t, id, carol)
+		ok(t, "role", alice.Group(id).SetRole(patient(t), carol.id(), client.RoleAdmin))
+		for _, d := range []*device{bob, carol} {
+			d.in(t, id, "two admins", func(g client.Group) bool {
+				n := 0
+				for _, m := range g.Members {
+					if m.Role == client.RoleAdmin {
+						n++
+					}
+				}
+				return n == 2
+			})
+		}
+		settleDocuments(t, bob)
+		bob.stop()
+		restored := recovered(t, cluster, words, "rescue")
+		for _, d := range []*device{alice, carol} {
+			d.in(t, id, "bob's wish", asksToReturn(bob.id()))
+		}
+		armed.Store(true)
+		go alice.Group(id).Approve(t.Context(), bob.id()) //nolint:errcheck // it dies
+		select {
+		case <-reached:
+		case <-patient(t).Done():
+			t.Fatal(errors.New("no removal"))
+		}
+		alice.kill(t) // bob is out, and only Carol is there to let him in
+		restored.in(t, id, "it is back", status(client.GroupJoined))
+		carol.in(t, id, "bob is back", isMember(bob.id()))
+		carol.sawReturn(t, id, bob.id())
+	})
 }
 
 func TestDisbandingErasesTheKeysOfAllDevices(t *testing.T) {
 	testenv.Slow(t)
-	cluster := alone(t)
-	alice, alice2 := twoDevices(t, cluster, "Alice")
-	bob, _ := create(t, cluster, "Bob")
-	approve(t, alice, bob)
-	id := alice.group(t, "walkers").ID
-	alice2.in(t, id, "the group", status(client.GroupJoined))
-	alice.let(t, id, bob)
-	if _, err := alice.Group(id).CreateLink(patient(t), time.Now().Add(time.Hour), 1, 0); err != nil {
-		t.Fatal(err)
-	}
-	ok(t, "disband", alice.Group(id).Disband(patient(t)))
-	for _, d := range []*device{alice, alice2, bob} {
-		d.in(t, id, "the end", status(client.GroupDisbanded))
-		d.keyless(t, id)
-	}
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, alice2 := twoDevices(t, cluster, "Alice")
+		bob, _ := create(t, cluster, "Bob")
+		approve(t, alice, bob)
+		id := alice.group(t, "walkers").ID
+		alice2.in(t, id, "the group", status(client.GroupJoined))
+		alice.let(t, id, bob)
+		if _, err := alice.Group(id).CreateLink(patient(t), time.Now().Add(time.Hour), 1, 0); err != nil {
+			t.Fatal(err)
+		}
+		ok(t, "disband", alice.Group(id).Disband(patient(t)))
+		for _, d := range []*device{alice, alice2, bob} {
+			d.in(t, id, "the end", status(client.GroupDisbanded))
+			d.keyless(t, id)
+		}
+	})
 }
 
 func TestMuteAndReadMarkOfAGroupAreOnAllDevices(t *testing.T) {
 	testenv.Slow(t)
-	cluster := alone(t)
-	alice, alice2 := twoDevices(t, cluster, "Alice")
-	bob, _ := create(t, cluster, "Bob")
-	approve(t, alice, bob)
-	id := alice.group(t, "walkers").ID
-	alice2.in(t, id, "the group", status(client.GroupJoined))
-	alice.let(t, id, bob)
-	bob.say(t, id, "unread")
-	for _, d := range []*device{alice, alice2} {
-		d.message(t, "unread")
-	}
-	ok(t, "mute", alice.Conversation(id).Mute(patient(t), time.Now().Add(time.Hour)))
-	if _, err := alice.Conversation(id).MarkRead(patient(t)); err != nil {
-		t.Fatal(err)
-	}
-	alice2.next(t, "mute and mark", func(client.Event) bool {
-		all, err := alice2.Conversations(t.Context())
-		ok(t, "conversations", err)
-		for _, c := range all {
-			if c.ID == id.String() {
-				return !c.MutedUntil.IsZero() && c.Unread == 0
-			}
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, alice2 := twoDevices(t, cluster, "Alice")
+		bob, _ := create(t, cluster, "Bob")
+		approve(t, alice, bob)
+		id := alice.group(t, "walkers").ID
+		alice2.in(t, id, "the group", status(client.GroupJoined))
+		alice.let(t, id, bob)
+		bob.say(t, id, "unread")
+		for _, d := range []*device{alice, alice2} {
+			d.message(t, "unread")
 		}
-		return false
+		ok(t, "mute", alice.Conversation(id).Mute(patient(t), time.Now().Add(time.Hour)))
+		if _, err := alice.Conversation(id).MarkRead(patient(t)); err != nil {
+			t.Fatal(err)
+		}
+		alice2.next(t, "mute and mark", func(client.Event) bool {
+			all, err := alice2.Conversations(t.Context())
+			ok(t, "conversations", err)
+			for _, c := range all {
+				if c.ID == id.String() {
+					return !c.MutedUntil.IsZero() && c.Unread == 0
+				}
+			}
+			return false
+		})
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // stage is a profile on disk for processes to die in: Alice, who has a second device and knows Bob, with mail
@@ -226,6 +227,8 @@ func (st *stage) check(t *testing.T, dir string, s *swarm, acknowledged map[stri
 // TestDeathAtEveryWriteOfTheStoreLosesNothing lets a process die at each write to its database and its
 // secrets, one run for each.
 func TestDeathAtEveryWriteOfTheStoreLosesNothing(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	st := setStage(t)
 	// A process waits more than it works, so several of them live and die at a time.
 	stride, batch := 1, 16
@@ -285,6 +288,7 @@ func (st *stage) dieAt(t *testing.T, n int) (alive bool) {
 // TestLossesAndDoublesAreNoticed is the control: a disk that forgot what was acknowledged, and a message
 // sealed twice.
 func TestLossesAndDoublesAreNoticed(t *testing.T) {
+	testenv.Long(t)
 	st := setStage(t)
 	dir, s := copyDir(t, st.dir), st.swarm()
 	c, err := st.open(dir, s)

@@ -43,38 +43,39 @@ func (d *device) settled(t testing.TB) {
 
 // TestMailLivesAsLongAsItIsOfUse looks at what lies in an inbox whose owner is away.
 func TestMailLivesAsLongAsItIsOfUse(t *testing.T) {
-	cluster := alone(t).(mailboxes)
-	alice, _ := create(t, cluster, "Alice")
-	bob, _ := create(t, cluster, "Bob")
-	befriend(t, alice, bob)
-	alice.stop()
-	box := cluster.inboxOf(t, alice.id())
-	newest := func() (e envelope.Envelope) {
-		for _, e = range cluster.Held(box, envelope.Inbox) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, _ := create(t, cluster, "Bob")
+		befriend(t, alice, bob)
+		alice.stop()
+		box := cluster.inboxOf(t, alice.id())
+		newest := func() (e envelope.Envelope) {
+			for _, e = range cluster.Held(box, envelope.Inbox) {
+			}
+			return e
 		}
-		return e
-	}
-	lives := func(what string, want time.Duration, send func()) {
-		t.Helper()
-		before := newest().Seq
-		send()
-		if err := bob.Idle(patient(t)); err != nil {
-			t.Fatal(err)
+		lives := func(what string, want time.Duration, send func()) {
+			t.Helper()
+			before := newest().Seq
+			send()
+			if err := bob.Idle(patient(t)); err != nil {
+				t.Fatal(err)
+			}
+			if e := newest(); e.Seq == before || e.Expiry.Sub(e.StoredAt) != want {
+				t.Errorf("%s: got a life of %d ms, want %s", what, e.Expiry-e.StoredAt, want)
+			}
 		}
-		if e := newest(); e.Seq == before || e.Expiry.Sub(e.StoredAt) != want {
-			t.Errorf("%s: got a life of %d ms, want %s", what, e.Expiry-e.StoredAt, want)
-		}
-	}
-	lives("a message", 14*24*time.Hour, func() { bob.send(t, alice.id(), "when you are back") })
-	lives("that somebody types", time.Minute, func() {
-		if err := bob.Conversation(alice.id()).Typing(patient(t)); err != nil {
-			t.Fatal(err)
-		}
-	})
-	lives("a message that disappears", time.Hour+time.Minute, func() {
-		if _, err := bob.Send(patient(t), alice.id(), client.Outgoing{Text: "for an hour",
-			Expire: &client.Timer{After: time.Hour}}); err != nil {
-			t.Fatal(err)
-		}
+		lives("a message", 14*24*time.Hour, func() { bob.send(t, alice.id(), "when you are back") })
+		lives("that somebody types", time.Minute, func() {
+			if err := bob.Conversation(alice.id()).Typing(patient(t)); err != nil {
+				t.Fatal(err)
+			}
+		})
+		lives("a message that disappears", time.Hour+time.Minute, func() {
+			if _, err := bob.Send(patient(t), alice.id(), client.Outgoing{Text: "for an hour",
+				Expire: &client.Timer{After: time.Hour}}); err != nil {
+				t.Fatal(err)
+			}
+		})
 	})
 }

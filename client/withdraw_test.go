@@ -106,19 +106,20 @@ func TestWhatAnotherDeviceClearedDoesNotLeave(t *testing.T) {
 
 // TestDeletedWhileItLeaves deletes a message when the nodes have it and the device does not know.
 func TestDeletedWhileItLeaves(t *testing.T) {
-	cluster := alone(t)
-	bob, _ := create(t, cluster, "Bob")
-	net := &tapped{}
-	alice := createTapped(t, cluster, "Alice", net)
-	stored := make(chan struct{}, 1)
-	net.tap(lose(stored))
-	sent := alice.send(t, bob.id(), "too late")
-	<-stored
-	_, err := alice.Message(client.Ref{Author: alice.id(), ID: sent.ID}).Delete(patient(t))
-	must(t, err)
-	net.tap(nil)
-	bob.message(t, "too late")
-	bob.until(t, "deletion", func() bool { got, ok := bob.only(t, sent.ID); return ok && got.Deleted })
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		bob, _ := create(t, cluster, "Bob")
+		net := &tapped{}
+		alice := createTapped(t, cluster, "Alice", net)
+		stored := make(chan struct{}, 1)
+		net.tap(lose(stored))
+		sent := alice.send(t, bob.id(), "too late")
+		<-stored
+		_, err := alice.Message(client.Ref{Author: alice.id(), ID: sent.ID}).Delete(patient(t))
+		must(t, err)
+		net.tap(nil)
+		bob.message(t, "too late")
+		bob.until(t, "deletion", func() bool { got, ok := bob.only(t, sent.ID); return ok && got.Deleted })
+	})
 }
 
 // lose takes the answer to the store of each message away, after telling stored.

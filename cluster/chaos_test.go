@@ -26,7 +26,7 @@ type stored struct {
 // everything once and in order, and sequence numbers respect real time: what was acknowledged before another
 // store began lies before it.
 func TestHistoryUnderFaultsIsLinear(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 5, 5)
 	stable := c.nodes[:2] // these serve the clients; any node may lead

@@ -35,98 +35,103 @@ func harm(t *testing.T, path string) {
 func TestCheckOfADiskFindsAndHealsDamage(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 3, 3)
-	m := newMailbox("alice")
-	m.genesis(t, c.nodes[0].node)
-	seqs := make(map[int]envelope.Seq)
-	for i := range 20 {
-		seqs[i] = m.send(t, c.nodes[0].node, i)
-	}
-	hurt := c.nodes[2]
-	if err := hurt.leave(); err != nil { // which writes down what waits
-		t.Fatal(err)
-	}
-	d, _ := c.nodes[0].node.Directory()
-	w, _ := d.SwarmOf(m.id)
-	mail := filepath.Join("swarms", w.ID.String(), "mail")
-	file := filepath.Join(hurt.cfg.Dir, mail, "mailboxes.db")
-	check := func(f func(tell func(Checked)) error, damaged string) {
-		t.Helper()
-		parts := 0
-		err := f(func(c Checked) {
-			if c.Done {
-				parts++
-			}
-			if (c.Damage != "") != (c.Part == damaged) {
-				t.Errorf("part %s: got damage %q, want it in %q", c.Part, c.Damage, damaged)
-			}
-		})
-		if err != nil || parts < 5 {
-			t.Errorf("got %d parts (%v), want a log and snapshots for each replica, and mailboxes", parts, err)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		m := newMailbox("alice")
+		m.genesis(t, c.nodes[0].node)
+		seqs := make(map[int]envelope.Seq)
+		for i := range 20 {
+			seqs[i] = m.send(t, c.nodes[0].node, i)
 		}
-	}
-	stopped := func(tell func(Checked)) error { return CheckDir(t.Context(), hurt.cfg.Dir, tell) }
-	running := func(tell func(Checked)) error { return hurt.node.CheckDisk(t.Context(), tell) }
-	check(stopped, "")
-	sound, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	harm(t, file)
-	check(stopped, mail)
-	if err := os.WriteFile(file, sound, 0o600); err != nil {
-		t.Fatal(err)
-	}
+		hurt := c.nodes[2]
+		if err := hurt.leave(); err != nil { // which writes down what waits
+			t.Fatal(err)
+		}
+		d, _ := c.nodes[0].node.Directory()
+		w, _ := d.SwarmOf(m.id)
+		mail := filepath.Join("swarms", w.ID.String(), "mail")
+		file := filepath.Join(hurt.cfg.Dir, mail, "mailboxes.db")
+		check := func(f func(tell func(Checked)) error, damaged string) {
+			t.Helper()
+			parts := 0
+			err := f(func(c Checked) {
+				if c.Done {
+					parts++
+				}
+				if (c.Damage != "") != (c.Part == damaged) {
+					t.Errorf("part %s: got damage %q, want it in %q", c.Part, c.Damage, damaged)
+				}
+			})
+			if err != nil || parts < 5 {
+				t.Errorf("got %d parts (%v), want a log and snapshots for each replica, and mailboxes", parts,
+					err)
+			}
+		}
+		stopped := func(tell func(Checked)) error { return CheckDir(t.Context(), hurt.cfg.Dir, tell) }
+		running := func(tell func(Checked)) error { return hurt.node.CheckDisk(t.Context(), tell) }
+		check(stopped, "")
+		sound, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		harm(t, file)
+		check(stopped, mail)
+		if err := os.WriteFile(file, sound, 0o600); err != nil {
+			t.Fatal(err)
+		}
 
-	hurt.start()
-	c.waitReady()
-	check(running, "")
-	harm(t, file)
-	check(running, mail)
-	c.waitReady()
-	checkAll(t, m.fetch(t, hurt.node, seqs[19]), seqs)
+		hurt.start()
+		c.waitReady()
+		check(running, "")
+		harm(t, file)
+		check(running, mail)
+		c.waitReady()
+		checkAll(t, m.fetch(t, hurt.node, seqs[19]), seqs)
+	})
 }
 
 func TestDiskIsCheckedOnceAWeek(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 1, 1)
-	n := c.nodes[0]
-	path := filepath.Join(n.cfg.Dir, checksFile)
-	read := func() (last map[string]time.Time) {
-		b, err := os.ReadFile(path)
-		if err != nil || json.Unmarshal(b, &last) != nil {
-			return nil
-		}
-		return last
-	}
-	for len(read()) < 5 && t.Context().Err() == nil {
-		time.Sleep(10 * time.Millisecond)
-	}
-	n.crash()
-	due, recent := read(), time.Now().Add(-time.Hour).Truncate(time.Second)
-	for part := range due {
-		if due[part] = recent; strings.HasSuffix(part, "mail") {
-			due[part] = recent.Add(-checkEvery)
-		}
-	}
-	b, err := json.Marshal(due)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n.start()
-	c.waitReady()
-	for again := 0; again == 0 && t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) {
-		for part, at := range read() {
-			if at.Equal(due[part]) {
-				continue
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1)
+		n := c.nodes[0]
+		path := filepath.Join(n.cfg.Dir, checksFile)
+		read := func() (last map[string]time.Time) {
+			b, err := os.ReadFile(path)
+			if err != nil || json.Unmarshal(b, &last) != nil {
+				return nil
 			}
-			if again++; !strings.HasSuffix(part, "mail") {
-				t.Errorf("%s was read again after an hour", part)
+			return last
+		}
+		for len(read()) < 5 && t.Context().Err() == nil {
+			time.Sleep(10 * time.Millisecond)
+		}
+		n.crash()
+		due, recent := read(), time.Now().Add(-time.Hour).Truncate(time.Second)
+		for part := range due {
+			if due[part] = recent; strings.HasSuffix(part, "mail") {
+				due[part] = recent.Add(-checkEvery)
 			}
 		}
-	}
+		b, err := json.Marshal(due)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n.start()
+		c.waitReady()
+		for again := 0; again == 0 && t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) {
+			for part, at := range read() {
+				if at.Equal(due[part]) {
+					continue
+				}
+				if again++; !strings.HasSuffix(part, "mail") {
+					t.Errorf("%s was read again after an hour", part)
+				}
+			}
+		}
+	})
 }

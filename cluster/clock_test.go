@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -10,8 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/memnet"
-	"github.com/starling-swarm/starling/internal/netfault"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -19,17 +17,9 @@ import (
 // are how far ahead theirs are from the start; none: they are right.
 func inFakeTime(t *testing.T, clocks []time.Duration, play func(t *testing.T, c *testCluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // libraries let connections run out
-		network := memnet.New(1)
-		var gossips []string
-		for i := range 3 {
-			gossips = append(gossips, net.JoinHostPort(network.Host(fmt.Sprint(i)).IP(), "2"))
-		}
+	testenv.Bubble(t, func(t *testing.T) {
 		c := prepareCluster(t, 3, 3, func(i int, cfg *Config) {
-			host := network.Host(fmt.Sprint(i))
-			cfg.Faults, cfg.PeerAddr = netfault.Over(host), net.JoinHostPort(host.IP(), "1")
-			cfg.GossipBind, cfg.Join, cfg.Swarms = gossips[i], gossips, 1
+			cfg.Swarms = 1
 			if clocks != nil {
 				cfg.Faults.SetClock(clocks[i])
 			}

@@ -61,7 +61,7 @@ func (l *liveSwarm) subscribe(ctx context.Context, m ident.MailboxID, subscribe 
 }
 
 func TestMailboxConformance(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 3, 3)
 	storetest.Run(t, func(*testing.T) storetest.Harness {

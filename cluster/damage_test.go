@@ -89,17 +89,19 @@ func TestReplicasThatAreGoneAreRebuilt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newDamagedCluster(t)
-			for _, g := range gone {
-				if err := os.RemoveAll(filepath.Join(c.hurt.cfg.Dir, g)); err != nil {
+			testenv.Bubble(t, func(t *testing.T) {
+				c := newDamagedCluster(t)
+				for _, g := range gone {
+					if err := os.RemoveAll(filepath.Join(c.hurt.cfg.Dir, g)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				// as the process leaves it that claimed the directory
+				if err := os.WriteFile(filepath.Join(c.hurt.cfg.Dir, "node.json"), nil, 0o600); err != nil {
 					t.Fatal(err)
 				}
-			}
-			// as the process leaves it that claimed the directory
-			if err := os.WriteFile(filepath.Join(c.hurt.cfg.Dir, "node.json"), nil, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			c.heal(t)
+				c.heal(t)
+			})
 		})
 	}
 }
@@ -120,16 +122,18 @@ func TestDamagedStoresAreMadeAnew(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newDamagedCluster(t)
-			path := filepath.Join(c.hurt.cfg.Dir, "swarms", "1", "mail", "mailboxes.db")
-			b, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(path, harm(b), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			c.heal(t)
+			testenv.Bubble(t, func(t *testing.T) {
+				c := newDamagedCluster(t)
+				path := filepath.Join(c.hurt.cfg.Dir, "swarms", "1", "mail", "mailboxes.db")
+				b, err := os.ReadFile(path)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := os.WriteFile(path, harm(b), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				c.heal(t)
+			})
 		})
 	}
 }
@@ -137,13 +141,15 @@ func TestDamagedStoresAreMadeAnew(t *testing.T) {
 func TestStatusNamesAReplicaThatIsRebuilt(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := newDamagedCluster(t)
-	if err := os.RemoveAll(filepath.Join(c.hurt.cfg.Dir, "swarms", "2")); err != nil {
-		t.Fatal(err)
-	}
-	c.nodes[1].crash() // so that nobody can take the replica in
-	c.hurt.start()
-	c.waitForProblem(t, c.nodes[0].node, "swarm 2: its replica here was damaged")
+	testenv.Bubble(t, func(t *testing.T) {
+		c := newDamagedCluster(t)
+		if err := os.RemoveAll(filepath.Join(c.hurt.cfg.Dir, "swarms", "2")); err != nil {
+			t.Fatal(err)
+		}
+		c.nodes[1].crash() // so that nobody can take the replica in
+		c.hurt.start()
+		c.waitForProblem(t, c.nodes[0].node, "swarm 2: its replica here was damaged")
+	})
 }
 
 // One flipped bit anywhere in a stopped follower's log loses nothing, also when that follower leads next.
@@ -153,31 +159,34 @@ func TestFlippedBitsInALogLoseNothing(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			c := newDamagedCluster(t)
-			random := rand.New(rand.NewPCG(seed, 0))
-			for swarm := 1; swarm <= 3; swarm++ {
-				files, err := filepath.Glob(filepath.Join(c.hurt.cfg.Dir, "swarms", fmt.Sprint(swarm), "raft", "log", "*"))
-				if err != nil || len(files) == 0 {
-					t.Fatalf("got log files %v, %v", files, err)
+			testenv.Bubble(t, func(t *testing.T) {
+				c := newDamagedCluster(t)
+				random := rand.New(rand.NewPCG(seed, 0))
+				for swarm := 1; swarm <= 3; swarm++ {
+					files, err := filepath.Glob(filepath.Join(c.hurt.cfg.Dir, "swarms", fmt.Sprint(swarm),
+						"raft", "log", "*"))
+					if err != nil || len(files) == 0 {
+						t.Fatalf("got log files %v, %v", files, err)
+					}
+					path := files[random.IntN(len(files))]
+					b, err := os.ReadFile(path)
+					if err != nil {
+						t.Fatal(err)
+					}
+					b[random.IntN(max(1, len(bytes.TrimRight(b, "\x00"))))] ^= 1 << random.IntN(8)
+					if err := os.WriteFile(path, b, 0o600); err != nil {
+						t.Fatal(err)
+					}
 				}
-				path := files[random.IntN(len(files))]
-				b, err := os.ReadFile(path)
-				if err != nil {
-					t.Fatal(err)
+				c.heal(t)
+				for id := ident.SwarmID(1); id <= 3; id++ {
+					c.lead(t, id)
+					m := c.boxes[id]
+					seq := m.sendUntilDone(t, c.hurt.node, damagedMessages+1)
+					checkAll(t, m.fetch(t, c.nodes[0].node, seq), c.seqs[id])
+					c.sameState(t, id)
 				}
-				b[random.IntN(max(1, len(bytes.TrimRight(b, "\x00"))))] ^= 1 << random.IntN(8)
-				if err := os.WriteFile(path, b, 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-			c.heal(t)
-			for id := ident.SwarmID(1); id <= 3; id++ {
-				c.lead(t, id)
-				m := c.boxes[id]
-				seq := m.sendUntilDone(t, c.hurt.node, damagedMessages+1)
-				checkAll(t, m.fetch(t, c.nodes[0].node, seq), c.seqs[id])
-				c.sameState(t, id)
-			}
+			})
 		})
 	}
 }
@@ -225,25 +234,27 @@ func (c *damagedCluster) lead(t *testing.T, id ident.SwarmID) {
 func TestReplicaWithAnotherStateIsRebuilt(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := newDamagedCluster(t)
-	s, err := mailstore.Open(filepath.Join(c.hurt.cfg.Dir, "swarms", "1", "mail"), mailstore.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	index, term := s.Applied()
-	for i := range uint64(12) { // it leaves out what these entries say
-		s.ApplyBatch([]mailstore.Batch{{Index: index + 1 + i, Term: max(term, 1)}})
-	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	c.hurt.start()
-	for rebuilt := false; !rebuilt; wait(t.Context(), nil, 10*time.Millisecond) {
-		k, _ := c.hurt.node.marks.get(1)
-		rebuilt = k.times > 0
-	}
-	c.hurt.crash()
-	c.heal(t)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := newDamagedCluster(t)
+		s, err := mailstore.Open(filepath.Join(c.hurt.cfg.Dir, "swarms", "1", "mail"), mailstore.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		index, term := s.Applied()
+		for i := range uint64(12) { // it leaves out what these entries say
+			s.ApplyBatch([]mailstore.Batch{{Index: index + 1 + i, Term: max(term, 1)}})
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		c.hurt.start()
+		for rebuilt := false; !rebuilt; wait(t.Context(), nil, 10*time.Millisecond) {
+			k, _ := c.hurt.node.marks.get(1)
+			rebuilt = k.times > 0
+		}
+		c.hurt.crash()
+		c.heal(t)
+	})
 }
 
 // With most replicas of a swarm lost nothing is made from nothing: the cluster says so, and goes on from the
@@ -259,42 +270,44 @@ func TestOperatorAcceptsTheLastCopy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newDamagedCluster(t)
-			last := c.nodes[0]
-			for _, n := range c.nodes {
-				n.crash()
-				if n != last {
-					if err := os.RemoveAll(filepath.Join(n.cfg.Dir, "swarms", "1")); err != nil {
-						t.Fatal(err)
+			testenv.Bubble(t, func(t *testing.T) {
+				c := newDamagedCluster(t)
+				last := c.nodes[0]
+				for _, n := range c.nodes {
+					n.crash()
+					if n != last {
+						if err := os.RemoveAll(filepath.Join(n.cfg.Dir, "swarms", "1")); err != nil {
+							t.Fatal(err)
+						}
 					}
 				}
-			}
-			if err := harm(last.cfg.Dir); err != nil {
-				t.Fatal(err)
-			}
-			for _, n := range c.nodes {
-				n.start()
-			}
-			c.waitForProblem(t, last.node, "swarm 1 takes no stores: most of its replicas")
-			m, seqs := c.boxes[1], c.seqs[1]
-			copied, err := last.node.AcceptCopy(t.Context(), 1, true)
-			if err != nil || copied.Aside != (name == "damaged") || len(copied.Others) != 2 {
-				t.Fatalf("dry run: got %+v, %v", copied, err)
-			}
-			if _, err := last.node.AcceptCopy(t.Context(), 1, false); err != nil {
-				t.Fatal(err)
-			}
-			c.waitReady()
-			for _, n := range c.nodes {
-				waitVoters(t, last.node, n.node)
-			}
-			seq := m.sendUntilDone(t, c.nodes[1].node, damagedMessages)
-			for _, n := range c.nodes {
-				checkAll(t, m.fetch(t, n.node, seq), seqs)
-			}
-			if _, err := last.node.AcceptCopy(t.Context(), 1, false); !errors.Is(err, fault.Denied) {
-				t.Errorf("swarm that has a leader: got %v, want denied", err)
-			}
+				if err := harm(last.cfg.Dir); err != nil {
+					t.Fatal(err)
+				}
+				for _, n := range c.nodes {
+					n.start()
+				}
+				c.waitForProblem(t, last.node, "swarm 1 takes no stores: most of its replicas")
+				m, seqs := c.boxes[1], c.seqs[1]
+				copied, err := last.node.AcceptCopy(t.Context(), 1, true)
+				if err != nil || copied.Aside != (name == "damaged") || len(copied.Others) != 2 {
+					t.Fatalf("dry run: got %+v, %v", copied, err)
+				}
+				if _, err := last.node.AcceptCopy(t.Context(), 1, false); err != nil {
+					t.Fatal(err)
+				}
+				c.waitReady()
+				for _, n := range c.nodes {
+					waitVoters(t, last.node, n.node)
+				}
+				seq := m.sendUntilDone(t, c.nodes[1].node, damagedMessages)
+				for _, n := range c.nodes {
+					checkAll(t, m.fetch(t, n.node, seq), seqs)
+				}
+				if _, err := last.node.AcceptCopy(t.Context(), 1, false); !errors.Is(err, fault.Denied) {
+					t.Errorf("swarm that has a leader: got %v, want denied", err)
+				}
+			})
 		})
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -41,40 +41,42 @@ func (v *volume) fill(left uint64) { v.used.Store((984 - left) << 20) }
 func TestFullDisksRefuseStoresAndRecover(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c, volumes := startOnVolumes(t)
-	m := newMailbox("alice")
-	replicas := c.replicasOf(m)
-	first, second, third := replicas[0], replicas[1], replicas[2]
-	fill := func(n *testNode, left uint64) { volumes[slices.Index(c.nodes, n)].fill(left) }
-	m.genesis(t, third.node)
-	seqs := map[int]envelope.Seq{0: m.send(t, third.node, 0)}
+	testenv.Bubble(t, func(t *testing.T) {
+		c, volumes := startOnVolumes(t)
+		m := newMailbox("alice")
+		replicas := c.replicasOf(m)
+		first, second, third := replicas[0], replicas[1], replicas[2]
+		fill := func(n *testNode, left uint64) { volumes[slices.Index(c.nodes, n)].fill(left) }
+		m.genesis(t, third.node)
+		seqs := map[int]envelope.Seq{0: m.send(t, third.node, 0)}
 
-	fill(first, 0)
-	await(t, "another node to lead", func() bool { return c.replicasOf(m)[0] != first })
-	seqs[1] = m.sendUntilDone(t, first.node, 1)
-	if !hasProblem(t, third.node, "the disk is full, ") {
-		t.Error("status does not name the full disk")
-	}
+		fill(first, 0)
+		await(t, "another node to lead", func() bool { return c.replicasOf(m)[0] != first })
+		seqs[1] = m.sendUntilDone(t, first.node, 1)
+		if !hasProblem(t, third.node, "the disk is full, ") {
+			t.Error("status does not name the full disk")
+		}
 
-	fill(second, 0)
-	store := envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: body(2)}
-	var refused error
-	await(t, "stores to be refused", func() bool {
-		refused = m.do(t, third.node, m.own, 0, store).Err()
-		return errors.Is(refused, fault.Limited)
+		fill(second, 0)
+		store := envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: body(2)}
+		var refused error
+		await(t, "stores to be refused", func() bool {
+			refused = m.do(t, third.node, m.own, 0, store).Err()
+			return errors.Is(refused, fault.Limited)
+		})
+		if !strings.Contains(refused.Error(), "the disks of the cluster are full") {
+			t.Errorf("got %v, want the reason", refused)
+		}
+		checkAll(t, m.fetch(t, third.node, seqs[1]), seqs)
+		gone := m.do(t, third.node, m.own, 0,
+			envelope.DeleteBefore{Namespace: envelope.Inbox, Before: math.MaxInt64})
+		if err := gone.Err(); err != nil {
+			t.Errorf("delete on full disks: %v", err)
+		}
+
+		fill(first, 900)
+		await(t, "stores to go on", func() bool { return m.do(t, third.node, m.own, 0, store).Err() == nil })
 	})
-	if !strings.Contains(refused.Error(), "the disks of the cluster are full") {
-		t.Errorf("got %v, want the reason", refused)
-	}
-	checkAll(t, m.fetch(t, third.node, seqs[1]), seqs)
-	gone := m.do(t, third.node, m.own, 0,
-		envelope.DeleteBefore{Namespace: envelope.Inbox, Before: math.MaxInt64})
-	if err := gone.Err(); err != nil {
-		t.Errorf("delete on full disks: %v", err)
-	}
-
-	fill(first, 900)
-	await(t, "stores to go on", func() bool { return m.do(t, third.node, m.own, 0, store).Err() == nil })
 }
 
 // await tries until ok.
@@ -97,52 +99,60 @@ func hasProblem(t *testing.T, n *Node, text string) bool {
 func TestHungDiskLosesItsLeadership(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	var frozen sync.RWMutex // while locked, writes hang
-	gaveUp := make(chan error, 1)
-	c := prepareCluster(t, 3, 3, func(i int, cfg *Config) {
-		if i == 0 {
-			cfg.Disk = disk.Config{HangAfter: 500 * time.Millisecond, GiveUpAfter: 2 * time.Second,
-				Before: func() { defer frozen.RUnlock(); frozen.RLock() }}
-			cfg.OnHung = func(err error) { gaveUp <- err }
+	testenv.Bubble(t, func(t *testing.T) {
+		var frozen atomic.Bool // writes hang until thaw is closed
+		thaw := make(chan struct{})
+		gaveUp := make(chan error, 1)
+		c := prepareCluster(t, 3, 3, func(i int, cfg *Config) {
+			if i == 0 {
+				cfg.Disk = disk.Config{HangAfter: 500 * time.Millisecond, GiveUpAfter: 2 * time.Second,
+					Before: func() {
+						if frozen.Load() {
+							<-thaw
+						}
+					}}
+				cfg.OnHung = func(err error) { gaveUp <- err }
+			}
+		})
+		for _, n := range c.nodes {
+			n.start()
 		}
+		c.waitReady()
+		bad, good := c.nodes[0], c.nodes[1]
+		m := newMailbox("alice")
+		for i := 0; c.replicasOf(m)[0] != bad; i++ { // whose leader has the disk
+			m = newMailbox("alice" + strings.Repeat("x", i))
+		}
+		m.genesis(t, good.node)
+		seqs := map[int]envelope.Seq{0: m.send(t, good.node, 0)}
+		frozen.Store(true)
+		for i := 1; i < 10; i++ {
+			seqs[i] = m.sendUntilDone(t, good.node, i)
+		}
+		if err := bad.node.Ready(); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("ready with a hung disk: got %v, want Unavailable", err)
+		}
+		resp := m.do(t, bad.node, m.own, 0,
+			envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: body(99)})
+		if err := resp.Err(); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("store through the node: got %v, want Unavailable", err)
+		}
+		if !hasProblem(t, good.node, "disk has not answered") {
+			t.Error("status does not name the disk")
+		}
+		select {
+		case <-gaveUp:
+		case <-time.After(patience):
+			t.Error("the disk was never given up")
+		}
+		close(thaw)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if err := bad.node.WaitReady(ctx); err != nil {
+			t.Fatal(err)
+		}
+		checkAll(t, m.fetch(t, bad.node, seqs[9]), seqs)
 	})
-	for _, n := range c.nodes {
-		n.start()
-	}
-	c.waitReady()
-	bad, good := c.nodes[0], c.nodes[1]
-	m := newMailbox("alice")
-	for i := 0; c.replicasOf(m)[0] != bad; i++ { // whose leader has the disk
-		m = newMailbox("alice" + strings.Repeat("x", i))
-	}
-	m.genesis(t, good.node)
-	seqs := map[int]envelope.Seq{0: m.send(t, good.node, 0)}
-	frozen.Lock()
-	for i := 1; i < 10; i++ {
-		seqs[i] = m.sendUntilDone(t, good.node, i)
-	}
-	if err := bad.node.Ready(); !errors.Is(err, fault.Unavailable) {
-		t.Errorf("ready with a hung disk: got %v, want Unavailable", err)
-	}
-	resp := m.do(t, bad.node, m.own, 0, envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: body(99)})
-	if err := resp.Err(); !errors.Is(err, fault.Unavailable) {
-		t.Errorf("store through the node: got %v, want Unavailable", err)
-	}
-	if !hasProblem(t, good.node, "disk has not answered") {
-		t.Error("status does not name the disk")
-	}
-	select {
-	case <-gaveUp:
-	case <-time.After(patience):
-		t.Error("the disk was never given up")
-	}
-	frozen.Unlock()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := bad.node.WaitReady(ctx); err != nil {
-		t.Fatal(err)
-	}
-	checkAll(t, m.fetch(t, bad.node, seqs[9]), seqs)
 }
 
 // A process that was stopped for some seconds finds that its disk hung, and then that it leads still: nobody
@@ -150,14 +160,16 @@ func TestHungDiskLosesItsLeadership(t *testing.T) {
 func TestLeaderServesAgainAfterAShortHang(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 3, 3)
-	m := newMailbox("alice")
-	leader := c.replicasOf(m)[0].node
-	m.genesis(t, leader)
-	d, _ := leader.Directory()
-	w, _ := d.SwarmOf(m.id)
-	leader.replica(w.ID).setReign(nil) // as watchDisk does
-	m.send(t, leader, 1)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		m := newMailbox("alice")
+		leader := c.replicasOf(m)[0].node
+		m.genesis(t, leader)
+		d, _ := leader.Directory()
+		w, _ := d.SwarmOf(m.id)
+		leader.replica(w.ID).setReign(nil) // as watchDisk does
+		m.send(t, leader, 1)
+	})
 }
 
 // A disk can fill up between two looks at it, and a write find no room. The replica is opened again then, and
@@ -165,56 +177,61 @@ func TestLeaderServesAgainAfterAShortHang(t *testing.T) {
 func TestWriteWithoutRoomEndsNoNode(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 3, 3)
-	m := newMailbox("alice")
-	leader := c.replicasOf(m)[0].node
-	m.genesis(t, leader)
-	seqs := map[int]envelope.Seq{0: m.send(t, leader, 0)}
-	d, _ := leader.Directory()
-	w, _ := d.SwarmOf(m.id)
-	leader.replica(w.ID).fail(fault.Wrap(fault.Internal, "write mailboxes", syscall.ENOSPC))
-	seqs[1] = m.sendUntilDone(t, leader, 1)
-	c.waitReady()
-	checkAll(t, m.fetch(t, leader, seqs[1]), seqs)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		m := newMailbox("alice")
+		leader := c.replicasOf(m)[0].node
+		m.genesis(t, leader)
+		seqs := map[int]envelope.Seq{0: m.send(t, leader, 0)}
+		d, _ := leader.Directory()
+		w, _ := d.SwarmOf(m.id)
+		leader.replica(w.ID).fail(fault.Wrap(fault.Internal, "write mailboxes", syscall.ENOSPC))
+		seqs[1] = m.sendUntilDone(t, leader, 1)
+		c.waitReady()
+		checkAll(t, m.fetch(t, leader, seqs[1]), seqs)
+	})
 }
 
 // TestSlowDiskLosesItsLeadership: a leader that writes much slower than its followers hands over to one.
 func TestSlowDiskLosesItsLeadership(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	var slow atomic.Bool
-	c := prepareCluster(t, 3, 3, func(i int, cfg *Config) {
-		cfg.roomEvery = 100 * time.Millisecond
-		if i == 0 {
-			cfg.Disk = disk.Config{SlowFor: 2 * time.Second, Before: func() {
-				if slow.Load() {
-					time.Sleep(400 * time.Millisecond)
-				}
-			}}
+	testenv.Bubble(t, func(t *testing.T) {
+		var slow atomic.Bool
+		c := prepareCluster(t, 3, 3, func(i int, cfg *Config) {
+			cfg.roomEvery = 100 * time.Millisecond
+			if i == 0 {
+				cfg.Disk = disk.Config{SlowFor: 2 * time.Second, Before: func() {
+					if slow.Load() {
+						time.Sleep(400 * time.Millisecond)
+					}
+				}}
+			}
+		})
+		for _, n := range c.nodes {
+			n.start()
+		}
+		c.waitReady()
+		m := newMailbox("alice")
+		for i := 0; c.replicasOf(m)[0] != c.nodes[0]; i++ {
+			m = newMailbox("alice" + strings.Repeat("x", i))
+		}
+		m.genesis(t, c.nodes[1].node)
+		d, _ := c.nodes[1].node.Directory()
+		w, _ := d.SwarmOf(m.id)
+		c.network.Shape(memnet.Quality{Delay: time.Millisecond}) // a peer's time of zero counts as unknown
+		slow.Store(true)
+		for i := 0; ; i++ {
+			m.sendUntilDone(t, c.nodes[1].node, i)
+			leader, known := c.nodes[1].node.replica(w.ID).group.Leader()
+			if known && leader != c.nodes[0].node.id {
+				return
+			}
+			if i == 100 {
+				t.Fatal("the node with the slow disk still leads")
+			}
 		}
 	})
-	for _, n := range c.nodes {
-		n.start()
-	}
-	c.waitReady()
-	m := newMailbox("alice")
-	for i := 0; c.replicasOf(m)[0] != c.nodes[0]; i++ {
-		m = newMailbox("alice" + strings.Repeat("x", i))
-	}
-	m.genesis(t, c.nodes[1].node)
-	d, _ := c.nodes[1].node.Directory()
-	w, _ := d.SwarmOf(m.id)
-	slow.Store(true)
-	for i := 0; ; i++ {
-		m.sendUntilDone(t, c.nodes[1].node, i)
-		leader, known := c.nodes[1].node.replica(w.ID).group.Leader()
-		if known && leader != c.nodes[0].node.id {
-			return
-		}
-		if i == 100 {
-			t.Fatal("the node with the slow disk still leads")
-		}
-	}
 }
 
 // startOnVolumes starts three nodes, each on a volume whose free space the test decides.
@@ -236,29 +253,31 @@ func startOnVolumes(t *testing.T) (*testCluster, []volume) {
 func TestFilesLeaveRoomForMessages(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c, volumes := startOnVolumes(t)
-	m := newMailbox("alice")
-	m.genesis(t, c.nodes[0].node)
-	blob := func(size int) error {
-		return m.do(t, c.nodes[0].node, m.own, 0, envelope.Store{Namespace: envelope.Blobs, TTL: 3600,
-			Body: make([]byte, size)}).Err()
-	}
-	volumes[0].fill(30)
-	if err := blob(60_000); err != nil {
-		t.Errorf("a file with one tight disk of three: %v", err)
-	}
-	volumes[1].fill(30)
-	await(t, "files to be refused", func() bool { return errors.Is(blob(60_001), fault.Limited) })
-	if err := blob(60_001); !strings.Contains(err.Error(), "no room for more files") {
-		t.Errorf("got %v, want the reason", err)
-	}
-	if !hasProblem(t, c.nodes[1].node, "for messages, not for files") {
-		t.Error("status does not say that files are refused")
-	}
-	if err := blob(2_000); err != nil {
-		t.Errorf("what is no file: %v", err)
-	}
-	m.send(t, c.nodes[0].node, 0)
-	volumes[0].fill(900)
-	await(t, "files to be taken again", func() bool { return blob(60_001) == nil })
+	testenv.Bubble(t, func(t *testing.T) {
+		c, volumes := startOnVolumes(t)
+		m := newMailbox("alice")
+		m.genesis(t, c.nodes[0].node)
+		blob := func(size int) error {
+			return m.do(t, c.nodes[0].node, m.own, 0, envelope.Store{Namespace: envelope.Blobs, TTL: 3600,
+				Body: make([]byte, size)}).Err()
+		}
+		volumes[0].fill(30)
+		if err := blob(60_000); err != nil {
+			t.Errorf("a file with one tight disk of three: %v", err)
+		}
+		volumes[1].fill(30)
+		await(t, "files to be refused", func() bool { return errors.Is(blob(60_001), fault.Limited) })
+		if err := blob(60_001); !strings.Contains(err.Error(), "no room for more files") {
+			t.Errorf("got %v, want the reason", err)
+		}
+		if !hasProblem(t, c.nodes[1].node, "for messages, not for files") {
+			t.Error("status does not say that files are refused")
+		}
+		if err := blob(2_000); err != nil {
+			t.Errorf("what is no file: %v", err)
+		}
+		m.send(t, c.nodes[0].node, 0)
+		volumes[0].fill(900)
+		await(t, "files to be taken again", func() bool { return blob(60_001) == nil })
+	})
 }

@@ -17,7 +17,7 @@ import (
 // TestNodesOutliveDisksWithoutAByteLeft fills the real disks of two of three nodes, restarts one of them so,
 // and makes room again.
 func TestNodesOutliveDisksWithoutAByteLeft(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	small := make([]string, 2)
 	for i := range small {

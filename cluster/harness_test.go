@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -23,21 +22,25 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // patience bounds every wait of a test; nothing depends on how long things take below it.
 const patience = 5 * time.Minute
 
-// testCluster is a real cluster on loopback, in one process.
+// testCluster is a real cluster in one process: on a network in memory inside testenv.Bubble, otherwise on
+// loopback.
 type testCluster struct {
-	t      testing.TB
-	file   *directory.ClusterFile
-	secret [32]byte
-	nodes  []*testNode
+	t       testing.TB
+	file    *directory.ClusterFile
+	secret  [32]byte
+	nodes   []*testNode
+	network *memnet.Network // nil: loopback
 
 	ordering sync.Mutex
 	ordered  uint64 // serial of the last order
@@ -91,25 +94,25 @@ func prepareCluster(t testing.TB, n, signers int, change func(i int, c *Config))
 	if os.Getenv("STARLING_TEST_LOG") != "" {
 		logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
-	var gossips, peers []string
-	for range n {
-		gossips, peers = append(gossips, freePort(t)), append(peers, freePort(t))
+	if testenv.InBubble(t) {
+		c.network = memnet.New(1)
 	}
-	for i := range n {
-		tn := &testNode{c: c, gossip: gossips[i], faults: new(netfault.Switch)}
+	var gossips []string
+	for range n {
+		gossips = append(gossips, c.newNode().gossip)
+	}
+	for i, tn := range c.nodes {
 		tn.cfg = Config{
 			Identity: signingKeyOf(fmt.Sprint("node", i)), ClusterFile: c.file, Secret: private.KeyOf(
 				c.secret), BootstrapExpect: n,
-			Dir: filepath.Join(t.TempDir(), fmt.Sprint("node", i)), PeerAddr: peers[i],
+			Dir: filepath.Join(t.TempDir(), fmt.Sprint("node", i)), PeerAddr: tn.cfg.PeerAddr,
 			ClientAddrs: []string{"127.0.0.1:1"},
 			GossipBind:  gossips[i], Join: gossips, WALSegmentBytes: 1 << 20, Faults: tn.faults,
 			Logger: logger.With("n", i),
 		}
 		if change != nil {
 			change(i, &tn.cfg)
-			tn.faults = tn.cfg.Faults
 		}
-		c.nodes = append(c.nodes, tn)
 	}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
@@ -117,6 +120,20 @@ func prepareCluster(t testing.TB, n, signers int, change func(i int, c *Config))
 		}
 	})
 	return c
+}
+
+// newNode adds a node that has only its addresses and its fault switch.
+func (c *testCluster) newNode() *testNode {
+	n := &testNode{c: c}
+	if c.network == nil {
+		n.faults, n.cfg.PeerAddr, n.gossip = new(netfault.Switch), freePort(c.t), freePort(c.t)
+	} else {
+		host := c.network.Host(fmt.Sprint(len(c.nodes)))
+		n.faults = netfault.Over(host)
+		n.cfg.PeerAddr, n.gossip = net.JoinHostPort(host.IP(), "1"), net.JoinHostPort(host.IP(), "2")
+	}
+	c.nodes = append(c.nodes, n)
+	return n
 }
 
 // startCluster starts all nodes and waits until each is ready.
@@ -153,7 +170,7 @@ func (c *testCluster) waitReady() {
 // no other test's connection sits on one before its node starts.
 var nextPort atomic.Int32
 
-func init() { nextPort.Store(10_000 + rand.Int32N(20_000)) }
+func init() { nextPort.Store(10_000 + int32(testenv.PortOffset(20_000))) }
 
 // freePort returns a loopback address whose port is free for TCP and UDP.
 func freePort(t testing.TB) string {

@@ -32,7 +32,7 @@ func (n *testNode) lie(t *testing.T, group ident.SwarmID) *liar.Liar {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dialer := rpc.NewPeerDialer(id, nil)
+	dialer := rpc.NewPeerDialer(id, n.faults.Under().DialContext)
 	l := liar.New(group, nameOf(n.cfg.id()), func(ctx context.Context, to ident.NodeID) (net.Conn, error) {
 		for _, other := range n.c.nodes {
 			if other.cfg.id() == to {
@@ -92,110 +92,114 @@ func (c *testCluster) mailboxIn(t *testing.T, n *Node, id ident.SwarmID) *mailbo
 func TestFollowersRefuseALeaderThatLies(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	const year6429 = 1 << 47
-	stamp := func(at unixms.Time) statemachine.Stamp {
-		return statemachine.Stamp{Time: at, Clock: at}
-	}
-	now := func() statemachine.Stamp { return stamp(unixms.Of(time.Now())) }
-	request := func(s statemachine.Stamp, m *mailbox, key [32]byte, op envelope.Op) statemachine.Command {
-		r := &envelope.Request{Mailbox: m.id, Authority: key, Ops: []envelope.Op{op}}
-		return &statemachine.Request{Stamp: s, Ingress: statemachine.Ingress{
-			Signed: envelope.Signed{TimeMS: unixms.Of(time.Now()), Bytes: r.Encode()}}}
-	}
-	message := envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: []byte("never")}
-	commands := func(c ...statemachine.Command) []liar.Entry {
-		var encoded [][]byte
-		for _, c := range c {
-			encoded = append(encoded, statemachine.EncodeCommand(c))
+	testenv.Bubble(t, func(t *testing.T) {
+		const year6429 = 1 << 47
+		stamp := func(at unixms.Time) statemachine.Stamp {
+			return statemachine.Stamp{Time: at, Clock: at}
 		}
-		return []liar.Entry{{Data: liar.Commands(encoded...)}}
-	}
-	var bad *testNode
-	lies := []struct {
-		name, why string
-		entries   func(m *mailbox, have statemachine.Config) []liar.Entry
-	}{
-		{"a stamp of the year 6429", "ahead of this replica's clock",
-			func(m *mailbox, _ statemachine.Config) []liar.Entry {
-				return commands(request(stamp(year6429), m, [32]byte{}, message))
-			}},
-		{"a stamp of yesterday", "before the last one",
-			func(m *mailbox, _ statemachine.Config) []liar.Entry {
-				yesterday := unixms.Of(time.Now().Add(-24 * time.Hour))
-				return commands(request(stamp(yesterday), m, [32]byte{}, message))
-			}},
-		{"a leap of the swarm's clock", "past its own time",
-			func(*mailbox, statemachine.Config) []liar.Entry {
-				s := now()
-				s.Clock = year6429
-				return commands(&statemachine.Expire{Stamp: s, UpTo: year6429, Max: 1000})
-			}},
-		{"a command that does not decode", "decode command",
-			func(*mailbox, statemachine.Config) []liar.Entry {
-				return []liar.Entry{{Data: liar.Commands([]byte{1, 77})}}
-			}},
-		{"an entry that does not decode", "decode raft entry",
-			func(*mailbox, statemachine.Config) []liar.Entry { return []liar.Entry{{Data: []byte{9}}} }},
-		{"an unsigned delete", "a signature is wanted",
-			func(m *mailbox, _ statemachine.Config) []liar.Entry {
-				return commands(request(now(), m, [32]byte{}, envelope.DeleteBefore{Before: year6429}))
-			}},
-		{"a delete that the owner did not sign", "does not verify",
-			func(m *mailbox, _ statemachine.Config) []liar.Entry {
-				return commands(request(now(), m, publicOf(m.own), envelope.DeleteBefore{Before: year6429}))
-			}},
-		{"a configuration of its own", "is not what version",
-			func(_ *mailbox, have statemachine.Config) []liar.Entry {
-				have.Stamp, have.Number, have.QuotaBytes = now(), have.Number+1, 1
-				return commands(&have)
-			}},
-		{"a configuration of a directory to come", "is of directory version",
-			func(_ *mailbox, have statemachine.Config) []liar.Entry {
-				have.Stamp, have.Number, have.DirectoryVersion = now(), have.Number+1, 1<<63
-				return commands(&have)
-			}},
-		{"a group of its own", "loses its vote",
-			func(*mailbox, statemachine.Config) []liar.Entry {
-				return []liar.Entry{{Members: true, Data: liar.Members(nameOf(bad.cfg.id()))}}
-			}},
-	}
-	c := prepareCluster(t, 3, 3, func(_ int, cfg *Config) { cfg.Swarms = len(lies) })
-	for _, n := range c.nodes {
-		n.start()
-	}
-	c.waitReady()
-	bad = c.nodes[0]
-	honest := c.nodes[1:]
-	boxes := make([]*mailbox, len(lies))
-	for i := range lies {
-		boxes[i] = c.mailboxIn(t, honest[0].node, ident.SwarmID(i+1))
-		boxes[i].genesis(t, honest[0].node)
-		boxes[i].send(t, honest[0].node, 1)
-	}
-	bad.crash()
-	for i, lie := range lies {
-		l := bad.lie(t, ident.SwarmID(i+1))
-		for _, n := range honest {
-			r := n.node.replica(ident.SwarmID(i + 1))
-			if err := refused(l, n, r.group, lie.why, lie.entries(boxes[i], r.store.Config())); err != nil {
-				t.Errorf("%s: %v", lie.name, err)
+		now := func() statemachine.Stamp { return stamp(unixms.Of(time.Now())) }
+		request := func(s statemachine.Stamp, m *mailbox, key [32]byte, op envelope.Op) statemachine.Command {
+			r := &envelope.Request{Mailbox: m.id, Authority: key, Ops: []envelope.Op{op}}
+			return &statemachine.Request{Stamp: s, Ingress: statemachine.Ingress{
+				Signed: envelope.Signed{TimeMS: unixms.Of(time.Now()), Bytes: r.Encode()}}}
+		}
+		message := envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: []byte("never")}
+		commands := func(c ...statemachine.Command) []liar.Entry {
+			var encoded [][]byte
+			for _, c := range c {
+				encoded = append(encoded, statemachine.EncodeCommand(c))
 			}
+			return []liar.Entry{{Data: liar.Commands(encoded...)}}
 		}
-	}
-	var last []envelope.Seq
-	for i, m := range boxes {
-		last = append(last, m.sendUntilDone(t, honest[i%2].node, 2))
-	}
-	bad.start()
-	c.waitReady()
-	for i, m := range boxes {
+		var bad *testNode
+		lies := []struct {
+			name, why string
+			entries   func(m *mailbox, have statemachine.Config) []liar.Entry
+		}{
+			{"a stamp of the year 6429", "ahead of this replica's clock",
+				func(m *mailbox, _ statemachine.Config) []liar.Entry {
+					return commands(request(stamp(year6429), m, [32]byte{}, message))
+				}},
+			{"a stamp of yesterday", "before the last one",
+				func(m *mailbox, _ statemachine.Config) []liar.Entry {
+					yesterday := unixms.Of(time.Now().Add(-24 * time.Hour))
+					return commands(request(stamp(yesterday), m, [32]byte{}, message))
+				}},
+			{"a leap of the swarm's clock", "past its own time",
+				func(*mailbox, statemachine.Config) []liar.Entry {
+					s := now()
+					s.Clock = year6429
+					return commands(&statemachine.Expire{Stamp: s, UpTo: year6429, Max: 1000})
+				}},
+			{"a command that does not decode", "decode command",
+				func(*mailbox, statemachine.Config) []liar.Entry {
+					return []liar.Entry{{Data: liar.Commands([]byte{1, 77})}}
+				}},
+			{"an entry that does not decode", "decode raft entry",
+				func(*mailbox, statemachine.Config) []liar.Entry { return []liar.Entry{{Data: []byte{9}}} }},
+			{"an unsigned delete", "a signature is wanted",
+				func(m *mailbox, _ statemachine.Config) []liar.Entry {
+					return commands(request(now(), m, [32]byte{}, envelope.DeleteBefore{Before: year6429}))
+				}},
+			{"a delete that the owner did not sign", "does not verify",
+				func(m *mailbox, _ statemachine.Config) []liar.Entry {
+					return commands(request(now(), m, publicOf(m.own),
+						envelope.DeleteBefore{Before: year6429}))
+				}},
+			{"a configuration of its own", "is not what version",
+				func(_ *mailbox, have statemachine.Config) []liar.Entry {
+					have.Stamp, have.Number, have.QuotaBytes = now(), have.Number+1, 1
+					return commands(&have)
+				}},
+			{"a configuration of a directory to come", "is of directory version",
+				func(_ *mailbox, have statemachine.Config) []liar.Entry {
+					have.Stamp, have.Number, have.DirectoryVersion = now(), have.Number+1, 1<<63
+					return commands(&have)
+				}},
+			{"a group of its own", "loses its vote",
+				func(*mailbox, statemachine.Config) []liar.Entry {
+					return []liar.Entry{{Members: true, Data: liar.Members(nameOf(bad.cfg.id()))}}
+				}},
+		}
+		c := prepareCluster(t, 3, 3, func(_ int, cfg *Config) { cfg.Swarms = len(lies) })
 		for _, n := range c.nodes {
-			if got := m.fetch(t, n.node, last[i]); len(got) != 2 {
-				t.Errorf("%s: got %d messages from node %s, want both", lies[i].name, len(got),
-					n.node.ID().Short())
+			n.start()
+		}
+		c.waitReady()
+		bad = c.nodes[0]
+		honest := c.nodes[1:]
+		boxes := make([]*mailbox, len(lies))
+		for i := range lies {
+			boxes[i] = c.mailboxIn(t, honest[0].node, ident.SwarmID(i+1))
+			boxes[i].genesis(t, honest[0].node)
+			boxes[i].send(t, honest[0].node, 1)
+		}
+		bad.crash()
+		for i, lie := range lies {
+			l := bad.lie(t, ident.SwarmID(i+1))
+			for _, n := range honest {
+				r := n.node.replica(ident.SwarmID(i + 1))
+				if err := refused(l, n, r.group, lie.why,
+					lie.entries(boxes[i], r.store.Config())); err != nil {
+					t.Errorf("%s: %v", lie.name, err)
+				}
 			}
 		}
-	}
+		var last []envelope.Seq
+		for i, m := range boxes {
+			last = append(last, m.sendUntilDone(t, honest[i%2].node, 2))
+		}
+		bad.start()
+		c.waitReady()
+		for i, m := range boxes {
+			for _, n := range c.nodes {
+				if got := m.fetch(t, n.node, last[i]); len(got) != 2 {
+					t.Errorf("%s: got %d messages from node %s, want both", lies[i].name, len(got),
+						n.node.ID().Short())
+				}
+			}
+		}
+	})
 }
 
 // What a replica cannot judge by itself it takes if others have committed it: that entry, not another one in
@@ -203,22 +207,25 @@ func TestFollowersRefuseALeaderThatLies(t *testing.T) {
 func TestOthersVouchForTheEntryItself(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 3, 3)
-	var replicas []ident.NodeID
-	for _, n := range c.nodes {
-		replicas = append(replicas, n.node.ID())
-	}
-	asks, other := c.nodes[2].node, c.nodes[1].node.replica(1).group
-	index := other.Stats().CommitIndex
-	digest := other.EntryDigest(index)
-	offer := consensus.Offer{Leader: replicas[0], Index: index, Digest: func() [32]byte { return *digest }}
-	if err := asks.committedElsewhere(1, replicas, offer); err != nil {
-		t.Errorf("the entry that others have: %v", err)
-	}
-	offer.Digest = func() [32]byte { return [32]byte{1} }
-	if err := asks.committedElsewhere(1, replicas, offer); !errors.Is(err, fault.Unavailable) {
-		t.Errorf("another entry in its place: got %v, want unavailable", err)
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		var replicas []ident.NodeID
+		for _, n := range c.nodes {
+			replicas = append(replicas, n.node.ID())
+		}
+		asks, other := c.nodes[2].node, c.nodes[1].node.replica(1).group
+		index := other.Stats().CommitIndex
+		digest := other.EntryDigest(index)
+		offer := consensus.Offer{Leader: replicas[0], Index: index,
+			Digest: func() [32]byte { return *digest }}
+		if err := asks.committedElsewhere(1, replicas, offer); err != nil {
+			t.Errorf("the entry that others have: %v", err)
+		}
+		offer.Digest = func() [32]byte { return [32]byte{1} }
+		if err := asks.committedElsewhere(1, replicas, offer); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("another entry in its place: got %v, want unavailable", err)
+		}
+	})
 }
 
 // A replica that is far behind takes a snapshot from its leader only if another replica has the same. Until
@@ -226,91 +233,95 @@ func TestOthersVouchForTheEntryItself(t *testing.T) {
 func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := prepareCluster(t, 3, 3, func(_ int, cfg *Config) { cfg.Swarms, cfg.retainBytes = 1, 1 })
-	for _, n := range c.nodes {
-		n.start()
-	}
-	c.waitReady()
-	m := newMailbox("alice")
-	replicas := c.replicasOf(m)
-	bad, honest, behind := replicas[0], replicas[1], replicas[2]
-	m.genesis(t, bad.node)
-	m.send(t, bad.node, 0)
-	behind.crash()
-	seqs := make(map[int]envelope.Seq)
-	for i := 1; i <= 10; i++ { // more than logs keep
-		resp := m.do(t, bad.node, m.own, 0, envelope.Store{Namespace: envelope.Inbox, TTL: 3600,
-			Body: append(body(i), make([]byte, 50_000)...)})
-		if err := resp.Err(); err != nil {
+	testenv.Bubble(t, func(t *testing.T) {
+		c := prepareCluster(t, 3, 3, func(_ int, cfg *Config) { cfg.Swarms, cfg.retainBytes = 1, 1 })
+		for _, n := range c.nodes {
+			n.start()
+		}
+		c.waitReady()
+		m := newMailbox("alice")
+		replicas := c.replicasOf(m)
+		bad, honest, behind := replicas[0], replicas[1], replicas[2]
+		m.genesis(t, bad.node)
+		m.send(t, bad.node, 0)
+		behind.crash()
+		seqs := make(map[int]envelope.Seq)
+		for i := 1; i <= 10; i++ { // more than logs keep
+			resp := m.do(t, bad.node, m.own, 0, envelope.Store{Namespace: envelope.Inbox, TTL: 3600,
+				Body: append(body(i), make([]byte, 50_000)...)})
+			if err := resp.Err(); err != nil {
+				t.Fatal(err)
+			}
+			seqs[i] = resp.Results[0].Seq
+		}
+		if err := bad.node.replica(1).group.TakeSnapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		seqs[i] = resp.Results[0].Seq
-	}
-	if err := bad.node.replica(1).group.TakeSnapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	sum := bad.node.replica(1).group.Snapshot()
-	for honest.node.replica(1).group.Snapshot() != sum {
-		wait(t.Context(), nil, 10*time.Millisecond)
-	}
-	bad.crash()
-	behind.start()
-	for behind.node.replica(1) == nil {
-		wait(t.Context(), nil, 10*time.Millisecond)
-	}
+		sum := bad.node.replica(1).group.Snapshot()
+		for honest.node.replica(1).group.Snapshot() != sum {
+			wait(t.Context(), nil, 10*time.Millisecond)
+		}
+		bad.crash()
+		behind.start()
+		for behind.node.replica(1) == nil {
+			wait(t.Context(), nil, 10*time.Millisecond)
+		}
 
-	thief := keyOf("thief")
-	r := behind.node.replica(1)
-	term := honest.node.replica(1).group.Stats().Term + laterTerms
-	ok, err := bad.lie(t, 1).Install(nameOf(behind.node.ID()), term,
-		sum.Index, sum.Term, liar.Members(nameOf(c.nodes[0].cfg.id()), nameOf(c.nodes[1].cfg.id()),
-			nameOf(c.nodes[2].cfg.id())), bad.forge(t, publicOf(m.own), publicOf(thief)))
-	if ok || err == nil || !strings.Contains(err.Error(), "as other replicas have it") {
-		t.Errorf("snapshot with another authority: got installed %v, %v, want it refused", ok, err)
-	}
-	if applied, _ := r.store.Applied(); applied >= sum.Index {
-		t.Errorf("replica is at entry %d, want it to stay behind %d", applied, sum.Index)
-	}
-
-	bad.start()
-	c.waitReady()
-	seqs[11] = m.sendUntilDone(t, honest.node, 11)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	for ctx.Err() == nil {
+		thief := keyOf("thief")
+		r := behind.node.replica(1)
+		term := honest.node.replica(1).group.Stats().Term + laterTerms
+		ok, err := bad.lie(t, 1).Install(nameOf(behind.node.ID()), term,
+			sum.Index, sum.Term, liar.Members(nameOf(c.nodes[0].cfg.id()), nameOf(c.nodes[1].cfg.id()),
+				nameOf(c.nodes[2].cfg.id())), bad.forge(t, publicOf(m.own), publicOf(thief)))
+		if ok || err == nil || !strings.Contains(err.Error(), "as other replicas have it") {
+			t.Errorf("snapshot with another authority: got installed %v, %v, want it refused", ok, err)
+		}
 		if applied, _ := r.store.Applied(); applied >= sum.Index {
-			break
+			t.Errorf("replica is at entry %d, want it to stay behind %d", applied, sum.Index)
 		}
-		wait(ctx, nil, 10*time.Millisecond)
-	}
-	for _, n := range c.nodes {
-		checkAll(t, m.fetch(t, n.node, seqs[11]), seqs)
-		if box, err := n.node.replica(1).store.Mailbox(m.id); err != nil || box.Authority != publicOf(m.own) {
-			t.Errorf("node %s: got authority %x, %v, want the owner's", n.node.ID().Short(), box.Authority[:4], err)
-		}
-	}
 
-	// However each of them came to its state, it is the same to the last byte.
-	sum = consensus.Sum{}
-	for sum.Index == 0 {
-		for _, n := range c.nodes {
-			if g := n.node.replica(1).group; g.TakeSnapshot(ctx) == nil {
-				sum = g.Snapshot()
+		bad.start()
+		c.waitReady()
+		seqs[11] = m.sendUntilDone(t, honest.node, 11)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		for ctx.Err() == nil {
+			if applied, _ := r.store.Applied(); applied >= sum.Index {
+				break
 			}
-		}
-		if ctx.Err() != nil {
-			t.Fatal("no replica takes a snapshot")
-		}
-	}
-	for _, n := range c.nodes {
-		got := n.node.replica(1).group.Snapshot()
-		for ; got.Index < sum.Index && ctx.Err() == nil; got = n.node.replica(1).group.Snapshot() {
 			wait(ctx, nil, 10*time.Millisecond)
 		}
-		if got != sum {
-			t.Errorf("node %s: got snapshot %+v, want %+v", n.node.ID().Short(), got, sum)
+		for _, n := range c.nodes {
+			checkAll(t, m.fetch(t, n.node, seqs[11]), seqs)
+			if box, err := n.node.replica(1).store.Mailbox(m.id); err != nil ||
+				box.Authority != publicOf(m.own) {
+				t.Errorf("node %s: got authority %x, %v, want the owner's", n.node.ID().Short(),
+					box.Authority[:4], err)
+			}
 		}
-	}
+
+		// However each of them came to its state, it is the same to the last byte.
+		sum = consensus.Sum{}
+		for sum.Index == 0 {
+			for _, n := range c.nodes {
+				if g := n.node.replica(1).group; g.TakeSnapshot(ctx) == nil {
+					sum = g.Snapshot()
+				}
+			}
+			if ctx.Err() != nil {
+				t.Fatal("no replica takes a snapshot")
+			}
+		}
+		for _, n := range c.nodes {
+			got := n.node.replica(1).group.Snapshot()
+			for ; got.Index < sum.Index && ctx.Err() == nil; got = n.node.replica(1).group.Snapshot() {
+				wait(ctx, nil, 10*time.Millisecond)
+			}
+			if got != sum {
+				t.Errorf("node %s: got snapshot %+v, want %+v", n.node.ID().Short(), got, sum)
+			}
+		}
+	})
 }
 
 // forge returns the state in the newest snapshot that a node has of swarm 1, with one key in place of
@@ -339,39 +350,42 @@ func (n *testNode) forge(t *testing.T, key, other [32]byte) []byte {
 func TestDirectoryLeaderAloneChangesNothing(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := prepareCluster(t, 3, 3, nil)
-	bad, honest := c.nodes[0], c.nodes[1:]
-	lie := func(n *testNode, command []byte, why string) {
-		t.Helper()
-		err := refused(bad.lie(t, ident.DirectoryGroup), n, n.node.dirGroup.Load().group, why,
-			[]liar.Entry{{Data: liar.Commands(command)}})
-		if err != nil {
-			t.Errorf("command %x: %v", command, err)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := prepareCluster(t, 3, 3, nil)
+		bad, honest := c.nodes[0], c.nodes[1:]
+		lie := func(n *testNode, command []byte, why string) {
+			t.Helper()
+			err := refused(bad.lie(t, ident.DirectoryGroup), n, n.node.dirGroup.Load().group, why,
+				[]liar.Entry{{Data: liar.Commands(command)}})
+			if err != nil {
+				t.Errorf("command %x: %v", command, err)
+			}
 		}
-	}
 
-	honest[0].start()
-	for honest[0].node.dirGroup.Load() == nil {
-		wait(t.Context(), nil, 10*time.Millisecond)
-	}
-	small := *honest[0].node.dirGroup.Load().foundation(unixms.Of(time.Now()))
-	small.Params.QuotaBytes = 1
-	lie(honest[0], dirstate.Encode(&small), "configuration is not this node's")
+		honest[0].start()
+		for honest[0].node.dirGroup.Load() == nil {
+			wait(t.Context(), nil, 10*time.Millisecond)
+		}
+		small := *honest[0].node.dirGroup.Load().foundation(unixms.Of(time.Now()))
+		small.Params.QuotaBytes = 1
+		lie(honest[0], dirstate.Encode(&small), "configuration is not this node's")
 
-	honest[1].start()
-	bad.start()
-	c.waitReady()
-	want, _ := honest[0].node.Directory()
-	bad.crash()
-	ahead := dirstate.Encode(&dirstate.Reissue{Now: unixms.Of(time.Now().Add(time.Hour))})
-	params := append([]byte{1, 5}, dirstate.Encode(&small)[2:]...) // a kind that earlier versions had
-	lie(honest[0], ahead, "ahead of this node's clock")
-	lie(honest[1], params, "is unknown")
-	bad.start()
-	c.waitReady()
-	got, _ := honest[0].node.Directory()
-	if got.Params != want.Params || want.Params.QuotaBytes != DefaultQuotaBytes ||
-		got.IssuedAt > unixms.Of(time.Now()) {
-		t.Errorf("got parameters %+v, issued at %d, want %+v, not ahead", got.Params, got.IssuedAt, want.Params)
-	}
+		honest[1].start()
+		bad.start()
+		c.waitReady()
+		want, _ := honest[0].node.Directory()
+		bad.crash()
+		ahead := dirstate.Encode(&dirstate.Reissue{Now: unixms.Of(time.Now().Add(time.Hour))})
+		params := append([]byte{1, 5}, dirstate.Encode(&small)[2:]...) // a kind that earlier versions had
+		lie(honest[0], ahead, "ahead of this node's clock")
+		lie(honest[1], params, "is unknown")
+		bad.start()
+		c.waitReady()
+		got, _ := honest[0].node.Directory()
+		if got.Params != want.Params || want.Params.QuotaBytes != DefaultQuotaBytes ||
+			got.IssuedAt > unixms.Of(time.Now()) {
+			t.Errorf("got parameters %+v, issued at %d, want %+v, not ahead", got.Params, got.IssuedAt,
+				want.Params)
+		}
+	})
 }

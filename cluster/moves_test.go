@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/netfault"
+	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -26,13 +26,13 @@ import (
 func (c *testCluster) add(ticket private.Key) *testNode {
 	c.t.Helper()
 	i := len(c.nodes)
-	n := &testNode{c: c, gossip: freePort(c.t), faults: new(netfault.Switch)}
+	n := c.newNode()
+	peer := n.cfg.PeerAddr
 	n.cfg = c.nodes[0].cfg
 	n.cfg.Identity, n.cfg.Ticket = signingKeyOf(fmt.Sprint("node", i)), ticket
 	n.cfg.BootstrapExpect, n.cfg.Faults = 0, n.faults
 	n.cfg.Dir = filepath.Join(c.t.TempDir(), fmt.Sprint("node", i))
-	n.cfg.PeerAddr, n.cfg.GossipBind = freePort(c.t), n.gossip
-	c.nodes = append(c.nodes, n)
+	n.cfg.PeerAddr, n.cfg.GossipBind = peer, n.gossip
 	return n
 }
 
@@ -79,65 +79,70 @@ func hosts(d *directory.Directory, id ident.NodeID) (n int) {
 }
 
 // TestReplicasMoveUnderAStreamOfStores grows a cluster from 5 nodes to 9, drains one and removes another,
-// while owners of mailboxes in every swarm store messages without a pause.
+// while owners of mailboxes in every swarm store messages.
 func TestReplicasMoveUnderAStreamOfStores(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 5, 3)
-	ctx, stop := context.WithCancel(t.Context())
-	var writers sync.WaitGroup
-	defer writers.Wait()
-	defer stop()
-	var nodes sync.Map // *Node by its ID, while c.nodes grows
-	for _, n := range c.nodes {
-		nodes.Store(n.node.ID(), n.node)
-	}
-	first := c.nodes[0].node
-	var boxes []*mailbox
-	stored := make([]int, 4)
-	slowest := make([]time.Duration, 4)
-	for i := range stored {
-		m := newMailbox(fmt.Sprint("box ", i))
-		m.genesis(t, c.replicasOf(m)[0].node)
-		boxes = append(boxes, m)
-		writers.Go(func() {
-			for ; ctx.Err() == nil; stored[i]++ {
-				began := time.Now()
-				m.storeAnywhere(t, first, &nodes, stored[i])
-				slowest[i] = max(slowest[i], time.Since(began))
-				time.Sleep(3 * time.Millisecond) // or they take all processors for as long as the test waits
-			}
-		})
-	}
-	for range 4 {
-		n := c.joins().node
-		nodes.Store(n.ID(), n)
-	}
-	for _, n := range c.nodes[5:] {
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 5, 3)
+		c.network.Shape(memnet.Quality{Delay: time.Millisecond}) // so that stores overlap the steps of a move
+		ctx, stop := context.WithCancel(t.Context())
+		var writers sync.WaitGroup
+		defer writers.Wait()
+		defer stop()
+		var nodes sync.Map // *Node by its ID, while c.nodes grows
+		for _, n := range c.nodes {
+			nodes.Store(n.node.ID(), n.node)
+		}
+		first := c.nodes[0].node
+		var boxes []*mailbox
+		stored := make([]int, 4)
+		slowest := make([]time.Duration, 4)
+		for i := range stored {
+			m := newMailbox(fmt.Sprint("box ", i))
+			m.genesis(t, c.replicasOf(m)[0].node)
+			boxes = append(boxes, m)
+			writers.Go(func() {
+				for ; ctx.Err() == nil; stored[i]++ {
+					began := time.Now()
+					m.storeAnywhere(t, first, &nodes, stored[i])
+					slowest[i] = max(slowest[i], time.Since(began))
+					time.Sleep(time.Duration(10+i) * time.Millisecond)
+				}
+			})
+		}
+		for range 4 {
+			n := c.joins().node
+			nodes.Store(n.ID(), n)
+		}
+		for _, n := range c.nodes[5:] {
+			waitFor(t, c.nodes[0].node, func(d *directory.Directory) bool {
+				return atRest(d) && hosts(d, n.node.ID()) > 0
+			}, "a new node gets replicas")
+		}
+		if err := c.order(Order{Verb: Drain, Node: c.nodes[1].node.ID()}); err != nil {
+			t.Fatal(err)
+		}
 		waitFor(t, c.nodes[0].node, func(d *directory.Directory) bool {
-			return atRest(d) && hosts(d, n.node.ID()) > 0
-		}, "a new node gets replicas")
-	}
-	if err := c.order(Order{Verb: Drain, Node: c.nodes[1].node.ID()}); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, c.nodes[0].node, func(d *directory.Directory) bool {
-		return atRest(d) && hosts(d, c.nodes[1].node.ID()) == 0
-	}, "a drained node is empty")
-	gone := c.nodes[4].node.ID()
-	if err := c.order(Order{Verb: Remove, Node: gone}); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, c.nodes[0].node, func(d *directory.Directory) bool {
-		e, _ := d.Node(gone)
-		return atRest(d) && e.State == directory.Removed
-	}, "a removed node leaves")
-	stop()
-	writers.Wait()
-	t.Logf("stored %v, slowest %v", stored, slowest)
-	for i, m := range boxes {
-		c.holds(t, m, stored[i])
-	}
+			return atRest(d) && hosts(d, c.nodes[1].node.ID()) == 0
+		}, "a drained node is empty")
+		gone := c.nodes[4].node.ID()
+		if err := c.order(Order{Verb: Remove, Node: gone}); err != nil {
+			t.Fatal(err)
+		}
+		waitFor(t, c.nodes[0].node, func(d *directory.Directory) bool {
+			e, _ := d.Node(gone)
+			return atRest(d) && e.State == directory.Removed
+		}, "a removed node leaves")
+		stop()
+		writers.Wait()
+		t.Logf("stored %v, slowest %v", stored, slowest)
+		time.Sleep(10 * time.Second) // the other nodes get the directory later than the first
+		waitFor(t, first, atRest, "the last move ends")
+		for i, m := range boxes {
+			c.holds(t, m, stored[i])
+		}
+	})
 }
 
 // storeAnywhere stores message i as a client does: it asks another replica until one has it. from knows the
@@ -148,7 +153,8 @@ func (m *mailbox) storeAnywhere(t testing.TB, from *Node, nodes *sync.Map, i int
 		d, _ := from.Directory()
 		w, _ := d.SwarmOf(m.id)
 		n, ok := nodes.Load(w.Replicas[try%len(w.Replicas)])
-		if !ok {
+		if !ok { // it is still joining
+			time.Sleep(time.Millisecond)
 			continue
 		}
 		err := m.do(t, n.(*Node), m.own, 0, op).Err()
@@ -197,51 +203,56 @@ func (c *testCluster) holds(t *testing.T, m *mailbox, n int) {
 func TestNodeWithoutATokenIsToldSoAtOnce(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 3, 3)
-	n := c.add(private.Key{})
-	n.start()
-	select {
-	case err := <-n.done:
-		if !errors.Is(err, fault.Unauthenticated) || !strings.Contains(err.Error(), "swarmd join-token create") {
-			t.Errorf("got %v, want what to type", err)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		n := c.add(private.Key{})
+		n.start()
+		select {
+		case err := <-n.done:
+			if !errors.Is(err, fault.Unauthenticated) ||
+				!strings.Contains(err.Error(), "swarmd join-token create") {
+				t.Errorf("got %v, want what to type", err)
+			}
+		case <-time.After(patience):
+			t.Error("the node waits without a word")
 		}
-	case <-time.After(patience):
-		t.Error("the node waits without a word")
-	}
+	})
 }
 
 // The cluster secret is for nodes that the directory has let in: whoever has a token gets it once.
 func TestSecretIsForNodesThatWereLetIn(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 3, 1)
-	at := c.nodes[2].node // which does not sign the directory
-	ticket := private.KeyOf([32]byte{7})
-	asks := func(node string, ticket private.Key) error {
-		d := &dirstate.Descriptor{Cluster: c.file.ID, Serial: 1, Node: c.nodes[0].node.entry(nil)}
-		d.Node.Key = signingKeyOf(node).Public()
-		d.Node.ID = ident.NodeIDOf(d.Node.Key[:])
-		r := dirstate.NewRegister(signingKeyOf(node), [32]byte{}, d)
-		r.UseTicket(ticket.Signing())
-		secret, err := at.letIn(t.Context(), dirstate.Encode(r))
-		if (err == nil) != secret.Equal(private.KeyOf(c.secret)) {
-			t.Errorf("%s: got %v and the secret, or neither", node, err)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 1)
+		at := c.nodes[2].node // which does not sign the directory
+		ticket := private.KeyOf([32]byte{7})
+		asks := func(node string, ticket private.Key) error {
+			d := &dirstate.Descriptor{Cluster: c.file.ID, Serial: 1, Node: c.nodes[0].node.entry(nil)}
+			d.Node.Key = signingKeyOf(node).Public()
+			d.Node.ID = ident.NodeIDOf(d.Node.Key[:])
+			r := dirstate.NewRegister(signingKeyOf(node), [32]byte{}, d)
+			r.UseTicket(ticket.Signing())
+			secret, err := at.letIn(t.Context(), dirstate.Encode(r))
+			if (err == nil) != secret.Equal(private.KeyOf(c.secret)) {
+				t.Errorf("%s: got %v and the secret, or neither", node, err)
+			}
+			return err
 		}
-		return err
-	}
-	if err := asks("early", ticket); !errors.Is(err, fault.Unauthenticated) {
-		t.Errorf("with a token that nobody made: got %v, want unauthenticated", err)
-	}
-	if err := c.order(Order{Verb: Admit, Ticket: Ticket{Key: ticket.Signing().Public(),
-		Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}}); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 { // the first answer may be lost
-		if err := asks("sixth", ticket); err != nil {
-			t.Errorf("with a token: %v", err)
+		if err := asks("early", ticket); !errors.Is(err, fault.Unauthenticated) {
+			t.Errorf("with a token that nobody made: got %v, want unauthenticated", err)
 		}
-	}
-	if err := asks("thief", ticket); !errors.Is(err, fault.Unauthenticated) {
-		t.Errorf("with a token that was used: got %v, want unauthenticated", err)
-	}
+		if err := c.order(Order{Verb: Admit, Ticket: Ticket{Key: ticket.Signing().Public(),
+			Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the first answer may be lost
+			if err := asks("sixth", ticket); err != nil {
+				t.Errorf("with a token: %v", err)
+			}
+		}
+		if err := asks("thief", ticket); !errors.Is(err, fault.Unauthenticated) {
+			t.Errorf("with a token that was used: got %v, want unauthenticated", err)
+		}
+	})
 }

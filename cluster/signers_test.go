@@ -75,30 +75,32 @@ func (c *testCluster) waitMembers(at *testNode, want ...*testNode) {
 func TestDirectoryGroupGrowsAndShrinks(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 5, 1)
-	ids := func(nodes ...int) (out []ident.NodeID) {
-		for _, i := range nodes {
-			out = append(out, c.nodes[i].node.ID())
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 5, 1)
+		ids := func(nodes ...int) (out []ident.NodeID) {
+			for _, i := range nodes {
+				out = append(out, c.nodes[i].node.ID())
+			}
+			return out
 		}
-		return out
-	}
-	set := c.nodes[0].change(SignerChange{Remove: ids(0), Add: ids(1)})
-	c.nodes[2].waitSigned(set)
-	c.waitMembers(c.nodes[1], c.nodes[1])
-	set = c.nodes[0].change(SignerChange{Add: ids(0, 2)})
-	for _, n := range c.nodes {
-		n.waitSigned(set)
-	}
-	c.waitMembers(c.nodes[0], c.nodes[0], c.nodes[1], c.nodes[2])
-	set = c.nodes[4].change(SignerChange{Add: ids(3, 4)})
-	c.nodes[4].waitSigned(set)
-	c.waitMembers(c.nodes[4], c.nodes...)
-	set = c.nodes[1].change(SignerChange{Remove: ids(0, 2)})
-	for _, n := range c.nodes {
-		n.waitSigned(set)
-	}
-	c.waitMembers(c.nodes[3], c.nodes[1], c.nodes[3], c.nodes[4])
-	c.nodes[3].waitSigned(c.nodes[1].change(SignerChange{Renew: true}))
+		set := c.nodes[0].change(SignerChange{Remove: ids(0), Add: ids(1)})
+		c.nodes[2].waitSigned(set)
+		c.waitMembers(c.nodes[1], c.nodes[1])
+		set = c.nodes[0].change(SignerChange{Add: ids(0, 2)})
+		for _, n := range c.nodes {
+			n.waitSigned(set)
+		}
+		c.waitMembers(c.nodes[0], c.nodes[0], c.nodes[1], c.nodes[2])
+		set = c.nodes[4].change(SignerChange{Add: ids(3, 4)})
+		c.nodes[4].waitSigned(set)
+		c.waitMembers(c.nodes[4], c.nodes...)
+		set = c.nodes[1].change(SignerChange{Remove: ids(0, 2)})
+		for _, n := range c.nodes {
+			n.waitSigned(set)
+		}
+		c.waitMembers(c.nodes[3], c.nodes[1], c.nodes[3], c.nodes[4])
+		c.nodes[3].waitSigned(c.nodes[1].change(SignerChange{Renew: true}))
+	})
 }
 
 func TestStatusSaysWhenTheAdminKeyIsNeeded(t *testing.T) {
@@ -115,34 +117,36 @@ func TestStatusSaysWhenTheAdminKeyIsNeeded(t *testing.T) {
 func TestDirectoryIsRecoveredWithTheAdminKey(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 5, 5)
-	m := newMailbox("alice")
-	m.genesis(t, c.nodes[0].node)
-	old, _ := c.nodes[0].node.Directory()
-	gone := []ident.NodeID{c.nodes[2].node.ID(), c.nodes[3].node.ID(), c.nodes[4].node.ID()}
-	for _, n := range c.nodes[2:] {
-		n.crash()
-	}
-	c.nodes[1].crash() // away while it happens
-	set := c.nodes[0].change(SignerChange{Remove: append(gone, c.nodes[1].cfg.id()), Recover: true})
-	first := c.nodes[0].waitSigned(set)
-	if len(first.Nodes) != 5 || len(first.Swarms) != len(old.Swarms) || first.Previous == [32]byte{} {
-		t.Errorf("got %d nodes and %d swarms, want all of before", len(first.Nodes), len(first.Swarms))
-	}
-	c.nodes[1].start()
-	c.nodes[1].waitSigned(set)
-	set = c.nodes[1].change(SignerChange{Add: []ident.NodeID{c.nodes[1].node.ID()},
-		Remove: []ident.NodeID{c.nodes[0].node.ID()}})
-	c.nodes[0].waitSigned(set)
-	c.waitMembers(c.nodes[1], c.nodes[1])
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 5, 5)
+		m := newMailbox("alice")
+		m.genesis(t, c.nodes[0].node)
+		old, _ := c.nodes[0].node.Directory()
+		gone := []ident.NodeID{c.nodes[2].node.ID(), c.nodes[3].node.ID(), c.nodes[4].node.ID()}
+		for _, n := range c.nodes[2:] {
+			n.crash()
+		}
+		c.nodes[1].crash() // away while it happens
+		set := c.nodes[0].change(SignerChange{Remove: append(gone, c.nodes[1].cfg.id()), Recover: true})
+		first := c.nodes[0].waitSigned(set)
+		if len(first.Nodes) != 5 || len(first.Swarms) != len(old.Swarms) || first.Previous == [32]byte{} {
+			t.Errorf("got %d nodes and %d swarms, want all of before", len(first.Nodes), len(first.Swarms))
+		}
+		c.nodes[1].start()
+		c.nodes[1].waitSigned(set)
+		set = c.nodes[1].change(SignerChange{Add: []ident.NodeID{c.nodes[1].node.ID()},
+			Remove: []ident.NodeID{c.nodes[0].node.ID()}})
+		c.nodes[0].waitSigned(set)
+		c.waitMembers(c.nodes[1], c.nodes[1])
 
-	// What was believed gone comes back as a majority of the old signers. It must not go on without the
-	// others.
-	for _, n := range c.nodes[2:] {
-		n.start()
-	}
-	for _, n := range c.nodes[2:] {
-		n.waitSigned(set)
-	}
-	c.waitMembers(c.nodes[1], c.nodes[1])
+		// What was believed gone comes back as a majority of the old signers. It must not go on without the
+		// others.
+		for _, n := range c.nodes[2:] {
+			n.start()
+		}
+		for _, n := range c.nodes[2:] {
+			n.waitSigned(set)
+		}
+		c.waitMembers(c.nodes[1], c.nodes[1])
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -24,57 +25,65 @@ func halves(d *directory.Directory) bool {
 func TestSlotsMoveUnderAStreamOfStores(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := prepareCluster(t, 3, 3, func(_ int, c *Config) { c.Swarms, c.tidyAfter = 1, 1 })
-	for _, n := range c.nodes {
-		n.start()
-	}
-	c.waitReady()
-	ctx, stop := context.WithCancel(t.Context())
-	var writers sync.WaitGroup
-	defer writers.Wait()
-	defer stop()
-	var nodes sync.Map
-	for _, n := range c.nodes {
-		nodes.Store(n.node.ID(), n.node)
-	}
-	first := c.nodes[0].node
-	var boxes []*mailbox
-	stored := make([]int, 6)
-	slowest := make([]time.Duration, len(stored))
-	for i := range stored {
-		m := newMailbox(fmt.Sprint("slot box ", i))
-		m.genesis(t, first)
-		boxes = append(boxes, m)
-		writers.Go(func() {
-			for ; ctx.Err() == nil; stored[i]++ {
-				began := time.Now()
-				m.storeAnywhere(t, first, &nodes, stored[i])
-				slowest[i] = max(slowest[i], time.Since(began))
-			}
-		})
-	}
-	for _, o := range []struct {
-		what string
-		Order
-		done func(*directory.Directory) bool
-	}{
-		{"split", Order{Verb: Split, Slots: Transfer{From: 1}}, halves},
-		{"merge", Order{Verb: Merge, Slots: Transfer{From: 1, To: 2}},
-			func(d *directory.Directory) bool { return d.Moving == nil && len(d.Swarms) == 1 && d.Swarms[0].ID == 2 }},
-	} {
-		began := time.Now()
-		if err := c.order(o.Order); err != nil {
-			t.Fatal(err)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := prepareCluster(t, 3, 3, func(_ int, c *Config) { c.Swarms, c.tidyAfter = 1, 1 })
+		for _, n := range c.nodes {
+			n.start()
 		}
-		waitFor(t, first, o.done, o.what)
-		t.Logf("%s after %v", o.what, time.Since(began))
-	}
-	stop()
-	writers.Wait()
-	t.Logf("stored %v, slowest %v", stored, slowest)
-	for i, m := range boxes {
-		c.holds(t, m, stored[i])
-	}
+		c.waitReady()
+		ctx, stop := context.WithCancel(t.Context())
+		var writers sync.WaitGroup
+		defer writers.Wait()
+		defer stop()
+		var nodes sync.Map
+		for _, n := range c.nodes {
+			nodes.Store(n.node.ID(), n.node)
+		}
+		// so that stores overlap the steps of a move
+		c.network.Shape(memnet.Quality{Delay: 2 * time.Millisecond})
+		first := c.nodes[0].node
+		var boxes []*mailbox
+		stored := make([]int, 6)
+		slowest := make([]time.Duration, len(stored))
+		for i := range stored {
+			m := newMailbox(fmt.Sprint("slot box ", i))
+			m.genesis(t, first)
+			boxes = append(boxes, m)
+			writers.Go(func() {
+				for ; ctx.Err() == nil; stored[i]++ {
+					began := time.Now()
+					m.storeAnywhere(t, first, &nodes, stored[i])
+					slowest[i] = max(slowest[i], time.Since(began))
+					time.Sleep(time.Duration(10+i) * time.Millisecond)
+				}
+			})
+		}
+		for _, o := range []struct {
+			what string
+			Order
+			done func(*directory.Directory) bool
+		}{
+			{"split", Order{Verb: Split, Slots: Transfer{From: 1}}, halves},
+			{"merge", Order{Verb: Merge, Slots: Transfer{From: 1, To: 2}},
+				func(d *directory.Directory) bool {
+					return d.Moving == nil && len(d.Swarms) == 1 && d.Swarms[0].ID == 2
+				}},
+		} {
+			began := time.Now()
+			if err := c.order(o.Order); err != nil {
+				t.Fatal(err)
+			}
+			waitFor(t, first, o.done, o.what)
+			t.Logf("%s after %v", o.what, time.Since(began))
+		}
+		stop()
+		writers.Wait()
+		t.Logf("stored %v, slowest %v", stored, slowest)
+		time.Sleep(10 * time.Second) // the other nodes get the directory later than the first
+		for i, m := range boxes {
+			c.holds(t, m, stored[i])
+		}
+	})
 }
 
 // TestSlotsMoveWhoeverDies kills a node at each step of a move: the leader of the swarm that has the slots,

@@ -149,23 +149,26 @@ func FuzzDecodeMeta(f *testing.F) {
 func TestMembersRefuseCommandsOfOthers(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 3, 3)
-	n, from := c.nodes[0].node, c.nodes[1].node
-	for name, cmd := range map[string]dirstate.Command{
-		"reissue":          &dirstate.Reissue{},
-		"found":            &dirstate.Found{Expect: 1, Swarms: 1, Replication: 1},
-		"another's entry":  registerAs(c, 2, nil),
-		"a stranger's own": registerAs(c, 7, nil),
-	} {
-		caller, want := from.ID(), fault.Denied
-		if name == "a stranger's own" {
-			caller, want = ident.NodeIDOf(keyBytes(7)), fault.Unauthenticated // it has no join token
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		n, from := c.nodes[0].node, c.nodes[1].node
+		for name, cmd := range map[string]dirstate.Command{
+			"reissue":          &dirstate.Reissue{},
+			"found":            &dirstate.Found{Expect: 1, Swarms: 1, Replication: 1},
+			"another's entry":  registerAs(c, 2, nil),
+			"a stranger's own": registerAs(c, 7, nil),
+		} {
+			caller, want := from.ID(), fault.Denied
+			if name == "a stranger's own" {
+				caller, want = ident.NodeIDOf(keyBytes(7)), fault.Unauthenticated // it has no join token
+			}
+			_, err := n.accept(t.Context(),
+				submission{from: caller, command: dirstate.Encode(cmd), expect: 3})
+			if !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", name, err, want)
+			}
 		}
-		_, err := n.accept(t.Context(), submission{from: caller, command: dirstate.Encode(cmd), expect: 3})
-		if !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", name, err, want)
-		}
-	}
+	})
 }
 
 func keyBytes(i int) []byte { k := publicOf(keyOf(fmt.Sprint("node", i))); return k[:] }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
@@ -244,30 +245,32 @@ func TestTornTagIsDropped(t *testing.T) {
 }
 
 func TestReplayIsRefusedAfterARestart(t *testing.T) {
-	n := startNet(t, 4, nil)
-	_, packet, err := onion.Build(rand.Reader, n.params(0, 1, 2, 3))
-	if err != nil {
-		t.Fatal(err)
-	}
-	try := func() error {
-		c := n.open(0)
-		c.send(packet)
-		_, err := c.s.Recv()
-		c.cancel()
-		return err
-	}
-	if err := try(); err != nil {
-		t.Fatal(err)
-	}
-	if err := try(); err == nil {
-		t.Fatal("a replay was served")
-	}
-	n.nodes[0].stop()
-	n.start(0, nil)
-	if err := try(); err == nil {
-		t.Error("a replay was served after a restart")
-	}
-	if c := n.mustCreate(0, 1, 2, 3); c.circuit == nil {
-		t.Error("no new circuit after a restart")
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		n := startNet(t, 4, nil)
+		_, packet, err := onion.Build(rand.Reader, n.params(0, 1, 2, 3))
+		if err != nil {
+			t.Fatal(err)
+		}
+		try := func() error {
+			c := n.open(0)
+			c.send(packet)
+			_, err := c.s.Recv()
+			c.cancel()
+			return err
+		}
+		if err := try(); err != nil {
+			t.Fatal(err)
+		}
+		if err := try(); err == nil {
+			t.Fatal("a replay was served")
+		}
+		n.nodes[0].stop()
+		n.start(0, nil)
+		if err := try(); err == nil {
+			t.Error("a replay was served after a restart")
+		}
+		if c := n.mustCreate(0, 1, 2, 3); c.circuit == nil {
+			t.Error("no new circuit after a restart")
+		}
+	})
 }

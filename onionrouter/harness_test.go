@@ -20,7 +20,9 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/netfault"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
@@ -64,7 +66,7 @@ const (
 	connWindow   = 4 << 20
 )
 
-// testNode is a router behind two plain gRPC servers on loopback.
+// testNode is a router behind two plain gRPC servers.
 type testNode struct {
 	id           ident.NodeID
 	dir          string
@@ -73,8 +75,11 @@ type testNode struct {
 	stop         func()
 }
 
-// testNet is a line of nodes that know each other. It also sees the size of every frame on every link.
+// testNet is a line of nodes that know each other. It also sees the size of every frame on every link. It
+// runs on a network in memory inside testenv.Bubble, otherwise on loopback.
 type testNet struct {
+	host  netfault.Network
+	ip    string
 	t     testing.TB
 	nodes []*testNode
 	store *echo
@@ -87,7 +92,11 @@ type testNet struct {
 func startNet(t testing.TB, n int, change func(i int, c *Config)) *testNet {
 	t.Helper()
 	net := &testNet{t: t, store: &echo{push: make(chan string), ended: make(chan struct{}, 100)},
-		now: time.Now, sizes: map[int]int{}}
+		now: time.Now, sizes: map[int]int{}, host: netfault.Over(nil).Under(), ip: "127.0.0.1"}
+	if testenv.InBubble(t) {
+		host := memnet.New(1).Host("nodes")
+		net.host, net.ip = host, host.IP()
+	}
 	for i := range n {
 		node := &testNode{id: ident.NodeIDOf([]byte{byte(i)}), dir: t.TempDir()}
 		net.nodes = append(net.nodes, node)
@@ -158,7 +167,7 @@ func (n *testNet) start(i int, change func(int, *Config)) {
 		server *grpc.Server
 		addr   *string
 	}{{peer, &node.peer}, {client, &node.client}} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := n.host.Listen("tcp", net.JoinHostPort(n.ip, "0"))
 		if err != nil {
 			n.t.Fatal(err)
 		}
@@ -178,6 +187,9 @@ func (n *testNet) start(i int, change func(int, *Config)) {
 
 func (n *testNet) dial(addr string) *grpc.ClientConn {
 	cc, err := grpc.NewClient("passthrough:///"+addr,
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			return n.host.DialContext(ctx, "tcp", addr)
+		}),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStatsHandler(n),
 		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow))
 	if err != nil {

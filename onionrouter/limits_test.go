@@ -91,37 +91,39 @@ func TestAnAddressHasABudgetForAllItsConnections(t *testing.T) {
 // TestGarbageUsesUpAConnectionsBudget sends it until the guard does not look at what comes any more.
 func TestGarbageUsesUpAConnectionsBudget(t *testing.T) {
 	testenv.Slow(t)
-	now := time.Now()
-	n := startNet(t, 4, func(_ int, c *Config) { c.Now = func() time.Time { return now } })
-	cc := n.dial(n.nodes[0].client)
-	defer cc.Close()
-	fine := func() []byte {
-		_, packet, err := onion.Build(rand.Reader, n.params(0, 1, 2, 3))
-		if err != nil {
-			t.Fatal(err)
+	testenv.Bubble(t, func(t *testing.T) {
+		now := time.Now()
+		n := startNet(t, 4, func(_ int, c *Config) { c.Now = func() time.Time { return now } })
+		cc := n.dial(n.nodes[0].client)
+		defer cc.Close()
+		fine := func() []byte {
+			_, packet, err := onion.Build(rand.Reader, n.params(0, 1, 2, 3))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return packet
 		}
-		return packet
-	}
-	serves := func(c *rawClient, packet []byte) bool {
-		defer c.cancel()
-		c.send(packet)
-		_, err := c.s.Recv()
-		return err == nil
-	}
-	if !serves(n.openOn(cc), fine()) {
-		t.Fatal("a create packet was refused")
-	}
-	for range int(2*usual.CreatesPerConn) / garbageCost {
-		if serves(n.openOn(cc), make([]byte, onion.CreateSize)) {
-			t.Fatal("garbage was served")
+		serves := func(c *rawClient, packet []byte) bool {
+			defer c.cancel()
+			c.send(packet)
+			_, err := c.s.Recv()
+			return err == nil
 		}
-	}
-	if serves(n.openOn(cc), fine()) {
-		t.Error("the connection may send more garbage than its budget allows")
-	}
-	if !serves(n.open(0), fine()) {
-		t.Error("another connection of the same address was refused")
-	}
+		if !serves(n.openOn(cc), fine()) {
+			t.Fatal("a create packet was refused")
+		}
+		for range int(2*usual.CreatesPerConn) / garbageCost {
+			if serves(n.openOn(cc), make([]byte, onion.CreateSize)) {
+				t.Fatal("garbage was served")
+			}
+		}
+		if serves(n.openOn(cc), fine()) {
+			t.Error("the connection may send more garbage than its budget allows")
+		}
+		if !serves(n.open(0), fine()) {
+			t.Error("another connection of the same address was refused")
+		}
+	})
 }
 
 // pages is a storage that answers every request with as much as an answer may hold.
@@ -168,34 +170,36 @@ func BenchmarkUnreadAnswers(b *testing.B) {
 // TestClientThatReadsNothingGetsOneLargeAnswer asks eight times before it takes anything, and then takes all.
 func TestClientThatReadsNothingGetsOneLargeAnswer(t *testing.T) {
 	testenv.Slow(t)
-	var most atomic.Int64
-	var storage *Router
-	store := new(pages)
-	n := startNet(t, 4, func(_ int, c *Config) { c.Storage = store })
-	storage = n.nodes[3].router
-	store.seen = func() { most.Store(max(most.Load(), storage.held.Load())) }
-	c := n.mustCreate(0, 1, 2, 3)
-	for i := range onion.MaxStreams {
-		c.message(onion.Req, uint16(2*i+1), nil)
-	}
-	answered := map[uint16]int{}
-	whole := 0
-	for credit := 0; whole < onion.MaxStreams; credit++ {
-		m := c.hearMessage()
-		if answered[m.Stream] += len(m.Body); !m.Continued {
-			whole++
+	testenv.Bubble(t, func(t *testing.T) {
+		var most atomic.Int64
+		var storage *Router
+		store := new(pages)
+		n := startNet(t, 4, func(_ int, c *Config) { c.Storage = store })
+		storage = n.nodes[3].router
+		store.seen = func() { most.Store(max(most.Load(), storage.held.Load())) }
+		c := n.mustCreate(0, 1, 2, 3)
+		for i := range onion.MaxStreams {
+			c.message(onion.Req, uint16(2*i+1), nil)
 		}
-		c.say(onion.Hops, onion.Payload{Command: onion.Credit,
-			Data: binary.BigEndian.AppendUint32(nil, uint32(onion.MSG.Cells(len(m.Body))))})
-	}
-	for stream, got := range answered {
-		if got != maxAnswer {
-			t.Errorf("stream %d has %d bytes, want %d", stream, got, maxAnswer)
+		answered := map[uint16]int{}
+		whole := 0
+		for credit := 0; whole < onion.MaxStreams; credit++ {
+			m := c.hearMessage()
+			if answered[m.Stream] += len(m.Body); !m.Continued {
+				whole++
+			}
+			c.say(onion.Hops, onion.Payload{Command: onion.Credit,
+				Data: binary.BigEndian.AppendUint32(nil, uint32(onion.MSG.Cells(len(m.Body))))})
 		}
-	}
-	if got := most.Load(); got > maxAnswer {
-		t.Errorf("%d bytes were held for the client, want at most %d", got, maxAnswer)
-	}
+		for stream, got := range answered {
+			if got != maxAnswer {
+				t.Errorf("stream %d has %d bytes, want %d", stream, got, maxAnswer)
+			}
+		}
+		if got := most.Load(); got > maxAnswer {
+			t.Errorf("%d bytes were held for the client, want at most %d", got, maxAnswer)
+		}
+	})
 }
 
 // TestNodeFullOfUnreadAnswersEndsWhoHoldsMost has clients that hold as much as a node may, and one that comes
@@ -232,61 +236,65 @@ func TestNodeFullOfUnreadAnswersEndsWhoHoldsMost(t *testing.T) {
 
 // TestClientThatTakesNothingLosesItsCircuit leaves the one beside it alone, which is idle.
 func TestClientThatTakesNothingLosesItsCircuit(t *testing.T) {
-	n := startNet(t, 4, func(_ int, c *Config) { c.Storage = new(pages) })
-	idle := n.mustCreate(0, 1, 2, 3)
-	stuck := n.mustCreate(0, 1, 2, 3)
-	for i := range onion.MaxStreams {
-		stuck.message(onion.Req, uint16(2*i+1), nil)
-	}
-	for _, node := range n.nodes {
-		for node.router.Stats().Circuits > 1 {
-			node.router.endStalled()
-			time.Sleep(time.Millisecond) // goroutines on their way
+	testenv.Bubble(t, func(t *testing.T) {
+		n := startNet(t, 4, func(_ int, c *Config) { c.Storage = new(pages) })
+		idle := n.mustCreate(0, 1, 2, 3)
+		stuck := n.mustCreate(0, 1, 2, 3)
+		for i := range onion.MaxStreams {
+			stuck.message(onion.Req, uint16(2*i+1), nil)
 		}
-	}
-	idle.say(4, onion.U64(onion.Ping, 0, 5))
-	if _, p, err := idle.hear(); err != nil || p.Command != onion.Pong {
-		t.Errorf("the idle circuit says %v, %v", p.Command, err)
-	}
+		for _, node := range n.nodes {
+			for node.router.Stats().Circuits > 1 {
+				node.router.endStalled()
+				time.Sleep(time.Millisecond) // goroutines on their way
+			}
+		}
+		idle.say(4, onion.U64(onion.Ping, 0, 5))
+		if _, p, err := idle.hear(); err != nil || p.Command != onion.Pong {
+			t.Errorf("the idle circuit says %v, %v", p.Command, err)
+		}
+	})
 }
 
 func TestACircuitLeadsToFewMailboxesAndSubscriptions(t *testing.T) {
-	n := startNet(t, 4, nil)
-	signed := func(box byte) []byte {
-		sub := envelope.Subscribe{Mailbox: ident.MailboxID{box}}
-		return (&envelope.Signed{Bytes: sub.Encode()}).Encode()
-	}
-	for _, row := range []struct {
-		name string
-		cmd  onion.Command
-		box  func(i int) byte
-		most int
-	}{
-		{"subscriptions", onion.Sub, func(int) byte { return 1 }, int(usual.Subscriptions)},
-		{"mailboxes", onion.Req, func(i int) byte { return byte(i) }, int(usual.Mailboxes)},
-	} {
-		c := n.mustCreate(0, 1, 2, 3)
-		stream := uint16(1)
-		ask := func(i int) onion.Payload {
-			c.message(row.cmd, stream, signed(row.box(i)))
-			stream += 2
-			if row.cmd == onion.Sub && i < row.most {
-				return onion.Payload{}
-			}
-			_, p, err := c.hear()
-			if err != nil {
-				t.Fatalf("%s: %v", row.name, err)
-			}
-			return p
+	testenv.Bubble(t, func(t *testing.T) {
+		n := startNet(t, 4, nil)
+		signed := func(box byte) []byte {
+			sub := envelope.Subscribe{Mailbox: ident.MailboxID{box}}
+			return (&envelope.Signed{Bytes: sub.Encode()}).Encode()
 		}
-		for i := range row.most {
-			if p := ask(i); p.Command == onion.End {
-				t.Errorf("%s: number %d was refused", row.name, i+1)
+		for _, row := range []struct {
+			name string
+			cmd  onion.Command
+			box  func(i int) byte
+			most int
+		}{
+			{"subscriptions", onion.Sub, func(int) byte { return 1 }, int(usual.Subscriptions)},
+			{"mailboxes", onion.Req, func(i int) byte { return byte(i) }, int(usual.Mailboxes)},
+		} {
+			c := n.mustCreate(0, 1, 2, 3)
+			stream := uint16(1)
+			ask := func(i int) onion.Payload {
+				c.message(row.cmd, stream, signed(row.box(i)))
+				stream += 2
+				if row.cmd == onion.Sub && i < row.most {
+					return onion.Payload{}
+				}
+				_, p, err := c.hear()
+				if err != nil {
+					t.Fatalf("%s: %v", row.name, err)
+				}
+				return p
 			}
+			for i := range row.most {
+				if p := ask(i); p.Command == onion.End {
+					t.Errorf("%s: number %d was refused", row.name, i+1)
+				}
+			}
+			if p := ask(row.most); p.Command != onion.End || p.Data[0] != onion.EndFault {
+				t.Errorf("%s: got %v for one more than %d", row.name, p.Command, row.most)
+			}
+			c.cancel()
 		}
-		if p := ask(row.most); p.Command != onion.End || p.Data[0] != onion.EndFault {
-			t.Errorf("%s: got %v for one more than %d", row.name, p.Command, row.most)
-		}
-		c.cancel()
-	}
+	})
 }

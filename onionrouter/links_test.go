@@ -9,23 +9,26 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
 func TestCircuitsShareALinkInBothDirections(t *testing.T) {
-	n := startNet(t, 2, func(_ int, c *Config) {
-		c.DialLink = nil
-		c.DialPeer = func(context.Context, ident.NodeID) (grpc.ClientConnInterface, error) {
-			return nil, errors.New("there is only the link")
+	testenv.Bubble(t, func(t *testing.T) {
+		n := startNet(t, 2, func(_ int, c *Config) {
+			c.DialLink = nil
+			c.DialPeer = func(context.Context, ident.NodeID) (grpc.ClientConnInterface, error) {
+				return nil, errors.New("there is only the link")
+			}
+		})
+		a, b := net.Pipe()
+		n.nodes[0].router.TakeLink(n.nodes[1].id, a)
+		n.nodes[1].router.TakeLink(n.nodes[0].id, b)
+		for _, c := range []*rawClient{n.mustCreate(0, 1, 0, 1), n.mustCreate(1, 0, 1, 0)} {
+			c.message(onion.Req, 1, make([]byte, 100_000))
+			c.hearMessage()
 		}
 	})
-	a, b := net.Pipe()
-	n.nodes[0].router.TakeLink(n.nodes[1].id, a)
-	n.nodes[1].router.TakeLink(n.nodes[0].id, b)
-	for _, c := range []*rawClient{n.mustCreate(0, 1, 0, 1), n.mustCreate(1, 0, 1, 0)} {
-		c.message(onion.Req, 1, make([]byte, 100_000))
-		c.hearMessage()
-	}
 }
 
 func TestNodeWithoutLinksIsReachedAllTheSame(t *testing.T) {
@@ -37,9 +40,11 @@ func TestNodeWithoutLinksIsReachedAllTheSame(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := startNet(t, 4, func(_ int, c *Config) { c.DialLink = dial }).mustCreate(0, 1, 2, 3)
-			c.message(onion.Req, 1, nil)
-			c.hearMessage()
+			testenv.Bubble(t, func(t *testing.T) {
+				c := startNet(t, 4, func(_ int, c *Config) { c.DialLink = dial }).mustCreate(0, 1, 2, 3)
+				c.message(onion.Req, 1, nil)
+				c.hearMessage()
+			})
 		})
 	}
 }

@@ -6,9 +6,11 @@ import (
 	"github.com/starling-swarm/starling/client/loadgen"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 func TestGroupRunMeasuresEveryMember(t *testing.T) {
+	testenv.Long(t)
 	for name, own := range map[string]bool{"shared keys": false, "own keys": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

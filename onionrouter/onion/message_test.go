@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed of rapid
 )
 
 // cells cuts a message into payloads.

@@ -16,30 +16,32 @@ import (
 // A client that was refused for its clock goes on once that is set right, or the nodes' are.
 func TestClockThatIsSetRightCountsAtOnce(t *testing.T) {
 	testenv.Slow(t)
-	c := five(t)
-	m := c.mailboxIn(0, 1)
-	var off atomic.Int64
-	off.Store(int64(365 * 24 * time.Hour))
-	n, _ := c.connect(t.TempDir(), m, func(cfg *Config) {
-		cfg.Clock = func() time.Time { return time.Now().Add(time.Duration(off.Load())) }
+	testenv.Bubble(t, func(t *testing.T) {
+		c := five(t)
+		m := c.mailboxIn(0, 1)
+		var off atomic.Int64
+		off.Store(int64(365 * 24 * time.Hour))
+		n, _ := c.connect(t.TempDir(), m, func(cfg *Config) {
+			cfg.Clock = func() time.Time { return time.Now().Add(time.Duration(off.Load())) }
+		})
+		if _, _, err := n.Do(within(t), "send", m, storeOf(m, "1"), unsigned); !errors.Is(err, fault.Denied) {
+			t.Errorf("with a clock that is a year ahead: got %v, want it denied", err)
+		}
+		off.Store(0)
+		if _, _, err := n.Do(within(t), "send", m, storeOf(m, "2"), unsigned); err != nil {
+			t.Errorf("with the clock right again: %v", err)
+		}
+		n.clock.apply(time.Now().Add(-48 * time.Hour)) // what the nodes said until now
+		for ctx := within(t); ; time.Sleep(10 * time.Millisecond) {
+			_, _, err := n.Do(ctx, "send by another circuit", m, storeOf(m, "3"), unsigned)
+			if err == nil {
+				break
+			}
+			if !errors.Is(err, fault.Denied) {
+				t.Fatalf("with the nodes' clocks right again: %v", err)
+			}
+		}
 	})
-	if _, _, err := n.Do(within(t), "send", m, storeOf(m, "1"), unsigned); !errors.Is(err, fault.Denied) {
-		t.Errorf("with a clock that is a year ahead: got %v, want it denied", err)
-	}
-	off.Store(0)
-	if _, _, err := n.Do(within(t), "send", m, storeOf(m, "2"), unsigned); err != nil {
-		t.Errorf("with the clock right again: %v", err)
-	}
-	n.clock.apply(time.Now().Add(-48 * time.Hour)) // what the nodes said until now
-	for ctx := within(t); ; time.Sleep(10 * time.Millisecond) {
-		_, _, err := n.Do(ctx, "send by another circuit", m, storeOf(m, "3"), unsigned)
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, fault.Denied) {
-			t.Fatalf("with the nodes' clocks right again: %v", err)
-		}
-	}
 }
 
 func TestNodeTimeCountsOnlyWithinTheDirectorysValidity(t *testing.T) {

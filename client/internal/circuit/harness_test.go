@@ -21,13 +21,13 @@ import (
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/rpc"
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/onionrouter"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
-// testNode is one node of a test cluster: both listeners on loopback and a router.
+// testNode is one node of a test cluster: both listeners and a router.
 type testNode struct {
 	id     ident.NodeID
 	key    private.SigningKey
@@ -59,6 +59,7 @@ type testCluster struct {
 	nodes   []*testNode
 	boxes   *mailboxes
 	fetches int
+	dial    rpc.DialFunc // how clients reach the nodes; nil: over loopback
 
 	mu     sync.Mutex
 	dir    *directory.Directory
@@ -76,9 +77,13 @@ func newKey(t testing.TB) private.SigningKey {
 	return seed.Signing()
 }
 
-// startCluster runs n nodes, of which every swarm has the given replicas (indexes).
+// startCluster runs n nodes, of which every swarm has the given replicas (indexes). They are on a network in
+// memory inside testenv.Bubble, otherwise on loopback.
 func startCluster(t testing.TB, n int, swarms ...[]int) *testCluster {
 	t.Helper()
+	if testenv.InBubble(t) {
+		return startClusterOn(t, memnet.New(1), n, swarms...)
+	}
 	return startClusterOn(t, nil, n, swarms...)
 }
 
@@ -86,6 +91,9 @@ func startCluster(t testing.TB, n int, swarms ...[]int) *testCluster {
 func startClusterOn(t testing.TB, memory *memnet.Network, n int, swarms ...[]int) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t, boxes: newMailboxes()}
+	if memory != nil {
+		c.dial = memory.Host("client").DialContext
+	}
 	c.admin = newKey(t)
 	var boot []directory.Bootstrap
 	for i := range n {
@@ -328,7 +336,7 @@ func (c *testCluster) mailboxIn(swarm int, nth byte) ident.MailboxID {
 // connect runs a Network for a profile directory until the test ends or the returned function is called.
 func (c *testCluster) connect(dir string, own ident.MailboxID, change func(*Config)) (*Network, func()) {
 	c.t.Helper()
-	cfg := Config{Cluster: c.file, Dir: dir, Mailbox: own}
+	cfg := Config{Cluster: c.file, Dir: dir, Mailbox: own, Dial: c.dial}
 	if change != nil {
 		change(&cfg)
 	}

@@ -36,25 +36,27 @@ func (d *dialed) dial(ctx context.Context, network, addr string) (net.Conn, erro
 }
 
 func TestTheNextRunPassesOverAGuardThatFailed(t *testing.T) {
-	c := startCluster(t, 7, []int{0, 1, 2}, []int{2, 3, 4})
-	m, dir := c.mailboxIn(1, 1), t.TempDir()
-	first := func(body string) ident.NodeID {
-		t.Helper()
-		n, stop := c.connect(dir, c.mailboxIn(0, 1), nil)
-		defer stop()
-		_, path, err := n.Do(within(t), "send", m, storeOf(m, body), unsigned)
-		if err != nil {
-			t.Fatal(err)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 7, []int{0, 1, 2}, []int{2, 3, 4})
+		m, dir := c.mailboxIn(1, 1), t.TempDir()
+		first := func(body string) ident.NodeID {
+			t.Helper()
+			n, stop := c.connect(dir, c.mailboxIn(0, 1), nil)
+			defer stop()
+			_, path, err := n.Do(within(t), "send", m, storeOf(m, body), unsigned)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return path[0]
 		}
-		return path[0]
-	}
-	guard := first("1")
-	c.crash(c.node(guard))
-	second := first("2")
-	c.start(c.node(guard)) // still passed over: nobody tries it
-	if got := first("3"); got != second {
-		t.Errorf("guard of the run after the failure: got %s, want %s", got.Short(), second.Short())
-	}
+		guard := first("1")
+		c.crash(c.node(guard))
+		second := first("2")
+		c.start(c.node(guard)) // still passed over: nobody tries it
+		if got := first("3"); got != second {
+			t.Errorf("guard of the run after the failure: got %s, want %s", got.Short(), second.Short())
+		}
+	})
 }
 
 func TestWhatIsRememberedOfGuardsIsBounded(t *testing.T) {
@@ -108,13 +110,15 @@ func TestProbeAsksUntilAnyNodeAnswers(t *testing.T) {
 }
 
 func TestProbeOfDeadNodesFailsAtOnce(t *testing.T) {
-	c := startCluster(t, 5, []int{0, 1, 2})
-	n, _ := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
-	for _, node := range c.nodes {
-		c.crash(node)
-	}
-	if err := n.Probe(within(t)); !errors.Is(err, fault.Unavailable) ||
-		errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("probe: got %v, want unavailable before its time is over", err)
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 5, []int{0, 1, 2})
+		n, _ := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
+		for _, node := range c.nodes {
+			c.crash(node)
+		}
+		if err := n.Probe(within(t)); !errors.Is(err, fault.Unavailable) ||
+			errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("probe: got %v, want unavailable before its time is over", err)
+		}
+	})
 }

@@ -5,59 +5,62 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 	"github.com/starling-swarm/starling/onionrouter/paths"
 )
 
 func TestTimesComeFromNodesAndFurtherOnesFromOthers(t *testing.T) {
-	c := five(t)
-	n, stop := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
-	defer stop()
-	got, err := n.Times(t.Context(), 2, nil)
-	if err != nil || len(got) < 2 {
-		t.Fatalf("got %d times, %v, want two at least", len(got), err)
-	}
-	for id, at := range got {
-		if d := time.Since(at).Abs(); d > time.Minute {
-			t.Errorf("node %s is %s off", id, d)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := five(t)
+		n, stop := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
+		defer stop()
+		got, err := n.Times(t.Context(), 2, nil)
+		if err != nil || len(got) < 2 {
+			t.Fatalf("got %d times, %v, want two at least", len(got), err)
 		}
-	}
-	asked := map[ident.NodeID]time.Time{}
-	for id := range got {
-		asked[id] = time.Time{}
-		if len(asked) == 2 {
-			break
+		for id, at := range got {
+			if d := time.Since(at).Abs(); d > time.Minute {
+				t.Errorf("node %s is %s off", id, d)
+			}
 		}
-	}
-	more, err := n.Times(t.Context(), 2, asked)
-	if err != nil || len(more) < 2 {
-		t.Fatalf("got %d further times, %v, want two at least", len(more), err)
-	}
-	for id := range asked {
-		if _, ok := more[id]; ok {
-			t.Errorf("node %s was asked before", id)
+		asked := map[ident.NodeID]time.Time{}
+		for id := range got {
+			asked[id] = time.Time{}
+			if len(asked) == 2 {
+				break
+			}
 		}
-	}
-	// Where there are no further nodes, the same are asked again.
-	for id := range more {
-		asked[id] = time.Time{}
-	}
-	for _, node := range c.nodes {
-		asked[node.id] = time.Time{}
-	}
-	before := time.Now()
-	again, err := n.Times(t.Context(), 2, asked)
-	if err != nil || len(again) < 2 {
-		t.Fatalf("asked again: got %d times, %v, want two at least", len(again), err)
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for id := range again {
-		if n.heard[id].at.Before(before) {
-			t.Errorf("node %s was not asked anew", id)
+		more, err := n.Times(t.Context(), 2, asked)
+		if err != nil || len(more) < 2 {
+			t.Fatalf("got %d further times, %v, want two at least", len(more), err)
 		}
-	}
+		for id := range asked {
+			if _, ok := more[id]; ok {
+				t.Errorf("node %s was asked before", id)
+			}
+		}
+		// Where there are no further nodes, the same are asked again.
+		for id := range more {
+			asked[id] = time.Time{}
+		}
+		for _, node := range c.nodes {
+			asked[node.id] = time.Time{}
+		}
+		before := time.Now()
+		again, err := n.Times(t.Context(), 2, asked)
+		if err != nil || len(again) < 2 {
+			t.Fatalf("asked again: got %d times, %v, want two at least", len(again), err)
+		}
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for id := range again {
+			if n.heard[id].at.Before(before) {
+				t.Errorf("node %s was not asked anew", id)
+			}
+		}
+	})
 }
 
 func TestWhatANodeSaidGetsOld(t *testing.T) {

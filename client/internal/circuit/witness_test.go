@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -17,29 +18,33 @@ func over(d *directory.Directory) {
 }
 
 func TestDirectoryThatNobodyCanRenewHoldsOn(t *testing.T) {
-	c := five(t)
-	c.publish(over)
-	m := c.mailboxIn(1, 1)
-	n, _ := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
-	if _, _, err := n.Do(within(t), "send", m, storeOf(m, "x"), unsigned); err != nil {
-		t.Fatal(err)
-	}
-	if notes := n.Status().Notes; len(notes) == 0 {
-		t.Error("status does not say that the directory is past its validity")
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		c := five(t)
+		c.publish(over)
+		m := c.mailboxIn(1, 1)
+		n, _ := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
+		if _, _, err := n.Do(within(t), "send", m, storeOf(m, "x"), unsigned); err != nil {
+			t.Fatal(err)
+		}
+		if notes := n.Status().Notes; len(notes) == 0 {
+			t.Error("status does not say that the directory is past its validity")
+		}
+	})
 }
 
 func TestFewNodesKeepNobodyWithAnOldDirectory(t *testing.T) {
-	c := five(t)
-	c.publish(over)
-	for _, node := range c.nodes[:3] { // who could know of a newer one
-		c.crash(node)
-	}
-	n, _ := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
-	if err := n.fetch(within(t), fetchTimeout); !errors.Is(err, fault.Unavailable) {
-		t.Errorf("fetch: got %v, want unavailable", err)
-	}
-	if v, err := n.current(within(t)); !errors.Is(err, fault.Unavailable) {
-		t.Errorf("got %v, %v, want unavailable", v, err)
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		c := five(t)
+		c.publish(over)
+		for _, node := range c.nodes[:3] { // who could know of a newer one
+			c.crash(node)
+		}
+		n, _ := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
+		if err := n.fetch(within(t), fetchTimeout); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("fetch: got %v, want unavailable", err)
+		}
+		if v, err := n.current(within(t)); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("got %v, %v, want unavailable", v, err)
+		}
+	})
 }

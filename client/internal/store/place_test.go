@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -76,10 +75,11 @@ func TestDirectMessagesStandAlikeWhateverCameFirst(t *testing.T) {
 		said("from a clock that is far ahead", 700_000, 104_000, 5),
 		said("ours, below it", 109_001, 109_000, 0),
 	}
+	random := testenv.Rand(t)
 	for range 20 {
 		db := fresh(t)
 		must(t, db.Update(func(tx *Tx) error {
-			for _, i := range rand.Perm(len(want)) {
+			for _, i := range random.Perm(len(want)) {
 				m := *want[i]
 				tx.AddMessage(&m)
 			}

@@ -236,6 +236,7 @@ func TestTextsAreFoundBeforeTheyAreIndexed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "store.db")
 	db := open(t, path)
 	want := map[string]bool{}
+	random := testenv.Rand(t)
 	for round := range 40 {
 		must(t, db.Update(func(tx *Tx) error {
 			for i := range 5 {
@@ -263,7 +264,7 @@ func TestTextsAreFoundBeforeTheyAreIndexed(t *testing.T) {
 		must(t, db.Update(func(tx *Tx) error {
 			all, err := tx.Messages(Query{})
 			must(t, err)
-			m := all[rand.IntN(len(all))]
+			m := all[random.IntN(len(all))]
 			delete(want, m.Text)
 			if round%2 == 0 {
 				tx.RemoveMessage(&m)

@@ -23,60 +23,62 @@ import (
 func TestReplicasTakeTheSameSnapshots(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := newCluster(t, 3, func(cfg *Config) { cfg.RetainBytes = 1 })
-	for _, m := range c.members {
-		m.fsm.snapshotted = make(chan struct{}, 100)
-		m.start()
-	}
-	c.bootstrap()
-	lead := c.leader()
-	stop := make(chan struct{})
-	var acknowledged []string
-	var load sync.WaitGroup
-	load.Go(func() {
-		for i := 0; ; i++ {
-			select {
-			case <-stop:
-				return
-			default:
+	testenv.Bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(cfg *Config) { cfg.RetainBytes = 1 })
+		for _, m := range c.members {
+			m.fsm.snapshotted = make(chan struct{}, 100)
+			m.start()
+		}
+		c.bootstrap()
+		lead := c.leader()
+		stop := make(chan struct{})
+		var acknowledged []string
+		var load sync.WaitGroup
+		load.Go(func() {
+			for i := 0; ; i++ {
+				select {
+				case <-stop:
+					return
+				default:
+				}
+				command := fmt.Sprint("command ", i)
+				if _, err := lead.group.Propose(t.Context(), []byte(command)); err == nil {
+					acknowledged = append(acknowledged, command)
+				}
 			}
-			command := fmt.Sprint("command ", i)
-			if _, err := lead.group.Propose(t.Context(), []byte(command)); err == nil {
-				acknowledged = append(acknowledged, command)
+		})
+		const snapshots = 5
+		for range snapshots {
+			if err := lead.group.TakeSnapshot(t.Context()); err != nil {
+				t.Fatal(err)
 			}
 		}
-	})
-	const snapshots = 5
-	for range snapshots {
+		close(stop)
+		load.Wait()
+		c.propose("last")
+		c.converge("last")
 		if err := lead.group.TakeSnapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-	}
-	close(stop)
-	load.Wait()
-	c.propose("last")
-	c.converge("last")
-	if err := lead.group.TakeSnapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	want := lead.group.Snapshot()
-	for _, m := range c.members {
-		for got := m.group.Snapshot(); got != want; got = m.group.Snapshot() {
-			if got.Index >= want.Index {
-				t.Fatalf("replica %s: got snapshot %+v, want %+v", m.id, got, want)
+		want := lead.group.Snapshot()
+		for _, m := range c.members {
+			for got := m.group.Snapshot(); got != want; got = m.group.Snapshot() {
+				if got.Index >= want.Index {
+					t.Fatalf("replica %s: got snapshot %+v, want %+v", m.id, got, want)
+				}
+				<-m.fsm.snapshotted
 			}
-			<-m.fsm.snapshotted
 		}
-	}
-	for _, m := range c.members {
-		m.crash()
-		m.fsm.state = listState{}
-	}
-	for _, m := range c.members {
-		m.start()
-	}
-	c.propose("after")
-	mustContain(t, c.converge("after"), append(acknowledged, "last", "after"))
+		for _, m := range c.members {
+			m.crash()
+			m.fsm.state = listState{}
+		}
+		for _, m := range c.members {
+			m.start()
+		}
+		c.propose("after")
+		mustContain(t, c.converge("after"), append(acknowledged, "last", "after"))
+	})
 }
 
 func TestSnapshotNeedsAMajority(t *testing.T) {
@@ -120,40 +122,42 @@ func (d doubter) Snapshot(ident.NodeID, uint64, uint64) (*Sum, error) {
 func TestCopiedSnapshotEndsTheDoubt(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	judge := doubter{make(chan struct{}, 1)}
-	c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.RetainBytes, cfg.Judge = 1, judge })
-	lead := c.leader()
-	lost, lag := others(c, lead)[0], others(c, lead)[1]
-	lag.crash()
-	for i := range 10 {
-		if _, err := lead.group.Propose(t.Context(), bigCommand(i, 64<<10)); err != nil {
+	testenv.Bubble(t, func(t *testing.T) {
+		judge := doubter{make(chan struct{}, 1)}
+		c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.RetainBytes, cfg.Judge = 1, judge })
+		lead := c.leader()
+		lost, lag := others(c, lead)[0], others(c, lead)[1]
+		lag.crash()
+		for i := range 10 {
+			if _, err := lead.group.Propose(t.Context(), bigCommand(i, 64<<10)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := lead.group.TakeSnapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if err := lead.group.TakeSnapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	lost.crash()
-	lag.start()
-	<-judge.asked // the first may be answered before its outcome is known
-	<-judge.asked
-	if got := fmt.Sprint(lead.group.Problems()); !strings.Contains(got, "not confirmed") {
-		t.Errorf("got problems %s, want that the snapshot is not confirmed", got)
-	}
-	lag.crash()
-	from, to := filepath.Join(lead.dir, "snapshots"), filepath.Join(lag.dir, "snapshots")
-	if err := os.RemoveAll(to); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
-		t.Fatal(err)
-	}
-	lag.start()
-	c.propose("after", lead, lag)
-	c.converge("after", lead, lag)
-	if got := lead.group.Problems(); len(got) > 0 {
-		t.Errorf("got problems %s when the replica had caught up", got)
-	}
+		lost.crash()
+		lag.start()
+		<-judge.asked // the first may be answered before its outcome is known
+		<-judge.asked
+		if got := fmt.Sprint(lead.group.Problems()); !strings.Contains(got, "not confirmed") {
+			t.Errorf("got problems %s, want that the snapshot is not confirmed", got)
+		}
+		lag.crash()
+		from, to := filepath.Join(lead.dir, "snapshots"), filepath.Join(lag.dir, "snapshots")
+		if err := os.RemoveAll(to); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+			t.Fatal(err)
+		}
+		lag.start()
+		c.propose("after", lead, lag)
+		c.converge("after", lead, lag)
+		if got := lead.group.Problems(); len(got) > 0 {
+			t.Errorf("got problems %s when the replica had caught up", got)
+		}
+	})
 }
 
 // growing is a state machine that changes only while nobody reads it, as a file that outgrows its mapping.

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -157,7 +158,8 @@ type member struct {
 	id     ServerID
 	dir    string
 	fsm    *listFSM
-	sw     netfault.Switch
+	sw     *netfault.Switch
+	ip     string
 	addr   string
 	mux    *Mux
 	stop   context.CancelFunc
@@ -167,7 +169,7 @@ type member struct {
 	config func(*Config)
 }
 
-// testCluster is a group of members on loopback.
+// testCluster is a group of members: on a network in memory inside testenv.Bubble, otherwise on loopback.
 type testCluster struct {
 	t       testing.TB
 	members []*member
@@ -182,12 +184,17 @@ func nodeID(n int) ident.NodeID { return ident.NodeIDOf([]byte{byte(n)}) }
 func newCluster(t testing.TB, n int, config func(*Config)) *testCluster {
 	t.Helper()
 	c := &testCluster{t: t}
+	network := memnet.New(1)
 	for i := range n {
-		c.members = append(c.members, &member{
-			t: t, c: c, id: ServerID{Node: nodeID(i), Incarnation: 1}, dir: filepath.Join(t.TempDir(),
-				fmt.Sprint(i)),
-			fsm: newListFSM(), config: config,
-		})
+		m := &member{
+			t: t, c: c, id: ServerID{Node: nodeID(i), Incarnation: 1}, fsm: newListFSM(), config: config,
+			dir: filepath.Join(t.TempDir(), fmt.Sprint(i)), sw: new(netfault.Switch), ip: "127.0.0.1",
+		}
+		if testenv.InBubble(t) {
+			host := network.Host(fmt.Sprint(i))
+			m.sw, m.ip = netfault.Over(host), host.IP()
+		}
+		c.members = append(c.members, m)
 	}
 	t.Cleanup(func() {
 		for _, m := range c.members {
@@ -280,7 +287,7 @@ func (c *introducedConn) Read(p []byte) (n int, err error) {
 // start opens the member's group on its directory and its state machine.
 func (m *member) start() {
 	m.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := m.sw.Under().Listen("tcp", net.JoinHostPort(m.ip, "0"))
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -295,9 +302,7 @@ func (m *member) start() {
 	m.fatal = make(chan error, 1)
 	cfg := Config{
 		Group: testGroup, Self: m.id, Dir: m.dir, FSM: m.fsm, Mux: m.mux, WALSegmentBytes: 256 << 10,
-		HeartbeatTimeout: 150 * time.Millisecond, ElectionTimeout: 150 * time.Millisecond,
-		LeaseTimeout:  120 * time.Millisecond,
-		CommitTimeout: 5 * time.Millisecond, OnFatal: func(err error) { m.fatal <- err },
+		OnFatal: func(err error) { m.fatal <- err },
 	}
 	if m.config != nil {
 		m.config(&cfg)

@@ -174,38 +174,40 @@ func harmSegments(t *testing.T, dir string) {
 func TestLeaderSendsNoDamagedEntry(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startCluster(t, 3, func(cfg *Config) { cfg.CacheBytes = 1 })
-	leader := c.leader()
-	behind := others(c, leader)[0]
-	behind.crash()
-	rest := others(c, behind)
-	for i := range 20 {
-		c.propose(string(bigCommand(i, 5000)), rest...)
-	}
-	leader = c.leader(rest...)
-	harmSegments(t, leader.dir)
-	behind.start()
-	select {
-	case err := <-leader.fatal:
-		if !errors.Is(err, fault.Corrupt) {
-			t.Errorf("got %v, want corrupt", err)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, func(cfg *Config) { cfg.CacheBytes = 1 })
+		leader := c.leader()
+		behind := others(c, leader)[0]
+		behind.crash()
+		rest := others(c, behind)
+		for i := range 20 {
+			c.propose(string(bigCommand(i, 5000)), rest...)
 		}
-	case <-time.After(patience):
-		t.Fatal("the damage was never found")
-	}
-	healthy := others(c, leader)
-	c.propose("after", healthy...)
-	got := c.converge("after", healthy...)
-	for i := range 20 {
-		if !slices.Contains(got, string(bigCommand(i, 5000))) {
-			t.Errorf("command %d is gone", i)
+		leader = c.leader(rest...)
+		harmSegments(t, leader.dir)
+		behind.start()
+		select {
+		case err := <-leader.fatal:
+			if !errors.Is(err, fault.Corrupt) {
+				t.Errorf("got %v, want corrupt", err)
+			}
+		case <-time.After(patience):
+			t.Fatal("the damage was never found")
 		}
-	}
-	leader.crash()
-	if _, err := Open(Config{Group: testGroup, Self: leader.id, Dir: leader.dir, FSM: leader.fsm,
-		Mux: leader.mux}); !errors.Is(err, fault.Corrupt) {
-		t.Errorf("open again: got %v, want corrupt", err)
-	}
+		healthy := others(c, leader)
+		c.propose("after", healthy...)
+		got := c.converge("after", healthy...)
+		for i := range 20 {
+			if !slices.Contains(got, string(bigCommand(i, 5000))) {
+				t.Errorf("command %d is gone", i)
+			}
+		}
+		leader.crash()
+		if _, err := Open(Config{Group: testGroup, Self: leader.id, Dir: leader.dir, FSM: leader.fsm,
+			Mux: leader.mux}); !errors.Is(err, fault.Corrupt) {
+			t.Errorf("open again: got %v, want corrupt", err)
+		}
+	})
 }
 
 // When a majority has lost everything, the last replica goes on alone if its owner says so, with all that can
@@ -225,34 +227,36 @@ func TestLastReplicaFoundsItsGroupAnew(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := startCluster(t, 3, nil)
-			for i := range 20 {
-				if i == 10 {
-					if err := c.leader().group.TakeSnapshot(t.Context()); err != nil {
-						t.Fatal(err)
+			testenv.Bubble(t, func(t *testing.T) {
+				c := startCluster(t, 3, nil)
+				for i := range 20 {
+					if i == 10 {
+						if err := c.leader().group.TakeSnapshot(t.Context()); err != nil {
+							t.Fatal(err)
+						}
+					}
+					c.propose(string(testCommand(i)))
+				}
+				c.converge(string(testCommand(19)))
+				last := c.members[2]
+				for _, m := range c.members {
+					m.crash()
+				}
+				harm(t, last)
+				last.id.Incarnation++
+				if err := Refound(Config{Group: testGroup, Self: last.id, Dir: last.dir, FSM: last.fsm,
+					Mux: last.mux}); err != nil {
+					t.Fatal(err)
+				}
+				last.start()
+				c.propose("after", last)
+				got := c.converge("after", last)
+				for i := range 20 {
+					if !slices.Contains(got, string(testCommand(i))) {
+						t.Errorf("command %d is gone", i)
 					}
 				}
-				c.propose(string(testCommand(i)))
-			}
-			c.converge(string(testCommand(19)))
-			last := c.members[2]
-			for _, m := range c.members {
-				m.crash()
-			}
-			harm(t, last)
-			last.id.Incarnation++
-			if err := Refound(Config{Group: testGroup, Self: last.id, Dir: last.dir, FSM: last.fsm,
-				Mux: last.mux}); err != nil {
-				t.Fatal(err)
-			}
-			last.start()
-			c.propose("after", last)
-			got := c.converge("after", last)
-			for i := range 20 {
-				if !slices.Contains(got, string(testCommand(i))) {
-					t.Errorf("command %d is gone", i)
-				}
-			}
+			})
 		})
 	}
 }

@@ -36,6 +36,7 @@ func stageDivergence(t *testing.T, unclamped bool) (leader, follower []string) {
 	for _, m := range c.members {
 		m.config = func(cfg *Config) {
 			never(cfg)
+			cfg.CommitTimeout = 5 * time.Millisecond // the replicator must wake before the write is released
 			cfg.unclamped = unclamped
 			if m == a {
 				cfg.hooks.store = func(logs []*raft.Log) error {
@@ -118,25 +119,29 @@ func writeStagedLog(t *testing.T, c *testCluster, m *member, tail bool) {
 func TestFollowerNeverCommitsItsDivergentTail(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	leader, follower := stageDivergence(t, false)
-	if !slices.Equal(leader, follower) {
-		t.Errorf("follower applied %q, leader %q", follower, leader)
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		leader, follower := stageDivergence(t, false)
+		if !slices.Equal(leader, follower) {
+			t.Errorf("follower applied %q, leader %q", follower, leader)
+		}
+	})
 }
 
 // The staging is only worth something if it does harm without the remedy.
 func TestUnclampedFollowerDiverges(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for range 3 { // the back-off is raft's: on a busy machine it may end before the commit
-		if leader, follower := stageDivergence(t, true); !slices.Equal(leader, follower) {
-			if !slices.Contains(follower, fmt.Sprintf("tail %d", commonEntries+1)) {
-				t.Errorf("follower applied %q, want an entry of its own tail among it", follower)
+	testenv.Bubble(t, func(t *testing.T) {
+		for range 3 { // the staging depends on Raft's random timers
+			if leader, follower := stageDivergence(t, true); !slices.Equal(leader, follower) {
+				if !slices.Contains(follower, fmt.Sprintf("tail %d", commonEntries+1)) {
+					t.Errorf("follower applied %q, want an entry of its own tail among it", follower)
+				}
+				return
 			}
-			return
 		}
-	}
-	t.Error("replicas never differed without the clamp: the staging is void")
+		t.Error("replicas never differed without the clamp: the staging is void")
+	})
 }
 
 func TestClampCoversExactlyTheMessage(t *testing.T) {
@@ -167,49 +172,52 @@ func TestClampCoversExactlyTheMessage(t *testing.T) {
 
 // A peer without the remedy must not harm a replica that has it.
 func TestClampOnReceipt(t *testing.T) {
-	c := newCluster(t, 1, never)
-	m := c.members[0]
-	m.start()
-	id := raft.ServerID(m.id.String())
-	other := &member{t: t, c: c, id: ServerID{Node: nodeID(9), Incarnation: 1}}
-	out := NewMux(MuxConfig{Dial: func(ctx context.Context, node ident.NodeID) (net.Conn, error) {
-		return c.dial(ctx, other, node)
-	}})
-	s, err := out.open(testGroup, other.id, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sender := startTransport(s, newLogger(discard),
-		filters{calls: &founding{ready: map[raft.ServerID]bool{}}})
-	defer sender.Close()
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.self.String()),
-		Addr: []byte(s.self.String())}
-	data, err := encodeEntry([][]byte{[]byte("x")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	send := func(req *raft.AppendEntriesRequest) {
-		t.Helper()
-		var resp raft.AppendEntriesResponse
-		if err := sender.AppendEntries(id, raft.ServerAddress(id), req, &resp); err != nil || !resp.Success {
-			t.Fatalf("append entries: got %+v, %v", resp, err)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, never)
+		m := c.members[0]
+		m.start()
+		id := raft.ServerID(m.id.String())
+		other := &member{t: t, c: c, id: ServerID{Node: nodeID(9), Incarnation: 1}, sw: m.sw}
+		out := NewMux(MuxConfig{Dial: func(ctx context.Context, node ident.NodeID) (net.Conn, error) {
+			return c.dial(ctx, other, node)
+		}})
+		s, err := out.open(testGroup, other.id, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	logs := []*raft.Log{
-		{Index: 1, Term: 2, Type: raft.LogCommand, Data: data},
-		{Index: 2, Term: 2, Type: raft.LogCommand, Data: data},
-	}
-	send(&raft.AppendEntriesRequest{RPCHeader: header, Term: 2, Entries: logs})
-	send(&raft.AppendEntriesRequest{RPCHeader: header, Term: 3, PrevLogEntry: 1, PrevLogTerm: 2,
-		LeaderCommitIndex: 2})
-	if got := m.group.Stats().CommitIndex; got != 1 {
-		t.Errorf("got commit index %d after a message that covers 1 entry, want 1", got)
-	}
-	send(&raft.AppendEntriesRequest{RPCHeader: header, Term: 3, PrevLogEntry: 2, PrevLogTerm: 2,
-		LeaderCommitIndex: 2})
-	if got := m.group.Stats().CommitIndex; got != 2 {
-		t.Errorf("got commit index %d after a message that covers 2 entries, want 2", got)
-	}
+		sender := startTransport(s, newLogger(discard),
+			filters{calls: &founding{ready: map[raft.ServerID]bool{}}})
+		defer sender.Close()
+		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.self.String()),
+			Addr: []byte(s.self.String())}
+		data, err := encodeEntry([][]byte{[]byte("x")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		send := func(req *raft.AppendEntriesRequest) {
+			t.Helper()
+			var resp raft.AppendEntriesResponse
+			if err := sender.AppendEntries(id, raft.ServerAddress(id), req, &resp); err != nil ||
+				!resp.Success {
+				t.Fatalf("append entries: got %+v, %v", resp, err)
+			}
+		}
+		logs := []*raft.Log{
+			{Index: 1, Term: 2, Type: raft.LogCommand, Data: data},
+			{Index: 2, Term: 2, Type: raft.LogCommand, Data: data},
+		}
+		send(&raft.AppendEntriesRequest{RPCHeader: header, Term: 2, Entries: logs})
+		send(&raft.AppendEntriesRequest{RPCHeader: header, Term: 3, PrevLogEntry: 1, PrevLogTerm: 2,
+			LeaderCommitIndex: 2})
+		if got := m.group.Stats().CommitIndex; got != 1 {
+			t.Errorf("got commit index %d after a message that covers 1 entry, want 1", got)
+		}
+		send(&raft.AppendEntriesRequest{RPCHeader: header, Term: 3, PrevLogEntry: 2, PrevLogTerm: 2,
+			LeaderCommitIndex: 2})
+		if got := m.group.Stats().CommitIndex; got != 2 {
+			t.Errorf("got commit index %d after a message that covers 2 entries, want 2", got)
+		}
+	})
 }
 
 // A follower whose log diverges where a snapshot ends must take the snapshot once, and then follow.
@@ -223,60 +231,63 @@ func TestDivergentLogMeetsASnapshot(t *testing.T) {
 	}
 	for name, distance := range tests {
 		t.Run(name, func(t *testing.T) {
-			c := startCluster(t, 3, func(cfg *Config) { cfg.RetainBytes = 1 })
-			c.propose("common")
-			c.converge("common")
-			for _, m := range c.members {
-				m.crash()
-			}
-			odd, rest := c.members[2], c.members[:2]
-			for _, m := range rest { // the odd one led term 50, which the others have seen
-				editLog(t, m, func(log *logStore) error { return log.SetUint64([]byte("CurrentTerm"), 50) })
-				m.start()
-			}
-			for i := range 20 {
-				c.propose(string(bigCommand(i, 32<<10)), rest...)
-			}
-			lead := c.leader(rest...)
-			if err := lead.group.TakeSnapshot(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			end := int(lead.group.Snapshot().Index) + distance
-			editLog(t, odd, func(log *logStore) error {
-				last, err := log.LastIndex()
-				if err != nil {
-					return err
+			testenv.Bubble(t, func(t *testing.T) {
+				c := startCluster(t, 3, func(cfg *Config) { cfg.RetainBytes = 1 })
+				c.propose("common")
+				c.converge("common")
+				for _, m := range c.members {
+					m.crash()
 				}
-				for i := last + 1; i <= uint64(end); i++ {
-					data, err := encodeEntry([][]byte{fmt.Appendf(nil, "odd %d", i)})
+				odd, rest := c.members[2], c.members[:2]
+				for _, m := range rest { // the odd one led term 50, which the others have seen
+					editLog(t, m,
+						func(log *logStore) error { return log.SetUint64([]byte("CurrentTerm"), 50) })
+					m.start()
+				}
+				for i := range 20 {
+					c.propose(string(bigCommand(i, 32<<10)), rest...)
+				}
+				lead := c.leader(rest...)
+				if err := lead.group.TakeSnapshot(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				end := int(lead.group.Snapshot().Index) + distance
+				editLog(t, odd, func(log *logStore) error {
+					last, err := log.LastIndex()
 					if err != nil {
 						return err
 					}
-					if err := log.StoreLog(&raft.Log{Index: i, Term: 50, Type: raft.LogCommand,
-						Data: data}); err != nil {
-						return err
+					for i := last + 1; i <= uint64(end); i++ {
+						data, err := encodeEntry([][]byte{fmt.Appendf(nil, "odd %d", i)})
+						if err != nil {
+							return err
+						}
+						if err := log.StoreLog(&raft.Log{Index: i, Term: 50, Type: raft.LogCommand,
+							Data: data}); err != nil {
+							return err
+						}
 					}
-				}
-				return log.SetUint64([]byte("CurrentTerm"), 50)
-			})
-			odd.start()
-			if distance == 0 {
-				<-odd.fatal
-				odd.crash()
+					return log.SetUint64([]byte("CurrentTerm"), 50)
+				})
 				odd.start()
-			}
-			c.propose("after", rest...)
-			got := c.converge("after")
-			if slices.ContainsFunc(got, func(s string) bool { return strings.HasPrefix(s, "odd") }) {
-				t.Errorf("an entry of the divergent log was applied: %.200q", got)
-			}
-			want := 1
-			if distance == 0 {
-				want = 2 // the leader never heard of the first, which ended in the stop
-			}
-			if odd.fsm.restores > want {
-				t.Errorf("got %d snapshots installed, want %d", odd.fsm.restores, want)
-			}
+				if distance == 0 {
+					<-odd.fatal
+					odd.crash()
+					odd.start()
+				}
+				c.propose("after", rest...)
+				got := c.converge("after")
+				if slices.ContainsFunc(got, func(s string) bool { return strings.HasPrefix(s, "odd") }) {
+					t.Errorf("an entry of the divergent log was applied: %.200q", got)
+				}
+				want := 1
+				if distance == 0 {
+					want = 2 // the leader never heard of the first, which ended in the stop
+				}
+				if odd.fsm.restores > want {
+					t.Errorf("got %d snapshots installed, want %d", odd.fsm.restores, want)
+				}
+			})
 		})
 	}
 }

@@ -29,28 +29,30 @@ func hangingDisk(m *member, release <-chan struct{}) {
 func TestLeaderWhoseDiskHangsHandsOver(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	release := make(chan struct{})
-	c := newCluster(t, 3, never)
-	bad := c.members[0]
-	hangingDisk(bad, release)
-	for _, m := range c.members {
-		m.start()
-	}
-	c.bootstrap()
-	if c.leader() != bad {
-		t.Fatal("the first server does not lead")
-	}
-	if _, err := bad.group.Propose(t.Context(), []byte("stuck")); !errors.Is(err, ErrOutcomeUnknown) {
-		t.Errorf("got %v, want %v", err, ErrOutcomeUnknown)
-	}
-	c.propose("others go on", others(c, bad)...)
-	if bad.group.IsLeader() {
-		t.Error("the replica with the hung disk says that it leads")
-	}
-	if _, err := bad.group.Propose(t.Context(), []byte("x")); !errors.Is(err, fault.Unavailable) {
-		t.Errorf("got %v, want %v", err, fault.Unavailable)
-	}
-	close(release)
-	c.propose("together")
-	c.converge("together")
+	testenv.Bubble(t, func(t *testing.T) {
+		release := make(chan struct{})
+		c := newCluster(t, 3, never)
+		bad := c.members[0]
+		hangingDisk(bad, release)
+		for _, m := range c.members {
+			m.start()
+		}
+		c.bootstrap()
+		if c.leader() != bad {
+			t.Fatal("the first server does not lead")
+		}
+		if _, err := bad.group.Propose(t.Context(), []byte("stuck")); !errors.Is(err, ErrOutcomeUnknown) {
+			t.Errorf("got %v, want %v", err, ErrOutcomeUnknown)
+		}
+		c.propose("others go on", others(c, bad)...)
+		if bad.group.IsLeader() {
+			t.Error("the replica with the hung disk says that it leads")
+		}
+		if _, err := bad.group.Propose(t.Context(), []byte("x")); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("got %v, want %v", err, fault.Unavailable)
+		}
+		close(release)
+		c.propose("together")
+		c.converge("together")
+	})
 }

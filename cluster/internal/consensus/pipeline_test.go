@@ -15,53 +15,57 @@ import (
 // Without the pipeline's own message, followers would wait for raft's next one.
 func TestFollowersHearSoonWhatIsCommitted(t *testing.T) {
 	testenv.Slow(t)
-	c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.CommitTimeout = time.Hour })
-	c.awaitPipelines()
-	c.propose("alone")
-	c.converge("alone")
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.CommitTimeout = time.Hour })
+		c.awaitPipelines()
+		c.propose("alone")
+		c.converge("alone")
+	})
 }
 
 // A store takes as long as the leader's write and the quicker follower's side by side.
 func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 	testenv.Slow(t)
-	release, written := make(chan struct{}), make(chan struct{}, 2)
-	c := newCluster(t, 3, nil)
-	for i, m := range c.members {
-		m.config = func(cfg *Config) {
-			never(cfg)
-			cfg.CommitTimeout = time.Hour
-			cfg.hooks.store = func(logs []*raft.Log) error {
-				switch {
-				case !bytes.Contains(logs[len(logs)-1].Data, []byte("slow")):
-				case i == 0:
-					<-release
-				default:
-					written <- struct{}{}
+	testenv.Bubble(t, func(t *testing.T) {
+		release, written := make(chan struct{}), make(chan struct{}, 2)
+		c := newCluster(t, 3, nil)
+		for i, m := range c.members {
+			m.config = func(cfg *Config) {
+				never(cfg)
+				cfg.CommitTimeout = time.Hour
+				cfg.hooks.store = func(logs []*raft.Log) error {
+					switch {
+					case !bytes.Contains(logs[len(logs)-1].Data, []byte("slow")):
+					case i == 0:
+						<-release
+					default:
+						written <- struct{}{}
+					}
+					return nil
 				}
-				return nil
+			}
+			m.start()
+		}
+		c.bootstrap()
+		c.awaitPipelines()
+		c.propose("quick")
+		awaitRest(t, c.members[0].group)
+		acknowledged := make(chan struct{})
+		go func() {
+			defer close(acknowledged)
+			c.propose("slow")
+		}()
+		<-written
+		<-written
+		for _, m := range c.members {
+			if slices.Contains(m.fsm.commands(), "slow") {
+				t.Error("applied before the leader had written it")
 			}
 		}
-		m.start()
-	}
-	c.bootstrap()
-	c.awaitPipelines()
-	c.propose("quick")
-	awaitRest(t, c.members[0].group)
-	acknowledged := make(chan struct{})
-	go func() {
-		defer close(acknowledged)
-		c.propose("slow")
-	}()
-	<-written
-	<-written
-	for _, m := range c.members {
-		if slices.Contains(m.fsm.commands(), "slow") {
-			t.Error("applied before the leader had written it")
-		}
-	}
-	close(release)
-	<-acknowledged
-	c.converge("slow")
+		close(release)
+		<-acknowledged
+		c.converge("slow")
+	})
 }
 
 // awaitPipelines returns when the leader has one to each follower. The first entries go by single calls,

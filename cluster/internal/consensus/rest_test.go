@@ -13,14 +13,9 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-// restful starts a group whose beats a busy machine can keep up with.
+// restful starts a group that has committed one command.
 func restful(t *testing.T) *testCluster {
-	testenv.Slow(t)
-	t.Parallel()
-	c := startCluster(t, 3, func(c *Config) {
-		c.HeartbeatTimeout, c.LeaseTimeout = 750*time.Millisecond, 500*time.Millisecond
-		c.ElectionTimeout = time.Second
-	})
+	c := startCluster(t, 3, nil)
 	c.propose("first")
 	return c
 }
@@ -52,80 +47,90 @@ func (c *testCluster) atRest(t *testing.T) (leader *member) {
 }
 
 func TestCommandEndsTheRestOfAGroup(t *testing.T) {
-	c := restful(t)
-	leader := c.atRest(t)
-	rest := leader.group.resting()
-	c.propose("second")
-	if rest != nil {
-		<-rest
-	}
-	mustContain(t, c.converge("second"), []string{"first"})
-	c.atRest(t)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := restful(t)
+		leader := c.atRest(t)
+		rest := leader.group.resting()
+		c.propose("second")
+		if rest != nil {
+			<-rest
+		}
+		mustContain(t, c.converge("second"), []string{"first"})
+		c.atRest(t)
+	})
 }
 
 func TestRestingLeaderThatIsCutOffIsReplaced(t *testing.T) {
-	c := restful(t)
-	old := c.atRest(t)
-	old.sw.Cut(true)
-	c.propose("without it", others(c, old)...)
-	until(t, "the old leader steps down, and waits as long as others", func() bool {
-		return !old.group.IsLeader() &&
-			old.group.raft.ReloadableConfig().HeartbeatTimeout == old.group.cfg.HeartbeatTimeout
+	testenv.Bubble(t, func(t *testing.T) {
+		c := restful(t)
+		old := c.atRest(t)
+		old.sw.Cut(true)
+		c.propose("without it", others(c, old)...)
+		until(t, "the old leader steps down, and waits as long as others", func() bool {
+			return !old.group.IsLeader() &&
+				old.group.raft.ReloadableConfig().HeartbeatTimeout == old.group.cfg.HeartbeatTimeout
+		})
+		old.sw.Cut(false)
+		c.converge("without it")
 	})
-	old.sw.Cut(false)
-	c.converge("without it")
 }
 
 // The replica starts again, and its node does not: the connection for heartbeats stays.
 func TestReplicaThatStartsDuringARestHearsWhatIsCommitted(t *testing.T) {
-	c := restful(t)
-	m := others(c, c.atRest(t))[0]
-	cfg := m.group.cfg
-	m.group.Crash()
-	m.fsm = newListFSM()
-	cfg.FSM = m.fsm
-	var err error
-	if m.group, err = Open(cfg); err != nil {
-		t.Fatal(err)
-	}
-	m.fsm.waitFor(t, "first")
+	testenv.Bubble(t, func(t *testing.T) {
+		c := restful(t)
+		m := others(c, c.atRest(t))[0]
+		cfg := m.group.cfg
+		m.group.Crash()
+		m.fsm = newListFSM()
+		cfg.FSM = m.fsm
+		var err error
+		if m.group, err = Open(cfg); err != nil {
+			t.Fatal(err)
+		}
+		m.fsm.waitFor(t, "first")
+	})
 }
 
 func TestFollowerAgreesOnlyToTheBeatOfItsLeader(t *testing.T) {
-	c := restful(t)
-	leader := c.atRest(t)
-	rest := others(c, leader)
-	right := beat{term: leader.group.raft.CurrentTerm(), committed: leader.group.raft.CommitIndex()}
-	for name, wrong := range map[string]struct {
-		from ServerID
-		beat
-	}{
-		"another node":        {rest[1].id, right},
-		"another incarnation": {ServerID{leader.id.Node, 9}, right},
-		"a later term":        {leader.id, beat{term: right.term + 100, committed: right.committed}},
-		"more is committed":   {leader.id, beat{term: right.term, committed: right.committed + 100}},
-	} {
-		if rest[0].group.takeBeat(wrong.from, wrong.beat) {
-			t.Errorf("%s: the follower agrees", name)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := restful(t)
+		leader := c.atRest(t)
+		rest := others(c, leader)
+		right := beat{term: leader.group.raft.CurrentTerm(), committed: leader.group.raft.CommitIndex()}
+		for name, wrong := range map[string]struct {
+			from ServerID
+			beat
+		}{
+			"another node":        {rest[1].id, right},
+			"another incarnation": {ServerID{leader.id.Node, 9}, right},
+			"a later term":        {leader.id, beat{term: right.term + 100, committed: right.committed}},
+			"more is committed":   {leader.id, beat{term: right.term, committed: right.committed + 100}},
+		} {
+			if rest[0].group.takeBeat(wrong.from, wrong.beat) {
+				t.Errorf("%s: the follower agrees", name)
+			}
 		}
-	}
+	})
 }
 
 // As with nodes of an earlier version, there is no connection for the heartbeats of resting groups.
 func TestHeartbeatThatCannotTravelWithOthersGoesAlone(t *testing.T) {
-	c := restful(t)
-	leader := c.atRest(t)
-	to := others(c, leader)[0].id
-	to.Node[0]++ // no such node is reached
-	if leader.mux.sendBeat(to.Node, beat{group: testGroup}, time.Millisecond) {
-		t.Error("a node that is not reached has agreed")
-	}
-	alone := errors.New("sent alone")
-	err := leader.group.sendHeartbeat(raft.ServerID(to.String()), new(raft.AppendEntriesRequest),
-		new(raft.AppendEntriesResponse), func() error { return alone })
-	if err != alone {
-		t.Errorf("got %v, want %v", err, alone)
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		c := restful(t)
+		leader := c.atRest(t)
+		to := others(c, leader)[0].id
+		to.Node[0]++ // no such node is reached
+		if leader.mux.sendBeat(to.Node, beat{group: testGroup}, time.Millisecond) {
+			t.Error("a node that is not reached has agreed")
+		}
+		alone := errors.New("sent alone")
+		err := leader.group.sendHeartbeat(raft.ServerID(to.String()), new(raft.AppendEntriesRequest),
+			new(raft.AppendEntriesResponse), func() error { return alone })
+		if err != alone {
+			t.Errorf("got %v, want %v", err, alone)
+		}
+	})
 }
 
 func TestLayoutOfBeatsIsFrozen(t *testing.T) {

@@ -180,35 +180,37 @@ func FuzzDecodeSnapshotHeader(f *testing.F) {
 
 func TestDamagedNewestSnapshotFallsBackToTheOlder(t *testing.T) {
 	testenv.Slow(t)
-	c := startCluster(t, 1, never)
-	m := c.members[0]
-	for _, command := range []string{"one", "two"} {
-		c.propose(command)
-		if err := m.group.TakeSnapshot(t.Context()); err != nil {
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, never)
+		m := c.members[0]
+		for _, command := range []string{"one", "two"} {
+			c.propose(command)
+			if err := m.group.TakeSnapshot(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		metas, err := m.group.snaps.List()
+		if err != nil || len(metas) != 2 {
+			t.Fatalf("got %d snapshots, %v, want 2", len(metas), err)
+		}
+		path := filepath.Join(m.group.snaps.dir, metas[0].ID+snapshotSuffix)
+		m.crash()
+		data, err := os.ReadFile(path)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	metas, err := m.group.snaps.List()
-	if err != nil || len(metas) != 2 {
-		t.Fatalf("got %d snapshots, %v, want 2", len(metas), err)
-	}
-	path := filepath.Join(m.group.snaps.dir, metas[0].ID+snapshotSuffix)
-	m.crash()
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	data[len(data)-1] ^= 1
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	m.fsm.state = listState{}
-	m.config = nil
-	m.start()
-	c.propose("three")
-	if got := m.fsm.commands(); strings.Join(got, " ") != "one two three" {
-		t.Errorf("got %q, want one two three", got)
-	}
+		data[len(data)-1] ^= 1
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		m.fsm.state = listState{}
+		m.config = nil
+		m.start()
+		c.propose("three")
+		if got := m.fsm.commands(); strings.Join(got, " ") != "one two three" {
+			t.Errorf("got %q, want one two three", got)
+		}
+	})
 }
 
 func TestFollowerIsNotHeldUpByALeadersDamagedSnapshot(t *testing.T) {
@@ -221,64 +223,68 @@ func TestFollowerIsNotHeldUpByALeadersDamagedSnapshot(t *testing.T) {
 		"empty":  func([]byte) []byte { return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.RetainBytes = 1 })
-			lead := c.leader()
-			lag := others(c, lead)[0]
-			lag.crash()
-			for i := range 10 {
-				if _, err := lead.group.Propose(t.Context(), bigCommand(i, 64<<10)); err != nil {
+			testenv.Bubble(t, func(t *testing.T) {
+				c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.RetainBytes = 1 })
+				lead := c.leader()
+				lag := others(c, lead)[0]
+				lag.crash()
+				for i := range 10 {
+					if _, err := lead.group.Propose(t.Context(), bigCommand(i, 64<<10)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if err := lead.group.TakeSnapshot(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-			}
-			if err := lead.group.TakeSnapshot(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			files, err := filepath.Glob(filepath.Join(lead.group.snaps.dir, "*"+snapshotSuffix))
-			if err != nil || len(files) != 1 {
-				t.Fatalf("got snapshots %q (%v), want one", files, err)
-			}
-			b, err := os.ReadFile(files[0])
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(files[0], damage(b), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			lag.start()
-			if _, err := lead.group.Propose(t.Context(), []byte("after")); err != nil {
-				t.Fatal(err)
-			}
-			c.converge("after")
+				files, err := filepath.Glob(filepath.Join(lead.group.snaps.dir, "*"+snapshotSuffix))
+				if err != nil || len(files) != 1 {
+					t.Fatalf("got snapshots %q (%v), want one", files, err)
+				}
+				b, err := os.ReadFile(files[0])
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := os.WriteFile(files[0], damage(b), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				lag.start()
+				if _, err := lead.group.Propose(t.Context(), []byte("after")); err != nil {
+					t.Fatal(err)
+				}
+				c.converge("after")
+			})
 		})
 	}
 }
 
 func TestSnapshotThatIsDamagedAfterItsCheckIsNotReadToItsEnd(t *testing.T) {
-	c := startCluster(t, 1, never)
-	c.propose("some state")
-	g := c.leader().group
-	if err := g.TakeSnapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	metas, err := g.snaps.List()
-	if err != nil {
-		t.Fatal(err)
-	}
-	meta, state, err := g.snaps.Open(metas[0].ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer state.Close()
-	path := filepath.Join(g.snaps.dir, meta.ID+snapshotSuffix)
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b[len(b)-sha256.Size-1] ^= 1
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if n, err := io.Copy(io.Discard, state); n == meta.Size || fault.KindOf(err) != fault.Corrupt {
-		t.Errorf("got %d of %d bytes and %v, want fewer and corrupt", n, meta.Size, err)
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, never)
+		c.propose("some state")
+		g := c.leader().group
+		if err := g.TakeSnapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		metas, err := g.snaps.List()
+		if err != nil {
+			t.Fatal(err)
+		}
+		meta, state, err := g.snaps.Open(metas[0].ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer state.Close()
+		path := filepath.Join(g.snaps.dir, meta.ID+snapshotSuffix)
+		b, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b[len(b)-sha256.Size-1] ^= 1
+		if err := os.WriteFile(path, b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if n, err := io.Copy(io.Discard, state); n == meta.Size || fault.KindOf(err) != fault.Corrupt {
+			t.Errorf("got %d of %d bytes and %v, want fewer and corrupt", n, meta.Size, err)
+		}
+	})
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // Digest makes the state machine of tests an Adder.
@@ -16,31 +18,33 @@ func (f *listFSM) Digest() ([32]byte, error) {
 }
 
 func TestReplicasAddUpTheSameState(t *testing.T) {
-	c := startCluster(t, 3, func(cfg *Config) { cfg.TallyAge = time.Nanosecond })
-	c.propose("a")
-	c.converge("a")
-	odd := c.members[2]
-	odd.fsm.mu.Lock()
-	odd.fsm.state.Commands[0] = "b" // as a bug or bad memory may
-	odd.fsm.mu.Unlock()
-	var next []<-chan struct{}
-	for _, m := range c.members {
-		_, summed := m.group.State()
-		next = append(next, summed)
-	}
-	if err := c.leader().group.Tally(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	var sums []Sum
-	for i, m := range c.members {
-		<-next[i]
-		sum, _ := m.group.State()
-		sums = append(sums, sum)
-	}
-	for i, own := range sums {
-		others := slices.Delete(slices.Clone(sums), i, i+1)
-		if got, want := Odd(own, others, 3), i == 2; got != want {
-			t.Errorf("replica %d: odd is %v, want %v: %v", i, got, want, sums)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, func(cfg *Config) { cfg.TallyAge = time.Nanosecond })
+		c.propose("a")
+		c.converge("a")
+		odd := c.members[2]
+		odd.fsm.mu.Lock()
+		odd.fsm.state.Commands[0] = "b" // as a bug or bad memory may
+		odd.fsm.mu.Unlock()
+		var next []<-chan struct{}
+		for _, m := range c.members {
+			_, summed := m.group.State()
+			next = append(next, summed)
 		}
-	}
+		if err := c.leader().group.Tally(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		var sums []Sum
+		for i, m := range c.members {
+			<-next[i]
+			sum, _ := m.group.State()
+			sums = append(sums, sum)
+		}
+		for i, own := range sums {
+			others := slices.Delete(slices.Clone(sums), i, i+1)
+			if got, want := Odd(own, others, 3), i == 2; got != want {
+				t.Errorf("replica %d: odd is %v, want %v: %v", i, got, want, sums)
+			}
+		}
+	})
 }

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -42,9 +43,18 @@ type peer struct {
 	stop  context.CancelFunc
 }
 
-// run starts a Gossip that ends with the test.
+// networks holds the network of each test that runs in a bubble.
+var networks sync.Map
+
+// run starts a Gossip that ends with the test: on a network in memory inside testenv.Bubble, otherwise on
+// loopback.
 func run(t *testing.T, cfg Config) *peer {
 	t.Helper()
+	if testenv.InBubble(t) {
+		network, _ := networks.LoadOrStore(t, memnet.New(1))
+		host := network.(*memnet.Network).Host(cfg.Node.Short())
+		cfg.Switch, cfg.Bind = netfault.Over(host), cmp.Or(cfg.Bind, net.JoinHostPort(host.IP(), "0"))
+	}
 	if cfg.Bind == "" {
 		cfg.Bind = "127.0.0.1:0"
 	}
@@ -151,87 +161,92 @@ func TestNodesFindEachOtherThroughOne(t *testing.T) {
 
 func TestNewMetadataSpreads(t *testing.T) {
 	testenv.Slow(t)
-	peers := ring(t, 3, nil)
-	if err := peers[1].SetMeta([]byte("new")); err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range []*peer{peers[0], peers[2]} {
-		p.wait(t, "saw the new metadata", func(members []Member) bool {
-			return slices.ContainsFunc(members, func(m Member) bool {
-				return m.Node == peers[1].id &&
-					string(m.Meta) == "new"
+	testenv.Bubble(t, func(t *testing.T) {
+		peers := ring(t, 3, nil)
+		if err := peers[1].SetMeta([]byte("new")); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range []*peer{peers[0], peers[2]} {
+			p.wait(t, "saw the new metadata", func(members []Member) bool {
+				return slices.ContainsFunc(members, func(m Member) bool {
+					return m.Node == peers[1].id &&
+						string(m.Meta) == "new"
+				})
 			})
-		})
-	}
-	if err := peers[1].SetMeta(make([]byte, MaxMeta+1)); !errors.Is(err, fault.Invalid) {
-		t.Errorf("too much metadata: got %v, want %v", err, fault.Invalid)
-	}
+		}
+		if err := peers[1].SetMeta(make([]byte, MaxMeta+1)); !errors.Is(err, fault.Invalid) {
+			t.Errorf("too much metadata: got %v, want %v", err, fault.Invalid)
+		}
+	})
 }
 
 func TestLargestMetadataArrives(t *testing.T) {
 	testenv.Slow(t)
-	big := bytes.Repeat([]byte{7}, MaxMeta)
-	peers := ring(t, 3, func(_ int, cfg *Config) { cfg.Meta = big })
-	for _, m := range peers[0].Members() {
-		if !bytes.Equal(m.Meta, big) {
-			t.Errorf("got %d bytes of metadata, want %d", len(m.Meta), MaxMeta)
+	testenv.Bubble(t, func(t *testing.T) {
+		big := bytes.Repeat([]byte{7}, MaxMeta)
+		peers := ring(t, 3, func(_ int, cfg *Config) { cfg.Meta = big })
+		for _, m := range peers[0].Members() {
+			if !bytes.Equal(m.Meta, big) {
+				t.Errorf("got %d bytes of metadata, want %d", len(m.Meta), MaxMeta)
+			}
 		}
-	}
+	})
 }
 
 func TestNodeThatEndsSaysFarewell(t *testing.T) {
 	testenv.Slow(t)
-	peers := ring(t, 3, nil)
-	peers[2].end(t)
-	peers[0].sees(t, peers[2].id, Gone)
-	peers[1].sees(t, peers[2].id, Gone)
+	testenv.Bubble(t, func(t *testing.T) {
+		peers := ring(t, 3, nil)
+		peers[2].end(t)
+		peers[0].sees(t, peers[2].id, Gone)
+		peers[1].sees(t, peers[2].id, Gone)
+	})
 }
 
 func TestRestartedNodeIsTakenAtItsNewAddress(t *testing.T) {
 	testenv.Slow(t)
-	peers := ring(t, 3, nil)
-	old := peers[2].Addr()
-	peers[2].Crash()
-	peers[2].end(t)
-	again := run(t, Config{Node: nodeID(2), Meta: []byte("second run"), Join: []string{peers[0].Addr()}})
-	for _, p := range peers[:2] {
-		p.wait(t, "saw the second run", func(members []Member) bool {
-			return slices.ContainsFunc(members, func(m Member) bool {
-				return m.Node == again.id && m.State == Alive && string(m.Meta) == "second run" &&
-					m.Addr == again.Addr()
+	testenv.Bubble(t, func(t *testing.T) {
+		peers := ring(t, 3, nil)
+		old := peers[2].Addr()
+		peers[2].Crash()
+		peers[2].end(t)
+		again := run(t, Config{Node: nodeID(2), Meta: []byte("second run"), Join: []string{peers[0].Addr()}})
+		for _, p := range peers[:2] {
+			p.wait(t, "saw the second run", func(members []Member) bool {
+				return slices.ContainsFunc(members, func(m Member) bool {
+					return m.Node == again.id && m.State == Alive && string(m.Meta) == "second run" &&
+						m.Addr == again.Addr()
+				})
 			})
-		})
-		if n := len(p.Members()); n != 2 {
-			t.Errorf("got %d members, want 2: one per node", n)
+			if n := len(p.Members()); n != 2 {
+				t.Errorf("got %d members, want 2: one per node", n)
+			}
 		}
-	}
-	if again.Addr() == old {
-		t.Skip("the kernel gave the same port again")
-	}
+		if again.Addr() == old {
+			t.Skip("the kernel gave the same port again")
+		}
+	})
 }
 
 func TestNodeRestartedOnItsPortRejoins(t *testing.T) {
 	testenv.Slow(t)
-	peers := ring(t, 3, nil)
-	addr := peers[0].Addr()
-	peers[0].Crash()
-	peers[0].end(t)
-	// Nobody in the new run's list: the others look for it where it was.
-	again := run(t, Config{Node: nodeID(0), Bind: addr})
-	again.wait(t, "was found", alive(2))
-	for _, p := range peers[1:] {
-		p.sees(t, again.id, Alive)
-	}
+	testenv.Bubble(t, func(t *testing.T) {
+		peers := ring(t, 3, nil)
+		addr := peers[0].Addr()
+		peers[0].Crash()
+		peers[0].end(t)
+		// Nobody in the new run's list: the others look for it where it was.
+		again := run(t, Config{Node: nodeID(0), Bind: addr})
+		again.wait(t, "was found", alive(2))
+		for _, p := range peers[1:] {
+			p.sees(t, again.id, Alive)
+		}
+	})
 }
 
 func TestHealedPartitionClosesByItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // probes run out
-		network := memnet.New(1)
-		peers := ring(t, 3, func(i int, cfg *Config) {
-			host := network.Host(fmt.Sprint("node-", i))
-			cfg.Switch, cfg.Bind = netfault.Over(host), net.JoinHostPort(host.IP(), "0")
-		})
+	testenv.Bubble(t, func(t *testing.T) {
+		peers := ring(t, 3, nil)
 		sw := peers[2].cfg.Switch
 		sw.Cut(true)
 		peers[0].sees(t, peers[2].id, Gone)
@@ -246,21 +261,23 @@ func TestHealedPartitionClosesByItself(t *testing.T) {
 
 func TestOtherSecretIsNotHeard(t *testing.T) {
 	testenv.Slow(t)
-	peers := ring(t, 2, nil)
-	stranger := run(t, Config{Node: nodeID(9), Secret: private.KeyOf([32]byte{1}),
-		Join: []string{peers[0].Addr(), peers[1].Addr()}})
-	third := run(t, Config{Node: nodeID(3), Join: []string{peers[0].Addr()}})
-	peers[1].sees(t, third.id, Alive) // later than the stranger's first attempts
-	for _, p := range append(peers, third) {
-		for _, m := range p.Members() {
-			if m.Node == stranger.id {
-				t.Error("a node with another secret is listed")
+	testenv.Bubble(t, func(t *testing.T) {
+		peers := ring(t, 2, nil)
+		stranger := run(t, Config{Node: nodeID(9), Secret: private.KeyOf([32]byte{1}),
+			Join: []string{peers[0].Addr(), peers[1].Addr()}})
+		third := run(t, Config{Node: nodeID(3), Join: []string{peers[0].Addr()}})
+		peers[1].sees(t, third.id, Alive) // later than the stranger's first attempts
+		for _, p := range append(peers, third) {
+			for _, m := range p.Members() {
+				if m.Node == stranger.id {
+					t.Error("a node with another secret is listed")
+				}
 			}
 		}
-	}
-	if n := len(stranger.Members()); n != 0 {
-		t.Errorf("a node with another secret sees %d members, want none", n)
-	}
+		if n := len(stranger.Members()); n != 0 {
+			t.Errorf("a node with another secret sees %d members, want none", n)
+		}
+	})
 }
 
 func TestNewRejectsBadConfigurations(t *testing.T) {

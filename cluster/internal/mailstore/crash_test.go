@@ -59,6 +59,7 @@ func applyForever(dir string) {
 }
 
 func TestKilledProcessLosesNothingThatWasFlushed(t *testing.T) {
+	testenv.Long(t)
 	t.Run("every batch flushed", func(t *testing.T) {
 		killed(t, 1, func(applied, last uint64) bool { return applied == last || applied == last+1 })
 	})
