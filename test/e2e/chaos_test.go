@@ -22,11 +22,12 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 var (
-	chaosFor  = flag.Duration("chaos", 0, "how long TestChaos breaks its cluster")
-	chaosSeed = flag.Uint64("seed", 0, "what TestChaos does, and in which order; 0: draws one")
+	chaosFor  = flag.Duration("chaos", 0, "how long TestChaos breaks its cluster, at least")
+	chaosSeed = flag.Uint64("seed", 0, "what TestChaos does, and in which order; 0: STARLING_SEED")
 )
 
 // harm is one way to break a node, or to change the cluster around it. do returns how to end it, after which
@@ -219,13 +220,14 @@ func (p *procs) fault(t *testing.T, i int, args ...string) {
 // TestChaos breaks nodes of a cluster in every way that it knows, one or two at a time and in an order that
 // the seed decides, while clients store, also on conditions. In the end every acknowledged store is there
 // once and in its place, on every replica, and there is an order of all answers that respects real time.
+// It runs for longer than -chaos says if some kind of fault has not occurred yet.
 func TestChaos(t *testing.T) {
 	if *chaosFor == 0 {
 		t.Skip("breaks a cluster for as long as you say: run with -chaos 10m")
 	}
 	seed := *chaosSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testenv.Seed()
 	}
 	t.Logf("to repeat it: go test ./test/e2e -run Chaos -chaos %s -seed %d", *chaosFor, seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -261,8 +263,13 @@ func TestChaos(t *testing.T) {
 	go func() { written <- ledger.Write(ctx, stop) }()
 	t.Cleanup(func() { cancel(); <-running })
 
-	for began := time.Now(); time.Since(began) < *chaosFor; {
-		p.round(t, rng)
+	// The order has a generator of its own: how much a fault draws from rng depends on the node's files.
+	faults := &deck{all: harms, rng: rand.New(rand.NewPCG(seed, 1))}
+	if p.disks != nil {
+		faults.all = slices.Concat(harms, diskHarms)
+	}
+	for began := time.Now(); time.Since(began) < *chaosFor || !faults.complete(); {
+		p.round(t, faults, rng)
 		limited, end := context.WithTimeout(ctx, patience)
 		err := ledger.Await(limited, 20)
 		end()
@@ -290,21 +297,12 @@ func TestChaos(t *testing.T) {
 }
 
 // round breaks one or two nodes for some seconds and waits until all are ready again.
-func (p *procs) round(t *testing.T, rng *rand.Rand) {
+func (p *procs) round(t *testing.T, faults *deck, rng *rand.Rand) {
 	t.Helper()
-	victims := rng.Perm(nodes)[:1+rng.IntN(2)]
+	dealt, victims := faults.deal(), faults.rng.Perm(nodes)
 	var undo []func()
-	lost := false
-	all := harms
-	if p.disks != nil {
-		all = slices.Concat(harms, diskHarms)
-	}
-	for _, i := range victims {
-		h := all[rng.IntN(len(all))]
-		for lost && h.loses {
-			h = all[rng.IntN(len(all))]
-		}
-		lost = lost || h.loses
+	for n, h := range dealt {
+		i := victims[n]
 		t.Logf("%s node %d %s", time.Now().Format(time.TimeOnly), i+1, h.name)
 		undo = append(undo, h.do(t, p, i, rng))
 		time.Sleep(time.Duration(rng.IntN(5000)) * time.Millisecond)

@@ -13,20 +13,20 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-// Most of what a scenario does is to wait for delays that are there on purpose. So the list is played on
-// sockets once, and in fake time otherwise.
+// A scenario spends most of its time in deliberate delays, so the gate runs all of them in fake time.
 
-// TestScenarios plays the list of sessionctl e2e: with two devices on sockets, and with three.
-func TestScenarios(t *testing.T) {
-	testenv.Slow(t)
+// deviceScenarios returns the scenarios of sessionctl e2e that work with any number of devices.
+func deviceScenarios() []scenario.Scenario {
+	return slices.DeleteFunc(scenario.All(), func(s scenario.Scenario) bool { return s.Fixed })
+}
+
+func TestScenarios(t *testing.T) { playInFakeTime(t, deviceScenarios(), 3, nil) }
+
+func TestScenariosOnSockets(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
-	all := slices.DeleteFunc(scenario.All(), func(s scenario.Scenario) bool { return s.Fixed })
-	t.Run("two devices", func(t *testing.T) {
-		t.Parallel()
-		c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: nodes, NoOps: true})
-		report(t, play(t, all, together, scenario.Config{Cluster: c.ClusterFile(), Devices: 2}))
-	})
-	t.Run("three devices", func(t *testing.T) { playInFakeTime(t, all, 3, nil) })
+	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: nodes, NoOps: true})
+	report(t, play(t, deviceScenarios(), together, scenario.Config{Cluster: c.ClusterFile(), Devices: 2}))
 }
 
 // TestGroupScenarios plays what people do in groups: each play has six devices of its own.
@@ -91,7 +91,7 @@ func playInFakeTime(t *testing.T, all []scenario.Scenario, devices int,
 
 // play plays so many scenarios at a time, the heavy ones first.
 func play(t *testing.T, all []scenario.Scenario, atOnce int, cfg scenario.Config) []scenario.Result {
-	cfg.Dir, cfg.Seed, cfg.Contacts = t.TempDir(), 1, 500
+	cfg.Dir, cfg.Seed, cfg.Contacts = t.TempDir(), testenv.Seed(), 500
 	if cfg.Disturb == nil {
 		cfg.File = 1 << 20
 	}

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // groupStaysInStep: Alice makes a group with Bob and Carol. A node dies and one loses its network while all
@@ -93,6 +96,9 @@ func (d *device) has(peer, text string) {
 	})
 }
 
+// kills counts the calls of killed, so that each draws another moment.
+var kills atomic.Uint64
+
 // killed runs a command and kills it somewhere in its first half second.
 func (d *device) killed(args ...string) {
 	d.t.Helper()
@@ -100,7 +106,9 @@ func (d *device) killed(args ...string) {
 	if err := cmd.Start(); err != nil {
 		d.t.Fatal(err)
 	}
-	timer := time.AfterFunc(time.Duration(rand.IntN(500))*time.Millisecond, func() { _ = cmd.Process.Kill() })
+	random := rand.New(rand.NewPCG(testenv.Seed(), kills.Add(1)))
+	timer := time.AfterFunc(time.Duration(random.IntN(500))*time.Millisecond,
+		func() { _ = cmd.Process.Kill() })
 	defer timer.Stop()
 	_ = cmd.Wait()
 }

@@ -10,7 +10,7 @@ import (
 // TestSendOutlastsAnOutageInProcesses: with every node dead a message stays queued and the command says so;
 // one that was given time sends it when the nodes are back.
 func TestSendOutlastsAnOutageInProcesses(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	s := new(procs)
 	s.Start(t)

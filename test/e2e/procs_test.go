@@ -1,8 +1,8 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // procs is a cluster of separate swarmd processes on loopback. Crash is kill -9; Cut is the node's fault
@@ -18,7 +20,8 @@ import (
 type procs struct {
 	swarmd string
 	dir    string
-	node   [nodes]*exec.Cmd
+	size   int // number of nodes; 0: nodes
+	node   []*exec.Cmd
 	joined int     // nodes that joined
 	disks  []*disk // of the nodes' data; none: it lies on the machine's
 
@@ -30,6 +33,8 @@ const portsPerNode = 4
 
 func (p *procs) Start(t *testing.T) {
 	p.swarmd = binary(t, "swarmd")
+	size := cmp.Or(p.size, nodes)
+	p.node = make([]*exec.Cmd, size)
 	// Unix sockets have short paths: the node directories lie right below the temporary directory.
 	dir, err := os.MkdirTemp("", "e2e-")
 	if err != nil {
@@ -37,13 +42,13 @@ func (p *procs) Start(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	p.dir = filepath.Join(dir, "c")
-	mustRun(t, dir, nil, p.swarmd, "init", "--cluster", "e2e", "--nodes", fmt.Sprint(nodes), "--out", p.dir,
-		"--for", "procs", "--base-port", fmt.Sprint(freePorts(t, nodes*portsPerNode)), "--test-faults",
+	mustRun(t, dir, nil, p.swarmd, "init", "--cluster", "e2e", "--nodes", fmt.Sprint(size), "--out", p.dir,
+		"--for", "procs", "--base-port", fmt.Sprint(freePorts(t, size*portsPerNode)), "--test-faults",
 		"--mailbox-quota", fmt.Sprint(1<<30)) // a long run of the chaos fills the default
 	if p.prepare != nil {
 		p.prepare()
 	}
-	for i := range nodes {
+	for i := range size {
 		p.run(t, i)
 	}
 	t.Cleanup(func() {
@@ -51,7 +56,7 @@ func (p *procs) Start(t *testing.T) {
 			p.stop(t, i)
 		}
 	})
-	for i := range nodes {
+	for i := range size {
 		p.ready(t, i)
 	}
 }
@@ -140,7 +145,7 @@ func (p *procs) Heal(t *testing.T, i int) {
 // nextPort keeps the ranges of tests that run side by side apart.
 var nextPort atomic.Int32
 
-func init() { nextPort.Store(rand.Int32N(10_000)) }
+func init() { nextPort.Store(int32(testenv.PortOffset(10_000))) }
 
 // freePorts finds n ports in a row that nobody listens on, and that no other test gets.
 func freePorts(t *testing.T, n int) int {

@@ -11,14 +11,25 @@ import (
 
 // The tests of this package have clusters of their own. They run side by side, since all of them wait a lot.
 
-func TestDevicesStayInStepInOneProcess(t *testing.T) {
+// TestDevicesOnThreeProcesses is the gate's run of the real binaries: several devices, no faults.
+func TestDevicesOnThreeProcesses(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
+	s := &procs{size: 3}
+	s.Start(t)
+	p := introduce(t, s)
+	thirdDeviceHasTheContacts(t, p.at("alice-tablet"), p.phone, p.phrase)
+	recoveryIsVisible(t, p.at("alice-new"), p.phone, p.bob, p.phrase, p.alice)
+}
+
+func TestDevicesStayInStepInOneProcess(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	devicesStayInStep(t, new(embedded))
 }
 
 func TestDevicesStayInStepInProcesses(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	devicesStayInStep(t, new(procs))
 }
@@ -52,12 +63,16 @@ func burst() int {
 	return 12
 }
 
-// devicesStayInStep: Alice on one device, Bob, then more devices of Alice; a node dies and one loses its
-// network while they talk; in the end every device has every message once and in order. Then the same with a
-// group of three, with a public group whose admin is away, and a recovery that is seen by everybody.
-func devicesStayInStep(t *testing.T, s Shape) {
-	s.Start(t)
-	ids := clusterNodes(t, s.ClusterFile())
+// cast is Alice with two devices and Bob, after each has written to the other.
+type cast struct {
+	phone, laptop, bob *device
+	alice, phrase      string                    // Alice's account ID and recovery phrase
+	last               document                  // result of Bob's send
+	at                 func(name string) *device // returns a device with an empty profile
+}
+
+// introduce creates the accounts, links Alice's second device, and checks that all devices get the messages.
+func introduce(t *testing.T, s Shape) cast {
 	home := t.TempDir()
 	at := func(name string) *device {
 		return &device{t: t, bin: binary(t, "sessionctl"), home: home, cluster: s.ClusterFile(), name: name}
@@ -81,12 +96,23 @@ func devicesStayInStep(t *testing.T, s Shape) {
 	wantTexts(t, "laptop's log", laptop.texts("bobby"), "hello from the phone")
 
 	// Bob answers; both of Alice's devices have it.
-	both := []*device{phone, laptop}
 	last := bob.send(alice, "hello to both")
-	wantEach(t, both, "hello to both")
+	wantEach(t, []*device{phone, laptop}, "hello to both")
+	return cast{phone: phone, laptop: laptop, bob: bob, alice: alice, phrase: phrase, last: last, at: at}
+}
+
+// devicesStayInStep: Alice on one device, Bob, then more devices of Alice; a node dies and one loses its
+// network while they talk; in the end every device has every message once and in order. Then the same with a
+// group of three, with a public group whose admin is away, and a recovery that is seen by everybody.
+func devicesStayInStep(t *testing.T, s Shape) {
+	s.Start(t)
+	ids := clusterNodes(t, s.ClusterFile())
+	p := introduce(t, s)
+	phone, laptop, bob, alice, phrase, at := p.phone, p.laptop, p.bob, p.alice, p.phrase, p.at
+	both := []*device{phone, laptop}
 
 	// A node that carries the conversation dies in the middle of a burst.
-	dead := slices.Index(ids, path(t, last)[1])
+	dead := slices.Index(ids, path(t, p.last)[1])
 	said := sendWhile(t, bob, alice, "crash", func() { s.Crash(t, dead) })
 	wantEach(t, both, said...)
 	s.Restart(t, dead)

@@ -14,7 +14,7 @@ import (
 // TestLostSignersAreReplacedAsTheGuideSays types the commands of docs/operations.md: for two of five signers
 // that are gone for good, and then for two of the remaining three.
 func TestLostSignersAreReplacedAsTheGuideSays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	guide, err := os.ReadFile(filepath.Join(root(t), "docs", "operations.md"))
 	if err != nil {
