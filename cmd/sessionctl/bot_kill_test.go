@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/testuser"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 var killMessages = flag.Int("messages", 60, "messages of TestBotSurvivesKills")
@@ -58,6 +58,8 @@ func handled(t *testing.T, file string) (n int, by map[string][]string) {
 // in the order of its conversation, and answered once. For ten thousand: -run BotSurvives -messages 10000
 // -timeout 1h.
 func TestBotSurvivesKills(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	term := newShell(t)
 	cluster, err := session.LoadCluster(t.Context(), "", term.file)
 	if err != nil {
@@ -112,12 +114,13 @@ func TestBotSurvivesKills(t *testing.T) {
 		answers[i] = map[ident.MessageID]int{}
 	}
 	kills, next, got := 0, 0, 0
+	random := testenv.Rand(t)
 	for deadline := time.Now().Add(patience * time.Duration(1+*killMessages/100)); got < people*each; {
 		if got >= next {
-			i := rand.IntN(len(kill))
+			i := random.IntN(len(kill))
 			kill[i]()
 			kill[i] = processes[i]()
-			kills, next = kills+1, got+1+rand.IntN(1+min(*killMessages/5, 200))
+			kills, next = kills+1, got+1+random.IntN(1+min(*killMessages/5, 200))
 		}
 		got = 0
 		for i, u := range users {

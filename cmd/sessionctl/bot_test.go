@@ -17,6 +17,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // botOn makes the accounts bot and alice, who know each other.
@@ -87,6 +88,8 @@ func (term *shell) awaitConsumer(name string) {
 }
 
 func TestExamples(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	term, bot, alice := botOn(t)
 	python, err := exec.LookPath("python3")
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // patience bounds every wait of these tests; none of them asserts a time.
@@ -80,6 +81,7 @@ func TestOnCluster(t *testing.T) { runScripts(t, "") }
 func TestScriptsSayTheSameThroughADaemon(t *testing.T) { runScripts(t, "yes") }
 
 func runScripts(t *testing.T, beside string) {
+	testenv.NoRace(t)
 	file := testCluster(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/cluster",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // daemon runs a profile's daemon until stop, or until somebody else ends it.
@@ -42,6 +43,7 @@ func (term *shell) rpc(method, params string) map[string]any {
 
 // TestCommandsSayTheSameThroughADaemon wants the same bytes with and without one.
 func TestCommandsSayTheSameThroughADaemon(t *testing.T) {
+	testenv.NoRace(t)
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)

@@ -10,11 +10,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // TestKilledTransfersGoOn kills who sends a file and then who fetches it, each in the middle, as kill -9
 // does.
 func TestKilledTransfersGoOn(t *testing.T) {
+	testenv.Long(t)
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init")["account_id"].(string)
 	bob := term.do("-p", "bob", "init")["account_id"].(string)

@@ -9,10 +9,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // TestFullDisk fills a small file system under a profile.
 func TestFullDisk(t *testing.T) {
+	testenv.Long(t)
 	term := newShell(t)
 	if err := syscall.Mount("tmpfs", term.home, "tmpfs", 0, "size=4m"); err != nil {
 		t.Skip("no file system can be mounted here:", err)

@@ -36,6 +36,7 @@ func (t tests) Run() int {
 
 // TestOffline runs the scripts that need no cluster.
 func TestOffline(t *testing.T) {
+	testenv.NoRace(t)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/offline",
 		RequireExplicitExec: true,

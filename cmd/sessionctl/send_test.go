@@ -39,7 +39,7 @@ func TestSendArguments(t *testing.T) {
 }
 
 func TestSendWithoutClusterQueuesAndLeavesLater(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	const id = "00112233445566778899aabbccddeeff"
 	c, err := node.StartEmbedded(t.Context(),

@@ -154,7 +154,7 @@ func TestComposeFileMatchesInit(t *testing.T) {
 
 // docker-compose 1.29 refuses these keys; version makes newer ones complain.
 func TestComposeFileAvoidsKeysOfOneGeneration(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	f := readCompose(t)
 	if f.Version != nil || f.Name != nil || f.Include != nil {

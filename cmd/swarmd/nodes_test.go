@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -110,7 +109,7 @@ func (o *operator) until(ok func(status string) bool) {
 
 // Tests run side by side, and each gets ports that no other of them was given.
 var (
-	firstPort  = rand.IntN(18_000)
+	firstPort  = testenv.PortOffset(18_000)
 	portsGiven atomic.Int32
 )
 
@@ -132,7 +131,7 @@ func freePorts(n int) int {
 
 // TestOperatorLetsNodesComeAndGo types what docs/operations.md says.
 func TestOperatorLetsNodesComeAndGo(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	o := newOperator(t)
 	home, config := o.home, o.config
@@ -203,7 +202,7 @@ func TestOperatorLetsNodesComeAndGo(t *testing.T) {
 
 // TestOperatorAcceptsTheLastCopy types what the status says after most replicas of a swarm were lost.
 func TestOperatorAcceptsTheLastCopy(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	o := newOperator(t)
 	for i := 1; i <= 3; i++ {

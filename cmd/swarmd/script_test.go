@@ -8,8 +8,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/starling-swarm/starling/internal/testenv"
-
-	_ "github.com/starling-swarm/starling/internal/testenv"
 )
 
 func TestMain(m *testing.M) {

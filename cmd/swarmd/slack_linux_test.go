@@ -15,7 +15,7 @@ import (
 
 // One thread of Go's, which nobody can name, wakes up thousands of times a second unless it may oversleep.
 func TestEveryThreadOfANodeMayOversleep(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dev := exec.Command("swarmd", "dev", "--nodes", "3")
 	dev.Env = append(os.Environ(), "SESSIONCTL_HOME="+t.TempDir(), "TMPDIR="+t.TempDir())
 	out, err := dev.StdoutPipe()

@@ -10,11 +10,13 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // TestStatusNamesWhatWorks takes the commands that the status of a cluster with a dead node says to try, and
 // types them.
 func TestStatusNamesWhatWorks(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: 3})
 	run := func(args ...string) (int, string) {

@@ -23,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // badDisk is a node's disk of 1,000 MB that others fill, and that is slow or hangs.
@@ -182,6 +183,8 @@ func damage(t *testing.T, pattern string, at int64) {
 // store. Each is a problem in the status, in both forms and with a command that can be typed; it is in the
 // log where the node itself notices it; it is gone when the cause is; and no store is lost.
 func TestStatusNamesEveryTrouble(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	c := &troubled{disks: make([]badDisk, 5)}
 	cfg := node.EmbeddedConfig{Nodes: 5, Swarms: 3, Replication: 5,
 		Clocks: []time.Duration{0, time.Hour}, Logger: slog.New(slog.NewTextHandler(&c.logs, nil))}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -23,6 +22,7 @@ import (
 )
 
 func TestClusterSurvivesACrashAndTakesTheNodeBack(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: 3})
 	before := c.Nodes()[1]
@@ -176,7 +176,7 @@ func TestOpsListenerTellsTheStateOfTheNode(t *testing.T) {
 // that tests beside this one do not get them before the nodes do.
 func freePorts(n int) int {
 	for {
-		first, free := 20_000+rand.IntN(12_000), 0
+		first, free := 20_000+testenv.PortOffset(12_000), 0
 		for ; free < n; free++ {
 			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first+free))
 			if err != nil {
@@ -232,7 +232,7 @@ func process(t *testing.T, change func(*node.Config)) (nodes []*node.Node, stop 
 }
 
 func TestAdminSocketCutsAndHealsOnlyWhereTestsMay(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	sockets := t.TempDir()
 	next := 0
 	nodes, stop := process(t, func(c *node.Config) {

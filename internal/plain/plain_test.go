@@ -7,6 +7,8 @@ import (
 	"unicode"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed of rapid
 )
 
 // TestNothingThatIsHiddenPasses tries every character there is that a terminal acts on or that has no width.

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // reads are what one storage node can say of what a mailbox holds.
@@ -60,6 +61,8 @@ func reads() []hostile.Lie {
 // TestNodeThatLiesAboutAnAccountOnlyDelays has the storage node that a device follows lie about the account
 // while the device changes, and while somebody writes to the account.
 func TestNodeThatLiesAboutAnAccountOnlyDelays(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	manyLies(t)
 	liar := &hostile.Liar{}
 	cfg := node.EmbeddedConfig{Swarms: 1, Storage: liar.Storage}

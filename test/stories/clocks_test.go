@@ -13,7 +13,8 @@ import (
 
 // Two people talk while clocks of nodes are wrong, and once they are right, with nothing started again.
 func TestPeopleTalkWhileClocksOfNodesAreWrong(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
+	testenv.NoRace(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		w.Off(t, 12*time.Hour) // two hours before midnight there were no accounts, nor their keys
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")

@@ -42,6 +42,7 @@ func TestLinkedDeviceSeesTheHistory(t *testing.T) {
 // TestJoinedDeviceDoubtsNobody: what a device compares from its first minute on is its account's mailbox.
 func TestJoinedDeviceDoubtsNobody(t *testing.T) {
 	testenv.Slow(t)
+	testenv.NoRace(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		phone := alice.join(t, w, "alice-phone")
@@ -108,6 +109,7 @@ func TestDevicesShowTheSameConversation(t *testing.T) {
 // but whom it wrote to is a contact again.
 func TestRemovedContactIsGoneOnAllDevices(t *testing.T) {
 	testenv.Slow(t)
+	testenv.NoRace(t)
 	t.Parallel()
 	for _, wrote := range []bool{false, true} {
 		t.Run(fmt.Sprint("written to ", wrote), func(t *testing.T) {

@@ -9,11 +9,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // TestEveryLieOfOneNodeOnlyDelays has one storage node lie about each field of what clients read, while
 // people talk, change names and use a group on several devices.
 func TestEveryLieOfOneNodeOnlyDelays(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	t.Parallel()
 	manyLies(t)
 	all := hostile.Every()

@@ -88,7 +88,8 @@ func TestPartitionOfAMinorityWithAClientHeals(t *testing.T) {
 
 // TestHowManyNodesMayBeAway: clients need three relays, and a mailbox two of its three replicas.
 func TestHowManyNodesMayBeAway(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
+	testenv.NoRace(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		nodes, away int

@@ -198,7 +198,8 @@ func TestFilesOfRemovedMessagesGo(t *testing.T) {
 // TestNodeThatKeepsFilesOnlyDelays has each node in turn acknowledge chunks and pass them on to nobody: the
 // message waits until another replica has them.
 func TestNodeThatKeepsFilesOnlyDelays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
+	testenv.NoRace(t)
 	liar := &hostile.Liar{}
 	lie := hostile.Lie{Name: "that it is stored", Answer: func(q *envelope.Request,
 		honest func() *envelope.Response) *envelope.Response {

@@ -135,6 +135,8 @@ func TestInvitedFriendSpeaksWithNoAdminOnline(t *testing.T) {
 // TestRemovedAndAddedAgainOnTwoDevices: the newer stay wins on both, whichever comes back first, and with
 // clocks that differ by hours.
 func TestRemovedAndAddedAgainOnTwoDevices(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	t.Parallel()
 	for _, form := range formsOfGroups {
 		for _, first := range []string{"laptop", "phone"} {

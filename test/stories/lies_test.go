@@ -75,6 +75,8 @@ var pushes = []hostile.Lie{
 // TestNodeThatLiesToTheInboxOnlyDelays has the storage node that a client follows lie about what comes, once
 // about everything and once about one message among others.
 func TestNodeThatLiesToTheInboxOnlyDelays(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	manyLies(t)
 	liar := &hostile.Liar{}
 	swarmtest.Bubble(t, node.EmbeddedConfig{Swarms: 1, Storage: liar.Storage}, func(t *testing.T, w *swarmtest.World) {
@@ -149,6 +151,8 @@ func answers() []hostile.Lie {
 
 // TestNodeThatLiesToSendersOnlyDelays has the storage node that a client sends to keep messages to itself.
 func TestNodeThatLiesToSendersOnlyDelays(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	manyLies(t)
 	liar := &hostile.Liar{}
 	swarmtest.Bubble(t, node.EmbeddedConfig{Swarms: 1, Storage: liar.Storage}, func(t *testing.T, w *swarmtest.World) {
@@ -176,7 +180,8 @@ func TestNodeThatLiesToSendersOnlyDelays(t *testing.T) {
 // TestNodeThatKeepsGroupMessagesOnlyDelays has each storage node that a member uses acknowledge messages to a
 // group and keep them to itself.
 func TestNodeThatKeepsGroupMessagesOnlyDelays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
+	testenv.NoRace(t)
 	liar := &hostile.Liar{}
 	swarmtest.Bubble(t, node.EmbeddedConfig{Swarms: 1, Storage: liar.Storage}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
@@ -201,6 +206,8 @@ func TestNodeThatKeepsGroupMessagesOnlyDelays(t *testing.T) {
 
 // TestNodeThatLiesToAGroupOnlyDelays has the storage nodes that a member uses lie about what comes.
 func TestNodeThatLiesToAGroupOnlyDelays(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	manyLies(t)
 	liar := &hostile.Liar{}
 	swarmtest.Bubble(t, node.EmbeddedConfig{Swarms: 1, Storage: liar.Storage}, func(t *testing.T, w *swarmtest.World) {
@@ -233,6 +240,8 @@ func TestNodeThatLiesToAGroupOnlyDelays(t *testing.T) {
 // TestNodeThatLiesAboutRequestsOnlyDelays has the storage nodes that an admin uses lie about who asks to
 // join.
 func TestNodeThatLiesAboutRequestsOnlyDelays(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
 	manyLies(t)
 	liar := &hostile.Liar{}
 	swarmtest.Bubble(t, node.EmbeddedConfig{Swarms: 1, Storage: liar.Storage}, func(t *testing.T, w *swarmtest.World) {

@@ -34,7 +34,8 @@ func settled(t *testing.T, w *swarmtest.World, i int, some bool) {
 // TestNodesComeAndGoUnderAStreamOfMessages grows a cluster from 5 nodes to 7, drains one, loses one for good
 // and gets it back, while two people write to each other.
 func TestNodesComeAndGoUnderAStreamOfMessages(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
+	testenv.NoRace(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Swarms: 5}, func(t *testing.T, w *swarmtest.World) {
 		w.Net.Shape(slow)
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")

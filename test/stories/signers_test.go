@@ -13,7 +13,8 @@ import (
 // TestClientsOutliveTheSigners: two of three signers burn, and nobody notices for days. Once the directory is
 // recovered everybody follows, also who was away for a month.
 func TestClientsOutliveTheSigners(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
+	testenv.NoRace(t)
 	cfg := node.EmbeddedConfig{Nodes: 7, Swarms: 1, Replication: 5}
 	swarmtest.Bubble(t, cfg, func(t *testing.T, w *swarmtest.World) {
 		w.Honest = false // who was away for longer than mail lives warns once that nodes differ

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed of rapid
 )
 
 func TestPrintableLeavesNothingThatDrivesATerminal(t *testing.T) {
