@@ -1,0 +1,39 @@
+package archtest
+
+// realTimeInGate lists, by package, the tests that use sockets or processes without being long. Listing a
+// helper covers the tests that call it. Such a test injects no faults into a running cluster, and waits for
+// events with a limit of minutes, so that a busy machine only slows it down.
+var realTimeInGate = map[string][]string{
+	// One run on real sockets for each layer, and one on real processes.
+	"client":                  {"shared"},
+	"client/internal/circuit": {"TestRequestReachesTheSwarmThroughThreeHops"},
+	"cluster":                 {"TestFiveNodesFormAClusterAndStoreFromAnyReplica"},
+	"onionrouter":             {"TestCircuitMayPassOneNodeTwice"},
+	"test/e2e":                {"TestDevicesOnThreeProcesses", "TestFirstMessageIsTwoCommandsAway"},
+
+	// The subject is the socket or the listener itself.
+	"cluster/internal/consensus": {"startMux"},
+	"cluster/internal/gossip": {"TestNodesFindEachOtherThroughOne", "TestNewRejectsBadConfigurations",
+		"TestCloseWithoutRunFreesTheAddress"},
+	"cmd/sessionctl/internal/bench":   {"TestProcessorTimeOfNodesIsAddedUp"},
+	"cmd/sessionctl/internal/webpage": {"TestPagesSayWhatTheyAre"},
+	"internal/netfault": {"pair", "TestCutListenerClosesWhatComes", "TestCutRefusesDialsUntilHealed",
+		"TestDialReportsAnAddressWithoutListener", "TestNilSwitchPassesEverything"},
+	"internal/node": {"TestClusterGoesOnFromItsDirectory", "TestOpsListenerTellsTheStateOfTheNode",
+		"TestStoppedNodeIsNotReady", "TestTemporaryClusterLeavesNothing"},
+	"internal/rpc": {"startPeer", "TestMethodsThatAreNotListedAreRefused"},
+
+	// The commands reach nodes and daemons only through sockets.
+	"cmd/sessionctl": {"testCluster", "runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
+		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensAllowWhatTheySay"},
+	"cmd/swarmd": {"TestScripts", "TestCheckDiskSaysWhatIsDamagedOfAStoppedNode"},
+
+	// These run the go command.
+	"internal/account": {"TestKnownAnswersOfTheHPKESuite"},
+}
+
+// skippedWithoutFlag lists the tests that, like long ones, run only on request.
+var skippedWithoutFlag = map[string][]string{
+	"client":   {"TestLargeProfile"},
+	"test/e2e": {"TestChaos", "TestImagesAreBuilt", "TestDevicesStayInStepInContainers"},
+}
