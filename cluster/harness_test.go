@@ -194,6 +194,11 @@ func freePort(t testing.TB) string {
 
 func (n *testNode) start() {
 	n.c.t.Helper()
+	if n.stop != nil {
+		// A restart takes time. Registration serials are milliseconds, and the directory ignores a
+		// registration with the serial of the previous one.
+		time.Sleep(50 * time.Millisecond)
+	}
 	node, err := New(n.cfg)
 	if err != nil {
 		n.c.t.Fatal(err)

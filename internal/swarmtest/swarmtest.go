@@ -53,6 +53,10 @@ import (
 // patience bounds every wait of this package. It is long because machines stall, not because clusters do.
 const patience = 3 * time.Minute
 
+// restartTime keeps two runs of a node apart in fake time. Registration serials are milliseconds, and the
+// directory ignores a registration with the serial of the previous one.
+const restartTime = 50 * time.Millisecond
+
 // Cluster is a running cluster.
 type Cluster struct {
 	*node.Embedded
@@ -121,6 +125,7 @@ func (c *Cluster) Stop(t testing.TB, i int) {
 // Restart starts node i again and waits until it is ready.
 func (c *Cluster) Restart(t testing.TB, i int) {
 	t.Helper()
+	time.Sleep(restartTime)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := c.Embedded.Restart(ctx, i); err != nil {
