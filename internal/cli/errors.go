@@ -124,6 +124,8 @@ func class(err error) (code string, exit int) {
 	// The clock and the user come first: an RPC that ran out of time is Unavailable as well, and the user
 	// asked for the deadline.
 	switch {
+	case errors.Is(err, fault.ErrVersion): // waiting longer would not have helped
+		return "VER-100", ExitVersion
 	case errors.Is(err, context.DeadlineExceeded):
 		return "NET-102", ExitTimeout
 	case errors.Is(err, context.Canceled):
