@@ -129,7 +129,9 @@ func (s *Swarm) Append(b *cryptobyte.Builder) {
 }
 
 // Read reads what Append wrote.
-func (s *Swarm) Read(p *cryptobyte.String) bool {
+func (s *Swarm) Read(p *cryptobyte.String) bool { return s.read(p, false) }
+
+func (s *Swarm) read(p *cryptobyte.String, legacy bool) bool {
 	var n uint8
 	if !p.ReadUint32((*uint32)(&s.ID)) || !p.ReadUint64(&s.Config) || !p.ReadUint8(&n) || n > MaxReplicas ||
 		len(*p) < 32*int(n) {
@@ -139,7 +141,7 @@ func (s *Swarm) Read(p *cryptobyte.String) bool {
 	for i := range s.Replicas {
 		p.CopyBytes(s.Replicas[i][:])
 	}
-	return p.CopyBytes(s.Joining[:]) && p.CopyBytes(s.Leaving[:])
+	return legacy || p.CopyBytes(s.Joining[:]) && p.CopyBytes(s.Leaving[:])
 }
 
 // Append writes what p had in it before there were Bounds: those are not chosen when a cluster is founded.
@@ -183,7 +185,9 @@ func (n *Node) Append(b *cryptobyte.Builder) {
 }
 
 // Read reads what Append wrote, within the limits of Check. The ID follows from the key.
-func (n *Node) Read(s *cryptobyte.String) bool {
+func (n *Node) Read(s *cryptobyte.String) bool { return n.read(s, false) }
+
+func (n *Node) read(s *cryptobyte.String, legacy bool) bool {
 	var roles, state, keys uint8
 	if !s.CopyBytes(n.Key[:]) || !s.ReadUint8(&roles) || !s.ReadUint8(&state) ||
 		!s.ReadUint32(&n.Incarnation) || !s.ReadUint16(&n.Weight) ||
@@ -200,7 +204,7 @@ func (n *Node) Read(s *cryptobyte.String) bool {
 		s.CopyBytes(n.OnionKeys[i].Key[:])
 	}
 	var rebuilt uint16
-	if !s.ReadUint16(&rebuilt) || rebuilt > MaxRebuilt {
+	if !legacy && !s.ReadUint16(&rebuilt) || rebuilt > MaxRebuilt {
 		return false
 	}
 	for range rebuilt {
@@ -257,8 +261,10 @@ func (n *Node) Check() error {
 }
 
 // Decode reads an encoded directory. It checks the format and its limits, not the signatures: see
-// ClusterFile.Verify. Errors: Invalid.
-func Decode(body []byte) (*Directory, error) {
+// ClusterFile.Verify. Errors: Invalid (with fault.ErrNewer for a later format).
+func Decode(body []byte) (*Directory, error) { return decode(body, false) }
+
+func decode(body []byte, legacy bool) (*Directory, error) {
 	bad := func(what string) (*Directory, error) {
 		return nil, fault.New(fault.Invalid, "decode directory", "%s", what)
 	}
@@ -270,7 +276,10 @@ func Decode(body []byte) (*Directory, error) {
 	var version uint8
 	var issued, until uint64
 	var nodes, swarms, slots uint16
-	if !s.ReadUint8(&version) || version != FormatVersion && version != boundsVersion {
+	if s.ReadUint8(&version) && version > boundsVersion {
+		return nil, fault.Newer("decode directory", int(version), boundsVersion)
+	}
+	if version < FormatVersion && !legacy {
 		return bad("has an unknown version")
 	}
 	if !s.CopyBytes(d.Cluster[:]) || !s.ReadUint64(&d.Version) || !s.CopyBytes(d.Previous[:]) ||
@@ -283,7 +292,7 @@ func Decode(body []byte) (*Directory, error) {
 	d.IssuedAt, d.ValidUntil = unixms.Time(issued), unixms.Time(until)
 	for range nodes {
 		var n Node
-		if !n.Read(&s) {
+		if !n.read(&s, legacy) {
 			return bad("has a malformed node")
 		}
 		d.Nodes = append(d.Nodes, n)
@@ -293,7 +302,7 @@ func Decode(body []byte) (*Directory, error) {
 	}
 	for range swarms {
 		var w Swarm
-		if !w.Read(&s) {
+		if !w.read(&s, legacy) {
 			return bad("has a malformed swarm")
 		}
 		d.Swarms = append(d.Swarms, w)

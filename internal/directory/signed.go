@@ -46,7 +46,8 @@ func (s *Signed) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeSigned reads what Encode wrote. Body aliases b. Errors: Invalid.
+// DecodeSigned reads what Encode wrote. Body aliases b. Errors: Invalid (with fault.ErrVersion if b is
+// from a node of protocol 1 or has a later format).
 func DecodeSigned(b []byte) (*Signed, error) {
 	bad := func(what string) (*Signed, error) {
 		return nil, fault.New(fault.Invalid, "decode signed directory", "%s", what)
@@ -55,7 +56,13 @@ func DecodeSigned(b []byte) (*Signed, error) {
 	var version uint8
 	var size uint32
 	s := new(Signed)
-	if !p.ReadUint8(&version) || version != signedVersion {
+	switch p.ReadUint8(&version); {
+	case version == legacyVersion:
+		return nil, fault.Mismatch("decode signed directory",
+			"the node runs protocol 1, this program needs %d: upgrade swarmd on all nodes", BaseProtocol)
+	case version > signedVersion:
+		return nil, fault.Newer("decode signed directory", int(version), signedVersion)
+	case version != signedVersion:
 		return bad("has an unknown version")
 	}
 	if !ReadSets(&p, &s.Sets) {
@@ -102,7 +109,7 @@ func (f *ClusterFile) Verify(s *Signed) (*Directory, error) {
 		return nil, fault.New(fault.Denied, op, "%d valid signatures of the cluster's signers, want %d", valid,
 			set.T)
 	}
-	d, err := Decode(s.Body)
+	d, err := s.Decode()
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,67 @@
+package directory
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// A Protocol numbers what a release of swarmd can do. Nodes of protocol 2 and above work together, and serve
+// clients of all those releases. A release that adds a request, a command or a field that earlier nodes
+// would refuse raises CurrentProtocol, and uses the addition only once Directory.Require allows it.
+type Protocol uint16
+
+const (
+	// BaseProtocol is the protocol of nodes that announce none.
+	BaseProtocol Protocol = 2
+	// CurrentProtocol is the protocol of this release.
+	CurrentProtocol Protocol = 3
+)
+
+// protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of
+// Node.Rebuilt for this group. A field of its own would change the directory's format, which nodes and
+// clients of protocol 2 refuse. They pass this entry on unchanged, and never let it decrease.
+const protocolGroup ident.SwarmID = 1<<32 - 2
+
+// Protocol returns the protocol that n has announced.
+func (n *Node) Protocol() Protocol {
+	return max(BaseProtocol, Protocol(n.ReplicaIncarnation(protocolGroup)))
+}
+
+// Announce sets the protocol of n. Call it once, after Rebuilt is complete.
+func (n *Node) Announce(p Protocol) {
+	n.Rebuilt = append(slices.Clip(n.Rebuilt), Rebuilt{Group: protocolGroup, Times: uint16(p)})
+}
+
+// Protocol returns the highest protocol that all nodes of the cluster have. Nodes that are down count, since
+// they may return; removed ones do not.
+func (d *Directory) Protocol() Protocol {
+	var all []Protocol
+	for i := range d.Nodes {
+		if n := &d.Nodes[i]; n.State != Removed {
+			all = append(all, n.Protocol())
+		}
+	}
+	if len(all) == 0 {
+		return BaseProtocol
+	}
+	return slices.Min(all)
+}
+
+// Require returns nil if all nodes have protocol p, which feature needs. Errors: Invalid with
+// fault.ErrVersion, which names the nodes to upgrade.
+func (d *Directory) Require(feature string, p Protocol) error {
+	var behind []string
+	for i := range d.Nodes {
+		if n := &d.Nodes[i]; n.State != Removed && n.Protocol() < p {
+			behind = append(behind, n.ID.Short()+" at "+n.PeerAddr)
+		}
+	}
+	if len(behind) == 0 {
+		return nil
+	}
+	return fault.Mismatch(feature, "off until all nodes have protocol %d: upgrade swarmd on node %s", p,
+		strings.Join(behind, ", "))
+}
