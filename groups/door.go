@@ -23,7 +23,7 @@ func (c *core) door(in *Invite) bool { return c.form == FormPublic && !in.bound(
 // lets reports whether an invitation lets somebody in who asks no admin: whoever has that of a door, and each
 // guest of a bound one who proves to have its own.
 func (c *core) lets(in *Invite, a *Addition) bool {
-	if g := in.guest(a.Member.Account); g != nil {
+	if g := in.guest(a.Member.Account); g != nil && !in.legacy() {
 		return verify(g.Sign, a.proof, labelEntry, entryBytes(c.group, in.Serial, a.Member))
 	}
 	return c.door(in) && len(a.proof) == 0
@@ -66,7 +66,7 @@ func (c *core) entrances(in *Invite) (out []entrance) {
 		key := in.intake()
 		return []entrance{{leaf: key.box().PublicKey().Bytes(), slot: doorSlots(secretOf(in.Intake))}}
 	}
-	for i := range in.For {
+	for i := range in.keyedGuests() {
 		g := &in.For[i]
 		out = append(out, entrance{leaf: g.Leaf, slot: guestSlots(g.Leaf), days: in.ShareDays})
 	}

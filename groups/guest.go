@@ -93,7 +93,7 @@ func entryBytes(group ident.GroupID, serial uint64, m *Member) []byte {
 func (c *core) awaited(besides ident.AccountID, at unixms.Time) (n int) {
 	for i := range c.invites {
 		in := &c.invites[i]
-		if at > in.NotAfter {
+		if at > in.NotAfter || in.legacy() {
 			continue
 		}
 		if n += len(in.For); in.guest(besides) != nil {
@@ -107,7 +107,7 @@ func (c *core) awaited(besides ident.AccountID, at unixms.Time) (n int) {
 func (c *core) uninvited(next *core) []envelope.Op {
 	var op envelope.RevokeKeys
 	for i := range c.invites {
-		for _, g := range c.invites[i].For {
+		for _, g := range c.invites[i].keyedGuests() {
 			still := func(o Invite) bool {
 				return slices.ContainsFunc(o.For, func(o Guest) bool { return o.Sign == g.Sign })
 			}

@@ -24,7 +24,7 @@ const (
 // Invite is an open invitation. Any admin can serve the requests made with it.
 type Invite struct {
 	Serial    uint64
-	Public    [32]byte    // of the invite key; zero if it is bound
+	Public    [32]byte    // of the invite key; zero if each guest has its own
 	Intake    private.Key // seed of the key that requests are sealed to; all members know it
 	NotAfter  unixms.Time
 	Uses      uint32  // left; if it is bound, len(For)
@@ -47,12 +47,16 @@ func (i *Invite) intake() secret {
 
 func (i *Invite) whole() bool {
 	return i.Serial > 0 && i.Uses > 0 && i.NotAfter > 0 && i.NotAfter < maxTimeMS &&
-		len(i.For) <= MaxGuests && (!i.bound() || guestsRise(i.For) && int(i.Uses) == len(i.For))
+		len(i.keyedGuests()) <= MaxGuests && (!i.bound() || guestsRise(i.For) && int(i.Uses) == len(i.For))
 }
 
 func (i *Invite) add(b *cryptobyte.Builder) {
 	b.AddUint64(i.Serial)
-	b.AddBytes(i.Public[:])
+	public := i.Public
+	if len(i.keyedGuests()) > 0 {
+		public = [32]byte{} // whatever the caller left there: see legacy
+	}
+	b.AddBytes(public[:])
 	intake := i.Intake.Reveal()
 	b.AddBytes(intake[:])
 	b.AddUint64(uint64(i.NotAfter))
@@ -60,7 +64,9 @@ func (i *Invite) add(b *cryptobyte.Builder) {
 	b.AddUint16(i.ShareDays)
 	b.AddUint64(i.Commit)
 	b.AddUint32(uint32(i.Gen))
-	if addGuests(b, i.For); i.bound() {
+	if i.legacy() {
+		addAccounts(b, i.Accounts())
+	} else if addGuests(b, i.For); i.bound() {
 		b.AddBytes(i.By[:])
 	}
 }
@@ -76,6 +82,10 @@ func (i *Invite) read(s *cryptobyte.String) bool {
 	}
 	var ok bool
 	i.NotAfter, i.Intake = unixms.Time(until), private.KeyOf(intake)
+	if i.Public != [32]byte{} {
+		i.For, ok = readLegacyGuests(s)
+		return ok && i.whole()
+	}
 	i.For, ok = readGuests(s)
 	return ok && (!i.bound() || s.CopyBytes(i.By[:])) && i.whole()
 }
@@ -103,7 +113,7 @@ func (i *Invite) delegates() (out []envelope.Op) {
 		Namespaces: []envelope.Namespace{envelope.GroupAsk},
 		NotAfter:   i.NotAfter, Generation: i.Gen,
 	}
-	if !i.bound() {
+	if len(i.keyedGuests()) == 0 {
 		return []envelope.Op{d}
 	}
 	for place := range i.For {
@@ -214,7 +224,7 @@ func (s *State) Invitation(serial uint64, seed private.Key) (*Invitation, error)
 	intake := in.intake()
 	out := &Invitation{
 		Group: s.core.group, Generation: s.core.gen, Serial: serial, NotAfter: in.NotAfter, Bound: in.bound(),
-		Door: s.core.door(in) || in.bound(), Name: s.core.info.Name, Inviter: s.self,
+		Door: s.core.door(in) || len(in.keyedGuests()) > 0, Name: s.core.info.Name, Inviter: s.self,
 		read: s.grant.read(), seed: key, intake: intake.box().PublicKey().Bytes(),
 	}
 	out.HeadIndex, out.HeadHash = s.Head()

@@ -237,7 +237,11 @@ func (c *core) setRole(ch *Change, author ident.AccountID) (fresh bool, err erro
 // with before.
 func (c *core) invite(in Invite, by ident.AccountID, at unixms.Time) error {
 	c.invites = slices.DeleteFunc(c.invites, func(i Invite) bool { return at > i.NotAfter })
-	c.release(func(id ident.AccountID) bool { return in.guest(id) != nil }, 0)
+	places := 0 // that members take of those that guests may have
+	if len(in.keyedGuests()) > 0 {
+		places = len(c.members)
+		c.release(func(id ident.AccountID) bool { return in.guest(id) != nil }, 0)
+	}
 	i, found := slices.BinarySearchFunc(c.invites, in.Serial, func(i Invite, serial uint64) int {
 		switch {
 		case i.Serial < serial:
@@ -259,7 +263,7 @@ func (c *core) invite(in Invite, by ident.AccountID, at unixms.Time) error {
 		return nothing("the invitation is over")
 	case slices.ContainsFunc(in.For, func(g Guest) bool { return c.member(g.Account) != nil }):
 		return nothing("an account that is to be invited is a member already")
-	case slices.ContainsFunc(in.For, func(g Guest) bool { return !goodSign(g.Sign) || !goodLeaf(g.Leaf) }):
+	case slices.ContainsFunc(in.keyedGuests(), func(g Guest) bool { return !goodSign(g.Sign) || !goodLeaf(g.Leaf) }):
 		return denied("the keys of who is invited are malformed")
 	case len(c.invites) >= MaxInvites:
 		return fault.New(fault.Limited, "change group", "has %d invitations, the most there can be",
@@ -267,11 +271,11 @@ func (c *core) invite(in Invite, by ident.AccountID, at unixms.Time) error {
 	case c.door(&in) && doors >= MaxDoors:
 		return fault.New(fault.Limited, "change group",
 			"has %d open links, the most a public group can have: revoke one", MaxDoors)
-	case in.bound() && len(c.members)+bound > MaxMembers:
+	case in.bound() && places+bound > MaxMembers:
 		return fault.New(fault.Limited, "change group", "would have %d members and invited, want at most %d",
 			len(c.members)+bound, MaxMembers)
 	}
-	if in.Commit, in.Gen = c.index, c.gen; in.bound() {
+	if in.Commit, in.Gen = c.index, c.gen; len(in.keyedGuests()) > 0 {
 		in.By = by
 	}
 	c.invites = slices.Insert(c.invites, i, in)

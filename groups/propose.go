@@ -180,7 +180,7 @@ func (s *State) ops(c *Change, next *core) (out []envelope.Op) {
 	case KindRevokeInvite:
 		for i := range s.core.invites {
 			in := &s.core.invites[i]
-			if _, err := next.findInvite(in.Serial); err != nil && !in.bound() && len(out) < maxOps {
+			if _, err := next.findInvite(in.Serial); err != nil && len(in.keyedGuests()) == 0 && len(out) < maxOps {
 				out = append(out, envelope.Revoke{Serial: envelope.Serial(in.Commit, 0)})
 			}
 		}

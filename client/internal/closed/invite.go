@@ -24,7 +24,7 @@ func (c *Groups) invite(tx *store.Tx, a *core.Batch, g *group, invite groups.Inv
 		return tx.Err()
 	}
 	for _, id := range invite.Accounts() {
-		in, err := g.state.Invitation(invite.Serial, groups.GuestSeed(seed, id))
+		in, err := g.state.Invitation(invite.Serial, invite.SeedFor(seed, id))
 		if err != nil {
 			c.core.Log.Debug("invitation is over before it was sent", "error", err)
 			continue
