@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -64,26 +65,31 @@ func (n *Node) parts() (out []part) {
 	return out
 }
 
+// replicaDirs returns the directories of all Raft logs in the data directory dir, except those set aside.
+func replicaDirs(dir string) (out []string) {
+	for _, pattern := range []string{"directory*", "swarms/*/raft"} {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // fails only for a malformed pattern
+		for _, name := range names {
+			if !strings.Contains(name, ".") {
+				out = append(out, filepath.Join(dir, name))
+			}
+		}
+	}
+	return out
+}
+
+// mailBeside returns the directory of the mailboxes that belong to a swarm's Raft log.
+func mailBeside(raft string) string { return filepath.Join(filepath.Dir(raft), "mail") }
+
 // partsOf are what a stopped node has on disk, in dir.
 func partsOf(dir string) ([]part, error) {
-	replicas, err := filepath.Glob(filepath.Join(dir, "swarms", "*", "raft"))
-	if err != nil {
-		return nil, err
-	}
-	directories, err := filepath.Glob(filepath.Join(dir, "directory*"))
-	if err != nil {
-		return nil, err
-	}
 	var out []part
-	for _, raft := range append(replicas, directories...) {
-		if strings.Contains(raft, ".damaged-") || strings.HasSuffix(raft, ".bin") {
-			continue // set aside; a copy that is fetched again
-		}
+	for _, raft := range replicaDirs(dir) {
 		name, err := filepath.Rel(dir, raft)
 		if err != nil {
 			return nil, err
 		}
-		if mail := filepath.Join(filepath.Dir(raft), "mail"); filepath.Base(raft) == "raft" {
+		if mail := mailBeside(raft); filepath.Base(raft) == "raft" {
 			out = append(out, part{filepath.Join(filepath.Dir(name), "mail"), func(read func(int) error) error {
 				return mailstore.CheckFile(mail, read)
 			}})
@@ -107,8 +113,14 @@ func (n *Node) CheckDisk(ctx context.Context, tell func(Checked)) error {
 }
 
 // CheckDir does the same with the data directory of a node that does not run, and changes nothing. Errors:
-// that of ctx, Internal.
+// that of ctx, Invalid (fault.ErrVersion: the data is of another release), Internal.
 func CheckDir(ctx context.Context, dir string, tell func(Checked)) error {
+	if isLegacy(dir) {
+		return errLegacy("check " + dir)
+	}
+	if err := checkFormats(dir); err != nil {
+		return err
+	}
 	parts, err := partsOf(dir)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "check "+dir, err)

@@ -79,8 +79,8 @@ type Node struct {
 }
 
 // New checks cfg, reads the directory that an earlier run left, and returns a node that does nothing yet.
-// Errors: Invalid (of cfg, every problem at once), Denied (the directory is of another cluster), Internal
-// (the disk).
+// Errors: Invalid (of cfg, every problem at once; data that needs Upgrade), Denied (the directory is of
+// another cluster), Internal (the disk).
 func New(cfg Config) (*Node, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -90,9 +90,12 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if isLegacy(cfg.Dir) {
+		return nil, errLegacy("open " + cfg.Dir)
+	}
 	below := newDisk(&cfg)
 	below.Measure() // on a full disk even the start needs the reserve
-	v, err := openView(cfg.ClusterFile, filepath.Join(cfg.Dir, "directory.bin"), cfg.Logger)
+	v, err := openView(cfg.ClusterFile, filepath.Join(cfg.Dir, viewFile), cfg.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -143,12 +146,14 @@ func (n *Node) Ready() error {
 	n.mu.Lock()
 	running := n.running != nil
 	n.mu.Unlock()
-	d, _ := n.view.current()
+	d, signed := n.view.current()
 	switch {
 	case !running:
 		return fault.New(fault.Unavailable, op, "it is not running")
 	case d == nil:
 		return fault.New(fault.Unavailable, op, "it has no signed directory yet")
+	case signed.Legacy():
+		return fault.New(fault.Unavailable, op, "it waits for a majority of the signers to start this release")
 	case len(d.Swarms) == 0:
 		return fault.New(fault.Unavailable, op, "%d of %d nodes have registered", len(d.Nodes),
 			n.cfg.BootstrapExpect)

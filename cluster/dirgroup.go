@@ -276,7 +276,7 @@ func (g *dirGroup) duties(ctx context.Context, changes <-chan struct{}) {
 
 // found makes the first state of the group.
 func (g *dirGroup) found(ctx context.Context) error {
-	if g.founding > 0 {
+	if _, signed := g.n.view.current(); g.founding > 0 || signed.Legacy() {
 		return g.recovery(ctx)
 	}
 	_, err := g.propose(ctx, g.foundation(unixms.Of(g.n.now())))

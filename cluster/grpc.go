@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -58,8 +59,13 @@ type clientServer struct {
 func (s clientServer) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.DirectoryResponse, error) {
 	resp := &pb.DirectoryResponse{NodeTimeMs: s.n.now().UnixMilli()}
 	d, signed := s.n.view.current()
-	if d == nil {
+	if d == nil || signed.Legacy() {
 		return resp, nil
+	}
+	// Only a client of protocol 1 keeps a directory from before the upgrade.
+	if have := q.GetNewerThan(); have > 0 && have < directory.UpgradeGap &&
+		d.Version > directory.UpgradeGap && d.Version < directory.VersionsPerSet {
+		return nil, spelled(fault.Mismatch("fetch directory", "this client is too old for the cluster: upgrade it"))
 	}
 	resp.Version = d.Version
 	if d.Version > q.GetNewerThan() {

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/rpc"
@@ -26,6 +27,7 @@ func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secre
 		return secret, err
 	}
 	d := &dirstate.Descriptor{Cluster: cfg.ClusterFile.ID, Serial: uint64(time.Now().UnixMilli()), Node: cfg.entry()}
+	d.Node.Announce(directory.CurrentProtocol)
 	command := dirstate.NewRegister(cfg.Identity, [32]byte{}, d)
 	command.UseTicket(cfg.Ticket.Signing())
 	if secret, err = rpc.Join(ctx, conn, dirstate.Encode(command)); err != nil {
@@ -41,7 +43,8 @@ func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secre
 // letIn registers a node that shows a join token, and returns the cluster secret.
 func (n *Node) letIn(ctx context.Context, command []byte) (secret private.Key, err error) {
 	const op = "let node in"
-	if d, _ := n.view.current(); d == nil || len(d.Swarms) == 0 { // founders need no token
+	current, _ := n.view.current()
+	if current == nil || len(current.Swarms) == 0 { // founders need no token
 		return secret, fault.New(fault.Unavailable, op, "the cluster is not founded yet")
 	}
 	c, err := dirstate.Decode(command)
@@ -55,6 +58,9 @@ func (n *Node) letIn(ctx context.Context, command []byte) (secret private.Key, e
 	d, err := r.Open()
 	if err != nil {
 		return secret, err
+	}
+	if has, want := d.Node.Protocol(), current.Protocol(); has < want { // its features are in use
+		return secret, fault.Mismatch(op, "it runs protocol %d, the cluster %d: upgrade its swarmd", has, want)
 	}
 	r.Proof = proofOf(n.cfg.Secret, n.cfg.ClusterFile.ID, d.Node.Key) // which it can make itself in a moment
 	ctx, cancel, err := n.working(ctx)

@@ -247,7 +247,11 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 		}); err != nil {
 			return err
 		}
-		if f, ok := c.(*dirstate.Found); ok && *f != *g.foundation(f.Now) {
+		// An upgraded cluster has swarms already, which a leader that lost its directory would lay out anew.
+		_, signed := g.n.view.current()
+		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
+			return fault.New(fault.Denied, "found cluster", "it exists already")
+		} else if ok && *f != *g.foundation(f.Now) {
 			if err := g.n.committedElsewhere(ident.DirectoryGroup, g.n.signers(), o); err != nil {
 				return fault.New(fault.Unavailable, "found cluster",
 					"the leader's configuration is not this node's: %v", err)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
-	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -69,7 +69,7 @@ func (n *Node) keep(ctx context.Context, group ident.SwarmID, open func() (hoste
 			pause = minOpenPause
 		}
 		switch {
-		case errors.Is(err, mailstore.ErrNewer):
+		case errors.Is(err, fault.ErrNewer):
 			return err
 		case errors.Is(err, errAccepted):
 			err = n.refound(group)
@@ -111,6 +111,9 @@ func (n *Node) attend(ctx context.Context, group ident.SwarmID, r hosted) error 
 			if n.clearTrouble(group) {
 				n.noteChange()
 				n.cfg.Logger.Info("replica is whole again", "swarm", group)
+				if err := pruneAside(n.replicaDir(group)); err != nil {
+					n.cfg.Logger.Warn("damaged copies are not deleted", "swarm", group, "err", err)
+				}
 			}
 		}
 		select {
@@ -194,7 +197,7 @@ func (n *Node) rebuild(group ident.SwarmID, why error) error {
 	if err := n.marks.put(next); err != nil {
 		return err
 	}
-	aside, err := setAside(n.replicaDir(group), k.voter, n.now())
+	aside, err := setAside(n.replicaDir(group), k.rebuilt(), n.now())
 	if err != nil {
 		return err
 	}
@@ -210,33 +213,34 @@ func (n *Node) rebuild(group ident.SwarmID, why error) error {
 	return nil
 }
 
-// setAside moves a replica's directory out of the way and returns where it is, "" if there was nothing. Only
-// the newest of a replica that had a vote is kept.
-func setAside(dir string, keep bool, now time.Time) (string, error) {
-	const op = "set damaged replica aside"
+// setAside moves a replica's directory out of the way and returns its new path, or "" if there was none. It
+// may hold the last copy of acknowledged entries, so it is not deleted. An unfinished rebuild holds only
+// copies, and replaces the unfinished one before it: a bad disk would otherwise fill up with them.
+func setAside(dir string, unfinished bool, now time.Time) (aside string, err error) {
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return "", nil
 	}
-	if !keep {
-		if err := os.RemoveAll(dir); err != nil {
-			return "", fault.Wrap(fault.Internal, op, err)
-		}
-		return "", nil
+	if aside = dir + now.UTC().Format(asideFormat); unfinished {
+		aside = dir + ".damaged-0-unfinished" // sorts before all others
+		err = os.RemoveAll(aside)
 	}
-	older, err := filepath.Glob(dir + ".damaged-*")
+	if err == nil {
+		err = safefile.Rename(dir, aside)
+	}
 	if err != nil {
-		return "", fault.Wrap(fault.Internal, op, err)
-	}
-	aside := dir + now.UTC().Format(asideFormat)
-	if err := safefile.Rename(dir, aside); err != nil {
-		return "", fault.Wrap(fault.Internal, op, err)
-	}
-	for _, o := range older {
-		if err := os.RemoveAll(o); err != nil {
-			return aside, fault.Wrap(fault.Internal, op, err)
-		}
+		return "", fault.Wrap(fault.Internal, "set damaged replica aside", err)
 	}
 	return aside, nil
+}
+
+// pruneAside deletes all but the newest of the copies that were set aside of the replica in dir. Call it
+// only when the replica is whole again.
+func pruneAside(dir string) (err error) {
+	names, _ := fs.Glob(os.DirFS(filepath.Dir(dir)), filepath.Base(dir)+".damaged-*")
+	for _, name := range names[:max(len(names)-1, 0)] {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(filepath.Dir(dir), name)))
+	}
+	return err
 }
 
 // replicaDir is where the node's replica of a group lies.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -48,6 +49,8 @@ type marks struct {
 	list   []mark // rising groups
 	lost   bool   // marks were lost once, so a replica without one may have existed
 	unsure bool   // whether that is so is not known yet: see recall
+
+	damaged []byte // the file's contents if they did not parse; write keeps a copy
 }
 
 // Claim marks dir as the data directory of a node that has no replicas there. ran says that it had some
@@ -72,7 +75,10 @@ func openMarks(dir string) (*marks, error) {
 	case err != nil:
 		return nil, fault.Wrap(fault.Internal, "read marks of replicas", err)
 	}
-	if err := m.decode(b); err != nil {
+	if err := m.decode(b); errors.Is(err, fault.ErrNewer) {
+		return nil, err
+	} else if err != nil {
+		m.damaged = b
 		m.list, m.lost, m.unsure = nil, true, false
 	}
 	return m, nil
@@ -99,7 +105,7 @@ func (m *marks) get(group ident.SwarmID) (_ mark, ok bool) {
 }
 
 func (m *marks) find(group ident.SwarmID) (int, bool) {
-	return slices.BinarySearchFunc(m.list, group, func(a mark, g ident.SwarmID) int { return int(a.group) - int(g) })
+	return slices.BinarySearchFunc(m.list, group, func(a mark, g ident.SwarmID) int { return cmp.Compare(a.group, g) })
 }
 
 // put changes a mark; it is on disk when put returns nil.
@@ -139,6 +145,9 @@ func (m *marks) settle(lost bool) error {
 }
 
 func (m *marks) write() error {
+	if m.damaged != nil && safefile.Replace(m.path+".damaged", m.damaged) == nil {
+		m.damaged = nil
+	}
 	err := m.disk.Create(func() error { return safefile.Replace(m.path, m.encode()) })
 	if err != nil {
 		return fault.Wrap(fault.Internal, "write marks of replicas", err)
@@ -189,7 +198,10 @@ func (m *marks) decode(p []byte) error {
 	s := cryptobyte.String(p[:len(p)-4])
 	var version, flags uint8
 	var count uint16
-	if !s.ReadUint8(&version) || version != marksVersion || !s.ReadUint8(&flags) || flags > 3 ||
+	if s.ReadUint8(&version) && version > marksVersion {
+		return fault.Newer("read "+m.path, int(version), marksVersion)
+	}
+	if version != marksVersion || !s.ReadUint8(&flags) || flags > 3 ||
 		!s.ReadUint16(&count) {
 		return damaged
 	}

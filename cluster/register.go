@@ -79,6 +79,7 @@ func (r *registration) again() {
 func (n *Node) entry(keys []directory.OnionKey) directory.Node {
 	e := n.cfg.entry()
 	e.OnionKeys, e.Rebuilt = keys, n.marks.rebuilt()
+	e.Announce(directory.CurrentProtocol)
 	return e
 }
 

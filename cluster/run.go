@@ -159,6 +159,7 @@ func (n *Node) loops(ctx context.Context, talk *gossip.Gossip) error {
 	g.Go(func() error { return n.watchDisk(ctx) })
 	g.Go(func() error { return n.measureDisk(ctx) })
 	g.Go(func() error { return n.scrub(ctx) })
+	g.Go(func() error { return n.finishUpgrade(ctx) })
 	// Two, so that a signer that is cut off from the others does not hold this node back.
 	g.Go(func() error { n.follow(ctx, false); return nil })
 	g.Go(func() error { n.follow(ctx, true); return nil })

@@ -206,7 +206,9 @@ func (n *Node) learn(id ident.NodeID) {
 // directoryFounders are the first members of a directory group, if it may still have to be founded: all
 // signers of the cluster file, or the one that founds it anew.
 func (n *Node) directoryFounders(set *directory.SignerSet) (out []consensus.Server) {
-	if set.Number != set.Group || n.view.version() >= max(1, uint64(set.Group)*directory.VersionsPerSet) {
+	_, signed := n.view.current()
+	founded := n.view.version() >= max(1, uint64(set.Group)*directory.VersionsPerSet) && !signed.Legacy()
+	if set.Number != set.Group || founded {
 		return nil
 	}
 	nodes := set.Nodes()

@@ -144,6 +144,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	}
 	s.Problems = append(s.Problems, n.lagging(ctx, &s)...)
 	s.Problems = append(s.Problems, stuck(d)...)
+	if err := d.Require("features of this release", directory.CurrentProtocol); err != nil {
+		s.Problems = append(s.Problems, Problem{What: err.Error(), Try: "swarmd version   # on those nodes"})
+	}
 	s.Problems = append(s.Problems, adminDue(n.signerSet())...)
 	if _, err := d.CheckTime(n.now()); err != nil || n.now().After(s.ValidUntil) {
 		s.Problems = append(s.Problems,

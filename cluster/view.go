@@ -44,12 +44,9 @@ const keepPast = 16
 // signers have it. Errors: Denied (the data directory is of another cluster).
 func openView(file *directory.ClusterFile, path string, log *slog.Logger) (*view, error) {
 	v := &view{file: file, path: path, changed: make(chan struct{})}
-	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return v, nil
-	}
-	if err == nil {
-		err = v.load(b)
+	signed, err := readView(path)
+	if signed != nil {
+		err = v.load(signed)
 	}
 	if errors.Is(err, errOtherCluster) {
 		return nil, fault.Wrap(fault.Denied, "read "+path, err)
@@ -62,18 +59,38 @@ func openView(file *directory.ClusterFile, path string, log *slog.Logger) (*view
 
 var errOtherCluster = errors.New("it is of another cluster")
 
-// load takes over a directory as it lies on disk: signed directory | CRC-32C u32 of it.
-func (v *view) load(b []byte) error {
-	const op = "load directory"
+// encodeView returns a directory as it is stored: signed directory | CRC-32C u32 of it.
+func encodeView(signed *directory.Signed) []byte {
+	b := signed.Encode()
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// readView reads what encodeView wrote, without checking signatures. A missing or empty file gives nil.
+func readView(path string) (*directory.Signed, error) {
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(b) == 0 {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
 	n := len(b) - 4
 	if n < 0 || binary.BigEndian.Uint32(b[n:]) != crc32.Checksum(b[:n], castagnoli) {
-		return fault.New(fault.Corrupt, op, "its %d bytes fail their checksum", len(b))
+		return nil, fault.New(fault.Corrupt, "load directory", "its %d bytes fail their checksum", len(b))
 	}
 	signed, err := directory.DecodeSigned(b[:n])
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = signed.Decode()
 	}
-	if d, err := directory.Decode(signed.Body); err == nil && d.Cluster != v.file.ID {
+	if err != nil {
+		return nil, err
+	}
+	return signed, nil
+}
+
+// load takes over the stored directory.
+func (v *view) load(signed *directory.Signed) error {
+	if d, err := signed.Decode(); err == nil && d.Cluster != v.file.ID {
 		return errOtherCluster
 	}
 	d, err := v.file.Verify(signed)
@@ -129,9 +146,7 @@ func (v *view) adopt(signed *directory.Signed) error {
 			return err
 		}
 	}
-	b := signed.Encode()
-	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-	if err := safefile.Replace(v.path, b); err != nil {
+	if err := safefile.Replace(v.path, encodeView(signed)); err != nil {
 		return fault.Wrap(fault.Internal, "write "+filepath.Base(v.path), err)
 	}
 	v.now.Store(&snapshotView{d, signed})

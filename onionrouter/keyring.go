@@ -60,6 +60,9 @@ func openKeyring(dir string, now time.Time, log *slog.Logger) (k *keyring, fresh
 	if err == nil {
 		k.keys, err = decodeKeys(b)
 	}
+	if errors.Is(err, fault.ErrNewer) {
+		return nil, false, err
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("the onion keys are damaged, and made anew", "file", k.path, "err", err)
 	}
@@ -67,17 +70,33 @@ func openKeyring(dir string, now time.Time, log *slog.Logger) (k *keyring, fresh
 	return k, err != nil, k.rotate(now, 0)
 }
 
+// CheckFormat refuses a router's directory whose keys a newer release wrote. It changes nothing. Errors:
+// Invalid.
+func CheckFormat(dir string) error {
+	b, _ := os.ReadFile(filepath.Join(dir, keyFile)) // New reports damage
+	if _, err := decodeKeys(b); errors.Is(err, fault.ErrNewer) {
+		return err
+	}
+	return nil
+}
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func decodeKeys(b []byte) ([]periodKey, error) {
 	const op = "read onion keys"
 	end := len(b) - 4
-	if end < 0 || binary.BigEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
+	legacy := len(b) >= 2 && b[0] == 1 && len(b) == 2+int(b[1])*(4+onion.SeedSize)
+	if legacy {
+		end = len(b) // version 1 has no checksum
+	} else if end < 0 || binary.BigEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
 		return nil, fault.New(fault.Corrupt, op, "%d bytes fail their checksum", len(b))
 	}
 	s := cryptobyte.String(b[:end])
 	var version, n uint8
-	if !s.ReadUint8(&version) || version != keysVersion {
+	if s.ReadUint8(&version) && version > keysVersion {
+		return nil, fault.Newer(op, int(version), keysVersion)
+	}
+	if version != keysVersion && !legacy {
 		return nil, fault.New(fault.Corrupt, op, "version %d, want %d", version, keysVersion)
 	}
 	if !s.ReadUint8(&n) || n > maxKeys || len(s) != int(n)*(4+onion.SeedSize) {

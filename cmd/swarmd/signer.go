@@ -360,6 +360,10 @@ func recovery(s *node.Status, now *node.Signers, wanted []string) (c node.Signer
 			}
 		}
 		n := min(len(next), len(now.Signers))
+		if n == 0 {
+			return c, fault.New(fault.Unavailable, "choose new signers",
+				"this node has no directory to recover from: run the command on a node that has one")
+		}
 		next = next[:n-1+n%2]
 	}
 	for _, id := range now.Signers {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
@@ -28,10 +29,11 @@ import (
 )
 
 // DataVersion is the version of the layout of a node's data directory. A node refuses a newer one.
-const DataVersion = 1
+// Version 1 is ambiguous: it was written for both the first layout and the current one.
+const DataVersion = 2
 
 // ErrNewerData is in the chain of the error for a data directory that a newer swarmd has written.
-var ErrNewerData = errors.New("data directory is of a newer version")
+var ErrNewerData = fault.ErrNewer
 
 // ReadIdentity reads a node's private key: PKCS #8 in PEM, as openssl and age tools know it. Errors:
 // NotFound, Invalid.
@@ -128,6 +130,8 @@ type dataDir struct {
 	path string
 	info dataInfo
 	lock *flock.Flock
+
+	damaged []byte // the contents of node.json if they did not parse
 }
 
 // dataInfo is node.json of a data directory: whose it is.
@@ -190,19 +194,20 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, op, err)
 	}
+	var version struct{ V int } // alone, since a later version may change the other fields
+	if json.Unmarshal(body, &version) == nil && version.V > DataVersion {
+		return fault.Newer(op, version.V, DataVersion)
+	}
 	if err := json.Unmarshal(body, &d.info); err != nil {
 		// It says nothing that the configuration and the file beside the key do not say too.
 		if last, ranErr := lastRun(ran); ranErr != nil || last != uint64(want.Incarnation) {
 			return fault.Wrap(fault.Corrupt, op, err)
 		}
 		log.Warn("node.json is damaged, and made anew", "file", file, "err", err)
-		return d.write(op, file, want)
+		d.info, d.damaged = want, body
+		return nil // commit writes it, once the other files are known to be of this release
 	}
 	switch {
-	case d.info.V > DataVersion:
-		return &fault.Error{Kind: fault.Invalid, Op: op,
-			Detail: fmt.Sprintf("version %d, this swarmd knows %d", d.info.V,
-				DataVersion), Cause: ErrNewerData}
 	case d.info.V < 1:
 		return fault.New(fault.Corrupt, op, "version %d", d.info.V)
 	case d.info.Node != want.Node:
@@ -218,10 +223,23 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 	return nil
 }
 
+// commit marks the directory as one of DataVersion, which earlier releases refuse.
+func (d *dataDir) commit() error {
+	op, file := "open data directory "+d.path, filepath.Join(d.path, "node.json")
+	if d.damaged != nil {
+		if err := safefile.Replace(file+".damaged", d.damaged); err != nil {
+			return fault.Wrap(fault.Invalid, op, err)
+		}
+	} else if d.info.V == DataVersion {
+		return nil
+	}
+	return d.write(op, file, d.info)
+}
+
 // write makes the directory that of info.
 func (d *dataDir) write(op, file string, info dataInfo) error {
 	d.info = info
-	d.info.MadeAt = time.Now().UnixMilli()
+	d.info.V, d.info.MadeAt = DataVersion, cmp.Or(info.MadeAt, time.Now().UnixMilli())
 	body, err := json.MarshalIndent(d.info, "", "  ")
 	if err != nil {
 		return fault.Wrap(fault.Internal, op, err)

@@ -160,6 +160,12 @@ func (n *Node) Run(ctx context.Context) error {
 	defer data.close()
 	end := newEnd(ctx)
 	defer end.cancel()
+	if err := onionrouter.CheckFormat(n.onionDir()); err != nil {
+		return err
+	}
+	if err := cluster.Upgrade(ctx, n.clusterConfig(data, end, nil), data.commit); err != nil {
+		return err
+	}
 	if n.secret.IsZero() {
 		if err := n.join(ctx, n.clusterConfig(data, end, nil)); err != nil || ctx.Err() != nil {
 			return err

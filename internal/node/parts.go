@@ -79,10 +79,12 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 	return p, nil
 }
 
+func (n *Node) onionDir() string { return filepath.Join(n.cfg.DataDir, "onion") }
+
 func (n *Node) routerConfig(c *cluster.Node) onionrouter.Config {
 	out := onionrouter.Config{
 		Self:      n.id,
-		Dir:       filepath.Join(n.cfg.DataDir, "onion"),
+		Dir:       n.onionDir(),
 		Directory: &view{cluster: c},
 		DialPeer:  c.DialPeer,
 		DialLink:  c.DialLink,

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -216,7 +217,7 @@ func TestDataDirectoryBelongsToOneNode(t *testing.T) {
 		}
 	}
 
-	newer := []byte(`{"v":2,"future":true}`)
+	newer := fmt.Appendf(nil, `{"v":%d,"future":true}`, DataVersion+1)
 	if err := os.WriteFile(filepath.Join(p.NodeDir(1), "data", "node.json"), newer, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -125,6 +125,9 @@ const (
 	MaxCommand = MaxEntry - entryOverhead - commandOverhead
 )
 
+// DefaultSegmentBytes is the default of Config.WALSegmentBytes.
+const DefaultSegmentBytes = 32 << 20
+
 // Config configures a Group. Zero values take the defaults in parentheses.
 type Config struct {
 	Group ident.SwarmID // which group; ident.DirectoryGroup is the directory's
@@ -191,7 +194,7 @@ func (c Config) withDefaults() (Config, error) {
 	or(&c.CommitTimeout, min(150*time.Millisecond, c.HeartbeatTimeout/4))
 	or(&c.InFlight, 4)
 	or(&c.QueueBytes, 32<<20)
-	or(&c.WALSegmentBytes, 32<<20)
+	or(&c.WALSegmentBytes, DefaultSegmentBytes)
 	or(&c.CacheBytes, 4<<20)
 	or(&c.RetainBytes, 32<<20)
 	or(&c.SnapshotBytes, 64<<20)

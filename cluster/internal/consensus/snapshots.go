@@ -157,6 +157,8 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 			metas = append(metas, meta)
 		case errors.Is(err, fault.Corrupt):
 			_ = s.setAside(id, err)
+		case errors.Is(err, fault.ErrNewer):
+			return nil, err
 		}
 	}
 	return metas, nil
@@ -234,6 +236,9 @@ func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, *os.File, error) {
 	meta, err := readSnapshotHeader(f)
 	if err != nil {
 		_ = f.Close()
+		if errors.Is(err, fault.ErrNewer) {
+			return nil, nil, err
+		}
 		return nil, nil, fault.Wrap(fault.Corrupt, op, err)
 	}
 	meta.ID = id
@@ -432,6 +437,10 @@ func readSnapshotHeader(f *os.File) (*raft.SnapshotMeta, error) {
 	rest, ok := bytes.CutPrefix(fixed[:], []byte(snapshotMagic))
 	if !ok {
 		return nil, fault.New(fault.Corrupt, "", "does not begin as a snapshot")
+	}
+	if info, err := f.Stat(); err == nil && rest[0] > snapshotVersion &&
+		verifySnapshot(f, info.Size()-sha256.Size, nil) == nil { // the version is not a flipped bit
+		return nil, fault.Newer("read snapshot "+filepath.Base(f.Name()), int(rest[0]), snapshotVersion)
 	}
 	if rest[0] != snapshotVersion {
 		return nil, fault.New(fault.Corrupt, "", "version %d, want %d", rest[0], snapshotVersion)

@@ -175,6 +175,9 @@ func decodeTable(b []byte) (c tableContent, err error) {
 	if got := checksum(body); got != sum {
 		return c, fault.New(fault.Corrupt, op, "checksum is %08x, want %08x", got, sum)
 	}
+	if body[0] > tableVersion {
+		return c, fault.Newer(op, int(body[0]), tableVersion)
+	}
 	if body[0] != tableVersion {
 		return c, fault.New(fault.Corrupt, op, "version %d, want %d", body[0], tableVersion)
 	}

@@ -2,6 +2,7 @@ package dirstate
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"slices"
 
@@ -114,7 +115,7 @@ func (s *State) rename(id ident.NodeID, swarm ident.SwarmID) {
 	n := &s.nodes[i].node
 	n.Rebuilt = slices.Clone(n.Rebuilt) // versions and copies share it
 	at, found := slices.BinarySearchFunc(n.Rebuilt, swarm,
-		func(r directory.Rebuilt, id ident.SwarmID) int { return int(r.Group) - int(id) })
+		func(r directory.Rebuilt, id ident.SwarmID) int { return cmp.Compare(r.Group, id) })
 	if !found {
 		n.Rebuilt = slices.Insert(n.Rebuilt, at, directory.Rebuilt{Group: swarm})
 	}

@@ -41,9 +41,10 @@ func (c *Recover) read(s *cryptobyte.String) bool {
 }
 
 // Recovery returns the commands that found a directory group anew from a signed directory, whose newest set
-// of signers says that it is. proof gives each node's knowledge of the cluster secret. Errors: Invalid.
+// of signers says that it is, or which has format 1. proof gives each node's knowledge of the cluster secret.
+// Errors: Invalid.
 func Recovery(now unixms.Time, signed *directory.Signed, proof func(key [32]byte) [32]byte) ([]Command, error) {
-	d, err := directory.Decode(signed.Body)
+	d, err := signed.Decode()
 	if err != nil {
 		return nil, err
 	}
@@ -102,6 +103,7 @@ func (s *State) goOn(recovery []byte) error {
 	}
 	set := file.Newest(signed.Sets)
 	switch {
+	case signed.Legacy() && len(signed.Sets) == 0 && len(d.Swarms) > 0 && len(in) == 32*len(d.Nodes):
 	case set.Group == 0 || set.Group != set.Number || d.Version >= uint64(set.Number)*directory.VersionsPerSet:
 		return fault.New(fault.Denied, op, "the admin key did not sign that set %d founds it anew", set.Number)
 	case len(d.Swarms) == 0 || len(in) != 32*len(d.Nodes):
@@ -124,7 +126,11 @@ func (s *State) goOn(recovery []byte) error {
 	}
 	s.ordered = uint64(d.IssuedAt) // no earlier order counts again
 	s.signers.sets = signed.Sets
-	s.recent = []version{{number: d.Version, body: signed.Body, digest: directory.Digest(signed.Body),
+	number := d.Version
+	if signed.Legacy() {
+		number += directory.UpgradeGap
+	}
+	s.recent = []version{{number: number, body: signed.Body, digest: directory.Digest(signed.Body),
 		sigs: signed.Signatures}}
 	s.signed, s.signedNo = &directory.Signed{Body: signed.Body, Signatures: signed.Signatures}, d.Version
 	return nil

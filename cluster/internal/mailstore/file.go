@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"math"
@@ -147,6 +146,9 @@ func checkFile(path string, read func(bytes int) error) error {
 	if size := fileSize(path); size < uint64(2*os.Getpagesize()) {
 		return fault.New(fault.Corrupt, "open mailbox store", "%s has %d bytes", path, size)
 	}
+	if err := checkFormat(path); err != nil { // a later layout would fail the checks below
+		return err
+	}
 	d, err := openBolt(path, os.O_RDONLY, &segments{dir: filepath.Join(filepath.Dir(path), segmentsDir)})
 	if err != nil {
 		return err
@@ -236,21 +238,12 @@ func checkSchema(tx *bbolt.Tx) error {
 	}
 	switch found := binary.BigEndian.Uint16(p); {
 	case found > schema:
-		return &fault.Error{Kind: fault.Invalid, Op: "open mailbox store", Cause: errSchema{found}}
+		return fault.Newer("open mailbox store", int(found), schema)
 	case found < oldestSchema:
 		return fault.New(fault.Corrupt, "open mailbox store", "schema %d, want %d", found, schema)
 	}
 	return nil
 }
-
-// errSchema says which schema was found.
-type errSchema struct{ found uint16 }
-
-func (e errSchema) Error() string {
-	return fmt.Sprintf("schema %d, want at most %d: %v", e.found, schema, ErrNewer)
-}
-
-func (e errSchema) Unwrap() error { return ErrNewer }
 
 // reload takes the cached figures from the file, and removes segments that it does not know; the
 // caller keeps Restore away.

@@ -42,7 +42,7 @@ import (
 )
 
 // ErrNewer is in the chain of the error for a store or a snapshot that a newer program made.
-var ErrNewer = errors.New("made by a newer version: upgrade this node")
+var ErrNewer = fault.ErrNewer
 
 // Batch is one committed Raft entry.
 type Batch struct {

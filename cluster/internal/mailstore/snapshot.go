@@ -17,7 +17,6 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
@@ -25,7 +24,7 @@ import (
 // [u24] in order of table and key, then 0 | number of rows u64 | SHA-256 of all that came before.
 const (
 	snapshotMagic   = "starling/snapshot"
-	snapshotVersion = 2 // 1 had no slot in the keys of TableOwn
+	snapshotVersion = 2 // 1 is read too: see statemachine.UpgradeRow
 
 	maxKey   = 128
 	maxValue = envelope.MaxBody + 4096
@@ -107,29 +106,7 @@ func (s *Snapshot) Persist(w io.Writer) error {
 		out.write([]byte(snapshotMagic), []byte{snapshotVersion}, u64(s.index), u64(s.term))
 		files := resolver{segments: &s.store.segments}
 		defer files.close()
-		count := uint64(0)
-		for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
-			b := s.tx.Bucket(bucketOf(t))
-			if b == nil {
-				return fault.New(fault.Corrupt, "snapshot mailbox store", "table %d is missing", t)
-			}
-			c := b.Cursor()
-			for k, stored := c.First(); k != nil && out.err == nil; k, stored = c.Next() {
-				v, err := files.value(t, k, stored)
-				if err != nil {
-					return err
-				}
-				count++
-				out.write([]byte{byte(t)}, binary.BigEndian.AppendUint16(nil, uint16(len(k))), k,
-					[]byte{byte(len(v) >> 16), byte(len(v) >> 8), byte(len(v))}, v)
-			}
-		}
-		out.write([]byte{0}, u64(count))
-		out.write(out.sum.Sum(nil))
-		if out.err == nil {
-			out.err = out.w.Flush()
-		}
-		return out.err
+		return out.tables(s.tx, statemachine.TableCount, files.value)
 	})
 	if errors.Is(err, fault.Corrupt) {
 		_ = s.store.fail(err)
@@ -150,6 +127,35 @@ func (o *snapshotWriter) write(parts ...[]byte) {
 			_, o.err = o.w.Write(p)
 		}
 	}
+}
+
+// tables writes the rows of the tables before end, and the end of the stream. value checks a stored row and
+// returns its value.
+func (o *snapshotWriter) tables(tx *bbolt.Tx, end statemachine.Table,
+	value func(t statemachine.Table, key, stored []byte) ([]byte, error)) error {
+	count := uint64(0)
+	for t := statemachine.Table(1); t < end; t++ {
+		b := tx.Bucket(bucketOf(t))
+		if b == nil {
+			return fault.New(fault.Corrupt, "snapshot mailbox store", "table %d is missing", t)
+		}
+		c := b.Cursor()
+		for k, stored := c.First(); k != nil && o.err == nil; k, stored = c.Next() {
+			v, err := value(t, k, stored)
+			if err != nil {
+				return err
+			}
+			count++
+			o.write([]byte{byte(t)}, binary.BigEndian.AppendUint16(nil, uint16(len(k))), k,
+				[]byte{byte(len(v) >> 16), byte(len(v) >> 8), byte(len(v))}, v)
+		}
+	}
+	o.write([]byte{0}, u64(count))
+	o.write(o.sum.Sum(nil))
+	if o.err == nil {
+		o.err = o.w.Flush()
+	}
+	return o.err
 }
 
 func u64(v uint64) []byte { return binary.BigEndian.AppendUint64(nil, v) }
@@ -281,7 +287,7 @@ func (i *snapshotReader) header() (index, term uint64, err error) {
 		return 0, 0, damagedStream("this is no snapshot of mailboxes")
 	}
 	if i.version = p[len(snapshotMagic)]; i.version == 0 || i.version > snapshotVersion {
-		return 0, 0, &fault.Error{Kind: fault.Invalid, Op: "restore mailbox store", Cause: ErrNewer}
+		return 0, 0, fault.Newer("restore mailbox store", int(i.version), snapshotVersion)
 	}
 	p = p[len(snapshotMagic)+1:]
 	return binary.BigEndian.Uint64(p), binary.BigEndian.Uint64(p[8:]), nil
@@ -326,8 +332,8 @@ func (i *snapshotReader) row() (t statemachine.Table, key, value []byte, err err
 		return 0, nil, nil, err
 	}
 	i.count++
-	if t = statemachine.Table(i.table); t == statemachine.TableOwn && i.version == 1 && len(key) == 32 {
-		key = statemachine.OwnKey(ident.MailboxID(key))
+	if t = statemachine.Table(i.table); i.version == 1 {
+		key, value = statemachine.UpgradeRow(t, key, value)
 	}
 	return t, key, value, nil
 }

@@ -217,7 +217,7 @@ func TestNewerSchemaIsRefused(t *testing.T) {
 	if !errors.Is(err, fault.Invalid) || !errors.Is(err, mailstore.ErrNewer) {
 		t.Fatalf("got %v, want invalid: made by a newer version", err)
 	}
-	want := "open mailbox store: schema 5, want at most 4: made by a newer version: upgrade this node"
+	want := "open mailbox store: format 5 is from a newer release, this program reads up to 4: upgrade it"
 	if err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}

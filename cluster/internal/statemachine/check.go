@@ -54,6 +54,10 @@ func CheckTime(c Command, now, latest unixms.Time, recent bool) error {
 // verify, or that has none and does nothing for which none is wanted. signed says that there was a signature.
 // Errors: Invalid, Unauthenticated.
 func Check(p []byte) (c Command, signed bool, err error) {
+	if isLegacy(p) { // their leaders appended requests unchecked, and Apply verifies them
+		old, err := decodeLegacy(p)
+		return old.Command, false, err
+	}
 	if c, err = DecodeCommand(p); err != nil {
 		return nil, false, err
 	}

@@ -24,14 +24,15 @@ type View struct {
 	clock  unixms.Time // mail ends by it; it never goes back
 	now    unixms.Time // when the last command was proposed; all else goes by it
 	config Config
+	legacy bool // a command of version 1 is being applied: see legacy.go
 }
 
 // NewView reads the clock and the configuration from r.
 func NewView(r Reader) *View {
 	v := &View{r: r}
-	if p := r.Get(TableState, keyClock); len(p) == 16 {
+	if p := r.Get(TableState, keyClock); len(p) == 16 || len(p) == legacyClockSize {
 		v.clock = unixms.Time(binary.BigEndian.Uint64(p))
-		v.now = unixms.Time(binary.BigEndian.Uint64(p[8:]))
+		v.now = unixms.Time(binary.BigEndian.Uint64(p[len(p)-8:]))
 	}
 	if p := r.Get(TableState, keyConfig); p != nil {
 		c, err := DecodeCommand(p)
@@ -184,12 +185,19 @@ func New(tx Tx) *Machine {
 // Apply runs one encoded command. Every replica gets the same Result and the same tables. verified says that
 // the command passed Check here before: its signature is not verified again.
 func (m *Machine) Apply(p []byte, verified bool) Result {
+	if isLegacy(p) {
+		return m.applyLegacy(p)
+	}
 	c, err := DecodeCommand(p)
 	if err != nil {
 		return Result{Err: err.(*fault.Error)}
 	}
 	_, stamp := c.command()
 	m.advance(stamp)
+	return m.execute(c, verified)
+}
+
+func (m *Machine) execute(c Command, verified bool) Result {
 	switch c := c.(type) {
 	case *Request:
 		c.verified = verified
@@ -202,7 +210,7 @@ func (m *Machine) Apply(p []byte, verified bool) Result {
 		return m.tidy(c)
 	case *Config:
 		// An older directory would take back a slot that another swarm has by now.
-		if c.Number > m.config.Number && c.DirectoryVersion >= m.config.DirectoryVersion {
+		if c.Number > m.config.Number && (c.DirectoryVersion >= m.config.DirectoryVersion || m.legacy) {
 			stored := *c
 			stored.Stamp = Stamp{}
 			m.tx.Put(TableState, keyConfig, EncodeCommand(&stored))

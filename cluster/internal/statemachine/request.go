@@ -79,6 +79,8 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 		return party{who: replaced}, nil
 	case v.r.Get(TablePast, pastKey(box.owner, key)) != nil:
 		return party{who: superseded}, nil
+	case box.group == nil && v.legacy:
+		return refuse("the key is no authority of this mailbox")
 	case box.group == nil && v.opens(box, key):
 		return party{who: contact}, nil
 	case box.group == nil:
@@ -258,7 +260,9 @@ func (x *run) prepare(r *envelope.Request, change *envelope.SetAuthority) *fault
 		return fault.New(fault.Denied, "authorize operation",
 			"commits change the authority of a group, nothing else")
 	}
-	x.change = change.Change
+	if !x.legacy {
+		x.change = change.Change
+	}
 	for _, op := range r.Ops {
 		if st, ok := op.(envelope.Store); ok && (st.Namespace == envelope.Certs ||
 			st.Namespace == envelope.GroupLog) {

@@ -66,6 +66,9 @@ func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.
 // What is not about keys leaves a quarter to what is, so that no message keeps a device or a member from
 // being removed.
 func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
+	if x.legacy {
+		return x.legacyShare(ns)
+	}
 	held, quota = x.box.bytes, x.config.QuotaBytes
 	inbox := x.box.head(envelope.Inbox).bytes
 	switch {

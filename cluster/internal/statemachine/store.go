@@ -77,7 +77,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	seq := x.number(rules)
 	x.box.next = seq + 1
 	x.m.insert(x.box, op.Namespace, seq, e)
-	if op.Namespace == envelope.Inbox && x.unsolicited() {
+	if op.Namespace == envelope.Inbox && x.unsolicited() && !x.legacy {
 		x.m.mark(x.box, seq, e)
 	}
 	h := x.box.head(op.Namespace)
@@ -103,7 +103,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 // numbered by the time, which has run ahead of the count by then: the number says when it was stored, as the
 // envelope does anyway, and not how much mail came before.
 func (x *run) number(rules envelope.Rules) envelope.Seq {
-	if x.box.group == nil && rules.Read&envelope.Anyone != 0 {
+	if x.box.group == nil && rules.Read&envelope.Anyone != 0 && !x.legacy {
 		return max(x.box.next, envelope.Seq(x.now))
 	}
 	return x.box.next

@@ -1,0 +1,289 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// A data directory of the first layout is converted in three phases:
+//
+//  1. The converted files are written to stagedDir. The old files are only read, so after a crash the earlier
+//     release still starts, and this one begins again.
+//  2. Making keptDir commits the upgrade. The old files move there and the converted ones take their place.
+//     After a crash the moves continue.
+//  3. keptDir is deleted when the node is ready.
+//
+// Swarms keep their logs. The directory's log has commands that are signed in a format that is gone, so its
+// group keeps only its members and terms, and its leader restores the state from the last signed directory.
+const (
+	stagedDir = "upgrade"
+	keptDir   = "before-upgrade"
+	viewFile  = "directory.bin"
+)
+
+// Upgrade prepares the data directory of cfg for New, and must run while nothing else uses it. It refuses
+// files of a newer release, and converts those of the first layout. commit is called before the first
+// change to an existing file, also if there is nothing to convert: it must keep earlier releases out.
+//
+// Errors: Invalid (fault.ErrNewer; fault.ErrVersion if nodes of protocol 1 still run), Corrupt, and those of
+// the disk.
+func Upgrade(ctx context.Context, cfg Config, commit func() error) error {
+	if err := checkFormats(cfg.Dir); err != nil {
+		return err
+	}
+	if !isLegacy(cfg.Dir) && !exists(filepath.Join(cfg.Dir, keptDir)) {
+		return commit()
+	}
+	cfg, err := cfg.withDefaults()
+	if err != nil {
+		return err
+	}
+	u := &upgrade{cfg: cfg}
+	return u.run(ctx, commit)
+}
+
+// checkFormats refuses a data directory with a file of a newer release. It changes nothing.
+func checkFormats(dir string) error {
+	for _, raft := range replicaDirs(dir) {
+		err := cmp.Or(consensus.CheckFormat(raft), mailstore.CheckFormat(mailBeside(raft)))
+		if err != nil {
+			return fmt.Errorf("%s: %w", raft, err)
+		}
+	}
+	if _, err := readView(filepath.Join(dir, viewFile)); errors.Is(err, fault.ErrNewer) {
+		return err
+	}
+	_, err := openMarks(dir)
+	return err
+}
+
+// isLegacy reports whether dir has files of the first layout.
+func isLegacy(dir string) bool {
+	return slices.ContainsFunc(replicaDirs(dir), consensus.IsLegacy) || legacyView(dir) != nil
+}
+
+// legacyView returns the directory that a node of protocol 1 stored in dir, or nil.
+func legacyView(dir string) *directory.Signed {
+	b, err := os.ReadFile(filepath.Join(dir, viewFile))
+	if err != nil {
+		return nil
+	}
+	signed, _ := directory.DecodeLegacySigned(b)
+	return signed
+}
+
+func errLegacy(op string) error {
+	return fault.Mismatch(op, "it has the layout of an earlier release: swarmd run converts it")
+}
+
+// upgrade converts one data directory.
+type upgrade struct {
+	cfg   Config
+	pause func() error // tests only: called between steps; its error ends the upgrade as a crash would
+}
+
+func (u *upgrade) path(names ...string) string {
+	return filepath.Join(u.cfg.Dir, filepath.Join(names...))
+}
+
+// steps runs each step until one fails.
+func (u *upgrade) steps(steps ...func() error) error {
+	for _, step := range steps {
+		if u.pause != nil {
+			if err := u.pause(); err != nil {
+				return err
+			}
+		}
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *upgrade) run(ctx context.Context, commit func() error) error {
+	if !exists(u.path(keptDir)) {
+		signed := legacyView(u.cfg.Dir)
+		var d *directory.Directory
+		if signed != nil {
+			d, _ = u.cfg.ClusterFile.Verify(signed) // a damaged copy is fetched again
+		}
+		if err := refuseLegacyPeers(ctx, &u.cfg, d); err != nil {
+			return err
+		}
+		u.cfg.Logger.Info("converting the data directory of an earlier release", "dir", u.cfg.Dir)
+		if err := u.stage(signed, d); err != nil {
+			return fmt.Errorf("convert %s, which is unchanged: %w", u.cfg.Dir, err)
+		}
+	}
+	return u.steps(commit, func() error { return os.MkdirAll(u.path(keptDir), 0o700) },
+		func() error { return safefile.SyncDir(u.cfg.Dir) }, u.swap)
+}
+
+// stage writes the converted files to stagedDir. d is the directory in signed, or nil.
+func (u *upgrade) stage(signed *directory.Signed, d *directory.Directory) error {
+	m := &marks{path: u.path(stagedDir, marksFile)}
+	steps := []func() error{
+		func() error { return os.RemoveAll(u.path(stagedDir)) },
+		func() error { return os.MkdirAll(u.path(stagedDir, "swarms"), 0o700) },
+		func() error { return os.Mkdir(u.path(stagedDir, "directory"), 0o700) },
+		m.write,
+	}
+	// A replica that the node should have and lacks gets a mark too, and is rebuilt under a new name.
+	had := func(id ident.SwarmID) func() error {
+		return func() error { return m.put(mark{group: id, wrote: true, voter: true}) }
+	}
+	if consensus.IsLegacy(u.path("directory")) {
+		steps = append(steps, had(ident.DirectoryGroup), u.stageDirectory)
+	}
+	for _, raft := range replicaDirs(u.cfg.Dir) {
+		name := filepath.Base(filepath.Dir(raft))
+		if id, err := strconv.ParseUint(name, 10, 31); err == nil && filepath.Base(raft) == "raft" {
+			steps = append(steps, had(ident.SwarmID(id)), func() error { return u.stageSwarm(name) })
+		}
+	}
+	var view []byte // without swarms the cluster was never founded, and is founded now
+	if d != nil && len(d.Swarms) > 0 {
+		view = encodeView(signed)
+		for i := range d.Swarms {
+			if slices.Contains(d.Swarms[i].Replicas, u.cfg.id()) {
+				steps = append(steps, had(d.Swarms[i].ID))
+			}
+		}
+	}
+	return u.steps(append(steps, func() error { return safefile.Replace(u.path(stagedDir, viewFile), view) },
+		func() error { return syncTree(u.path(stagedDir)) })...)
+}
+
+func (u *upgrade) stageDirectory() error {
+	empty := func(index, term uint64) []byte {
+		return appendPosition(dirstate.New(u.cfg.ClusterFile).Snapshot(), index, term)
+	}
+	return u.stageLog(u.path("directory"), u.path(stagedDir, "directory"), empty)
+}
+
+func (u *upgrade) stageSwarm(name string) error {
+	from, to := u.path("swarms", name, "raft"), u.path(stagedDir, "swarms", name, "raft")
+	if err := u.stageLog(from, to, nil); err != nil {
+		return err
+	}
+	err := mailstore.Upgrade(mailBeside(from), mailBeside(to))
+	if errors.Is(err, fault.Corrupt) {
+		u.cfg.Logger.Warn("mailboxes are damaged, and are rebuilt from the log", "swarm", name, "err", err)
+		return nil
+	}
+	return err
+}
+
+func (u *upgrade) stageLog(from, to string, emptyState func(index, term uint64) []byte) error {
+	err := error(fault.New(fault.Corrupt, "open log", "its table is damaged or missing"))
+	if consensus.IsLegacy(from) {
+		err = consensus.Upgrade(from, to, cmp.Or(u.cfg.WALSegmentBytes, consensus.DefaultSegmentBytes),
+			emptyState)
+	}
+	if errors.Is(err, fault.Corrupt) {
+		return fmt.Errorf("%w: move %s out of the data directory to rebuild it from the other replicas", err,
+			from)
+	}
+	return err
+}
+
+// swap moves each staged file into place, after moving the file that it replaces to keptDir.
+func (u *upgrade) swap() error {
+	staged, err := os.ReadDir(u.path(stagedDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var steps []func() error
+	for _, e := range staged {
+		live := u.path(e.Name())
+		if exists(live) {
+			steps = append(steps, func() error { return safefile.Rename(live, u.path(keptDir, e.Name())) })
+		}
+		steps = append(steps, func() error { return safefile.Rename(u.path(stagedDir, e.Name()), live) })
+	}
+	return u.steps(append(steps, func() error { return os.Remove(u.path(stagedDir)) })...)
+}
+
+// syncTree makes all names below dir durable.
+func syncTree(dir string) error {
+	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() {
+			return err
+		}
+		return safefile.SyncDir(path)
+	})
+}
+
+// refuseLegacyPeers asks the other nodes of d for their directory, and fails if one answers in protocol 1.
+// Nodes that do not answer count as stopped.
+func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory) error {
+	identity, err := rpc.NewIdentity(cfg.Identity)
+	if err != nil || d == nil {
+		return err
+	}
+	dialer := rpc.NewPeerDialer(identity, cfg.Faults.Dial)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	g, ctx := errgroup.WithContext(ctx)
+	for _, e := range d.Nodes {
+		if e.ID == cfg.id() {
+			continue
+		}
+		g.Go(func() error {
+			conn, err := dialer.GRPC(e.ID, func() (string, error) { return e.PeerAddr, nil })
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			err = wire.Peer{Conn: conn}.Watch(ctx, 0, func(*directory.Signed) error { return errLearned })
+			if !errors.Is(err, fault.ErrVersion) || errors.Is(err, fault.ErrNewer) {
+				return nil
+			}
+			return fault.Mismatch("upgrade node", "node %s at %s runs protocol 1, which cannot work with this "+
+				"release: stop all nodes, then start the new swarmd on each", e.ID.Short(), e.PeerAddr)
+		})
+	}
+	return g.Wait()
+}
+
+// finishUpgrade deletes the files of the first layout once the node is ready. Until the signers have issued
+// a directory in the current format, it ends the node if another one runs protocol 1.
+func (n *Node) finishUpgrade(ctx context.Context) error {
+	kept := filepath.Join(n.cfg.Dir, keptDir)
+	for ; exists(kept) && ctx.Err() == nil; wait(ctx, nil, time.Second) {
+		if d, signed := n.view.current(); signed.Legacy() {
+			if err := refuseLegacyPeers(ctx, &n.cfg, d); err != nil {
+				return err
+			}
+		} else if n.Ready() == nil {
+			err := os.RemoveAll(kept)
+			n.cfg.Logger.Info("upgrade is complete, and the old files are deleted", "dir", kept, "err", err)
+			break
+		}
+	}
+	return nil
+}
