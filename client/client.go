@@ -122,8 +122,11 @@ func Open(cfg Config) (*Client, error) {
 		if damage := p.Damage(); damage != nil {
 			err = damage // whatever was read when it was found
 		}
-		p.Close()
+		p.Abandon()
 		return nil, err
+	}
+	if err := p.KeepUpgrade(); err != nil {
+		c.core.Log.Warn("the copy of the store from before its migration is not deleted", "error", err)
 	}
 	return c, nil
 }

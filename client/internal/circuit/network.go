@@ -111,7 +111,7 @@ type Network struct {
 }
 
 // New loads the profile's state. It starts nothing. Errors: Denied (the state is of another cluster),
-// Corrupt.
+// Internal.
 func New(cfg Config) (*Network, error) {
 	if cfg.Cluster == nil || cfg.Dir == "" {
 		return nil, fault.New(fault.Invalid, "make network", "Cluster and Dir must be set")
@@ -137,11 +137,10 @@ func New(cfg Config) (*Network, error) {
 	}
 	n.passed = recall(n.state.k.Passed, n.clock.local())
 	if s := n.state.signed(); s != nil {
-		v, err := n.verify(s)
-		if err != nil {
-			return nil, fault.Wrap(fault.Corrupt, "load network state", err)
+		if n.view, err = n.verify(s); err != nil {
+			n.log.Debug("cached directory is unusable, and is fetched again", "error", err)
+			n.state.k.Directory = nil
 		}
-		n.view = v
 	}
 	return n, nil
 }

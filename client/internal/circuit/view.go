@@ -38,6 +38,9 @@ func (n *Network) verify(s *directory.Signed) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.Legacy() {
+		return nil, fault.New(fault.Unavailable, "check directory", "is from before the cluster's upgrade")
+	}
 	if err := d.CheckNewer(n.state.seen()); err != nil {
 		return nil, err
 	}
@@ -218,21 +221,32 @@ func (n *Network) fetch(ctx context.Context, within time.Duration) error {
 }
 
 // Probe returns nil as soon as any node answers on its client listener. It asks one after the other, not
-// waiting for the slow ones. Errors: Unavailable once every node that is known has failed, or when ctx ends.
+// waiting for the slow ones. Errors: Unavailable once every node that is known has failed, or when ctx ends;
+// fault.ErrVersion if the nodes that answer run a release that this one cannot work with.
 func (n *Network) Probe(ctx context.Context) error {
 	select {
 	case <-n.started:
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, "reach cluster", ctx.Err())
 	}
+	have := uint64(math.MaxUint64) // there is none so new: only the answer counts
+	n.mu.Lock()
+	if n.view == nil || errors.Is(n.missed, fault.ErrVersion) {
+		have = 0 // only a directory shows the node's version
+	}
+	n.mu.Unlock()
 	return n.askAround(ctx, "reach cluster", func(ctx context.Context, s source) error {
 		conn, done, err := n.borrow(s)
 		if err != nil {
 			return err
 		}
 		defer done()
-		// there is none so new: only the answer counts
-		_, _, err = rpc.FetchDirectory(ctx, conn, math.MaxUint64)
+		signed, _, err := rpc.FetchDirectory(ctx, conn, have)
+		if signed != nil {
+			if _, err := n.verify(signed); errors.Is(err, fault.ErrVersion) {
+				return err
+			}
+		}
 		return err
 	})
 }
@@ -265,13 +279,21 @@ func (n *Network) askAround(ctx context.Context, op string, ask func(context.Con
 				return nil
 			}
 			if errs = append(errs, err); len(errs) == len(todo) {
-				return fault.Wrap(fault.KindOf(errs[0]), op, errors.Join(errs...))
+				return joinErrors(op, fault.KindOf(errs[0]), errs)
 			}
 			next.Reset(0)
 		case <-ctx.Done():
-			return fault.Wrap(fault.Unavailable, op, errors.Join(append(errs, ctx.Err())...))
+			return joinErrors(op, fault.Unavailable, append(errs, ctx.Err()))
 		}
 	}
+}
+
+// joinErrors returns the error of a question that no node answered. A version mismatch explains it alone.
+func joinErrors(op string, kind fault.Kind, errs []error) error {
+	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, fault.ErrVersion) }); i >= 0 {
+		return errs[i]
+	}
+	return fault.Wrap(kind, op, errors.Join(errs...))
 }
 
 // fetchFrom asks one node and accepts what it has.
@@ -348,6 +370,10 @@ func (n *Network) current(ctx context.Context) (*view, error) {
 			if err = n.usable(v); err == nil {
 				return v, nil
 			}
+		}
+		if errors.Is(missed, fault.ErrVersion) {
+			n.refetch()
+			return nil, fault.Wrap(fault.Unavailable, "find cluster", missed)
 		}
 		if waited && err != nil {
 			return nil, fault.Wrap(fault.Unavailable, "find cluster", err)

@@ -8,10 +8,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/safefile"
+)
+
+// An export's format is the PAX record exportRecord of its first file. Format 1 had no record, and has the
+// same files; its readers ignore the record.
+const (
+	exportFormat = 2
+	exportRecord = "STARLING.format"
 )
 
 // ExportProfile writes all that a profile is into w, as a tar archive of its files, with its key in the
@@ -24,10 +32,17 @@ func ExportProfile(dir, password string, w io.Writer) error {
 	defer p.lock.Unlock()
 	key, err := masterKey(dir, password)
 	// The files are complete once the store is closed: its log is in it then.
-	if err := errors.Join(err, p.db.Close()); err != nil {
+	if err := errors.Join(err, p.db.Close(), p.KeepUpgrade()); err != nil {
 		return err
 	}
-	archive := tar.NewWriter(w)
+	archive, b := tar.NewWriter(w), encodeKey(key)
+	if err := archive.WriteHeader(&tar.Header{Name: "key", Mode: 0o600, Size: int64(len(b)),
+		PAXRecords: map[string]string{exportRecord: strconv.Itoa(exportFormat)}}); err != nil {
+		return err
+	}
+	if _, err := archive.Write(b); err != nil {
+		return err
+	}
 	for _, name := range accountFiles {
 		if name == "key" || name == lockedKey {
 			continue
@@ -36,12 +51,7 @@ func ExportProfile(dir, password string, w io.Writer) error {
 			return fault.Wrap(fault.Internal, "export profile", err)
 		}
 	}
-	b := encodeKey(key)
-	if err := archive.WriteHeader(&tar.Header{Name: "key", Mode: 0o600, Size: int64(len(b))}); err != nil {
-		return err
-	}
-	_, err = archive.Write(b)
-	return errors.Join(err, archive.Close())
+	return archive.Close()
 }
 
 func addFile(archive *tar.Writer, dir, name string) error {
@@ -72,7 +82,8 @@ func addFile(archive *tar.Writer, dir, name string) error {
 }
 
 // ImportProfile makes the profile at dir, where none may be, of what ExportProfile wrote. It appears there
-// once all of it was read and opens. Errors: Exists, Corrupt, those of r and of the disk.
+// once all of it was read and opens. Errors: Exists, Corrupt, Invalid (fault.ErrNewer), those of r and of
+// the disk.
 func ImportProfile(dir string, r io.Reader) error {
 	const op = "import profile"
 	if held, err := holds(dir, accountFiles...); err != nil || held {
@@ -111,6 +122,9 @@ func extract(dir string, r io.Reader) error {
 		}
 		if err != nil {
 			return fault.Wrap(fault.Corrupt, op, err)
+		}
+		if format, _ := strconv.Atoi(h.PAXRecords[exportRecord]); format > exportFormat {
+			return fault.Newer(op, format, exportFormat)
 		}
 		inside, isSealed := strings.CutPrefix(h.Name, FilesDir+"/")
 		if isSealed && (!filepath.IsLocal(inside) || filepath.Base(inside) != inside) ||

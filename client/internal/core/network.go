@@ -280,8 +280,9 @@ func (c *Core) WentOffline(cause error) {
 	if c.Link.down(c.watchSilence) {
 		c.Announce(Fact{Kind: FactOffline, Cause: cause})
 	}
-	if errors.Is(cause, fault.Denied) && c.Net.Status().Skew.Abs() > refusedSkew {
-		c.Link.Give(cause) // waiting does not set this machine's clock
+	if errors.Is(cause, fault.Denied) && c.Net.Status().Skew.Abs() > refusedSkew ||
+		errors.Is(cause, fault.ErrVersion) {
+		c.Link.Give(cause) // waiting neither sets this machine's clock nor upgrades a program
 	}
 }
 
@@ -319,7 +320,9 @@ func (c *Core) watchSilence(ctx context.Context) error {
 func (c *Core) Silence(ctx context.Context) (why error, nodesAnswer bool) {
 	ctx, stop := context.WithTimeout(ctx, answerTimeout)
 	defer stop()
-	if err := c.Net.Probe(ctx); err != nil {
+	if err := c.Net.Probe(ctx); errors.Is(err, fault.ErrVersion) {
+		return fault.Wrap(fault.Unavailable, "connect", err), false
+	} else if err != nil {
 		c.Log.Debug("no node answers", "error", err)
 		return fault.New(fault.Unavailable, "connect", "no node of cluster %q answers", c.Cluster.Name), false
 	}

@@ -127,8 +127,16 @@ func (p *Profile) open(password string) error {
 }
 
 // Close releases the profile. Errors: Internal.
-func (p *Profile) Close() error {
-	err := p.db.Close()
+func (p *Profile) Close() error { return p.release(errors.Join(p.db.Close(), p.KeepUpgrade())) }
+
+// KeepUpgrade makes a migration of the store final. Errors: Internal.
+func (p *Profile) KeepUpgrade() error { return p.db.KeepUpgrade() }
+
+// Abandon releases a profile that turned out not to open, and undoes a migration of its store so that the
+// earlier release can still read it. Errors: Internal.
+func (p *Profile) Abandon() error { return p.release(p.db.Abandon()) }
+
+func (p *Profile) release(err error) error {
 	if uerr := p.lock.Unlock(); err == nil && uerr != nil {
 		err = fault.Wrap(fault.Internal, "close profile", uerr)
 	}
@@ -145,7 +153,7 @@ const FilesDir = "files"
 
 // Wipe removes what an unfinished account left, and closes the profile: see Vacant.
 func (p *Profile) Wipe() error {
-	first := p.db.Close()
+	first := errors.Join(p.db.Close(), p.KeepUpgrade())
 	for _, name := range accountFiles {
 		if err := os.RemoveAll(filepath.Join(p.Dir, name)); err != nil && first == nil {
 			first = fault.Wrap(fault.Internal, "wipe profile", err)

@@ -51,6 +51,9 @@ func RepairProfile(dir, password string) (Repaired, error) {
 		// Nothing opens without it, now or ever.
 		return r.Repaired, r.setAside("key", accountFiles...)
 	}
+	if err == nil { // the files of a newer release would look damaged
+		err = store.CheckFormat(filepath.Join(dir, "store.db"), k.Store)
+	}
 	if err != nil {
 		return r.Repaired, err
 	}

@@ -39,6 +39,9 @@ func openAs(path string, key private.Key, version int) (*DB, error) {
 	if db.conn, err = connect(path, key, nil); err != nil {
 		return nil, err
 	}
+	if err := db.prepareUpgrade(version); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
 	if f := pagesOf(db.conn); f.isPlain() {
 		if err := renew(db.conn, path, key); err != nil {
 			return nil, err
@@ -132,7 +135,8 @@ func Take(from, to string) error {
 		}
 	}
 	for _, ending := range []string{"", spareEnding, markEnding} {
-		if err := safefile.Rename(from+ending, to+ending); err != nil {
+		err := safefile.Rename(from+ending, to+ending)
+		if err != nil && (ending == "" || !errors.Is(err, fs.ErrNotExist)) {
 			return classify("replace store", err)
 		}
 	}

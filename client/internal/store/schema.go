@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
-
-	"github.com/starling-swarm/starling/internal/fault"
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
@@ -325,10 +323,6 @@ func (db *DB) version() (version int, err error) {
 
 // migrate leads from a version of the tables to a later one.
 func (db *DB) migrate(version, want int) error {
-	if version > schemaVersion {
-		return fault.New(fault.Invalid, "open store", "format %d is newer than this program, which knows %d",
-			version, schemaVersion)
-	}
 	if version >= want {
 		return nil
 	}

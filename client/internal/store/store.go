@@ -36,6 +36,7 @@ type DB struct {
 	hook     func(point string) error
 	closed   bool
 	path     string
+	migrated bool // by this Open: see upgrade.go
 	bare     bool // there is no copy of the list of its tables yet: see spare.go
 
 	rest    *time.Timer // makes a checkpoint; nil until the database is open

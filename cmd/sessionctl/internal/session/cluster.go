@@ -118,7 +118,9 @@ func askNodes[T any](ctx context.Context, nodes []directory.Bootstrap,
 		if r.err == nil {
 			return r.answer, nil
 		}
-		err = r.err
+		if !errors.Is(err, fault.ErrVersion) { // says more than that another node is down
+			err = r.err
+		}
 	}
 	return answer, err
 }
@@ -148,15 +150,15 @@ func completeDirectory(ctx context.Context, cf *directory.ClusterFile) (*directo
 const clusterPoll = 200 * time.Millisecond
 
 // WaitCluster asks until the cluster answers with a complete, signed directory. Errors: that of ctx, joined
-// with the last answer.
+// with the last answer; fault.ErrVersion at once.
 func WaitCluster(ctx context.Context, cf *directory.ClusterFile) (*directory.Directory, error) {
 	poll := time.NewTicker(clusterPoll)
 	defer poll.Stop()
 	var last error
 	for {
 		d, err := completeDirectory(ctx, cf)
-		if err == nil {
-			return d, nil
+		if err == nil || errors.Is(err, fault.ErrVersion) {
+			return d, err
 		}
 		if ctx.Err() == nil {
 			last = err

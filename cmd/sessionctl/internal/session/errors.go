@@ -55,6 +55,10 @@ func (s *Session) Verdict(ctx context.Context, err error) error {
 	var file *fs.PathError
 	var ours *fault.Error // errors of output and of files that the user names are none
 	switch {
+	case errors.Is(err, fault.ErrVersion):
+		e := cli.Describe(err)
+		e.Code, e.Exit, e.Try = "VER-100", cli.ExitVersion, []string{"sessionctl version"}
+		return e
 	case errors.As(err, &damage):
 		return &cli.Error{What: "profile " + s.Profile + " is damaged", Cause: damage, Code: "STO-103",
 			Exit: cli.ExitFailed,
@@ -85,7 +89,7 @@ func OutOfReach(what string, cause error, try ...string) *cli.Error {
 
 // inWords says in a person's words that time was up.
 func inWords(cause error) error {
-	if errors.Is(cause, context.DeadlineExceeded) {
+	if errors.Is(cause, context.DeadlineExceeded) && !errors.Is(cause, fault.ErrVersion) {
 		return fault.New(fault.Unavailable, "", "the cluster has not answered in time")
 	}
 	return cause
