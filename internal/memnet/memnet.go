@@ -96,6 +96,9 @@ func (n *Network) hostLocked(name string) *Host {
 		net: n, name: name, ip: netip.AddrFrom4([4]byte{10, byte(n.count), 0, 1}),
 		listeners: make(map[int]*listener), packets: make(map[int]*packetConn), next: firstPort,
 	}
+	if ip, err := netip.ParseAddr(name); err == nil && ip.IsLoopback() {
+		h.ip = ip // for nodes that were configured on a real machine
+	}
 	n.hosts[name], n.hosts[h.ip.String()] = h, h
 	return h
 }

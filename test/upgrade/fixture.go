@@ -1,0 +1,99 @@
+// Package upgrade tests that this release opens the data of earlier ones. Only tests import it.
+//
+// The fixtures in testdata are clusters and profiles that the binaries of each release wrote; make-fixture.sh
+// records one. The gate opens them in fake time. The long tests build earlier releases from git, and upgrade
+// running clusters.
+package upgrade
+
+import (
+	"archive/tar"
+	"crypto/sha256"
+	"embed"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// The commits of the releases.
+const (
+	FirstRelease  = "f878cd8"
+	SecondRelease = "82236e3"
+)
+
+//go:embed testdata/*.tar.zst
+var fixtures embed.FS
+
+// Fixtures returns the names of all fixtures.
+func Fixtures() (names []string) {
+	files, _ := fixtures.ReadDir("testdata") // it is embedded
+	for _, f := range files {
+		names = append(names, strings.TrimSuffix(f.Name(), ".tar.zst"))
+	}
+	return names
+}
+
+// Unpack returns a temporary directory with the files of a fixture.
+func Unpack(t testing.TB, name string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := unpack(name, dir); err != nil {
+		t.Fatalf("unpack fixture %s: %v", name, err)
+	}
+	return dir
+}
+
+func unpack(name, dir string) error {
+	f, err := fixtures.Open("testdata/" + name + ".tar.zst")
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	z, err := zstd.NewReader(f, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return err
+	}
+	defer z.Close()
+	for archive := tar.NewReader(z); ; {
+		h, err := archive.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		path := filepath.Join(dir, filepath.FromSlash(h.Name))
+		var b []byte
+		if h.Typeflag == tar.TypeDir {
+			err = os.MkdirAll(path, 0o700)
+		} else if b, err = io.ReadAll(archive); err == nil {
+			err = os.WriteFile(path, b, 0o600)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// Hashes returns the SHA-256 of each file below dir but locks, by its relative path.
+func Hashes(t testing.TB, dir string) map[string][32]byte {
+	t.Helper()
+	out := make(map[string][32]byte)
+	files := os.DirFS(dir)
+	err := fs.WalkDir(files, ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() || e.Name() == "lock" {
+			return err
+		}
+		b, err := fs.ReadFile(files, path)
+		out[path] = sha256.Sum256(b)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
