@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -47,7 +48,7 @@ func (c *Client) pushDocuments(ctx context.Context) (pushed bool, err error) {
 	if err != nil || delta == nil {
 		return false, err
 	}
-	ctx, stop := context.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
 	defer stop()
 	var body []byte
 	resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {

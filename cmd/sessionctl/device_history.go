@@ -15,11 +15,12 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 const (
-	// historyTimeout bounds how long a command stays to see a history through; what is left goes on with the
-	// next one.
+	// historyTimeout bounds how long a command waits for a history that does not advance. The next command
+	// resumes it.
 	historyTimeout = 30 * time.Minute
 	// offerWithin is how soon the device that let this one in says that it hands its history over.
 	offerWithin = 3 * time.Second
@@ -170,7 +171,7 @@ func (a *app) historyTarget(ctx context.Context, c *client.Client, args []string
 // far it came. A second Ctrl-C is not needed: what is left goes on with the next command.
 func (a *app) seeHistoryOff(cmd *cobra.Command, c *client.Client,
 	to ident.DeviceID) (client.HistoryTransfer, error) {
-	ctx, cancel := a.Deadline(cmd.Context(), historyTimeout)
+	ctx, cancel := a.historyDeadline(cmd.Context(), c)
 	defer cancel()
 	find := func() (t client.HistoryTransfer) {
 		all, _ := c.Histories(context.WithoutCancel(ctx))
@@ -212,7 +213,7 @@ func (a *app) handHistory(cmd *cobra.Command, c *client.Client, d client.Device)
 // impatient presses Ctrl-C: contacts and conversations are there first, and the rest comes with the next
 // command.
 func (a *app) awaitHistory(cmd *cobra.Command, c *client.Client) {
-	ctx, cancel := a.Deadline(cmd.Context(), historyTimeout)
+	ctx, cancel := a.historyDeadline(cmd.Context(), c)
 	defer cancel()
 	events := c.Events()
 	defer events.Close()
@@ -260,4 +261,27 @@ func (a *app) offeredHistory(ctx context.Context, c *client.Client, events *clie
 			return false
 		}
 	}
+}
+
+// historyDeadline ends ctx after --timeout, or by default once no history has advanced for historyTimeout.
+func (a *app) historyDeadline(ctx context.Context, c *client.Client) (context.Context, context.CancelFunc) {
+	if a.Timeout > 0 {
+		return a.Deadline(ctx, historyTimeout)
+	}
+	ctx, cancel := stall.WithTimeout(ctx, historyTimeout)
+	events := c.Events()
+	go func() {
+		defer events.Close()
+		for last := time.Now(); ; {
+			e, err := events.Next(ctx)
+			if err != nil {
+				return
+			}
+			if e.Kind == client.EventHistory {
+				stall.Extend(ctx, time.Since(last))
+				last = time.Now()
+			}
+		}
+	}()
+	return ctx, cancel
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sealedfile"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // word is what another replica is asked to confirm: that a node stored chunks in a mailbox.
@@ -53,7 +54,7 @@ func (u *uploading) confirm(ctx context.Context, w word, chunks []int) error {
 		}
 		hashes[n] = envelope.HashOf(mailbox, envelope.Blobs, sealedfile.ChunkKey(i), sealed)
 	}
-	ctx, stop := context.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
 	defer stop()
 	borne, err := u.c.core.OthersHave(ctx, mailbox, envelope.Blobs, hashes, w.by)
 	if err != nil || borne {

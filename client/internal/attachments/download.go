@@ -66,6 +66,7 @@ func (d *fetching) news() int {
 func (d *fetching) attempt(ctx context.Context) error {
 	size, buf := d.file.GetSize(), make([]byte, sealedfile.SealedSize)
 	g, first := errgroup.WithContext(ctx)
+	g.SetLimit(2 * mostWindow) // on a slow line the lane lets more in than arrive
 	for i := range d.here {
 		if first.Err() != nil {
 			break

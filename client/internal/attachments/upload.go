@@ -248,6 +248,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	up.tell()
 	began := time.Now()
 	g, first := errgroup.WithContext(ctx)
+	g.SetLimit(2 * mostWindow) // on a slow line the lane lets more in than leave; each holds a chunk in memory
 	for i := f.Stored; i < len(up.have); i++ {
 		to := sealedfile.MailboxOf(f.Size, i, f.Mailboxes)
 		if !up.boxes[to].opened {

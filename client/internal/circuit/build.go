@@ -111,7 +111,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	began := time.Now()
 	life, cancel := context.WithCancel(n.ctx) // of the circuit, not of the caller
 	patience := n.patience()
-	limit := patience
+	limit := patience + n.line.delay()
 	if !p.guard.up() {
 		limit += connectMore
 	}

@@ -52,7 +52,7 @@ func (n *Network) build(ctx context.Context, k key) (*live, error) {
 		})
 	}()
 	begin(first)
-	slow := time.NewTicker(hedgeEvery)
+	slow := time.NewTicker(hedgeEvery + n.line.delay())
 	defer slow.Stop()
 	sameGuard := true
 	err = errClosed

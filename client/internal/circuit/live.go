@@ -55,11 +55,14 @@ type live struct {
 	best    time.Duration // of all PINGs; see measured
 	slow    int           // PINGs in a row that were slow
 	exhaust atomic.Bool   // stream numbers are used up
+	turn    int           // of its last transfer; under line.mu
+	partial time.Time     // since when an answer or a push is incomplete; only read uses it
 }
 
 // call is one stream: a request or a subscription.
 type call struct {
 	gone   atomic.Bool         // nobody waits any more
+	came   atomic.Int64        // bytes of the answer's cells so far
 	body   []byte              // of the answer so far
 	result chan result         // gets the one result of a request or the end of a subscription
 	pushes chan onion.Received // subscriptions
@@ -236,96 +239,6 @@ func (c *live) take(ctx context.Context) error {
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, "use circuit", ctx.Err())
 	}
-}
-
-// Times of a request that waits.
-const (
-	probeAfter = time.Second             // without a cell from the circuit: PING
-	probeWait  = 1500 * time.Millisecond // and then: the circuit is dead. On a slow link it is longer
-)
-
-// do carries one request and returns its answer. When ctx ends the request is withdrawn; its outcome is
-// unknown.
-func (c *live) do(ctx context.Context, body []byte) ([]byte, error) {
-	if err := c.take(ctx); err != nil {
-		return nil, err
-	}
-	cl := &call{result: make(chan result, 1)}
-	stream, err := c.open(onion.Req, body, cl)
-	if err != nil {
-		if fault.KindOf(err) == fault.Unavailable {
-			c.end(err)
-		} else {
-			<-c.slots
-		}
-		return nil, err
-	}
-	heard := c.heard.Load()
-	probed := false
-	probe := time.NewTimer(probeAfter)
-	defer probe.Stop()
-	for {
-		select {
-		case r := <-cl.result:
-			return r.answer()
-		case <-c.done:
-			select {
-			case r := <-cl.result: // came before the end
-				return r.answer()
-			default:
-				return nil, c.ended()
-			}
-		case <-ctx.Done():
-			c.giveUp(stream, cl)
-			return nil, fault.Wrap(fault.Unavailable, "use circuit", ctx.Err())
-		case <-probe.C:
-			now := c.heard.Load()
-			if probed && now == heard {
-				c.fellSilent()
-				continue
-			}
-			if probed = now == heard; probed {
-				c.ping()
-				c.pingRelays()
-				probe.Reset(max(probeWait, slowness*time.Duration(max(c.rtt.Load(), c.took.Load()))))
-			} else {
-				heard = now
-				probe.Reset(probeAfter)
-			}
-		}
-	}
-}
-
-func (c *live) ping() {
-	at := int64(time.Since(c.born))
-	c.pingAt.Store(at)
-	if err := c.cell(onion.Hops, onion.U64(onion.Ping, 0, uint64(at))); err != nil {
-		c.end(err)
-	}
-}
-
-// pingRelays has the relays show that they still carry cells.
-func (c *live) pingRelays() {
-	c.relays.Store(0)
-	for hop := 2; hop < onion.Hops; hop++ {
-		if err := c.cell(hop, onion.U64(onion.Ping, 0, 0)); err != nil {
-			c.end(err)
-		}
-	}
-}
-
-// fellSilent ends the circuit; what lies behind the last relay that answered is to blame.
-func (c *live) fellSilent() {
-	switch heard := c.relays.Load(); {
-	case heard&(1<<3) != 0:
-		c.n.suspect(c.path.Exit, c.path.Storage)
-		c.n.blame(c.path, onion.Hops, avoidStorage)
-	case heard&(1<<2) != 0:
-		c.n.lost(c.purpose, c.path, 3)
-	default:
-		c.n.lost(c.purpose, c.path, 2)
-	}
-	c.end(fault.New(fault.Unavailable, "use circuit", "it fell silent"))
 }
 
 // finish gives a stream its result and frees its slot. Streams that were given up are not known any more.

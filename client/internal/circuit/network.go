@@ -29,6 +29,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
@@ -65,6 +66,7 @@ type Status struct {
 	Loopback      bool          // every node is on a loopback address: path rules say nothing
 	Notes         []string      // relaxed path rules, clock and validity warnings, what the last attempt met
 	Connected     bool          // the connection to a guard stands
+	Receiving     bool          // an answer or a push is arriving slowly
 }
 
 // Info is one live circuit.
@@ -83,6 +85,7 @@ type Network struct {
 	log   *slog.Logger
 	clock *clock
 	state *stateFile
+	line  line
 
 	started chan struct{}   // closed by Run
 	ctx     context.Context // of Run
@@ -242,14 +245,22 @@ func (n *Network) Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID) {
 
 func (n *Network) attempt(ctx context.Context, k key, request []byte,
 	sign SignFunc) (*envelope.Response, *live, error) {
+	queued := excuse{ctx: ctx, since: time.Now()}
+	queued.set(n.line.delay()) // a create packet queues like any cell
 	c, err := n.circuit(ctx, k)
+	queued.end()
 	if err != nil {
 		return nil, nil, err
 	}
-	limited, cancel := context.WithTimeout(ctx, attemptTimeout)
+	t, err := n.line.begin(ctx, c, len(request))
+	if err != nil {
+		return nil, nil, err
+	}
+	limited, cancel := stall.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.Now()), envelope.LabelRequest, request)
 	b, err := c.do(limited, signed.Encode())
+	n.line.end(t, len(b), err == nil)
 	if err != nil {
 		if ctx.Err() == nil && retryable(err) && c.usable() { // the replica is too slow, or ended the stream
 			n.leave(c)

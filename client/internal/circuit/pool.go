@@ -224,7 +224,7 @@ func (n *Network) closeAll() {
 func (n *Network) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := Status{Skew: n.clock.skew()}
+	s := Status{Skew: n.clock.skew(), Receiving: n.line.receiving()}
 	for _, g := range n.guards {
 		s.Connected = s.Connected || g.up()
 	}

@@ -91,7 +91,7 @@ func (c *live) measured(rtt time.Duration) {
 	if c.best == 0 || rtt < c.best {
 		c.best = rtt
 	}
-	if c.slow++; rtt < max(slowLeast, slower*c.best) {
+	if c.slow++; rtt < max(slowLeast, slower*c.best)+c.n.line.delay() {
 		c.slow = 0
 	}
 	switch {
@@ -116,12 +116,16 @@ func (c *live) stored(p onion.Payload, asm *onion.Reassembler) error {
 		}
 	}
 	m, done, err := asm.Add(p)
-	if err != nil || !done {
+	if err != nil {
 		return err
 	}
 	c.mu.Lock()
-	cl := c.calls[m.Stream]
+	cl := c.calls[p.Stream]
 	c.mu.Unlock()
+	c.noteProgress(cl, done && !m.Continued)
+	if !done {
+		return nil
+	}
 	switch {
 	case cl == nil || m.Command == onion.Push && cl.gone.Load(): // crossed our END
 	case m.Command == onion.Push && cl.pushes != nil:
@@ -147,6 +151,25 @@ func (c *live) stored(p onion.Payload, asm *onion.Reassembler) error {
 		return fault.New(fault.Invalid, "read circuit", "%v on the wrong stream", m.Command)
 	}
 	return nil
+}
+
+// noteProgress counts a cell of an answer or a push for cl, which may be nil. Circuits for files are left out:
+// the line knows beforehand how large their answers are.
+func (c *live) noteProgress(cl *call, complete bool) {
+	if c.circ.Class == onion.Bulk {
+		return
+	}
+	if cl != nil {
+		cl.came.Add(onion.CellSize)
+	}
+	if c.partial.IsZero() {
+		c.partial = time.Now()
+	} else if time.Since(c.partial) > slowArrival {
+		c.n.line.noteArrival()
+	}
+	if complete {
+		c.partial = time.Time{}
+	}
 }
 
 // endOf returns the error of an END.

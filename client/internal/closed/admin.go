@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 var (
@@ -115,7 +116,7 @@ func (w *worker) takeAsks(ctx context.Context, batch []envelope.Envelope) error 
 
 // waitLog returns once the follow loop has taken in the commits that lie before a number in the mailbox.
 func (w *worker) waitLog(ctx context.Context, before envelope.Seq) error {
-	ctx, stop := context.WithTimeout(ctx, requestTimeout)
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	var log []envelope.Envelope
 	for read := false; ; read = true {

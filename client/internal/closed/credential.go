@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // The credential of a member is the account's vouch for the signing key that the member has in the group. An
@@ -165,7 +166,7 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 			c.keeper.want(k)
 			continue
 		}
-		fctx, stop := context.WithTimeout(ctx, people.VerifyTimeout)
+		fctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 		ferr := c.people.Fetch(fctx, k.account, 0)
 		stop()
 		if ferr != nil && !core.IsGone(ferr) {

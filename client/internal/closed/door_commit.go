@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // storeJoin stores the commit that lets the account in and the capability of its key, if the log's head is
@@ -176,7 +177,7 @@ func (c *Groups) voidJoin(tx *store.Tx, g *group, commit []byte) error {
 
 // each carries operations that stand alone. What is not there needs nothing done to it.
 func (w *worker) each(ctx context.Context, r *envelope.Request, key seedKey) error {
-	ctx, stop := context.WithTimeout(ctx, requestTimeout)
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	resp, _, err := w.c.core.Request(ctx, core.PurposeInbox, r, key)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // slotWitnesses is how many replicas must not have a slot, until an account believes that it was removed.
@@ -87,7 +88,7 @@ func (w *worker) fetchLog(ctx context.Context, key account.Signer, after,
 
 func (w *worker) fetchPage(ctx context.Context, key account.Signer, after,
 	head envelope.Seq) (page envelope.Result, err error) {
-	ctx, stop := context.WithTimeout(ctx, requestTimeout)
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	r := &envelope.Request{Mailbox: w.mailbox, MinSeq: head,
 		Ops: []envelope.Op{envelope.Retrieve{Namespaces: memberNamespaces[:1], After: after}}}
@@ -259,7 +260,7 @@ func (w *worker) refused(ctx context.Context, e envelope.Envelope, wish slotWish
 	if w.shut == e.Seq {
 		return w.end(e, Returning)
 	}
-	ctx, stop := context.WithTimeout(ctx, requestTimeout)
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	if err := w.c.syncOwn(ctx); err != nil {
 		return err

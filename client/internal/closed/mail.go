@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // takeMessages takes in messages and notices between two commits, in one transaction. A message whose sender
@@ -139,7 +140,7 @@ func (w *worker) strict(ctx context.Context, p course, ns []envelope.Namespace,
 // cannot answer.
 func (w *worker) throughLeader(ctx context.Context, key account.Signer,
 	read envelope.Op) (res envelope.Result, head envelope.Seq, err error) {
-	ctx, stop := context.WithTimeout(ctx, requestTimeout)
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	r := &envelope.Request{Mailbox: w.mailbox, Mode: envelope.Each,
 		Ops: []envelope.Op{envelope.DeleteBefore{Namespace: envelope.GroupNotice}, read}}

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -30,7 +31,7 @@ func (c *Groups) request(ctx context.Context, id ident.GroupID, key account.Sign
 	if err != nil {
 		return nil, ident.Path{}, err
 	}
-	ctx, stop := context.WithTimeout(ctx, requestTimeout)
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	return c.core.Request(ctx, core.PurposeInbox, &envelope.Request{Mailbox: mailbox, Ops: ops}, key)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -159,7 +160,7 @@ func (w *worker) learn(ctx context.Context, who map[ident.AccountID]bool) error 
 // learnNewcomer reads the certificates of who asks to join. Nodes that did not have them before are passed
 // over: missed counts how often that was.
 func (c *Groups) learnNewcomer(ctx context.Context, id ident.AccountID, missed int) error {
-	ctx, stop := context.WithTimeout(ctx, people.VerifyTimeout)
+	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
 	if missed > 0 {
 		p, err := c.people.Lookup(id)

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 const (
@@ -223,7 +224,7 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupErrand) error {
 	if err != nil {
 		return err
 	}
-	fctx, stop := context.WithTimeout(ctx, requestTimeout)
+	fctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	if err := c.catchUp(fctx, e.Group); err != nil {
 		return errors.Join(err, ctx.Err())

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // Stages of a history that is sent.
@@ -191,7 +192,7 @@ func (s *sending) unsent() (unsent []int, all int, err error) {
 
 // offer tells the new device where its history will lie.
 func (s *sending) offer(ctx context.Context) error {
-	ctx, stop := context.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
 	defer stop()
 	_, err := s.c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		var body []byte

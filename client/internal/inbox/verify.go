@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -136,7 +137,7 @@ func (c *Inbox) look(ctx context.Context, id ident.AccountID) (proven bool, left
 	if err != nil {
 		return false, 0, err
 	}
-	within, stop := context.WithTimeout(ctx, people.VerifyTimeout)
+	within, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
 	err = c.people.Fetch(within, id, p.CertsHead)
 	if err != nil && !core.IsGone(err) {
@@ -209,7 +210,7 @@ func (c *Inbox) claim(tx *store.Tx, a *core.Batch, m *Mail) error {
 // awaitVerified returns once the certificates of everybody in whose name mail is kept were looked at, or
 // that takes too long.
 func (c *Inbox) awaitVerified(ctx context.Context) {
-	ctx, stop := context.WithTimeout(ctx, people.VerifyTimeout)
+	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
 	for ctx.Err() == nil {
 		moved := c.looks.moved.Watch()

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // Box is one mailbox.
@@ -74,7 +75,7 @@ func (b Box) Get(ctx context.Context, c *core.Core, key Key) ([]byte, error) {
 // Read reads the blob under a key of a mailbox as whoever knows the mailbox may, from any replica. Errors:
 // NotFound (this replica has none), Unavailable, ctx's.
 func Read(ctx context.Context, c *core.Core, purpose string, mailbox ident.MailboxID, key Key) ([]byte, error) {
-	ctx, stop := context.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
 	defer stop()
 	resp, _, err := c.Request(ctx, purpose, &envelope.Request{Mailbox: mailbox,
 		Ops: []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Blobs, Key: key}}}, nil)
@@ -134,7 +135,7 @@ func (b Box) Subscribe(ctx context.Context, c *core.Core, cursor envelope.Seq,
 
 func (b Box) do(ctx context.Context, c *core.Core, key account.Signer,
 	ops ...envelope.Op) (*envelope.Response, error) {
-	ctx, stop := context.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
 	defer stop()
 	resp, _, err := c.Request(ctx, b.Purpose, &envelope.Request{Mailbox: b.Mailbox, Ops: ops}, key)
 	return resp, err

@@ -14,11 +14,12 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // deliver makes one attempt at a leg and records how it went.
 func (c *Outbox) deliver(ctx context.Context, leg store.Leg) error {
-	ctx, stop := context.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
 	defer stop()
 	d, ok := c.table[leg.Kind]
 	if !ok {

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // Messages that wait for one mailbox, as after an hour without a network, leave in one request: the nodes
@@ -37,7 +38,7 @@ func fitting(legs []store.Leg, now time.Time) []store.Leg {
 // deliverTogether makes one attempt at several legs. If some of them may stand in the way of the others it
 // returns how many are to be tried alone.
 func (o *Outbox) deliverTogether(ctx context.Context, legs []store.Leg) (alone int, err error) {
-	ctx, stop := context.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
 	defer stop()
 	p, err := o.people.Lookup(ident.AccountID(legs[0].Peer))
 	if err != nil || p.AccessKey() == nil { // each message of a stranger costs work of its own

@@ -1,0 +1,238 @@
+package circuit
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/onionrouter/onion"
+)
+
+const (
+	// minRate is the lowest rate that timeouts allow for, in bytes a second: half of a 64 kbit/s line. It also
+	// bounds how long a node can hold a request by answering slowly.
+	minRate = 4_000
+	// slowArrival is how long an answer or a push may take from its first cell on before the line counts as busy.
+	slowArrival = 250 * time.Millisecond
+	// largeBytes is the size from which a request or an answer delays others noticeably.
+	largeBytes = 16_000
+	// chunkBytes is what a chunk of a file takes on the line, and the flow-control window of a circuit.
+	chunkBytes = 4 * onion.BulkSize
+	// queueTarget is how long the chunks in flight may queue in front of the line.
+	queueTarget = time.Second
+	// rateExpiry is how long a measured rate is used; the machine may be on another network by then.
+	rateExpiry = time.Minute
+)
+
+// line estimates the client's connection to the network, which all circuits share. It has two uses. Chunks of
+// files wait until the line can carry them soon, so that its queue stays short. And the time that the client's
+// own transfers need is not held against a node: every timeout is longer by delay.
+type line struct {
+	mu       sync.Mutex
+	up, down direction
+	arriving time.Time                        // when a cell of a slowly arriving answer or push last came
+	finished struct{ began, ended time.Time } // the transfer that was answered last
+	turns    int                              // transfers admitted so far
+}
+
+// direction is the state of one direction of the line.
+type direction struct {
+	backlog   int           // bytes in flight
+	delivered int           // bytes of all finished transfers
+	rate      float64       // bytes a second
+	quickest  time.Duration // of the transfers that gave the rate
+	measured  time.Time     // zero: the rate is unknown
+	proven    int           // the most bytes that were delivered during one transfer
+	cautious  bool          // a file or a failure followed the last measurement
+	waiting   []*transfer
+}
+
+// A transfer is one large request, or one that expects a chunk as its answer.
+type transfer struct {
+	dir      *direction
+	circuit  *live
+	size     int
+	admitted chan struct{}
+	began    time.Time
+	before   int // dir.delivered when it began
+}
+
+func (d *direction) known() bool { return !d.measured.IsZero() && time.Since(d.measured) < rateExpiry }
+
+// delay is how long the backlog takes at half the measured rate, or at minRate if there is none. A single
+// message first tries without a delay, so that a silent node is found as quickly as with a short one.
+func (d *direction) delay() time.Duration {
+	rate := float64(minRate)
+	if d.known() {
+		rate = max(rate, d.rate/2)
+	} else if !d.cautious && d.backlog < 2*largeBytes+chunkBytes {
+		return 0
+	}
+	return time.Duration(float64(d.backlog) / rate * float64(time.Second))
+}
+
+// fits reports whether size more bytes may be in flight. One transfer always may.
+func (d *direction) fits(size int) bool {
+	limit := 2 * chunkBytes
+	if d.known() {
+		limit = int(min(d.rate*(d.quickest+queueTarget).Seconds(), float64(limit+2*d.proven)))
+	}
+	return d.backlog == 0 || d.backlog+size <= limit
+}
+
+// atMinRate is how long n bytes take on the slowest line.
+func atMinRate(n int) time.Duration { return time.Duration(n) * (time.Second / minRate) }
+
+// delay returns how long a cell may queue behind the client's own transfers now.
+func (l *line) delay() time.Duration {
+	var d time.Duration
+	if l.receiving() {
+		d = atMinRate(chunkBytes)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return d + l.up.delay() + l.down.delay()
+}
+
+// receiving reports whether an answer or a push is arriving slowly. Its cells come in bursts of a TLS record.
+func (l *line) receiving() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.arriving) < atMinRate(largeBytes)
+}
+
+// delaySince is delay for a request that began at a time, counted from then. It starts again whenever a transfer
+// from before the request finishes, because the line is then still working off the queue in front of it.
+// A chunk always gets its time on the slowest line: the rate can drop at any moment, and repeating is costly.
+func (l *line) delaySince(began time.Time, class onion.Class) time.Duration {
+	d := l.delay()
+	if class == onion.Bulk {
+		d = max(d, atMinRate(chunkBytes))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.finished.began.Before(began.Add(queueTarget)) && l.finished.ended.After(began) {
+		d += l.finished.ended.Sub(began)
+	}
+	return d
+}
+
+// noteArrival records that an answer or push is arriving slowly, whose size nobody knew beforehand.
+func (l *line) noteArrival() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.arriving = time.Now()
+}
+
+// begin accounts for a request of size bytes on c. On a circuit for files it first waits for room, which does
+// not count against the timeouts of ctx. It returns nil for a small request. Errors: Unavailable (ctx or the
+// circuit ended).
+func (l *line) begin(ctx context.Context, c *live, size int) (*transfer, error) {
+	bulk := c.circ.Class == onion.Bulk
+	t := &transfer{dir: &l.up, circuit: c, size: size, admitted: make(chan struct{})}
+	if size < largeBytes {
+		if !bulk {
+			return nil, nil
+		}
+		t.dir, t.size = &l.down, chunkBytes
+	}
+	l.mu.Lock()
+	if bulk {
+		t.dir.cautious = true
+		t.dir.waiting = append(t.dir.waiting, t)
+		l.admitLocked(t.dir)
+	} else {
+		l.startLocked(t)
+	}
+	l.mu.Unlock()
+	// The transfers in front of this one have timeouts of their own.
+	wait := excuse{ctx: ctx, since: time.Now()}
+	wait.set(24 * time.Hour)
+	defer wait.end()
+	var err error
+	select {
+	case <-t.admitted:
+		return t, nil
+	case <-c.done:
+		err = c.ended()
+	case <-ctx.Done():
+		err = fault.Wrap(fault.Unavailable, "use circuit", ctx.Err())
+	}
+	l.end(t, 0, false)
+	return nil, err
+}
+
+// admitLocked starts the waiting transfers that fit. Circuits take turns, so that a file for a swarm that does
+// not answer cannot keep other files waiting.
+func (l *line) admitLocked(d *direction) {
+	for len(d.waiting) > 0 {
+		next := slices.MinFunc(d.waiting, func(a, b *transfer) int { return a.circuit.turn - b.circuit.turn })
+		if !d.fits(next.size) {
+			return
+		}
+		d.waiting = slices.DeleteFunc(d.waiting, func(t *transfer) bool { return t == next })
+		l.startLocked(next)
+	}
+}
+
+func (l *line) startLocked(t *transfer) {
+	l.turns++
+	t.circuit.turn = l.turns
+	t.began, t.before = time.Now(), t.dir.delivered
+	t.dir.backlog += t.size
+	close(t.admitted)
+}
+
+// end finishes a transfer, which may be nil. If it was answered, with so many bytes, it gives a sample of the
+// rate: the bytes of all transfers that finished during its lifetime.
+func (l *line) end(t *transfer, answer int, answered bool) {
+	if t == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	d := t.dir
+	defer l.admitLocked(d)
+	if i := slices.Index(d.waiting, t); i >= 0 {
+		d.waiting = slices.Delete(d.waiting, i, i+1)
+		return
+	}
+	d.backlog -= t.size
+	took := max(time.Since(t.began), time.Millisecond)
+	switch {
+	case !answered && min(took, time.Since(d.measured)) > probeAfter:
+		d.measured, d.cautious = time.Time{}, true // nothing came through: the line may have become slower
+	case answered && (d == &l.up || answer >= largeBytes):
+		if d == &l.up {
+			answer = t.size
+		}
+		d.delivered += answer
+		sample := float64(d.delivered-t.before) / took.Seconds()
+		if !d.known() {
+			d.rate, d.quickest, d.proven = sample, took, 0
+		}
+		d.rate = min((d.rate+sample)/2, 2*sample) // a line that became much slower counts at once
+		d.quickest, d.proven = min(d.quickest, took), max(d.proven, d.delivered-t.before)
+		d.measured, d.cautious = time.Now(), false
+		l.finished.began, l.finished.ended = t.began, d.measured
+	}
+}
+
+// excuse extends the timeouts of a context for the time that a wait is the line's fault.
+type excuse struct {
+	ctx     context.Context
+	since   time.Time
+	granted time.Duration
+}
+
+// set changes the extension to d in total.
+func (e *excuse) set(d time.Duration) {
+	stall.Extend(e.ctx, d-e.granted)
+	e.granted = d
+}
+
+// end takes back the part of the extension that was not used.
+func (e *excuse) end() { e.set(min(e.granted, time.Since(e.since))) }

@@ -1,0 +1,116 @@
+package circuit
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/onionrouter/onion"
+)
+
+// Times of a request that waits.
+const (
+	probeAfter = time.Second             // without a cell from the circuit: PING
+	probeWait  = 1500 * time.Millisecond // and then: the circuit is dead. On a slow link it is longer
+)
+
+// do carries one request and returns its answer. When ctx ends the request is withdrawn; its outcome is
+// unknown. The time that the line needs for it and for the client's other transfers extends the timeouts of
+// ctx (package stall).
+func (c *live) do(ctx context.Context, body []byte) ([]byte, error) {
+	queued := excuse{ctx: ctx, since: time.Now()}
+	defer queued.end()
+	delay := c.n.line.delaySince(queued.since, c.circ.Class)
+	queued.set(delay)
+	if err := c.take(ctx); err != nil {
+		return nil, err
+	}
+	cl := &call{result: make(chan result, 1)}
+	stream, err := c.open(onion.Req, body, cl)
+	if err != nil {
+		if fault.KindOf(err) == fault.Unavailable {
+			c.end(err)
+		} else {
+			<-c.slots
+		}
+		return nil, err
+	}
+	heard := c.heard.Load()
+	var probed time.Time // zero: no PING is unanswered
+	probe := time.NewTimer(probeAfter)
+	defer probe.Stop()
+	for {
+		select {
+		case r := <-cl.result:
+			return r.answer()
+		case <-c.done:
+			select {
+			case r := <-cl.result: // came before the end
+				return r.answer()
+			default:
+				return nil, c.ended()
+			}
+		case <-ctx.Done():
+			c.giveUp(stream, cl)
+			return nil, fault.Wrap(fault.Unavailable, "use circuit", ctx.Err())
+		case <-probe.C:
+			// Time that was excused and has passed stays excused.
+			delay = max(c.n.line.delaySince(queued.since, c.circ.Class), min(delay, time.Since(queued.since)))
+			queued.set(delay + atMinRate(int(min(cl.came.Load(), maxAnswer))))
+			switch now := c.heard.Load(); {
+			case now != heard:
+				heard, probed = now, time.Time{}
+			case probed.IsZero() && time.Since(queued.since) < delay:
+				// It may not have left yet, and PINGs would only lengthen the queue.
+			case probed.IsZero():
+				probed = time.Now()
+				c.ping()
+				c.pingRelays()
+			case time.Since(probed) >= c.pongWait()+delay:
+				c.fellSilent()
+			}
+			if probed.IsZero() {
+				probe.Reset(probeAfter)
+			} else {
+				probe.Reset(probeWait / 3)
+			}
+		}
+	}
+}
+
+// pongWait is how long the answer to a PING may take on an idle line.
+func (c *live) pongWait() time.Duration {
+	return max(probeWait, slowness*time.Duration(max(c.rtt.Load(), c.took.Load())))
+}
+
+func (c *live) ping() {
+	at := int64(time.Since(c.born))
+	c.pingAt.Store(at)
+	if err := c.cell(onion.Hops, onion.U64(onion.Ping, 0, uint64(at))); err != nil {
+		c.end(err)
+	}
+}
+
+// pingRelays has the relays show that they still carry cells.
+func (c *live) pingRelays() {
+	c.relays.Store(0)
+	for hop := 2; hop < onion.Hops; hop++ {
+		if err := c.cell(hop, onion.U64(onion.Ping, 0, 0)); err != nil {
+			c.end(err)
+		}
+	}
+}
+
+// fellSilent ends the circuit; what lies behind the last relay that answered is to blame.
+func (c *live) fellSilent() {
+	switch heard := c.relays.Load(); {
+	case heard&(1<<3) != 0:
+		c.n.suspect(c.path.Exit, c.path.Storage)
+		c.n.blame(c.path, onion.Hops, avoidStorage)
+	case heard&(1<<2) != 0:
+		c.n.lost(c.purpose, c.path, 3)
+	default:
+		c.n.lost(c.purpose, c.path, 2)
+	}
+	c.end(fault.New(fault.Unavailable, "use circuit", "it fell silent"))
+}
