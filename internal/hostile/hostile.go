@@ -24,21 +24,42 @@ type Lie struct {
 	Answer func(r *envelope.Request, honest func() *envelope.Response) *envelope.Response
 	// Push returns what is pushed in place of an envelope.
 	Push func(envelope.Envelope) []envelope.Envelope
+
+	// These restrict the lie to some requests and pushes; nil: it concerns all.
+	concerns     func(*envelope.Request) bool
+	concernsPush func(envelope.Envelope) bool
 }
 
 // Liar is the storage end of all nodes of a cluster, one of which may lie.
 type Liar struct {
-	mu   sync.Mutex
-	node ident.NodeID
-	lie  Lie
-	told int
+	mu    sync.Mutex
+	node  ident.NodeID
+	lie   Lie
+	told  int
+	first bool // the next node that has the chance becomes the one that lies
+	all   bool // every node lies
 }
 
 // Lie makes one node lie from now on, and all others tell the truth. The zero NodeID is nobody.
 func (l *Liar) Lie(node ident.NodeID, lie Lie) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.node, l.lie, l.told = node, lie, 0
+	l.node, l.lie, l.told, l.first, l.all = node, lie, 0, false, false
+}
+
+// LieWhenAsked is Lie for the first node that gets a request or has a push that the lie concerns. So a client
+// meets the lie whichever replica it picks.
+func (l *Liar) LieWhenAsked(lie Lie) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.node, l.lie, l.told, l.first, l.all = ident.NodeID{}, lie, 0, true, false
+}
+
+// AllLie makes every node lie, to bring about a state that one node cannot.
+func (l *Liar) AllLie(lie Lie) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lie, l.told, l.first, l.all = lie, 0, false, true
 }
 
 // Told returns how many lies were told since Lie was called.
@@ -48,20 +69,16 @@ func (l *Liar) Told() int {
 	return l.told
 }
 
-// of returns the lie that node tells now.
-func (l *Liar) of(node ident.NodeID) Lie {
+// tells returns the current lie and whether node tells it now, given that applies accepts it. It counts the lie.
+func (l *Liar) tells(node ident.NodeID, applies func(Lie) bool) (Lie, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if node != l.node {
-		return Lie{}
+	if !applies(l.lie) || node != l.node && !l.first && !l.all {
+		return Lie{}, false
 	}
-	return l.lie
-}
-
-func (l *Liar) count() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.node, l.first = node, false
 	l.told++
+	return l.lie, true
 }
 
 // Storage is the Storage of a node.EmbeddedConfig.
@@ -78,10 +95,6 @@ type end struct {
 
 // Do answers one request as the lie has it.
 func (e *end) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
-	lie := e.liar.of(e.node)
-	if lie.Answer == nil {
-		return e.inner.Do(ctx, tag, signed)
-	}
 	s, err := envelope.DecodeSigned(signed)
 	if err != nil {
 		return e.inner.Do(ctx, tag, signed)
@@ -90,7 +103,10 @@ func (e *end) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
 	if err != nil {
 		return e.inner.Do(ctx, tag, signed)
 	}
-	e.liar.count()
+	lie, ok := e.liar.tells(e.node, func(l Lie) bool { return l.Answer != nil && (l.concerns == nil || l.concerns(r)) })
+	if !ok {
+		return e.inner.Do(ctx, tag, signed)
+	}
 	return lie.Answer(r, func() *envelope.Response {
 		resp, err := envelope.DecodeResponse(e.inner.Do(ctx, tag, signed))
 		if err != nil {
@@ -104,12 +120,13 @@ func (e *end) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
 func (e *end) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	send func(seq envelope.Seq, envelope []byte) error) error {
 	return e.inner.Subscribe(ctx, tag, signed, func(seq envelope.Seq, b []byte) error {
-		lie := e.liar.of(e.node)
 		env, err := envelope.DecodeEnvelope(b)
-		if lie.Push == nil || err != nil {
+		lie, ok := e.liar.tells(e.node, func(l Lie) bool {
+			return err == nil && l.Push != nil && (l.concernsPush == nil || l.concernsPush(env))
+		})
+		if !ok {
 			return send(seq, b)
 		}
-		e.liar.count()
 		for _, p := range lie.Push(env) {
 			if err := send(p.Seq, p.Encode()); err != nil {
 				return err

@@ -6,12 +6,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sealedfile"
-	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // word is what another replica is asked to confirm: that a node stored chunks in a mailbox.
@@ -54,21 +52,15 @@ func (u *uploading) confirm(ctx context.Context, w word, chunks []int) error {
 		}
 		hashes[n] = envelope.HashOf(mailbox, envelope.Blobs, sealedfile.ChunkKey(i), sealed)
 	}
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
-	defer stop()
-	borne, err := u.c.core.OthersHave(ctx, mailbox, envelope.Blobs, hashes, w.by)
-	if err != nil || borne {
+	err := u.boxes[w.mailbox].Confirm(ctx, u.c.core, hashes, w.by)
+	if err != onetime.ErrUnconfirmed {
 		return err
 	}
-	u.c.core.Log.Warn("a storage node acknowledged chunks that no other has; sending them again elsewhere",
-		"node", w.by.Short(), "count", len(chunks))
-	u.c.core.Net.Elsewhere(mailbox, w.by)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, i := range chunks {
 		u.have[i] = false
 		u.file.Stored = min(u.file.Stored, i)
 	}
-	return fault.New(fault.Unavailable, "send file", "a node said that it was stored, but no other has it: "+
-		"it is sent again")
+	return err
 }

@@ -58,7 +58,7 @@ func (u *uploading) chunk(ctx context.Context, i int, to *box) (by ident.NodeID,
 		return by, onDisk("send file", err)
 	}
 	began := time.Now()
-	if err := to.Put(core.NoteStorage(ctx, &by), u.c.core, sealedfile.ChunkKey(i), sealed); err != nil {
+	if by, err = to.PutUnconfirmed(ctx, u.c.core, sealedfile.ChunkKey(i), sealed); err != nil {
 		return by, err
 	}
 	if len(sealed) == sealedfile.SealedSize {

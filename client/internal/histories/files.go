@@ -83,10 +83,10 @@ func (s *sending) bundle(ctx context.Context, n int) (size int64, record []byte,
 		g.Go(func() error {
 			body, err := m.Seal(rand.Reader, s.c.core.Me, history.Chunk{Index: i, Records: records})
 			if err == nil {
-				err = box.Put(first, s.c.core, history.ChunkKey(i), body)
+				err = box.PutConfirmed(first, s.c.core, history.ChunkKey(i), body)
 			}
 			if err == nil {
-				s.c.chunks.Add(1)
+				s.advanced.Store(true)
 			}
 			return err
 		})

@@ -7,16 +7,12 @@
 //
 // Files that the nodes do not have for much longer follow the messages (files.go).
 //
-// It owns the rows of histories on their way; both loops end with Run.
+// It owns the rows of histories on their way; each has a worker, which ends with Run (workers.go).
 package histories
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
-	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/conv"
@@ -41,18 +37,16 @@ type Histories struct {
 	rows   *conv.Rows
 	files  *attachments.Attachments
 
-	sendWoken, receiveWoken chan struct{}
-	keep                    atomic.Bool    // devices that this one lets in get no history on their own
-	filesLimit              atomic.Int64   // bytes of files that go along
-	moved                   core.Broadcast // one of them moved on
-	chunks                  atomic.Uint64  // that were stored or taken in
+	added      core.Broadcast // a history was planned or offered
+	keep       atomic.Bool    // devices that this one lets in get no history on their own
+	filesLimit atomic.Int64   // bytes of files that go along
+	moved      core.Broadcast // one of them moved on
 }
 
 // New makes Histories.
 func New(c *core.Core, p *people.People, r *conv.Rows, f *attachments.Attachments,
 	in *inbox.Inbox) *Histories {
-	h := &Histories{core: c, people: p, rows: r, files: f, sendWoken: make(chan struct{}, 1),
-		receiveWoken: make(chan struct{}, 1)}
+	h := &Histories{core: c, people: p, rows: r, files: f}
 	h.LimitFiles(FilesLimit)
 	in.OnCopy(account.CopyHistory, h.takeOffer)
 	return h
@@ -72,15 +66,6 @@ const (
 	Incoming Direction = false // on their way to this device
 	Outgoing Direction = true  // that this device sends
 )
-
-// Run sends and takes in what waits, one history of each direction at a time, until ctx ends or the local
-// store fails.
-func (c *Histories) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return c.loop(ctx, c.sendWoken, c.nextToSend) })
-	g.Go(func() error { return c.loop(ctx, c.receiveWoken, c.nextToReceive) })
-	return g.Wait()
-}
 
 // Keep says that devices which this one lets in get no history from it on their own; SendHistory still works.
 // It holds until the client is closed.
@@ -145,52 +130,6 @@ func (c *Histories) Wait(ctx context.Context, way Direction) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-}
-
-// loop runs jobs of one direction until ctx ends: next returns what is to be done, nil for nothing. An error
-// of the store ends it; anything else is tried again.
-func (c *Histories) loop(ctx context.Context, woken <-chan struct{},
-	next func() (job func(context.Context) error, err error)) error {
-	for delay := time.Duration(0); ; {
-		job, err := next()
-		if err != nil {
-			return err
-		}
-		if job == nil {
-			select {
-			case <-woken:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-			continue
-		}
-		before := c.chunks.Load()
-		err = job(ctx)
-		var broken *core.StoreError
-		if errors.As(err, &broken) {
-			return broken.Cause
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err == nil {
-			delay = 0
-			continue
-		}
-		c.core.Log.Debug("history waits", "error", err)
-		if c.chunks.Load() != before {
-			delay = 0
-		}
-		// what a full mailbox asks for is longer than its reader needs to empty it
-		delay = core.NextDelay(delay, nil)
-		t := time.NewTimer(delay)
-		select {
-		case <-t.C:
-		case <-woken:
-		case <-ctx.Done():
-		}
-		t.Stop()
 	}
 }
 

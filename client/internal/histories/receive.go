@@ -4,18 +4,18 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
-	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
-	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // Stages of a history that is received.
@@ -30,6 +30,13 @@ const (
 	deleteAfter = 500 * time.Millisecond
 )
 
+// A replica can omit or spoil pushes. When no new chunk has come for a while, the receiver asks all replicas for
+// the missing ones. The wait doubles each time, because the sender may simply be offline.
+const (
+	firstPatience = 5 * time.Second
+	mostPatience  = 5 * time.Minute
+)
+
 // takeOffer takes in the manifest of a history. Those for other devices are none of ours.
 func (c *Histories) takeOffer(tx *store.Tx, a *core.Batch, body []byte, _ unixms.Time) error {
 	m, err := history.DecodeManifest(body)
@@ -39,97 +46,148 @@ func (c *Histories) takeOffer(tx *store.Tx, a *core.Batch, body []byte, _ unixms
 	if tx.AddHistoryIn(m.Transfer, body, unixms.Of(a.Now)) {
 		t := inTransfer(m, &store.HistoryIn{})
 		a.Tell(core.Fact{Kind: core.FactHistory, History: &t})
-		core.Wake(c.receiveWoken) // the loop reads the store after this transaction
+		a.Then(c.added.Fire)
 	}
 	return tx.Err()
 }
 
-// nextToReceive returns the job of the oldest history that is not all here. One is taken in after the other,
-// so that their messages do not share numbers.
-func (c *Histories) nextToReceive() (job func(context.Context) error, err error) {
-	h, err := firstUndone(c, (*store.Tx).HistoriesIn, func(h store.HistoryIn) bool {
-		return h.Stage == store.HistoryDone
-	})
-	if err != nil || h == nil {
-		return nil, err
-	}
-	m, err := history.DecodeManifest(h.Manifest)
-	if err != nil {
-		return nil, err
-	}
-	return (&receiving{c: c, m: m, h: *h}).run, nil
-}
-
-// firstUndone returns the first of the histories of one direction that is not done; nil: all are.
-func firstUndone[H any](c *Histories, all func(*store.Tx) []H, done func(H) bool) (first *H, err error) {
-	err = c.core.View(func(tx *store.Tx) error {
-		for _, h := range all(tx) {
-			if !done(h) {
-				first = &h
-				return nil
-			}
+// toReceive adds a job for each incoming history that is not done.
+func (c *Histories) toReceive(tx *store.Tx, all jobs) error {
+	previous := map[ident.DeviceID]*receiving{}
+	for _, h := range tx.HistoriesIn() {
+		m, err := history.DecodeManifest(h.Manifest)
+		if err != nil {
+			return err
 		}
-		return nil
-	})
-	return first, err
+		r := &receiving{c: c, m: m, h: h}
+		if older := previous[m.From]; older != nil && older.m.MadeAt > m.MadeAt {
+			r.replaced = true
+		} else if previous[m.From] = r; older != nil {
+			older.replaced = true
+		}
+		if h.Stage != store.HistoryDone {
+			all[h.Transfer] = r.run
+		}
+	}
+	return nil
 }
 
 // receiving is one attempt to take a history in.
 type receiving struct {
-	c     *Histories
-	m     *history.Manifest
-	h     store.HistoryIn
-	stale []envelope.Hash // of chunks that are here and can go
+	*worker
+	c        *Histories
+	m        *history.Manifest
+	h        store.HistoryIn
+	replaced bool            // its sender has begun a newer one, and adds nothing to this one
+	stale    []envelope.Hash // of chunks that are here and can go
 }
 
 var errHistoryWhole = errors.New("the history is whole")
 
-func (r *receiving) run(ctx context.Context) error {
+func (r *receiving) run(ctx context.Context, w *worker) error {
+	r.worker = w
 	if r.h.Stage == stageTaken {
 		return r.finish(ctx)
 	}
 	if r.c.overAge(r.m) {
 		return r.giveUp()
 	}
+	var err error
+	if !r.replaced {
+		err = r.follow(ctx)
+	}
+	if !errors.Is(err, errHistoryWhole) && !errors.As(err, new(*core.StoreError)) && ctx.Err() == nil {
+		err = r.fetchMissing(ctx)
+	}
+	switch {
+	case errors.Is(err, errHistoryWhole):
+		return r.finish(ctx)
+	case !errors.Is(err, fault.NotFound):
+		return err
+	case r.replaced: // the newer history has the rest
+		r.h.Stage = stageTaken
+		defer r.tell()
+		return r.save()
+	}
+	// The cursor came from one replica. Starting over also brings back chunks whose deletion was dropped, and
+	// which may fill the mailbox.
+	r.h.Cursor = 0
+	return errors.Join(r.deleteStale(ctx), r.save(), err)
+}
+
+// follow takes in pushed chunks until the history is whole (errHistoryWhole), the subscription ends, or it is
+// time to look for missing chunks (nil).
+func (r *receiving) follow(ctx context.Context) error {
 	watch, stop := context.WithCancel(ctx)
+	chunks, ended := make(chan envelope.Envelope), make(chan error, 1)
+	var subscription sync.WaitGroup
+	defer subscription.Wait()
 	defer stop()
-	chunks, taken, ended := make(chan envelope.Envelope), make(chan error), make(chan error, 1)
-	go func() {
-		ended <- boxOf(r.m).Subscribe(watch, r.c.core, r.h.Cursor, func(e envelope.Envelope) error {
-			chunks <- e
-			return <-taken
+	cursor := r.h.Cursor
+	subscription.Go(func() {
+		ended <- boxOf(r.m).Subscribe(watch, r.c.core, cursor, func(e envelope.Envelope) error {
+			select {
+			case chunks <- e:
+				return nil
+			case <-watch.Done():
+				return watch.Err()
+			}
 		})
-	}()
+	})
+	added := r.c.added.Watch()
+	stalled, latest := time.NewTimer(r.patience), time.Now()
+	defer stalled.Stop()
 	for {
-		idle := time.NewTimer(deleteAfter)
+		var idle <-chan time.Time
+		if len(r.stale) > 0 {
+			idle = time.After(deleteAfter)
+		}
+		var err error
 		select {
 		case e := <-chunks:
-			taken <- r.take(ctx, e)
-		case <-idle.C:
-			if err := r.deleteStale(ctx); err != nil {
-				stop()
-				r.settle(chunks, taken, ended)
-				return err
+			have := r.h.Have
+			if err = r.take(ctx, e); !bytes.Equal(have, r.h.Have) {
+				stalled.Reset(r.patience)
+				latest = time.Now()
 			}
+		case <-idle:
+			err = r.deleteStale(ctx)
+		case <-stalled.C:
+			if r.c.core.Net.Status().Receiving && time.Since(latest) < mostPatience { // a slow line
+				stalled.Reset(firstPatience)
+				continue
+			}
+			r.patience = min(2*r.patience, mostPatience)
+			return nil
+		case <-added: // perhaps the history that replaces this one
+			return nil
 		case err := <-ended:
-			idle.Stop()
-			if errors.Is(err, errHistoryWhole) {
-				return r.finish(ctx)
-			}
 			return err
 		}
-		idle.Stop()
+		if err != nil {
+			return err
+		}
 	}
 }
 
-// settle waits for the end of a subscription that nobody listens to any more.
-func (r *receiving) settle(chunks <-chan envelope.Envelope, taken chan<- error, ended <-chan error) {
-	for {
-		select {
-		case <-chunks:
-			taken <- context.Canceled
-		case <-ended:
-			return
+// fetchMissing asks the replicas for the missing chunks, in order. Errors: errHistoryWhole, NotFound (the next
+// one is not stored yet), those of onetime.Find and take.
+func (r *receiving) fetchMissing(ctx context.Context) error {
+	for i := uint32(0); ; i++ {
+		if isSet(r.h.Have, int(i)) {
+			continue
+		}
+		e := envelope.Envelope{Key: history.ChunkKey(i), Seq: r.h.Cursor}
+		err := onetime.Find(ctx, r.c.core, PurposeHistory, r.m.Mailbox(), e.Key, func(blob []byte) error {
+			e.Body = blob
+			_, _, err := r.m.Open(r.c.core.Me, i, bytes.Clone(blob))
+			return err
+		})
+		if err == nil {
+			err = r.take(ctx, e)
+		}
+		if err != nil {
+			return err
 		}
 	}
 }
@@ -214,8 +272,11 @@ func (r *receiving) take(ctx context.Context, e envelope.Envelope) error {
 		return storeFailure(err)
 	}
 	r.h = h
-	r.c.chunks.Add(1)
-	r.tell()
+	if !known {
+		r.advanced.Store(true)
+		r.patience = firstPatience
+		r.tell()
+	}
 	r.stale = append(r.stale, envelope.HashOf(r.m.Mailbox(), envelope.Blobs, e.Key, e.Body))
 	if told != nil {
 		if err := r.leaveFiles(ctx, i); err != nil {
@@ -243,7 +304,7 @@ func (r *receiving) deleteStale(ctx context.Context) error {
 	if err := r.save(); err != nil {
 		return err
 	}
-	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
+	ctx, stop := stall.WithTimeout(ctx, 5*time.Second)
 	defer stop()
 	if err := boxOf(r.m).Delete(ctx, r.c.core, r.stale); err != nil {
 		r.c.core.Log.Debug("chunks not deleted", "error", err)
@@ -262,113 +323,17 @@ func mark(bits *[]byte, i int) (was bool) {
 	return was
 }
 
+func isSet(bits []byte, i int) bool { return i/8 < len(bits) && bits[i/8]&(1<<(i%8)) != 0 }
+
 // whole reports whether every chunk is here.
 func whole(h *store.HistoryIn) bool {
 	if h.Chunks == 0 {
 		return false
 	}
 	for i := range h.Chunks {
-		if i/8 >= len(h.Have) || h.Have[i/8]&(1<<(i%8)) == 0 {
+		if !isSet(h.Have, i) {
 			return false
 		}
 	}
 	return true
-}
-
-// historyChunk writes the records of a chunk and returns how many messages it had. A message that is here
-// stays, and none of them is news: they are neither announced nor handed out.
-func (c *Histories) historyChunk(tx *store.Tx, a *core.Batch, h *store.HistoryIn, m *history.Manifest,
-	records []byte) (messages int, err error) {
-	var bad error
-	err = history.Read(records, func(rec history.Record) {
-		switch rec := rec.(type) {
-		case *history.Message:
-			messages++
-			if rec.Order <= m.Top {
-				c.historyMessage(tx, a, rec, h.Floor-int64(m.Top-rec.Order))
-			}
-		case *history.Person:
-			if perr := c.historyPerson(tx, a, rec); bad == nil {
-				bad = perr
-			}
-		case *history.Change:
-			ch := store.Change{Message: rec.Message, Author: rec.Author, Kind: store.ChangeKind(rec.Kind),
-				Conversation: rec.Conversation,
-				Stamp:        store.Stamp{At: rec.At, Change: rec.ID}, Body: bytes.Clone(rec.Body)}
-			if tx.AddChange(ch, unixms.Of(a.Now)) {
-				c.rows.Settle(tx, a, conv.Ref{Author: rec.Author, ID: rec.Message})
-			}
-		case *history.Reaction:
-			tx.React(store.Reaction{Message: rec.Message, Author: rec.Author, Sender: rec.From,
-				Emoji: rec.Emoji, Conversation: rec.Conversation,
-				Stamp: store.Stamp{At: rec.At, Change: rec.ID}, Removed: rec.Removed})
-		}
-	})
-	if err != nil {
-		// a sender that is newer than its records say
-		c.core.Log.Debug("rest of a chunk dropped", "error", err)
-	}
-	return messages, errors.Join(bad, tx.Err())
-}
-
-func (c *Histories) historyMessage(tx *store.Tx, a *core.Batch, rec *history.Message, seq int64) {
-	if seq <= 0 || rec.State > uint8(store.StateFailed) {
-		return
-	}
-	has := func(flag uint16) bool { return rec.Flags&flag != 0 }
-	m := store.Message{Seq: seq, ID: rec.ID, Sender: rec.Sender, Conversation: rec.Conversation,
-		Mine: has(history.Mine), Request: has(history.Request),
-		Unverified: has(history.Unverified), Edited: has(history.Edited), Deleted: has(history.Deleted),
-		State: store.State(rec.State), SentAt: rec.SentAt, ReceivedAt: rec.ReceivedAt,
-		StoredAt: rec.StoredAt, DeliveredAt: rec.DeliveredAt, ReadAt: rec.ReadAt, MailboxSeq: rec.MailSeq,
-		ExpiresAt: rec.ExpiresAt, ExpireAfter: rec.ExpireAfter,
-		HandedOut: true, Body: bytes.Clone(rec.Body)}
-	if rec.ReplyTo != (ident.MessageID{}) {
-		m.ReplyTo = &rec.ReplyTo
-	}
-	if m.ExpiresAt != 0 && m.ExpiresAt <= unixms.Of(a.Now) {
-		return
-	}
-	if body, ok := content.DecodeBody(rec.Body); ok && !m.Deleted {
-		m.Text, m.Notice, m.Mentioned = shownText(body), body.GetNotice() != nil,
-			content.Mentions(shown(body), c.core.Me)
-	}
-	if c.rows.IsCleared(&m) || !c.rows.Changed(tx, &m) {
-		return
-	}
-	tx.InsertHistory(&m)
-}
-
-// shown is the text that a body says, or replaces another with; nil: none.
-func shown(body *bodyv1.Body) *bodyv1.Text {
-	if k, ok := body.GetKind().(*bodyv1.Body_Edit); ok {
-		return k.Edit.GetText()
-	}
-	return body.GetText()
-}
-
-func shownText(body *bodyv1.Body) string { return shown(body).GetText() }
-
-// historyPerson takes in what another device knows of somebody. What this one has learned itself stays.
-func (c *Histories) historyPerson(tx *store.Tx, a *core.Batch, rec *history.Person) error {
-	p, err := c.people.Get(tx, rec.Account)
-	if err != nil {
-		return tx.Err() // no account can have that ID
-	}
-	if p.Certs == nil && len(rec.Chain) > 0 {
-		chain, err := account.UnmarshalChain(rec.Chain)
-		if err == nil && chain.Account() == rec.Account {
-			p.Certs = chain
-			p.Before, p.ContestedAt = bytes.Clone(rec.Before), rec.ContestedAt
-		}
-	}
-	if rec.NameAt > p.NameAt && rec.Account != c.core.Me {
-		p.Name, p.NameAt = rec.Name, rec.NameAt
-	}
-	p.Named = p.Named || rec.Named
-	c.people.Save(tx, p)
-	for _, e := range rec.Events {
-		tx.AddPeerEvent(rec.Account, store.PeerEvent{Kind: e.Kind, G: e.G, At: e.At})
-	}
-	return tx.Err()
 }

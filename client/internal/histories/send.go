@@ -61,7 +61,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	if t != nil {
 		c.historyMoved(*t)
 	}
-	core.Wake(c.sendWoken)
+	c.added.Fire()
 	return nil
 }
 
@@ -78,37 +78,40 @@ func (c *Histories) HandOver(ctx context.Context, added []ident.DeviceID) {
 	}
 }
 
-// nextToSend returns the job of the first history that is not all stored.
-func (c *Histories) nextToSend() (job func(context.Context) error, err error) {
-	h, err := firstUndone(c, (*store.Tx).HistoriesOut, func(h store.HistoryOut) bool {
-		return h.Stage == store.HistoryDone
-	})
-	if err != nil || h == nil {
-		return nil, err
+// toSend adds a job for each history that is not all stored.
+func (c *Histories) toSend(tx *store.Tx, all jobs) error {
+	for _, h := range tx.HistoriesOut() {
+		if h.Stage == store.HistoryDone {
+			continue
+		}
+		m, err := history.DecodeManifest(h.Manifest)
+		if err != nil {
+			return err
+		}
+		all[h.Device] = (&sending{c: c, m: m, h: h}).run
 	}
-	m, err := history.DecodeManifest(h.Manifest)
-	if err != nil {
-		return nil, err
-	}
-	return (&sending{c: c, m: m, h: *h}).run, nil
+	return nil
 }
 
 // sending is one attempt to bring a history on its way.
 type sending struct {
+	*worker
 	c  *Histories
 	m  *history.Manifest
 	mu sync.Mutex // guards h
 	h  store.HistoryOut
 }
 
-func (s *sending) run(ctx context.Context) error {
+func (s *sending) run(ctx context.Context, w *worker) error {
+	s.worker = w
 	if s.pointless() {
 		return s.drop(ctx)
 	}
+	// Every attempt opens the mailbox: the reader may have emptied it before the last chunk was noted as sent.
+	if err := boxOf(s.m).OpenConfirmed(ctx, s.c.core); err != nil {
+		return err
+	}
 	if s.h.Stage == stagePlanned {
-		if err := boxOf(s.m).Open(ctx, s.c.core); err != nil {
-			return err
-		}
 		if err := s.offer(ctx); err != nil {
 			return err
 		}
@@ -237,12 +240,16 @@ func (s *sending) chunk(ctx context.Context, n, all int) error {
 	if err != nil {
 		return err
 	}
+	last, put := n == all-1 && !spilled, boxOf(s.m).PutConfirmed
+	if last {
+		put = boxOf(s.m).PutLast
+	}
 	body, err := s.m.Seal(rand.Reader, s.c.core.Me, history.Chunk{Index: uint32(n),
-		Last: n == all-1 && !spilled, Records: append(records, told...)})
+		Last: last, Records: append(records, told...)})
 	if err != nil {
 		return err
 	}
-	if err := boxOf(s.m).Put(ctx, s.c.core, history.ChunkKey(uint32(n)), body); err != nil {
+	if err := put(ctx, s.c.core, history.ChunkKey(uint32(n)), body); err != nil {
 		return err
 	}
 	// Losing this in a power cut stores the chunk again, which changes nothing.
@@ -253,7 +260,7 @@ func (s *sending) chunk(ctx context.Context, n, all int) error {
 	if err != nil {
 		return storeFailure(err)
 	}
-	s.c.chunks.Add(1)
+	s.advanced.Store(true)
 	s.mu.Lock()
 	s.h.Messages += messages
 	s.h.Files += files

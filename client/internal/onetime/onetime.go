@@ -34,19 +34,34 @@ type Key = [envelope.KeySize]byte
 // Open makes the mailbox. Doing so again, perhaps after an attempt that died, changes nothing but the time
 // that it lasts. Errors: Limited (with retry-after), Unavailable, ctx's.
 func (b Box) Open(ctx context.Context, c *core.Core) error {
-	room := envelope.Store{Namespace: envelope.Days, TTL: b.TTL, Body: []byte{0}}
-	c.Admit(b.Mailbox, &room)
-	_, err := b.do(ctx, c, b.Key, room, envelope.SetAuthority{Change: envelope.Genesis,
-		Key: b.Authority.Public()})
+	_, err := b.open(ctx, c)
 	return err
+}
+
+// marker is the body of the envelope that a mailbox is made with.
+const marker = "\x00"
+
+func (b Box) open(ctx context.Context, c *core.Core) (by ident.NodeID, err error) {
+	room := envelope.Store{Namespace: envelope.Days, TTL: b.TTL, Body: []byte(marker)}
+	c.Admit(b.Mailbox, &room)
+	return b.write(ctx, c, b.Key, room, envelope.SetAuthority{Change: envelope.Genesis, Key: b.Authority.Public()})
 }
 
 // Put stores a blob under a key, in the place of one that is there. Errors: NotFound (the mailbox is gone),
 // Invalid (limits of envelope.Store), Limited (it is full, with retry-after), Unavailable, ctx's.
 func (b Box) Put(ctx context.Context, c *core.Core, key Key, blob []byte) error {
-	_, err := b.do(ctx, c, b.Authority, envelope.Store{Namespace: envelope.Blobs, Key: key,
-		TTL: b.TTL, Body: blob})
+	_, err := b.PutUnconfirmed(ctx, c, key, blob)
 	return err
+}
+
+// PutUnconfirmed is Put that also returns the replica that acknowledged the blob, for Confirm.
+func (b Box) PutUnconfirmed(ctx context.Context, c *core.Core, key Key, blob []byte) (ident.NodeID, error) {
+	by, err := b.write(ctx, c, b.Authority, envelope.Store{Namespace: envelope.Blobs, Key: key, TTL: b.TTL,
+		Body: blob})
+	if errors.Is(err, fault.NotFound) {
+		c.Net.Elsewhere(b.Mailbox) // this replica may have acknowledged Open and dropped it
+	}
+	return by, err
 }
 
 // PutFirst is Put unless something lies under the key: then it fails with Stale.
@@ -91,35 +106,55 @@ func Read(ctx context.Context, c *core.Core, purpose string, mailbox ident.Mailb
 // readersAsked is how many replicas are asked for a blob before it counts that they do not have it.
 const readersAsked = 3
 
-// Find is Read of the blob that open takes. A replica that has none, or another one, may lag behind or lie:
-// others are asked before that counts. Errors: NotFound and those of open (no replica has it), Unavailable,
-// ctx's.
+// Find is Read of the blob that open accepts. A replica that has none, has another one or refuses may lag behind
+// or lie, so others are asked before the failure counts. Errors: NotFound and those of open (no replica has it),
+// Unavailable, ctx's.
 func Find(ctx context.Context, c *core.Core, purpose string, mailbox ident.MailboxID, key Key,
-	open func(blob []byte) error) (err error) {
-	for range readersAsked {
-		var blob []byte
-		if blob, err = Read(ctx, c, purpose, mailbox, key); err == nil {
+	open func(blob []byte) error) error {
+	var failed error
+	asked := map[ident.NodeID]bool{}
+	// Concurrent readers leave replicas too, so the next circuit can end at the same one.
+	for try := 0; try < readersAsked || len(asked) < 2 && try < 3*readersAsked; try++ {
+		var by ident.NodeID
+		blob, err := Read(core.NoteStorage(ctx, &by), c, purpose, mailbox, key)
+		if err == nil {
 			err = open(blob)
 		}
-		if !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt) {
+		if !refused(ctx, err) {
 			return err
 		}
+		if failed == nil || fault.KindOf(err) == fault.NotFound { // what honest replicas say of a missing blob
+			failed = err
+		}
+		asked[by] = true
 		c.Net.Elsewhere(mailbox)
 	}
-	return err
+	return failed
+}
+
+// refused reports whether err is the answer of a replica, as opposed to no answer.
+func refused(ctx context.Context, err error) bool {
+	return err != nil && ctx.Err() == nil && !errors.Is(err, fault.Unavailable)
 }
 
 // Delete deletes blobs by their hashes. Errors: NotFound (the mailbox is gone), Unavailable, ctx's.
 func (b Box) Delete(ctx context.Context, c *core.Core, hashes []envelope.Hash) error {
-	_, err := b.do(ctx, c, b.Authority, envelope.Delete{Namespace: envelope.Blobs, Hashes: hashes})
+	_, err := b.write(ctx, c, b.Authority, envelope.Delete{Namespace: envelope.Blobs, Hashes: hashes})
 	return err
 }
 
-// Empty deletes everything. A mailbox that is gone is empty. Errors: Unavailable, ctx's.
+// Empty deletes everything. A mailbox that is gone is empty. The request goes through two replicas, because one
+// could acknowledge it and drop it. Errors: Unavailable, ctx's.
 func (b Box) Empty(ctx context.Context, c *core.Core) error {
-	_, err := b.do(ctx, c, b.Authority, envelope.DeleteBefore{Before: math.MaxInt64})
+	all := envelope.DeleteBefore{Before: math.MaxInt64}
+	by, err := b.write(ctx, c, b.Authority, all)
 	if errors.Is(err, fault.NotFound) {
 		return nil
+	} else if err != nil {
+		return err
+	}
+	if _, err = b.repeat(ctx, c, b.Authority, by, all); refused(ctx, err) {
+		return nil // the first replica accepted it, and only one of the two may lie
 	}
 	return err
 }
@@ -131,6 +166,33 @@ func (b Box) Subscribe(ctx context.Context, c *core.Core, cursor envelope.Seq,
 	sub := envelope.Subscribe{Mailbox: b.Mailbox, Authority: b.Authority.Public(),
 		Namespaces: []envelope.Namespace{envelope.Blobs}, Cursor: cursor}
 	return c.Net.Subscribe(ctx, b.Mailbox, sub.Encode, core.SignWith(b.Authority), handle)
+}
+
+// write makes an idempotent change and returns the replica that acknowledged it. A refusal counts only if a
+// second replica refuses too.
+func (b Box) write(ctx context.Context, c *core.Core, key account.Signer, ops ...envelope.Op) (ident.NodeID, error) {
+	var by ident.NodeID
+	_, err := b.do(core.NoteStorage(ctx, &by), c, key, ops...)
+	if !refused(ctx, err) || by == (ident.NodeID{}) {
+		return by, err
+	}
+	other, again := b.repeat(ctx, c, key, by, ops...)
+	if again == nil {
+		c.Net.Elsewhere(b.Mailbox, by)
+	}
+	if refused(ctx, again) {
+		return by, err
+	}
+	return other, again
+}
+
+// repeat sends a request through another replica than besides, and returns that replica.
+func (b Box) repeat(ctx context.Context, c *core.Core, key account.Signer, besides ident.NodeID,
+	ops ...envelope.Op) (ident.NodeID, error) {
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	defer stop()
+	_, by, err := c.Ask(ctx, &envelope.Request{Mailbox: b.Mailbox, Ops: ops}, key, besides)
+	return by, err
 }
 
 func (b Box) do(ctx context.Context, c *core.Core, key account.Signer,

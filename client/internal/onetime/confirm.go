@@ -1,0 +1,95 @@
+package onetime
+
+import (
+	"context"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
+)
+
+// ErrUnconfirmed means that a replica acknowledged a store that the others lack. The next request avoids that
+// replica.
+var ErrUnconfirmed = fault.New(fault.Unavailable, "store chunk",
+	"a node acknowledged it, but no other has it: it is sent again")
+
+// OpenConfirmed is Open that returns only once a second replica has the mailbox. Errors: those of Open and
+// Confirm.
+func (b Box) OpenConfirmed(ctx context.Context, c *core.Core) error {
+	by, err := b.open(ctx, c)
+	if err != nil {
+		return err
+	}
+	return b.confirm(ctx, c, by, allExist, b.hasMarker())
+}
+
+// PutConfirmed is Put that returns only once a second replica has the blob. Errors: those of Put and Confirm.
+func (b Box) PutConfirmed(ctx context.Context, c *core.Core, key Key, blob []byte) error {
+	by, err := b.PutUnconfirmed(ctx, c, key, blob)
+	if err != nil {
+		return err
+	}
+	return b.confirm(ctx, c, by, allExist, b.hasBlob(key, blob))
+}
+
+// PutLast is PutConfirmed for the blob after which the reader empties the mailbox, which then ceases to exist.
+// So a mailbox that is gone confirms the blob too. Call OpenConfirmed first.
+func (b Box) PutLast(ctx context.Context, c *core.Core, key Key, blob []byte) error {
+	by, err := b.PutUnconfirmed(ctx, c, key, blob)
+	if err != nil {
+		return err
+	}
+	return b.confirm(ctx, c, by, func(r []envelope.Result) bool {
+		return allExist(r[:1]) || r[1].Err != nil && errors.Is(r[1].Err, fault.NotFound)
+	}, b.hasBlob(key, blob), b.hasMarker())
+}
+
+// Confirm checks that a replica other than by has stored the blobs with these hashes, at most envelope.MaxOps.
+// Blobs that were deleted since count as stored. Errors: ErrUnconfirmed, Unavailable, ctx's.
+func (b Box) Confirm(ctx context.Context, c *core.Core, hashes []envelope.Hash, by ident.NodeID) error {
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	defer stop()
+	confirmed, err := c.OthersHave(ctx, b.Mailbox, envelope.Blobs, hashes, by)
+	if err != nil || confirmed {
+		return err
+	}
+	return b.distrust(c, by)
+}
+
+func (b Box) confirm(ctx context.Context, c *core.Core, by ident.NodeID, agree func([]envelope.Result) bool,
+	ops ...envelope.Op) error {
+	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	defer stop()
+	confirmed, err := c.OthersAgree(ctx, envelope.Request{Mailbox: b.Mailbox, Ops: ops}, by, agree)
+	if err != nil || confirmed {
+		return err
+	}
+	return b.distrust(c, by)
+}
+
+func (b Box) distrust(c *core.Core, by ident.NodeID) error {
+	c.Log.Warn("a storage node acknowledged chunks that no other has; sending them again elsewhere",
+		"node", by.Short())
+	c.Net.Elsewhere(b.Mailbox, by)
+	return ErrUnconfirmed
+}
+
+func (b Box) hasBlob(key Key, blob []byte) envelope.Op {
+	return envelope.Has{Namespace: envelope.Blobs, Hash: envelope.HashOf(b.Mailbox, envelope.Blobs, key, blob)}
+}
+
+func (b Box) hasMarker() envelope.Op {
+	return envelope.Has{Namespace: envelope.Days, Hash: envelope.HashOf(b.Mailbox, envelope.Days, Key{}, []byte(marker))}
+}
+
+func allExist(results []envelope.Result) bool {
+	for _, r := range results {
+		if r.Err != nil || !r.Existed {
+			return false
+		}
+	}
+	return true
+}
