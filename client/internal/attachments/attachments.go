@@ -11,7 +11,6 @@ package attachments
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"maps"
@@ -26,11 +25,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/private"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
-
-const labelID = "starling/v1/file-name\x00"
 
 // Attachments sends and fetches files.
 type Attachments struct {
@@ -40,7 +35,10 @@ type Attachments struct {
 	leaving, coming *lane
 	woken           chan struct{}
 
+	naming sync.Mutex // held while a file gets its final name; taken before mu
+
 	mu       sync.Mutex
+	holders  map[store.FileID]store.FileID // for a key's name, the reference whose file is known to have it
 	fetching map[store.FileID]*fetching
 	moving   map[store.FileID]core.FileMove // how far files have come that are on their way now
 }
@@ -49,18 +47,10 @@ type Attachments struct {
 func New(c *core.Core, r *conv.Rows, out *outbox.Outbox) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1),
 		leaving: newLane(out.Talking), coming: newLane(func(time.Time) bool { return true }),
+		holders:  map[store.FileID]store.FileID{},
 		fetching: map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileMove{}}
 	r.OnDeleted(func() { core.Wake(a.woken) })
 	return a
-}
-
-func keyOf(f *bodyv1.Attachment) private.Key { return private.KeyOf([private.Size]byte(f.GetKey())) }
-
-// idOf names the sealed file of a key.
-func idOf(key private.Key) store.FileID {
-	k := key.Reveal()
-	sum := sha256.Sum256(append([]byte(labelID), k[:]...))
-	return store.FileID(sum[:16])
 }
 
 func (c *Attachments) dir() string { return filepath.Join(c.core.Profile.Dir, core.FilesDir) }

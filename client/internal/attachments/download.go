@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
@@ -25,7 +24,7 @@ func (d *fetching) run(ctx context.Context) {
 	err := d.settle(ctx)
 	if err == nil {
 		if err = d.part.Sync(); err == nil {
-			err = safefile.Rename(d.part.Name(), d.c.path(d.id))
+			_, err = d.c.complete(d.part.Name(), d.file)
 		}
 	}
 	d.err = onDisk("fetch file", err)

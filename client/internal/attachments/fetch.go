@@ -2,7 +2,6 @@ package attachments
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 
@@ -27,12 +26,12 @@ func (c *Attachments) Open(ctx context.Context, message ident.MessageID,
 			io.Closer
 		}{sealedfile.NewReader(key, f.GetSize(), [32]byte(f.GetDigest()), in), in}
 	}
-	in, err := os.Open(c.path(idOf(key)))
-	if err == nil {
+	if path := c.locate(ctx, f); path != "" {
+		in, err := os.Open(path)
+		if err != nil {
+			return nil, onDisk("open file", err)
+		}
 		return reader(in), nil
-	}
-	if !errors.Is(err, os.ErrNotExist) {
-		return nil, onDisk("open file", err)
 	}
 	d, err := c.fetch(ctx, message, key, f)
 	if err != nil {
@@ -48,8 +47,8 @@ func (c *Attachments) Open(ctx context.Context, message ident.MessageID,
 // await returns once all of a file is in the profile. Errors: those of Open.
 func (c *Attachments) await(ctx context.Context, message ident.MessageID, f *bodyv1.Attachment) error {
 	key := keyOf(f)
-	if _, err := os.Stat(c.path(idOf(key))); !errors.Is(err, os.ErrNotExist) {
-		return onDisk("fetch file", err)
+	if c.locate(ctx, f) != "" {
+		return nil
 	}
 	d, err := c.fetch(ctx, message, key, f)
 	if err != nil {
@@ -92,7 +91,7 @@ type fetching struct {
 // ctx's.
 func (c *Attachments) fetch(ctx context.Context, message ident.MessageID, key private.Key,
 	f *bodyv1.Attachment) (*fetching, error) {
-	id := idOf(key)
+	id := referenceOf(f)
 	for {
 		c.mu.Lock()
 		d := c.fetching[id]

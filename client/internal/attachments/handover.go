@@ -1,8 +1,11 @@
 package attachments
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -10,7 +13,6 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
 // goneWithin is how soon the nodes drop a file that another device of the account gets from this one: it may
@@ -35,12 +37,12 @@ func (c *Attachments) Leaving() (out []Kept, err error) {
 				return false
 			}
 			for _, f := range content.Attachments(body) {
-				id, last := idOf(keyOf(f)), sealedfile.Chunks(f.GetSize())-1
-				size := int64(last)*sealedfile.SealedSize + int64(sealedfile.Length(f.GetSize(), last))
-				if !seen[id] && c.has(id, size) {
-					out = append(out, Kept{id, size})
+				for _, id := range namesOf(f) {
+					if size := sealedSize(f); !seen[id] && c.has(id, size) {
+						out = append(out, Kept{id, size})
+						seen[id] = true
+					}
 				}
-				seen[id] = true
 			}
 			return false
 		}})
@@ -75,13 +77,10 @@ func (c *Attachments) ReadSealed(id store.FileID, p []byte, at int64) error {
 	return onDisk("read file", err)
 }
 
-// WriteSealed takes in what lies in a sealed file from at on, unless all of it is here. Whoever opens the
-// file finds it, as if an earlier attempt to fetch it had left it. It is on disk after SyncSealed. Errors:
-// Limited (the disk is full), others of the file system.
+// WriteSealed takes in what lies in a sealed file from at on. Whoever opens the file finds it, as if an earlier
+// attempt to fetch it had left it. It is on disk after SyncSealed. Errors: Limited (the disk is full), others of
+// the file system.
 func (c *Attachments) WriteSealed(id store.FileID, p []byte, at int64) error {
-	if _, err := os.Stat(c.path(id)); err == nil {
-		return nil
-	}
 	return c.withPart(id, func(part *os.File) error {
 		_, err := part.WriteAt(p, at)
 		return err
@@ -91,10 +90,39 @@ func (c *Attachments) WriteSealed(id store.FileID, p []byte, at int64) error {
 // SyncSealed returns once everything that WriteSealed was given of a file is on disk. Errors: those of the
 // file system.
 func (c *Attachments) SyncSealed(id store.FileID) error {
-	if _, err := os.Stat(c.path(id)); err == nil {
-		return nil
+	// A file of that name may be another one with the same key, so only an exact copy is dropped.
+	if sameContents(c.path(id), c.partPath(id)) {
+		return onDisk("keep file", os.Remove(c.partPath(id)))
 	}
 	return c.withPart(id, (*os.File).Sync)
+}
+
+func sameContents(a, b string) bool {
+	var sizes [2]int64
+	var sums [2][]byte
+	for i, path := range []string{a, b} {
+		info, err := os.Stat(path)
+		if err != nil {
+			return false
+		}
+		sizes[i] = info.Size()
+	}
+	if sizes[0] != sizes[1] {
+		return false
+	}
+	for i, path := range []string{a, b} {
+		in, err := os.Open(path)
+		if err != nil {
+			return false
+		}
+		h := sha256.New()
+		_, err = io.Copy(h, in)
+		if errors.Join(err, in.Close()) != nil {
+			return false
+		}
+		sums[i] = h.Sum(nil)
+	}
+	return bytes.Equal(sums[0], sums[1])
 }
 
 func (c *Attachments) withPart(id store.FileID, do func(*os.File) error) error {

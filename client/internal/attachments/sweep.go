@@ -29,8 +29,9 @@ func (c *Attachments) sweep() error {
 		tx.Search(store.Search{Files: true, Keep: func(m *store.Message) bool {
 			if body, ok := content.DecodeBody(m.Body); ok {
 				for _, f := range content.Attachments(body) {
-					id := idOf(keyOf(f))
-					used[hex.EncodeToString(id[:])] = true
+					for _, id := range namesOf(f) {
+						used[hex.EncodeToString(id[:])] = true
+					}
 				}
 			}
 			return false
