@@ -32,6 +32,9 @@ type Ref struct {
 	ID     ident.MessageID
 }
 
+// String returns the message ID, "@" and the author's account ID. Commands accept this form.
+func (r Ref) String() string { return r.ID.String() + "@" + r.Author.String() }
+
 // Ref returns the name of m.
 func (m *Message) Ref() Ref { return Ref{m.From, m.ID} }
 

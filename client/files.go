@@ -41,18 +41,21 @@ type Media struct {
 
 // Attachment is a file of a message.
 type Attachment struct {
-	ID   string // the message's, a dot, and which of its files it is, from 1 on
+	ID   string // the message's ID (its Ref if IDReused), a dot, and which of its files it is, from 1 on
 	Name string // safe to be given to a file
 	Type string // media type, as its sender says
 	Size uint64 // bytes
 	Media
 
-	message ident.MessageID
+	message Ref
 	file    *bodyv1.Attachment
 }
 
-// Message returns the message that has the file.
-func (a Attachment) Message() ident.MessageID { return a.message }
+// Message returns the ID of the message that has the file.
+func (a Attachment) Message() ident.MessageID { return a.message.ID }
+
+// Ref returns the message that has the file.
+func (a Attachment) Ref() Ref { return a.message }
 
 // FileTransfer is how far a file has come on its way to the nodes or from them.
 type FileTransfer struct {
@@ -62,10 +65,14 @@ type FileTransfer struct {
 	Total    int64
 }
 
-func attachmentsOf(id ident.MessageID, files []*bodyv1.Attachment) (out []Attachment) {
+func attachmentsOf(m *Message, files []*bodyv1.Attachment) (out []Attachment) {
+	var id fmt.Stringer = m.ID
+	if m.IDReused {
+		id = m.Ref()
+	}
 	for i, f := range files {
 		out = append(out, Attachment{ID: fmt.Sprintf("%s.%d", id, i+1), Name: content.SafeName(f.GetName()),
-			Type: f.GetMediaType(), Size: f.GetSize(), message: id, file: f,
+			Type: f.GetMediaType(), Size: f.GetSize(), message: m.Ref(), file: f,
 			Media: Media{Width: int(f.GetWidth()), Height: int(f.GetHeight()),
 				Duration: time.Duration(f.GetDurationMs()) * time.Millisecond,
 				Preview:  f.GetPreview(), Waveform: f.GetWaveform()}})
@@ -131,14 +138,14 @@ func (c *Client) takeFiles(ctx context.Context, m *Outgoing) (taken []attachment
 // NotFound (no node has it any more), Corrupt (it is not what was sent), Limited (the disk is full),
 // Unavailable.
 func (c *Client) OpenAttachment(ctx context.Context, a Attachment) (io.ReadCloser, error) {
-	return c.files.Open(ctx, a.message, a.file)
+	return c.files.Open(ctx, a.message.ID, a.file)
 }
 
 // SaveAttachment writes a file into a directory under its name, and returns the path. The name appears once
 // the whole file is on disk; a file that has it already stays, and the new one gets a number. Errors: those
 // of OpenAttachment; NotFound and Denied also of the directory.
 func (c *Client) SaveAttachment(ctx context.Context, a Attachment, dir string) (path string, err error) {
-	return c.files.Save(ctx, a.message, a.file, dir)
+	return c.files.Save(ctx, a.message.ID, a.file, dir)
 }
 
 // FileTransfers returns the files that are on their way to the nodes or from them now.

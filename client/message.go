@@ -49,32 +49,35 @@ func ParseState(s string) (State, error) {
 
 // Message is one message of a conversation, of others or of our own.
 type Message struct {
-	Seq          int64 // local order of arrival: a cursor for Filter.After
-	ID           ident.MessageID
-	Conversation string // the peer's account ID (our own: note to self) or the group ID
-	From         ident.AccountID
-	FromName     string // what contacts or the sender's profile call them; may be empty
-	Mine         bool
-	Request      bool // the sender is not approved
-	Unverified   bool // of a group: the account's certificates were not compared with the member's key yet
-	Unsupported  bool // a newer version sent something that this one cannot show
-	Text         string
-	SentAt       time.Time // by the sender's clock
-	StoredAt     time.Time // of others: when the mailbox took it; zero if that is not known
-	ReceivedAt   time.Time // when this device fetched it
-	Edited       bool
-	Deleted      bool
-	ReplyTo      *ident.MessageID
-	Reactions    []Reaction
-	Attachments  []Attachment
-	Link         *Link     // what the sender saw behind a link in the text; nil: nothing
-	Played       bool      // a voice message of somebody else that a device of the account has played
-	State        State     // of our own messages; StateReceived otherwise
-	Cause        error     // StateFailed: why; StateQueued: what the last attempt met, if any
-	ExpiresAt    time.Time // when it disappears; zero: never, or not before it is stored or read
-	HandedOut    bool      // receive or listen --ack has printed it
-	Mentions     []ident.AccountID
-	MentionsMe   bool
+	Seq           int64 // local order of arrival: a cursor for Filter.After
+	ID            ident.MessageID
+	Conversation  string // the peer's account ID (our own: note to self) or the group ID
+	From          ident.AccountID
+	FromName      string // what contacts or the sender's profile call them; may be empty
+	Mine          bool
+	Request       bool // the sender is not approved
+	Unverified    bool // of a group: the account's certificates were not compared with the member's key yet
+	Unsupported   bool // a newer version sent something that this one cannot show
+	Text          string
+	SentAt        time.Time // by the sender's clock
+	StoredAt      time.Time // of others: when the mailbox took it; zero if that is not known
+	ReceivedAt    time.Time // when this device fetched it
+	Edited        bool
+	Deleted       bool
+	ReplyTo       *ident.MessageID
+	ReplyToAuthor *ident.AccountID // of the message that ReplyTo names; nil if this one was deleted
+	// A message of another author with the same ID came to this device first. Only Ref names this one.
+	IDReused    bool
+	Reactions   []Reaction
+	Attachments []Attachment
+	Link        *Link     // what the sender saw behind a link in the text; nil: nothing
+	Played      bool      // a voice message of somebody else that a device of the account has played
+	State       State     // of our own messages; StateReceived otherwise
+	Cause       error     // StateFailed: why; StateQueued: what the last attempt met, if any
+	ExpiresAt   time.Time // when it disappears; zero: never, or not before it is stored or read
+	HandedOut   bool      // receive or listen --ack has printed it
+	Mentions    []ident.AccountID
+	MentionsMe  bool
 	// not nil: nobody wrote it, it says what happened to the group; Text says it in words
 	Notice *Notice
 }
@@ -93,7 +96,8 @@ type Filter struct {
 	Limit        int              // 0: no limit
 	Newest       bool             // the Limit newest instead of the oldest; still returned oldest first
 	NotHandedOut bool             // only messages of others that were not handed out
-	ID           *ident.MessageID // only this one
+	ID           *ident.MessageID // only messages with this ID; each author can have one
+	From         *ident.AccountID // only messages of this author
 	IDPrefix     string           // only IDs that begin with these hex digits
 	Around       int64            // Seq of a message: it stands in the middle of the Limit that are returned
 }
@@ -107,7 +111,7 @@ func (c *Client) Messages(ctx context.Context, f Filter) (out []Message, err err
 		return nil, err
 	}
 	q := store.Query{Conversation: f.Conversation, After: f.After, Limit: f.Limit, Newest: f.Newest,
-		NotHandedOut: f.NotHandedOut, IDPrefix: f.IDPrefix}
+		NotHandedOut: f.NotHandedOut, IDPrefix: f.IDPrefix, Sender: f.From}
 	if !f.Since.IsZero() {
 		q.Since = unixms.Of(f.Since)
 	}
@@ -150,7 +154,8 @@ func (c *Client) LastSeq(ctx context.Context) (seq int64, err error) {
 }
 
 // MarkHandedOut records that messages were given to the user, for Filter.NotHandedOut. It is on disk when it
-// returns.
+// returns. If several unmarked messages have one ID, it marks the one that came first; MessageHandle.MarkHandedOut
+// names a message exactly.
 func (c *Client) MarkHandedOut(ctx context.Context, ids ...ident.MessageID) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -163,6 +168,17 @@ func (c *Client) MarkHandedOut(ctx context.Context, ids ...ident.MessageID) erro
 	})
 }
 
+// MarkHandedOut records that the message was given to the user, as Client.MarkHandedOut does.
+func (h MessageHandle) MarkHandedOut(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return h.c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+		tx.MarkHandedOutOf(h.ref.Author, h.ref.ID)
+		return nil
+	})
+}
+
 // message joins a row with what else is known of it.
 func (c *Client) message(tx *store.Tx, r store.Message) Message {
 	m := Message{Seq: r.Seq, ID: r.ID, Conversation: r.Conversation, From: r.Sender,
@@ -171,7 +187,7 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 		ReceivedAt: r.ReceivedAt.Time(), Edited: r.Edited,
 		Deleted: r.Deleted, ReplyTo: r.ReplyTo, State: State(r.State), Cause: causeOf(&r),
 		ExpiresAt: r.ExpiresAt.Time(),
-		HandedOut: r.HandedOut, MentionsMe: r.Mentioned}
+		HandedOut: r.HandedOut, MentionsMe: r.Mentioned, IDReused: tx.IDReused(&r)}
 	if !r.Mine {
 		m.StoredAt = r.StoredAt.Time()
 	}
@@ -185,7 +201,8 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 	if !ok {
 		return m
 	}
-	m.Attachments = attachmentsOf(r.ID, content.Attachments(body))
+	m.Attachments = attachmentsOf(&m, content.Attachments(body))
+	m.ReplyToAuthor = content.ReplyToAuthor(body)
 	m.Played = !r.Mine && slices.ContainsFunc(m.Attachments, func(a Attachment) bool { return len(a.Waveform) > 0 }) &&
 		tx.Played(r.ID, r.Sender)
 	switch k := body.GetKind().(type) {

@@ -92,7 +92,7 @@ func checkUnsent(op string, m *store.Message) error {
 // outgoingOf is what Send was given when it queued m, with the text as it was edited since.
 func outgoingOf(m *store.Message) (out Outgoing, err error) {
 	body, _ := content.DecodeBody(m.Body)
-	out = Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo}
+	out = Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo, ReplyToAuthor: content.ReplyToAuthor(body)}
 	text := body.GetText()
 	if text != nil {
 		out.Expire = (*Timer)(conv.TimerOfBody(body.GetExpire()))

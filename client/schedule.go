@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -157,7 +158,7 @@ func (c *Client) findFiles(tx *store.Tx, s *Scheduled) {
 	m, ok := tx.MessageOf(c.core.Me, s.note)
 	if body, readable := content.DecodeBody(m.Body); ok && readable {
 		s.out.files = content.Attachments(body)
-		s.Files = attachmentsOf(s.note, s.out.files)
+		s.Files = attachmentsOf(&Message{ID: s.note, From: c.core.Me}, s.out.files)
 	}
 	s.lost = len(s.Files) == 0
 }
@@ -170,7 +171,8 @@ func (s *Scheduled) encode() ([]byte, error) {
 		text.LinkPreview = (&Link{URL: l.URL, Title: l.Title, About: l.About}).body()
 	}
 	if s.out.ReplyTo != nil {
-		text.Quote = &bodyv1.Quote{MessageId: s.out.ReplyTo[:], Author: make([]byte, len(ident.AccountID{}))}
+		author := cmp.Or(s.out.ReplyToAuthor, &ident.AccountID{})
+		text.Quote = &bodyv1.Quote{MessageId: s.out.ReplyTo[:], Author: author[:]}
 	}
 	body := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}}
 	if s.out.Expire != nil {

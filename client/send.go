@@ -31,6 +31,9 @@ type Outgoing struct {
 	ReplyTo *ident.MessageID // the message this one answers
 	Expire  *Timer           // nil: the conversation's timer
 
+	// who wrote the message that ReplyTo names; nil: whoever used its ID first in the conversation
+	ReplyToAuthor *ident.AccountID
+
 	// whom the text names, at most MaxMentions: they notice it even if the conversation is muted
 	Mentions []ident.AccountID
 
@@ -137,7 +140,7 @@ func (c *Client) queue(tx *store.Tx, a *core.Batch, to ident.Peer, m Outgoing) (
 	if id, ok := to.(ident.GroupID); ok {
 		s, err := c.groups.Queue(tx, a, id, conv.Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo,
 			Expire: (*conv.Timer)(m.Expire), Mentions: m.Mentions, Files: m.files,
-			Link: m.Link.body()})
+			Link: m.Link.body(), ReplyToAuthor: m.ReplyToAuthor})
 		return Sent(s), err
 	}
 	peer, ms := ident.AccountID(to.Key()), tx.After(to.String(), unixms.Of(a.Now))
@@ -211,7 +214,7 @@ func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte
 	text := &bodyv1.Text{Text: m.Text, Mentions: content.MentionBytes(m.Mentions), Attachments: m.files,
 		LinkPreview: m.Link.body()}
 	if m.ReplyTo != nil {
-		q, err := c.quote(tx, p.Account, *m.ReplyTo)
+		q, err := conv.Quote(tx, p.Account, *m.ReplyTo, m.ReplyToAuthor)
 		if err != nil {
 			return nil, err
 		}
@@ -225,15 +228,6 @@ func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte
 		return nil, fault.Wrap(fault.Internal, "encode message", err)
 	}
 	return out, nil
-}
-
-func (c *Client) quote(tx *store.Tx, peer ident.AccountID, id ident.MessageID) (*bodyv1.Quote, error) {
-	for _, author := range []ident.AccountID{peer, c.core.Me} {
-		if m, ok := tx.MessageOf(author, id); ok && m.Conversation == peer.String() {
-			return &bodyv1.Quote{MessageId: id[:], Author: author[:], Excerpt: content.Excerpt(m.Text)}, nil
-		}
-	}
-	return nil, fault.New(fault.NotFound, "reply to "+id.Short(), "no such message in the conversation")
 }
 
 // Receipt returns how far a message of ours has come.

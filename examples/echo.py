@@ -26,6 +26,7 @@ def call(method, **params):
 while True:
     for event in call("events.read", consumer="echo.py", wait="1m")["events"]:
         if event["kind"] == "message" and "state" not in event and not event["request"]:
-            answer = hashlib.sha256(("echo.py " + event["id"]).encode()).hexdigest()[:32]
-            call("send", to=event["conversation"], text=event["text"], reply=event["id"], id=answer)
+            ref = event["id"] + "@" + event["from"]  # two authors can use the same ID
+            answer = hashlib.sha256(("echo.py " + ref).encode()).hexdigest()[:32]
+            call("send", to=event["conversation"], text=event["text"], reply=ref, id=answer)
         call("events.ack", consumer="echo.py", seq=event["seq"])

@@ -3,6 +3,7 @@ package bot
 import (
 	"context"
 	"crypto/sha256"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -54,8 +55,9 @@ func (l onClient) Ack(ctx context.Context, seq int64) error {
 func (l onClient) Answer(ctx context.Context, to Item[client.Message], text string) error {
 	peer, err := client.ParsePeer(to.Conversation)
 	if err == nil {
-		m := to.Message.ID
-		_, err = l.c.Send(ctx, peer, client.Outgoing{ID: AnswerID(l.name, m), Text: text, ReplyTo: &m})
+		m := to.Message.Ref()
+		_, err = l.c.Send(ctx, peer, client.Outgoing{ID: AnswerIDFor(l.name, m), Text: text, ReplyTo: &m.ID,
+			ReplyToAuthor: &m.Author})
 	}
 	return err
 }
@@ -64,8 +66,16 @@ func (l onClient) SetAside(ctx context.Context, seq int64, cause error) error {
 	return l.c.Consumer(l.name).SetAside(ctx, seq, cause.Error())
 }
 
-// AnswerID is the ID of the answer that the bot called name gives to a message: the same each time, so that
+// AnswerIDFor is the ID of the answer that the bot called name gives to a message: the same each time, so that
 // it is sent once.
+func AnswerIDFor(name string, m client.Ref) ident.MessageID {
+	sum := sha256.Sum256(slices.Concat([]byte("starling/v2/answer\x00"), m.Author[:], m.ID[:], []byte(name)))
+	return ident.MessageID(sum[:16])
+}
+
+// AnswerID derives the ID of an answer from a message's ID alone.
+//
+// Deprecated: Use [AnswerIDFor]. Two authors can use the same ID, and then only one of them gets an answer.
 func AnswerID(name string, m ident.MessageID) (id ident.MessageID) {
 	sum := sha256.Sum256(append(append([]byte("starling/v1/answer\x00"), m[:]...), name...))
 	copy(id[:], sum[:])

@@ -72,8 +72,8 @@ func (a *app) openFile(ctx context.Context, c *client.Client, f client.Attachmen
 
 // markPlayed tells the other devices of the account that a voice message was heard.
 func (a *app) markPlayed(ctx context.Context, c *client.Client, f client.Attachment) error {
-	id := f.Message()
-	found, err := c.Messages(ctx, client.Filter{ID: &id})
+	ref := f.Ref()
+	found, err := c.Messages(ctx, client.Filter{ID: &ref.ID, From: &ref.Author})
 	if err != nil || len(found) == 0 || found[0].Mine || found[0].Played || len(f.Waveform) == 0 {
 		return err
 	}

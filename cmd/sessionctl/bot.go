@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -160,11 +159,11 @@ func (l remoteLog) SetAside(ctx context.Context, seq int64, cause error) error {
 func (l remoteLog) Answer(ctx context.Context, to bot.Item[json.RawMessage], text string) error {
 	var m sessionapi.Received
 	err := json.Unmarshal(to.Message, &m)
-	id, parseErr := ident.ParseMessageID(m.ID)
+	ref, parseErr := m.Ref()
 	if err = errors.Join(err, parseErr); err != nil {
 		return err
 	}
-	_, err = l.call(ctx, "send", map[string]any{"to": to.Conversation, "text": text, "reply": m.ID,
-		"id": bot.AnswerID(l.name, id).String()})
+	_, err = l.call(ctx, "send", map[string]any{"to": to.Conversation, "text": text, "reply": ref.String(),
+		"id": bot.AnswerIDFor(l.name, ref).String()})
 	return err
 }

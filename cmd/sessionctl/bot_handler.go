@@ -101,7 +101,7 @@ func (a *app) post(to string, key []byte) bot.Handler[json.RawMessage] {
 		if err := json.Unmarshal(message, &m); err != nil {
 			return "", err
 		}
-		id, at := m.ID, fmt.Sprint(time.Now().Unix())
+		id, at := m.ID+"@"+m.From, fmt.Sprint(time.Now().Unix())
 		if m.Kind != "message" { // what happens to one has its ID too
 			id = fmt.Sprint("event-", m.Seq)
 		}

@@ -48,7 +48,7 @@ func (a *app) chatInLines(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		}
 	}()
 	err = a.follow(ctx, c, events, client.Filter{After: after}, func(m client.Message) error {
-		if _, typed := typist.sent.Load(m.ID); typed { // how it went is said below it
+		if _, typed := typist.sent.Load(m.ID); typed && m.Mine { // how it went is said below it
 			return nil
 		}
 		return a.printMessage(m)

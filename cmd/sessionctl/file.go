@@ -172,7 +172,7 @@ func (a *app) ownFile(ctx context.Context, name string) (c *client.Client, m cli
 	}
 	if _, files, err := a.filesNamed(ctx, name); err == nil {
 		for _, m := range found {
-			if m.ID == files[0].Message() {
+			if m.Ref() == files[0].Ref() {
 				return c, m, files[0], nil
 			}
 		}

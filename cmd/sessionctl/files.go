@@ -133,8 +133,14 @@ func (a *app) readMedia(file *client.File, f sendFlags) error {
 	return nil
 }
 
-// hasFiles reports whether a message has any.
+// ownMessage selects the account's own message with an ID.
+func ownMessage(c *client.Client, id ident.MessageID) client.Filter {
+	me := c.Account().ID
+	return client.Filter{ID: &id, From: &me}
+}
+
+// hasFiles reports whether an own message has any.
 func (a *app) hasFiles(ctx context.Context, c *client.Client, id ident.MessageID) bool {
-	m, err := c.Messages(context.WithoutCancel(ctx), client.Filter{ID: &id})
+	m, err := c.Messages(context.WithoutCancel(ctx), ownMessage(c, id))
 	return err == nil && len(m) == 1 && len(m[0].Attachments) > 0
 }

@@ -28,7 +28,14 @@ func (a *app) onMessage(use, short, example string,
 			if err != nil {
 				return err
 			}
-			m, err := a.find(c).Message(cmd.Context(), args[0])
+			find := a.find(c).Message
+			switch cmd.Name() {
+			case "edit", "cancel":
+				find = a.find(c).OwnMessage
+			case "delete":
+				find = a.find(c).MessageToDelete
+			}
+			m, err := find(cmd.Context(), args[0])
 			waits := err == nil && m.Mine && m.State == client.StateQueued
 			if !waits {
 				a.Start(cmd.Context(), c)
@@ -38,7 +45,7 @@ func (a *app) onMessage(use, short, example string,
 				if err != nil {
 					return err
 				}
-				if m, err = a.find(c).Message(cmd.Context(), args[0]); err != nil {
+				if m, err = find(cmd.Context(), args[0]); err != nil {
 					return err
 				}
 			}
@@ -111,7 +118,7 @@ func (a *app) resendCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			m, err := a.find(c).Message(cmd.Context(), args[0])
+			m, err := a.find(c).OwnMessage(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}

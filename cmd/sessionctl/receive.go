@@ -127,7 +127,7 @@ func (a *app) handOut(ctx context.Context, c *client.Client, after int64, most i
 // markPrinted marks a message as handed out, after it is printed: a crash in between prints it twice rather
 // than never. It is marked even if ctx ended meanwhile: Ctrl-C is how listening ends, and no crash.
 func markPrinted(ctx context.Context, c *client.Client, m client.Message) error {
-	return c.MarkHandedOut(context.WithoutCancel(ctx), m.ID)
+	return c.Message(m.Ref()).MarkHandedOut(context.WithoutCancel(ctx))
 }
 
 func (a *app) printMessage(m client.Message) error {

@@ -99,7 +99,7 @@ func (a *app) search(ctx context.Context, q client.Search, in, from string) erro
 	for _, m := range found {
 		err := a.Answer("message", sessionapi.MessageOf(m), func(w io.Writer, st render.Style) {
 			view.WriteMessage(w, st, m, a.placeOf(m), time.Now())
-			fmt.Fprintln(w, "  "+st.Dim("· "+a.Self()+" log --around "+m.ID.Short()))
+			fmt.Fprintln(w, "  "+st.Dim("· "+a.Self()+" log --around "+sessionapi.ShortRef(m)))
 		})
 		if err != nil {
 			return err

@@ -92,7 +92,7 @@ is interrupted goes on with "resend", and nothing that is written meanwhile wait
 	c.Flags().BoolVar(&f.voice, "voice", false, "the file is a voice message: Ogg with Opus")
 	c.Flags().BoolVar(&f.record, "record", false, "record a voice message: see \"settings set recorder\"")
 	c.Flags().StringVar(&f.at, "at", "", "let it leave at `TIME`: 18:30, 2d, or 2026-12-24 18:30")
-	c.Flags().StringVar(&f.reply, "reply", "", "`MESSAGE` that this answers: an ID, last, or last:PEER")
+	c.Flags().StringVar(&f.reply, "reply", "", "`MESSAGE` that this answers: ID, ID@AUTHOR, last, or last:PEER")
 	return c
 }
 
@@ -183,11 +183,11 @@ func (a *app) send(cmd *cobra.Command, peers []string, text string, f sendFlags)
 	}
 	ctx := cmd.Context()
 	if f.reply != "" {
-		m, err := a.find(c).Message(ctx, f.reply)
+		m, err := a.find(c).MessageIn(ctx, f.reply, peers)
 		if err != nil {
 			return err
 		}
-		out.ReplyTo = &m.ID
+		out.ReplyTo, out.ReplyToAuthor = &m.ID, &m.From
 		if len(peers) == 0 { // to where it was written
 			peers = []string{m.Conversation}
 		}
@@ -277,7 +277,7 @@ func (a *app) deliver(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			return a.Unreachable("send", err)
 		}
 		if len(out.Files) > 0 {
-			m, err := c.Messages(ctx, client.Filter{ID: &s.ID})
+			m, err := c.Messages(ctx, ownMessage(c, s.ID))
 			if err != nil || len(m) == 0 {
 				return cli.Fail("send", err)
 			}

@@ -88,7 +88,7 @@ func (a *app) waitMessage(cmd *cobra.Command, ref, word string) error {
 	}
 	ctx, cancel := a.Deadline(cmd.Context(), session.DefaultTimeout)
 	defer cancel()
-	m, err := a.find(c).Message(ctx, ref)
+	m, err := a.find(c).OwnMessage(ctx, ref)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Logged is what every event of the log has in front of its own fields.
@@ -159,10 +160,21 @@ type Received struct {
 	Kind         string  `json:"kind"`
 	Seq          int64   `json:"seq"`
 	ID           string  `json:"id"`
+	From         string  `json:"from"`
 	Conversation string  `json:"conversation"`
 	To           string  `json:"to"`    // of how far a message came: its conversation
 	State        *string `json:"state"` // of our own messages
 	Request      bool    `json:"request"`
 	Deleted      bool    `json:"deleted"`
 	Notice       *Notice `json:"notice"`
+}
+
+// Ref returns the message of an event of kind message. Errors: Invalid (the event has none).
+func (r Received) Ref() (client.Ref, error) {
+	id, err := ident.ParseMessageID(r.ID)
+	if err != nil {
+		return client.Ref{}, err
+	}
+	author, err := ident.ParseAccountID(r.From)
+	return client.Ref{Author: author, ID: id}, err
 }

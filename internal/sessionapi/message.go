@@ -20,6 +20,7 @@ type Message struct {
 	Edited       bool         `json:"edited"`
 	Deleted      bool         `json:"deleted"`
 	ReplyTo      *string      `json:"reply_to"`
+	ReplyToFrom  string       `json:"reply_to_from,omitempty"` // the author of that message
 	Reactions    []Reaction   `json:"reactions"`
 	Attachments  []Attachment `json:"attachments"`
 	Link         *Link        `json:"link,omitempty"`   // what its sender saw behind a link in the text
@@ -88,10 +89,18 @@ type Reaction struct {
 	From  string `json:"from"`
 }
 
+// ShortRef is what people type for a message: the start of its ID, and of its author's if the ID is reused.
+func ShortRef(m client.Message) string {
+	if m.IDReused {
+		return m.ID.Short() + "@" + m.From.Short()
+	}
+	return m.ID.Short()
+}
+
 // MessageOf is the document of a message.
 func MessageOf(m client.Message) Message {
 	d := Message{
-		ID: m.ID.String(), Short: m.ID.Short(), Conversation: m.Conversation,
+		ID: m.ID.String(), Short: ShortRef(m), Conversation: m.Conversation,
 		From: m.From.String(), FromName: m.FromName, Request: m.Request, Unverified: m.Unverified,
 		Played: m.Played, Text: m.Text, SentAt: Millis(m.SentAt), ReceivedAt: Millis(m.ReceivedAt), Edited: m.Edited,
 		Deleted:   m.Deleted,
@@ -104,6 +113,9 @@ func MessageOf(m client.Message) Message {
 	if m.ReplyTo != nil {
 		id := m.ReplyTo.String()
 		d.ReplyTo = &id
+		if m.ReplyToAuthor != nil {
+			d.ReplyToFrom = m.ReplyToAuthor.String()
+		}
 	}
 	if m.Mine {
 		s := m.State.String()

@@ -92,7 +92,7 @@ func (c *Groups) Queue(tx *store.Tx, a *core.Batch, id ident.GroupID,
 	text := &bodyv1.Text{Text: m.Text, Mentions: content.MentionBytes(m.Mentions), Attachments: m.Files,
 		LinkPreview: m.Link}
 	if m.ReplyTo != nil {
-		if text.Quote, err = c.groupQuote(tx, id, *m.ReplyTo); err != nil {
+		if text.Quote, err = conv.Quote(tx, id, *m.ReplyTo, m.ReplyToAuthor); err != nil {
 			return sent, err
 		}
 	}
@@ -122,19 +122,6 @@ func (c *Groups) Queue(tx *store.Tx, a *core.Batch, id ident.GroupID,
 	c.turns.hurry(id) // an answer may come
 	c.rows.Queued(a, &row)
 	return conv.Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: a.Now}, tx.Err()
-}
-
-// groupQuote quotes a message of anybody in the group.
-func (c *Groups) groupQuote(tx *store.Tx, id ident.GroupID, of ident.MessageID) (*bodyv1.Quote, error) {
-	rows, err := tx.Messages(store.Query{Conversation: id.String(), IDPrefix: of.String(), Limit: 1})
-	if err != nil {
-		return nil, err
-	}
-	if len(rows) == 0 || rows[0].Notice {
-		return nil, fault.New(fault.NotFound, "reply to "+of.Short(), "no such message in the conversation")
-	}
-	return &bodyv1.Quote{MessageId: of[:], Author: rows[0].Sender[:],
-		Excerpt: content.Excerpt(rows[0].Text)}, nil
 }
 
 // queueGroupLeg adds a leg to a group, sealed at once if there are keys: then the message leaves with the one

@@ -1,6 +1,8 @@
 package content
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/internal/account"
@@ -24,6 +26,17 @@ func ReplyTo(body *bodyv1.Body) *ident.MessageID {
 		return &id
 	}
 	return nil
+}
+
+// ReplyToAuthor returns the author of the message that a text, or the text of an edit, answers; nil if the body
+// names none.
+func ReplyToAuthor(body *bodyv1.Body) *ident.AccountID {
+	author := cmp.Or(body.GetText(), body.GetEdit().GetText()).GetQuote().GetAuthor()
+	if len(author) != len(ident.AccountID{}) || ident.AccountID(author) == (ident.AccountID{}) {
+		return nil
+	}
+	id := ident.AccountID(author)
+	return &id
 }
 
 // DecodeBody reads a body and checks every length that later code relies on.

@@ -122,13 +122,14 @@ func (c *Rows) ConversationChanged(a *core.Batch, conversation string) {
 
 // Outgoing is a text to send.
 type Outgoing struct {
-	ID       ident.MessageID
-	Text     string
-	ReplyTo  *ident.MessageID
-	Expire   *Timer // nil: the conversation's timer
-	Mentions []ident.AccountID
-	Files    []*bodyv1.Attachment // the message leaves once the nodes have them
-	Link     *bodyv1.LinkPreview
+	ID            ident.MessageID
+	Text          string
+	ReplyTo       *ident.MessageID
+	ReplyToAuthor *ident.AccountID
+	Expire        *Timer // nil: the conversation's timer
+	Mentions      []ident.AccountID
+	Files         []*bodyv1.Attachment // the message leaves once the nodes have them
+	Link          *bodyv1.LinkPreview
 }
 
 // Sent is a text that was queued: durable, not yet on its way.

@@ -190,6 +190,7 @@ type Query struct {
 	Newest       bool // the newest Limit instead of the oldest
 	NotHandedOut bool // of others, not handed out
 	IDPrefix     string
+	Sender       *ident.AccountID
 	UpTo, Beyond int64 // seq of a message: what stands up to it, or behind it, in the order of the result
 }
 
@@ -216,6 +217,9 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	}
 	if q.NotHandedOut {
 		add("mine = 0 AND handed_out = 0")
+	}
+	if q.Sender != nil {
+		add("sender = ?", q.Sender[:])
 	}
 	if q.IDPrefix != "" {
 		lo, hi, err := prefixRange(q.IDPrefix)
@@ -283,11 +287,6 @@ func prefixRange(p string) (lo, hi []byte, err error) {
 	}
 	h, _ := ident.ParseMessageID(p + strings.Repeat("f", 32-len(p)))
 	return l[:], h[:], nil
-}
-
-// MarkHandedOut marks messages of others as given to the user.
-func (tx *Tx) MarkHandedOut(id ident.MessageID) {
-	tx.Exec("UPDATE messages SET handed_out = 1 WHERE id = ? AND mine = 0", id[:])
 }
 
 // SetRequests says whether what an account wrote to this one is a request: it is approved, or not any more.

@@ -170,7 +170,7 @@ func (m *Model) send() tea.Cmd {
 	}
 	out := client.Outgoing{Text: text}
 	if w.answers != nil {
-		out.ReplyTo = &w.answers.ID
+		out.ReplyTo, out.ReplyToAuthor = &w.answers.ID, &w.answers.From
 	}
 	w.drop()
 	w.Reset()

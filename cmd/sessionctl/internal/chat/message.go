@@ -27,9 +27,9 @@ type painter struct {
 	now    time.Time
 	me     ident.AccountID
 	width  int
-	quoted map[ident.MessageID]client.Message // what others answer and is not in the window
-	chosen int64                              // seq of the message that keys act on
-	fresh  int64                              // seq of the first that is new
+	quoted map[client.Ref]client.Message // what others answer and is not in the window
+	chosen int64                         // seq of the message that keys act on
+	fresh  int64                         // seq of the first that is new
 
 	picture func(client.Attachment) tea.Image // its preview and how large it is; the zero Image: none
 }
@@ -54,7 +54,7 @@ func (p *painter) message(before, m *client.Message) (lines []string, pictures [
 		lines = append(lines, p.heading(m, marks))
 	}
 	if m.ReplyTo != nil {
-		lines = append(lines, p.remark("↳", p.quote(*m.ReplyTo), paintDim)[0])
+		lines = append(lines, p.remark("↳", p.quote(answered(*m)), paintDim)[0])
 	}
 	body := p.text(m.Text, p.width-gutter)
 	switch {
@@ -168,8 +168,8 @@ func (p *painter) remark(sign, text, paint string) (lines []string) {
 }
 
 // quote is the beginning of the message that another one answers.
-func (p *painter) quote(id ident.MessageID) string {
-	m, ok := p.quoted[id]
+func (p *painter) quote(ref client.Ref) string {
+	m, ok := p.quoted[ref]
 	switch {
 	case !ok:
 		return "a message that is not here"

@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"cmp"
 	"slices"
 
 	tea "charm.land/bubbletea/v2"
@@ -20,7 +21,7 @@ const (
 type thread struct {
 	id       string // of the conversation; "": none is open
 	messages []client.Message
-	quoted   map[ident.MessageID]client.Message
+	quoted   map[client.Ref]client.Message
 	older    bool // there is more above the window
 	newer    bool // and below it
 
@@ -42,7 +43,7 @@ type windowMsg struct {
 	id       string
 	around   int64
 	messages []client.Message
-	quoted   map[ident.MessageID]client.Message
+	quoted   map[client.Ref]client.Message
 	err      error
 }
 
@@ -60,20 +61,20 @@ func (t *thread) load(acct Account, around int64) tea.Cmd {
 		f := client.Filter{Conversation: id, Limit: window, Newest: around == 0, Around: around}
 		found, err := acct.Messages(f)
 		out := windowMsg{id: id, around: around, messages: found, err: err,
-			quoted: map[ident.MessageID]client.Message{}}
+			quoted: map[client.Ref]client.Message{}}
 		for _, m := range found {
-			out.quoted[m.ID] = m
+			out.quoted[m.Ref()] = m
 		}
 		for _, m := range found {
 			if m.ReplyTo == nil || m.Deleted {
 				continue
 			}
-			if _, here := out.quoted[*m.ReplyTo]; here {
+			if _, here := out.quoted[answered(m)]; here {
 				continue
 			}
-			one, err := acct.Messages(client.Filter{Conversation: id, ID: m.ReplyTo, Limit: 1})
+			one, err := acct.Messages(client.Filter{Conversation: id, ID: m.ReplyTo, From: m.ReplyToAuthor, Limit: 1})
 			if err == nil && len(one) == 1 {
-				out.quoted[*m.ReplyTo] = one[0]
+				out.quoted[answered(m)] = one[0]
 			}
 		}
 		return out
@@ -257,4 +258,9 @@ func (t *thread) ownLast() (client.Message, bool) {
 		}
 	}
 	return client.Message{}, false
+}
+
+// answered returns the message that the reply m answers. The author is zero if m does not name one.
+func answered(m client.Message) client.Ref {
+	return client.Ref{Author: *cmp.Or(m.ReplyToAuthor, &ident.AccountID{}), ID: *m.ReplyTo}
 }

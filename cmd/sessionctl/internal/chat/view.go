@@ -222,7 +222,7 @@ func (m *Model) aboutWriting() (lines []string) {
 	case w.edits != nil:
 		say("✓ editing; esc leaves it as it was")
 	case w.answers != nil:
-		say("↳ " + m.painter().quote(w.answers.ID))
+		say("↳ " + m.painter().quote(w.answers.Ref()))
 	}
 	if len(w.files) > 0 {
 		names := make([]string, len(w.files))

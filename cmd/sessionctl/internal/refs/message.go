@@ -1,7 +1,9 @@
 package refs
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
@@ -11,35 +13,103 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Message reads a reference to a message: last, last:PEER, a full ID, or its first 7 or more digits.
+// Message reads a reference to a message: last, last:PEER, or an ID or its first 7 or more digits, optionally
+// followed by @AUTHOR. Authors choose their IDs, so several can use the same one. Without an author it then
+// means the message that came first.
 func (f Finder) Message(ctx context.Context, ref string) (client.Message, error) {
-	ref = strings.TrimPrefix(ref, "#")
-	if ref == "last" || strings.HasPrefix(ref, "last:") {
-		return f.lastMessage(ctx, ref)
-	}
-	typed := ref
-	ref = ident.PastedID(ref)
-	if id, err := ident.ParseMessageID(ref); err == nil {
-		ref = id.String()
-	}
-	if len(ref) < 7 || strings.Trim(ref, "0123456789abcdef") != "" {
-		return client.Message{}, cli.Usage("message %s: want last, last:PEER, or at least 7 digits of an ID",
-			render.Printable(typed))
-	}
-	found, err := f.Client.Messages(ctx, client.Filter{Limit: 8, IDPrefix: ref})
-	switch {
-	case err != nil:
+	return f.message(ctx, ref, nil)
+}
+
+// OwnMessage is Message that prefers the account's own messages.
+func (f Finder) OwnMessage(ctx context.Context, ref string) (client.Message, error) {
+	return f.message(ctx, ref, func(m client.Message) bool { return m.Mine })
+}
+
+// MessageIn is Message that prefers the conversations with the named peers.
+func (f Finder) MessageIn(ctx context.Context, ref string, peers []string) (client.Message, error) {
+	return f.message(ctx, ref, func(m client.Message) bool {
+		return slices.ContainsFunc(peers, func(name string) bool {
+			id, err := f.Peer(ctx, name)
+			return err == nil && id.String() == m.Conversation
+		})
+	})
+}
+
+// MessageToDelete is Message that wants the author of somebody else's message if its ID is shared. Otherwise
+// a moderator who deletes a spammer's copy by its ID would delete the original.
+func (f Finder) MessageToDelete(ctx context.Context, ref string) (client.Message, error) {
+	found, err := f.messages(ctx, ref)
+	if err != nil {
 		return client.Message{}, err
-	case len(found) == 0:
-		return client.Message{}, f.noMessage(ref)
-	case len(found) > 1:
-		e := cli.Usage("message %s: more than one begins like this", ref)
-		for _, m := range found {
-			e.List = append(e.List, m.ID.String())
-		}
-		return client.Message{}, e
+	}
+	if len(found) > 1 && !found[0].Mine {
+		return client.Message{}, ambiguous(ref, found)
+	}
+	return f.OwnMessage(ctx, ref)
+}
+
+func (f Finder) message(ctx context.Context, ref string, prefer func(client.Message) bool) (client.Message, error) {
+	found, err := f.messages(ctx, ref)
+	if err != nil {
+		return client.Message{}, err
+	}
+	if len(found) > 1 && prefer != nil && slices.ContainsFunc(found, prefer) {
+		found = slices.DeleteFunc(found, func(m client.Message) bool { return !prefer(m) })
+	}
+	if slices.ContainsFunc(found, func(m client.Message) bool { return m.ID != found[0].ID }) {
+		return client.Message{}, ambiguous(ref, found)
 	}
 	return found[0], nil
+}
+
+// messages returns all messages that ref can mean, at least one, in the order in which they came.
+func (f Finder) messages(ctx context.Context, typed string) ([]client.Message, error) {
+	typed = strings.TrimPrefix(typed, "#")
+	if typed == "last" || strings.HasPrefix(typed, "last:") {
+		m, err := f.lastMessage(ctx, typed)
+		return []client.Message{m}, err
+	}
+	prefix, author, hasAuthor := strings.Cut(typed, "@")
+	prefix = ident.PastedID(prefix)
+	if id, err := ident.ParseMessageID(prefix); err == nil {
+		prefix = id.String()
+	}
+	if len(prefix) < 7 || !isHex(prefix) || hasAuthor && author == "" {
+		return nil, cli.Usage("message %s: want last, last:PEER, or at least 7 digits of an ID",
+			render.Printable(typed))
+	}
+	digits := ident.PastedID(author) // of the author's account ID
+	if hasAuthor && (len(digits) < 7 || !isHex(digits)) {
+		id, err := f.AnyAccount(ctx, author)
+		if err != nil {
+			return nil, err
+		}
+		digits = id.String()
+	}
+	found, err := f.Client.Messages(ctx, client.Filter{IDPrefix: prefix})
+	if err != nil {
+		return nil, err
+	}
+	found = slices.DeleteFunc(found, func(m client.Message) bool { return !strings.HasPrefix(m.From.String(), digits) })
+	slices.SortFunc(found, func(a, b client.Message) int { return cmp.Compare(a.Seq, b.Seq) })
+	switch {
+	case len(found) == 0:
+		return nil, f.noMessage(prefix + typed[strings.Index(typed+"@", "@"):])
+	case hasAuthor && slices.ContainsFunc(found, func(m client.Message) bool { return m.From != found[0].From }):
+		return nil, ambiguous(typed, found)
+	}
+	return found, nil
+}
+
+func isHex(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
+
+// ambiguous is the error of a reference that fits several messages. It lists exact references to the first few.
+func ambiguous(ref string, found []client.Message) error {
+	e := cli.Usage("message %s: more than one begins like this", render.Printable(ref))
+	for _, m := range found[:min(len(found), 8)] {
+		e.List = append(e.List, m.Ref().String())
+	}
+	return e
 }
 
 // lastMessage is the newest message that somebody wrote: what happened to a group is none.

@@ -10,10 +10,13 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // shortFileID is what a file is called on the command line.
-func shortFileID(m client.Message, i int) string { return fmt.Sprintf("%s.%d", m.ID.Short(), i+1) }
+func shortFileID(m client.Message, i int) string {
+	return fmt.Sprintf("%s.%d", sessionapi.ShortRef(m), i+1)
+}
 
 // WriteAttachments prints the link and the files of a message, each in a line below it that no text can have.
 // draw draws a preview below it; nil: none is drawn.

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // WriteChange prints in a line of the program's own what was done to a message that was shown before; called
@@ -19,7 +20,7 @@ import (
 func WriteChange(w io.Writer, st render.Style, e client.Event, where Place,
 	called func(ident.AccountID) string, now time.Time) {
 	m := e.Message
-	id := " #" + m.ID.Short()
+	id := " #" + sessionapi.ShortRef(*m)
 	line, edit := "", e.Text == client.UpdateEdit
 	switch e.Text {
 	case client.UpdateEdit:

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // ticks show how far a message of ours has come.
@@ -87,7 +88,7 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 	if m.Mine {
 		line += " " + st.Green(ticks[m.State]) + " " + st.Dim(m.State.String())
 	}
-	fmt.Fprintln(w, line+" "+st.Dim("#"+m.ID.Short()))
+	fmt.Fprintln(w, line+" "+st.Dim("#"+sessionapi.ShortRef(m)))
 }
 
 // written is what a person wrote, so that no line of it can pass for a line of the program's; before is how

@@ -1,0 +1,28 @@
+package conv
+
+import (
+	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// Quote returns the quote of a message in a conversation. Without an author it takes the first message that
+// came with this ID. Errors: NotFound.
+func Quote(tx *store.Tx, in ident.Peer, id ident.MessageID, author *ident.AccountID) (*bodyv1.Quote, error) {
+	rows, err := tx.Messages(store.Query{IDPrefix: id.String(), Sender: author})
+	if err != nil {
+		return nil, err
+	}
+	var first *store.Message
+	for i, m := range rows {
+		if m.Conversation == in.String() && !m.Notice && (first == nil || m.Seq < first.Seq) {
+			first = &rows[i]
+		}
+	}
+	if first == nil {
+		return nil, fault.New(fault.NotFound, "reply to "+id.Short(), "no such message in the conversation")
+	}
+	return &bodyv1.Quote{MessageId: id[:], Author: first.Sender[:], Excerpt: content.Excerpt(first.Text)}, nil
+}
