@@ -77,7 +77,8 @@ func (a *app) dev(cmd *cobra.Command, o devOptions) (err error) {
 	start, cancel := context.WithTimeout(cmd.Context(), devStart)
 	defer cancel()
 	cluster, err := node.StartEmbedded(start, node.EmbeddedConfig{
-		Nodes: o.nodes, Swarms: o.swarms, Dir: o.dataDir, Latency: o.latency, Loss: loss, Logger: log,
+		StampDifficulty: node.Defaults().Limits.StampDifficulty,
+		Nodes:           o.nodes, Swarms: o.swarms, Dir: o.dataDir, Latency: o.latency, Loss: loss, Logger: log,
 		OnHung: a.exitHung(cmd.ErrOrStderr()),
 	})
 	if err != nil {

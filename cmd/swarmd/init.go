@@ -26,7 +26,7 @@ const (
 )
 
 func (a *app) initCommand() *cobra.Command {
-	var plan node.Plan
+	plan := node.Plan{Limits: node.Defaults().Limits}
 	var shape, owner, clientFile string
 	cmd := &cobra.Command{
 		Use:   "init --cluster NAME --nodes N --out DIR",

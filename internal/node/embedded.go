@@ -27,6 +27,8 @@ const embeddedWAL = 4 << 20
 
 // EmbeddedConfig describes a whole cluster in one process: on loopback, with ports picked free, or on Hosts.
 type EmbeddedConfig struct {
+	StampDifficulty int // as in Limits; 0 turns stamps off
+
 	Name        string // cluster name; "" is "dev"
 	Nodes       int    // 0 is 5; at least 3
 	Swarms      int    // 0 is the cluster's own choice, max(3, nodes)
@@ -112,7 +114,7 @@ func StartEmbedded(ctx context.Context, cfg EmbeddedConfig) (_ *Embedded, err er
 	plan := Plan{
 		Name: cfg.Name, Nodes: cfg.Nodes, Out: e.dir, Shape: Procs, BasePort: clientPort,
 		Swarms: cfg.Swarms, Replication: cfg.Replication, WALSegment: embeddedWAL,
-		Limits: Limits{MailboxQuota: int(cfg.QuotaBytes)},
+		Limits: Limits{MailboxQuota: int(cfg.QuotaBytes), StampDifficulty: cfg.StampDifficulty},
 	}
 	for _, h := range cfg.Hosts {
 		plan.addrs = append(plan.addrs, h.IP())
