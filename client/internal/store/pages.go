@@ -58,8 +58,19 @@ func (p pages) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File, v
 type pageFile struct {
 	vfs.File
 	judged bool
-	plain  bool // it is of an earlier version, whose pages hold data up to their end
-	spare  spare
+	plain  bool  // it is of an earlier version, whose pages hold data up to their end
+	spare  spare // not nil: the file is being salvaged
+}
+
+// salvagedSize is the size that a file claims while it is salvaged. SQLite refuses a whole database that is
+// shorter than its header says; this way only the missing pages count as damaged.
+const salvagedSize = 1 << 40
+
+func (f *pageFile) Size() (int64, error) {
+	if f.spare != nil {
+		return salvagedSize, nil
+	}
+	return f.File.Size()
 }
 
 func isPage(b []byte, off int64) bool { return len(b) == pageSize && off%pageSize == 0 }
@@ -77,7 +88,7 @@ func (f *pageFile) isPlain() bool {
 
 func (f *pageFile) ReadAt(b []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(b, off)
-	if !isPage(b, off) || n == 0 && off == 0 && errors.Is(err, io.EOF) { // the first page of a new database
+	if !isPage(b, off) || n == 0 && off == 0 && errors.Is(err, io.EOF) && f.spare == nil { // a new database
 		return n, err
 	}
 	if f.isPlain() || n == pageSize && [tailSize]byte(b[pageSize-tailSize:]) == [tailSize]byte{} {

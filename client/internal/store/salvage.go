@@ -32,7 +32,11 @@ func Salvage(from, to string, key private.Key) (s Salvaged, err error) {
 			return s, classify("salvage store", err)
 		}
 	}
-	old, err := connect(from, key, loadSpare(from+spareEnding, key))
+	copied := loadSpare(from+spareEnding, key)
+	if copied == nil {
+		copied = spare{} // not nil: the file may be cut short
+	}
+	old, err := connect(from, key, copied)
 	if err != nil {
 		return s, err
 	}
@@ -40,6 +44,9 @@ func Salvage(from, to string, key private.Key) (s Salvaged, err error) {
 	version, tables, err := contentsOf(old)
 	if err != nil {
 		return s, classify("salvage store", err)
+	}
+	if version == 0 {
+		return s, fault.New(fault.Corrupt, "salvage store", "it has no tables")
 	}
 	file := markFile{path: from + markEnding, key: key}
 	last, err := file.load()
