@@ -263,7 +263,7 @@ func (c *Client) scheduleLoop(ctx context.Context) error {
 		}
 		wait := time.Hour // the clock may be set
 		for _, s := range all {
-			wait = min(wait, c.dueAt(&s).Sub(c.core.Net.Now()))
+			wait = min(wait, c.dueAt(&s).Sub(c.core.Net.Now()), time.Minute) // timers stop while the machine sleeps
 		}
 		if wait <= 0 {
 			if err = c.sendDue(ctx); err == nil {

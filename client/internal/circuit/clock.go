@@ -24,13 +24,18 @@ const (
 // ErrClock is in the chain of the error that a client with a clock that is too far off gets.
 var ErrClock = errors.New("set it")
 
-// clock is the client time: a monotonic clock with an offset that nodes give.
+// clock is the client time: this machine's clock with an offset that nodes give. The client time follows the
+// monotonic clock and the machine's sleep (sleep.go), so setting the machine's clock only changes the offset.
 type clock struct {
 	wall func() time.Time // this machine's clock
+	// slept returns how long the machine has been suspended in all; nil: that is not known.
+	slept func() time.Duration
 
 	mu     sync.Mutex
-	start  time.Time // what it showed
-	began  time.Time // when that was, with its monotonic reading
+	start  time.Time     // what it showed
+	began  time.Time     // when that was, with its monotonic reading
+	asleep time.Duration // what slept returned then
+	jumped bool          // the machine slept or its clock was set since takeJump
 	offset time.Duration
 	set    bool
 	failed time.Time              // since when no circuit has come to stand; zero: the last one did
@@ -46,10 +51,14 @@ const noAnswers = 10 * time.Second
 const askedInDoubt = 10
 
 func newClock(now func() time.Time) *clock {
+	c := &clock{wall: now, began: time.Now()}
 	if now == nil {
-		now = time.Now
+		c.wall, c.slept = time.Now, suspended
 	}
-	return &clock{wall: now, start: now().Round(0), began: time.Now()}
+	if c.start = c.wall().Round(0); c.slept != nil {
+		c.asleep = c.slept()
+	}
+	return c
 }
 
 func (c *clock) local() time.Time {
@@ -58,13 +67,22 @@ func (c *clock) local() time.Time {
 	return c.localLocked()
 }
 
-func (c *clock) localLocked() time.Time { return c.start.Add(time.Since(c.began)) }
+func (c *clock) localLocked() time.Time {
+	c.noticeJumpLocked()
+	return c.start.Add(time.Since(c.began))
+}
 
-func (c *clock) now() time.Time { return c.local().Add(c.skew()) }
+func (c *clock) now() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	local := c.localLocked()
+	return local.Add(c.offset)
+}
 
 func (c *clock) skew() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.noticeJumpLocked()
 	return c.offset
 }
 
@@ -162,17 +180,12 @@ func (c *clock) apply(t time.Time) {
 	c.set, c.failed = true, time.Time{}
 }
 
-// check refuses to go on with a clock that is a day off: keys of days would be chosen by it. It looks whether
-// that was set right meanwhile, and has nodes asked again: theirs may have been.
+// check refuses to go on with a clock that is a day off: keys of days would be chosen by it. It has nodes
+// asked again: their clocks may have been corrected meanwhile.
 func (c *clock) check() error {
 	if c.skew().Abs() <= skewRefused {
 		return nil
 	}
-	c.mu.Lock()
-	now := c.localLocked().Add(c.offset)
-	c.start, c.began = c.wall().Round(0), time.Now()
-	c.offset = now.Sub(c.start)
-	c.mu.Unlock()
 	c.doubt()
 	if s := c.skew(); s.Abs() > skewRefused {
 		return &fault.Error{Kind: fault.Denied, Op: "check clock", Cause: ErrClock,

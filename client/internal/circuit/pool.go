@@ -117,6 +117,7 @@ func (n *Network) remember(k key) {
 // tend closes circuits that are not needed any more and keeps those ready that will be.
 func (n *Network) tend(ctx context.Context) error {
 	for sleep(ctx, tendEvery) {
+		n.recoverFromJump()
 		var ready []key
 		var retired []*live
 		n.mu.Lock()

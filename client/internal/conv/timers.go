@@ -192,7 +192,8 @@ func (c *Rows) ExpireLoop(ctx context.Context) error {
 			}
 			continue
 		}
-		t := time.NewTimer(max(next.Sub(c.core.NowMS()), time.Millisecond))
+		// Timers stop while the machine sleeps, so a long one would fire late.
+		t := time.NewTimer(min(max(next.Sub(c.core.NowMS()), time.Millisecond), time.Minute))
 		select {
 		case <-t.C:
 		case <-changed:
