@@ -62,7 +62,7 @@ func (s *State) SealSent(rng io.Reader, now time.Time, sentAt unixms.Time, id id
 	body []byte) ([]byte, error) {
 	if sentAt < 0 || sentAt >= maxTimeMS {
 		return nil, fault.New(fault.Invalid, "seal group message", "sent at %d ms, want 0 to %d",
-			sentAt, maxTimeMS-1)
+			sentAt, int64(maxTimeMS-1))
 	}
 	if s.grant == nil || s.core.over {
 		return nil, fault.New(fault.Denied, "seal group message", "the group has not begun or is disbanded")

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
@@ -82,8 +83,8 @@ func (c *Config) Validate() Problems {
 	between("replication", c.Replication, 0, 7)
 	between("limits.stamp_difficulty", c.Limits.StampDifficulty, 0, 32)
 	between("limits.client_circuits", c.Limits.ClientCircuits, 0, 65_535)
-	between("limits.mailbox_quota", c.Limits.MailboxQuota, 0, 1<<40)
-	between("limits.max_file", c.Limits.MaxFile, 0, 1<<40)
+	between("limits.mailbox_quota", c.Limits.MailboxQuota, 0, min(1<<40, math.MaxInt))
+	between("limits.max_file", c.Limits.MaxFile, 0, min(1<<40, math.MaxInt))
 	if c.WALSegment != 0 {
 		between("wal_segment", c.WALSegment, 1<<20, 1<<30)
 	}

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // Replace makes b the contents of the file at path, which only its owner may read. When it returns nil they
@@ -57,10 +58,14 @@ func Rename(from, to string) error {
 }
 
 // SyncDir makes the names in a directory durable: files that were made, renamed or removed there.
+// Windows cannot sync a directory, and relies on the file system's journal.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
+	}
+	if runtime.GOOS == "windows" {
+		return d.Close()
 	}
 	return errors.Join(d.Sync(), d.Close())
 }

@@ -28,13 +28,15 @@ const label = "starling/v1/file-chunk\x00"
 
 // Padded is the Padmé length for n bytes: it leaks only O(log log n) bits of the size for at most 12 percent
 // more.
-func Padded(n int) int {
+func Padded(n int) int { return int(padded(int64(n))) }
+
+func padded(n int64) int64 {
 	e := log2(n)
-	low := 1<<max(e-log2(e)-1, 0) - 1
+	low := int64(1)<<max(e-log2(int64(e))-1, 0) - 1
 	return (n + low) &^ low
 }
 
-func log2(n int) (e int) {
+func log2(n int64) (e int) {
 	for ; n > 1; n >>= 1 {
 		e++
 	}
@@ -42,7 +44,7 @@ func log2(n int) (e int) {
 }
 
 // paddedFile is the length of what is sealed of a file.
-func paddedFile(size uint64) uint64 { return max(uint64(Padded(int(size))), minPadded) }
+func paddedFile(size uint64) uint64 { return max(uint64(padded(int64(size))), minPadded) }
 
 // Chunks returns how many chunks a file of size bytes, at most MaxSize, has.
 func Chunks(size uint64) int { return int((paddedFile(size) + ChunkSize - 1) / ChunkSize) }

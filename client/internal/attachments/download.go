@@ -24,7 +24,7 @@ func (d *fetching) run(ctx context.Context) {
 	err := d.settle(ctx)
 	if err == nil {
 		if err = d.part.Sync(); err == nil {
-			_, err = d.c.complete(d.part.Name(), d.file)
+			_, err = d.c.complete(d.c.partPath(d.id), d.file)
 		}
 	}
 	d.err = onDisk("fetch file", err)

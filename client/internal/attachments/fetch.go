@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -100,7 +101,7 @@ func (c *Attachments) fetch(ctx context.Context, message ident.MessageID, key pr
 				c.mu.Unlock()
 				return nil, err
 			}
-			part, err := os.OpenFile(c.partPath(id), os.O_RDWR|os.O_CREATE, 0o600)
+			part, err := c.openPart(id)
 			if err != nil {
 				c.mu.Unlock()
 				return nil, err
@@ -189,4 +190,15 @@ func (a *arriving) Read(p []byte) (int, error) {
 func (a *arriving) Close() error {
 	a.of.leave()
 	return nil
+}
+
+// openPart opens or creates the file of a download. It goes through an os.Root because, on Windows, only such a
+// file can be renamed while readers still have it open.
+func (c *Attachments) openPart(id store.FileID) (*os.File, error) {
+	root, err := os.OpenRoot(c.dir())
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	return root.OpenFile(filepath.Base(c.partPath(id)), os.O_RDWR|os.O_CREATE, 0o600)
 }

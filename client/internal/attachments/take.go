@@ -102,6 +102,9 @@ func (c *Attachments) Take(ctx context.Context, r io.Reader, to *bodyv1.Attachme
 		err = f.Sync()
 	}
 	if err == nil {
+		err = f.Close() // Windows does not rename an open file
+	}
+	if err == nil {
 		err = safefile.Rename(f.Name(), c.path(id))
 	}
 	if err != nil {

@@ -85,6 +85,7 @@ func connect(path string, key private.Key, spare spare) (*sqlite3.Conn, error) {
 	for _, pragma := range []string{
 		"PRAGMA hexkey='" + hex.EncodeToString(b[:]) + "'",
 		"PRAGMA locking_mode=exclusive",
+		"PRAGMA fullfsync=on", // on macOS a plain fsync leaves the data in the drive's cache
 		"PRAGMA temp_store=memory",
 		"PRAGMA cache_size=-8192", // KiB; a page that is not cached costs a read and a decryption
 	} {
