@@ -99,6 +99,7 @@ func inFakeTime(t *testing.T, story func(t *testing.T, m mailboxes)) {
 // onNodes runs a story against a cluster of its own, in fake time, beside other tests.
 func onNodes(t *testing.T, story func(t *testing.T, w *swarmtest.World)) {
 	t.Helper()
+	testenv.Slow(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, story)
 }
 
