@@ -49,6 +49,7 @@ type Group struct {
 	led       raft.ServerID            // the last leader that this replica has known
 	// who led, and what was refused of it; see screen.go
 	watchman watchman
+	leap     refusal // the last answer whose term was too high; see terms.go
 
 	sum     Sum           // after the newest tally; see tally.go
 	summed  chan struct{} // closed and replaced at every tally
@@ -139,7 +140,7 @@ func (g *Group) open() (err error) {
 	}
 	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 10 * g.cfg.CommitTimeout,
 		committed: g.committedIn, busy: g.busy, calls: g.calls, heir: g.answerHeir, screen: g.screen,
-		sent: g.sentSnapshot, resting: g.resting, sendHeartbeat: g.sendHeartbeat})
+		sent: g.sentSnapshot, leapt: g.noteLeap, resting: g.resting, sendHeartbeat: g.sendHeartbeat})
 	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, passed: g.passed, captured: g.captured,
 		halted: g.log.isDamaged, tally: g.addUp}
 	g.log.early = g.sendEarly
@@ -346,6 +347,9 @@ func (g *Group) Problems() (out []error) {
 	if r := g.watchman.refused; time.Now().Before(r.until) {
 		out = append(out, fmt.Errorf("what node %s sent as the leader is refused: %w", nodeOf(r.leader).Short(),
 			r.err))
+	}
+	if time.Now().Before(g.leap.until) {
+		out = append(out, g.leap.err)
 	}
 	for _, err := range []error{g.fatal, g.unread} {
 		if err != nil {

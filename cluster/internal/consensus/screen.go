@@ -147,7 +147,7 @@ func (g *Group) screen(call any) error {
 }
 
 func (g *Group) screenTerm(term uint64) error {
-	if now := g.raft.CurrentTerm(); term > now+maxTermLeap {
+	if now := g.raft.CurrentTerm(); leaps(now, term, maxTermLeap) {
 		return fault.New(fault.Denied, g.op("take message in"), "of term %d, want at most %d", term,
 			now+maxTermLeap)
 	}

@@ -54,6 +54,8 @@ type filters struct {
 	screen func(call any) error
 	// called after a snapshot was sent, or was not taken, if not nil
 	sent func(to raft.ServerID, err error)
+	// called when an answer's term was lowered, if not nil; see terms.go
+	leapt func(error)
 	// see rest.go; nil: the group never rests
 	resting       func() <-chan struct{}
 	sendHeartbeat func(to raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
@@ -238,13 +240,17 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req
 // RequestVote asks a peer for its vote.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse) error {
-	return again(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
+	err := again(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
+	t.limitAnswer(id, req.Term, &resp.Term, &resp.Granted)
+	return err
 }
 
 // RequestPreVote asks a peer whether it would vote.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
-	return again(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
+	err := again(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
+	t.limitAnswer(id, req.Term, &resp.Term, &resp.Granted)
+	return err
 }
 
 // again repeats a call as often as there may be idle connections that the peer has closed since: a peer that
