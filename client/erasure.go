@@ -42,8 +42,18 @@ func (c *Client) rotateIfDue(ctx context.Context) error {
 	if err := c.SyncToHeads(ctx); err != nil || !due(t) {
 		return err
 	}
+	if err := c.noteOutage(ctx); err != nil {
+		return err
+	}
+	var down time.Duration
+	if err := c.core.View(func(tx *store.Tx) error {
+		down = outageAt(tx, t)
+		return tx.Err()
+	}); err != nil {
+		return err
+	}
 	var r account.Rotation
-	c.core.Keys.Read(func(s *account.State) { r.Silent = s.Silent(t) })
+	c.core.Keys.Read(func(s *account.State) { r.Silent = s.Silent(t.Add(-down)) })
 	return c.rotate(ctx, r, func(s *account.State) bool { return s.G() > was })
 }
 

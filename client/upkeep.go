@@ -99,7 +99,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	// One task that fails does not keep the others from theirs.
 	var failed error
 	for _, task := range []func(context.Context) error{
-		c.Mend, c.publishRecords, c.people.LookAtAll, c.lookForOwnContest, c.catchUpShared,
+		c.noteOutage, c.Mend, c.publishRecords, c.people.LookAtAll, c.lookForOwnContest, c.catchUpShared,
 		c.keepAccess, c.snapshotIfDue, c.rotateIfDue, c.eraseSeeds,
 		c.lookAtRoom,
 	} {

@@ -1,0 +1,57 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// A device cannot report to a cluster that is down, so that time is not its silence. A running cluster signs
+// at least one directory an hour: where two directories are more hours apart than versions, it was down for
+// the difference. No single node can forge that.
+const (
+	directoryEvery = time.Hour
+	silenceWindow  = account.SilentDays * 24 * time.Hour
+
+	// Keys in the store's table meta; times are Unix milliseconds.
+	metaSeenVersion = "outage/version" // of the directory that was compared last
+	metaSeenIssued  = "outage/issued"
+	metaOutage      = "outage/length" // of the outages that still count, in milliseconds
+	metaOutageEnd   = "outage/end"
+)
+
+// noteOutage compares the current directory with the last one that it saw, and records any downtime.
+func (c *Client) noteOutage(context.Context) error {
+	d := c.core.Net.Directory()
+	if d == nil {
+		return nil
+	}
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+		version, issued := tx.Number(metaSeenVersion), unixms.Time(tx.Number(metaSeenIssued))
+		if d.Version == version {
+			return tx.Err()
+		}
+		// One more hour covers a directory that was signed late.
+		if gap, hours := d.IssuedAt.Sub(issued), d.Version-version+1; version > 0 && d.Version > version &&
+			gap > 0 && uint64(gap/directoryEvery) > hours {
+			down := gap - time.Duration(hours)*directoryEvery + outageAt(tx, issued.Time())
+			tx.SetNumber(metaOutage, uint64(down.Milliseconds()))
+			tx.SetNumber(metaOutageEnd, uint64(d.IssuedAt))
+		}
+		tx.SetNumber(metaSeenVersion, d.Version)
+		tx.SetNumber(metaSeenIssued, uint64(d.IssuedAt))
+		return tx.Err()
+	})
+}
+
+// outageAt returns how much of a device's silence at t may be due to downtime of the cluster.
+func outageAt(tx *store.Tx, t time.Time) time.Duration {
+	if t.Sub(unixms.Time(tx.Number(metaOutageEnd)).Time()) >= silenceWindow {
+		return 0 // every device has had a whole window since
+	}
+	return time.Duration(tx.Number(metaOutage)) * time.Millisecond
+}
