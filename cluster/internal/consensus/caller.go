@@ -73,7 +73,12 @@ func (d dialing) Accept() (net.Conn, error) {
 }
 
 func (d dialing) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return d.s.Dial(to, timeout)
+	c, err := d.s.Dial(to, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &progressConn{Conn: c}, nil
 }
+
 func (d dialing) Addr() net.Addr { return d.s.Addr() }
 func (d dialing) Close() error   { return d.s.Close() }

@@ -173,6 +173,7 @@ type member struct {
 type testCluster struct {
 	t       testing.TB
 	members []*member
+	network *memnet.Network // its hosts are named after the members' indexes
 
 	mu     sync.Mutex
 	refuse func(from, to ServerID) error // dials that fail, if not nil
@@ -183,15 +184,14 @@ func nodeID(n int) ident.NodeID { return ident.NodeIDOf([]byte{byte(n)}) }
 // newCluster makes n members that are not started. config changes their configuration.
 func newCluster(t testing.TB, n int, config func(*Config)) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t}
-	network := memnet.New(1)
+	c := &testCluster{t: t, network: memnet.New(1)}
 	for i := range n {
 		m := &member{
 			t: t, c: c, id: ServerID{Node: nodeID(i), Incarnation: 1}, fsm: newListFSM(), config: config,
 			dir: filepath.Join(t.TempDir(), fmt.Sprint(i)), sw: new(netfault.Switch), ip: "127.0.0.1",
 		}
 		if testenv.InBubble(t) {
-			host := network.Host(fmt.Sprint(i))
+			host := c.network.Host(fmt.Sprint(i))
 			m.sw, m.ip = netfault.Over(host), host.IP()
 		}
 		c.members = append(c.members, m)

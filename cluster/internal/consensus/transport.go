@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// rpcTimeout bounds one call between replicas. A link that died silently is noticed after it, so it also
-// bounds how long replication takes to resume after a partition heals.
+// rpcTimeout bounds one small call between replicas; progressConn extends it for large ones. A link that died
+// silently is noticed after it, so it also bounds how long replication takes to resume after a partition.
 const rpcTimeout = 4 * time.Second
 
 // maxPool is how many idle connections to a peer are kept.
