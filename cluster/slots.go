@@ -121,6 +121,7 @@ func (r *replica) copySlots(ctx context.Context, c *copying) (pause time.Duratio
 				Rows: p.Rows}
 		})
 		if err != nil {
+			c.source++ // its rows may be malformed
 			return retryPause, err
 		}
 	}
@@ -204,11 +205,13 @@ func (n *Node) export(from ident.NodeID, q *wire.Export) (*wire.Exported, error)
 		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(), d.Moving.To)
 	}
 	// Followers hear of changes later: once all has been copied the leader is asked.
-	if reign, _, _, _ := r.role(); reign == nil && statemachine.Scanned(q.Cursor) {
+	reign, _, _, _ := r.role()
+	if reign == nil && statemachine.Scanned(q.Cursor) {
 		return nil, fault.New(fault.Unavailable, op, "this replica does not lead")
 	}
 	p, index, err := r.store.Export(q.Move, q.Cursor)
-	if err == nil && index < q.MinIndex {
+	// The leader cannot lag behind: an index above its own was made up by the replica that answered last.
+	if err == nil && index < q.MinIndex && reign == nil {
 		err = fault.New(fault.Unavailable, op, "this replica lags behind")
 	}
 	if err != nil {

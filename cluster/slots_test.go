@@ -3,12 +3,14 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/memnet"
@@ -249,6 +251,38 @@ func TestSlotsStandStillAndGoOn(t *testing.T) {
 		goesOn()
 		orders(Order{Verb: Merge, Slots: Transfer{From: there.To, To: here.ID}}, has(here.ID))
 		goesOn()
+	})
+}
+
+// TestSlotsMoveAfterAFalseIndex stores what the new swarm's leader would, had the exporter made up its index.
+func TestSlotsMoveAfterAFalseIndex(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, nil, func(t *testing.T, c *testCluster) {
+		first := c.nodes[0].node
+		c.network.Shape(memnet.Quality{Delay: 20 * time.Millisecond}) // so that the copy takes a while
+		if err := c.order(Order{Verb: Split, Slots: Transfer{From: 1}}); err != nil {
+			t.Fatal(err)
+		}
+		for lied := false; !lied; time.Sleep(time.Millisecond) {
+			if d, _ := first.Directory(); halves(d) {
+				t.Fatal("the slots moved before the false index was stored")
+			}
+			for _, n := range c.nodes {
+				r := n.node.replica(2)
+				if r == nil || !r.group.IsLeader() {
+					continue
+				}
+				have, err := r.store.Imported()
+				if err != nil || have.Move == 0 || have.Done != 0 {
+					continue
+				}
+				_, err = r.propose(t.Context(), func(s statemachine.Stamp) statemachine.Command {
+					return &statemachine.Import{Stamp: s, Move: have.Move, Source: math.MaxUint64, Cursor: have.Cursor}
+				})
+				lied = err == nil
+			}
+		}
+		waitFor(t, first, halves, "the split")
 	})
 }
 
