@@ -49,10 +49,14 @@ func (j *swarmJudge) Commands(o consensus.Offer, commands [][]byte) error {
 		if latest = max(latest, c.StampedAt()); excused {
 			latest = c.StampedAt() // so are those behind it
 		}
-		if cfg, ok := c.(*statemachine.Config); ok {
-			if err := j.configuration(o, cfg); err != nil {
-				return err
-			}
+		switch c := c.(type) {
+		case *statemachine.Config:
+			err = j.configuration(o, c)
+		case *statemachine.Floor:
+			err = j.n.floorAllowed()
+		}
+		if err != nil {
+			return err
 		}
 	}
 	j.latest.Store(int64(latest))

@@ -52,6 +52,7 @@ type replica struct {
 	crowded atomic.Bool             // as the leader: too few replicas have room for more
 	tight   atomic.Bool             // as the leader: too few have room for more files
 	fresh   atomic.Bool             // it has caught up since it was opened
+	floored bool                    // as the leader: it has led before; see raiseFloor
 	untidy  time.Time               // as the leader: since when it has rows that moved away; zero: it has none
 	stalled atomic.Pointer[trouble] // as the leader: why slots do not come; nil: they do, or none shall
 }
@@ -327,6 +328,14 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 		r.n.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
 		return
 	}
+	// A swarm cannot tell a restart from a restore, so each replica raises the floor when it first leads.
+	if !r.floored && r.store.Clock() > 0 {
+		if err := r.raiseFloor(ctx); err != nil {
+			r.n.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
+			return
+		}
+	}
+	r.floored = true
 	if err := r.configure(ctx); err != nil {
 		r.n.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
 		return

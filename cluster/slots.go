@@ -153,6 +153,9 @@ func (r *replica) makeRoom(ctx context.Context, m *directory.SlotMove) error {
 			return err
 		}
 	}
+	if err := r.raiseFloor(ctx); err != nil { // the other swarm's floor does not move with its slots
+		return err
+	}
 	return r.remove(ctx, m.First, m.Last)
 }
 

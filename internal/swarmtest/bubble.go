@@ -2,8 +2,12 @@ package swarmtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,6 +74,25 @@ func (w *World) Join(t testing.TB) int {
 // in no real time; an hour with running ones costs seconds of heartbeats.
 func (w *World) Off(t testing.TB, d time.Duration) {
 	t.Helper()
+	w.whileOff(t, func() { time.Sleep(d) })
+}
+
+// Backup stops all nodes, copies their directories and starts them again. The function that it returns puts
+// the copy back in the same way.
+func (w *World) Backup(t testing.TB) (restore func()) {
+	t.Helper()
+	backup := t.TempDir()
+	replace := func(to, from string) {
+		if err := errors.Join(os.RemoveAll(to), copyTree(to, from)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.whileOff(t, func() { replace(backup, w.Dir()) })
+	return func() { w.whileOff(t, func() { replace(w.Dir(), backup) }) }
+}
+
+func (w *World) whileOff(t testing.TB, do func()) {
+	t.Helper()
 	nodes := w.Nodes()
 	each := func(what string, do func(i int) error) {
 		var g errgroup.Group
@@ -83,7 +106,7 @@ func (w *World) Off(t testing.TB, d time.Duration) {
 		}
 	}
 	each("stop", w.Embedded.Stop)
-	time.Sleep(d)
+	do()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	each("restart", func(i int) error { return w.Embedded.Restart(ctx, i) })
@@ -93,4 +116,21 @@ func (w *World) Off(t testing.TB, d time.Duration) {
 func (w *World) Dialer(host string) func(ctx context.Context, addr string) (net.Conn, error) {
 	h := w.Net.Host(host)
 	return func(ctx context.Context, addr string) (net.Conn, error) { return h.DialContext(ctx, "tcp", addr) }
+}
+
+// copyTree is os.CopyFS that keeps permissions: nodes refuse keys that others can read.
+func copyTree(to, from string) error {
+	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+		return err
+	}
+	return fs.WalkDir(os.DirFS(from), ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		return os.Chmod(filepath.Join(to, path), info.Mode().Perm())
+	})
 }

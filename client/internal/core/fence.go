@@ -70,11 +70,16 @@ func newFence() fence {
 	return fence{turn: make(chan struct{}, 1), woken: make(chan struct{}, 1), closed: make(chan struct{})}
 }
 
-// token is random but for the lowest bit of its first byte: it is set if the token replaced that of a copy,
-// and stays then.
+// token is 16 random bytes | 0 u64 | sequence number of the token that it replaces u64. The lowest bit of the
+// first byte is set if the token replaced that of a copy, and stays then.
 type token [32]byte
 
 func (t token) firm() bool { return t[0]&1 == 1 }
+
+// follows reports whether t was stored after the token at seq. Tokens of 82236e3 are all random and do not say.
+func (t token) follows(seq envelope.Seq) bool {
+	return binary.BigEndian.Uint64(t[16:]) == 0 && uint64(seq) <= binary.BigEndian.Uint64(t[24:])
+}
 
 // place is what a profile knows of its device's token. It lies in the store under store.MetaFence.
 type place struct {
@@ -258,7 +263,8 @@ func (c *Core) nextToken(firm bool) (p place, fresh bool, err error) {
 	}); err != nil || p.next != (token{}) {
 		return p, false, err
 	}
-	rand.Read(p.next[:])
+	rand.Read(p.next[:16])
+	binary.BigEndian.PutUint64(p.next[24:], uint64(p.head))
 	p.next[0] &^= 1
 	if firm || p.state == placeTake {
 		p.next[0] |= 1
@@ -299,8 +305,8 @@ func (c *Core) storeToken(ctx context.Context, p place) (*envelope.Response, err
 	})
 }
 
-// meetToken looks at the token that lies where another one was expected: it is one of this profile's, or
-// another copy is the device. Errors: Denied.
+// meetToken looks at the token that lies where another one was expected: it is one of this profile's or
+// older than they are, or another copy is the device. Errors: Denied.
 func (c *Core) meetToken(ctx context.Context, p place, challenged bool) error {
 	e, err := c.OwnKey(ctx, envelope.Vault, account.FenceKey(p.device),
 		func(*envelope.Envelope) bool { return false })
@@ -313,8 +319,11 @@ func (c *Core) meetToken(ctx context.Context, p place, challenged bool) error {
 		copy(there[:], e.Body)
 		p.head = e.Seq
 	}
+	// A copy's token is newer than any of this profile's. One from before the token that two replicas have
+	// confirmed means that the cluster was restored from a backup.
+	restored := len(p.acked) > 0 && p.acked[0].follows(p.head)
 	switch {
-	case e == nil, p.knows(there), p.state == placeTake, challenged && !there.firm():
+	case e == nil, restored, p.knows(there), p.state == placeTake, challenged && !there.firm():
 		p.acked, p.next = []token{there}, token{}
 		return c.keepPlace(c.Update, p)
 	}

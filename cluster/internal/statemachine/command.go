@@ -20,6 +20,7 @@ const (
 	kindConfig  commandKind = 3
 	kindImport  commandKind = 4
 	kindTidy    commandKind = 5
+	kindFloor   commandKind = 6
 )
 
 // Stamp is what a swarm's leader puts on a command that it proposes.
@@ -32,7 +33,7 @@ type Stamp struct {
 	Clock unixms.Time // what the swarm's clock becomes, unless it is past that; not after Time
 }
 
-// Command is one of Request, Expire, Config, Import and Tidy.
+// Command is one of Request, Expire, Config, Import, Tidy and Floor.
 type Command interface {
 	StampedAt() unixms.Time
 	command() (commandKind, Stamp)
@@ -177,6 +178,8 @@ func DecodeCommand(p []byte) (Command, error) {
 		ok = s.ReadUint16((*uint16)(&t.First)) && s.ReadUint16((*uint16)(&t.Last)) &&
 			t.Last < ident.SlotCount && s.ReadUint32(&t.Max)
 		c = t
+	case kindFloor:
+		c, ok = &Floor{Stamp: stamp}, true
 	default:
 		return bad("kind %d is unknown", kind)
 	}

@@ -16,6 +16,7 @@ var (
 	keyOwner  = []byte("owner")
 	keyImport = []byte("import")
 	keyChange = []byte("change")
+	keyFloor  = []byte("floor")
 )
 
 // View is the state as a reader sees it. It is good for one transaction.
@@ -208,6 +209,8 @@ func (m *Machine) execute(c Command, verified bool) Result {
 		return m.takeIn(c)
 	case *Tidy:
 		return m.tidy(c)
+	case *Floor:
+		m.raiseFloor(c)
 	case *Config:
 		// An older directory would take back a slot that another swarm has by now.
 		if c.Number > m.config.Number && (c.DirectoryVersion >= m.config.DirectoryVersion || m.legacy) {

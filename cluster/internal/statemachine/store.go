@@ -101,12 +101,13 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 
 // number returns the number of a new envelope: the next one. What anyone may read in an account's mailbox is
 // numbered by the time, which has run ahead of the count by then: the number says when it was stored, as the
-// envelope does anyway, and not how much mail came before.
+// envelope does anyway, and not how much mail came before. No number is below the swarm's floor.
 func (x *run) number(rules envelope.Rules) envelope.Seq {
+	next := max(x.box.next, x.floor())
 	if x.box.group == nil && rules.Read&envelope.Anyone != 0 && !x.legacy {
-		return max(x.box.next, envelope.Seq(x.now))
+		return max(next, envelope.Seq(x.now))
 	}
-	return x.box.next
+	return next
 }
 
 // placed is the answer to a store. A stranger or contact does not learn its number in the inbox.
