@@ -26,12 +26,38 @@ func (r *replica) changeMembers(ctx context.Context) (more bool, err error) {
 	if !ok {
 		return false, nil
 	}
-	more, err = r.n.reconfigure(ctx, r.id, r.group, r.n.membersOf(r.id))
+	have, _, err := r.group.Servers()
+	if err != nil {
+		return true, err
+	}
+	want, self := r.n.membersOf(r.id), r.n.serverOf(r.id)
+	if slices.ContainsFunc(want, func(s consensus.ServerID) bool { return s.Node == self.Node && s != self }) {
+		return true, nil // its copy was accepted: the directory still lists its old name, which must get no vote
+	}
+	// A replica that is given up and has no vote may never catch up, and would hold up its own replacement.
+	want = slices.DeleteFunc(want, func(s consensus.ServerID) bool {
+		return s.Node != w.Joining && !slices.Contains(have, consensus.Server{ID: s}) && givenUp(d, s.Node) &&
+			!r.n.reachable(ctx, s.Node)
+	})
+	more, err = r.n.reconfigure(ctx, r.id, r.group, want)
 	if more || err != nil || w.Joining.IsZero() && w.Leaving.IsZero() {
 		return more, err
 	}
 	_, err = r.n.submit(ctx, dirstate.Encode(dirstate.NewReport(r.n.cfg.Identity, d.Cluster, w)))
 	return true, err
+}
+
+// givenUp reports whether the directory has a node as dead, or the operator has ordered its replicas away.
+func givenUp(d *directory.Directory, id ident.NodeID) bool {
+	e, listed := d.Node(id)
+	return listed && e.State != directory.Alive
+}
+
+// reachable reports whether a node is this one, or answers.
+func (n *Node) reachable(ctx context.Context, id ident.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	return id == n.id || n.ask(ctx, []ident.NodeID{id}, wire.Peer.BriefStatus)[id] != nil
 }
 
 // informed reports whether every member of a group that answers knows the directory that this node has.

@@ -181,6 +181,10 @@ func (w *SwarmStatus) losses(d *directory.Directory, signers *directory.SignerSe
 		if len(away) > 0 {
 			what += "; start " + strings.Join(away, " or ")
 		}
+		if len(away) > len(w.Replicas)/2 && len(away) < len(w.Replicas) {
+			what += "; if they are gone for good, run `swarmd swarm accept " + w.ID.String() +
+				" --dry-run` at a node that has a copy"
+		}
 		return append(out, Problem{What: what, Try: show})
 	}
 	return out
@@ -357,38 +361,6 @@ func (n *Node) addEntry(s *wire.NodeStatus, id ident.SwarmID, index uint64) {
 	} else if g := n.dirGroup.Load(); g != nil && id == ident.DirectoryGroup {
 		s.Groups[i].Entry = g.group.EntryDigest(index)
 	}
-}
-
-// others returns what the replicas of a group say of it, this one and the leader aside. status is the call to
-// make.
-func (n *Node) others(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID,
-	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) (out []wire.GroupStatus) {
-	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
-	defer cancel()
-	for node, a := range n.ask(ctx, replicas, status) {
-		for _, g := range a.Groups {
-			if g.Group == id && node != leader {
-				out = append(out, g)
-			}
-		}
-	}
-	return out
-}
-
-// otherSnapshots returns what other replicas than the leader have of the snapshot that ends with an entry, as
-// consensus.Confirm does.
-func (n *Node) otherSnapshots(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID, index,
-	term uint64) (*consensus.Sum, error) {
-	var sums []*consensus.Sum
-	members := len(replicas)
-	for _, g := range n.others(id, replicas, leader, wire.Peer.BriefStatus) {
-		if g.Last == 0 {
-			members-- // it is being rebuilt as well, and can say nothing
-			continue
-		}
-		sums = append(sums, (*consensus.Sum)(g.Snapshot))
-	}
-	return consensus.Confirm(index, term, sums, members)
 }
 
 // diskBytes adds up the files below a directory.

@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// others returns what the replicas of a group say of it, this one and the leader aside. status is the call to
+// make.
+func (n *Node) others(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID,
+	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) map[ident.NodeID]wire.GroupStatus {
+	out := make(map[ident.NodeID]wire.GroupStatus)
+	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
+	defer cancel()
+	for node, a := range n.ask(ctx, replicas, status) {
+		for _, g := range a.Groups {
+			if g.Group == id && node != leader {
+				out[node] = g
+			}
+		}
+	}
+	return out
+}
+
+// otherSnapshots returns what other replicas than the leader have of the snapshot that ends with an entry, as
+// consensus.Confirm does.
+func (n *Node) otherSnapshots(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID, index,
+	term uint64) (*consensus.Sum, error) {
+	var sums []*consensus.Sum
+	members := len(replicas)
+	answers := n.others(id, replicas, leader, wire.Peer.BriefStatus)
+	if d, _ := n.view.current(); d != nil && id != ident.DirectoryGroup {
+		// Replicas that are gone confirm nothing. This node counts, also while it joins.
+		left := slices.DeleteFunc(slices.Clone(replicas), func(r ident.NodeID) bool {
+			_, answered := answers[r]
+			return r == n.id || r != leader && !answered && givenUp(d, r)
+		})
+		members = min(members, len(left)+1)
+	}
+	for _, g := range answers {
+		if g.Last == 0 {
+			members-- // it is being rebuilt as well, and can say nothing
+			continue
+		}
+		sums = append(sums, (*consensus.Sum)(g.Snapshot))
+	}
+	return consensus.Confirm(index, term, sums, members)
+}
