@@ -11,7 +11,10 @@ import (
 
 func TestMailArrivesAfterARestore(t *testing.T) {
 	testenv.Slow(t)
-	for name, running := range map[string]bool{"running": true, "stopped": false} {
+	for name, c := range map[string]struct {
+		commands bool // each message is sent by a new process, as with sessionctl
+		days     int  // that the copy is old, with a new directory on each
+	}{"running": {}, "commands": {commands: true}, "old copy": {days: 3}} {
 		t.Run(name, func(t *testing.T) {
 			swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 				w.Honest = false // devices may notice that what was acknowledged is gone
@@ -21,7 +24,7 @@ func TestMailArrivesAfterARestore(t *testing.T) {
 					for _, text := range numbered(what, n) {
 						alice.stored(t, alice.writes(t, bob.id(), text))
 						bob.gets(t, text)
-						if !running { // a process for each command, as with sessionctl
+						if c.commands {
 							alice.stop()
 							alice.reopen(t)
 						}
@@ -30,17 +33,17 @@ func TestMailArrivesAfterARestore(t *testing.T) {
 					alice.gets(t, "answer "+what)
 				}
 				restore := w.Backup(t)
-				talk("before", 10)
-				if !running {
+				for range c.days {
 					alice.stop()
 					bob.stop()
-				}
-				time.Sleep(time.Minute)
-				restore()
-				if !running {
+					w.Off(t, 24*time.Hour)
 					alice.reopen(t)
 					bob.reopen(t)
+					time.Sleep(time.Minute)
 				}
+				talk("before", 10)
+				time.Sleep(time.Minute)
+				restore()
 				talk("after", 15)
 			})
 		})

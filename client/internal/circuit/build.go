@@ -47,8 +47,12 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*live, error) {
 	}
 	c, err := n.create(ctx, k, p, pending, packet)
 	if err != nil {
+		if ctx.Err() == nil {
+			n.noteUnbuilt()
+		}
 		return nil, fault.Wrap(fault.Unavailable, "build circuit", err)
 	}
+	n.unbuilt.Store(0)
 	return c, nil
 }
 

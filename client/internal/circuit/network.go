@@ -102,6 +102,7 @@ type Network struct {
 	// the current directory, if it is over and holds on
 	witnessed witnessed
 	wake      chan struct{} // asks the directory loop to fetch now
+	unbuilt   atomic.Uint32 // circuits that failed since one was built
 	guards    map[ident.NodeID]*guard
 	passed    map[ident.NodeID]passed  // guards that failed
 	avoided   map[post]span            // what is kept off new paths

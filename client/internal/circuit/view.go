@@ -41,7 +41,7 @@ func (n *Network) verify(s *directory.Signed) (*view, error) {
 	if s.Legacy() {
 		return nil, fault.New(fault.Unavailable, "check directory", "is from before the cluster's upgrade")
 	}
-	if err := d.CheckNewer(n.state.seen()); err != nil {
+	if err := d.CheckNewer(n.state.seen()); err != nil && !n.restored(d) {
 		return nil, err
 	}
 	return &view{dir: d, digest: directory.Digest(s.Body), signed: s, keys: map[keyID]*onion.PublicKey{}}, nil
@@ -76,8 +76,9 @@ func (v *view) hopKey(id ident.NodeID, period uint32) (onion.HopKey, error) {
 // accept makes a verified directory the current one, unless a newer one came meanwhile, and keeps it on disk
 // first: a profile that was restarted must not fall back behind it.
 func (n *Network) accept(v *view) error {
+	restored := n.restored(v.dir)
 	err := n.state.update(func(k *kept) bool {
-		if v.dir.Version <= k.Version && len(k.Directory) > 0 {
+		if v.dir.Version <= k.Version && len(k.Directory) > 0 && !restored {
 			return false
 		}
 		k.Version, k.Directory = v.dir.Version, v.signed.Encode()
@@ -88,7 +89,7 @@ func (n *Network) accept(v *view) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.view == nil || n.view.dir.Version < v.dir.Version {
+	if n.view == nil || n.view.dir.Version < v.dir.Version || restored {
 		n.view = v
 		n.announce(nil)
 	}
@@ -308,6 +309,9 @@ func (n *Network) fetchFrom(ctx context.Context, s source) error {
 		have = d.Version
 	}
 	signed, nodeTime, err := rpc.FetchDirectory(ctx, conn, have)
+	if err == nil && signed == nil && have > 0 {
+		signed = n.fetchRestored(ctx, conn)
+	}
 	if err != nil {
 		return err
 	}
