@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -166,30 +165,10 @@ func (c *testCluster) waitReady() {
 	}
 }
 
-// nextPort hands out ports below the range from which the kernel takes those of outgoing connections, so that
-// no other test's connection sits on one before its node starts.
-var nextPort atomic.Int32
-
-func init() { nextPort.Store(10_000 + int32(testenv.PortOffset(20_000))) }
-
 // freePort returns a loopback address whose port is free for TCP and UDP.
 func freePort(t testing.TB) string {
 	t.Helper()
-	for range 1000 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 10_000+(nextPort.Add(1)-10_000)%22_000)
-		l, err := net.Listen("tcp", addr)
-		if err != nil {
-			continue
-		}
-		u, err := net.ListenPacket("udp", addr)
-		_ = l.Close()
-		if err == nil {
-			_ = u.Close()
-			return addr
-		}
-	}
-	t.Fatal("no free port")
-	return ""
+	return fmt.Sprint("127.0.0.1:", testenv.Ports(t, 1))
 }
 
 func (n *testNode) start() {

@@ -5,13 +5,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,7 +45,7 @@ func newOperator(t *testing.T) *operator {
 	o := &operator{t: t, home: filepath.Join(dir, "home"), ctx: ctx, stop: make(map[int]func())}
 	t.Cleanup(func() { stop(); o.all.Wait() })
 	o.wants("made cluster", "init", "--cluster", "home", "--nodes", "3", "--out", o.home, "--base-port",
-		fmt.Sprint(freePorts(12)))
+		fmt.Sprint(testenv.Ports(t, 12)))
 	for i := 1; i <= 3; i++ {
 		o.starts(i)
 	}
@@ -105,28 +103,6 @@ func (o *operator) until(ok func(status string) bool) {
 	}
 	_, out, errs := o.types("status")
 	o.t.Fatalf("status says %s%s", out, errs)
-}
-
-// Tests run side by side, and each gets ports that no other of them was given.
-var (
-	firstPort  = testenv.PortOffset(18_000)
-	portsGiven atomic.Int32
-)
-
-// freePorts returns the first of n ports that nobody has.
-func freePorts(n int) int {
-	for {
-		base, free := 12_000+(firstPort+int(portsGiven.Add(int32(n)))-n)%18_000, true
-		for p := base; p < base+n && free; p++ {
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", p))
-			if free = err == nil; free {
-				_ = l.Close()
-			}
-		}
-		if free {
-			return base
-		}
-	}
 }
 
 // TestOperatorLetsNodesComeAndGo types what docs/operations.md says.

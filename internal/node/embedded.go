@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/netfault"
+	"github.com/starling-swarm/starling/internal/ports"
 	"github.com/starling-swarm/starling/internal/scratch"
 	"github.com/starling-swarm/starling/onionrouter"
 )
@@ -120,7 +121,7 @@ func StartEmbedded(ctx context.Context, cfg EmbeddedConfig) (_ *Embedded, err er
 		plan.addrs = append(plan.addrs, h.IP())
 	}
 	if len(cfg.Hosts) == 0 {
-		if e.base, err = takePorts(portsPerNode * cfg.Nodes); err != nil {
+		if e.base, err = ports.Take(portsPerNode * cfg.Nodes); err != nil {
 			return nil, err
 		}
 		plan.BasePort = e.base
@@ -275,7 +276,7 @@ func (e *Embedded) Close() error {
 
 // returnPorts gives the ports back, once.
 func (e *Embedded) returnPorts() {
-	returnPorts(e.base)
+	ports.Return(e.base)
 	e.base = 0
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -172,29 +171,11 @@ func TestOpsListenerTellsTheStateOfTheNode(t *testing.T) {
 	}
 }
 
-// freePorts returns the first of n ports that nobody has. They lie below those that the system gives away, so
-// that tests beside this one do not get them before the nodes do.
-func freePorts(n int) int {
-	for {
-		first, free := 20_000+testenv.PortOffset(12_000), 0
-		for ; free < n; free++ {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first+free))
-			if err != nil {
-				break
-			}
-			l.Close()
-		}
-		if free == n {
-			return first
-		}
-	}
-}
-
 // process starts the nodes of a provisioned cluster one by one, as swarmd run does.
 func process(t *testing.T, change func(*node.Config)) (nodes []*node.Node, stop func()) {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "c")
-	plan := node.Plan{Name: "p", Nodes: 3, Out: out, Shape: node.Procs, BasePort: freePorts(16)}
+	plan := node.Plan{Name: "p", Nodes: 3, Out: out, Shape: node.Procs, BasePort: testenv.Ports(t, 16)}
 	if _, _, err := node.Provision(plan); err != nil {
 		t.Fatal(err)
 	}

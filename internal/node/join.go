@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/ports"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/safefile"
@@ -276,7 +277,7 @@ func (j *Joining) config() (Config, error) {
 	port, host := j.Port, j.Host
 	ip, err := netip.ParseAddr(host)
 	if c.AllowLoopback = err == nil && ip.IsLoopback(); c.AllowLoopback && port == 0 {
-		if port, err = takePorts(portsPerNode); err != nil {
+		if port, err = ports.Take(portsPerNode); err != nil {
 			return c, err
 		}
 	}

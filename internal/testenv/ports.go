@@ -1,7 +1,19 @@
 package testenv
 
-import "math/rand/v2"
+import (
+	"testing"
 
-// PortOffset returns a random number in [0, n) at which to begin a search for free ports. It does not follow
-// Seed, because test binaries that run at the same time must not try the same ports.
-func PortOffset(n int) int { return rand.IntN(n) }
+	"github.com/starling-swarm/starling/internal/ports"
+)
+
+// Ports returns the first of n consecutive free loopback ports. No other test, in this process or another,
+// gets them until t ends.
+func Ports(t testing.TB, n int) int {
+	t.Helper()
+	base, err := ports.Take(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ports.Return(base) })
+	return base
+}

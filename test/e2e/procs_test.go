@@ -3,11 +3,9 @@ package e2e
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -43,7 +41,7 @@ func (p *procs) Start(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	p.dir = filepath.Join(dir, "c")
 	mustRun(t, dir, nil, p.swarmd, "init", "--cluster", "e2e", "--nodes", fmt.Sprint(size), "--out", p.dir,
-		"--for", "procs", "--base-port", fmt.Sprint(freePorts(t, size*portsPerNode)), "--test-faults",
+		"--for", "procs", "--base-port", fmt.Sprint(testenv.Ports(t, size*portsPerNode)), "--test-faults",
 		"--mailbox-quota", fmt.Sprint(1<<30)) // a long run of the chaos fills the default
 	if p.prepare != nil {
 		p.prepare()
@@ -140,33 +138,4 @@ func (p *procs) Heal(t *testing.T, i int) {
 	t.Helper()
 	mustRun(t, p.dir, nil, p.swarmd, "fault", "heal", "--config", p.config(i))
 	p.ready(t, i)
-}
-
-// nextPort keeps the ranges of tests that run side by side apart.
-var nextPort atomic.Int32
-
-func init() { nextPort.Store(int32(testenv.PortOffset(10_000))) }
-
-// freePorts finds n ports in a row that nobody listens on, and that no other test gets.
-func freePorts(t *testing.T, n int) int {
-	t.Helper()
-	for range 100 {
-		base := 20_000 + int(nextPort.Add(int32(n)))%10_000
-		if allFree(base, n) {
-			return base
-		}
-	}
-	t.Fatalf("found no %d free ports in a row", n)
-	return 0
-}
-
-func allFree(base, n int) bool {
-	for port := base; port < base+n; port++ {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			return false
-		}
-		defer l.Close()
-	}
-	return true
 }

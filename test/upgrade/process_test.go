@@ -46,7 +46,7 @@ type lab struct {
 	nodes [6]*exec.Cmd // from 1
 }
 
-func newLab(t *testing.T, r release, basePort int) *lab {
+func newLab(t *testing.T, r release) *lab {
 	l := &lab{T: t, dir: t.TempDir()}
 	t.Cleanup(func() {
 		for n := 1; n <= 5; n++ {
@@ -57,7 +57,7 @@ func newLab(t *testing.T, r release, basePort int) *lab {
 		}
 	})
 	l.ok(r, "swarmd", "init", "--cluster", "lab", "--swarms", "2", "--out", l.dir, "--base-port",
-		fmt.Sprint(basePort))
+		fmt.Sprint(testenv.Ports(t, 20)))
 	l.startAll(r)
 	return l
 }
@@ -176,7 +176,7 @@ func (l *lab) hasOnce(r release, profile string, texts []string) {
 func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 	testenv.Long(t)
 	old, current := build(t, SecondRelease), build(t, "")
-	l := newLab(t, old, 28700)
+	l := newLab(t, old)
 	l.pair(old, "old", current, "new")
 	l.ok(old, "sessionctl", "-p", "old", "group", "create", "team", "new")
 	l.ok(current, "sessionctl", "-p", "new", "group", "list")
@@ -248,7 +248,7 @@ func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 func TestFirstReleaseIsUpgradedAllAtOnce(t *testing.T) {
 	testenv.Long(t)
 	old, current := build(t, FirstRelease), build(t, "")
-	l := newLab(t, old, 28800)
+	l := newLab(t, old)
 	l.pair(old, "alice", old, "bob")
 	l.pair(old, "carol", old, "dave")
 	l.ok(old, "sessionctl", "-p", "alice", "send", "bob", "waiting")

@@ -1,4 +1,5 @@
-package node
+// Package ports reserves loopback ports for clusters that run on one machine.
+package ports
 
 import (
 	"fmt"
@@ -27,11 +28,11 @@ var guards = struct {
 	of map[int][]net.Listener
 }{of: map[int][]net.Listener{}}
 
-// takePorts returns the first of n consecutive ports that are free on loopback for TCP and UDP. They lie
+// Take returns the first of n consecutive ports that are free on loopback for TCP and UDP. They lie
 // below the ports that the system gives to outgoing connections: from there a peer that keeps dialling a
 // crashed node could take the node's port, or even connect to itself. No other cluster gets them until
-// returnPorts, or until the process ends.
-func takePorts(n int) (int, error) {
+// Return, or until the process ends.
+func Take(n int) (int, error) {
 	top := ephemeralFirst()
 	if top < lowestPort+n {
 		top = 65_536
@@ -72,7 +73,8 @@ func release(held []net.Listener) {
 	}
 }
 
-func returnPorts(base int) {
+// Return ends the reservation of the ports that Take returned as base.
+func Return(base int) {
 	guards.Lock()
 	defer guards.Unlock()
 	release(guards.of[base])

@@ -1,4 +1,4 @@
-package node
+package ports
 
 import "testing"
 
@@ -9,7 +9,7 @@ func TestPortsOfACrashedNodeAreKept(t *testing.T) {
 	var bases []int
 	seen := map[int]bool{}
 	for range 20 {
-		base, err := takePorts(n)
+		base, err := Take(n)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -26,7 +26,7 @@ func TestPortsOfACrashedNodeAreKept(t *testing.T) {
 		if release(held); ok {
 			t.Errorf("another process could have the ports from %d on", base)
 		}
-		if returnPorts(base); guards.of[base] != nil {
+		if Return(base); guards.of[base] != nil {
 			t.Errorf("the ports from %d on are still taken", base)
 		}
 	}
