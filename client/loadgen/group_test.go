@@ -20,7 +20,8 @@ func TestGroupRunMeasuresEveryMember(t *testing.T) {
 }
 
 func measuresEveryMember(t *testing.T, own bool) {
-	c := swarmtest.Start(t, node.EmbeddedConfig{Name: "loadgen test", Nodes: 5, NoOps: true})
+	c := swarmtest.Start(t, node.EmbeddedConfig{Name: "loadgen test", Nodes: 5, NoOps: true,
+		StampDifficulty: 8})
 	const members, messages = 55, 2 // more than one commit adds
 	r, err := loadgen.Messages(t.Context(), loadgen.Group{Cluster: c.ClusterFile(), Dir: t.TempDir(),
 		Members: members, Messages: messages, Size: 100, OwnKeys: own})

@@ -108,8 +108,10 @@ func (l *Ledger) Run(ctx context.Context) error {
 func (l *Ledger) Write(ctx context.Context, stop <-chan struct{}) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, b := range l.books {
-		if _, _, err := b.writers[0].do(ctx, b.owner, envelope.SetAuthority{Change: envelope.Genesis,
-			Key: b.key.Public()}); err != nil {
+		if err := createMailbox(b.writers[0].net, b.id, b.key.Public(), func(ops ...envelope.Op) error {
+			_, _, err := b.writers[0].do(ctx, b.owner, ops...)
+			return err
+		}); err != nil {
 			return err
 		}
 		for i := range b.writers {

@@ -147,10 +147,22 @@ func newMailbox(cfg Config, dir string) (*mailbox, error) {
 
 // begin makes the mailbox and leaves a circuit to it standing.
 func (m *mailbox) begin(ctx context.Context) error {
-	return m.do(ctx, &envelope.Request{
-		Mailbox: m.id, Authority: m.id,
-		Ops: []envelope.Op{envelope.SetAuthority{Change: envelope.Genesis, Key: m.authority}},
+	return createMailbox(m.net, m.id, m.authority, func(ops ...envelope.Op) error {
+		return m.do(ctx, &envelope.Request{Mailbox: m.id, Authority: m.id, Ops: ops})
 	})
+}
+
+// createMailbox sends a mailbox's genesis with do. A cluster with spam protection refuses that without a
+// stamped store, and the directory that says how strong the stamp must be is known only after a first request.
+func createMailbox(net *circuit.Network, m ident.MailboxID, authority [32]byte,
+	do func(...envelope.Op) error) error {
+	genesis := envelope.SetAuthority{Change: envelope.Genesis, Key: authority}
+	if err := do(genesis); fault.KindOf(err) != fault.Denied {
+		return err
+	}
+	marker := envelope.Store{Namespace: envelope.Days, TTL: life, Body: []byte{0}}
+	admit(net, m, &marker)
+	return do(genesis, marker)
 }
 
 // store puts one random body into the inbox, as a sender would: without any signature.

@@ -62,7 +62,8 @@ func (p programs) on(nodes, swarms int,
 			return nil, fmt.Errorf("%w: %s", err, said)
 		}
 		for i := range nodes {
-			node := exec.Command(p.swarmd, "run", "--config", c.file(i, "swarmd.yaml"))
+			// Without stamps: the systems that Starling is compared with ask for no proof of work.
+			node := exec.Command(p.swarmd, "run", "--config", c.file(i, "swarmd.yaml"), "--limits.stamp_difficulty=0")
 			if err := errors.Join(logTo(node, c.file(i, "log")), node.Start()); err != nil {
 				return nil, err
 			}

@@ -273,6 +273,9 @@ func TestChaos(t *testing.T) {
 		limited, end := context.WithTimeout(ctx, patience)
 		err := ledger.Await(limited, 20)
 		end()
+		if len(written) > 0 {
+			t.Fatalf("a store was refused: %v", <-written)
+		}
 		if err != nil {
 			t.Fatalf("no stores after all nodes are back: %v", err)
 		}
