@@ -49,6 +49,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -99,13 +100,13 @@ type Client struct {
 	in        *inbox.Inbox         // what comes
 	out       *outbox.Outbox       // what leaves
 	groups    *closed.Groups       // closed groups
-	came      core.Broadcast       // messages that the index of texts does not have
+	came      notify.Broadcast     // messages that the index of texts does not have
 	mail      atomic.Int64         // how many came since upkeep was last woken for them
 	histories *histories.Histories // messages for a device that joins
 	files     *attachments.Attachments
-	records   upkeep         // what time brings
-	bus       bus            // who listens
-	scheduled core.Broadcast // what is to leave later has changed
+	records   upkeep           // what time brings
+	bus       bus              // who listens
+	scheduled notify.Broadcast // what is to leave later has changed
 
 	ran atomic.Bool
 }

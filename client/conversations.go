@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -317,6 +318,6 @@ func (c *Client) tellAccepted(tx *store.Tx, p *people.Person, now unixms.Time) e
 	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{
 		RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
 	c.people.TellProfile(tx, p, body)
-	return c.queueQuiet(tx, p.Account, body, now.Time().Add(core.Spread(c.core.Pace.ReceiptMin,
+	return c.queueQuiet(tx, p.Account, body, now.Time().Add(retry.Jitter(c.core.Pace.ReceiptMin,
 		c.core.Pace.ReceiptMax)))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -72,7 +73,7 @@ func (c *Client) pushDocuments(ctx context.Context) (pushed bool, err error) {
 	})
 	c.out.Gone.Fire()
 	if err == nil {
-		c.core.Sleep(ctx, c.core.Pace.Coalesce)
+		retry.Sleep(ctx, c.core.Pace.Coalesce)
 	}
 	return true, err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // EventKind says what an Event is about.
@@ -176,10 +177,7 @@ func (b *bus) close() {
 }
 
 func (s *Subscription) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	notify.Wake(s.wake)
 }
 
 // Next returns the next event. Errors: ctx's, NotFound after Close (of the subscription or the client),

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // RestoreOptions say how Restore behaves.
@@ -190,8 +191,8 @@ func (c *Client) askForLink(ctx context.Context, root *account.Root, resumed boo
 			}
 			return err
 		}
-		delay = min(core.NextDelay(delay, err), 5*time.Second)
-		c.core.Sleep(ctx, delay)
+		delay = min(retry.NextDelay(delay, err), 5*time.Second)
+		retry.Sleep(ctx, delay)
 	}
 }
 

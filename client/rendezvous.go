@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // rendezvousTTL is how long an invitation waits in its mailbox, in seconds; a device that still waits renews
@@ -187,8 +188,8 @@ func (c *Client) awaitAnswer(ctx context.Context, j *account.Joiner,
 		case !shown && !errors.Is(err, fault.Unavailable):
 			return nil, err
 		}
-		delay = min(core.NextDelay(delay, err), 5*time.Second)
-		c.core.Sleep(ctx, delay)
+		delay = min(retry.NextDelay(delay, err), 5*time.Second)
+		retry.Sleep(ctx, delay)
 	}
 }
 
@@ -226,8 +227,8 @@ func (c *Client) joinLog(ctx context.Context, j *account.Joiner, a *account.Answ
 		if !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
 			return nil, err
 		}
-		delay = min(core.NextDelay(delay, err), 5*time.Second)
-		c.core.Sleep(ctx, delay)
+		delay = min(retry.NextDelay(delay, err), 5*time.Second)
+		retry.Sleep(ctx, delay)
 	}
 }
 
@@ -242,8 +243,8 @@ func (c *Client) settleJoined(ctx context.Context) error {
 		if err != nil && !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}
-		delay = min(core.NextDelay(delay, err), 5*time.Second)
-		c.core.Sleep(ctx, delay)
+		delay = min(retry.NextDelay(delay, err), 5*time.Second)
+		retry.Sleep(ctx, delay)
 	}
 	if err := c.settleIn(ctx, nil, ""); err != nil {
 		return err

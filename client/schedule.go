@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -271,7 +272,7 @@ func (c *Client) scheduleLoop(ctx context.Context) error {
 				continue
 			}
 			c.core.Log.Debug("scheduled messages wait", "error", err)
-			delay = core.NextDelay(delay, err)
+			delay = retry.NextDelay(delay, err)
 			wait = delay
 		}
 		t := time.NewTimer(wait)

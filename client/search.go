@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -105,7 +106,7 @@ func (c *Client) indexLoop(ctx context.Context) error {
 			case <-ctx.Done():
 			}
 		}
-		c.core.Sleep(ctx, indexAfter)
+		retry.Sleep(ctx, indexAfter)
 		select {
 		case <-came:
 			least = indexMany

@@ -10,6 +10,8 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -30,10 +32,7 @@ func (u *upkeep) init() { u.round, u.woken = make(chan struct{}, 1), make(chan s
 
 // wake makes the next round start now.
 func (u *upkeep) wake() {
-	select {
-	case u.woken <- struct{}{}:
-	default:
-	}
+	notify.Wake(u.woken)
 }
 
 func (c *Client) upkeepLoop(ctx context.Context) error {
@@ -51,7 +50,7 @@ func (c *Client) upkeepLoop(ctx context.Context) error {
 		err := c.upkeepRound(ctx)
 		if err != nil {
 			c.core.Log.Debug("upkeep failed", "error", err)
-			delay = core.NextDelay(delay, err)
+			delay = retry.NextDelay(delay, err)
 		} else {
 			delay = upkeepEvery
 		}

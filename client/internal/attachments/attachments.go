@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // Attachments sends and fetches files.
@@ -49,7 +50,7 @@ func New(c *core.Core, r *conv.Rows, out *outbox.Outbox) *Attachments {
 		leaving: newLane(out.Talking), coming: newLane(func(time.Time) bool { return true }),
 		holders:  map[store.FileID]store.FileID{},
 		fetching: map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileMove{}}
-	r.OnDeleted(func() { core.Wake(a.woken) })
+	r.OnDeleted(func() { notify.Wake(a.woken) })
 	return a
 }
 

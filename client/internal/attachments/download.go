@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
@@ -49,8 +50,8 @@ func (d *fetching) settle(ctx context.Context) error {
 			return err
 		}
 		d.c.core.Log.Debug("file not fetched", "error", err)
-		delay = core.NextDelay(delay, err)
-		d.c.core.Sleep(ctx, delay)
+		delay = retry.NextDelay(delay, err)
+		retry.Sleep(ctx, delay)
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -77,7 +77,7 @@ type fetching struct {
 	stop  context.CancelFunc
 	ended chan struct{} // closed when nothing more comes
 	err   error         // after ended: why it is not all here
-	more  core.Broadcast
+	more  notify.Broadcast
 	ways  []way // to the mailboxes
 
 	// These are under Attachments.mu.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // lane lets as many chunks go in one direction as its window says while somebody waits for messages, and else
@@ -15,7 +15,7 @@ type lane struct {
 	mu     sync.Mutex
 	window window
 	busy   int
-	freed  core.Broadcast
+	freed  notify.Broadcast
 }
 
 func newLane(waits func(since time.Time) bool) *lane {

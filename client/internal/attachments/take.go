@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/sealedfile"
@@ -163,7 +164,7 @@ func (c *Attachments) Attach(tx *store.Tx, b *core.Batch, message ident.MessageI
 			tx.UseSentFile(id, message)
 		}
 	}
-	b.Then(func() { core.Wake(c.woken) })
+	b.Then(func() { notify.Wake(c.woken) })
 }
 
 // Forget removes files that no message has.

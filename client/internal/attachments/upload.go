@@ -15,7 +15,9 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -53,7 +55,7 @@ func (c *Attachments) Run(ctx context.Context) error {
 						mu.Lock()
 						delete(working, f.ID)
 						mu.Unlock()
-						core.Wake(c.woken)
+						notify.Wake(c.woken)
 					}()
 					return c.settle(ctx, f.ID)
 				})
@@ -124,8 +126,8 @@ func (c *Attachments) settle(ctx context.Context, id store.FileID) error {
 		if now, ok, _ := c.find(id); ok && now.Stored != before {
 			delay = 0
 		}
-		delay = core.NextDelay(delay, err)
-		c.core.Sleep(ctx, delay)
+		delay = retry.NextDelay(delay, err)
+		retry.Sleep(ctx, delay)
 	}
 	return ctx.Err()
 }

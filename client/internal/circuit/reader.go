@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
@@ -110,10 +111,7 @@ func (c *live) stored(p onion.Payload, asm *onion.Reassembler) error {
 		return nil
 	}
 	if p.Command == onion.Resp && c.credit.Add(1) >= creditBatch {
-		select {
-		case c.owed <- struct{}{}:
-		default:
-		}
+		notify.Wake(c.owed)
 	}
 	m, done, err := asm.Add(p)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
@@ -161,10 +162,7 @@ func (n *Network) followDirectory(ctx context.Context) error {
 
 // refetch asks the directory loop to fetch soon.
 func (n *Network) refetch() {
-	select {
-	case n.wake <- struct{}{}:
-	default:
-	}
+	notify.Wake(n.wake)
 }
 
 // wantVersion asks for a directory of at least the version, which a node named.

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
@@ -48,7 +49,7 @@ const asksEvery = time.Hour
 // keepReadingAsks finds what a storage node kept back, until ctx ends.
 func (w *worker) keepReadingAsks(ctx context.Context) {
 	for ctx.Err() == nil {
-		w.c.core.Sleep(ctx, core.Spread(asksEvery/2, asksEvery))
+		retry.Sleep(ctx, retry.Jitter(asksEvery/2, asksEvery))
 		if err := w.readAsks(ctx, 1); err != nil && ctx.Err() == nil {
 			w.c.core.Log.Debug("what is asked of the admins not read", "error", err)
 		}

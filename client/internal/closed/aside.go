@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // A change that the nodes refuse stands aside: it is tried again less and less often, and what was wanted
@@ -57,7 +58,7 @@ func (w *worker) tried(ctx context.Context, ch store.GroupChange, cause error) e
 		return cause
 	case refused:
 		w.c.core.Log.Debug("group change refused", "error", cause)
-		delay := core.NextDelay(w.aside[ch.N].delay, cause)
+		delay := retry.NextDelay(w.aside[ch.N].delay, cause)
 		w.aside[ch.N] = aside{time.Now().Add(delay), delay}
 		w.c.core.Net.Elsewhere(w.mailbox)
 	}

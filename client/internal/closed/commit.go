@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 const (
@@ -146,7 +147,7 @@ func (w *worker) settle(ctx context.Context, t *attempt) error {
 // win the next.
 func (w *worker) jitter(ctx context.Context) {
 	if w.lost = min(w.lost+1, 6); w.lost > 1 {
-		w.c.core.Sleep(ctx, core.Spread(0, w.c.core.Pace.Race<<w.lost))
+		retry.Sleep(ctx, retry.Jitter(0, w.c.core.Pace.Race<<w.lost))
 	}
 }
 
@@ -159,7 +160,7 @@ func (w *worker) rest(ctx context.Context) {
 	}
 	first := w.recent[0]
 	if w.recent = w.recent[1:]; now.Sub(first) < time.Second {
-		w.c.core.Sleep(ctx, w.c.core.Pace.Race)
+		retry.Sleep(ctx, w.c.core.Pace.Race)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/private"
 )
 
@@ -253,7 +254,7 @@ func (d *device) until(t testing.TB, what string, holds func() bool) {
 type facts struct {
 	mu   sync.Mutex
 	all  []core.Fact
-	more core.Broadcast
+	more notify.Broadcast
 }
 
 func (f *facts) add(all []core.Fact) {

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // What a member writes says which log of the group it knows. If that is not the log of this device, the nodes
@@ -179,7 +180,7 @@ func (w *worker) lookAgainIn() time.Duration {
 }
 
 func (w *worker) lookLater() {
-	delay := min(max(2*w.lookAgain.delay, 6*w.c.core.Pace.Turn), time.Hour)
+	delay := retry.Double(w.lookAgain.delay, 6*w.c.core.Pace.Turn, time.Hour)
 	w.lookAgain = aside{time.Now().Add(delay), delay}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/notify"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -49,8 +50,8 @@ type Groups struct {
 	failures map[int64]error // of changes that were given up, for those who wait for them
 
 	turns  turns
-	Moved  core.Broadcast // a group's cursor, status or changes moved
-	failed chan error     // a failure of the local store, which ends Run
+	Moved  notify.Broadcast // a group's cursor, status or changes moved
+	failed chan error       // a failure of the local store, which ends Run
 }
 
 // New makes Groups.
@@ -162,10 +163,7 @@ func (e *Groups) kickAll() {
 
 func (w *worker) kick() {
 	w.turned.Fire()
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	notify.Wake(w.wake)
 }
 
 // worker runs what one group needs.
@@ -173,8 +171,8 @@ type worker struct {
 	c       *Groups
 	id      ident.GroupID
 	mailbox ident.MailboxID
-	turned  core.Broadcast // status, role or generation may have changed
-	wake    chan struct{}  // something is wanted
+	turned  notify.Broadcast // status, role or generation may have changed
+	wake    chan struct{}    // something is wanted
 
 	mu    sync.Mutex
 	ahead *scouted // what a scout found; nil: nothing that the state does not know

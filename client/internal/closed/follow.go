@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 var memberNamespaces = []envelope.Namespace{envelope.GroupLog, envelope.GroupMail, envelope.GroupNotice}
@@ -97,7 +98,7 @@ func (w *worker) subscribe(ctx context.Context, plan func(*store.Tx) (course, er
 		if err == nil {
 			continue // another course
 		}
-		delay = min(core.NextDelay(delay, err), 10*time.Second)
+		delay = min(retry.NextDelay(delay, err), 10*time.Second)
 		w.c.core.Log.Debug("group subscription ended", "error", err)
 		w.pause(ctx, turned, delay)
 	}

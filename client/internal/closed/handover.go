@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -65,7 +66,7 @@ func (c *Groups) takeOwnCopy(tx *store.Tx, a *core.Batch, b []byte, _ unixms.Tim
 	here := g != nil && g.state != nil && Status(g.Status) == Joined
 	switch {
 	case cp.Kind == account.GroupAsk && here:
-		c.put(tx, cp.Group, errandAnswer, core.Spread(0, c.core.Pace.GroupAnswer), nil)
+		c.put(tx, cp.Group, errandAnswer, retry.Jitter(0, c.core.Pace.GroupAnswer), nil)
 	case cp.Kind == account.GroupHandover && here:
 		tx.DropGroupErrands(cp.Group, errandAnswer) // somebody else was faster
 		switch err := g.state.TakeHandover(cp.Body); {

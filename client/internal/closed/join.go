@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -249,7 +250,7 @@ func (w *worker) takeWaiting(ctx context.Context, batch []envelope.Envelope) err
 	for look := 0; look < maxLooks && len(places) > 0; look++ {
 		if look > 0 { // a replica that lags does not have the slot of a commit that another one gave
 			w.c.core.Net.Elsewhere(w.mailbox)
-			w.c.core.Sleep(ctx, lookPause)
+			retry.Sleep(ctx, lookPause)
 		}
 		for _, at := range places {
 			slot, err := w.fetchSlot(ctx, seedKey{in.ReadKey()}, at)

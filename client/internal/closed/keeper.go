@@ -10,6 +10,8 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -28,7 +30,7 @@ func (k *keeper) init() {
 }
 
 // wake makes the keeper look now.
-func (k *keeper) wake() { core.Wake(k.woken) }
+func (k *keeper) wake() { notify.Wake(k.woken) }
 
 // WakeKeeper makes the keeper look at its errands now.
 func (c *Groups) WakeKeeper() { c.keeper.wake() }
@@ -74,7 +76,7 @@ func (c *Groups) keep(ctx context.Context) error {
 		switch {
 		case err != nil && ctx.Err() == nil:
 			c.core.Log.Debug("group errand not done", "error", err)
-			delay = core.NextDelay(delay, err)
+			delay = retry.NextDelay(delay, err)
 			next, ok = delay, true
 		default:
 			delay = 0

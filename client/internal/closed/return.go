@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -66,7 +67,7 @@ func (c *Groups) askAdmins(e store.GroupErrand) error {
 		if len(c.spares(e.Group)) > 0 {
 			next = errandSpare
 		}
-		c.put(tx, e.Group, next, returnAgain+core.Spread(0, time.Hour), nil)
+		c.put(tx, e.Group, next, returnAgain+retry.Jitter(0, time.Hour), nil)
 		return tx.Err()
 	})
 }

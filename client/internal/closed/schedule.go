@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
@@ -39,7 +40,7 @@ func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {
 	}
 }
 
-func nextLeaf() time.Duration { return core.Spread(leafLife-groupDay, leafLife-2*time.Hour) }
+func nextLeaf() time.Duration { return retry.Jitter(leafLife-groupDay, leafLife-2*time.Hour) }
 
 // scheduleRekey puts the next generation off: one has just begun.
 func (c *Groups) scheduleRekey(tx *store.Tx, g *group) {
@@ -51,7 +52,7 @@ func (c *Groups) scheduleRekey(tx *store.Tx, g *group) {
 }
 
 func (c *Groups) putRekeyOff(tx *store.Tx, g *group) {
-	after := generationLife + time.Duration(rank(g.state))*rekeyTurn + core.Spread(0, rekeyTurn/2)
+	after := generationLife + time.Duration(rank(g.state))*rekeyTurn + retry.Jitter(0, rekeyTurn/2)
 	c.put(tx, g.ID, errandRekey, after, nil)
 }
 

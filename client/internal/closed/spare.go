@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // The only admin of a group has nobody to ask when its devices are lost. So the groups document, which the
@@ -122,7 +123,7 @@ func (c *Groups) comeBack(ctx context.Context, e store.GroupErrand) error {
 		if entered, _, err = w.enterComeback(ctx, all, [][]byte{back.Handover}); entered || err != nil {
 			return err
 		}
-		c.core.Sleep(ctx, comebackPauses)
+		retry.Sleep(ctx, comebackPauses)
 	}
 	return fault.New(fault.Unavailable, "come back to group", "the log does not show the commit yet")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -26,7 +27,7 @@ func (c *Groups) ShutOut(tx *store.Tx) {
 // then.
 func (c *Groups) ShutOutElsewhere(tx *store.Tx) {
 	c.urgent(tx, func(g *group) (time.Duration, []byte) {
-		return core.Spread(c.core.Pace.Shut, 2*c.core.Pace.Shut),
+		return retry.Jitter(c.core.Pace.Shut, 2*c.core.Pace.Shut),
 			binary.BigEndian.AppendUint32(nil, g.state.NewestLeaf())
 	})
 }

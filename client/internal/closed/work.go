@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -63,7 +64,7 @@ func (w *worker) carryOut(ctx context.Context) error {
 		case ctx.Err() != nil:
 		case err != nil:
 			w.c.core.Log.Debug("group change not done", "error", err)
-			delay = core.NextDelay(delay, err)
+			delay = retry.NextDelay(delay, err)
 			w.sleepUntilWoken(ctx, delay)
 		default:
 			delay = 0

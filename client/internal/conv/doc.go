@@ -9,6 +9,7 @@ package conv
 import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // Rows is the rows of an account's conversations on this device.
@@ -16,7 +17,7 @@ type Rows struct {
 	core   *core.Core
 	people *people.People
 
-	Timed core.Broadcast // messages that disappear may have come, or one was read
+	Timed notify.Broadcast // messages that disappear may have come, or one was read
 
 	onDeleted func()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -26,7 +27,7 @@ func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Recei
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {
 		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
 		leg := store.Leg{Kind: store.LegReceipt, Peer: to.Key(), SentAt: now,
-			Due: unixms.Of(now.Time().Add(core.Spread(c.core.Pace.ReceiptMin, c.core.Pace.ReceiptMax)))}
+			Due: unixms.Of(now.Time().Add(retry.Jitter(c.core.Pace.ReceiptMin, c.core.Pace.ReceiptMax)))}
 		rand.Read(leg.Message[:])
 		for _, l := range tx.OpenLegs(to.Key(), store.LegReceipt, now) {
 			b, _ := content.DecodeBody(l.Body)

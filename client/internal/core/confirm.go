@@ -10,6 +10,8 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -22,7 +24,7 @@ type Followed struct {
 	Load   func(*store.Tx) (Tail, envelope.Seq, error)
 	Save   func(*store.Tx, Tail, envelope.Seq) error
 	// Moved fires when the cursor has moved.
-	Moved *Broadcast
+	Moved *notify.Broadcast
 	// Unproven is for a mailbox whose first cursor is one node's word: if no other replica has come as far,
 	// it is read from the beginning.
 	Unproven bool
@@ -115,7 +117,7 @@ func (f *Confirmer) Keep(ctx context.Context) {
 	for quiet := lookFirst; ctx.Err() == nil; {
 		moved := f.of.Moved.Watch()
 		if f.unconfirmed() == 0 {
-			t := time.NewTimer(Spread(quiet/2, quiet))
+			t := time.NewTimer(retry.Jitter(quiet/2, quiet))
 			select {
 			case <-moved:
 				t.Stop()
@@ -128,11 +130,11 @@ func (f *Confirmer) Keep(ctx context.Context) {
 			}
 		} else {
 			quiet = lookFirst
-			f.core.Sleep(ctx, f.core.Pace.Confirm)
+			retry.Sleep(ctx, f.core.Pace.Confirm)
 		}
 		if err := f.Confirm(ctx); err != nil && ctx.Err() == nil {
 			f.core.Log.Debug("mailbox not compared", "error", err)
-			f.core.Sleep(ctx, f.core.Pace.Confirm)
+			retry.Sleep(ctx, f.core.Pace.Confirm)
 		}
 	}
 }

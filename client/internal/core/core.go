@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -98,9 +99,9 @@ type Core struct {
 	Link    LinkState
 	Log     *slog.Logger
 	Pace    *Pace
-	Label   string    // of a device that is made
-	Moved   Broadcast // the cursor of the own mailbox moved
-	Logged  Broadcast // the log of events grew
+	Label   string           // of a device that is made
+	Moved   notify.Broadcast // the cursor of the own mailbox moved
+	Logged  notify.Broadcast // the log of events grew
 
 	cfg     Config
 	lastDay atomic.Uint64 // that the day keys were moved to, behind its generation
@@ -274,16 +275,6 @@ func (c *Core) Announce(facts ...Fact) {
 
 // NowMS is the client time.
 func (c *Core) NowMS() unixms.Time { return unixms.Of(c.Net.Now()) }
-
-// Sleep waits for d or the end of ctx.
-func (c *Core) Sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
 
 // StoreError marks a failure of the local store, which ends Run: everything else is tried again, also what
 // found no room on the disk.

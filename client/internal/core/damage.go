@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // Damage is the error of a profile of which a file is damaged, cut or gone. It is Corrupt.
@@ -52,8 +53,8 @@ func (c *Core) Outlast(ctx context.Context, f func() error) error {
 		if !IsDiskFull(err) {
 			return err
 		}
-		delay = NextDelay(delay, nil)
-		if c.Sleep(ctx, delay); ctx.Err() != nil {
+		delay = retry.NextDelay(delay, nil)
+		if retry.Sleep(ctx, delay); ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}

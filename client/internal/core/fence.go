@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -147,7 +148,7 @@ func (c *Core) GuardPlace() {
 	c.fence.guarded.Store(true)
 	c.View(func(tx *store.Tx) error {
 		if placeOf(tx, c.Keys.Device()).state == placeTake {
-			Wake(c.fence.woken)
+			notify.Wake(c.fence.woken)
 		}
 		return nil
 	})
@@ -360,7 +361,7 @@ func (c *Core) TakeNotice(tx *store.Tx, b *Batch, notice []byte, _ unixms.Time) 
 	}
 	c.fence.note(replaced)
 	if replaced == p.head && c.fence.state.CompareAndSwap(fenceHeld, fenceChallenged) {
-		b.Then(func() { Wake(c.fence.woken) })
+		b.Then(func() { notify.Wake(c.fence.woken) })
 	}
 	return tx.Err()
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -73,7 +75,7 @@ type LinkState struct {
 	cause   error              // why there is no use in waiting; nil: there is
 	unwatch context.CancelFunc // ends the watch of a silent cluster; nil: there is none
 	ended   chan struct{}      // closed when the newest watch and all before it have returned; nil: none was
-	Changed Broadcast
+	Changed notify.Broadcast
 }
 
 // up records that the cluster answered, and reports whether that is news.
@@ -301,13 +303,13 @@ func (c *Core) watchSilence(ctx context.Context) error {
 	if c.cfg.Patience > 0 {
 		patience = c.cfg.Patience
 	}
-	c.Sleep(ctx, patience)
+	retry.Sleep(ctx, patience)
 	if ctx.Err() != nil {
 		return nil
 	}
 	why, answers := c.Silence(ctx)
 	if answers {
-		c.Sleep(ctx, hopeful*patience)
+		retry.Sleep(ctx, hopeful*patience)
 	}
 	if ctx.Err() != nil {
 		return nil

@@ -2,9 +2,7 @@ package core
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"math/big"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -13,14 +11,6 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
-
-// Wake makes the reader of a channel with room for one look again; it never blocks.
-func Wake(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
-}
 
 // MaxBatch bounds how many envelopes one transaction takes in.
 const MaxBatch = 128
@@ -71,23 +61,6 @@ func InStretches(ctx context.Context, batch []envelope.Envelope, last envelope.N
 
 const LegTimeout = 20 * time.Second // of one attempt
 
-const backoffMin = 300 * time.Millisecond
-
-const backoffMax = 5 * time.Minute
-
-// askedMost bounds the pause that a node may ask for.
-const askedMost = 15 * time.Minute
-
-// NextDelay is exponential with jitter, and what the node asked for where it did.
-func NextDelay(last time.Duration, err error) time.Duration {
-	var f *fault.Error
-	if errors.As(err, &f) && f.Kind == fault.Limited && f.RetryAfter > 0 {
-		return min(f.RetryAfter, askedMost)
-	}
-	d := min(max(2*last, backoffMin), backoffMax)
-	return Spread(d/2, d+time.Millisecond)
-}
-
 // HeadOf returns the sequence number that a Stale error met, which a replica must have reached to know
 // better; 0: any.
 func HeadOf(err error) envelope.Seq {
@@ -106,15 +79,6 @@ func Superseded(err error) bool {
 
 // Short is an account ID for errors and tables.
 func Short(id ident.AccountID) string { return id.String()[:10] }
-
-// Spread draws a time between lo and hi.
-func Spread(lo, hi time.Duration) time.Duration {
-	n, err := rand.Int(rand.Reader, big.NewInt(int64(hi-lo)))
-	if err != nil {
-		return lo
-	}
-	return lo + time.Duration(n.Int64())
-}
 
 // IsGone reports whether an account or a mailbox does not exist: asking again does not help.
 func IsGone(err error) bool { return fault.KindOf(err) == fault.NotFound }

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // proof is what another replica is asked about an answer, and which results bear the answer out.
@@ -94,7 +95,7 @@ func (c *Core) borneOut(ctx context.Context, p *proof, key account.Signer, by id
 		case ctx.Err() != nil:
 			return false, fault.Wrap(fault.Unavailable, "ask another replica", ctx.Err())
 		case errors.Is(err, fault.Unavailable) && alone:
-			c.Sleep(ctx, maxLagPause)
+			retry.Sleep(ctx, maxLagPause)
 			continue
 		case nobodyElse(other, err), errors.Is(err, fault.Unavailable):
 			asked = asked[:1]

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // Tail is the end of a mailbox as one replica gave it, which no other replica has confirmed yet. What a
@@ -196,7 +197,7 @@ func (c *Core) compareParts(ctx context.Context, r Reader, t Tail, cursor envelo
 
 // waitForLag pauses after a replica was asked so many times before.
 func (c *Core) waitForLag(ctx context.Context, tries int) {
-	c.Sleep(ctx, min(lagPause<<tries, maxLagPause))
+	retry.Sleep(ctx, min(lagPause<<tries, maxLagPause))
 }
 
 var errAlone = fault.New(fault.NotFound, "ask another replica", "there is none")

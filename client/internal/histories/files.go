@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // Files that the nodes do not have any more, or drop soon, follow the messages, on circuits of files. They
@@ -136,8 +137,8 @@ func (r *receiving) takeFiles(ctx context.Context, i uint32, told *history.Files
 		if !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt) {
 			return err
 		}
-		delay = core.NextDelay(delay, err)
-		r.c.core.Sleep(ctx, delay)
+		delay = retry.NextDelay(delay, err)
+		retry.Sleep(ctx, delay)
 	}
 	r.c.core.Log.Warn("files of a history are gone from the nodes", "error", err)
 	return ctx.Err()

@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // PurposeHistory is the purpose of circuits to the one-time mailboxes of histories.
@@ -37,10 +38,10 @@ type Histories struct {
 	rows   *conv.Rows
 	files  *attachments.Attachments
 
-	added      core.Broadcast // a history was planned or offered
-	keep       atomic.Bool    // devices that this one lets in get no history on their own
-	filesLimit atomic.Int64   // bytes of files that go along
-	moved      core.Broadcast // one of them moved on
+	added      notify.Broadcast // a history was planned or offered
+	keep       atomic.Bool      // devices that this one lets in get no history on their own
+	filesLimit atomic.Int64     // bytes of files that go along
+	moved      notify.Broadcast // one of them moved on
 }
 
 // New makes Histories.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // jobs maps each unfinished history to its next attempt. The key is the receiving device of an outgoing history,
@@ -85,7 +86,7 @@ func (c *Histories) work(ctx context.Context, id [16]byte) error {
 		}
 		c.core.Log.Debug("history waits", "error", err)
 		// A full mailbox asks for a longer pause than its reader needs to empty it, so that is ignored.
-		delay = core.NextDelay(delay, nil)
+		delay = retry.NextDelay(delay, nil)
 		t := time.NewTimer(delay)
 		select {
 		case <-t.C:

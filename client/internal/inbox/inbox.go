@@ -23,6 +23,8 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -102,7 +104,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		live, err := c.subscribeOnce(ctx)
 		if errors.Is(err, core.ErrElsewhere) {
-			core.Wake(back)
+			notify.Wake(back)
 			continue
 		}
 		var broken *core.StoreError
@@ -132,8 +134,8 @@ func (c *Inbox) Run(ctx context.Context) error {
 				break
 			}
 		}
-		delay = min(core.NextDelay(delay, err), 10*time.Second)
-		c.core.Sleep(ctx, delay)
+		delay = min(retry.NextDelay(delay, err), 10*time.Second)
+		retry.Sleep(ctx, delay)
 	}
 	return ctx.Err()
 }

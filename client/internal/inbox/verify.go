@@ -14,6 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -32,7 +34,7 @@ const (
 type looks struct {
 	mu    sync.Mutex
 	over  map[ident.AccountID]bool // the first look is
-	moved core.Broadcast           // something is to be looked at, or a first look is over
+	moved notify.Broadcast         // something is to be looked at, or a first look is over
 }
 
 // begin reports whether nobody looks at an account's certificates yet; the caller does then, until end.
@@ -123,8 +125,8 @@ func (c *Inbox) verify(ctx context.Context, id ident.AccountID, room chan struct
 		if proven && left == 0 {
 			return
 		}
-		pause = max(core.NextDelay(pause, err), againAfter)
-		c.core.Sleep(ctx, pause)
+		pause = max(retry.NextDelay(pause, err), againAfter)
+		retry.Sleep(ctx, pause)
 		if claimed, err := c.claimed(); err == nil && !slices.Contains(claimed, id) {
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -51,9 +52,9 @@ func (o *Outbox) keepConfirmed(ctx context.Context) {
 			return
 		case err != nil:
 			o.core.Log.Debug("acknowledgements not confirmed", "error", err)
-			o.core.Sleep(ctx, o.core.Pace.Confirm)
+			retry.Sleep(ctx, o.core.Pace.Confirm)
 		case at > 0:
-			o.core.Sleep(ctx, at.Sub(o.core.NowMS())+o.core.Pace.Confirm)
+			retry.Sleep(ctx, at.Sub(o.core.NowMS())+o.core.Pace.Confirm)
 		default:
 			select {
 			case <-gone:

@@ -22,6 +22,8 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -56,8 +58,8 @@ type Outbox struct {
 
 	tried atomic.Int64 // when a message last tried to leave, in nanoseconds
 
-	Gone   core.Broadcast // a leg went
-	failed chan error     // a failure of the local store, which ends Run
+	Gone   notify.Broadcast // a leg went
+	failed chan error       // a failure of the local store, which ends Run
 }
 
 // New makes an Outbox. push stores what waits to be shared of the documents, which leave from the account's
@@ -160,10 +162,7 @@ func (o *Outbox) Kick(peer ident.PeerKey) {
 		o.wg.Go(func() { o.work(ctx, peer, wake) })
 		return
 	}
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
+	notify.Wake(wake)
 }
 
 // KickAll makes every worker try again at once: the network is back.
@@ -171,10 +170,7 @@ func (o *Outbox) KickAll() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, wake := range o.workers {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
+		notify.Wake(wake)
 	}
 }
 
@@ -233,7 +229,7 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 			if errors.Is(err, fault.Internal) || errors.Is(err, fault.Corrupt) {
 				o.core.Log.Error("outbox leg failed", "error", err)
 			}
-			delay = core.NextDelay(delay, err)
+			delay = retry.NextDelay(delay, err)
 			o.pause(ctx, wake, delay)
 			full = nil
 		case ok:

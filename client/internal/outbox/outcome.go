@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -56,7 +57,7 @@ func (c *Outbox) legDone(tx *store.Tx, a *core.Batch, leg store.Leg, path ident.
 		}
 		c.rows.Moved(tx, a, &m)
 	}
-	due := unixms.Of(a.Now.Add(core.Spread(c.core.Pace.CopyMin, c.core.Pace.CopyMax)))
+	due := unixms.Of(a.Now.Add(retry.Jitter(c.core.Pace.CopyMin, c.core.Pace.CopyMax)))
 	if leg.Kind == store.LegMessage && tx.ReleaseLegs(leg.Message, store.LegCopy, due) {
 		a.Kick(c.core.Me)
 	}
@@ -112,7 +113,7 @@ func (c *Outbox) legDelayed(leg store.Leg, cause error) error {
 	full, isFull := refusedRoom(cause, leg)
 	switch {
 	case isFull:
-		due, cause = unixms.Of(c.core.Net.Now().Add(core.NextDelay(0, cause))), full
+		due, cause = unixms.Of(c.core.Net.Now().Add(retry.NextDelay(0, cause))), full
 	case errors.Is(cause, fault.Limited):
 		cause = fault.Wrap(fault.Unavailable, "", cause)
 	}
