@@ -78,6 +78,7 @@ type Message struct {
 	HandedOut   bool      // receive or listen --ack has printed it
 	Mentions    []ident.AccountID
 	MentionsMe  bool
+	Automatic   bool // the sender marked it as a reply written by a program
 	// not nil: nobody wrote it, it says what happened to the group; Text says it in words
 	Notice *Notice
 }
@@ -207,7 +208,7 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 		tx.Played(r.ID, r.Sender)
 	switch k := body.GetKind().(type) {
 	case *bodyv1.Body_Text:
-		m.Mentions, m.Link = content.Mentioned(k.Text), linkOf(k.Text)
+		m.Mentions, m.Link, m.Automatic = content.Mentioned(k.Text), linkOf(k.Text), k.Text.GetAutomatic()
 	case *bodyv1.Body_Edit:
 		m.Mentions = content.Mentioned(k.Edit.GetText())
 	case *bodyv1.Body_Notice:

@@ -100,5 +100,6 @@ func outgoingOf(m *store.Message) (out Outgoing, err error) {
 		return out, fault.New(fault.Invalid, "resend "+m.ID.Short(), "only texts can be sent again")
 	}
 	out.Mentions, out.files, out.Link = content.Mentioned(text), text.GetAttachments(), linkOf(text)
+	out.Automatic = text.GetAutomatic()
 	return out, nil
 }

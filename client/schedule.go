@@ -167,7 +167,8 @@ func (c *Client) findFiles(tx *store.Tx, s *Scheduled) {
 // encode returns at u64 | device 16 | peer 33 | ID of the note with the files 16 | Body, in which the picture
 // of a link is left out: it is a field of its own.
 func (s *Scheduled) encode() ([]byte, error) {
-	text := &bodyv1.Text{Text: s.out.Text, Mentions: content.MentionBytes(s.out.Mentions)}
+	text := &bodyv1.Text{Text: s.out.Text, Mentions: content.MentionBytes(s.out.Mentions),
+		Automatic: s.out.Automatic}
 	if l := s.out.Link; l != nil {
 		text.LinkPreview = (&Link{URL: l.URL, Title: l.Title, About: l.About}).body()
 	}

@@ -44,6 +44,9 @@ type Outgoing struct {
 
 	Link *Link // what a page says to which Text links; nil: nothing
 
+	// Automatic marks a reply written by a program. Bots do not reply to such messages by default.
+	Automatic bool
+
 	files []*bodyv1.Attachment // as the body names them
 }
 
@@ -140,7 +143,7 @@ func (c *Client) queue(tx *store.Tx, a *core.Batch, to ident.Peer, m Outgoing) (
 	if id, ok := to.(ident.GroupID); ok {
 		s, err := c.groups.Queue(tx, a, id, conv.Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo,
 			Expire: (*conv.Timer)(m.Expire), Mentions: m.Mentions, Files: m.files,
-			Link: m.Link.body(), ReplyToAuthor: m.ReplyToAuthor})
+			Link: m.Link.body(), ReplyToAuthor: m.ReplyToAuthor, Automatic: m.Automatic})
 		return Sent(s), err
 	}
 	peer, ms := ident.AccountID(to.Key()), tx.After(to.String(), unixms.Of(a.Now))
@@ -212,7 +215,7 @@ func (c *Client) queueFirstLeg(tx *store.Tx, p *people.Person, leg store.Leg, no
 // composeText encodes a text message, with what the recipient does not know of our profile yet.
 func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte, error) {
 	text := &bodyv1.Text{Text: m.Text, Mentions: content.MentionBytes(m.Mentions), Attachments: m.files,
-		LinkPreview: m.Link.body()}
+		LinkPreview: m.Link.body(), Automatic: m.Automatic}
 	if m.ReplyTo != nil {
 		q, err := conv.Quote(tx, p.Account, *m.ReplyTo, m.ReplyToAuthor)
 		if err != nil {

@@ -15,6 +15,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/plain"
 )
 
 // Item is an event of a log. One without a conversation is not for the bot.
@@ -166,7 +168,7 @@ func (b *bot[T]) try(ctx context.Context, it Item[T]) error {
 	}
 	defer func() { <-b.turns }()
 	answer, err := b.handle(ctx, it.Message)
-	if err == nil && answer != "" {
+	if err == nil && !plain.Blank(answer) {
 		err = b.log.Answer(ctx, it, answer)
 	}
 	return err

@@ -3,12 +3,14 @@ package bot
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -28,20 +30,29 @@ func Serve(ctx context.Context, cfg client.Config, name string, handle Handler[c
 
 // onClient is the log of a client in this process.
 type onClient struct {
-	c    *client.Client
-	name string
+	c         *client.Client
+	name      string
+	automatic bool // also handle automatic replies
 }
 
-// On returns the log of c, which runs, as the consumer called name reads it: the messages that contacts and
-// members of groups write from now on. What unknown people write is not for the bot.
-func On(c *client.Client, name string) Log[client.Message] { return onClient{c, name} }
+// On returns the event log of the running client c, read as the named consumer. The bot handles new messages
+// from contacts and group members. It skips message requests and the automatic replies of other bots, and its
+// own replies are marked as automatic.
+func On(c *client.Client, name string) Log[client.Message] { return onClient{c: c, name: name} }
+
+// OnIncludingAutomatic is like [On], but the bot also handles the automatic replies of other bots. The handler
+// must then prevent loops itself; see [client.Message.Automatic].
+func OnIncludingAutomatic(c *client.Client, name string) Log[client.Message] {
+	return onClient{c: c, name: name, automatic: true}
+}
 
 func (l onClient) Read(ctx context.Context, after int64) ([]Item[client.Message], error) {
 	events, err := l.c.Consumer(l.name).Read(ctx, client.Page{After: after, Wait: time.Hour})
 	out := make([]Item[client.Message], len(events))
 	for i, e := range events {
 		out[i].Seq = e.Seq
-		if m := e.Message; e.Kind == client.EventMessage && !m.Mine && !m.Request && !m.Deleted {
+		if m := e.Message; e.Kind == client.EventMessage && !m.Mine && !m.Request && !m.Deleted &&
+			(l.automatic || !m.Automatic) {
 			out[i].Conversation, out[i].Message = m.Conversation, *m
 		}
 	}
@@ -54,10 +65,16 @@ func (l onClient) Ack(ctx context.Context, seq int64) error {
 
 func (l onClient) Answer(ctx context.Context, to Item[client.Message], text string) error {
 	peer, err := client.ParsePeer(to.Conversation)
-	if err == nil {
-		m := to.Message.Ref()
-		_, err = l.c.Send(ctx, peer, client.Outgoing{ID: AnswerIDFor(l.name, m), Text: text, ReplyTo: &m.ID,
-			ReplyToAuthor: &m.Author})
+	if err != nil {
+		return err
+	}
+	m := to.Message.Ref()
+	out := client.Outgoing{ID: AnswerIDFor(l.name, m), Text: text, ReplyTo: &m.ID, ReplyToAuthor: &m.Author,
+		Automatic: true}
+	if _, err = l.c.Send(ctx, peer, out); errors.Is(err, fault.NotFound) {
+		// The message expired or was removed while it was handled, so it cannot be quoted.
+		out.ReplyTo, out.ReplyToAuthor = nil, nil
+		_, err = l.c.Send(ctx, peer, out)
 	}
 	return err
 }

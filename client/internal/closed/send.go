@@ -90,7 +90,7 @@ func (c *Groups) Queue(tx *store.Tx, a *core.Batch, id ident.GroupID,
 		return sent, err
 	}
 	text := &bodyv1.Text{Text: m.Text, Mentions: content.MentionBytes(m.Mentions), Attachments: m.Files,
-		LinkPreview: m.Link}
+		LinkPreview: m.Link, Automatic: m.Automatic}
 	if m.ReplyTo != nil {
 		if text.Quote, err = conv.Quote(tx, id, *m.ReplyTo, m.ReplyToAuthor); err != nil {
 			return sent, err

@@ -130,6 +130,7 @@ type Outgoing struct {
 	Mentions      []ident.AccountID
 	Files         []*bodyv1.Attachment // the message leaves once the nodes have them
 	Link          *bodyv1.LinkPreview
+	Automatic     bool
 }
 
 // Sent is a text that was queued: durable, not yet on its way.

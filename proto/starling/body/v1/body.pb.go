@@ -770,7 +770,9 @@ type Text struct {
 	Attachments []*Attachment          `protobuf:"bytes,3,rep,name=attachments,proto3" json:"attachments,omitempty"`
 	LinkPreview *LinkPreview           `protobuf:"bytes,4,opt,name=link_preview,json=linkPreview,proto3" json:"link_preview,omitempty"`
 	// Account IDs of whom the text names, 33 bytes each.
-	Mentions      [][]byte `protobuf:"bytes,5,rep,name=mentions,proto3" json:"mentions,omitempty"`
+	Mentions [][]byte `protobuf:"bytes,5,rep,name=mentions,proto3" json:"mentions,omitempty"`
+	// A program wrote it in reply to a message. Programs do not reply to it by default, which prevents loops.
+	Automatic     bool `protobuf:"varint,6,opt,name=automatic,proto3" json:"automatic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -838,6 +840,13 @@ func (x *Text) GetMentions() [][]byte {
 		return x.Mentions
 	}
 	return nil
+}
+
+func (x *Text) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
 }
 
 // Quote names the message that a text answers.
@@ -2304,13 +2313,14 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x04kind\"2\n" +
 	"\x06Access\x12\x12\n" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x14\n" +
-	"\x05since\x18\x02 \x01(\x03R\x05since\"\xe7\x01\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\"\x85\x02\n" +
 	"\x04Text\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12-\n" +
 	"\x05quote\x18\x02 \x01(\v2\x17.starling.body.v1.QuoteR\x05quote\x12>\n" +
 	"\vattachments\x18\x03 \x03(\v2\x1c.starling.body.v1.AttachmentR\vattachments\x12@\n" +
 	"\flink_preview\x18\x04 \x01(\v2\x1d.starling.body.v1.LinkPreviewR\vlinkPreview\x12\x1a\n" +
-	"\bmentions\x18\x05 \x03(\fR\bmentions\"X\n" +
+	"\bmentions\x18\x05 \x03(\fR\bmentions\x12\x1c\n" +
+	"\tautomatic\x18\x06 \x01(\bR\tautomatic\"X\n" +
 	"\x05Quote\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\fR\tmessageId\x12\x16\n" +
