@@ -47,9 +47,9 @@ type Handler[T any] func(ctx context.Context, message T) (answer string, err err
 const Tries = 9
 
 const (
-	firstPause = time.Second // doubles with each try
-	maxWaiting = 1000        // events that were read and are not dealt with
-	maxAtOnce  = 16          // handlers
+	firstPause  = time.Second // doubles with each try
+	maxWaiting  = 1000        // events that were read and are not dealt with
+	maxHandlers = 16          // handlers
 
 	// ackPause lets acknowledgements gather: each is written to the disk, as what is sent meanwhile.
 	ackPause = 100 * time.Millisecond
@@ -59,22 +59,22 @@ const (
 type bot[T any] struct {
 	log    Log[T]
 	handle Handler[T]
-	turns  chan struct{} // one for each handler that runs
+	slots  chan struct{} // one for each handler that runs
 
 	mu      sync.Mutex
-	open    []int64            // events that were read and not acknowledged, in order
-	done    map[int64]bool     // those of them that are dealt with
-	lanes   map[string]lane[T] // by conversation, while something waits in it
-	changed chan struct{}      // something is dealt with
+	open    []int64             // events that were read and not acknowledged, in order
+	done    map[int64]bool      // those of them that are dealt with
+	queues  map[string]queue[T] // by conversation, while something waits in it
+	changed chan struct{}       // something is dealt with
 }
 
-// lane is what waits in a conversation, the first being dealt with.
-type lane[T any] []Item[T]
+// queue is what waits in a conversation, the first being dealt with.
+type queue[T any] []Item[T]
 
 // Run answers messages until ctx ends or the log fails. Errors: ctx's; those of the log's Read.
 func Run[T any](ctx context.Context, log Log[T], handle Handler[T]) error {
-	b := &bot[T]{log: log, handle: handle, turns: make(chan struct{}, maxAtOnce), done: map[int64]bool{},
-		lanes: map[string]lane[T]{}, changed: make(chan struct{}, 1)}
+	b := &bot[T]{log: log, handle: handle, slots: make(chan struct{}, maxHandlers), done: map[int64]bool{},
+		queues: map[string]queue[T]{}, changed: make(chan struct{}, 1)}
 	ctx, stop := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -87,7 +87,7 @@ func Run[T any](ctx context.Context, log Log[T], handle Handler[T]) error {
 		}
 		for _, it := range items {
 			after = it.Seq
-			b.take(ctx, &all, it)
+			b.enqueue(ctx, &all, it)
 		}
 		for b.waiting() > maxWaiting {
 			select {
@@ -105,8 +105,8 @@ func (b *bot[T]) waiting() int {
 	return len(b.open)
 }
 
-// take puts an event behind the others of its conversation.
-func (b *bot[T]) take(ctx context.Context, all *sync.WaitGroup, it Item[T]) {
+// enqueue puts an event behind the others of its conversation.
+func (b *bot[T]) enqueue(ctx context.Context, all *sync.WaitGroup, it Item[T]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.open = append(b.open, it.Seq)
@@ -114,8 +114,8 @@ func (b *bot[T]) take(ctx context.Context, all *sync.WaitGroup, it Item[T]) {
 		b.finish(it.Seq)
 		return
 	}
-	waits, busy := b.lanes[it.Conversation]
-	b.lanes[it.Conversation] = append(waits, it)
+	waits, busy := b.queues[it.Conversation]
+	b.queues[it.Conversation] = append(waits, it)
 	if !busy {
 		all.Go(func() { b.work(ctx, it) })
 	}
@@ -124,24 +124,24 @@ func (b *bot[T]) take(ctx context.Context, all *sync.WaitGroup, it Item[T]) {
 // work deals with a conversation until nothing waits in it.
 func (b *bot[T]) work(ctx context.Context, it Item[T]) {
 	for {
-		if !b.deal(ctx, it) {
+		if !b.process(ctx, it) {
 			return // the bot ends; what is not acknowledged comes again
 		}
 		b.mu.Lock()
 		b.finish(it.Seq)
-		rest := b.lanes[it.Conversation][1:]
+		rest := b.queues[it.Conversation][1:]
 		if len(rest) == 0 {
-			delete(b.lanes, it.Conversation)
+			delete(b.queues, it.Conversation)
 			b.mu.Unlock()
 			return
 		}
-		b.lanes[it.Conversation], it = rest, rest[0]
+		b.queues[it.Conversation], it = rest, rest[0]
 		b.mu.Unlock()
 	}
 }
 
-// deal handles an event until that works, or sets it aside; false if ctx ended before.
-func (b *bot[T]) deal(ctx context.Context, it Item[T]) bool {
+// process handles an event until that works, or sets it aside; false if ctx ended before.
+func (b *bot[T]) process(ctx context.Context, it Item[T]) bool {
 	pause := firstPause
 	for try := 1; ; try++ {
 		err := b.try(ctx, it)
@@ -162,11 +162,11 @@ func (b *bot[T]) deal(ctx context.Context, it Item[T]) bool {
 
 func (b *bot[T]) try(ctx context.Context, it Item[T]) error {
 	select {
-	case b.turns <- struct{}{}:
+	case b.slots <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { <-b.turns }()
+	defer func() { <-b.slots }()
 	answer, err := b.handle(ctx, it.Message)
 	if err == nil && !plain.Blank(answer) {
 		err = b.log.Answer(ctx, it, answer)

@@ -50,7 +50,7 @@ func (a *app) accountCommand() *cobra.Command {
 					fmt.Fprintln(w, st.Red("Another copy of this profile is in use: this one can neither fetch "+
 						"nor send."))
 				}
-				for _, line := range a.WhenRemoved() {
+				for _, line := range a.RemovedHints() {
 					fmt.Fprintln(w, "  "+line)
 				}
 			})
@@ -117,7 +117,7 @@ and camera. Contacts and groups get it with your next message to them.`,
 				fmt.Fprintf(w, "%s %s\n", st.Green("✓"), line)
 				a.drawSmall(w, picture, besideName)
 			})
-			return cmp.Or(a.Share(cmd.Context(), c, "account avatar"), told)
+			return cmp.Or(a.Flush(cmd.Context(), c, "account avatar"), told)
 		},
 	}
 	c.Flags().BoolVar(&none, "none", false, "take the picture away")
@@ -142,7 +142,7 @@ func (a *app) accountRenameCommand() *cobra.Command {
 				func(w io.Writer, st render.Style) {
 					fmt.Fprintf(w, "%s your name is %s\n", st.Green("✓"), render.Printable(args[0]))
 				})
-			return cmp.Or(a.Share(cmd.Context(), c, "account rename"), told)
+			return cmp.Or(a.Flush(cmd.Context(), c, "account rename"), told)
 		},
 	}
 }

@@ -70,7 +70,7 @@ func (a *app) attachmentCommand() *cobra.Command {
 
 // filesOf returns the messages of a conversation that have files.
 func (a *app) filesOf(ctx context.Context, peer string) (c *client.Client, found []client.Message, err error) {
-	if c, err = a.FreshOrOffline(ctx); err != nil {
+	if c, err = a.OpenCached(ctx); err != nil {
 		return nil, nil, err
 	}
 	id, err := a.find(c).AnyPeer(ctx, peer)
@@ -114,7 +114,7 @@ stays, and the new one gets a number. After Ctrl-C or without a network the same
 
 // filesNamed returns the file that ref names, or all of its message.
 func (a *app) filesNamed(ctx context.Context, ref string) (*client.Client, []client.Attachment, error) {
-	c, err := a.FreshOrOffline(ctx)
+	c, err := a.OpenCached(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -185,7 +185,7 @@ func (a *app) saveFiles(cmd *cobra.Command, c *client.Client, files []client.Att
 		case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 			return nil, cli.Fail(what+": not all of it is here", err, again+"   # goes on")
 		case errors.Is(err, fault.Unavailable):
-			return nil, session.OutOfReach(what+": not all of it is here", err, again+"   # goes on")
+			return nil, session.NetworkError(what+": not all of it is here", err, again+"   # goes on")
 		case err != nil:
 			failed = append(failed, cli.Fail(what, err))
 			continue

@@ -58,7 +58,7 @@ func (a *app) openFile(ctx context.Context, c *client.Client, f client.Attachmen
 	case len(f.Waveform) > 0 && player != "":
 		// The user's own words, as a shell takes them; the path is an argument and no part of them.
 		opener = exec.CommandContext(ctx, "sh", "-c", player+` "$1"`, "sh", path)
-		if !a.Guest { // keys of the player, such as pause
+		if !a.Forwarded { // keys of the player, such as pause
 			opener.Stdin, opener.Stdout, opener.Stderr = os.Stdin, os.Stderr, os.Stderr
 		}
 	case strings.HasPrefix(f.Type, "image/") && !hasDesktop() && a.drawFile(a.Out, path):

@@ -43,12 +43,12 @@ other one with "device link".`,
 				return err
 			}
 			a.Close()
-			to, back, err := a.sealer(passphrase, recipient)
+			to, back, err := a.backupRecipients(passphrase, recipient)
 			if err != nil {
 				return err
 			}
 			stop := a.Waiting("writing " + args[0])
-			err = a.InTurn(cmd.Context(), func(password string) error {
+			err = a.WithLock(cmd.Context(), func(password string) error {
 				return safefile.ReplaceWith(args[0], 0o600, func(f *os.File) error {
 					return writeBackup(f, to, back, func(w io.Writer) error {
 						return client.Export(a.ProfileDir(), password, w)
@@ -71,9 +71,9 @@ other one with "device link".`,
 	return c
 }
 
-// sealer returns whom a file is encrypted to, and what reads it back at once. Only the owner of a recipient
+// backupRecipients returns whom a file is encrypted to, and what reads it back at once. Only the owner of a recipient
 // has its identity, so the file is for a second one as well, which nobody keeps.
-func (a *app) sealer(passphrase, recipient string) (to []age.Recipient, back age.Identity, err error) {
+func (a *app) backupRecipients(passphrase, recipient string) (to []age.Recipient, back age.Identity, err error) {
 	if recipient != "" {
 		r, err := age.ParseX25519Recipient(recipient)
 		if err != nil {
@@ -144,7 +144,7 @@ copy must not run any more, on whatever machine it is.`,
 				return cli.Fail(what, err)
 			}
 			defer f.Close()
-			ids, err := a.opener(passphrase, identity)
+			ids, err := a.backupIdentities(passphrase, identity)
 			if err != nil {
 				return err
 			}
@@ -172,8 +172,8 @@ copy must not run any more, on whatever machine it is.`,
 	return c
 }
 
-// opener returns what decrypts a file.
-func (a *app) opener(passphrase, identity string) ([]age.Identity, error) {
+// backupIdentities returns what decrypts a file.
+func (a *app) backupIdentities(passphrase, identity string) ([]age.Identity, error) {
 	if identity != "" {
 		f, err := os.Open(identity)
 		if err != nil {

@@ -111,7 +111,7 @@ the nodes that --ops names: unlike the rate it says something on a busy machine,
 // embeddedNodes is the size of the clusters that bench and e2e start in this process.
 const embeddedNodes = 5
 
-var embeddedWords = fmt.Sprintf("embedded cluster of %d nodes", embeddedNodes)
+var embeddedLabel = fmt.Sprintf("embedded cluster of %d nodes", embeddedNodes)
 
 // embedded starts a cluster in this process.
 func (a *app) embedded(ctx context.Context, cfg node.EmbeddedConfig) (*node.Embedded, error) {
@@ -140,15 +140,15 @@ func (a *app) onCluster(cmd *cobra.Command, measure func(context.Context, *bench
 			return err
 		}
 		r.Where = "cluster " + r.Cluster.Name
-		return a.Unreachable("bench", measure(ctx, r))
+		return a.WrapError("bench", measure(ctx, r))
 	}
 	cfg := node.EmbeddedConfig{Name: "bench", Dir: filepath.Join(tmp.Path, "cluster"), QuotaBytes: benchQuota}
 	c, err := a.embedded(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	r.Cluster, r.Where = c.ClusterFile(), embeddedWords
-	return errors.Join(a.Unreachable("bench", measure(ctx, r)), c.Close())
+	r.Cluster, r.Where = c.ClusterFile(), embeddedLabel
+	return errors.Join(a.WrapError("bench", measure(ctx, r)), c.Close())
 }
 
 func (a *app) benchGroupCommand() *cobra.Command {
@@ -258,7 +258,7 @@ func (a *app) failover(cmd *cobra.Command, roles []string, n int) error {
 	}
 	defer c.Close()
 	r := &bench.Run{
-		Cluster: c.ClusterFile(), Where: embeddedWords, Dir: tmp.Path, Logger: a.Logger, Waiting: a.Waiting,
+		Cluster: c.ClusterFile(), Where: embeddedLabel, Dir: tmp.Path, Logger: a.Logger, Waiting: a.Waiting,
 	}
 	doc, err := r.Failover(ctx, c, roles, n)
 	if err != nil {

@@ -98,9 +98,9 @@ func (a *app) fileOnEmbedded(cmd *cobra.Command, size int64) (doc sessionapi.Ben
 	if err := json.Unmarshal(out, &doc); err != nil {
 		return doc, cli.Fail("bench", err)
 	}
-	doc.Cluster = embeddedWords
+	doc.Cluster = embeddedLabel
 	if doc.Direct, err = direct.Store(ctx, size); err == nil {
 		doc.Copy, err = bench.Copy(ctx, tmp.Path, size)
 	}
-	return doc, a.Unreachable("bench", err)
+	return doc, a.WrapError("bench", err)
 }

@@ -56,7 +56,7 @@ uses the profile's daemon if one runs, and keeps the profile itself otherwise.`,
 			if conn := a.DialHost(ctx); conn != nil {
 				_ = conn.Close()
 			} else {
-				ready, stop, err := a.keep(ctx)
+				ready, stop, err := a.startDaemon(ctx)
 				if err != nil {
 					return err
 				}

@@ -25,8 +25,8 @@ import (
 // handlers say what answers a bot's messages.
 type handlers struct{ exec, webhook, secret string }
 
-// handleAtMost bounds one try, unless the user says otherwise.
-const handleAtMost = 5 * time.Minute
+// handlerTimeout bounds one try, unless the user says otherwise.
+const handlerTimeout = 5 * time.Minute
 
 // secretOf checks the flags, and returns the secret that they name.
 func (a *app) secretOf(h handlers) (string, error) {
@@ -47,15 +47,15 @@ func (a *app) secretOf(h handlers) (string, error) {
 // handlerOf is what runs the command of a hook, or posts to its URL.
 func (a *app) handlerOf(k sessionapi.KeptHook) bot.Handler[json.RawMessage] {
 	if k.Exec != "" {
-		return a.execute(k.Exec, k.Dir)
+		return a.execHandler(k.Exec, k.Dir)
 	}
 	return a.post(k.Webhook, webhookKey(k.Secret))
 }
 
-// execute runs a command for each message, in dir if it is not ""; what it prints is the answer.
-func (a *app) execute(command, dir string) bot.Handler[json.RawMessage] {
+// execHandler runs a command for each message, in dir if it is not ""; what it prints is the answer.
+func (a *app) execHandler(command, dir string) bot.Handler[json.RawMessage] {
 	return func(ctx context.Context, message json.RawMessage) (string, error) {
-		ctx, cancel := a.Deadline(ctx, handleAtMost)
+		ctx, cancel := a.Deadline(ctx, handlerTimeout)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, "sh", "-c", command)
 		cmd.Dir = dir
@@ -91,7 +91,7 @@ func webhookKey(secret string) []byte {
 // post posts each message to a URL, signed; the text that it answers with is the answer.
 func (a *app) post(to string, key []byte) bot.Handler[json.RawMessage] {
 	return func(ctx context.Context, message json.RawMessage) (string, error) {
-		ctx, cancel := a.Deadline(ctx, handleAtMost)
+		ctx, cancel := a.Deadline(ctx, handlerTimeout)
 		defer cancel()
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(message))
 		if err != nil {

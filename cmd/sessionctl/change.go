@@ -68,7 +68,7 @@ func change[P ident.Peer](a *app, find func(refs.Finder, context.Context, string
 		told := a.Answer(got.kind, got.doc, func(w io.Writer, st render.Style) {
 			fmt.Fprintf(w, "%s %s\n", st.Green("✓"), render.Printable(got.line))
 		})
-		return cmp.Or(a.Share(cmd.Context(), c, cmd.CommandPath()), told)
+		return cmp.Or(a.Flush(cmd.Context(), c, cmd.CommandPath()), told)
 	}
 	return cmd
 }

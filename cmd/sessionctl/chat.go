@@ -64,7 +64,7 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 		return e
 	}
 	ctx := cmd.Context()
-	if !a.Guest { // then the terminal's process hears of its end
+	if !a.Forwarded { // then the terminal's process hears of its end
 		hearing, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 		ctx = hearing
@@ -81,10 +81,10 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 		}
 		conversation = peer.String()
 	}
-	a.Lasting = true
+	a.LongRunning = true
 	screen, ok := a.chatScreen()
 	if plain || !ok {
-		return a.chatInLines(ctx, cmd, c, conversation)
+		return a.plainChat(ctx, cmd, c, conversation)
 	}
 	env := tea.EnvMsg(screen.Env)
 	o := chat.Options{
@@ -96,7 +96,7 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 			text := a.alerts.Text(context.WithoutCancel(ctx), c, e)
 			return strings.ReplaceAll(text, a.Self()+" ", "/") // as the messenger takes it
 		},
-		Play: func(args ...string) string { return a.playPrinted(cmd, args) },
+		Execute: func(args ...string) string { return a.executeCaptured(cmd, args) },
 		Settings: func() ([]sessionapi.Setting, error) {
 			return settingsOf(context.WithoutCancel(ctx), c)
 		},

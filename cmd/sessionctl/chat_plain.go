@@ -17,9 +17,9 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// chatInLines is the messenger without a screen: messages are printed as they come, lines are sent or are
+// plainChat is the messenger without a screen: messages are printed as they come, lines are sent or are
 // commands. The end of what is typed ends it.
-func (a *app) chatInLines(ctx context.Context, cmd *cobra.Command, c *client.Client,
+func (a *app) plainChat(ctx context.Context, cmd *cobra.Command, c *client.Client,
 	conversation string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -100,7 +100,7 @@ func (l *lineChat) do(line string) (goOn bool) {
 		l.to = peer.String()
 		args = []string{"log", l.to, "-n", "10"}
 	}
-	l.app.play(l.ctx, sessionapi.CommandLine{Args: append(sameProfile(l.cmd), args...), Person: true,
+	l.app.execute(l.ctx, sessionapi.CommandLine{Args: append(sameProfile(l.cmd), args...), Person: true,
 		Ends: true, Dir: l.app.Dir}, nil, l.app.Out, l.app.Err)
 	if id, err := ident.ParsePeer(l.to); err == nil && l.ctx.Err() == nil {
 		_, _ = l.app.Client.Conversation(id).MarkRead(l.ctx) // who answers has read
@@ -118,11 +118,11 @@ func sameProfile(cmd *cobra.Command) (out []string) {
 	return out
 }
 
-// playPrinted plays a command for the messenger, and returns what it prints.
-func (a *app) playPrinted(cmd *cobra.Command, args []string) string {
+// executeCaptured plays a command for the messenger, and returns what it prints.
+func (a *app) executeCaptured(cmd *cobra.Command, args []string) string {
 	var out bytes.Buffer
 	all := cli.NewOutput(&out) // it lets one write at a time
-	a.play(context.WithoutCancel(cmd.Context()), sessionapi.CommandLine{Args: append(sameProfile(cmd), args...),
+	a.execute(context.WithoutCancel(cmd.Context()), sessionapi.CommandLine{Args: append(sameProfile(cmd), args...),
 		Person: true, Ends: true, Dir: a.Dir}, nil, all, all)
 	return out.String()
 }

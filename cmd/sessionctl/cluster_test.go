@@ -98,7 +98,7 @@ func runScripts(t *testing.T, beside string) {
 				return err
 			}
 			env.Setenv("SESSIONCTL_CLUSTER", file)
-			env.Setenv(besideDaemon, beside)
+			env.Setenv(throughDaemon, beside)
 			return nil
 		},
 	})

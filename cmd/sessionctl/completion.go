@@ -18,7 +18,7 @@ type among func(*client.Client, context.Context) ([]client.NamedPeer, error)
 
 // complete answers the shell with what to type for names that begin so, without the network.
 func (a *app) complete(from among, begin string) ([]string, cobra.ShellCompDirective) {
-	if a.settle() != nil {
+	if a.applyDefaults() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	a.Timeout = time.Second / 10 // who presses TAB does not wait for another command to end
@@ -29,7 +29,7 @@ func (a *app) complete(from among, begin string) ([]string, cobra.ShellCompDirec
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	all, _ := from(c, ctx)
-	return refs.Typable(all, begin), cobra.ShellCompDirectiveNoFileComp
+	return refs.Completions(all, begin), cobra.ShellCompDirectiveNoFileComp
 }
 
 // completePeers completes names of contacts and groups.
@@ -88,7 +88,7 @@ func isGroup(p client.NamedPeer) bool {
 
 // completeContexts completes names of clusters.
 func (a *app) completeContexts(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-	if a.settle() != nil {
+	if a.applyDefaults() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	c, err := clictx.Load(a.Home)
@@ -100,7 +100,7 @@ func (a *app) completeContexts(*cobra.Command, []string, string) ([]string, cobr
 
 // completeProfiles completes names of profiles.
 func (a *app) completeProfiles(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-	if a.settle() != nil {
+	if a.applyDefaults() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return a.ProfileNames(), cobra.ShellCompDirectiveNoFileComp

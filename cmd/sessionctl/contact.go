@@ -33,7 +33,7 @@ func (a *app) contactCommand() *cobra.Command {
 		Example: "  sessionctl contact list --json",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ func (a *app) contactCommand() *cobra.Command {
 				return cli.Fail("contact add: no such account in this cluster", err)
 			}
 			if err != nil {
-				return a.Unreachable("contact add", err)
+				return a.WrapError("contact add", err)
 			}
 			err = a.Answer("contact", sessionapi.ContactOf(p), func(w io.Writer, st render.Style) {
 				fmt.Fprintf(w, "%s %s is a contact\n", st.Green("✓"), refs.Say(refs.ContactName(p)))
@@ -129,7 +129,7 @@ func (a *app) contactShowCommand() *cobra.Command {
 		Args:              exactly("PEER"),
 		ValidArgsFunction: a.completeAccounts,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -193,7 +193,7 @@ While the other side is contested, the number of its chain is compared instead: 
 		Args:              exactly("PEER"),
 		ValidArgsFunction: a.completeAccounts,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -205,7 +205,7 @@ While the other side is contested, the number of its chain is compared instead: 
 			}
 			s, err := c.Contact(id).Safety(ctx)
 			if err != nil {
-				return a.Unreachable("contact verify", err)
+				return a.WrapError("contact verify", err)
 			}
 			yes := a.Yes || number != ""
 			if !a.JSON {
@@ -227,7 +227,7 @@ While the other side is contested, the number of its chain is compared instead: 
 					" that only they may read, and meet them", err)
 			}
 			if err != nil {
-				return a.Unreachable("contact verify", err)
+				return a.WrapError("contact verify", err)
 			}
 			doc := sessionapi.Verification{
 				AccountID: id.String(), SafetyNumber: s.Number, Theirs: s.Theirs, Mine: s.Mine,

@@ -35,7 +35,7 @@ func (a *app) convCommand() *cobra.Command {
 			if which.Limit < 1 && cmd.Flags().Changed("number") {
 				return cli.Usage("-n %d: want 1 or more", which.Limit)
 			}
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -176,7 +176,7 @@ func (a *app) convShowCommand() *cobra.Command {
 		Args:              exactly("PEER"),
 		ValidArgsFunction: a.completePeers,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -203,7 +203,7 @@ func (a *app) readCommand() *cobra.Command {
 	c := a.onPeer("read PEER", "Mark a conversation as read, on all your devices",
 		"  sessionctl read bob",
 		func(cmd *cobra.Command, c *client.Client, id ident.Peer, _ []string) (answer, error) {
-			if err := a.CatchUp(cmd.Context(), c); err != nil {
+			if err := a.Sync(cmd.Context(), c); err != nil {
 				return answer{}, err
 			}
 			n, err := c.Conversation(id).MarkRead(cmd.Context())

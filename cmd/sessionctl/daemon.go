@@ -21,8 +21,8 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// running is a daemon as the commands see it that it plays.
-type running struct {
+// daemonState is a daemon as the commands see it that it plays.
+type daemonState struct {
 	app   *app
 	ctx   context.Context // ends with the daemon
 	since time.Time
@@ -104,7 +104,7 @@ POST / takes JSON-RPC, GET /events gives the log of events as server-sent events
 const stopAfter = 100 * time.Millisecond
 
 func (a *app) noDaemon(what string) error {
-	if a.Guest {
+	if a.Forwarded {
 		return cli.Fail(what, fault.New(fault.NotFound, "", "another command has profile %s, and no daemon",
 			a.Profile))
 	}
@@ -138,7 +138,7 @@ func (a *app) runDaemons(ctx context.Context, stdio bool, web string) error {
 			ctx, fail := context.WithCancelCause(ctx)
 			defer fail(nil)
 			one.Fail = fail
-			return one.Verdict(ctx, one.runDaemon(ctx, false, ""))
+			return one.FinalError(ctx, one.runDaemon(ctx, false, ""))
 		})
 	}
 	return all.Wait()
@@ -146,7 +146,7 @@ func (a *app) runDaemons(ctx context.Context, stdio bool, web string) error {
 
 // runDaemon keeps the profile until ctx ends, somebody stops it, or with stdio the input ends.
 func (a *app) runDaemon(ctx context.Context, stdio bool, web string) error {
-	ctx, stop, err := a.keep(ctx)
+	ctx, stop, err := a.startDaemon(ctx)
 	if err != nil {
 		return err
 	}
@@ -171,16 +171,16 @@ func (a *app) runDaemon(ctx context.Context, stdio bool, web string) error {
 	return nil // Ctrl-C is how it ends
 }
 
-// keep opens the profile, connects it and answers others until stop. The context that it returns ends when
+// startDaemon opens the profile, connects it and answers others until stop. The context that it returns ends when
 // somebody stops the daemon.
-func (a *app) keep(ctx context.Context) (kept context.Context, stop func(), err error) {
+func (a *app) startDaemon(ctx context.Context) (kept context.Context, stop func(), err error) {
 	c, err := a.Open(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	a.Lasting = true
+	a.LongRunning = true
 	kept, cancel := context.WithCancel(ctx)
-	a.daemon = &running{app: a, ctx: kept, since: time.Now(), stop: cancel, hooks: map[string]func(){},
+	a.daemon = &daemonState{app: a, ctx: kept, since: time.Now(), stop: cancel, hooks: map[string]func(){},
 		notes: notes{added: make(chan struct{}, 1)}}
 	a.noteEvents()
 	a.Start(ctx, c)

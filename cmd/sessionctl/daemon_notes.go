@@ -30,18 +30,18 @@ func (n *notes) add(text string) {
 	}
 }
 
-// take returns those that wait, which are then told.
-func (n *notes) take() (texts []string) {
+// drain returns those that wait, which are then told.
+func (n *notes) drain() (texts []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	texts, n.texts = n.texts, nil
 	return texts
 }
 
-// tell has warn say those that wait and those that come until stop.
-func (n *notes) tell(warn func(format string, args ...any)) (stop func()) {
+// stream has warn say those that wait and those that come until stop.
+func (n *notes) stream(warn func(format string, args ...any)) (stop func()) {
 	say := func() {
-		for _, text := range n.take() {
+		for _, text := range n.drain() {
 			warn("%s", text)
 		}
 	}
@@ -74,12 +74,12 @@ func (a *app) noteEvents() {
 	}
 }
 
-// tellGuest has a guest of the daemon told what waits, until stop. The messenger begins with it, and says
+// showNotes has a guest of the daemon told what waits, until stop. The messenger begins with it, and says
 // itself what comes.
-func (r *running) tellGuest(guest *app, fillsScreen bool) (stop func()) {
+func (r *daemonState) showNotes(forwarded *app, fillsScreen bool) (stop func()) {
 	if !fillsScreen {
-		return r.notes.tell(guest.Warn)
+		return r.notes.stream(forwarded.Warn)
 	}
-	guest.note = strings.Join(r.notes.take(), "\n")
-	return func() { r.notes.take() }
+	forwarded.note = strings.Join(r.notes.drain(), "\n")
+	return func() { r.notes.drain() }
 }

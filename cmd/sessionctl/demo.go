@@ -25,7 +25,7 @@ leaves nothing behind.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := a.Deadline(cmd.Context(), demoTimeout)
 			defer cancel()
-			return demo.Play(ctx, a.Terminal, a.Logger)
+			return demo.Run(ctx, a.Terminal, a.Logger)
 		},
 	}
 }

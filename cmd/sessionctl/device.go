@@ -45,7 +45,7 @@ func (a *app) deviceCommand() *cobra.Command {
 		Example: "  sessionctl device list --json",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ The new device gets the messages of this one, and files that the nodes have drop
 		Example: "  sessionctl device approve 7K2M-9QXD",
 		Args:    exactly("CODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.Fresh(cmd.Context())
+			c, err := a.OpenSynced(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ The new device gets the messages of this one, and files that the nodes have drop
 					a.Self()+" device list   # see whether a device asks")
 			}
 			if err != nil {
-				return a.Unreachable("device approve", err)
+				return a.WrapError("device approve", err)
 			}
 			err = a.Answer("device", sessionapi.DeviceOf(d), func(w io.Writer, st render.Style) {
 				fmt.Fprintf(w, "%s linked %s  %s\n", st.Green("✓"), render.Printable(d.Label), d.ID)
@@ -105,7 +105,7 @@ The new device gets the messages of this one, and files that the nodes have drop
 // changeDevice finds a device, changes it and shows it.
 func (a *app) changeDevice(cmd *cobra.Command, name, doing string,
 	change func(context.Context, *client.Client, client.Device) (client.Device, string, error)) error {
-	c, err := a.Fresh(cmd.Context())
+	c, err := a.OpenSynced(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (a *app) changeDevice(cmd *cobra.Command, name, doing string,
 	d, done, err := change(ctx, c, d)
 	stop()
 	if err != nil {
-		return a.Unreachable(cmd.CommandPath(), err)
+		return a.WrapError(cmd.CommandPath(), err)
 	}
 	err = a.Answer("device", sessionapi.DeviceOf(d), func(w io.Writer, st render.Style) {
 		fmt.Fprintf(w, "%s %s %s  %s\n", st.Green("✓"), done, render.Printable(d.Label), d.ID)
@@ -203,7 +203,7 @@ func (a *app) expel(cmd *cobra.Command, name, wordsFile string) error {
 	ctx, cancel := a.Deadline(cmd.Context(), 2*session.DefaultTimeout)
 	defer cancel()
 	if err := c.SyncToHeads(ctx); err != nil && !errors.Is(err, fault.Denied) {
-		return a.Unreachable("device revoke", err)
+		return a.WrapError("device revoke", err)
 	}
 	d, err := a.find(c).Device(ctx, name)
 	if err != nil {
@@ -213,7 +213,7 @@ func (a *app) expel(cmd *cobra.Command, name, wordsFile string) error {
 	err = c.Device(d.ID).Expel(ctx, words)
 	stop()
 	if err != nil {
-		return a.Unreachable("device revoke", err)
+		return a.WrapError("device revoke", err)
 	}
 	d.Status = "revoked"
 	err = a.Answer("device", sessionapi.DeviceOf(d), func(w io.Writer, st render.Style) {
@@ -252,7 +252,7 @@ It was you? Then nothing is to be contested: "device link" makes this device one
 				return cli.Fail("device contest: nobody has restored this account without this device", err)
 			}
 			if err != nil {
-				return a.Unreachable("device contest", err)
+				return a.WrapError("device contest", err)
 			}
 			return a.Answer("device.contest",
 				sessionapi.DeviceContest{Recorded: r.Recorded, Told: r.Told, Failed: r.Failed},
@@ -300,7 +300,7 @@ To keep both, use "device link" instead: it makes this copy a device of its own.
 			err = c.WaitAlone(ctx)
 			stop()
 			if err != nil {
-				return a.Unreachable("device resume", err)
+				return a.WrapError("device resume", err)
 			}
 			return a.Answer("account", sessionapi.AccountOf(c.Account()), func(w io.Writer, st render.Style) {
 				fmt.Fprintf(w, "%s this copy of the profile is the device now\n", st.Green("✓"))

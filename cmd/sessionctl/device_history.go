@@ -79,7 +79,7 @@ it goes on with the next command or the daemon.`,
   sessionctl device history-send "kitchen tablet" --files-limit 2000`,
 		Args: between(0, "DEVICE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.Fresh(cmd.Context())
+			c, err := a.OpenSynced(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -91,7 +91,7 @@ it goes on with the next command or the daemon.`,
 				return err
 			}
 			if err := c.Device(d.ID).SendHistory(cmd.Context()); err != nil {
-				return a.Unreachable("device history-send", err)
+				return a.WrapError("device history-send", err)
 			}
 			t, err := a.seeHistoryOff(cmd, c, d.ID)
 			if err != nil {

@@ -72,7 +72,7 @@ func (a *app) join(cmd *cobra.Command) error {
 		stop = a.Waiting("waiting for a device of the account")
 	}}
 	var c *client.Client
-	err = a.InTurn(ctx, func(password string) (err error) {
+	err = a.WithLock(ctx, func(password string) (err error) {
 		cfg.Password = password
 		c, err = client.Join(ctx, cfg, o)
 		return err
@@ -118,7 +118,7 @@ func (a *app) linkDevice(cmd *cobra.Command, invite string, what *handover) erro
 		}
 		invite = string(b)
 	}
-	c, err := a.Fresh(cmd.Context())
+	c, err := a.OpenSynced(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (a *app) linkDevice(cmd *cobra.Command, invite string, what *handover) erro
 	d, err := c.LinkDevice(ctx, invite)
 	stop()
 	if err != nil {
-		return a.Unreachable("device link", err)
+		return a.WrapError("device link", err)
 	}
 	err = a.Answer("device", sessionapi.DeviceOf(d), func(w io.Writer, st render.Style) {
 		fmt.Fprintf(w, "%s linked %s  %s\n", st.Green("✓"), render.Printable(d.Label), d.ID)

@@ -163,7 +163,7 @@ func (a *app) e2eRun(cmd *cobra.Command, o e2eOptions) error {
 	if err != nil {
 		return err
 	}
-	err = a.playAll(ctx, list, o, c.ClusterFile(), embeddedWords, tmp.Path, scenario.KillLeader(c))
+	err = a.playAll(ctx, list, o, c.ClusterFile(), embeddedLabel, tmp.Path, scenario.KillLeader(c))
 	return errors.Join(err, c.Close())
 }
 

@@ -149,7 +149,7 @@ func (a *app) consume(ctx context.Context, name string, replay bool, since int64
 	if err != nil {
 		return err
 	}
-	a.Lasting = true
+	a.LongRunning = true
 	log := c.Consumer(name)
 	if replay {
 		if err := log.Seek(ctx, since); err != nil {

@@ -48,7 +48,7 @@ not sent again while the nodes keep them for long enough.`,
 				}
 				in, err := c.OpenAttachment(ctx, f)
 				if err != nil {
-					return a.Unreachable("forward", err)
+					return a.WrapError("forward", err)
 				}
 				defer in.Close()
 				out.Files = append(out.Files, client.File{Name: f.Name, Type: f.Type, Size: int64(f.Size),

@@ -57,7 +57,7 @@ func (a *app) groupListCommand() *cobra.Command {
 		Example: "  sessionctl group list --json",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -80,7 +80,7 @@ func (a *app) groupListCommand() *cobra.Command {
 	return c
 }
 
-// opening is a way to open the profile: Fresh or FreshOrOffline.
+// opening is a way to open the profile: OpenSynced or OpenCached.
 type opening func(context.Context) (*client.Client, error)
 
 // openGroup opens the profile and finds a group.
@@ -102,7 +102,7 @@ func (a *app) groupShowCommand() *cobra.Command {
 		Args:              exactly("G"),
 		ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, g, err := a.openGroup(cmd.Context(), a.FreshOrOffline, args[0])
+			c, g, err := a.openGroup(cmd.Context(), a.OpenCached, args[0])
 			if err != nil {
 				return err
 			}
@@ -141,7 +141,7 @@ func (a *app) onGroup(v groupVerb) *cobra.Command {
 		ValidArgsFunction: a.completeGroups,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := a.Fresh(cmd.Context())
+		c, err := a.OpenSynced(cmd.Context())
 		if err != nil {
 			return err
 		}
@@ -163,7 +163,7 @@ func (a *app) onGroup(v groupVerb) *cobra.Command {
 			return a.groupError(verb(cmd), g, err)
 		}
 		told := a.answerGroup(cmd, c, g.ID, line)
-		return cmp.Or(a.Share(cmd.Context(), c, cmd.CommandPath()), told)
+		return cmp.Or(a.Flush(cmd.Context(), c, cmd.CommandPath()), told)
 	}
 	return cmd
 }
@@ -189,7 +189,7 @@ func (a *app) groupError(what string, g client.Group, err error) error {
 	case errors.As(err, &e):
 		return err
 	case errors.Is(err, context.DeadlineExceeded):
-		return session.OutOfReach(what+": the group does not have it yet, but it goes on with the next command",
+		return session.NetworkError(what+": the group does not have it yet, but it goes on with the next command",
 			err,
 			me+"group show "+render.Quote(refs.GroupArg(g)))
 	case errors.Is(err, fault.Denied):
@@ -198,5 +198,5 @@ func (a *app) groupError(what string, g client.Group, err error) error {
 		return cli.Fail(what, err, me+"group link list "+render.Quote(refs.GroupArg(g))+
 			"   # and revoke one that nobody needs")
 	}
-	return a.Unreachable(what, err)
+	return a.WrapError(what, err)
 }

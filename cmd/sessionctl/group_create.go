@@ -92,7 +92,7 @@ func (a *app) createGroup(cmd *cobra.Command, info client.GroupInfo, form client
 	g, err := c.CreateGroup(ctx, info, form)
 	stop()
 	if err != nil {
-		return a.Unreachable("group create", err)
+		return a.WrapError("group create", err)
 	}
 	line := refs.SayGroup(g) + " is there, with you as its admin"
 	if len(ids) > 0 {
@@ -115,7 +115,7 @@ func (a *app) createGroup(cmd *cobra.Command, info client.GroupInfo, form client
 	} else {
 		a.Next("%s send %s \"hello\"", a.Self(), render.Quote(*info.Name))
 	}
-	return cmp.Or(a.Share(cmd.Context(), c, "group create"), told)
+	return cmp.Or(a.Flush(cmd.Context(), c, "group create"), told)
 }
 
 func invitedWords(n int) string {

@@ -54,7 +54,7 @@ is online, and this account is in the group with the first command after that.`,
 func (a *app) joinGroup(cmd *cobra.Command, what, wait string) error {
 	joined := wait == "joined"
 	a.alerts.Joining = true
-	c, err := a.FreshOrOffline(cmd.Context())
+	c, err := a.OpenCached(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -66,14 +66,14 @@ func (a *app) joinGroup(cmd *cobra.Command, what, wait string) error {
 	}
 	if err == nil && g.Status == client.GroupRemoved {
 		err = cli.Fail("group join "+refs.SayGroup(g), fault.New(fault.Denied, "", "%s",
-			cmp.Or(g.Cause, view.StatusWords(g.Status))), addsBack(g, c.Account().ID))
+			cmp.Or(g.Cause, view.StatusText(g.Status))), addsBack(g, c.Account().ID))
 	}
 	if err != nil {
 		return err
 	}
 	told := a.Answer("group", sessionapi.GroupOf(g, refs.Names(cmd.Context(), c)),
 		func(w io.Writer, st render.Style) { a.writeJoin(w, st, g) })
-	return cmp.Or(a.Share(cmd.Context(), c, "group join"), told)
+	return cmp.Or(a.Flush(cmd.Context(), c, "group join"), told)
 }
 
 // joinOnce asks to be let in, and waits for the answer.
@@ -87,7 +87,7 @@ func (a *app) joinOnce(ctx context.Context, c *client.Client, what string, joine
 		err = c.Flush(ctx)
 		stop()
 		if err != nil {
-			return g, a.Unreachable("group join "+refs.SayGroup(g)+
+			return g, a.WrapError("group join "+refs.SayGroup(g)+
 				": not asked yet, it leaves with the next command", err)
 		}
 	}
@@ -119,7 +119,7 @@ func (a *app) askToJoin(ctx context.Context, c *client.Client, what string) (cli
 	case client.GroupJoined, client.GroupWaiting, client.GroupReturning:
 		return g, nil
 	}
-	return g, cli.Fail("group join "+refs.SayGroup(g)+": "+view.StandingWords(g),
+	return g, cli.Fail("group join "+refs.SayGroup(g)+": "+view.MembershipText(g),
 		fault.New(fault.Denied, "", "an admin must invite this account again"),
 		addsBack(g, c.Account().ID))
 }
@@ -129,7 +129,7 @@ func (a *app) linkRefused(c *client.Client, g client.Group, err error) error {
 	if errors.Is(err, fault.Denied) {
 		return cli.Fail("group join", err, addsBack(g, c.Account().ID))
 	}
-	return a.Unreachable("group join", err)
+	return a.WrapError("group join", err)
 }
 
 // awaitJoin waits until the group has let this account in: for as long as ctx says, or only for a moment.
@@ -150,7 +150,7 @@ func (a *app) awaitJoin(ctx context.Context, c *client.Client, g client.Group,
 		now = g
 	}
 	if err == nil && joined && now.Status != client.GroupJoined && now.Status != client.GroupRemoved {
-		err = fault.New(fault.Denied, "", "%s", view.StatusWords(now.Status))
+		err = fault.New(fault.Denied, "", "%s", view.StatusText(now.Status))
 	}
 	return now, err
 }
@@ -164,7 +164,7 @@ func (a *app) notJoined(g client.Group, err error) error {
 		return cli.Fail("group join "+refs.SayGroup(g)+what, err,
 			a.Self()+" group join "+render.Quote(refs.GroupArg(g))+" --wait joined --timeout 10m")
 	}
-	return a.Unreachable("group join "+refs.SayGroup(g), err)
+	return a.WrapError("group join "+refs.SayGroup(g), err)
 }
 
 func (a *app) writeJoin(w io.Writer, st render.Style, g client.Group) {
@@ -172,7 +172,7 @@ func (a *app) writeJoin(w io.Writer, st render.Style, g client.Group) {
 	switch g.Status {
 	case client.GroupJoined:
 		fmt.Fprintf(w, "%s you are in %s, with %s\n", st.Green("✓"), name,
-			render.Count(view.MembersInside(g.Members), "member"))
+			render.Count(view.CountMembers(g.Members), "member"))
 	case client.GroupWaiting:
 		why, held := view.JoinCause(g)
 		if why != "" {
@@ -187,7 +187,7 @@ func (a *app) writeJoin(w io.Writer, st render.Style, g client.Group) {
 				st.Yellow("…"), name)
 		}
 	default:
-		fmt.Fprintf(w, "%s %s: %s\n", st.Yellow("…"), name, view.StatusWords(g.Status))
+		fmt.Fprintf(w, "%s %s: %s\n", st.Yellow("…"), name, view.StatusText(g.Status))
 	}
 }
 
@@ -199,7 +199,7 @@ func (a *app) groupDeclineCommand() *cobra.Command {
 		Args:              exactly("G"),
 		ValidArgsFunction: a.completeInvitations,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -219,7 +219,7 @@ func (a *app) groupDeclineCommand() *cobra.Command {
 					fmt.Fprintf(w, "%s the invitation to %s is gone\n", st.Green("✓"),
 						refs.SayGroup(g))
 				})
-			return cmp.Or(a.Share(cmd.Context(), c, "group decline"), told)
+			return cmp.Or(a.Flush(cmd.Context(), c, "group decline"), told)
 		},
 	}
 }
@@ -260,7 +260,7 @@ func (a *app) groupDisbandCommand() *cobra.Command {
 		confirm: func(g client.Group) (string, string) {
 			return fmt.Sprintf("This ends %s for its %s. Type %q to go on",
 					refs.SayGroup(g),
-					render.Count(view.MembersInside(g.Members), "member"), render.Printable(g.Name)),
+					render.Count(view.CountMembers(g.Members), "member"), render.Printable(g.Name)),
 				render.Printable(g.Name)
 		},
 	})

@@ -55,7 +55,7 @@ which it does not open. At most 8 links of a public group are open at once.`,
 			if life > groups.LinkLife {
 				return cli.Usage("--expires %s: a link is good for 30d at most", expires)
 			}
-			c, g, err := a.openGroup(cmd.Context(), a.Fresh, args[0])
+			c, g, err := a.openGroup(cmd.Context(), a.OpenSynced, args[0])
 			if err != nil {
 				return err
 			}
@@ -102,7 +102,7 @@ func (a *app) groupLinkListCommand() *cobra.Command {
 		Args:              exactly("G"),
 		ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, g, err := a.openGroup(cmd.Context(), a.FreshOrOffline, args[0])
+			_, g, err := a.openGroup(cmd.Context(), a.OpenCached, args[0])
 			if err != nil {
 				return err
 			}

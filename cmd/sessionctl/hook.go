@@ -205,7 +205,7 @@ func (a *app) removeHook(ctx context.Context, name string) error {
 }
 
 // hook runs one of the profile's hooks until unhook, or until the daemon ends.
-func (r *running) hook(k sessionapi.KeptHook) {
+func (r *daemonState) hook(k sessionapi.KeptHook) {
 	ctx, stop := context.WithCancel(r.ctx)
 	ended := make(chan struct{})
 	r.mu.Lock()
@@ -232,7 +232,7 @@ func (r *running) hook(k sessionapi.KeptHook) {
 }
 
 // unhook ends a hook and waits for that; "" is all of them.
-func (r *running) unhook(name string) {
+func (r *daemonState) unhook(name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for one, end := range r.hooks {

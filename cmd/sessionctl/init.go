@@ -42,7 +42,7 @@ you.`,
 			stop := a.Waiting("making the account")
 			var c *client.Client
 			var phrase string
-			err = a.InTurn(ctx, func(password string) (err error) {
+			err = a.WithLock(ctx, func(password string) (err error) {
 				cfg.Password = password
 				c, phrase, err = client.Create(ctx, cfg, name)
 				return err
@@ -63,7 +63,7 @@ you.`,
 				fmt.Fprintln(w)
 				terminal.WritePhrase(w, st, phrase)
 			}); err != nil {
-				return a.forget(err)
+				return a.discardAccount(err)
 			}
 			a.Next("%s send me \"hello\"", a.Self())
 			return nil
@@ -74,9 +74,9 @@ you.`,
 	return c
 }
 
-// forget removes an account whose recovery phrase nobody has seen: it is kept nowhere, so the first lost disk
+// discardAccount removes an account whose recovery phrase nobody has seen: it is kept nowhere, so the first lost disk
 // would be the end of the account.
-func (a *app) forget(unseen error) error {
+func (a *app) discardAccount(unseen error) error {
 	c := a.Client
 	a.Client = nil
 	e := cli.Describe(unseen)
@@ -100,5 +100,5 @@ func (a *app) createError(err error) error {
 			a.Self()+" account show", a.Other()+" init",
 			a.Self()+" profile remove   # forget it on this machine")
 	}
-	return a.Unreachable("make account", err)
+	return a.WrapError("make account", err)
 }

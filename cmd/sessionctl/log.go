@@ -53,7 +53,7 @@ func (a *app) logCommand() *cobra.Command {
 
 func (a *app) log(cmd *cobra.Command, args []string, f client.Filter, around string, follow bool) error {
 	ctx := cmd.Context()
-	c, err := a.FreshOrOffline(cmd.Context())
+	c, err := a.OpenCached(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (a *app) log(cmd *cobra.Command, args []string, f client.Filter, around str
 	if !follow {
 		return nil
 	}
-	a.TellStale()
+	a.WarnIfStale()
 	defer a.host()()
 	err = a.follow(ctx, c, events, client.Filter{Conversation: f.Conversation, After: after}, a.printMessage)
 	if ctx.Err() != nil {

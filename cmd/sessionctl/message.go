@@ -40,7 +40,7 @@ func (a *app) onMessage(use, short, example string,
 			if !waits {
 				a.Start(cmd.Context(), c)
 				stop := a.Waiting("fetching")
-				err = a.CatchUp(cmd.Context(), c)
+				err = a.Sync(cmd.Context(), c)
 				stop()
 				if err != nil {
 					return err
@@ -56,7 +56,7 @@ func (a *app) onMessage(use, short, example string,
 				a.Start(cmd.Context(), c)
 			}
 			told := a.printMessage(m)
-			return cmp.Or(a.Share(cmd.Context(), c, cmd.CommandPath()), told)
+			return cmp.Or(a.Flush(cmd.Context(), c, cmd.CommandPath()), told)
 		},
 	}
 }
@@ -167,10 +167,10 @@ func (a *app) typingCommand() *cobra.Command {
 				tell = client.ConversationHandle.StoppedTyping
 			}
 			if err := tell(c.Conversation(id), ctx); err != nil {
-				return a.Unreachable("typing", err)
+				return a.WrapError("typing", err)
 			}
 			if err := c.Flush(ctx); err != nil {
-				return a.Unreachable("typing", err)
+				return a.WrapError("typing", err)
 			}
 			return a.Answer("typing", sessionapi.Typing{To: id.String()},
 				func(w io.Writer, st render.Style) { fmt.Fprintf(w, "%s told\n", st.Green("✓")) })

@@ -20,7 +20,7 @@ const keyringService = "starling"
 // givenPassword takes the password that the command line or the environment names.
 func (a *app) givenPassword() (err error) {
 	a.Password = a.getenv("SESSIONCTL_PASSWORD")
-	if a.secret != "" && !a.Guest { // the profile of a guest is open, and the file is of another process
+	if a.secret != "" && !a.Forwarded { // the profile of a guest is open, and the file is of another process
 		a.Password, err = a.ReadPassword("The password", a.secret, "--password-file")
 	}
 	return err
@@ -96,7 +96,7 @@ with your login.`,
 }
 
 func (a *app) setPassword(cmd *cobra.Command, password, entry, done string) error {
-	err := a.InTurn(cmd.Context(), func(old string) error {
+	err := a.WithLock(cmd.Context(), func(old string) error {
 		return client.SetPassword(a.ProfileDir(), old, password, entry)
 	})
 	if err != nil {

@@ -77,7 +77,7 @@ other devices go on, and the recovery phrase brings it back.`,
 			}
 			// Only a profile that nobody uses may go; one that does not open for another reason may go as
 			// well.
-			err := a.InTurn(cmd.Context(), func(password string) error {
+			err := a.WithLock(cmd.Context(), func(password string) error {
 				c, err := client.Open(client.Config{Dir: dir, Password: password})
 				if err == nil {
 					a.Client = c

@@ -84,7 +84,7 @@ func (a *app) receive(cmd *cobra.Command, most int, re *regexp.Regexp) error {
 		if _, err := a.nextMessage(waitCtx, c, events); err != nil {
 			select {
 			case cause := <-offline:
-				return a.Unreachable("receive", cause)
+				return a.WrapError("receive", cause)
 			default:
 			}
 			if errors.Is(err, context.DeadlineExceeded) {
@@ -162,7 +162,7 @@ func (a *app) nextMessage(ctx context.Context, c *client.Client, events *client.
 	error) {
 	for {
 		if err := c.Out(); err != nil {
-			return client.Event{}, cli.Fail("receive", err, a.WhenRemoved()...)
+			return client.Event{}, cli.Fail("receive", err, a.RemovedHints()...)
 		}
 		e, err := events.Next(ctx)
 		if errors.Is(err, fault.Limited) {
@@ -222,7 +222,7 @@ func (a *app) listen(cmd *cobra.Command, replay bool, since int64, ack bool) err
 	if err != nil {
 		return err
 	}
-	a.Lasting = true
+	a.LongRunning = true
 	events := c.Events()
 	defer events.Close()
 	show := func(m client.Message) error {

@@ -42,7 +42,7 @@ func (a *app) record(ctx context.Context) (client.File, error) {
 	if err := cmd.Start(); err != nil {
 		return client.File{}, cli.Fail("send --record", err)
 	}
-	if (a.Away || render.IsTerminal(a.In)) && !a.NoInput {
+	if (a.CannotPrompt || render.IsTerminal(a.In)) && !a.NoInput {
 		fmt.Fprint(a.Err, "recording: Enter sends it, Ctrl-C does not ")
 		go func() {
 			if _, err := bufio.NewReader(a.In).ReadString('\n'); err == nil {

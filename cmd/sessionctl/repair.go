@@ -40,7 +40,7 @@ messages that are here stay.`,
 			}
 			stop := a.Waiting("reading the profile")
 			var r client.Repaired
-			err := a.InTurn(cmd.Context(), func(password string) (err error) {
+			err := a.WithLock(cmd.Context(), func(password string) (err error) {
 				r, err = client.Repair(dir, password)
 				return err
 			})
@@ -78,7 +78,7 @@ func (a *app) refill(ctx context.Context, had int) (int, error) {
 		return 0, err
 	}
 	a.Start(ctx, c)
-	if err := a.CatchUp(ctx, c); err != nil {
+	if err := a.Sync(ctx, c); err != nil {
 		return 0, err
 	}
 	limited, cancel := a.Deadline(ctx, repairTimeout)

@@ -32,7 +32,7 @@ theirs yet: once something does it moves into the conversation with them, and if
 		Example: "  sessionctl request list --json",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ theirs yet: once something does it moves into the conversation with them, and if
 	c.AddCommand(a.onRequest("accept PEER", "Make somebody who wrote a contact; they are told",
 		"  sessionctl request accept carol",
 		func(cmd *cobra.Command, c *client.Client, id ident.AccountID, _ []string) (answer, error) {
-			if err := a.CatchUp(cmd.Context(), c); err != nil {
+			if err := a.Sync(cmd.Context(), c); err != nil {
 				return answer{}, err
 			}
 			p, err := c.Contact(id).Accept(cmd.Context())
@@ -71,7 +71,7 @@ theirs yet: once something does it moves into the conversation with them, and if
 		`  sessionctl request decline 05...
   sessionctl request decline 05... --block`,
 		func(cmd *cobra.Command, c *client.Client, id ident.AccountID, _ []string) (answer, error) {
-			if err := a.CatchUp(cmd.Context(), c); err != nil {
+			if err := a.Sync(cmd.Context(), c); err != nil {
 				return answer{}, err
 			}
 			decline := client.ContactHandle.Decline

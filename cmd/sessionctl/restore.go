@@ -80,7 +80,7 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 	}
 	var c *client.Client
 	var recovered bool
-	err := a.InTurn(ctx, func(password string) (err error) {
+	err := a.WithLock(ctx, func(password string) (err error) {
 		cfg.Password = password
 		c, recovered, err = client.Restore(ctx, cfg, words, o)
 		return err

@@ -28,15 +28,15 @@ type app struct {
 	*terminal.Terminal
 	*session.Session
 
-	args    []string            // the command line, without the program
-	getenv  func(string) string // for the variables that stand in for flags
-	many    bool                // the verb takes several profiles
-	ends    bool                // only a verb that ends by itself is played
-	daemon  *running            // that plays this command; nil: none does
-	begins  func()              // called once the flags are read; nil: nothing
-	seat    *daemon.Seat        // of the user, if they type to this command in another process
-	note    string              // what the messenger says first
-	input   []byte              // what was read of stdin
+	args    []string               // the command line, without the program
+	getenv  func(string) string    // for the variables that stand in for flags
+	many    bool                   // the verb takes several profiles
+	ends    bool                   // only a verb that ends by itself is played
+	daemon  *daemonState           // that plays this command; nil: none does
+	begins  func()                 // called once the flags are read; nil: nothing
+	seat    *daemon.RemoteTerminal // of the user, if they type to this command in another process
+	note    string                 // what the messenger says first
+	input   []byte                 // what was read of stdin
 	verbose bool
 	secret  string        // file of the profile's password
 	timeout time.Duration // as the flag says; Session.Timeout is zero unless the user gave it
@@ -108,20 +108,20 @@ Without a command it leads you to an account, and later says what is unread.`,
 			a.Timeout = a.timeout
 		}
 		a.Program, a.many = cli.Invocation(cmd.Root()), verb(cmd) == "daemon run"
-		if err := a.settle(); err != nil {
+		if err := a.applyDefaults(); err != nil {
 			return err
 		}
 		if a.begins != nil {
 			a.begins()
 		}
 		switch {
-		case a.Guest && (!isBeside(cmd) || a.ends && isEndless(cmd)):
+		case a.Forwarded && (!isForwardable(cmd) || a.ends && isEndless(cmd)):
 			return cli.Usage("%s: not while another command has the profile", cmd.CommandPath())
-		case !a.Guest && isBeside(cmd):
-			a.playOrAsk(cmd)
+		case !a.Forwarded && isForwardable(cmd):
+			a.forwardOrRun(cmd)
 		}
-		if cmd == root && a.isForPerson() && cmd.Flags().NArg() == 0 {
-			cmd.RunE = a.alone
+		if cmd == root && a.isInteractive() && cmd.Flags().NArg() == 0 {
+			cmd.RunE = a.runDefault
 		}
 		return nil
 	}
@@ -153,26 +153,26 @@ Without a command it leads you to an account, and later says what is unread.`,
 		c.GroupID = "help"
 		root.AddCommand(c)
 	}
-	a.judge(root)
+	a.wrapErrors(root)
 	_ = root.RegisterFlagCompletionFunc("profile", a.completeProfiles)
 	_ = root.RegisterFlagCompletionFunc("cluster", a.completeContexts)
 	return root
 }
 
-// judge has every command below c end with the session's verdict.
-func (a *app) judge(c *cobra.Command) {
+// wrapErrors has every command below c end with the session's verdict.
+func (a *app) wrapErrors(c *cobra.Command) {
 	if run := c.RunE; run != nil {
 		c.RunE = func(cmd *cobra.Command, args []string) error {
-			return a.Verdict(cmd.Context(), run(cmd, args))
+			return a.FinalError(cmd.Context(), run(cmd, args))
 		}
 	}
 	for _, sub := range c.Commands() {
-		a.judge(sub)
+		a.wrapErrors(sub)
 	}
 }
 
-// settle fills in what the environment says where no flag does.
-func (a *app) settle() error {
+// applyDefaults fills in what the environment says where no flag does.
+func (a *app) applyDefaults() error {
 	if a.Home == "" {
 		a.Home = a.getenv("SESSIONCTL_HOME")
 	}

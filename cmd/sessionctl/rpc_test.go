@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "write docs/api.md anew")
 // TestEveryVerbIsAMethod wants each verb in the table of methods, or among those that are none for a reason.
 func TestEveryVerbIsAMethod(t *testing.T) {
 	all := methods()
-	none := slices.Concat(apart, endless)
+	none := slices.Concat(localCommands, endlessCommands)
 	known := map[string]bool{"__complete": true, "__completeNoDesc": true}
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {

@@ -37,7 +37,7 @@ until then, and can do so for a week.`,
 		Example: "  sessionctl schedule list --json",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -68,7 +68,7 @@ until then, and can do so for a week.`,
 		Example: "  sessionctl schedule cancel 3f9a2c1b",
 		Args:    exactly("MESSAGE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.Fresh(cmd.Context())
+			c, err := a.OpenSynced(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -82,7 +82,7 @@ until then, and can do so for a week.`,
 			told := a.Answer("schedule.cancelled", sessionapi.ScheduledOf(s), func(w io.Writer, st render.Style) {
 				fmt.Fprintf(w, "%s #%s does not leave\n", st.Green("✓"), s.ID.Short())
 			})
-			return cmp.Or(a.Share(cmd.Context(), c, "schedule cancel"), told)
+			return cmp.Or(a.Flush(cmd.Context(), c, "schedule cancel"), told)
 		},
 	})
 	return c
@@ -141,7 +141,7 @@ func (a *app) schedule(ctx context.Context, cmd *cobra.Command, c *client.Client
 		told = cmp.Or(told, err)
 	}
 	a.Next("%s listen   # or any command, on any of your devices, at that time or later", a.Self())
-	return cmp.Or(a.Share(cmd.Context(), c, "send"), told)
+	return cmp.Or(a.Flush(cmd.Context(), c, "send"), told)
 }
 
 // awaitFiles stays until the nodes have the files of a message, so that any device can send them on.
@@ -150,7 +150,7 @@ func (a *app) awaitFiles(ctx context.Context, c *client.Client, note ident.Messa
 	defer cancel()
 	defer a.moving(c, "sending", note, true)()
 	if _, err := c.Wait(ctx, note, client.StateStored); err != nil {
-		return session.OutOfReach("send --at: it is kept, but not all of its files have left this device", err,
+		return session.NetworkError("send --at: it is kept, but not all of its files have left this device", err,
 			a.Self()+" resend "+note.Short()+"   # goes on where it was")
 	}
 	return nil

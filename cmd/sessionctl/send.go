@@ -197,7 +197,7 @@ func (a *app) send(cmd *cobra.Command, peers []string, text string, f sendFlags)
 	for i, p := range peers {
 		ids[i], err = a.find(c).Peer(ctx, p)
 		if errors.Is(err, fault.NotFound) && !fresh { // what was fetched last may be older than the name
-			if err := a.Refresh(ctx, c); err != nil {
+			if err := a.SyncWithGroups(ctx, c); err != nil {
 				return err
 			}
 			fresh = true
@@ -274,7 +274,7 @@ func (a *app) deliver(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			return cli.Fail("send to "+names[i], err, try...)
 		}
 		if err != nil {
-			return a.Unreachable("send", err)
+			return a.WrapError("send", err)
 		}
 		if len(out.Files) > 0 {
 			m, err := c.Messages(ctx, ownMessage(c, s.ID))
@@ -337,7 +337,7 @@ func (a *app) awaitSent(ctx context.Context, c *client.Client, to ident.Peer, s 
 			(g.Status == client.GroupWaiting || g.Status == client.GroupReturning) {
 			return client.Receipt{}, cli.Fail("send to "+refs.SayGroup(g)+
 				": queued until an admin lets this account in",
-				fault.New(fault.Unavailable, "", "%s", view.StatusWords(g.Status)),
+				fault.New(fault.Unavailable, "", "%s", view.StatusText(g.Status)),
 				a.Self()+" group join "+render.Quote(refs.GroupArg(g))+" --wait joined --timeout 10m")
 		}
 	}
@@ -355,9 +355,9 @@ func (a *app) sendError(name string, to ident.Peer, state client.State, r client
 			Cause: err,
 			Try:   []string{a.Self() + " wait message " + r.ID.Short() + " --for " + state.String()}}
 	case errors.Is(err, context.Canceled):
-		return cli.Fail("send to "+name+": queued, not sent yet", err, a.WhyUnreachable()...)
+		return cli.Fail("send to "+name+": queued, not sent yet", err, a.NetworkHints()...)
 	case errors.Is(err, fault.Unavailable), errors.Is(err, context.DeadlineExceeded):
-		return session.OutOfReach("send to "+name+": queued, not sent yet", err, a.WhyUnreachable()...)
+		return session.NetworkError("send to "+name+": queued, not sent yet", err, a.NetworkHints()...)
 	case errors.Is(err, fault.NotFound):
 		return cli.Fail("send to "+name+": no such account in this cluster", err)
 	case errors.Is(err, fault.Limited):
@@ -367,12 +367,12 @@ func (a *app) sendError(name string, to ident.Peer, state client.State, r client
 	case r.State == client.StateFailed && a.whenNoMember(to, name, err) == nil:
 		return cli.Fail("send to "+name, err, a.Self()+" resend "+r.ID.Short()+"   # once that is settled")
 	}
-	return cli.Fail("send to "+name, err, append(a.WhenRemoved(), a.whenNoMember(to, name, err)...)...)
+	return cli.Fail("send to "+name, err, append(a.RemovedHints(), a.whenNoMember(to, name, err)...)...)
 }
 
 // whenNoMember says what to type when a group refuses this account; nothing for any other error.
 func (a *app) whenNoMember(to ident.Peer, name string, err error) []string {
-	if _, group := to.(ident.GroupID); !group || !errors.Is(err, fault.Denied) || a.WhenRemoved() != nil {
+	if _, group := to.(ident.GroupID); !group || !errors.Is(err, fault.Denied) || a.RemovedHints() != nil {
 		return nil
 	}
 	return []string{a.Self() + " group show " + to.String() + "   # what this account is to " + name}

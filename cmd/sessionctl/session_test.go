@@ -37,7 +37,7 @@ func TestOfflineTheProfileAnswersAtOnce(t *testing.T) {
 		s := &session.Session{Report: &person}
 		s.Start(t.Context(), c)
 		began := time.Now() // of the bubble
-		if err := s.CatchUp(t.Context(), c); err != nil {
+		if err := s.Sync(t.Context(), c); err != nil {
 			t.Errorf("got %v, want what the profile knew last", err)
 		}
 		if took := time.Since(began); took > time.Second || len(person.said) > 0 {

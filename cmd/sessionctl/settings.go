@@ -103,7 +103,7 @@ func (a *app) settingsCommand() *cobra.Command {
 				func(w io.Writer, st render.Style) {
 					fmt.Fprintf(w, "%s %s is %s\n", st.Green("✓"), args[0], onOff(on))
 				})
-			return cmp.Or(a.Share(cmd.Context(), c, "settings set"), told)
+			return cmp.Or(a.Flush(cmd.Context(), c, "settings set"), told)
 		},
 	})
 	return c
@@ -111,7 +111,7 @@ func (a *app) settingsCommand() *cobra.Command {
 
 // settings returns those of the account, and those of this device.
 func (a *app) settings(cmd *cobra.Command) ([]sessionapi.Setting, error) {
-	c, err := a.FreshOrOffline(cmd.Context())
+	c, err := a.OpenCached(cmd.Context())
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ since it last said that it had fetched everything.`,
 		Example: "  sessionctl sync status --json",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.FreshOrOffline(cmd.Context())
+			c, err := a.OpenCached(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -43,7 +43,7 @@ since it last said that it had fetched everything.`,
 		Example: "  sessionctl sync pull",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.Fresh(cmd.Context())
+			c, err := a.OpenSynced(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ since it last said that it had fetched everything.`,
 			err = c.Flush(ctx)
 			stop()
 			if err != nil {
-				return a.Unreachable("sync push", err)
+				return a.WrapError("sync push", err)
 			}
 			return a.syncStatus(cmd, c)
 		},

@@ -105,7 +105,7 @@ func (a *app) waitMessage(cmd *cobra.Command, ref, word string) error {
 	r, err := c.Wait(ctx, m.ID, state)
 	stop()
 	if err != nil {
-		return a.Unreachable("wait message "+m.ID.Short(), err)
+		return a.WrapError("wait message "+m.ID.Short(), err)
 	}
 	return a.Answer("message.sent", sessionapi.SentOf(r),
 		func(w io.Writer, st render.Style) { view.WriteSent(w, st, r, r.Conversation) })

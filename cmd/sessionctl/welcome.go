@@ -31,8 +31,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// hereTimeout bounds the start of a cluster on this machine, which "go run" may have to build first.
-const hereTimeout = 5 * time.Minute
+// localClusterTimeout bounds the start of a cluster on this machine, which "go run" may have to build first.
+const localClusterTimeout = 5 * time.Minute
 
 // welcome leads somebody who has no account by the hand: a cluster, a name, the recovery phrase, the
 // messenger.
@@ -111,9 +111,9 @@ func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 			return err
 		}
 		if typed == "" {
-			err = a.clusterStarts(ctx)
+			err = a.startLocalCluster(ctx)
 		} else {
-			err = a.clusterIs(ctx, typed)
+			err = a.useCluster(ctx, typed)
 		}
 		if err == nil || ctx.Err() != nil {
 			return cmp.Or(ctx.Err(), err)
@@ -122,8 +122,8 @@ func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 	}
 }
 
-// clusterIs takes the cluster that a link, a file or a context names, and remembers it for later accounts.
-func (a *app) clusterIs(ctx context.Context, typed string) error {
+// useCluster takes the cluster that a link, a file or a context names, and remembers it for later accounts.
+func (a *app) useCluster(ctx context.Context, typed string) error {
 	cf, err := session.LoadCluster(ctx, a.Home, typed)
 	if err != nil {
 		return cli.Fail("read cluster", err)
@@ -143,16 +143,16 @@ func (a *app) clusterIs(ctx context.Context, typed string) error {
 	return nil
 }
 
-// hereDir is where a cluster lies that was started to try it out.
-func (a *app) hereDir() string { return filepath.Join(a.Home, "here") }
+// localClusterDir is where a cluster lies that was started to try it out.
+func (a *app) localClusterDir() string { return filepath.Join(a.Home, "here") }
 
-func (a *app) clusterHere(ctx context.Context) (*directory.ClusterFile, error) {
-	return session.LoadCluster(ctx, a.Home, filepath.Join(a.hereDir(), "cluster.json"))
+func (a *app) localCluster(ctx context.Context) (*directory.ClusterFile, error) {
+	return session.LoadCluster(ctx, a.Home, filepath.Join(a.localClusterDir(), "cluster.json"))
 }
 
-// startHere is what to type to start the cluster of this machine.
-func (a *app) startHere() string {
-	return cli.Typed("swarmd") + " dev --data-dir " + render.Quote(a.hereDir())
+// localClusterCommand is what to type to start the cluster of this machine.
+func (a *app) localClusterCommand() string {
+	return cli.Typed("swarmd") + " dev --data-dir " + render.Quote(a.localClusterDir())
 }
 
 // isServing reports whether a cluster serves before ctx ends.
@@ -161,37 +161,37 @@ func isServing(ctx context.Context, cf *directory.ClusterFile) bool {
 	return err == nil
 }
 
-// clusterStarts starts a cluster on this machine that outlives this command.
-func (a *app) clusterStarts(ctx context.Context) error {
+// startLocalCluster starts a cluster on this machine that outlives this command.
+func (a *app) startLocalCluster(ctx context.Context) error {
 	log := filepath.Join(a.Home, "here.log")
 	if err := os.MkdirAll(a.Home, 0o700); err != nil {
 		return err
 	}
 	start := exec.CommandContext(ctx, "sh", "-c",
-		"nohup "+a.startHere()+" >"+render.Quote(log)+" 2>&1 </dev/null & echo $!")
+		"nohup "+a.localClusterCommand()+" >"+render.Quote(log)+" 2>&1 </dev/null & echo $!")
 	started, err := start.Output()
 	if err != nil {
-		return cli.Fail("start a cluster here", err, a.startHere()+"   # in another terminal, then try again")
+		return cli.Fail("start a cluster here", err, a.localClusterCommand()+"   # in another terminal, then try again")
 	}
 	process, err := strconv.Atoi(strings.TrimSpace(string(started)))
 	if err != nil {
 		return cli.Fail("start a cluster here", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, hereTimeout)
+	ctx, cancel := context.WithTimeout(ctx, localClusterTimeout)
 	defer cancel()
 	stopWaiting := a.Waiting("starting five nodes on this machine")
 	defer stopWaiting()
 	for poll := time.NewTicker(100 * time.Millisecond); ; {
 		soon, stop := context.WithTimeout(ctx, time.Second)
-		cf, err := a.clusterHere(soon)
+		cf, err := a.localCluster(soon)
 		ready := err == nil && isServing(soon, cf)
 		stop()
 		if ready {
 			poll.Stop()
 			stopWaiting()
 			a.Say("It runs in the background. To stop it: kill %d\nTo start it again: %s", process,
-				a.startHere())
-			return a.clusterIs(ctx, filepath.Join(a.hereDir(), "cluster.json"))
+				a.localClusterCommand())
+			return a.useCluster(ctx, filepath.Join(a.localClusterDir(), "cluster.json"))
 		}
 		select {
 		case <-poll.C:
@@ -202,7 +202,7 @@ func (a *app) clusterStarts(ctx context.Context) error {
 		if !isAlive(process) || bytes.Contains(said, []byte("error: ")) {
 			why := strings.TrimSpace(string(said[max(0, len(said)-500):]))
 			return cli.Fail("start a cluster here", fault.New(fault.Unavailable, "", "%s", why),
-				a.startHere()+"   # in another terminal")
+				a.localClusterCommand()+"   # in another terminal")
 		}
 	}
 }
@@ -238,14 +238,14 @@ func (a *app) makeAccount(ctx context.Context, ask *asker) error {
 			return a.createError(err)
 		}
 	}
-	if err := a.teachPhrase(ctx, ask, phrase); err != nil {
-		return a.forget(err)
+	if err := a.confirmPhrase(ctx, ask, phrase); err != nil {
+		return a.discardAccount(err)
 	}
 	return nil
 }
 
-// teachPhrase shows the recovery phrase, and asks two words of it back.
-func (a *app) teachPhrase(ctx context.Context, ask *asker, phrase string) error {
+// confirmPhrase shows the recovery phrase, and asks two words of it back.
+func (a *app) confirmPhrase(ctx context.Context, ask *asker, phrase string) error {
 	words := strings.Fields(phrase)
 	for {
 		a.Say("\nThese 24 words bring your account back on any machine. Write them on paper:\n")

@@ -68,7 +68,7 @@ func nextSteps(n ast.Node) []ast.Expr {
 		case !ok:
 		case f.Sel.Name == "Next":
 			return n.Args
-		case (f.Sel.Name == "Fail" || f.Sel.Name == "OutOfReach") && len(n.Args) > 2:
+		case (f.Sel.Name == "Fail" || f.Sel.Name == "NetworkError") && len(n.Args) > 2:
 			return n.Args[2:]
 		}
 	}

@@ -72,7 +72,7 @@ func (m *Model) back() tea.Cmd {
 	case m.focus == writing && !m.write.drop():
 		m.focus = inList
 		m.write.Blur()
-		return m.keepDraft()
+		return m.saveDraft()
 	}
 	return nil
 }
@@ -111,9 +111,9 @@ func (m *Model) show(u *menu) tea.Cmd {
 func (m *Model) open(id string, around int64) tea.Cmd {
 	m.menu = nil
 	m.toComposer()
-	var kept tea.Cmd
+	var saved tea.Cmd
 	if id != m.thread.id {
-		kept = m.keepDraft()
+		saved = m.saveDraft()
 		m.thread, m.list.at = thread{id: id}, id
 		if i := m.list.index(id); i >= 0 {
 			m.about = m.list.rows[i]
@@ -131,7 +131,7 @@ func (m *Model) open(id string, around int64) tea.Cmd {
 	if around != 0 {
 		m.thread.chosen, m.thread.bottom, m.thread.under, m.focus = around, around, 0, choosing
 	}
-	return tea.Batch(kept, m.thread.load(m.acct, around), m.loadMembers())
+	return tea.Batch(saved, m.thread.load(m.acct, around), m.loadMembers())
 }
 
 // step opens the next conversation of the list.

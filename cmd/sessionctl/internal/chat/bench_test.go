@@ -55,7 +55,7 @@ func BenchmarkMessenger(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	sit := func(width, height int) reader {
+	newTester := func(width, height int) reader {
 		m := New(Of(context.Background(), c), Options{Conversation: list[0].ID})
 		m.after = func(time.Duration, tea.Msg) tea.Cmd { return nil }
 		r := reader{m}
@@ -65,7 +65,7 @@ func BenchmarkMessenger(b *testing.B) {
 	}
 	b.Run("start", func(b *testing.B) {
 		for b.Loop() {
-			sit(200, 50)
+			newTester(200, 50)
 		}
 		b.ReportMetric(float64(opened.Milliseconds()), "open-ms")
 		runtime.GC()
@@ -74,7 +74,7 @@ func BenchmarkMessenger(b *testing.B) {
 		b.ReportMetric(float64(mem.HeapAlloc)/1e6, "heap-MB")
 	})
 	for _, size := range [][2]int{{80, 24}, {200, 50}} {
-		r := sit(size[0], size[1])
+		r := newTester(size[0], size[1])
 		for name, keys := range map[string][]tea.Key{
 			"type":   {{Code: 'a', Text: "a"}, {Code: tea.KeyBackspace}},
 			"scroll": {{Code: tea.KeyPgUp}, {Code: tea.KeyPgDown}},

@@ -22,13 +22,13 @@ const (
 // composer is where messages are written.
 type composer struct {
 	textarea.Model
-	answers *client.Message // the message that this one answers
-	edits   *client.Message // the message that is written anew
-	files   []string        // paths of what is sent with it
-	draft   string          // what was being written when edits began
-	kept    string          // the draft as the store has it
-	changes int             // counts, so that a draft is kept when typing pauses
-	toldAt  time.Time       // when the other side heard last that we type
+	replyTo      *client.Message // the message that this one answers
+	edits        *client.Message // the message that is written anew
+	files        []string        // paths of what is sent with it
+	draft        string          // what was being written when edits began
+	saved        string          // the draft as the store has it
+	changes      int             // counts, so that a draft is kept when typing pauses
+	typingSentAt time.Time       // when the other side heard last that we type
 }
 
 // draftMsg says that nothing was typed for a moment after a change.
@@ -51,7 +51,7 @@ func newComposer(k Keys) composer {
 
 // begin has another conversation's draft in the composer.
 func (c *composer) begin(draft string) {
-	c.answers, c.edits, c.files, c.draft, c.kept = nil, nil, nil, "", draft
+	c.replyTo, c.edits, c.files, c.draft, c.saved = nil, nil, nil, "", draft
 	c.SetValue(draft)
 }
 
@@ -68,7 +68,7 @@ func (c *composer) edit(m client.Message) {
 	if c.edits == nil {
 		c.draft = c.Value()
 	}
-	c.edits, c.answers = &m, nil
+	c.edits, c.replyTo = &m, nil
 	c.SetValue(m.Text)
 }
 
@@ -77,20 +77,20 @@ func (c *composer) drop() bool {
 	switch {
 	case c.edits != nil:
 		c.SetValue(c.draft)
-	case c.answers == nil && len(c.files) == 0:
+	case c.replyTo == nil && len(c.files) == 0:
 		return false
 	}
-	c.edits, c.answers, c.files, c.draft = nil, nil, nil, ""
+	c.edits, c.replyTo, c.files, c.draft = nil, nil, nil, ""
 	return true
 }
 
-// keepDraft queues the draft of the open conversation, if it is another one than the store has.
-func (m *Model) keepDraft() tea.Cmd {
+// saveDraft queues the draft of the open conversation, if it is another one than the store has.
+func (m *Model) saveDraft() tea.Cmd {
 	text, id := m.write.text(), m.thread.id
-	if id == "" || text == m.write.kept {
+	if id == "" || text == m.write.saved {
 		return nil
 	}
-	m.write.kept, m.drafts[id] = text, text
+	m.write.saved, m.drafts[id] = text, text
 	return m.do("keep draft", func() error { return m.acct.SetDraft(id, text) })
 }
 
@@ -127,9 +127,9 @@ func (m *Model) typed(msg tea.Msg) tea.Cmd {
 	}
 	m.write.changes++
 	cmds := []tea.Cmd{cmd, m.after(draftAfter, draftMsg(m.write.changes))}
-	if now := m.now(); m.about.Type == "direct" && now.Sub(m.write.toldAt) > typingEvery && m.online &&
+	if now := m.now(); m.about.Type == "direct" && now.Sub(m.write.typingSentAt) > typingEvery && m.online &&
 		m.write.Value() != "" {
-		m.write.toldAt = now
+		m.write.typingSentAt = now
 		id := m.thread.id
 		cmds = append(cmds, func() tea.Msg {
 			_ = m.acct.Typing(id) // of no use later
@@ -152,7 +152,7 @@ func (m *Model) send() tea.Cmd {
 		w.Reset()
 		return nil
 	}
-	if m.play != nil && w.edits == nil {
+	if m.execute != nil && w.edits == nil {
 		args, rest := CommandIn(text, id)
 		if args != nil {
 			w.Reset()
@@ -169,12 +169,12 @@ func (m *Model) send() tea.Cmd {
 		return m.do("edit", func() error { return m.acct.Edit(old.Ref(), text) })
 	}
 	out := client.Outgoing{Text: text}
-	if w.answers != nil {
-		out.ReplyTo, out.ReplyToAuthor = &w.answers.ID, &w.answers.From
+	if w.replyTo != nil {
+		out.ReplyTo, out.ReplyToAuthor = &w.replyTo.ID, &w.replyTo.From
 	}
 	w.drop()
 	w.Reset()
-	w.kept, w.toldAt, m.drafts[id] = "", time.Time{}, "" // sending ends the draft
+	w.saved, w.typingSentAt, m.drafts[id] = "", time.Time{}, "" // sending ends the draft
 	m.thread.bottom, m.thread.under, m.thread.chosen, m.thread.fresh = 0, 0, 0, 0
 	send := m.doOr("send", func() error { return m.acct.Send(id, out) }, func() {
 		if m.thread.id == id && w.Value() == "" {

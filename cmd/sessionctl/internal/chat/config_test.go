@@ -13,7 +13,7 @@ func TestKeysAndColoursOfAFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := sit(t, busy(), Options{Keys: keys, Theme: theme}, 80, 24)
+	d := newTester(t, busy(), Options{Keys: keys, Theme: theme}, 80, 24)
 	if d.press("ctrl+k"); d.menu != nil {
 		t.Error("the usual key still jumps")
 	}

@@ -23,7 +23,7 @@ func (m *Model) event(e client.Event) tea.Cmd {
 		m.thread.moved(*e.Receipt)
 		return nil
 	case client.EventTyping:
-		return m.hearTyping(e)
+		return m.applyTyping(e)
 	case client.EventOnline:
 		m.online, m.offline = true, ""
 		return nil
@@ -40,7 +40,7 @@ func (m *Model) event(e client.Event) tea.Cmd {
 	case client.EventConversation: // another device may have written
 		delete(m.drafts, e.Conversation)
 	}
-	cmds := []tea.Cmd{m.told(e), m.announce(e)}
+	cmds := []tea.Cmd{m.showAlert(e), m.announce(e)}
 	if here != "" {
 		cmds = append(cmds, loadRow(m.acct, here, false))
 	} else {
@@ -55,8 +55,8 @@ func (m *Model) event(e client.Event) tea.Cmd {
 	return tea.Batch(cmds...)
 }
 
-// told says what of an event the user must be told.
-func (m *Model) told(e client.Event) tea.Cmd {
+// showAlert says what of an event the user must be told.
+func (m *Model) showAlert(e client.Event) tea.Cmd {
 	if m.alert == nil || e.Kind == client.EventMessage || e.Kind == client.EventUpdate {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (m *Model) told(e client.Event) tea.Cmd {
 	}
 }
 
-func (m *Model) hearTyping(e client.Event) tea.Cmd {
+func (m *Model) applyTyping(e client.Event) tea.Cmd {
 	if e.Contact == nil || e.Text == "stopped" {
 		if e.Contact != nil {
 			delete(m.typists, *e.Contact)
@@ -104,7 +104,7 @@ func (m *Model) refresh() tea.Cmd {
 	return t.load(m.acct, around)
 }
 
-func (m *Model) takeRow(msg rowMsg) tea.Cmd {
+func (m *Model) applyRow(msg rowMsg) tea.Cmd {
 	if msg.err == nil {
 		m.list.put(msg.Conversation)
 		if msg.ID == m.thread.id {
@@ -118,7 +118,7 @@ func (m *Model) takeRow(msg rowMsg) tea.Cmd {
 	return m.markRead()
 }
 
-func (m *Model) takeList(msg listMsg) tea.Cmd {
+func (m *Model) applyList(msg listMsg) tea.Cmd {
 	l := &m.list
 	l.busy = false
 	if msg.err != nil {
@@ -142,7 +142,7 @@ func (m *Model) takeList(msg listMsg) tea.Cmd {
 	return tea.Batch(append(cmds, m.markRead())...)
 }
 
-func (m *Model) takeWindow(w windowMsg) tea.Cmd {
+func (m *Model) applyWindow(w windowMsg) tea.Cmd {
 	t := &m.thread
 	if w.id != t.id {
 		return nil
@@ -155,7 +155,7 @@ func (m *Model) takeWindow(w windowMsg) tea.Cmd {
 	case w.around != 0 && len(w.messages) == 0: // it was deleted
 		return t.load(m.acct, 0)
 	}
-	t.take(w)
+	t.setWindow(w)
 	if t.chosen == 0 && m.focus == choosing {
 		m.toComposer()
 	}

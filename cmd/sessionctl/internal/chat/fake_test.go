@@ -209,18 +209,18 @@ func (f *fake) SetDraft(id, text string) error {
 
 func (f *fake) Typing(string) error { return nil }
 
-// desk is a person in front of the messenger.
-type desk struct {
+// tester is a person in front of the messenger.
+type tester struct {
 	*Model
 	t    *testing.T
 	acct *fake
 	left bool // the messenger has ended
 }
 
-func sit(t *testing.T, acct *fake, o Options, width, height int) *desk {
+func newTester(t *testing.T, acct *fake, o Options, width, height int) *tester {
 	t.Helper()
 	o.Now = func() time.Time { return noon }
-	d := &desk{Model: New(acct, o), t: t, acct: acct}
+	d := &tester{Model: New(acct, o), t: t, acct: acct}
 	d.after = func(time.Duration, tea.Msg) tea.Cmd { return nil }
 	d.tell(tea.WindowSizeMsg{Width: width, Height: height}, client.Event{Kind: client.EventOnline})
 	d.run(d.Init())
@@ -228,7 +228,7 @@ func sit(t *testing.T, acct *fake, o Options, width, height int) *desk {
 }
 
 // run does what the program does with a command, at once.
-func (d *desk) run(cmd tea.Cmd) {
+func (d *tester) run(cmd tea.Cmd) {
 	if cmd == nil {
 		return
 	}
@@ -245,7 +245,7 @@ func (d *desk) run(cmd tea.Cmd) {
 	}
 }
 
-func (d *desk) tell(msgs ...tea.Msg) {
+func (d *tester) tell(msgs ...tea.Msg) {
 	for _, msg := range msgs {
 		_, cmd := d.Update(msg)
 		d.View() // a frame is drawn after each
@@ -267,7 +267,7 @@ var namedKeys = map[string]tea.Key{"enter": {Code: tea.KeyEnter}, "esc": {Code: 
 var modifiers = map[string]tea.KeyMod{"ctrl": tea.ModCtrl, "alt": tea.ModAlt, "shift": tea.ModShift}
 
 // press presses keys by their names; what is none is typed.
-func (d *desk) press(keys ...string) {
+func (d *tester) press(keys ...string) {
 	d.t.Helper()
 	for _, name := range keys {
 		key, ok := namedKeys[name]
@@ -291,7 +291,7 @@ func (d *desk) press(keys ...string) {
 }
 
 // frame is what the terminal shows, without colours.
-func (d *desk) frame() string {
+func (d *tester) frame() string {
 	lines := strings.Split(ansi.Strip(d.View().Content), "\n")
 	for i := range lines {
 		lines[i] = strings.TrimRight(lines[i], " ")
@@ -300,7 +300,7 @@ func (d *desk) frame() string {
 }
 
 // shows compares the frame with the golden one, and each of its lines with the terminal's width.
-func (d *desk) shows(golden string) {
+func (d *tester) shows(golden string) {
 	d.t.Helper()
 	got := d.frame()
 	if lines := strings.Split(strings.TrimSuffix(got, "\n"), "\n"); len(lines) != d.height {

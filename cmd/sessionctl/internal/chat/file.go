@@ -73,7 +73,7 @@ type fileMsg string
 // it, adds the file.
 func (m *Model) paste(msg tea.PasteMsg) tea.Cmd {
 	path, ok := pastedPath(msg.Content)
-	if !ok || m.play == nil {
+	if !ok || m.execute == nil {
 		return m.typed(msg)
 	}
 	return func() tea.Msg {
@@ -114,19 +114,19 @@ func (m *Model) sendFiles(id, text string) tea.Cmd {
 	for _, path := range m.write.files {
 		args = append(args, "--file", path)
 	}
-	if m.write.answers != nil {
-		args = append(args, "--reply", m.write.answers.ID.String())
+	if m.write.replyTo != nil {
+		args = append(args, "--reply", m.write.replyTo.ID.String())
 	}
 	args = append(args, "--", id)
 	if text != "" {
 		args = append(args, text)
 	}
-	perform, files, answers := m.perform(args...), m.write.files, m.write.answers
+	perform, files, replyTo := m.perform(args...), m.write.files, m.write.replyTo
 	return func() tea.Msg {
-		msg := perform().(playedMsg)
+		msg := perform().(commandMsg)
 		msg.failed = func() { // nothing that was written is lost
 			if m.thread.id == id && m.write.Value() == "" && m.write.files == nil {
-				m.write.files, m.write.answers = files, answers
+				m.write.files, m.write.replyTo = files, replyTo
 				m.write.SetValue(text)
 			}
 		}

@@ -76,7 +76,7 @@ func TestFrames(t *testing.T) {
 		{"delete-80", 80, 12, Options{Conversation: bob.String()}, []string{"shift+up", "d"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			d := sit(t, busy(), tt.o, tt.width, tt.height)
+			d := newTester(t, busy(), tt.o, tt.width, tt.height)
 			d.press(tt.keys...)
 			d.shows(tt.name)
 		})
@@ -99,7 +99,7 @@ func TestNothingOfOthersDrivesTheTerminal(t *testing.T) {
 	for _, keys := range [][]string{nil, {"ctrl+k"}, {"ctrl+f", "own"}, {"esc", "ctrl+f", "own"},
 		{"shift+up", "r"}} {
 		for _, open := range []ident.Peer{bob, team} {
-			d := sit(t, f, Options{Conversation: open.String()}, 80, 24)
+			d := newTester(t, f, Options{Conversation: open.String()}, 80, 24)
 			d.press(keys...)
 			d.note = evil
 			v := d.View()

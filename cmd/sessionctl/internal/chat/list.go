@@ -38,7 +38,7 @@ func (l *list) load(acct Account) tea.Cmd {
 	l.busy, l.again = true, false
 	return func() tea.Msg {
 		rows, err := acct.Conversations()
-		rows = slices.DeleteFunc(rows, isAway)
+		rows = slices.DeleteFunc(rows, isUnlisted)
 		return listMsg{rows, err}
 	}
 }
@@ -59,13 +59,13 @@ func loadRow(acct Account, id string, open bool) tea.Cmd {
 	}
 }
 
-// isAway reports whether a conversation is in no list until something new comes.
-func isAway(v client.Conversation) bool { return v.Hidden || v.Archived && v.Unread == 0 }
+// isUnlisted reports whether a conversation is in no list until something new comes.
+func isUnlisted(v client.Conversation) bool { return v.Hidden || v.Archived && v.Unread == 0 }
 
 // put brings a conversation to its place: pinned ones first, then where something happened last.
 func (l *list) put(v client.Conversation) {
 	l.rows = slices.DeleteFunc(l.rows, func(o client.Conversation) bool { return o.ID == v.ID })
-	if isAway(v) {
+	if isUnlisted(v) {
 		return
 	}
 	lastAt := func(v *client.Conversation) time.Time {

@@ -76,8 +76,8 @@ func (u *menu) refill() tea.Cmd {
 	}
 }
 
-// take shows new rows; the chosen one stays where it was if there is one.
-func (u *menu) take(msg rowsMsg) tea.Cmd {
+// setRows shows new rows; the chosen one stays where it was if there is one.
+func (u *menu) setRows(msg rowsMsg) tea.Cmd {
 	u.busy, u.rows = false, msg.rows
 	u.move(0)
 	if u.again {

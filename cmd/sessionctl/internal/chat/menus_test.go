@@ -16,11 +16,11 @@ import (
 )
 
 // shell notes the commands that the messenger plays.
-type shell struct{ played []string }
+type shell struct{ commandDone []string }
 
 func (s *shell) options(o Options) Options {
-	o.Play = func(args ...string) string {
-		s.played = append(s.played, strings.Join(args, " "))
+	o.Execute = func(args ...string) string {
+		s.commandDone = append(s.commandDone, strings.Join(args, " "))
 		return "✓ done"
 	}
 	o.Settings = func() ([]sessionapi.Setting, error) {
@@ -55,9 +55,9 @@ func TestMenusPlayCommands(t *testing.T) {
 		{g, []string{"f2", "down", "down", "down", "enter", "bob", "enter"}, "group add " + g + " " + b},
 	} {
 		var s shell
-		d := sit(t, busy(), s.options(Options{Conversation: tt.open}), 80, 30)
+		d := newTester(t, busy(), s.options(Options{Conversation: tt.open}), 80, 30)
 		d.press(tt.keys...)
-		if got := strings.Join(s.played, "; "); got != tt.want {
+		if got := strings.Join(s.commandDone, "; "); got != tt.want {
 			t.Errorf("%q played %q, want %q in\n%s", tt.keys, got, tt.want, d.frame())
 		}
 	}
@@ -76,7 +76,7 @@ func TestCommandsMayHaveQuotes(t *testing.T) {
 }
 
 func TestBackLeadsThroughMenus(t *testing.T) {
-	d := sit(t, busy(), (&shell{}).options(Options{Conversation: bob.String()}), 80, 30)
+	d := newTester(t, busy(), (&shell{}).options(Options{Conversation: bob.String()}), 80, 30)
 	d.press("f3", "down", "enter", "enter", "esc", "esc")
 	if d.menu == nil || d.menu.title != "Account" {
 		t.Errorf("two steps back from a contact is not the first menu:\n%s", d.frame())
@@ -110,7 +110,7 @@ func TestKeysMayComeFasterThanRows(t *testing.T) {
 
 // TestMenusBelowStayFresh leaves a menu while it is being read, and comes back.
 func TestMenusBelowStayFresh(t *testing.T) {
-	d := sit(t, busy(), (&shell{}).options(Options{Conversation: bob.String()}), 80, 30)
+	d := newTester(t, busy(), (&shell{}).options(Options{Conversation: bob.String()}), 80, 30)
 	d.press("f3", "down")
 	refill := d.menu.refill()
 	d.press("enter")
@@ -129,7 +129,7 @@ func TestFilesAreChosenOrPasted(t *testing.T) {
 	}
 	t.Chdir(dir)
 	var s shell
-	d := sit(t, busy(), s.options(Options{Conversation: bob.String()}), 80, 30)
+	d := newTester(t, busy(), s.options(Options{Conversation: bob.String()}), 80, 30)
 	d.press("ctrl+u", "beach", "enter")
 	d.tell(tea.PasteMsg{Content: strings.ReplaceAll(filepath.Join(dir, "a b.txt"), " ", `\ `)},
 		tea.PasteMsg{Content: "/no/such/file"})
@@ -139,19 +139,19 @@ func TestFilesAreChosenOrPasted(t *testing.T) {
 	d.press("enter")
 	want := "send --file " + filepath.Join(dir, "beach.jpg") + " --file " + filepath.Join(dir, "a b.txt") +
 		" -- " + bob.String() + " /no/such/file"
-	if len(s.played) != 1 || s.played[0] != want {
-		t.Errorf("got %q, want %q", s.played, want)
+	if len(s.commandDone) != 1 || s.commandDone[0] != want {
+		t.Errorf("got %q, want %q", s.commandDone, want)
 	}
 }
 
 func TestWordsAreCompleted(t *testing.T) {
-	d := sit(t, busy(), Options{Conversation: team.String()}, 80, 30)
+	d := newTester(t, busy(), Options{Conversation: team.String()}, 80, 30)
 	d.press("hi @bo", "tab", "and :party", "tab", " :x", "enter")
 	d.did("send hi @Bob and 🎉 :x")
 }
 
 func TestMouse(t *testing.T) {
-	d := sit(t, busy(), Options{}, 80, 30)
+	d := newTester(t, busy(), Options{}, 80, 30)
 	click := func(x, y int) { d.tell(tea.MouseClickMsg{X: x, Y: y, Button: tea.MouseLeft}) }
 	click(3, 2)
 	if d.thread.id != bob.String() {
@@ -181,7 +181,7 @@ func TestPicturesOfContactsAreShown(t *testing.T) {
 	for i := range 30 {
 		f.say(bob, bob, fmt.Sprintf("message %d.", i), 0)
 	}
-	d := sit(t, f, Options{Conversation: bob.String(),
+	d := newTester(t, f, Options{Conversation: bob.String(),
 		Picture: func([]byte) image.Image { return image.NewGray(image.Rect(0, 0, 100, 50)) }}, 80, 24)
 	if all := d.View().Images; len(all) != 0 {
 		t.Errorf("%d pictures are shown, want none above the screen", len(all))

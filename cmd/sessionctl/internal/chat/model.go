@@ -23,9 +23,9 @@ type Options struct {
 	Theme        Theme
 	// Alert says in a person's words what must be told of an event; "": nothing. It may take its time.
 	Alert func(client.Event) string
-	// Play plays a command of sessionctl on the account, and returns what it prints. nil: nothing is a
+	// Execute plays a command of sessionctl on the account, and returns what it prints. nil: nothing is a
 	// command.
-	Play func(args ...string) (printed string)
+	Execute func(args ...string) (printed string)
 	// Picture reads the preview of a picture, nil if it is none; nil: none is shown.
 	Picture func(preview []byte) image.Image
 	// Settings lists those of the account and of this device; nil: there are none.
@@ -48,7 +48,7 @@ type Model struct {
 	theme    Theme
 	screen   screen
 	alert    func(client.Event) string
-	play     func(args ...string) string
+	execute  func(args ...string) string
 	settings func() ([]sessionapi.Setting, error)
 	picture  func(preview []byte) image.Image
 	pictures map[string]image.Image // that were read, by file
@@ -82,7 +82,7 @@ type Model struct {
 // New returns the messenger of an account. Errors come later, on the screen.
 func New(acct Account, o Options) *Model {
 	m := &Model{acct: acct, first: o.Conversation, dir: o.Dir, note: o.Note, keys: o.Keys, theme: o.Theme, now: o.Now, alert: o.Alert,
-		play: o.Play, settings: o.Settings, picture: o.Picture, screen: screen{ascii: o.ASCII},
+		execute: o.Execute, settings: o.Settings, picture: o.Picture, screen: screen{ascii: o.ASCII},
 		pictures: map[string]image.Image{}, typists: map[ident.AccountID]time.Time{}, drafts: map[string]string{}}
 	if m.keys == nil {
 		m.keys = DefaultKeys()
@@ -187,18 +187,18 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case client.Event:
 		return m, m.event(msg)
 	case listMsg:
-		return m, m.takeList(msg)
+		return m, m.applyList(msg)
 	case rowMsg:
-		return m, m.takeRow(msg)
+		return m, m.applyRow(msg)
 	case windowMsg:
-		return m, m.takeWindow(msg)
+		return m, m.applyWindow(msg)
 	case rowsMsg:
 		if msg.menu != m.menu {
 			msg.menu.enter = false // whoever pressed it has left
 		} else if msg.err != nil {
 			m.note = msg.err.Error()
 		}
-		cmds := []tea.Cmd{msg.menu.take(msg)}
+		cmds := []tea.Cmd{msg.menu.setRows(msg)}
 		ahead := m.ahead
 		m.ahead = nil
 		for _, key := range ahead {
@@ -209,12 +209,12 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		return m, m.done(msg)
 	case draftMsg:
 		if int(msg) == m.write.changes {
-			return m, m.keepDraft()
+			return m, m.saveDraft()
 		}
 	case ringMsg:
 		return m, tea.Raw(string(msg))
-	case playedMsg:
-		return m, m.played(msg)
+	case commandMsg:
+		return m, m.commandDone(msg)
 	case endMsg:
 		return m, m.quit()
 	case noteMsg:
@@ -231,7 +231,7 @@ func (m *Model) quit() tea.Cmd {
 	if m.quitting { // again: whatever hangs stays in the store
 		return tea.Quit
 	}
-	cmd := m.keepDraft()
+	cmd := m.saveDraft()
 	m.quitting = true
 	if len(m.jobs) == 0 {
 		return tea.Quit

@@ -16,15 +16,15 @@ import (
 )
 
 // open sits down in front of a conversation with Bob in which something was said.
-func open(t *testing.T) *desk {
+func open(t *testing.T) *tester {
 	f := newFake()
 	f.say(bob, bob, "hello", time.Hour)
 	f.say(bob, alice, "mine", time.Hour)
 	f.say(carol, carol, "from Carol", 2*time.Hour)
-	return sit(t, f, Options{Conversation: bob.String()}, 80, 24)
+	return newTester(t, f, Options{Conversation: bob.String()}, 80, 24)
 }
 
-func (d *desk) did(want ...string) {
+func (d *tester) did(want ...string) {
 	d.t.Helper()
 	got := slices.DeleteFunc(slices.Clone(d.acct.done), func(s string) bool { return s == "read" })
 	if !slices.Equal(got, want) {
@@ -87,7 +87,7 @@ func TestLongConversationsAreReadInPieces(t *testing.T) {
 	for i := range all {
 		f.say(bob, bob, fmt.Sprintf("message %d.", i), time.Duration(all-i)*time.Minute)
 	}
-	d := sit(t, f, Options{Conversation: bob.String()}, 80, 24)
+	d := newTester(t, f, Options{Conversation: bob.String()}, 80, 24)
 	if f.read > window {
 		t.Errorf("%d messages were read to open the conversation, want at most %d", f.read, window)
 	}
@@ -152,7 +152,7 @@ func TestEveryFrameFits(t *testing.T) {
 		for _, height := range []int{5, 9, 24, 70} {
 			for _, keys := range [][]string{nil, {"f1"}, {"f3"}, {"ctrl+k"}, {"shift+up"},
 				{"shift+up", "r"}, {"esc"}} {
-				d := sit(t, busy(), Options{Conversation: bob.String()}, width, height)
+				d := newTester(t, busy(), Options{Conversation: bob.String()}, width, height)
 				d.press(keys...)
 				lines := strings.Split(strings.TrimSuffix(d.frame(), "\n"), "\n")
 				if len(lines) != height {

@@ -61,13 +61,13 @@ func (m *Model) requestsMenu() *menu {
 				if r.Claimed {
 					name = "claims to be " + name
 				}
-				play := func(args ...string) func() tea.Cmd {
+				execute := func(args ...string) func() tea.Cmd {
 					return func() tea.Cmd { return m.perform(args...) }
 				}
 				out = append(out, row{left: name + ": " + r.Last.Text, right: when(r.Last.SentAt, now),
 					choose: func() tea.Cmd { return m.open(id, 0) },
-					keys: map[string]func() tea.Cmd{"a": play("request", "accept", id),
-						"d": play("request", "decline", id), "b": play("request", "decline", id, "--block")}})
+					keys: map[string]func() tea.Cmd{"a": execute("request", "accept", id),
+						"d": execute("request", "decline", id), "b": execute("request", "decline", id, "--block")}})
 			}
 			return out, err
 		}}

@@ -36,7 +36,7 @@ func Run(ctx context.Context, c *client.Client, s Screen, o Options) error {
 	alive, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	if s.OnResize != nil {
-		s.Env, s.Out = append(s.Env, "TTY_FORCE=1"), returning{s.Out} // TTY_FORCE brings its colours
+		s.Env, s.Out = append(s.Env, "TTY_FORCE=1"), crlfWriter{s.Out} // TTY_FORCE brings its colours
 	}
 	p := tea.NewProgram(New(Of(alive, c), o), tea.WithInput(s.In), tea.WithOutput(s.Out),
 		tea.WithEnvironment(s.Env), tea.WithWindowSize(s.Width, s.Height),
@@ -70,11 +70,11 @@ func Run(ctx context.Context, c *client.Client, s Screen, o Options) error {
 	return err
 }
 
-// returning writes to a terminal that bubbletea has not set up itself: it expects that one to begin new lines
+// crlfWriter writes to a terminal that bubbletea has not set up itself: it expects that one to begin new lines
 // on the left.
-type returning struct{ io.Writer }
+type crlfWriter struct{ io.Writer }
 
-func (w returning) Write(b []byte) (int, error) {
+func (w crlfWriter) Write(b []byte) (int, error) {
 	if _, err := w.Writer.Write(bytes.ReplaceAll(b, []byte("\n"), []byte("\r\n"))); err != nil {
 		return 0, err
 	}

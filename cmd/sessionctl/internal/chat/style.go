@@ -78,17 +78,17 @@ func (s screen) ends(left, right string, width int) string {
 }
 
 // line makes text of others safe for a place within a line.
-func (s screen) line(text string) string { return s.apart(render.Printable(text)) }
+func (s screen) line(text string) string { return s.splitEmoji(render.Printable(text)) }
 
 // text makes what others wrote safe, and breaks it into lines of at most width cells.
 func (s screen) text(text string, width int) []string {
-	text = strings.ReplaceAll(s.apart(render.PrintableText(text)), "\t", "    ")
+	text = strings.ReplaceAll(s.splitEmoji(render.PrintableText(text)), "\t", "    ")
 	return strings.Split(s.method.Wrap(text, max(width, 1), ""), "\n")
 }
 
-// apart takes emoji apart that joiners make one of, where the terminal has not said that it joins them: some
+// splitEmoji takes emoji apart that joiners make one of, where the terminal has not said that it joins them: some
 // draw one, others three, and what follows in the line would stand wrong in one of them.
-func (s screen) apart(text string) string {
+func (s screen) splitEmoji(text string) string {
 	if s.method == ansi.GraphemeWidth || !strings.ContainsFunc(text, joinsEmoji) {
 		return text
 	}

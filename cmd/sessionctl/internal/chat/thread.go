@@ -81,8 +81,8 @@ func (t *thread) load(acct Account, around int64) tea.Cmd {
 	}
 }
 
-// take takes a window in.
-func (t *thread) take(w windowMsg) {
+// setWindow takes a window in.
+func (t *thread) setWindow(w windowMsg) {
 	t.messages, t.quoted = w.messages, w.quoted
 	t.older, t.newer = len(w.messages) == window, false
 	if w.around != 0 {

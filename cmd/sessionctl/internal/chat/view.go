@@ -72,7 +72,7 @@ func (m *Model) notes() []string {
 // threadHeight is how many lines messages have: a heading, a line and the composer take the rest.
 func (m *Model) threadHeight() int {
 	height := m.bodyHeight() - 2 - m.write.Height()
-	return max(height-len(m.aboutWriting()), 1)
+	return max(height-len(m.composerStatus()), 1)
 }
 
 func (m *Model) painter() *painter {
@@ -194,7 +194,7 @@ func (m *Model) right(height int) (lines []string, pictures []tea.Image, cursor 
 	}
 	lines = append(lines, said...)
 	lines = append(lines, m.border(width))
-	lines = append(lines, m.aboutWriting()...)
+	lines = append(lines, m.composerStatus()...)
 	if cursor = m.write.Cursor(); cursor != nil {
 		cursor.X += gutter
 		cursor.Y += len(lines)
@@ -212,8 +212,8 @@ func (m *Model) right(height int) (lines []string, pictures []tea.Image, cursor 
 	return exactly(lines, height), pictures, cursor
 }
 
-// aboutWriting says above the composer what is being written, and what the word at the cursor can become.
-func (m *Model) aboutWriting() (lines []string) {
+// composerStatus says above the composer what is being written, and what the word at the cursor can become.
+func (m *Model) composerStatus() (lines []string) {
 	say := func(text string) {
 		lines = append(lines, m.theme.paint(paintWarning, m.screen.fit(" "+text, m.threadWidth())))
 	}
@@ -221,8 +221,8 @@ func (m *Model) aboutWriting() (lines []string) {
 	switch {
 	case w.edits != nil:
 		say("✓ editing; esc leaves it as it was")
-	case w.answers != nil:
-		say("↳ " + m.painter().quote(w.answers.Ref()))
+	case w.replyTo != nil:
+		say("↳ " + m.painter().quote(w.replyTo.Ref()))
 	}
 	if len(w.files) > 0 {
 		names := make([]string, len(w.files))

@@ -25,9 +25,9 @@ const atOnce = 64
 
 // Server answers the calls of other programs. Its fields are set before it serves.
 type Server struct {
-	// Play runs a command line and returns its exit code. It is called concurrently. seat is nil, unless the
+	// Execute runs a command line and returns its exit code. It is called concurrently. seat is nil, unless the
 	// command is to read what comes while it runs.
-	Play func(ctx context.Context, cmd sessionapi.CommandLine, seat *Seat, stdout, stderr io.Writer) int
+	Execute func(ctx context.Context, cmd sessionapi.CommandLine, seat *RemoteTerminal, stdout, stderr io.Writer) int
 	// Describe returns the methods; it is asked once.
 	Describe func() []Method
 
@@ -110,7 +110,7 @@ func (s *Server) call(ctx context.Context, m Method, params json.RawMessage) (an
 		return nil, jrpc2.Errorf(jrpc2.InvalidParams, "%v", err)
 	}
 	var out, errs bytes.Buffer
-	exit := s.Play(ctx, sessionapi.CommandLine{Args: args, In: in}, nil, &out, &errs)
+	exit := s.Execute(ctx, sessionapi.CommandLine{Args: args, In: in}, nil, &out, &errs)
 	if exit != 0 {
 		return nil, failure(exit, documents(errs.Bytes()))
 	}
@@ -167,13 +167,13 @@ func (s caller) run(ctx context.Context, req *jrpc2.Request) (any, error) {
 	}
 	out := say(func(b []byte) sessionapi.CommandOutput { return sessionapi.CommandOutput{Out: b} })
 	errs := say(func(b []byte) sessionapi.CommandOutput { return sessionapi.CommandOutput{Err: b} })
-	var seat *Seat
+	var seat *RemoteTerminal
 	if cmd.Live {
 		ctx, end := context.WithCancel(ctx)
 		defer end()
-		seat = &Seat{Screen: cmd.Screen, Out: out, typed: s.typed, ended: ctx.Done()}
+		seat = &RemoteTerminal{Screen: cmd.Screen, Out: out, typed: s.typed, ended: ctx.Done()}
 	}
-	exit := s.Play(ctx, cmd, seat, out, errs)
+	exit := s.Execute(ctx, cmd, seat, out, errs)
 	return sessionapi.CommandExit{Exit: exit}, nil
 }
 

@@ -17,7 +17,7 @@ import (
 func slow() *Server {
 	return &Server{
 		Describe: func() []Method { return []Method{{Name: "conv.list"}} },
-		Play: func(ctx context.Context, _ sessionapi.CommandLine, _ *Seat, stdout, _ io.Writer) int {
+		Execute: func(ctx context.Context, _ sessionapi.CommandLine, _ *RemoteTerminal, stdout, _ io.Writer) int {
 			select {
 			case <-time.After(time.Second):
 			case <-ctx.Done():

@@ -43,9 +43,9 @@ type story struct {
 	doubled int // arrivals of messages that had come before, at users who have left
 }
 
-// Play plays the story and prints it on out, until ctx ends. It leaves nothing behind. What was lost or
+// Run plays the story and prints it on out, until ctx ends. It leaves nothing behind. What was lost or
 // doubled is counted in the answer; if anything was, the answer is followed by an error.
-func Play(ctx context.Context, out *terminal.Terminal, logger *slog.Logger) error {
+func Run(ctx context.Context, out *terminal.Terminal, logger *slog.Logger) error {
 	dir, err := scratch.Make("demo")
 	if err != nil {
 		return cli.Fail("demo", err)

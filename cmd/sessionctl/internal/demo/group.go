@@ -75,13 +75,13 @@ func (s *story) inGroup(id ident.GroupID, n int, generation ident.GroupGeneratio
 	people ...*testuser.User) error {
 	for _, p := range people {
 		g, err := p.Group(id).Wait(s.ctx, func(g client.Group) bool {
-			return g.Status == client.GroupJoined && view.MembersInside(g.Members) == n &&
+			return g.Status == client.GroupJoined && view.CountMembers(g.Members) == n &&
 				g.Generation >= generation
 		})
 		if err != nil {
 			return fmt.Errorf("%s is %q in a group of %d at generation %d, want joined, %d and %d: %w",
 				p.Name,
-				g.Status, view.MembersInside(g.Members), g.Generation,
+				g.Status, view.CountMembers(g.Members), g.Generation,
 				n, generation, err)
 		}
 	}

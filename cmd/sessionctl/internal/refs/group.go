@@ -20,8 +20,8 @@ func IsGroupLink(s string) bool {
 	return ok
 }
 
-// leastDigits is how much of an ID names a group, or somebody in one, 03 or 05 included.
-const leastDigits = 8
+// minIDDigits is how much of an ID names a group, or somebody in one, 03 or 05 included.
+const minIDDigits = 8
 
 // Group reads what a person typed for a group: its name or a unique beginning of it, with or without # in
 // front, its ID or the first 8 digits of it. Groups that this account is in come first, then those that
@@ -90,7 +90,7 @@ func meant(s string, ids []string, called []naming.Called) (found []int) {
 	if i := slices.Index(ids, digits); i >= 0 {
 		return []int{i}
 	}
-	if found = naming.Find(strings.TrimSpace(s), called); len(found) > 0 || len(digits) < leastDigits {
+	if found = naming.Find(strings.TrimSpace(s), called); len(found) > 0 || len(digits) < minIDDigits {
 		return found
 	}
 	for i, id := range ids {

@@ -18,10 +18,10 @@ func TestWhatIsCompletedLeadsToWhomItStandsFor(t *testing.T) {
 		{ID: id(4)},
 	}
 	want := []string{"bobby", id(2).String() + "\tbob", "Carol"}
-	if got := Typable(all, ""); !slices.Equal(got, want) {
+	if got := Completions(all, ""); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := Typable(all, "C"); !slices.Equal(got, want[2:]) {
+	if got := Completions(all, "C"); !slices.Equal(got, want[2:]) {
 		t.Errorf("after C: got %q, want %q", got, want[2:])
 	}
 }

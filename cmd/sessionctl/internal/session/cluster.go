@@ -74,7 +74,7 @@ func (s *Session) ClusterFile(ctx context.Context) (*directory.ClusterFile, erro
 	case err == nil:
 		return cf, nil
 	case !errors.Is(err, fault.NotFound):
-		return nil, s.Unreachable("read cluster", err)
+		return nil, s.WrapError("read cluster", err)
 	}
 	e := &cli.Error{What: "no cluster", Cause: err, Code: "NET-103", Exit: cli.ExitNetwork}
 	if c, err := clictx.Load(s.Home); err == nil && s.Cluster != "" {

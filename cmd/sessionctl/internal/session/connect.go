@@ -13,12 +13,12 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// lingerAtMost bounds how long a command stays after its answer so that copies and receipts still leave.
-const lingerAtMost = 6 * time.Second
+// maxLinger bounds how long a command stays after its answer so that copies and receipts still leave.
+const maxLinger = 6 * time.Second
 
 // Start connects the open client to its cluster, in the background, and hands its events to OnEvent.
 func (s *Session) Start(ctx context.Context, c *client.Client) {
-	if s.Guest {
+	if s.Forwarded {
 		return
 	}
 	s.Client = c
@@ -32,7 +32,7 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 			if err != nil {
 				return
 			}
-			if e.Kind == client.EventDisk && !s.Lasting {
+			if e.Kind == client.EventDisk && !s.LongRunning {
 				s.fail(e.Cause)
 				continue
 			}
@@ -69,18 +69,18 @@ func (s *Session) Online(ctx context.Context) (*client.Client, error) {
 // printed by then, so Ctrl-C or the bound simply leave the rest in the outbox. The client of a guest stays
 // anyway.
 func (s *Session) Linger(ctx context.Context, c *client.Client) {
-	if s.Guest {
+	if s.Forwarded {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, lingerAtMost)
+	ctx, cancel := context.WithTimeout(ctx, maxLinger)
 	defer cancel()
 	_ = c.Idle(ctx)
 }
 
-// Fresh opens the profile and brings it up to what the cluster holds now. Errors: those of Open; Unavailable
+// OpenSynced opens the profile and brings it up to what the cluster holds now. Errors: those of Open; Unavailable
 // and DeadlineExceeded if the cluster cannot be reached, Denied on a device that was removed, with what to
 // type.
-func (s *Session) Fresh(ctx context.Context) (*client.Client, error) {
+func (s *Session) OpenSynced(ctx context.Context) (*client.Client, error) {
 	c, err := s.Online(ctx)
 	if err != nil {
 		return nil, err
@@ -88,26 +88,26 @@ func (s *Session) Fresh(ctx context.Context) (*client.Client, error) {
 	if err := s.fetch(ctx, c); err != nil {
 		return nil, s.fetchError(ctx, err)
 	}
-	s.seeToGroups(ctx, c)
+	s.processGroups(ctx, c)
 	return c, nil
 }
 
-// FreshOrOffline is Fresh for what the profile can answer alone: where no node answers it serves at once what
+// OpenCached is OpenSynced for what the profile can answer alone: where no node answers it serves at once what
 // the profile knew last. That is reported when the profile is closed, after the answer.
-func (s *Session) FreshOrOffline(ctx context.Context) (*client.Client, error) {
+func (s *Session) OpenCached(ctx context.Context) (*client.Client, error) {
 	c, err := s.Online(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return c, s.Refresh(ctx, c)
+	return c, s.SyncWithGroups(ctx, c)
 }
 
-// Refresh is CatchUp that also sees to groups, as whoever was invited to one since is in at once. Errors:
-// those of CatchUp.
-func (s *Session) Refresh(ctx context.Context, c *client.Client) error {
-	err := s.CatchUp(ctx, c)
+// SyncWithGroups is Sync that also sees to groups, as whoever was invited to one since is in at once. Errors:
+// those of Sync.
+func (s *Session) SyncWithGroups(ctx context.Context, c *client.Client) error {
+	err := s.Sync(ctx, c)
 	if err == nil && s.stale == nil {
-		s.seeToGroups(ctx, c)
+		s.processGroups(ctx, c)
 	}
 	return err
 }
@@ -153,19 +153,19 @@ func (s *Session) fetchError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return s.Unreachable("fetch", err)
+	return s.WrapError("fetch", err)
 }
 
 // WaitOnline returns once the inbox subscription is live. Errors: those of the client, with what to type.
 func (s *Session) WaitOnline(ctx context.Context, c *client.Client) error {
 	stop := s.Report.Waiting("connecting")
 	defer stop()
-	return s.Unreachable("connect", c.WaitOnline(ctx))
+	return s.WrapError("connect", c.WaitOnline(ctx))
 }
 
-// Share waits until what a command changed has left for the other devices, and for others where it concerns
+// Flush waits until what a command changed has left for the other devices, and for others where it concerns
 // them. Without a connection the change stays in the profile and leaves with the next command.
-func (s *Session) Share(ctx context.Context, c *client.Client, what string) error {
+func (s *Session) Flush(ctx context.Context, c *client.Client, what string) error {
 	limited, cancel := s.Deadline(ctx, DefaultTimeout)
 	defer cancel()
 	stop := s.Report.Waiting("sharing")
@@ -176,16 +176,16 @@ func (s *Session) Share(ctx context.Context, c *client.Client, what string) erro
 		s.Linger(ctx, c)
 		return nil
 	case errors.Is(err, fault.Unavailable), errors.Is(err, context.DeadlineExceeded):
-		return OutOfReach(what+": done here, but not shared yet", err,
+		return NetworkError(what+": done here, but not shared yet", err,
 			s.Self()+" sync push   # it also leaves with the next command that gets through")
 	}
 	return cli.Fail(what, err)
 }
 
-// CatchUp brings a profile that is open up to what the cluster holds; offline, or if another copy of the
-// profile is in use, what it knew last serves: see FreshOrOffline. Errors: ctx's; Denied on a device that was
+// Sync brings a profile that is open up to what the cluster holds; offline, or if another copy of the
+// profile is in use, what it knew last serves: see OpenCached. Errors: ctx's; Denied on a device that was
 // removed.
-func (s *Session) CatchUp(ctx context.Context, c *client.Client) error {
+func (s *Session) Sync(ctx context.Context, c *client.Client) error {
 	reachable, cancel := s.ifReachable(ctx, c)
 	defer cancel()
 	err := s.fetch(reachable, c)
@@ -196,18 +196,18 @@ func (s *Session) CatchUp(ctx context.Context, c *client.Client) error {
 		err = context.Cause(reachable)
 	}
 	if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) || c.Account().Copied {
-		s.stale = inWords(err)
+		s.stale = explainTimeout(err)
 		return nil
 	}
 	return s.fetchError(ctx, err)
 }
 
-// TellStale reports once that what was answered is what the profile knew last.
-func (s *Session) TellStale() {
+// WarnIfStale reports once that what was answered is what the profile knew last.
+func (s *Session) WarnIfStale() {
 	if s.stale == nil {
 		return
 	}
-	if try := s.WhenRemoved(); try != nil {
+	if try := s.RemovedHints(); try != nil {
 		s.Report.Warn("this is what the profile knew last: %v\n%s", s.stale, strings.Join(try, "\n"))
 	} else {
 		s.Report.Warn("offline, this is what the profile knew last: %v", s.stale)
@@ -215,14 +215,14 @@ func (s *Session) TellStale() {
 	s.stale = nil
 }
 
-// seeToGroups stays until this device has done what others wait for, as far as that is quick: an admin's lets
+// processGroups stays until this device has done what others wait for, as far as that is quick: an admin's lets
 // people in, and who accepts an invitation by itself asks to be let in.
-func (s *Session) seeToGroups(ctx context.Context, c *client.Client) {
+func (s *Session) processGroups(ctx context.Context, c *client.Client) {
 	all, err := c.Groups(ctx)
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, lingerAtMost)
+	ctx, cancel := context.WithTimeout(ctx, maxLinger)
 	defer cancel()
 	stop := s.Report.Waiting("seeing to groups")
 	defer stop()
@@ -230,15 +230,15 @@ func (s *Session) seeToGroups(ctx context.Context, c *client.Client) {
 		if g.Status == client.GroupWaiting {
 			_ = c.Flush(ctx) // the request to join leaves
 		}
-		if !settled(g) {
-			_, _ = c.Group(g.ID).Wait(ctx, settled)
+		if !groupIdle(g) {
+			_, _ = c.Group(g.ID).Wait(ctx, groupIdle)
 		}
 	}
 }
 
-// settled reports whether nothing of a group waits for this device: no join of its own, nobody who may come
+// groupIdle reports whether nothing of a group waits for this device: no join of its own, nobody who may come
 // in, nobody who has left.
-func settled(g client.Group) bool {
+func groupIdle(g client.Group) bool {
 	joining := func(p client.GroupPending) bool { return p.Kind == "join" && !p.Held }
 	if slices.ContainsFunc(g.Pending, joining) {
 		return false

@@ -43,9 +43,9 @@ func (s *Session) OpenError(err error) error {
 	return cli.Fail("open profile "+s.Profile, err)
 }
 
-// Verdict returns the error of a command that ended with err, which may be nil, in the light of what became
+// FinalError returns the error of a command that ended with err, which may be nil, in the light of what became
 // of the profile's files meanwhile: what a damaged profile answers is no answer.
-func (s *Session) Verdict(ctx context.Context, err error) error {
+func (s *Session) FinalError(ctx context.Context, err error) error {
 	if s.Client != nil && s.Client.Damage() != nil {
 		err = s.Client.Damage()
 	} else if cause := context.Cause(ctx); err != nil && client.IsDiskFull(cause) {
@@ -70,47 +70,47 @@ func (s *Session) Verdict(ctx context.Context, err error) error {
 	case errors.Is(err, fault.Internal) && errors.As(err, &file): // of the profile: others are no bug of ours
 		return &cli.Error{What: "profile " + s.Profile + " cannot be used", Cause: file, Code: "STO-105",
 			Exit: cli.ExitFailed, Try: []string{"ls -la " + s.ProfileDir() + "   # it must be yours, and writable"}}
-	case errors.Is(err, fault.Denied) && s.WhenRemoved() != nil:
+	case errors.Is(err, fault.Denied) && s.RemovedHints() != nil:
 		e := cli.Describe(err)
 		if len(e.Try) == 0 {
-			e.Try = s.WhenRemoved()
+			e.Try = s.RemovedHints()
 		}
 		return e
 	}
 	return err
 }
 
-// OutOfReach is the error of what needs a cluster that has not answered. It has one exit code, whoever lost
+// NetworkError is the error of what needs a cluster that has not answered. It has one exit code, whoever lost
 // patience first, the client or the user; what was sent or changed here leaves with the next command that
 // gets through.
-func OutOfReach(what string, cause error, try ...string) *cli.Error {
-	return &cli.Error{What: what, Cause: inWords(cause), Exit: cli.ExitNetwork, Try: try}
+func NetworkError(what string, cause error, try ...string) *cli.Error {
+	return &cli.Error{What: what, Cause: explainTimeout(cause), Exit: cli.ExitNetwork, Try: try}
 }
 
-// inWords says in a person's words that time was up.
-func inWords(cause error) error {
+// explainTimeout says in a person's words that time was up.
+func explainTimeout(cause error) error {
 	if errors.Is(cause, context.DeadlineExceeded) && !errors.Is(cause, fault.ErrVersion) {
 		return fault.New(fault.Unavailable, "", "the cluster has not answered in time")
 	}
 	return cause
 }
 
-// Unreachable gives errors of the network their "try" lines.
-func (s *Session) Unreachable(what string, err error) error {
+// WrapError gives errors of the network their "try" lines.
+func (s *Session) WrapError(what string, err error) error {
 	var e *cli.Error
 	if err == nil || errors.As(err, &e) {
 		return err
 	}
 	if errors.Is(err, context.DeadlineExceeded) && s.offline() {
-		return OutOfReach(what, err, s.WhyUnreachable()...)
+		return NetworkError(what, err, s.NetworkHints()...)
 	}
 	if !errors.Is(err, fault.Unavailable) {
 		if errors.Is(err, fault.Denied) {
-			return cli.Fail(what, err, s.WhenRemoved()...)
+			return cli.Fail(what, err, s.RemovedHints()...)
 		}
 		return cli.Fail(what, err)
 	}
-	return cli.Fail(what, err, s.WhyUnreachable()...)
+	return cli.Fail(what, err, s.NetworkHints()...)
 }
 
 // offline reports whether the cluster has not answered the open client yet, or not any more.
@@ -120,9 +120,9 @@ func (s *Session) offline() bool {
 	return s.ran != nil && s.Client != nil && s.Client.WaitOnline(now) != nil
 }
 
-// WhenRemoved says what to type on a device that is no longer part of its account, or is it in another copy
+// RemovedHints says what to type on a device that is no longer part of its account, or is it in another copy
 // of the profile; nothing on any other.
-func (s *Session) WhenRemoved() []string {
+func (s *Session) RemovedHints() []string {
 	if s.Client == nil {
 		return nil
 	}
@@ -142,9 +142,9 @@ func (s *Session) WhenRemoved() []string {
 	return nil
 }
 
-// WhyUnreachable says what to type when no node answers. A profile belongs to one cluster for ever: a new one
+// NetworkHints says what to type when no node answers. A profile belongs to one cluster for ever: a new one
 // on the same machine, even under the same name, is another cluster.
-func (s *Session) WhyUnreachable() []string {
+func (s *Session) NetworkHints() []string {
 	if s.Client != nil {
 		acc := s.Client.Account()
 		if now, err := readCluster(s.Home, ""); err == nil && now.ID != acc.Cluster {

@@ -20,7 +20,7 @@ func (s *Session) Socket() string { return filepath.Join(s.ProfileDir(), "socket
 // Host serves the connections that other processes make while this one has the profile, until stop, which
 // waits for those under way. Where there can be no socket, others wait for their turn.
 func (s *Session) Host(serve func(context.Context, net.Conn)) (stop func()) {
-	if s.Guest {
+	if s.Forwarded {
 		return func() {} // the profile is another process's
 	}
 	_ = os.Remove(s.Socket()) // of a process that died: the profile is ours

@@ -55,16 +55,16 @@ type Session struct {
 	OnEvent func(context.Context, *client.Client,
 		client.Event) // sees every event of a connected client; may be nil
 	// Fail ends the command because the profile's files fail it; nil: it is not ended
-	Fail    context.CancelCauseFunc
-	Lasting bool // the command outlasts a full disk
+	Fail        context.CancelCauseFunc
+	LongRunning bool // the command outlasts a full disk
 
 	// Password opens the profile; "": Unlock is asked for it once, if the profile has one
 	Password string
 	Unlock   func(*client.Locked) (string, error)
 
-	Client *client.Client // the open client; nil before and after
-	Guest  bool           // Client was given, runs, and stays open: see Host
-	Dir    string         // where a guest's names of files begin; "": in this process's directory
+	Client    *client.Client // the open client; nil before and after
+	Forwarded bool           // Client was given, runs, and stays open: see Host
+	Dir       string         // where a guest's names of files begin; "": in this process's directory
 
 	// Yields lets a wait for the profile end once the process that has it answers others; Yielded is set then.
 	Yields, Yielded bool
@@ -171,7 +171,7 @@ func (s *Session) Open(ctx context.Context) (*client.Client, error) {
 		}
 		cfg.Cluster = cf
 	}
-	err := s.InTurn(ctx, func(password string) (err error) {
+	err := s.WithLock(ctx, func(password string) (err error) {
 		cfg.Password = password
 		s.Client, err = client.Open(cfg)
 		return err
@@ -183,13 +183,13 @@ func (s *Session) Open(ctx context.Context) (*client.Client, error) {
 	return s.Client, nil
 }
 
-// turnPoll is how often a command looks whether the one before it has left the profile.
-const turnPoll = 20 * time.Millisecond
+// lockPoll is how often a command looks whether the one before it has left the profile.
+const lockPoll = 20 * time.Millisecond
 
-// InTurn calls open with the profile's password, and repeats it while another command has the profile, for as
+// WithLock calls open with the profile's password, and repeats it while another command has the profile, for as
 // long as the user wants to wait. Errors: those of open and of Unlock; ctx's.
-func (s *Session) InTurn(ctx context.Context, open func(password string) error) error {
-	err := s.inTurn(ctx, func() error { return open(s.Password) })
+func (s *Session) WithLock(ctx context.Context, open func(password string) error) error {
+	err := s.retryWhileBusy(ctx, func() error { return open(s.Password) })
 	var locked *client.Locked
 	if !errors.As(err, &locked) || locked.Wrong || s.Unlock == nil {
 		return err
@@ -197,10 +197,10 @@ func (s *Session) InTurn(ctx context.Context, open func(password string) error) 
 	if s.Password, err = s.Unlock(locked); err != nil {
 		return err
 	}
-	return s.inTurn(ctx, func() error { return open(s.Password) })
+	return s.retryWhileBusy(ctx, func() error { return open(s.Password) })
 }
 
-func (s *Session) inTurn(ctx context.Context, open func() error) error {
+func (s *Session) retryWhileBusy(ctx context.Context, open func() error) error {
 	err := open()
 	if !client.IsBusy(err) {
 		return err
@@ -208,7 +208,7 @@ func (s *Session) inTurn(ctx context.Context, open func() error) error {
 	limited, cancel := s.Deadline(ctx, DefaultTimeout)
 	defer cancel()
 	defer s.Report.Waiting("waiting for the other command of profile " + s.Profile)()
-	poll := time.NewTicker(turnPoll)
+	poll := time.NewTicker(lockPoll)
 	defer poll.Stop()
 	for client.IsBusy(err) {
 		select {
@@ -229,8 +229,8 @@ func (s *Session) inTurn(ctx context.Context, open func() error) error {
 
 // Close disconnects and closes the profile, if one is open.
 func (s *Session) Close() {
-	s.TellStale()
-	if s.Guest {
+	s.WarnIfStale()
+	if s.Forwarded {
 		return
 	}
 	if s.stopRun != nil {

@@ -71,22 +71,22 @@ func TestNoClusterSaysHowToGetOne(t *testing.T) {
 func TestUnreachableKeepsWhatAnErrorSaysAlready(t *testing.T) {
 	s := &Session{Home: t.TempDir()}
 	own := cli.Usage("wrong")
-	if got := s.Unreachable("send", own); got != error(own) {
+	if got := s.WrapError("send", own); got != error(own) {
 		t.Errorf("got %v, want %v as it is", got, own)
 	}
-	if e := cli.Describe(s.Unreachable("send",
+	if e := cli.Describe(s.WrapError("send",
 		fault.New(fault.Unavailable, "dial", "nobody"))); len(e.Try) == 0 {
 		t.Errorf("got %+v, want what to type", e)
 	}
-	if err := s.Unreachable("send", nil); err != nil {
+	if err := s.WrapError("send", nil); err != nil {
 		t.Errorf("got %v for nothing", err)
 	}
 }
 
 func TestGroupWaitsForThisDevice(t *testing.T) {
 	for name, tc := range map[string]struct {
-		group   client.Group
-		settled bool
+		group     client.Group
+		groupIdle bool
 	}{
 		"nothing":       {client.Group{}, true},
 		"somebody asks": {client.Group{Pending: []client.GroupPending{{Kind: "request"}}}, false},
@@ -98,8 +98,8 @@ func TestGroupWaitsForThisDevice(t *testing.T) {
 			Members: []client.GroupMember{{Status: "removing"}}},
 			true},
 	} {
-		if got := settled(tc.group); got != tc.settled {
-			t.Errorf("%s: got settled %t, want %t", name, got, tc.settled)
+		if got := groupIdle(tc.group); got != tc.groupIdle {
+			t.Errorf("%s: got settled %t, want %t", name, got, tc.groupIdle)
 		}
 	}
 }

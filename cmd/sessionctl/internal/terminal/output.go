@@ -16,11 +16,11 @@ type Terminal struct {
 	In       io.Reader
 	Out, Err io.Writer
 
-	JSON    bool // print documents and nothing for people
-	Quiet   bool // print only answers and warnings
-	NoInput bool // never ask
-	Yes     bool // questions are answered with yes
-	Away    bool // whoever would be asked sits elsewhere
+	JSON         bool // print documents and nothing for people
+	Quiet        bool // print only answers and warnings
+	NoInput      bool // never ask
+	Yes          bool // questions are answered with yes
+	CannotPrompt bool // whoever would be asked sits elsewhere
 }
 
 // Answer writes doc as JSON of the given kind with --json, and calls human otherwise. It returns an error if

@@ -33,10 +33,10 @@ func (t *Terminal) Confirm(question, word string) error {
 // Agree asks before something that others notice. Without a terminal, or with Yes, the command itself is the
 // answer. Errors: cancelled (exit code 11) if the answer is not yes.
 func (t *Terminal) Agree(question string) error {
-	if t.Yes || t.JSON || t.NoInput || !t.Away && !render.IsTerminal(t.In) {
+	if t.Yes || t.JSON || t.NoInput || !t.CannotPrompt && !render.IsTerminal(t.In) {
 		return nil
 	}
-	if t.Away {
+	if t.CannotPrompt {
 		return cli.Usage("%s Another command has the profile and cannot ask: say so with --yes", question)
 	}
 	fmt.Fprint(t.Err, question+" [y/N] ")

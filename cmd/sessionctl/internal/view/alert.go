@@ -19,11 +19,11 @@ type Alerts struct {
 	Self    string // how the profile is called on the command line: "sessionctl -p alice"
 	Joining bool   // the command itself answers why a group cannot be joined
 
-	told sync.Map // of groupTold
+	told sync.Map // of groupAlert
 }
 
-// groupTold is something about a group that the user is told once.
-type groupTold struct {
+// groupAlert is something about a group that the user is told once.
+type groupAlert struct {
 	group ident.GroupID
 	what  string
 	who   ident.AccountID
@@ -37,7 +37,7 @@ func (a *Alerts) groupWarning(ctx context.Context, c *client.Client, id ident.Gr
 		return ""
 	}
 	once := func(what string, who ident.AccountID) bool {
-		_, told := a.told.LoadOrStore(groupTold{id, what, who}, true)
+		_, told := a.told.LoadOrStore(groupAlert{id, what, who}, true)
 		return !told
 	}
 	group, name := a.Self+" group ", render.Quote(refs.GroupArg(g))

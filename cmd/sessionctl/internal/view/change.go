@@ -61,8 +61,8 @@ func reactions(m client.Message, called func(ident.AccountID) string) string {
 	}
 	for i, emoji := range emojis {
 		shown := emoji
-		inWords := func(r rune) bool { return unicode.IsLetter(r) || unicode.IsSpace(r) }
-		if strings.ContainsFunc(emoji, inWords) {
+		explainTimeout := func(r rune) bool { return unicode.IsLetter(r) || unicode.IsSpace(r) }
+		if strings.ContainsFunc(emoji, explainTimeout) {
 			shown = "“" + render.Shorten(emoji, 8) + "”" // words are no emoji
 		}
 		emojis[i] = shown + " " + strings.Join(who[emoji], ", ")

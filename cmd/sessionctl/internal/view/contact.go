@@ -21,7 +21,7 @@ func WriteContacts(w io.Writer, contacts []client.Contact) {
 	for i, p := range contacts {
 		names[i], ids[i] = refs.ContactName(p), p.ID.String()
 	}
-	names = tellApart(names, ids)
+	names = disambiguate(names, ids)
 	t := render.NewTable("NAME", "THEIR NAME", "STATUS", "ACCOUNT")
 	for i, p := range contacts {
 		var status []string

@@ -21,7 +21,7 @@ func WriteConversations(w io.Writer, convs []client.Conversation, now time.Time)
 	for i, v := range convs {
 		names[i], ids[i] = v.Name, v.ID
 	}
-	names = tellApart(names, ids)
+	names = disambiguate(names, ids)
 	for i, v := range convs {
 		name := names[i]
 		switch {
@@ -38,7 +38,7 @@ func WriteConversations(w io.Writer, convs []client.Conversation, now time.Time)
 		case v.Request:
 			name += " (request)"
 		case v.Status != "" && v.Status != client.GroupJoined:
-			name += " (" + StatusWords(v.Status) + ")"
+			name += " (" + StatusText(v.Status) + ")"
 		}
 		for _, mark := range []struct {
 			on   bool

@@ -32,7 +32,7 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 		fmt.Fprintln(w, st.Red("! "+render.Printable(v.Warning)))
 	}
 	fmt.Fprintf(w, "%s %s\n", st.Dim("id"), v.ID)
-	if words := formWords(v.Form); words != "" {
+	if words := formText(v.Form); words != "" {
 		fmt.Fprintln(w, words)
 	}
 	if v.Cause != "" {
@@ -63,10 +63,10 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 // standing says what this account is to the group.
 func (v Group) standing(st render.Style) string {
 	if v.Status != client.GroupJoined {
-		return st.Yellow(StandingWords(v.Group))
+		return st.Yellow(MembershipText(v.Group))
 	}
-	words := fmt.Sprintf("generation %d, %s", v.Generation, render.Count(MembersInside(v.Members), "member"))
-	if n := len(v.Members) - MembersInside(v.Members); n > 0 {
+	words := fmt.Sprintf("generation %d, %s", v.Generation, render.Count(CountMembers(v.Members), "member"))
+	if n := len(v.Members) - CountMembers(v.Members); n > 0 {
 		words += fmt.Sprintf(", %d invited", n)
 	}
 	return st.Cyan("you are "+Article(v.Role)) + "  " + st.Dim(words)
@@ -80,8 +80,8 @@ func Article(r client.GroupRole) string {
 	return "a " + string(r)
 }
 
-// MembersInside counts the members without those who were only invited.
-func MembersInside(members []client.GroupMember) (n int) {
+// CountMembers counts the members without those who were only invited.
+func CountMembers(members []client.GroupMember) (n int) {
 	for _, m := range members {
 		if m.Status != "invited" {
 			n++
@@ -90,19 +90,19 @@ func MembersInside(members []client.GroupMember) (n int) {
 	return n
 }
 
-// StandingWords say for people what an account that is not in a group is to it.
-func StandingWords(g client.Group) string {
+// MembershipText say for people what an account that is not in a group is to it.
+func MembershipText(g client.Group) string {
 	if _, held := JoinCause(g); !held && g.Status == client.GroupWaiting {
 		return "about to join"
 	}
 	if g.Cause != "" {
 		return "could not join"
 	}
-	return StatusWords(g.Status)
+	return StatusText(g.Status)
 }
 
-// StatusWords say a status for people.
-func StatusWords(s client.GroupStatus) string {
+// StatusText say a status for people.
+func StatusText(s client.GroupStatus) string {
 	switch s {
 	case client.GroupInvited:
 		return "you are invited"
@@ -183,7 +183,7 @@ func (v Group) writePending(w io.Writer, st render.Style, now time.Time) {
 	t := render.NewTable("PENDING", "SINCE", "WAITS FOR")
 	var causes []string
 	for _, p := range v.Pending {
-		what, who := v.pendingWords(p)
+		what, who := v.pendingText(p)
 		t.Row(render.Shorten(what, 28), render.Ago(p.Since, now), who)
 		if p.Cause != "" {
 			causes = append(causes, render.Shorten(what+" met: "+p.Cause, 79))
@@ -195,8 +195,8 @@ func (v Group) writePending(w io.Writer, st render.Style, now time.Time) {
 	}
 }
 
-// pendingWords say what waits, and for whom.
-func (v Group) pendingWords(p client.GroupPending) (what, who string) {
+// pendingText say what waits, and for whom.
+func (v Group) pendingText(p client.GroupPending) (what, who string) {
 	name := ""
 	if p.Account != (ident.AccountID{}) {
 		name = v.Called(p.Account)
@@ -261,11 +261,11 @@ func WriteGroups(w io.Writer, all []client.Group, known int) {
 	}
 	t := render.NewTable("NAME", "YOU", "FORM", "MEMBERS", "PENDING", "ID")
 	for _, g := range all {
-		you, members, pending := StandingWords(g), "", ""
+		you, members, pending := MembershipText(g), "", ""
 		if g.Status == client.GroupJoined {
 			you = string(g.Role)
 		}
-		if n := MembersInside(g.Members); n > 0 {
+		if n := CountMembers(g.Members); n > 0 {
 			members = fmt.Sprint(n)
 		}
 		if n := len(g.Pending); n > 0 {
@@ -280,9 +280,9 @@ func WriteGroups(w io.Writer, all []client.Group, known int) {
 	t.Write(w)
 }
 
-// formWords say what follows from a form that is not the usual one; "" for the usual one, and as long as it
+// formText say what follows from a form that is not the usual one; "" for the usual one, and as long as it
 // is not known.
-func formWords(f client.GroupForm) string {
+func formText(f client.GroupForm) string {
 	switch f {
 	case client.GroupPublic:
 		return "public: whoever has a link is in at once"

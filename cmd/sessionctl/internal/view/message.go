@@ -21,9 +21,9 @@ var ticks = map[client.State]string{
 // Tick is the sign of how far a message of ours has come, at most two cells wide.
 func Tick(s client.State) string { return ticks[s] }
 
-// farOff is how far the time at which somebody says to have sent a message may be from when the mailbox
+// maxClockGap is how far the time at which somebody says to have sent a message may be from when the mailbox
 // took it before both are shown: they were offline, or their clock is wrong.
-const farOff = 5 * time.Minute
+const maxClockGap = 5 * time.Minute
 
 // WriteMessage prints a message for people; where it is known of a group.
 //
@@ -65,7 +65,7 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 	if m.Cause != nil {
 		marks = append(marks, mark{true, "not sent: " + render.Printable(m.Cause.Error()), st.Yellow})
 	}
-	if !m.StoredAt.IsZero() && m.StoredAt.Sub(m.SentAt).Abs() > farOff {
+	if !m.StoredAt.IsZero() && m.StoredAt.Sub(m.SentAt).Abs() > maxClockGap {
 		marks = append(marks, mark{true, "came " + render.Clock(m.StoredAt, now), st.Yellow})
 	}
 	clock, place := render.Clock(m.SentAt, now), render.Printable(where.prefix())

@@ -41,9 +41,9 @@ func (p Place) of(ids []ident.AccountID) (out []refs.Named) {
 	return out
 }
 
-// tellApart adds the beginning of their IDs to names that look the same: whoever takes the name of somebody
+// disambiguate adds the beginning of their IDs to names that look the same: whoever takes the name of somebody
 // else stands in the same list.
-func tellApart(names, ids []string) []string {
+func disambiguate(names, ids []string) []string {
 	count := map[string]int{}
 	for _, name := range names {
 		count[naming.Key(name)]++

@@ -22,12 +22,12 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
-// besideDaemon says in the environment of a script that its commands are played by a daemon.
-const besideDaemon = "TEST_BESIDE_DAEMON"
+// throughDaemon says in the environment of a script that its commands are played by a daemon.
+const throughDaemon = "TEST_BESIDE_DAEMON"
 
 // command is the program as scripts start it.
 func command() {
-	if os.Getenv(besideDaemon) == "" {
+	if os.Getenv(throughDaemon) == "" {
 		main()
 	}
 	ctx, unhear := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -71,7 +71,7 @@ func (s script) newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 // run returns the exit code of a command. Beside a daemon, each command has one of its own for as long as it
 // runs, and what it says must be what the schema of its method describes.
 func (s script) run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	if s.getenv(besideDaemon) == "" {
+	if s.getenv(throughDaemon) == "" {
 		return s.newApp(stdin, stdout, stderr).run(ctx, args)
 	}
 	defer s.startDaemon(args)()
@@ -95,11 +95,11 @@ func (s script) startDaemon(args []string) (stop func()) {
 		err = cmd.ParseFlags(rest)
 	}
 	ctx := context.Background()
-	if err != nil || a.settle() != nil || !isBeside(cmd) || !isEndless(cmd) && client.InUse(a.ProfileDir()) {
+	if err != nil || a.applyDefaults() != nil || !isForwardable(cmd) || !isEndless(cmd) && client.InUse(a.ProfileDir()) {
 		return func() {}
 	}
 	a.Timeout = 0
-	_, leave, err := a.keep(ctx)
+	_, leave, err := a.startDaemon(ctx)
 	if err != nil {
 		a.Close()
 		return func() {}

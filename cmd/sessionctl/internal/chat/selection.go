@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// atHand are the emoji that one key puts on a message.
-var atHand = []string{"👍", "❤️", "😂", "😮", "😢", "🎉"}
+// quickEmoji are the emoji that one key puts on a message.
+var quickEmoji = []string{"👍", "❤️", "😂", "😮", "😢", "🎉"}
 
 // onMessage does what a key means for the chosen message.
 func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
@@ -41,7 +41,7 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 		return nil
 	}
 	if i := slices.Index([]string{"1", "2", "3", "4", "5", "6"}, msg.String()); i >= 0 {
-		return m.react(chosen, atHand[i])
+		return m.react(chosen, quickEmoji[i])
 	}
 	does := m.keys.in(onMessage, msg)
 	if m.keys.in(inLists, msg) == actOpen {
@@ -50,7 +50,7 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 	switch does {
 	case actReply:
 		m.write.drop()
-		m.write.answers = &chosen
+		m.write.replyTo = &chosen
 		m.thread.chosen = 0
 		m.toComposer()
 	case actEdit:
@@ -104,7 +104,7 @@ func emojiNamed(typed string, most int) (out []gomoji.Emoji) {
 	for _, e := range allEmoji() {
 		name := strings.ReplaceAll(e.Slug, "-", " ")
 		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(name, w) }) {
-			if slices.Contains(atHand, e.Character) || len(words) > 0 && strings.HasPrefix(name, words[0]) {
+			if slices.Contains(quickEmoji, e.Character) || len(words) > 0 && strings.HasPrefix(name, words[0]) {
 				out = append(out, e)
 			} else {
 				rest = append(rest, e)

@@ -25,19 +25,19 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// apart are the commands that a process does not play for others while it has the profile: they need none, or
+// localCommands are the commands that a process does not play for others while it has the profile: they need none, or
 // one that nobody has open, or read and write files of the one who types them.
-var apart = []string{
+var localCommands = []string{
 	"__complete", "__completeNoDesc", "bench", "bot", "completion", "context", "demo",
 	"e2e", "help", "init", "licenses", "man", "password", "profile", "recovery", "restore", "rpc",
 	"schema", "version", "conv export", "daemon install", "daemon run", "device resume",
 	"wait cluster", "account wipe",
 }
 
-// endless are the commands that go on until their user stops them. They are no methods: events.read is.
-var endless = []string{"chat", "listen", "sync watch"}
+// endlessCommands are the commands that go on until their user stops them. They are no methods: events.read is.
+var endlessCommands = []string{"chat", "listen", "sync watch"}
 
-func isBeside(cmd *cobra.Command) bool {
+func isForwardable(cmd *cobra.Command) bool {
 	for _, flag := range []string{"words-file", "lost"} {
 		if f := cmd.Flags().Lookup(flag); f != nil && f.Changed {
 			return false
@@ -47,25 +47,25 @@ func isBeside(cmd *cobra.Command) bool {
 		return false
 	}
 	join := verb(cmd) == "device link" && cmd.Flags().NArg() == 0
-	return cmd.RunE != nil && !join && isPlayed(verb(cmd))
+	return cmd.RunE != nil && !join && usesOpenProfile(verb(cmd))
 }
 
-// isPlayed reports whether a verb is played for others.
-func isPlayed(verb string) bool {
+// usesOpenProfile reports whether a verb is played for others.
+func usesOpenProfile(verb string) bool {
 	noun, _, _ := strings.Cut(verb, " ")
-	return !slices.Contains(apart, noun) && !slices.Contains(apart, verb)
+	return !slices.Contains(localCommands, noun) && !slices.Contains(localCommands, verb)
 }
 
 func isEndless(cmd *cobra.Command) bool {
 	follow := cmd.Flags().Lookup("follow")
-	return slices.Contains(endless, verb(cmd)) || follow != nil && follow.Changed
+	return slices.Contains(endlessCommands, verb(cmd)) || follow != nil && follow.Changed
 }
 
 // methods are the verbs as other programs call them.
 func methods() []daemon.Method {
 	root := newApp(nil, io.Discard, io.Discard).rootCommand()
 	return daemon.Methods(describe(root),
-		func(verb string) bool { return isPlayed(verb) && !slices.Contains(endless, verb) })
+		func(verb string) bool { return usesOpenProfile(verb) && !slices.Contains(endlessCommands, verb) })
 }
 
 // attached returns the files that a command is to send.
@@ -81,34 +81,34 @@ func (a *app) host() (stop func()) {
 }
 
 // server answers other programs with what verbs say on the open profile.
-func (a *app) server() *daemon.Server { return &daemon.Server{Describe: methods, Play: a.play} }
+func (a *app) server() *daemon.Server { return &daemon.Server{Describe: methods, Execute: a.execute} }
 
-// play plays one command on the profile that this process has, and returns its exit code.
-func (a *app) play(ctx context.Context, cmd sessionapi.CommandLine, seat *daemon.Seat,
+// execute plays one command on the profile that this process has, and returns its exit code.
+func (a *app) execute(ctx context.Context, cmd sessionapi.CommandLine, seat *daemon.RemoteTerminal,
 	stdout, stderr io.Writer) int {
-	guest := newApp(bytes.NewReader(cmd.In), cli.NewOutput(stdout), cli.NewOutput(stderr))
-	guest.Client, guest.Guest, guest.Away, guest.Dir = a.Client, true, cmd.Person, cmd.Dir
-	guest.Profile, guest.Home, guest.daemon = a.Profile, a.Home, a.daemon
-	if guest.ends = cmd.Ends; seat != nil {
-		guest.seat, guest.In = seat, seat
+	forwarded := newApp(bytes.NewReader(cmd.In), cli.NewOutput(stdout), cli.NewOutput(stderr))
+	forwarded.Client, forwarded.Forwarded, forwarded.CannotPrompt, forwarded.Dir = a.Client, true, cmd.Person, cmd.Dir
+	forwarded.Profile, forwarded.Home, forwarded.daemon = a.Profile, a.Home, a.daemon
+	if forwarded.ends = cmd.Ends; seat != nil {
+		forwarded.seat, forwarded.In = seat, seat
 	}
-	defer guest.Close()
+	defer forwarded.Close()
 	stop := func() {}
 	defer func() { stop() }()
-	if a.daemon != nil && !a.Guest && cmd.Person {
-		guest.begins = func() { stop = a.daemon.tellGuest(guest, cmd.Screen != nil) }
+	if a.daemon != nil && !a.Forwarded && cmd.Person {
+		forwarded.begins = func() { stop = a.daemon.showNotes(forwarded, cmd.Screen != nil) }
 	}
-	return cli.Main(ctx, guest.rootCommand(), cmd.Args, guest.In, guest.Out, guest.Err)
+	return cli.Main(ctx, forwarded.rootCommand(), cmd.Args, forwarded.In, forwarded.Out, forwarded.Err)
 }
 
-// playOrAsk has a command played by the process that has the profile, also if that takes it only after this
+// forwardOrRun has a command played by the process that has the profile, also if that takes it only after this
 // one has looked. Where there is none it is played here.
-func (a *app) playOrAsk(cmd *cobra.Command) {
+func (a *app) forwardOrRun(cmd *cobra.Command) {
 	here := cmd.RunE
 	a.Yields = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		for {
-			if asked, err := a.askHost(cmd); asked {
+			if asked, err := a.forward(cmd); asked {
 				return err
 			}
 			a.Yielded = false
@@ -119,8 +119,8 @@ func (a *app) playOrAsk(cmd *cobra.Command) {
 	}
 }
 
-// askHost has a command played by the process that has the profile, if there is one.
-func (a *app) askHost(cmd *cobra.Command) (asked bool, err error) {
+// forward has a command played by the process that has the profile, if there is one.
+func (a *app) forward(cmd *cobra.Command) (asked bool, err error) {
 	conn := a.DialHost(cmd.Context())
 	if conn == nil {
 		return false, nil
@@ -135,7 +135,7 @@ func (a *app) askHost(cmd *cobra.Command) (asked bool, err error) {
 		if errors.Is(err, io.EOF) && verb(cmd) == "chat" {
 			a.note = "the daemon has ended; the messenger goes on without it"
 			time.Sleep(restarts)
-			return a.askHost(cmd)
+			return a.forward(cmd)
 		}
 	default:
 		exit, err = daemon.Run(cmd.Context(), conn, line, nil, a.Out, a.Err)
@@ -176,7 +176,7 @@ func (a *app) typeTo(cmd *cobra.Command, conn net.Conn, line sessionapi.CommandL
 	}
 	takeBack := func() {}
 	typing := func(typed func(sessionapi.CommandInput) error) {
-		if back, lendErr := a.Lend(line.Screen != nil, typed); lendErr != nil {
+		if back, lendErr := a.ForwardInput(line.Screen != nil, typed); lendErr != nil {
 			err = errors.Join(lendErr, conn.Close())
 		} else {
 			takeBack = back
@@ -185,7 +185,7 @@ func (a *app) typeTo(cmd *cobra.Command, conn net.Conn, line sessionapi.CommandL
 	exit, runErr := daemon.Run(cmd.Context(), conn, line, typing, out, a.Err)
 	takeBack()
 	if runErr != nil && line.Screen != nil {
-		terminal.Tidy(screen)
+		terminal.ResetModes(screen)
 	}
 	return exit, cmp.Or(err, runErr)
 }
@@ -206,7 +206,7 @@ func (a *app) commandLine(cmd *cobra.Command) (sessionapi.CommandLine, error) {
 }
 
 // readInput returns stdin up to its end, or limit bytes of it. It remembers them: another process may have to
-// play the command after all.
+// execute the command after all.
 func (a *app) readInput(limit int) ([]byte, error) {
 	more, err := io.ReadAll(io.LimitReader(a.In, int64(limit-len(a.input))))
 	a.input = append(a.input, more...)

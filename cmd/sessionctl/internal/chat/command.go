@@ -43,8 +43,8 @@ func words(line string) (out []string) {
 	return out
 }
 
-// playedMsg is what a command has printed.
-type playedMsg struct {
+// commandMsg is what a command has printed.
+type commandMsg struct {
 	title, printed string
 	open           string // the conversation that it has begun; "": none
 	failed         func() // nil: what it printed is shown also if all went well
@@ -55,13 +55,13 @@ func went(printed string) bool { return strings.HasPrefix(printed, "✓") }
 
 // perform plays a command beside the model. What it prints is shown when it ends.
 func (m *Model) perform(args ...string) tea.Cmd {
-	play, title := m.play, strings.Join(args[:min(len(args), 2)], " ")
+	execute, title := m.execute, strings.Join(args[:min(len(args), 2)], " ")
 	m.working = title
-	return func() tea.Msg { return playedMsg{title: title, printed: play(args...)} }
+	return func() tea.Msg { return commandMsg{title: title, printed: execute(args...)} }
 }
 
-// played shows what a command has printed: a few lines as a note, more in a menu.
-func (m *Model) played(msg playedMsg) tea.Cmd {
+// commandDone shows what a command has printed: a few lines as a note, more in a menu.
+func (m *Model) commandDone(msg commandMsg) tea.Cmd {
 	m.working = ""
 	text := strings.Trim(msg.printed, "\n")
 	switch {
@@ -113,7 +113,7 @@ func (m *Model) begins(left, right, prompt string, args ...string) row {
 	return m.asksFor(left, right, prompt, func(typed string) tea.Cmd {
 		perform := m.perform(append(slices.Clip(args), typed)...)
 		return func() tea.Msg {
-			msg := perform().(playedMsg)
+			msg := perform().(commandMsg)
 			if went(msg.printed) {
 				msg.open, _ = m.acct.Find(typed) // "" if others are called so too: the list has it
 			}

@@ -21,9 +21,9 @@ func (t *Terminal) Screen() (in, out *os.File) {
 	return in, out
 }
 
-// Lend hands what is typed to another process until the terminal is taken back; with fill, key by key, with
+// ForwardInput hands what is typed to another process until the terminal is taken back; with fill, key by key, with
 // every new size. Errors: those of the terminal.
-func (t *Terminal) Lend(fill bool, typed func(sessionapi.CommandInput) error) (takeBack func(), err error) {
+func (t *Terminal) ForwardInput(fill bool, typed func(sessionapi.CommandInput) error) (takeBack func(), err error) {
 	keys, err := cancelreader.NewReader(t.In)
 	if err != nil {
 		return nil, err
@@ -69,8 +69,8 @@ func (t *Terminal) Lend(fill bool, typed func(sessionapi.CommandInput) error) (t
 	}, nil
 }
 
-// Tidy switches off what a program that filled the terminal leaves on when it dies.
-func Tidy(out io.Writer) {
+// ResetModes switches off what a program that filled the terminal leaves on when it dies.
+func ResetModes(out io.Writer) {
 	_, _ = io.WriteString(out, ansi.ResetModifyOtherKeys+ansi.PopKittyKeyboard(1)+
 		ansi.ResetModeSynchronizedOutput+ansi.ResetModeUnicodeCore+ansi.ResetModeMouseButtonEvent+
 		ansi.ResetModeMouseAnyEvent+ansi.ResetModeMouseExtSgr+ansi.ResetModeFocusEvent+

@@ -17,28 +17,28 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// alone is what the command does without a verb, for a person at a terminal: it says who they are, what is
+// runDefault is what the command does without a verb, for a person at a terminal: it says who they are, what is
 // unread and what to type. Who has no account yet is led to one, and into the messenger.
-func (a *app) alone(cmd *cobra.Command, _ []string) error {
+func (a *app) runDefault(cmd *cobra.Command, _ []string) error {
 	c, err := a.Open(cmd.Context())
 	switch {
 	case errors.Is(err, fault.NotFound):
 		err = a.welcome(cmd)
 	case err == nil:
-		err = a.sayWhoIAm(cmd, c)
+		err = a.printOverview(cmd, c)
 	}
-	if err = a.Verdict(cmd.Context(), err); err != nil {
+	if err = a.FinalError(cmd.Context(), err); err != nil {
 		return cli.Describe(err) // no wrong usage, whatever it is
 	}
 	return nil
 }
 
-// isForPerson reports whether a person reads the answer.
-func (a *app) isForPerson() bool {
-	return !a.JSON && !a.NoInput && (a.Away || render.IsTerminal(a.In) && render.IsTerminal(a.Out))
+// isInteractive reports whether a person reads the answer.
+func (a *app) isInteractive() bool {
+	return !a.JSON && !a.NoInput && (a.CannotPrompt || render.IsTerminal(a.In) && render.IsTerminal(a.Out))
 }
 
-func (a *app) sayWhoIAm(cmd *cobra.Command, c *client.Client) error {
+func (a *app) printOverview(cmd *cobra.Command, c *client.Client) error {
 	list, err := c.Conversations(cmd.Context())
 	if err != nil {
 		return err
@@ -51,9 +51,9 @@ func (a *app) sayWhoIAm(cmd *cobra.Command, c *client.Client) error {
 		acc, self := c.Account(), a.Self()
 		fmt.Fprintf(w, "%s  %s  in cluster %s\n", st.Bold(refs.Say(acc.Name)), acc.Link,
 			render.Printable(acc.ClusterName))
-		fmt.Fprintln(w, unreadWords(list, len(requests), time.Now()))
-		if !a.Guest {
-			a.sayHowToWake(cmd.Context(), w, acc)
+		fmt.Fprintln(w, unreadSummary(list, len(requests), time.Now()))
+		if !a.Forwarded {
+			a.printStartHint(cmd.Context(), w, acc)
 		}
 		fmt.Fprintln(w)
 		peer := "me"
@@ -71,8 +71,8 @@ func (a *app) sayWhoIAm(cmd *cobra.Command, c *client.Client) error {
 	})
 }
 
-// unreadWords says what is unread, and where.
-func unreadWords(list []client.Conversation, requests int, now time.Time) string {
+// unreadSummary says what is unread, and where.
+func unreadSummary(list []client.Conversation, requests int, now time.Time) string {
 	var where []string
 	total := 0
 	for _, v := range list {
@@ -103,15 +103,15 @@ func unreadWords(list []client.Conversation, requests int, now time.Time) string
 	return out
 }
 
-// sayHowToWake says how to start the cluster of this machine again, if the account lives in it and it is off.
-func (a *app) sayHowToWake(ctx context.Context, w io.Writer, acc client.Account) {
-	cf, err := a.clusterHere(ctx)
+// printStartHint says how to start the cluster of this machine again, if the account lives in it and it is off.
+func (a *app) printStartHint(ctx context.Context, w io.Writer, acc client.Account) {
+	cf, err := a.localCluster(ctx)
 	if err != nil || cf.ID != acc.Cluster {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
 	if !isServing(ctx, cf) {
-		fmt.Fprintf(w, "its cluster on this machine is off: %s\n", a.startHere())
+		fmt.Fprintf(w, "its cluster on this machine is off: %s\n", a.localClusterCommand())
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Seat is where the user of a command sits, in another process: what they type is read from it.
-type Seat struct {
+// RemoteTerminal is where the user of a command sits, in another process: what they type is read from it.
+type RemoteTerminal struct {
 	Screen *sessionapi.Screen // the terminal, if the command fills one
 	Out    io.Writer          // draws there; what others wrote must be plain by then
 	// Resized is told the terminal's new size, while something reads. Set it before.
@@ -22,7 +22,7 @@ type Seat struct {
 }
 
 // Read returns what is typed, and io.EOF at its end.
-func (s *Seat) Read(b []byte) (int, error) {
+func (s *RemoteTerminal) Read(b []byte) (int, error) {
 	for len(s.rest) == 0 {
 		select {
 		case in := <-s.typed:
