@@ -45,15 +45,15 @@ func (c *Client) rotateIfDue(ctx context.Context) error {
 	if err := c.noteOutage(ctx); err != nil {
 		return err
 	}
-	var down time.Duration
+	var until time.Time
 	if err := c.core.View(func(tx *store.Tx) error {
-		down = outageAt(tx, t)
+		until = silenceEnd(tx, t)
 		return tx.Err()
 	}); err != nil {
 		return err
 	}
 	var r account.Rotation
-	c.core.Keys.Read(func(s *account.State) { r.Silent = s.Silent(t.Add(-down)) })
+	c.core.Keys.Read(func(s *account.State) { r.Silent = s.Silent(until) })
 	return c.rotate(ctx, r, func(s *account.State) bool { return s.G() > was })
 }
 

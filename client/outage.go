@@ -55,3 +55,15 @@ func outageAt(tx *store.Tx, t time.Time) time.Duration {
 	}
 	return time.Duration(tx.Number(metaOutage)) * time.Millisecond
 }
+
+// silenceEnd returns the instant up to which other devices' silence counts at t. Time after the last
+// directory that noteOutage saw does not: the cluster may just have started and not have signed a new one
+// yet.
+func silenceEnd(tx *store.Tx, t time.Time) time.Time {
+	end := t
+	if issued := unixms.Time(tx.Number(metaSeenIssued)); issued != 0 &&
+		t.Sub(issued.Time()) > 2*directoryEvery {
+		end = issued.Time()
+	}
+	return end.Add(-outageAt(tx, end))
+}
