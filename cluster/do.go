@@ -273,6 +273,9 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 	if err := r.takes(req); err != nil {
 		return nil, err
 	}
+	if d, _ := r.n.view.current(); req.HasPermit() && d.Require("use a permit", 3) != nil {
+		return nil, fault.New(fault.Unavailable, "use a permit", "some nodes must be upgraded first")
+	}
 	if !r.store.Owns(req.Mailbox.Slot()) { // spares the log what waits
 		return nil, errElsewhere(req.Mailbox.Slot())
 	}

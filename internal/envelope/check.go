@@ -116,6 +116,9 @@ func CheckOp(op Op) *fault.Error {
 		if op.Change < Genesis || op.Change > Recover || !knownFlags(op.Change, op.Flags) {
 			return refuse("authority change %d with flags %#x is unknown", op.Change, op.Flags)
 		}
+		if op.Permit != nil && (op.Change != Recover || len(op.Permit.Replaces) > MaxReplaces) {
+			return refuse("a permit is for a recover and replaces at most %d keys", MaxReplaces)
+		}
 	case Delegate:
 		return checkDelegate(op)
 	case Revoke:

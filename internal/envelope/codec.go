@@ -87,6 +87,9 @@ func encodeOp(b *cryptobyte.Builder, op Op) {
 		b.AddUint8(uint8(op.Change))
 		b.AddBytes(op.Key[:])
 		b.AddUint8(op.Flags)
+		if op.Permit != nil {
+			op.Permit.encode(b)
+		}
 	case Delegate:
 		encodeDelegate(b, op)
 	case Revoke:
@@ -252,7 +255,10 @@ func decodeOp(k opKind, p *cryptobyte.String) (Op, bool) {
 			!p.ReadUint8(&op.Flags) || !knownFlags(AuthorityChange(change), op.Flags) {
 			return nil, false
 		}
-		op.Change = AuthorityChange(change)
+		if op.Change = AuthorityChange(change); op.Change == Recover && !p.Empty() {
+			op.Permit = new(Permit)
+			return op, op.Permit.decode(p)
+		}
 		return op, true
 	case opCapability:
 		return decodeCapability(p)

@@ -116,6 +116,9 @@ type SetAuthority struct {
 	Change AuthorityChange
 	Key    [32]byte
 	Flags  uint8 // 0, or NoRecover in a genesis
+	// Permit stands in for the mailbox key's signature on a recover, which then also creates a missing
+	// mailbox.
+	Permit *Permit
 }
 
 // Info asks for the mailbox's and the replica's limits.

@@ -69,7 +69,7 @@ func Check(p []byte) (c Command, signed bool, err error) {
 	switch {
 	case err != nil:
 		return nil, false, err
-	case r.Authority == [32]byte{} && slices.ContainsFunc(r.Ops, needsNoKey):
+	case r.Authority == [32]byte{} && (slices.ContainsFunc(r.Ops, needsNoKey) || permitted(r)):
 		return c, false, nil
 	case r.Authority == [32]byte{}:
 		return nil, false, fault.New(fault.Unauthenticated, "authorize operation", "a signature is wanted")

@@ -218,6 +218,9 @@ func (m *Machine) request(c *Request) Result {
 		ferr = fault.New(fault.Unauthenticated, "authenticate request",
 			"signed %d s before it was proposed, want at most %d", (m.now-c.Signed.TimeMS)/1000, SignedFor/1000)
 	}
+	if ferr == nil && change != nil && change.Permit != nil {
+		p, ferr = party{who: mailboxKey}, checkPermit(r, change.Permit, box)
+	}
 	if ferr != nil {
 		return m.refuse(box, ferr)
 	}
@@ -243,7 +246,7 @@ func (x *run) prepare(r *envelope.Request, change *envelope.SetAuthority) *fault
 		return nil
 	}
 	if x.box == nil {
-		if change.Change != envelope.Genesis {
+		if change.Change != envelope.Genesis && change.Permit == nil {
 			return noMailbox()
 		}
 		if x.who != mailboxKey {
