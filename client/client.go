@@ -189,6 +189,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.in.OnUnverifiedMail((*bodyv1.Body_Contest)(nil), c.contest)
 	k.OnFacts(c.render)
 	k.OnOnline(c.records.wake)
+	k.OnRestored(c.onRestored)
 	k.OnAdopted(func(tx *store.Tx, b *core.Batch, a *account.Adoption) error {
 		c.recordDevices(tx, b, a)
 		c.removed(tx, a)
@@ -233,6 +234,7 @@ func (c *Client) Run(ctx context.Context) error {
 		return runEnded(err)
 	}
 	c.core.Advance()
+	c.core.ScheduleRestoreCheck()
 	c.core.GuardPlace()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -245,6 +247,7 @@ func (c *Client) Run(ctx context.Context) error {
 	})
 	g.Go(func() error { return c.core.Net.Run(ctx) })
 	g.Go(func() error { return c.core.KeepPlace(ctx) })
+	g.Go(func() error { return c.core.RunRestoreChecks(ctx) })
 	g.Go(func() error { return c.in.Run(ctx) })
 	g.Go(func() error { return c.out.Run(ctx) })
 	g.Go(func() error { return c.upkeepLoop(ctx) })

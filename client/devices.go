@@ -235,6 +235,9 @@ func (c *Client) supply(ctx context.Context, r account.Rotation) {
 	if err := c.groups.HandOver(); err != nil {
 		c.core.Log.Error("groups not handed over", "error", err)
 	}
+	if err := c.core.Update(c.core.ShareJournal); err != nil {
+		c.core.Log.Error("journal not handed over", "error", err)
+	}
 	c.histories.HandOver(ctx, added)
 }
 

@@ -94,7 +94,7 @@ func (c *Client) event(tx *store.Tx, f core.Fact) Event {
 		Conversation: f.Conversation}
 	switch {
 	case f.Row != nil && f.Kind == core.FactState:
-		r := receiptOf(*f.Row)
+		r := c.receiptOf(tx, *f.Row)
 		e.Receipt = &r
 	case f.Row != nil:
 		m := c.message(tx, *f.Row)

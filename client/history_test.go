@@ -55,7 +55,7 @@ func TestLinkedDeviceGetsTheHistory(t *testing.T) {
 		for i := range 40 {
 			alice1.send(t, alice1.id(), fmt.Sprint("note ", i))
 		}
-		if _, err := alice1.Wait(patient(t), first.ID, client.StateStored); err != nil {
+		if _, err := alice1.Wait(patient(t), first.ID, client.StateDelivered); err != nil {
 			t.Fatal(err)
 		}
 
@@ -77,8 +77,8 @@ func TestLinkedDeviceGetsTheHistory(t *testing.T) {
 		if err != nil || len(chat) != 2 {
 			t.Fatalf("messages with Bob: got %d, %v, want 2", len(chat), err)
 		}
-		if m := chat[0]; !m.Edited || m.State != client.StateStored || m.ID != first.ID {
-			t.Errorf("edited message: got %+v, want it edited and stored", m)
+		if m := chat[0]; !m.Edited || m.State != client.StateDelivered || m.ID != first.ID {
+			t.Errorf("edited message: got %+v, want it edited and delivered", m)
 		}
 		if m := chat[1]; len(m.Reactions) != 1 || m.Reactions[0].From != alice1.id() || m.FromName != "Bob" ||
 			!m.HandedOut {

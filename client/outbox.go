@@ -9,6 +9,11 @@ import (
 // Idle returns once nothing is due within the next seconds: every leg is acknowledged, no document waits to
 // be shared, and nothing is wanted of a group. It needs Run.
 func (c *Client) Idle(ctx context.Context) error {
+	if c.core.Number(store.MetaRestore) == restoreAll {
+		if err := c.storeLostDataNow(ctx); err != nil {
+			return err
+		}
+	}
 	for {
 		gone, moved := c.out.Gone.Watch(), c.groups.Moved.Watch()
 		busy := 0

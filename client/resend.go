@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -14,15 +17,24 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Resend sends a message of ours again that failed, under the same ID, and tries one at once that is still
-// queued. Errors: NotFound (no such message), Invalid (it is stored already, or no text), Denied (somebody
-// else's message, the other side is blocked or contested, or what Send refuses).
+// Resend sends a failed or expired message again under the same ID, or retries a queued one at once. Errors:
+// NotFound (no such message, or a file of it is gone), Invalid (it is stored already, or no text), Denied
+// (somebody else's message, the other side is blocked or contested, or what Send refuses).
 func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 	if err := ctx.Err(); err != nil {
 		return sent, err
 	}
 	c, op := h.c, "resend "+h.ref.ID.Short()
 	if err := c.core.Keys.Out(op); err != nil {
+		return sent, err
+	}
+	taken, err := c.retakeFiles(ctx, op, h.ref)
+	defer func() {
+		if err != nil || sent.Existed {
+			c.files.Forget(taken)
+		}
+	}()
+	if err != nil {
 		return sent, err
 	}
 	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
@@ -40,6 +52,13 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 		if err != nil {
 			return err
 		}
+		if len(taken) > 0 {
+			again.files = nil
+		}
+		for _, t := range taken {
+			again.files = append(again.files, t.File)
+		}
+		c.files.Attach(tx, a, m.ID, taken, again.files)
 		tx.RemoveMessage(&m)
 		sent, err = c.queue(tx, a, peer, again)
 		if again.ReplyTo != nil && errors.Is(err, fault.NotFound) { // what it answers is gone
@@ -49,6 +68,36 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 		return err
 	})
 	return sent, err
+}
+
+// retakeFiles prepares the files of an expired message for a new upload: theirs have expired with it.
+func (c *Client) retakeFiles(ctx context.Context, op string, ref Ref) (taken []attachments.Taken, err error) {
+	var out Outgoing
+	err = c.core.View(func(tx *store.Tx) error {
+		m, _, err := c.unsent(tx, op, ref)
+		if err == nil && m.State == store.StateFailed && m.StoredAt != 0 {
+			out, err = outgoingOf(&m)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range out.files {
+		r, err := c.files.Open(ctx, ref.ID, f)
+		if err != nil {
+			return taken, err
+		}
+		fresh := proto.CloneOf(f)
+		fresh.Mailboxes = nil
+		t, err := c.files.Take(ctx, r, fresh)
+		r.Close()
+		if err != nil {
+			return taken, err
+		}
+		taken = append(taken, t)
+	}
+	return taken, nil
 }
 
 // Cancel takes a message of ours back that is not stored yet, from all devices of this account. Should a node

@@ -69,7 +69,10 @@ type Receipt struct {
 	Stored       time.Time // zero: not yet
 	Delivered    time.Time
 	Read         time.Time
-	Cause        error // StateFailed: why; StateQueued: what the last attempt met, if any
+	// Request reports that the recipient has not shown that they accept this account. Their mailbox keeps
+	// only the newest requests; those that it drops are sent again once they accept.
+	Request bool
+	Cause   error // StateFailed: why; StateQueued: what the last attempt met, if any
 }
 
 // Send writes m into the durable outbox and returns; it approves the peer. With the own account as peer it is
@@ -243,17 +246,21 @@ func (c *Client) Receipt(ctx context.Context, id ident.MessageID) (r Receipt, er
 		if !ok {
 			return fault.New(fault.NotFound, "find message "+id.Short(), "not sent from this account")
 		}
-		r = receiptOf(m)
+		r = c.receiptOf(tx, m)
 		return nil
 	})
 	return r, err
 }
 
-func receiptOf(m store.Message) Receipt {
+func (c *Client) receiptOf(tx *store.Tx, m store.Message) Receipt {
 	r := Receipt{ID: m.ID, Conversation: m.Conversation, State: State(m.State), Path: m.Path,
 		Replicas: m.Replicas, Queued: m.SentAt.Time(),
 		Stored: m.StoredAt.Time(), Delivered: m.DeliveredAt.Time(), Read: m.ReadAt.Time()}
 	r.Cause = causeOf(&m)
+	if id, err := ident.ParseAccountID(m.Conversation); err == nil && id != c.core.Me && m.DeliveredAt == 0 {
+		p, _ := c.people.Get(tx, id)
+		r.Request = p.Access.IsZero()
+	}
 	return r
 }
 

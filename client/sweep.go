@@ -30,17 +30,11 @@ func (c *Client) removed(tx *store.Tx, a *account.Adoption) {
 	}
 }
 
-func (c *Client) sweepDue() bool { return c.number(store.MetaSweep) > 0 }
+func (c *Client) sweepDue() bool { return c.core.Number(store.MetaSweep) > 0 }
 
 // lacksShared reports whether this device has not read yet what the account's devices share.
-func (c *Client) lacksShared() bool { return c.number(store.MetaUnshared)+c.number(store.MetaMend) > 0 }
-
-func (c *Client) number(key string) (n uint64) {
-	_ = c.core.View(func(tx *store.Tx) error { // 0 if the store is closed
-		n = tx.Number(key)
-		return nil
-	})
-	return n
+func (c *Client) lacksShared() bool {
+	return c.core.Number(store.MetaUnshared)+c.core.Number(store.MetaMend) > 0
 }
 
 // sweepVault makes room for a snapshot: of the vault the one before stays, and the keys that open it.

@@ -13,6 +13,12 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 	if err := c.in.Sync(ctx); err != nil {
 		return err
 	}
+	if err := c.storeLostDataNow(ctx); err != nil {
+		return err
+	}
+	if err := c.out.FailExpired(ctx, func(context.Context) error { return nil }); err != nil {
+		return err
+	}
 	c.groups.TakeHandovers(ctx)
 	return c.groups.CatchUpAll(ctx)
 }

@@ -24,11 +24,14 @@ const (
 // upkeep is what a device does besides messages: it keeps day records published, moves the day keys on and
 // erases what is over, makes the weekly generation, and writes snapshots.
 type upkeep struct {
-	round chan struct{} // held during a round; not a mutex, because a round waits for the network
-	woken chan struct{}
+	round   chan struct{} // held during a round; not a mutex, because a round waits for the network
+	restore chan struct{} // held by storeLostData
+	woken   chan struct{}
 }
 
-func (u *upkeep) init() { u.round, u.woken = make(chan struct{}, 1), make(chan struct{}, 1) }
+func (u *upkeep) init() {
+	u.round, u.restore, u.woken = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
+}
 
 // wake makes the next round start now.
 func (u *upkeep) wake() {
@@ -98,9 +101,9 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	// One task that fails does not keep the others from theirs.
 	var failed error
 	for _, task := range []func(context.Context) error{
-		c.noteOutage, c.Mend, c.publishRecords, c.people.LookAtAll, c.lookForOwnContest, c.catchUpShared,
-		c.keepAccess, c.snapshotIfDue, c.rotateIfDue, c.eraseSeeds,
-		c.lookAtRoom,
+		c.noteOutage, c.storeLostData, c.Mend, c.publishRecords, c.people.LookAtAll, c.lookForOwnContest,
+		c.catchUpShared, c.keepAccess, c.snapshotIfDue, c.rotateIfDue, c.eraseSeeds, c.lookAtRoom,
+		func(ctx context.Context) error { return c.out.FailExpired(ctx, c.in.Sync) },
 	} {
 		if failed = errors.Join(failed, task(ctx)); ctx.Err() != nil {
 			return failed
@@ -112,6 +115,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-seenFor)))
 		tx.ForgetChanges(unixms.Of(c.core.Net.Now().Add(-seenFor)))
 		tx.ForgetClaims(unixms.Of(c.core.Net.Now().Add(-seenFor)))
+		tx.PruneJournal(unixms.Of(c.core.Net.Now().Add(-core.JournalLife)))
 		if n := tx.Number(store.MetaUnreadable); n > 0 {
 			tx.SetNumber(store.MetaUnreadable, 0)
 			a.Tell(core.Fact{Kind: core.FactNotice,

@@ -69,6 +69,9 @@ func (g *Genesis) MailboxKey(cluster ident.ClusterID) *account.MailboxKey {
 	return account.GroupMailboxKey(g.seed.key(), cluster)
 }
 
+// Seed returns the secret from which MailboxKey is derived. It has no power once the mailbox exists.
+func (g *Genesis) Seed() private.Key { return g.seed.key() }
+
 // Wipe forgets the key; g is of no use afterwards.
 func (g *Genesis) Wipe() { g.seed.wipe() }
 

@@ -24,6 +24,7 @@ const (
 	CopyHistory  CopyKind = 5 // where a device that joined finds its history (devicesync/history)
 	CopyGroup    CopyKind = 6 // GroupCopy
 	CopyFence    CopyKind = 7 // a device has renewed what keeps copies of its profile out (client/internal/core)
+	CopyJournal  CopyKind = 8 // a generation change, for replay after a restore (client/internal/core)
 )
 
 // SentCopy tells own devices of a sent message. Its recipient counts as approved.

@@ -143,7 +143,8 @@ type Sent struct {
 	Short    string    `json:"short"`
 	To       string    `json:"to"`
 	Status   string    `json:"status"`
-	Cause    string    `json:"cause,omitempty"` // why it failed, or still waits
+	Cause    string    `json:"cause,omitempty"`   // why it failed, or still waits
+	Request  bool      `json:"request,omitempty"` // the recipient has not accepted this account yet
 	Replicas int       `json:"replicas"`
 	Path     []string  `json:"path,omitempty"`
 	Times    SentTimes `json:"times"`
@@ -161,7 +162,7 @@ type SentTimes struct {
 func SentOf(r client.Receipt) Sent {
 	return Sent{
 		ID: r.ID.String(), Short: r.ID.Short(), To: r.Conversation, Status: r.State.String(), Cause: causeOf(r.Cause),
-		Replicas: r.Replicas, Path: pathIDs(r.Path),
+		Request: r.Request, Replicas: r.Replicas, Path: pathIDs(r.Path),
 		Times: SentTimes{Queued: Millis(r.Queued), Stored: Millis(r.Stored), Delivered: Millis(r.Delivered),
 			Read: Millis(r.Read)},
 	}

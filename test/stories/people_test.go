@@ -35,6 +35,7 @@ type device struct {
 	*client.Client
 	cfg    client.Config
 	words  string // the account's recovery phrase
+	device ident.DeviceID
 	events *client.Subscription
 	stop   func()
 }
@@ -73,7 +74,7 @@ func (d *device) run(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	c := d.Client
-	d.events = c.Events()
+	d.events, d.device = c.Events(), c.Account().Device
 	go func() { ended <- c.Run(ctx) }()
 	d.stop = func() {
 		cancel()

@@ -74,6 +74,18 @@ func (c *Attachments) Run(ctx context.Context) error {
 	}
 }
 
+// Reupload verifies the files that were uploaded for current messages, and uploads what the nodes have lost.
+func (c *Attachments) Reupload(tx *store.Tx, b *core.Batch) {
+	for _, f := range tx.SentFiles() {
+		over := c.over(f)
+		f.StoredAt = 0
+		if _, err := os.Stat(c.path(f.ID)); err == nil && !over && c.wanted(tx, f) == wanted {
+			tx.SaveSentFile(f)
+		}
+	}
+	b.Then(func() { notify.Wake(c.woken) })
+}
+
 // over reports whether the nodes have dropped a file by themselves.
 func (c *Attachments) over(f store.SentFile) bool {
 	return f.StoredAt != 0 && c.core.NowMS() > f.StoredAt+1000*unixms.Time(f.TTL)

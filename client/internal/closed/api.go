@@ -92,6 +92,8 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 	}
 	seq := resp.Results[at].Seq
 	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		seed := genesis.Seed().Reveal()
+		c.core.AddJournal(tx, 1, seed[:], r)
 		if err := c.enter(tx, a, id, s, seq); err != nil {
 			return err
 		}

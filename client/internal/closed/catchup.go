@@ -6,10 +6,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
+
+var errBehind = fault.New(fault.Unavailable, "fetch group",
+	"the cluster does not know the group's current keys, probably because it was restored from a backup: "+
+		"messages stay queued until the members who last changed the group come online")
 
 // catchUp returns once a group has taken in all that the leader of its swarm had in its log when catchUp was
 // called, or once the account is no member any more. It needs Run.
@@ -46,7 +51,7 @@ func (e *Groups) catchUpAsks(ctx context.Context, id ident.GroupID) error {
 // reachHead returns once the course that plan wants has come to where the leader of the swarm is, or if plan
 // wants fewer than so many namespaces.
 func (w *worker) reachHead(ctx context.Context, plan func(*store.Tx) (course, error), namespaces int) error {
-	for {
+	for unknown := 0; ; {
 		moved := w.c.Moved.Watch()
 		p, err := w.course(plan)
 		if err != nil || len(p.namespaces) < namespaces {
@@ -58,7 +63,15 @@ func (w *worker) reachHead(ctx context.Context, plan func(*store.Tx) (course, er
 			return nil
 		case err == nil && p.cursor >= res.Envelopes[0].Seq:
 			continue
-		case err != nil && !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Denied):
+		case errors.Is(err, fault.Denied), errors.Is(err, fault.NotFound): // one replica could lie
+			if unknown++; unknown == logWitnesses {
+				return errors.Join(errBehind, w.note(func(tx *store.Tx, a *core.Batch, g *group) {
+					w.c.warn(tx, a, g, errBehind.Detail)
+				}))
+			}
+			w.c.core.Net.Elsewhere(w.mailbox)
+			continue
+		case err != nil && !errors.Is(err, fault.Stale):
 			return err
 		}
 		// The follow loops take in what was found, or look for the next key.
@@ -88,10 +101,14 @@ func (e *Groups) CatchUpAll(ctx context.Context) error {
 	g.SetLimit(catchUpAtOnce)
 	for _, id := range ids {
 		g.Go(func() error {
-			if err := e.catchUp(ctx, id); err != nil {
-				return err
+			err := e.catchUp(ctx, id)
+			if err == nil {
+				err = e.catchUpAsks(ctx, id)
 			}
-			return e.catchUpAsks(ctx, id)
+			if errors.Is(err, errBehind) {
+				return nil // the group carries a warning; other conversations must not wait for it
+			}
+			return err
 		})
 	}
 	return g.Wait()

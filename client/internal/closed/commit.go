@@ -70,7 +70,8 @@ func (w *worker) submit(ctx context.Context, t *attempt) error {
 	key := seedKey{t.admin}
 	g, sctx := errgroup.WithContext(ctx)
 	g.SetLimit(stageAtOnce)
-	for _, batch := range stageBatches(t.p, early) {
+	batches := stageBatches(t.p, early)
+	for _, batch := range batches {
 		g.Go(func() error {
 			_, _, err := w.c.request(sctx, w.id, key, batch...)
 			return err
@@ -81,12 +82,25 @@ func (w *worker) submit(ctx context.Context, t *attempt) error {
 	}
 	w.point(ctx, "staged")
 	request := append(stage(t.p, early, len(t.p.Slots)), last...)
-	_, _, err := w.c.request(ctx, w.id, key, request...)
-	if err == nil {
-		w.lost = 0
-		w.point(ctx, "stored")
+	if _, _, err := w.c.request(ctx, w.id, key, request...); err != nil {
+		return err
 	}
-	return err
+	w.lost = 0
+	w.point(ctx, "stored")
+	return w.journal(t.index, t.admin, append(batches, request)...)
+}
+
+// journal records the requests that stored a commit, for replay after a restore of the cluster.
+func (w *worker) journal(index uint64, signer private.Key, batches ...[]envelope.Op) error {
+	var requests []*envelope.Request
+	for _, ops := range batches {
+		requests = append(requests, &envelope.Request{Mailbox: w.mailbox, Ops: ops})
+	}
+	seed := signer.Reveal()
+	return w.c.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
+		w.c.core.AddJournal(tx, index, seed[:], requests...)
+		return tx.Err()
+	})
 }
 
 // point is where tests let a process die.

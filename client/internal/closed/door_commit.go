@@ -21,7 +21,8 @@ func (w *worker) storeJoin(ctx context.Context, k *knock, p *groups.Proposal, wr
 	slot []byte) error {
 	head := k.log[len(k.log)-1].Seq
 	commit := envelope.Store{Namespace: envelope.GroupLog, IfHead: &head, Body: p.Commit}
-	resp, _, err := w.c.request(ctx, w.id, seedKey{write}, append([]envelope.Op{commit}, p.Ops...)...)
+	ops := append([]envelope.Op{commit}, p.Ops...)
+	resp, _, err := w.c.request(ctx, w.id, seedKey{write}, ops...)
 	var f *fault.Error
 	switch {
 	case core.Superseded(err):
@@ -37,6 +38,9 @@ func (w *worker) storeJoin(ctx context.Context, k *knock, p *groups.Proposal, wr
 	}
 	w.lost = 0
 	w.point(ctx, "stored")
+	if err := w.journal(uint64(len(k.log))+1, write, ops); err != nil {
+		return err
+	}
 	log := append(slices.Clip(k.log), envelope.Envelope{Namespace: envelope.GroupLog,
 		Seq: resp.Results[0].Seq, StoredAt: resp.Clock, Body: p.Commit})
 	s, err := k.shared.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in, bodies(log), slot)

@@ -273,7 +273,7 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Leg, build func(*store.
 		}
 		_, path, err = c.core.Request(ctx, core.PurposeSend, &envelope.Request{Mailbox: mailbox,
 			Ops: []envelope.Op{op}}, key)
-		if !core.Superseded(err) {
+		if !core.Superseded(err) && !core.IsGone(err) {
 			return path, err
 		}
 		if err := c.catchUp(ctx, id); err != nil {

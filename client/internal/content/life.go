@@ -10,9 +10,6 @@ import (
 const (
 	// MailTTL is the life of a message: a device that is away for longer has to be linked again.
 	MailTTL = 14 * 24 * 3600
-	// A receipt says how far a message has come; a device that was away for longer shows how far it was known
-	// to be.
-	receiptTTL = 7 * 24 * 3600
 	// Who hears later that somebody types hears something that is not so any more.
 	typingTTL = 60
 	// A message that disappears some time after it was sent is of no use to who fetches it later. The rest is
@@ -28,11 +25,8 @@ func Life(body []byte, most uint32) uint32 {
 	if proto.Unmarshal(body, b) != nil {
 		return most
 	}
-	switch b.GetKind().(type) {
-	case *bodyv1.Body_Typing:
+	if b.GetTyping() != nil {
 		return typingTTL
-	case *bodyv1.Body_Receipt:
-		return receiptTTL
 	}
 	if t := b.GetExpire(); t.GetMode() == bodyv1.Timer_MODE_AFTER_SEND && t.GetSeconds() > 0 {
 		return min(t.GetSeconds(), most-timerSlack) + timerSlack

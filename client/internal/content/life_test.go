@@ -20,7 +20,7 @@ func TestLifeFitsWhatIsSaid(t *testing.T) {
 	}{
 		"text":    {&bodyv1.Body{Kind: text}, 2 * week},
 		"typing":  {&bodyv1.Body{Kind: &bodyv1.Body_Typing{Typing: &bodyv1.Typing{}}}, 60},
-		"receipt": {&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: &bodyv1.Receipt{}}}, week},
+		"receipt": {&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: &bodyv1.Receipt{}}}, 2 * week},
 		"gone an hour after it is sent": {&bodyv1.Body{Kind: text,
 			Expire: timer(bodyv1.Timer_MODE_AFTER_SEND, hour)}, hour + 60},
 		"gone an hour after it is read": {&bodyv1.Body{Kind: text,

@@ -23,7 +23,11 @@ type Rows struct {
 }
 
 // New makes Rows.
-func New(c *core.Core, p *people.People) *Rows { return &Rows{core: c, people: p} }
+func New(c *core.Core, p *people.People) *Rows {
+	r := &Rows{core: c, people: p}
+	p.OnApproved(r.confirmRequests)
+	return r
+}
 
 // OnDeleted calls f after messages were deleted. Before run.
 func (c *Rows) OnDeleted(f func()) { c.onDeleted = f }

@@ -52,6 +52,15 @@ func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Recei
 	return tx.Err()
 }
 
+// confirmRequests sends the receipts that were withheld while an account's messages were requests.
+func (c *Rows) confirmRequests(tx *store.Tx, from ident.AccountID, now unixms.Time) error {
+	ids := tx.RequestIDs(from)
+	if len(ids) > 0 {
+		c.core.Kick(from)
+	}
+	return c.QueueReceipts(tx, from, bodyv1.Receipt_KIND_DELIVERED, ids, now)
+}
+
 // Receipt takes in that somebody got or read messages of ours, and returns those of them that went to who
 // says so. If another device sent a message, its copy may come later than the receipt, which waits for it.
 func (c *Rows) Receipt(tx *store.Tx, a *core.Batch, from ident.AccountID,
@@ -87,7 +96,7 @@ func reach(m *store.Message, kind store.ChangeKind, at unixms.Time) bool {
 	if m.ReadAt != 0 || kind == store.ChangeDelivered && m.DeliveredAt != 0 {
 		return false
 	}
-	m.State = max(m.State, store.StateDelivered)
+	m.State, m.Cause = store.StateDelivered, "" // also from failed: it had expired, or an answer was lost
 	if kind == store.ChangeRead {
 		m.ReadAt, m.State = at, store.StateRead
 	}

@@ -108,7 +108,11 @@ type Core struct {
 	full    atomic.Bool   // the disk, when the last transaction was written
 	own     chan struct{} // held by the one catch-up of the own certificates at a time
 	fence   fence
-	hooks   hooks
+	restore restoreCheck
+	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for
+	// the journal
+	mailboxKey atomic.Pointer[account.MailboxKey]
+	hooks      hooks
 	// by the ident.PeerKey of whom something left for: to compute one takes 0.2 ms
 	mailboxes sync.Map
 }
@@ -119,6 +123,7 @@ type hooks struct {
 	rollback []func()
 	online   []func()
 	adopted  []func(*store.Tx, *Batch, *account.Adoption) error
+	restored []func(*store.Tx, *Batch) error
 	kick     func(peer ident.PeerKey)
 	render   func(*store.Tx, []Fact) (publish func())
 }
@@ -127,6 +132,7 @@ type hooks struct {
 func New(cfg Config) (*Core, error) {
 	c := &Core{Label: cfg.Label, Cluster: cfg.Cluster, Profile: cfg.Profile, Keys: cfg.Keys, Log: cfg.Logger,
 		Pace: cfg.Pace, cfg: cfg, own: make(chan struct{}, 1), fence: newFence()}
+	c.restore.turn, c.restore.woken = make(chan struct{}, 1), make(chan struct{}, 1)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
@@ -271,6 +277,15 @@ func (c *Core) Announce(facts ...Fact) {
 	}); err == nil {
 		publish()
 	}
+}
+
+// Number returns a number of the store's table meta; 0 if there is none or the store is closed.
+func (c *Core) Number(key string) (n uint64) {
+	c.View(func(tx *store.Tx) error {
+		n = tx.Number(key)
+		return nil
+	})
+	return n
 }
 
 // NowMS is the client time.

@@ -222,6 +222,7 @@ func (c *Core) Alone(ctx context.Context) error {
 
 // renew puts a token there that no copy of the profile can know.
 func (c *Core) renew(ctx context.Context) error {
+	checked := false
 	for range 8 {
 		before := c.fence.state.Load()
 		p, fresh, err := c.nextToken(before == fenceChallenged)
@@ -229,8 +230,18 @@ func (c *Core) renew(ctx context.Context) error {
 			return err
 		}
 		resp, err := c.storeToken(ctx, p)
+		if refuses(err) && !checked { // a restore of the cluster may be the reason
+			if err := c.CheckRestore(ctx); err != nil {
+				return err
+			}
+			if checked = true; !errors.Is(err, fault.Stale) && c.RecentlyRestored() {
+				continue
+			}
+		}
 		switch {
 		case err == nil:
+			witness := envelope.Envelope{Namespace: envelope.Vault, Key: account.FenceKey(p.device),
+				Body: slices.Clone(p.next[:]), StoredAt: resp.Clock}
 			if len(p.acked) >= maxAcked { // see storeToken
 				p.acked = nil
 			}
@@ -238,7 +249,11 @@ func (c *Core) renew(ctx context.Context) error {
 			if fresh {
 				p.state = placeOurs
 			}
-			if err := c.keepPlace(c.UpdateLazy, p); err != nil {
+			if err := c.UpdateLazy(func(tx *store.Tx, _ *Batch) error {
+				p.keep(tx)
+				c.NoteWitness(tx, store.MetaWitnessToken, &witness)
+				return tx.Err()
+			}); err != nil {
 				return err
 			}
 			if fresh && c.fence.hold(before, p.head) {
@@ -270,11 +285,11 @@ func (c *Core) nextToken(firm bool) (p place, fresh bool, err error) {
 	if firm || p.state == placeTake {
 		p.next[0] |= 1
 	}
-	return p, true, c.keepPlace(c.Update, p)
+	return p, true, c.keepPlace(p)
 }
 
-func (c *Core) keepPlace(update func(func(*store.Tx, *Batch) error) error, p place) error {
-	return update(func(tx *store.Tx, _ *Batch) error {
+func (c *Core) keepPlace(p place) error {
+	return c.Update(func(tx *store.Tx, _ *Batch) error {
 		p.keep(tx)
 		return tx.Err()
 	})
@@ -326,7 +341,7 @@ func (c *Core) meetToken(ctx context.Context, p place, challenged bool) error {
 	switch {
 	case e == nil, restored, p.knows(there), p.state == placeTake, challenged && !there.firm():
 		p.acked, p.next = []token{there}, token{}
-		return c.keepPlace(c.Update, p)
+		return c.keepPlace(p)
 	}
 	return c.displaced("store")
 }

@@ -166,8 +166,8 @@ func (c *Core) CatchUpOwn(ctx context.Context, minSeq envelope.Seq) error {
 
 // catchUp is CatchUpOwn that reports whether there was anything new. made is a change of this device, whose
 // group need not be read; nil: none.
-func (c *Core) catchUp(ctx context.Context, minSeq envelope.Seq,
-	made *account.Change) (news bool, err error) {
+func (c *Core) catchUp(ctx context.Context, minSeq envelope.Seq, made *account.Change) (news bool,
+	err error) {
 	select {
 	case c.own <- struct{}{}:
 		defer func() { <-c.own }()
@@ -227,6 +227,9 @@ func (c *Core) adoptNext(ctx context.Context, made *account.Change) (adopted boo
 	if made != nil && made.G == g && c.fits(g, made.Group) {
 		body = made.Group
 	} else if body, err = c.readGroup(ctx, g); err != nil {
+		return false, err
+	}
+	if err := c.journalGeneration(g, body); err != nil {
 		return false, err
 	}
 	var a *account.Adoption
@@ -293,6 +296,10 @@ func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error
 //
 // Errors: Stale (another change came first, which is taken in), those of Request by two replicas' word.
 func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Signer) error {
+	if mailboxKey, ok := key.(*account.MailboxKey); ok {
+		c.mailboxKey.Store(mailboxKey)
+		defer c.mailboxKey.Store(nil)
+	}
 	var doubted []ident.NodeID
 	var refused error
 	for {

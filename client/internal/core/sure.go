@@ -119,6 +119,26 @@ func (c *Core) OthersHave(ctx context.Context, mailbox ident.MailboxID, ns envel
 	return c.borneOut(ctx, p, nil, by)
 }
 
+// Have reports, as two replicas agree, which of at most envelope.MaxOps envelopes a mailbox has stored.
+// Errors: Unavailable.
+func (c *Core) Have(ctx context.Context, purpose string, mailbox ident.MailboxID, ns envelope.Namespace,
+	hashes ...envelope.Hash) ([]bool, error) {
+	r := &envelope.Request{Mailbox: mailbox, Mode: envelope.Each}
+	for _, h := range hashes {
+		r.Ops = append(r.Ops, envelope.Has{Namespace: ns, Hash: h})
+	}
+	resp, _, err := c.sure(ctx, purpose, r, nil, nil,
+		func(resp *envelope.Response) (*proof, error) { return again(r, resp), nil })
+	if err != nil {
+		return nil, err
+	}
+	have := make([]bool, len(hashes))
+	for i := range have {
+		have[i] = resp.Results[i].Err == nil
+	}
+	return have, nil
+}
+
 // stored asks whether a replica has all that r stores.
 func stored(r *envelope.Request) *proof {
 	p := &proof{ask: envelope.Request{Mailbox: r.Mailbox}, agree: haveAll}

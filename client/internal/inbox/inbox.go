@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,14 +34,16 @@ var ownNamespaces = []envelope.Namespace{envelope.Inbox, envelope.Sync, envelope
 
 // Inbox takes in what lies in the account's own mailbox.
 type Inbox struct {
-	core   *core.Core
-	people *people.People
-	rows   *conv.Rows
-	synced func(context.Context) error
-	table  table
-	tail   *core.Confirmer // of what came
-	looks  looks
-	hidden func(*store.Tx, *core.Batch, ident.AccountID, [][]byte) [][]byte // see OnReceipt
+	core     *core.Core
+	people   *people.People
+	rows     *conv.Rows
+	synced   func(context.Context) error
+	table    table
+	tail     *core.Confirmer // of what came
+	looks    looks
+	rewinds  atomic.Int32                                                     // calls of rewind
+	hidden   func(*store.Tx, *core.Batch, ident.AccountID, [][]byte) [][]byte // see OnReceipt
+	accepted func(*store.Tx, *core.Batch, ident.PeerKey)                      // see OnAccepted
 
 	ahead   func(context.Context) error // see OnAhead; nil: nothing
 	aheadAt time.Time                   // when it was called last
@@ -71,6 +74,8 @@ func New(c *core.Core, p *people.People, r *conv.Rows, synced func(context.Conte
 	in.OnMail((*bodyv1.Body_Receipt)(nil), in.receipt)
 	in.OnCopy(account.CopyDraft, r.Draft)
 	in.OnCopy(account.CopyFence, c.TakeNotice)
+	in.OnCopy(account.CopyJournal, c.ApplyJournalCopy)
+	c.OnRestored(in.rewind)
 	in.OnCopy(account.CopyAnnounce, func(_ *store.Tx, _ *core.Batch, b []byte, _ unixms.Time) error {
 		// A forged or stale announcement changes nothing, so its error has nobody to go to.
 		if err := c.Keys.Change(func(s *account.State) error { return s.ApplyAnnouncement(b) }); errors.Is(
@@ -116,6 +121,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 		}
 		if live {
 			delay = 0
+			c.core.ScheduleRestoreCheck()
 			c.core.DoubtPlace()
 		}
 		c.core.Log.Debug("mailbox not followed any more", "error", err)
@@ -133,6 +139,9 @@ func (c *Inbox) Run(ctx context.Context) error {
 				<-ctx.Done()
 				break
 			}
+		}
+		if c.core.Restoring() {
+			delay = 2 * time.Second // another device may have to come online first
 		}
 		delay = min(retry.NextDelay(delay, err), 10*time.Second)
 		retry.Sleep(ctx, delay)
@@ -255,6 +264,12 @@ func (c *Inbox) takeStretch(ctx context.Context, envs []envelope.Envelope) error
 				return err
 			}
 		}
+		for _, o := range slices.Backward(all) {
+			// An envelope that does not open may be a node's invention.
+			if o.err == nil && c.core.NoteWitness(tx, store.MetaWitnessRead, &o.env) {
+				break
+			}
+		}
 		c.took(tx, envs)
 		return c.queueReceipts(tx, a)
 	})
@@ -265,6 +280,34 @@ const comesWithin = 10 * time.Second
 
 // Sync is SyncToHeads for the account's own mailbox.
 func (c *Inbox) Sync(ctx context.Context) error {
+	// The check for a restore runs in the background, so waiting for it last costs no round trip.
+	rewinds := c.rewinds.Load()
+	err := c.syncOnce(ctx)
+	if errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
+		return err
+	}
+	if err := c.core.CheckRestore(ctx); err != nil {
+		return err
+	}
+	if c.rewinds.Load() != rewinds {
+		return c.syncOnce(ctx)
+	}
+	return err
+}
+
+// rewind reads the mailbox again from its start, because a restored cluster may have reused sequence numbers.
+// Messages that are already here are recognized by their IDs.
+func (c *Inbox) rewind(tx *store.Tx, b *core.Batch) error {
+	var first envelope.Seq
+	c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
+	c.tail.Leave()
+	core.SetTail(tx, core.Tail{From: first}, first)
+	c.rewinds.Add(1)
+	b.Then(c.tail.Leave) // a subscription may have begun at the old cursor meanwhile
+	return tx.Err()
+}
+
+func (c *Inbox) syncOnce(ctx context.Context) error {
 	for {
 		// One envelope after the cursor tells whether the head is reached; it must be taken in before asking
 		// again. The delete removes nothing, but as a write it goes through the swarm's leader: a lagging

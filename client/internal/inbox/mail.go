@@ -56,12 +56,17 @@ func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Batch, ident.AccountID, [][]by
 	c.hidden = f
 }
 
+// OnAccepted registers f for the first access key of an account, which shows that it has accepted this one.
+// Call it before Run.
+func (c *Inbox) OnAccepted(f func(*store.Tx, *core.Batch, ident.PeerKey)) { c.accepted = f }
+
 // receipt takes in that the sender got or read messages of ours. What it has need not be kept for a second
 // try.
 func (c *Inbox) receipt(tx *store.Tx, a *core.Batch, m *Mail) error {
 	r := m.Body.GetReceipt()
 	var shown, rest [][]byte
 	for _, b := range r.GetMessageIds() {
+		tx.DropUndelivered(m.Sender.Key(), ident.MessageID(b))
 		if _, ok := tx.MessageOf(c.core.Me, ident.MessageID(b)); ok {
 			shown = append(shown, b)
 		} else {

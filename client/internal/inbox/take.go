@@ -62,7 +62,13 @@ func (c *Inbox) incoming(tx *store.Tx, a *core.Batch, o *opened) error {
 	}
 	if in.Verified {
 		if !tx.Seen(in.Sender, in.ID, unixms.Of(a.Now)) {
-			tx.Correct(in.Sender, in.ID, o.env.Seq, o.env.StoredAt, content.Capped(in.SentAt, o.env.StoredAt))
+			// Only the sender can make a copy with a later time, so a node gets no receipt by replaying one.
+			sentAt := content.Capped(in.SentAt, o.env.StoredAt)
+			if old, ok := tx.MessageOf(in.Sender, in.ID); ok && old.SentAt < sentAt && p.Approved &&
+				!c.people.Blocked(in.Sender) {
+				a.Delivered(in.Sender, in.ID)
+			}
+			tx.Correct(in.Sender, in.ID, o.env.Seq, o.env.StoredAt, sentAt)
 			return tx.Err()
 		}
 		c.people.LearnSender(tx, a, &p, in)
@@ -82,7 +88,9 @@ func (c *Inbox) incoming(tx *store.Tx, a *core.Batch, o *opened) error {
 		return c.claim(tx, a, m)
 	}
 	c.people.LearnProfile(tx, a, &m.From, body.GetProfile())
-	c.people.LearnAccess(tx, &m.From, body.GetAccess())
+	if c.people.LearnAccess(tx, &m.From, body.GetAccess()) && c.accepted != nil {
+		defer c.accepted(tx, a, in.Sender.Key()) // after the receipt that m may be
+	}
 	if take := c.table.mail[kindOf(body)]; take != nil {
 		return take(tx, a, m)
 	}

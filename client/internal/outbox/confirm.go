@@ -139,7 +139,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Leg) error {
 		}
 		for _, l := range missing {
 			tx.ResendLeg(l.ID, unixms.Of(a.Now))
-			o.unstored(tx, a, l)
+			o.unstored(tx, a, l, "a node said that it was stored, but no other has it: it is sent again")
 			a.Then(func() { o.Kick(l.Peer) })
 		}
 		return tx.Err()
@@ -147,13 +147,12 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Leg) error {
 }
 
 // unstored takes back that a message is stored.
-func (o *Outbox) unstored(tx *store.Tx, a *core.Batch, l store.Leg) {
+func (o *Outbox) unstored(tx *store.Tx, a *core.Batch, l store.Leg, why string) {
 	m, ok := tx.MessageOf(o.core.Me, l.Message)
 	if !ok || m.State != store.StateStored || l.Kind != store.LegMessage && l.Kind != store.LegGroup {
 		return
 	}
 	m.State, m.StoredAt, m.Replicas = store.StateQueued, 0, 0
-	m.Cause = causeText(fault.New(fault.Unavailable, "send message "+m.ID.Short(),
-		"a node said that it was stored, but no other has it: it is sent again"))
+	m.Cause = causeText(fault.New(fault.Unavailable, "send message "+m.ID.Short(), "%s", why))
 	o.rows.Moved(tx, a, &m)
 }

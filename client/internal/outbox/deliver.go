@@ -37,6 +37,9 @@ func (c *Outbox) deliver(ctx context.Context, leg store.Leg) error {
 	switch {
 	case err == nil:
 		return c.legsDone(path, by, leg)
+	case errors.Is(err, fault.NotFound) && c.awaitsRestore(ctx, leg.Peer):
+		return c.legDelayed(leg, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
+			"the cluster has lost the recipient's mailbox; the message stays queued until they come online"))
 	case d.refused(err):
 		// The attempt may have brought news of the peer: who is contested may be written to again.
 		if ok, perr := c.pass(ctx, leg); perr != nil || !ok {
@@ -45,6 +48,12 @@ func (c *Outbox) deliver(ctx context.Context, leg store.Leg) error {
 		return c.legFailed(leg, err)
 	}
 	return c.legDelayed(leg, err)
+}
+
+// awaitsRestore reports whether peer is a known account whose missing mailbox a restore explains.
+func (c *Outbox) awaitsRestore(ctx context.Context, peer ident.PeerKey) bool {
+	p, err := c.people.Lookup(ident.AccountID(peer))
+	return err == nil && p.Certs != nil && (c.core.CheckRestore(ctx) != nil || c.core.RecentlyRestored())
 }
 
 // refused reports whether a leg can never be delivered.
@@ -208,6 +217,10 @@ func life(leg store.Leg) uint32 {
 	return copyTTL
 }
 
+var copyKinds = map[store.LegKind]account.CopyKind{store.LegCopy: account.CopySent,
+	store.LegDraft: account.CopyDraft, store.LegGroupCopy: account.CopyGroup,
+	store.LegJournal: account.CopyJournal}
+
 // sealOwn seals a leg for own devices and keeps the bytes for retries.
 func (c *Outbox) sealOwn(leg *store.Leg) error {
 	now := c.core.Net.Now()
@@ -223,20 +236,9 @@ func (c *Outbox) sealOwn(leg *store.Leg) error {
 			leg.Sealed, err = s.Announcement(rand.Reader, now)
 			return err
 		})
-	case store.LegGroupCopy:
-		c.core.Keys.Read(func(s *account.State) {
-			leg.Sealed, err = s.SealCopy(rand.Reader, account.CopyGroup,
-				leg.Body, now)
-		})
-	case store.LegDraft:
-		c.core.Keys.Read(func(s *account.State) {
-			leg.Sealed, err = s.SealCopy(rand.Reader, account.CopyDraft,
-				leg.Body, now)
-		})
 	default:
 		c.core.Keys.Read(func(s *account.State) {
-			leg.Sealed, err = s.SealCopy(rand.Reader, account.CopySent,
-				leg.Body, now)
+			leg.Sealed, err = s.SealCopy(rand.Reader, copyKinds[leg.Kind], leg.Body, now)
 		})
 	}
 	if err != nil {

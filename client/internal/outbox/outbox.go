@@ -72,10 +72,13 @@ func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox,
 	for _, kind := range []store.LegKind{store.LegMessage, store.LegReceipt} {
 		o.Register(kind, Deliverer{Try: o.deliverInbox, DeniedForGood: true, Namespace: envelope.Inbox})
 	}
-	for _, kind := range []store.LegKind{store.LegCopy, store.LegAnnounce, store.LegFetched} {
+	for _, kind := range []store.LegKind{store.LegCopy, store.LegAnnounce, store.LegFetched,
+		store.LegJournal} {
 		o.Register(kind, Deliverer{Try: o.DeliverOwn, Namespace: envelope.Sync})
 	}
 	o.Register(store.LegDraft, Deliverer{Try: o.DeliverOwn})
+	o.Register(store.LegRecheck, Deliverer{Try: o.recheck})
+	in.OnAccepted(o.QueueRecheck)
 	c.OnKick(o.Kick)
 	c.OnOnline(o.KickAll)
 	return o

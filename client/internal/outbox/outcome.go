@@ -30,6 +30,9 @@ func (c *Outbox) legDone(tx *store.Tx, a *core.Batch, leg store.Leg, path ident.
 	replicas int) error {
 	m, ok := tx.MessageOf(c.core.Me, leg.Message)
 	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.LegMessage // the receipt was faster
+	if !delivered {
+		c.track(tx, leg, a.Now)
+	}
 	if delivered || c.table[leg.Kind].Namespace == 0 || by == (ident.NodeID{}) {
 		tx.DropLeg(leg.ID)
 	} else {

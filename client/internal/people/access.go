@@ -37,14 +37,17 @@ func (c *People) withAccess(p *Person, body []byte) ([]byte, error) {
 	return append(body[:len(body):len(body)], more...), nil
 }
 
-// LearnAccess keeps the access key that a verified message brought, unless a newer one is known.
-func (c *People) LearnAccess(tx *store.Tx, p *Person, a *bodyv1.Access) {
+// LearnAccess keeps the access key that a verified message brought, unless a newer one is known. It reports
+// whether the key is p's first.
+func (c *People) LearnAccess(tx *store.Tx, p *Person, a *bodyv1.Access) (first bool) {
 	since := unixms.Time(a.GetSince())
 	if len(a.GetSeed()) != private.Size || since <= p.AccessSince || p.Account == c.core.Me {
-		return
+		return false
 	}
+	first = p.Access.IsZero()
 	p.Access, p.AccessSince = private.KeyOf([private.Size]byte(a.GetSeed())), since
 	c.Save(tx, *p)
+	return first
 }
 
 // AccessKey returns what requests to p's inbox are signed with; nil: p gave us no key.

@@ -11,14 +11,18 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // People keeps what is known of accounts: verifying a chain again for every message would cost more than
 // opening it.
 type People struct {
-	core  *core.Core
-	heard func() // something was heard of an account that is to be looked into
+	core *core.Core
+	// something was heard of an account that is to be looked into
+	heard    func()
+	approved func(*store.Tx, ident.AccountID, unixms.Time) error // see OnApproved
 
 	mu    sync.Mutex
 	known map[ident.AccountID]Person
@@ -30,3 +34,7 @@ func New(c *core.Core, heard func()) *People {
 	c.OnRollback(p.forget)
 	return p
 }
+
+// OnApproved registers f for the transaction in which this device approves an account, while its messages are
+// still requests.
+func (c *People) OnApproved(f func(*store.Tx, ident.AccountID, unixms.Time) error) { c.approved = f }

@@ -100,6 +100,9 @@ func (c *People) Approve(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, 
 		return false, nil
 	}
 	p.Approved = true
+	if err := c.approved(tx, p.Account, now); err != nil {
+		return false, err
+	}
 	subject := string(p.Account[:])
 	if b, ok := c.core.Docs.Get(devicesync.ContactApproved, subject); ok && devicesync.IsTrue(b) {
 		return false, nil

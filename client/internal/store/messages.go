@@ -295,6 +295,16 @@ func (tx *Tx) SetRequests(a ident.AccountID, on bool) {
 		a.String(), a[:])
 }
 
+// RequestIDs returns the messages of an account that are requests.
+func (tx *Tx) RequestIDs(a ident.AccountID) (ids []ident.MessageID) {
+	tx.Query("SELECT id FROM messages WHERE request = 1 AND sender = ?", []any{a[:]},
+		func(s *sqlite3.Stmt) bool {
+			ids = append(ids, ident.MessageID(s.ColumnRawBlob(0)))
+			return true
+		})
+	return ids
+}
+
 // WithRequests returns the conversations that have a message which is a request.
 func (tx *Tx) WithRequests() (ids []string) {
 	tx.Query("SELECT DISTINCT conversation FROM messages INDEXED BY messages_of_strangers WHERE request = 1 "+

@@ -17,7 +17,14 @@ const (
 	MetaFence   = "fence"   // what keeps copies of this profile from being the same device
 	MetaAccount = "account" // whose device this is, for the day on which its keys are gone
 
+	MetaWitnessRead  = "witness/read"      // the last envelope read from the own mailbox
+	MetaWitnessToken = "witness/token"     // the last fencing token stored there
+	MetaUnchecked    = "witness/unchecked" // the witnesses from before the current connection
+	MetaRestoring    = "restoring"         // 1: the cluster was restored and may not know this device's keys
+	MetaRestoredAt   = "restored_at"       // when the last restore was detected
+
 	// package client
+	MetaRestore        = "restore"         // what remains to be stored again after a restore
 	MetaProfileChanged = "profile_changed" // when the account got its name or picture; people reads it
 	MetaSnapshot       = "snapshot"        // the newest snapshot of the documents that is known
 	MetaSnapshotGen    = "snapshot_gen"    // the oldest generation whose data key opens it

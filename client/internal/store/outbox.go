@@ -22,7 +22,9 @@ const (
 	LegGroup     LegKind = 9
 	LegGroupCopy LegKind = 11 // Body tells own devices of a group's keys
 	// Body is the hash of the message's envelope, which the group's nodes are to delete
-	LegErase LegKind = 10
+	LegErase   LegKind = 10
+	LegRecheck LegKind = 12 // no body: resend the undelivered messages that the peer's mailbox lacks
+	LegJournal LegKind = 13 // Body is a journal entry for own devices
 )
 
 // Held is the due time of a leg that waits for another one.
@@ -202,6 +204,15 @@ func (tx *Tx) LegBody(id int64) (body []byte) {
 		return false
 	})
 	return body
+}
+
+// LegSealed returns the bytes that a leg sent last.
+func (tx *Tx) LegSealed(id int64) (sealed []byte) {
+	tx.Query("SELECT sealed FROM outbox WHERE leg = ?", []any{id}, func(s *sqlite3.Stmt) bool {
+		sealed = s.ColumnBlob(0, nil)
+		return false
+	})
+	return sealed
 }
 
 // AckLeg keeps a leg that the storage node by acknowledged at an instant.

@@ -9,7 +9,7 @@ import (
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
-const schemaVersion = 22
+const schemaVersion = 23
 
 // schema makes the tables of a new profile at once, and says what they are for. Whoever changes it adds a
 // migration that does the same for older ones.
@@ -20,7 +20,7 @@ var schema string
 // migrations[v] leads from version v to v+1.
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
-	schema19, messageCounts, messageTimes, schema22}
+	schema19, messageCounts, messageTimes, schema22, schema23}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -304,6 +304,18 @@ CREATE INDEX messages_with_timer ON messages (conversation, mailbox_seq)
 const schema22 = `
 INSERT INTO messages_text (messages_text) VALUES ('rebuild');
 UPDATE messages_text_upto SET seq = (SELECT coalesce(max(seq), 0) FROM messages);
+`
+
+// schema23 records the data to store again if the cluster loses it.
+const schema23 = `
+CREATE TABLE journal (
+  mailbox BLOB NOT NULL, n INTEGER NOT NULL, at INTEGER NOT NULL, signer BLOB, requests BLOB NOT NULL,
+  PRIMARY KEY (mailbox, n)
+);
+CREATE TABLE undelivered (
+  message BLOB PRIMARY KEY, kind INTEGER NOT NULL, peer BLOB NOT NULL, sent_at INTEGER NOT NULL,
+  body BLOB NOT NULL, hash BLOB NOT NULL, expires INTEGER NOT NULL
+) WITHOUT ROWID;
 `
 
 // timerWaits selects the messages that disappear some time after they are read, and were not.

@@ -264,3 +264,13 @@ CREATE TABLE aside (
   consumer TEXT NOT NULL, seq INTEGER NOT NULL, at INTEGER NOT NULL, cause TEXT NOT NULL,
   PRIMARY KEY (consumer, seq)
 ) WITHOUT ROWID;
+
+-- Data to store again if the cluster loses it: see journal.go and undelivered.go.
+CREATE TABLE journal (
+  mailbox BLOB NOT NULL, n INTEGER NOT NULL, at INTEGER NOT NULL, signer BLOB, requests BLOB NOT NULL,
+  PRIMARY KEY (mailbox, n)
+);
+CREATE TABLE undelivered (
+  message BLOB PRIMARY KEY, kind INTEGER NOT NULL, peer BLOB NOT NULL, sent_at INTEGER NOT NULL,
+  body BLOB NOT NULL, hash BLOB NOT NULL, expires INTEGER NOT NULL
+) WITHOUT ROWID;

@@ -123,6 +123,9 @@ func WriteSent(w io.Writer, st render.Style, r client.Receipt, to string) {
 		line += "  " + render.Seconds(r.Stored.Sub(r.Queued))
 	}
 	fmt.Fprintln(w, line)
+	if r.Request {
+		fmt.Fprintln(w, st.Dim("  sent as a message request: you get receipts once they accept it"))
+	}
 }
 
 // arrowPath prints a path for people.

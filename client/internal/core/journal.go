@@ -1,0 +1,183 @@
+package core
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// The journal holds the requests that changed who controls a mailbox: the account's generations, and the
+// group commits of this device. A cluster that is restored from a backup accepts only the keys of that time,
+// so these requests are replayed in order. The keys in the journal are superseded and decrypt nothing.
+
+// JournalLife is how long entries are kept. It is less than the 60 days for which nodes remember the hash of
+// a permanent envelope, by which Replay recognizes the entries that they still have.
+const JournalLife = 45 * 24 * time.Hour
+
+// AddJournal records requests, the last of which appends entry number index to the log of their mailbox.
+// signer is the seed of their key; for the first commit of a group, the seed of its genesis key.
+func (c *Core) AddJournal(tx *store.Tx, index uint64, signer []byte, requests ...*envelope.Request) {
+	var b cryptobyte.Builder
+	for _, r := range requests {
+		b.AddUint24LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(r.Encode()) })
+	}
+	tx.PutJournal(store.JournalEntry{Mailbox: requests[0].Mailbox, Index: index, At: c.NowMS(),
+		Signer:   signer,
+		Requests: b.BytesOrPanic()})
+}
+
+// journalGeneration records generation g, which this device is about to adopt from its device group.
+func (c *Core) journalGeneration(g ident.Generation, group []byte) (err error) {
+	var r *envelope.Request
+	var signer []byte
+	c.Keys.Read(func(s *account.State) {
+		if next, _ := s.Next(); next == g && s.Fits(g, group) {
+			r, signer, err = s.Replay(rand.Reader, group, c.mailboxKey.Load())
+		}
+	})
+	if err != nil || r == nil {
+		return err
+	}
+	return c.UpdateLazy(func(tx *store.Tx, _ *Batch) error {
+		c.AddJournal(tx, uint64(g), signer, r)
+		return tx.Err()
+	})
+}
+
+// decodeJournal returns the requests of e and their signer, or false if e is malformed.
+func (c *Core) decodeJournal(e store.JournalEntry) (requests []*envelope.Request, key account.Signer,
+	ok bool) {
+	for s := cryptobyte.String(e.Requests); !s.Empty(); {
+		var raw cryptobyte.String
+		if !s.ReadUint24LengthPrefixed(&raw) {
+			return nil, nil, false
+		}
+		r, err := envelope.DecodeRequest(raw)
+		if err != nil || r.Mailbox != e.Mailbox {
+			return nil, nil, false
+		}
+		requests = append(requests, r)
+	}
+	if len(e.Signer) == private.Size {
+		seed := private.KeyOf([private.Size]byte(e.Signer))
+		if key = seed.Signing(); e.Index == 1 {
+			key = account.GroupMailboxKey(seed, c.Cluster.ID)
+		}
+	}
+	return requests, key, len(requests) > 0
+}
+
+// Replay stores the journal entries of a mailbox that the cluster lacks. It returns false if some were
+// refused, as they are until another device has replayed the entries before them. Errors: Unavailable.
+func (c *Core) Replay(ctx context.Context, mailbox ident.MailboxID) (complete bool, err error) {
+	var entries []store.JournalEntry
+	if err := c.View(func(tx *store.Tx) error {
+		entries = tx.Journal(mailbox)
+		return tx.Err()
+	}); err != nil {
+		return false, err
+	}
+	complete = true
+	for _, e := range entries {
+		// A refusal does not end the loop: a later recover may not need this entry.
+		if err := c.replayEntry(ctx, e); refuses(err) && !errors.Is(err, fault.Limited) {
+			c.Log.Debug("journal entry refused", "index", e.Index, "error", err)
+			complete = false
+		} else if err != nil {
+			return false, err
+		}
+	}
+	return complete, nil
+}
+
+func (c *Core) replayEntry(ctx context.Context, e store.JournalEntry) error {
+	requests, key, ok := c.decodeJournal(e)
+	if !ok {
+		return nil
+	}
+	last := requests[len(requests)-1]
+	// Each device encrypts a certificate differently, so a generation is recognized by its device group.
+	marker, _ := findStore(last, envelope.Devices, envelope.GroupLog)
+	put, at := findStore(last, envelope.Certs, envelope.GroupLog)
+	if at < 0 {
+		return nil
+	}
+	have, err := c.Have(ctx, PurposeInbox, e.Mailbox, marker.Namespace,
+		envelope.HashOf(e.Mailbox, marker.Namespace, marker.Key, marker.Body))
+	if err != nil || have[0] {
+		return err
+	}
+	for _, r := range requests[:len(requests)-1] {
+		if _, _, err := c.Request(ctx, PurposeInbox, r, key); err != nil {
+			return err
+		}
+	}
+	if change, _ := last.AuthorityChange(); change != nil && change.Change != envelope.Rotate {
+		c.Admit(e.Mailbox, &put)
+	}
+	// The entries before this one have new sequence numbers. A first refusal names the current one; the
+	// signer and the hash in a commit still ensure the order.
+	put.IfHead = new(envelope.Seq)
+	last.Ops[at] = put
+	if _, _, err = c.Request(ctx, PurposeInbox, last, key); errors.Is(err, fault.Stale) {
+		*put.IfHead = HeadOf(err)
+		_, _, err = c.Request(ctx, PurposeInbox, last, key)
+	}
+	return err
+}
+
+// findStore returns r's first store to one of the namespaces and its position, -1 if there is none.
+func findStore(r *envelope.Request, namespaces ...envelope.Namespace) (envelope.Store, int) {
+	for i, op := range r.Ops {
+		if put, ok := op.(envelope.Store); ok && slices.Contains(namespaces, put.Namespace) {
+			return put, i
+		}
+	}
+	return envelope.Store{}, -1
+}
+
+// ShareJournal queues the account's entries for its other devices. A new device needs the older ones if the
+// device that linked it is gone when the cluster is restored.
+func (c *Core) ShareJournal(tx *store.Tx, b *Batch) error {
+	for _, e := range tx.Journal(c.Mailbox) {
+		var body cryptobyte.Builder
+		body.AddUint64(e.Index)
+		body.AddUint64(uint64(e.At))
+		body.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(e.Signer) })
+		body.AddBytes(e.Requests)
+		tx.AddLeg(&store.Leg{Kind: store.LegJournal, Peer: c.Me.Key(), SentAt: unixms.Of(b.Now),
+			Body: body.BytesOrPanic()})
+	}
+	b.Kick(c.Me)
+	return tx.Err()
+}
+
+// ApplyJournalCopy stores an entry that ShareJournal sent, unless this device has its own.
+func (c *Core) ApplyJournalCopy(tx *store.Tx, _ *Batch, body []byte, storedAt unixms.Time) error {
+	e := store.JournalEntry{Mailbox: c.Mailbox}
+	s := cryptobyte.String(body)
+	var at uint64
+	if !s.ReadUint64(&e.Index) || !s.ReadUint64(&at) ||
+		!s.ReadUint8LengthPrefixed((*cryptobyte.String)(&e.Signer)) {
+		return nil
+	}
+	e.At, e.Requests = min(unixms.Time(at), storedAt), s
+	known := slices.ContainsFunc(tx.Journal(c.Mailbox),
+		func(k store.JournalEntry) bool { return k.Index == e.Index })
+	if _, _, ok := c.decodeJournal(e); ok && !known && e.Index <= uint64(c.generation()) {
+		tx.PutJournal(e)
+	}
+	return tx.Err()
+}

@@ -1,0 +1,161 @@
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// A stored message can still be lost: it expires, a stranger's is evicted, or the cluster is restored from a
+// backup. The outbox therefore tracks each until a receipt arrives or it expires.
+
+// track records a message that the cluster has acknowledged. Texts are not copied: a deleted or disappeared
+// message must leave nothing behind, so they are read from the conversation when needed.
+func (o *Outbox) track(tx *store.Tx, leg store.Leg, now time.Time) {
+	ns := o.table[leg.Kind].Namespace
+	if ns != envelope.Inbox && ns != envelope.GroupMail {
+		return
+	}
+	body, _ := content.DecodeBody(leg.Body)
+	mailbox, err := o.core.MailboxOf(leg.Peer)
+	if err != nil || body.GetKind() == nil || body.GetReceipt() != nil || body.GetTyping() != nil {
+		return
+	}
+	if body.GetText() != nil {
+		body = &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: &bodyv1.Text{}}, Expire: body.GetExpire()}
+	} else if edit := body.GetEdit(); edit != nil {
+		edit.Text = &bodyv1.Text{}
+	}
+	u := store.Undelivered{Leg: leg, Expires: unixms.Of(now).Add(time.Duration(life(leg)) * time.Second)}
+	if u.Body, err = proto.Marshal(body); err == nil {
+		u.Hash = envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, tx.LegSealed(leg.ID))
+		tx.PutUndelivered(u)
+	}
+}
+
+// QueueRecheck schedules the resending of those messages to peer that its mailbox no longer has.
+func (o *Outbox) QueueRecheck(tx *store.Tx, b *core.Batch, peer ident.PeerKey) {
+	if now := unixms.Of(b.Now); len(tx.UndeliveredTo(peer, now)) > 0 {
+		tx.AddLeg(&store.Leg{Kind: store.LegRecheck, Peer: peer, SentAt: now})
+		b.Then(func() { o.Kick(peer) })
+	}
+}
+
+// recheck is the Deliverer of store.LegRecheck.
+func (o *Outbox) recheck(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
+	mailbox, err := o.core.MailboxOf(leg.Peer)
+	if err != nil {
+		return path, err
+	}
+	var all []store.Undelivered
+	if err := o.core.View(func(tx *store.Tx) error {
+		all = tx.UndeliveredTo(leg.Peer, o.core.NowMS())
+		return tx.Err()
+	}); err != nil {
+		return path, err
+	}
+	// Nodes drop the oldest mail and a restore the newest, so every message has to be checked.
+	for batch := range slices.Chunk(all, envelope.MaxOps) {
+		hashes := make([]envelope.Hash, len(batch))
+		for i := range batch {
+			hashes[i] = batch[i].Hash
+		}
+		have, err := o.core.Have(ctx, core.PurposeSend, mailbox, o.table[batch[0].Kind].Namespace, hashes...)
+		if err == nil {
+			err = o.core.Commit(func(tx *store.Tx, b *core.Batch) error {
+				for i, u := range batch {
+					if !have[i] && tx.DropUndelivered(u.Peer, u.Message) {
+						o.requeue(tx, b, u.Leg)
+					}
+				}
+				return tx.Err()
+			})
+		}
+		if err != nil {
+			return path, err
+		}
+	}
+	return path, nil
+}
+
+// requeue queues a tracked message again under its ID, by which recipients drop duplicates. It skips a text
+// or an edit whose message is gone from the conversation.
+func (o *Outbox) requeue(tx *store.Tx, b *core.Batch, leg store.Leg) {
+	body, _ := content.DecodeBody(leg.Body)
+	id := leg.Message
+	if edit := body.GetEdit(); edit != nil {
+		id = ident.MessageID(edit.GetMessageId())
+	}
+	if body.GetText() != nil || body.GetEdit() != nil {
+		m, ok := tx.MessageOf(o.core.Me, id)
+		if !ok || m.Deleted {
+			return
+		}
+		leg.Body = m.Body
+		if current, _ := content.DecodeBody(m.Body); body.GetText() != nil && current.GetEdit() != nil {
+			body.Kind = &bodyv1.Body_Text{Text: current.GetEdit().GetText()}
+			leg.Body, _ = proto.Marshal(body) // it was decoded, so it encodes
+		}
+	}
+	leg.SentAt++ // asks a recipient that has the message for another receipt
+	leg.Due = conv.Due(tx, leg.Message)
+	tx.DropDelivered(leg.Message)
+	tx.AddLeg(&leg)
+	o.unstored(tx, b, leg, "the cluster no longer has it: it is sent again")
+}
+
+// FailExpired marks the texts as failed that expired without a receipt, so that the user can resend them.
+func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) error) error {
+	now := o.core.NowMS()
+	due := false
+	if err := o.core.View(func(tx *store.Tx) error {
+		due = len(tx.ExpiredUndelivered(now)) > 0
+		return tx.Err()
+	}); err != nil || !due {
+		return err
+	}
+	if err := sync(ctx); err != nil { // receipts may be waiting
+		return err
+	}
+	return o.core.Update(func(tx *store.Tx, b *core.Batch) error {
+		failed := map[ident.AccountID]int{}
+		for _, u := range tx.ExpiredUndelivered(now) {
+			tx.DropUndelivered(u.Peer, u.Message)
+			m, ok := tx.MessageOf(o.core.Me, u.Message)
+			if !ok || m.Deleted || u.Kind != store.LegMessage || m.State != store.StateStored {
+				continue
+			}
+			m.State, m.Cause = store.StateFailed, causeText(fault.New(fault.Unavailable, "deliver message "+
+				m.ID.Short(), "it expired before the recipient confirmed it: resend it"))
+			o.rows.Moved(tx, b, &m)
+			failed[ident.AccountID(u.Peer)]++
+		}
+		for peer, n := range failed {
+			name := cmp.Or(o.people.Name(tx, peer), core.Short(peer))
+			b.Tell(core.Fact{Kind: core.FactNotice, Contact: &peer, Text: expiredNotice(n, name)})
+		}
+		return tx.Err()
+	})
+}
+
+func expiredNotice(n int, name string) string {
+	if n == 1 {
+		return "a message to " + name + " expired undelivered: it is marked as failed, and you can resend it"
+	}
+	return fmt.Sprintf("%d messages to %s expired undelivered: "+
+		"they are marked as failed, and you can resend them", n, name)
+}

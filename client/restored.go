@@ -1,0 +1,120 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// The values of store.MetaRestore: what remains to be stored again after a restore of the cluster. The
+// account's generations come first; see core.Core.CheckRestore.
+const (
+	restoreDone = iota
+	restoreGroups
+	restoreAll
+)
+
+var errGroupsWait = fault.New(fault.Unavailable, "store group changes again",
+	"other members have to store earlier changes first")
+
+// onRestored forgets what this device believed the mailbox to hold.
+func (c *Client) onRestored(tx *store.Tx, b *core.Batch) error {
+	tx.SetNumber(store.MetaRestore, restoreAll)
+	tx.SetNumber(store.MetaRecordsUntil, 0)
+	tx.SetMeta(store.MetaAccess, nil)
+	b.Then(c.records.wake)
+	return tx.Err()
+}
+
+// storeLostData stores again what a restored cluster has lost. It does nothing otherwise. Errors:
+// errGroupsWait, Unavailable.
+func (c *Client) storeLostData(ctx context.Context) error {
+	if c.core.Number(store.MetaRestore) == restoreDone {
+		return nil
+	}
+	select {
+	case c.records.restore <- struct{}{}:
+		defer func() { <-c.records.restore }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	stage := c.core.Number(store.MetaRestore)
+	if stage == restoreDone {
+		return nil
+	}
+	next, err := c.replayGroups(ctx)
+	if err != nil {
+		return err
+	}
+	if stage == restoreAll {
+		for _, step := range []func(context.Context) error{
+			c.publishRecords, c.keepAccess, c.storeVaultWrap, c.writeSnapshot,
+		} {
+			if err := step(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	err = c.core.Update(func(tx *store.Tx, b *core.Batch) error {
+		if stage == restoreAll {
+			c.files.Reupload(tx, b)
+			for _, peer := range tx.UndeliveredPeers() {
+				c.out.QueueRecheck(tx, b, peer)
+			}
+		}
+		tx.SetNumber(store.MetaRestore, next)
+		return tx.Err()
+	})
+	if err == nil && next != restoreDone {
+		return errGroupsWait
+	}
+	return err
+}
+
+// storeLostDataNow is storeLostData for callers that do not wait for other members of groups.
+func (c *Client) storeLostDataNow(ctx context.Context) error {
+	if err := c.storeLostData(ctx); !errors.Is(err, errGroupsWait) {
+		return err
+	}
+	return nil
+}
+
+// replayGroups replays this device's group commits and returns the next value of store.MetaRestore.
+func (c *Client) replayGroups(ctx context.Context) (next uint64, err error) {
+	var mailboxes []ident.MailboxID
+	if err := c.core.View(func(tx *store.Tx) error {
+		mailboxes = tx.JournalMailboxes()
+		return tx.Err()
+	}); err != nil {
+		return 0, err
+	}
+	for _, m := range mailboxes {
+		if m == c.core.Mailbox {
+			continue
+		}
+		complete, err := c.core.Replay(ctx, m)
+		if err != nil {
+			return 0, err
+		}
+		if !complete && c.core.RecentlyRestored() {
+			next = restoreGroups
+		}
+	}
+	return next, nil
+}
+
+// storeVaultWrap stores the documents' data key for the recovery phrase.
+func (c *Client) storeVaultWrap(ctx context.Context) error {
+	_, err := c.core.OwnRequestRetry(ctx, func() (r *envelope.Request, err error) {
+		var put envelope.Store
+		c.core.Keys.Read(func(s *account.State) { put, err = s.VaultWrap() })
+		return &envelope.Request{Ops: []envelope.Op{put}}, err
+	})
+	return err
+}
