@@ -122,10 +122,10 @@ func WriteSent(w io.Writer, st render.Style, r client.Receipt, to string) {
 	if r.Stored.After(r.Queued) {
 		line += "  " + render.Seconds(r.Stored.Sub(r.Queued))
 	}
-	fmt.Fprintln(w, line)
 	if r.Request {
-		fmt.Fprintln(w, st.Dim("  sent as a message request: you get receipts once they accept it"))
+		line += "  (message request, not accepted yet)"
 	}
+	fmt.Fprintln(w, line)
 }
 
 // arrowPath prints a path for people.
