@@ -70,6 +70,11 @@ func (p Peer) StatusOfEntry(ctx context.Context, group ident.SwarmID, index uint
 	return p.status(ctx, &pb.StatusRequest{Brief: true, Group: uint32(group), Index: index})
 }
 
+// Probe is BriefStatus for a node that calls its own address. It identifies the calling process.
+func (p Peer) Probe(ctx context.Context, instance uint64, peerAddr string) (*NodeStatus, error) {
+	return p.status(ctx, &pb.StatusRequest{Brief: true, Instance: instance, PeerAddr: peerAddr})
+}
+
 func (p Peer) status(ctx context.Context, q *pb.StatusRequest) (*NodeStatus, error) {
 	resp, err := pb.NewNodesClient(p.Conn).Status(ctx, q)
 	if err != nil {
@@ -81,7 +86,7 @@ func (p Peer) status(ctx context.Context, q *pb.StatusRequest) (*NodeStatus, err
 // Export returns a part of the rows of slots that move to another swarm.
 func (p Peer) Export(ctx context.Context, q *Export) (*Exported, error) {
 	resp, err := pb.NewSwarmsClient(p.Conn).Export(ctx, &pb.ExportRequest{Swarm: uint32(q.Swarm), Move: q.Move,
-		Cursor: q.Cursor, MinIndex: q.MinIndex})
+		Cursor: q.Cursor, MinIndex: q.MinIndex, AnyReplica: q.AnyReplica})
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@
 package wire
 
 import (
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -57,12 +58,18 @@ type Request struct {
 	Tag     [32]byte
 	Signed  []byte
 	Timeout time.Duration
+	// ReplayIngress is not zero for a request that a node salvages: the ingress node that its signature covers.
+	ReplayIngress ident.NodeID
 }
 
 // RequestProto returns the message of r.
 func RequestProto(r *Request) *pb.ForwardRequest {
-	return &pb.ForwardRequest{Id: r.ID, Swarm: uint32(r.Swarm), Tag: r.Tag[:], Signed: r.Signed,
+	p := &pb.ForwardRequest{Id: r.ID, Swarm: uint32(r.Swarm), Tag: r.Tag[:], Signed: r.Signed,
 		TimeoutMs: uint32(min(r.Timeout, maxForwardTimeout).Milliseconds())}
+	if !r.ReplayIngress.IsZero() {
+		p.ReplayIngress = r.ReplayIngress[:]
+	}
+	return p
 }
 
 // ReadRequest checks and reads a message. Errors: Invalid.
@@ -72,6 +79,11 @@ func ReadRequest(p *pb.ForwardRequest) (*Request, error) {
 		return nil, bad("request has a tag or a body of the wrong size")
 	}
 	copy(r.Tag[:], p.GetTag())
+	if b := p.GetReplayIngress(); len(b) == len(r.ReplayIngress) {
+		r.ReplayIngress = ident.NodeID(b)
+	} else if len(b) > 0 {
+		return nil, bad("request names an ingress node of the wrong size")
+	}
 	r.Timeout = min(time.Duration(p.GetTimeoutMs())*time.Millisecond, maxForwardTimeout)
 	return r, nil
 }
@@ -107,10 +119,11 @@ func ReadAnswer(p *pb.ForwardResponse) (*Answer, error) {
 
 // Export asks for rows of slots that move.
 type Export struct {
-	Swarm    ident.SwarmID // that has them
-	Move     uint64
-	Cursor   []byte // empty: from the beginning
-	MinIndex uint64 // that the replica must have come to
+	Swarm      ident.SwarmID // that has them
+	Move       uint64
+	Cursor     []byte // empty: from the beginning
+	MinIndex   uint64 // that the replica must have come to
+	AnyReplica bool   // a follower is to export changes too
 }
 
 // Exported is a part of the rows.
@@ -132,7 +145,7 @@ func ReadExport(p *pb.ExportRequest) (*Export, error) {
 		return nil, bad("cursor of an export is too long")
 	}
 	return &Export{Swarm: ident.SwarmID(p.GetSwarm()), Move: p.GetMove(), Cursor: p.GetCursor(),
-		MinIndex: p.GetMinIndex()}, nil
+		MinIndex: p.GetMinIndex(), AnyReplica: p.GetAnyReplica()}, nil
 }
 
 // ExportedProto returns the message of e.
@@ -238,6 +251,8 @@ type NodeStatus struct {
 	Now              time.Time
 	Groups           []GroupStatus
 	Problems         []string
+	Instance         uint64   // identifies this run of the node; 0 before protocol 3
+	CallerReceipts   [][]byte // the caller's own receipts, each of ReceiptSize bytes
 }
 
 // GroupStatus is a node's view of one group that it hosts.
@@ -252,6 +267,8 @@ type GroupStatus struct {
 	Tight              bool            // it has none for more files
 	State              *SnapshotStatus // after the newest tally, with Size 0; nil as above
 	Entry              *[32]byte       // digest of the entry that was asked for; nil: its log has none
+	EntryTerm          uint64          // term of that entry; 0: not known
+	Receipt            []byte          // nil, or ReceiptSize bytes that only the node itself can verify
 }
 
 // SnapshotStatus is what a replica's newest snapshot adds up to; Index 0: it has none.
@@ -266,6 +283,7 @@ const (
 	maxGroups   = 4096
 	maxProblems = 16
 	MaxNodeName = 64 // bytes
+	ReceiptSize = 32 // bytes
 )
 
 func snapshotProto(s *SnapshotStatus) *pb.SnapshotStatus {
@@ -290,10 +308,11 @@ func readSnapshot(p *pb.SnapshotStatus) (*SnapshotStatus, error) {
 // StatusProto returns the message of s.
 func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	p := &pb.StatusResponse{Name: s.Name, DirectoryVersion: s.DirectoryVersion, DiskBytes: s.DiskBytes,
-		NowMs: s.Now.UnixMilli()}
+		NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts}
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
-			Last: g.Last, Committed: g.Committed, Full: g.Full, Tight: g.Tight}
+			Last: g.Last, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
+			EntryTerm: g.EntryTerm, Receipt: g.Receipt}
 		if !g.Leader.IsZero() {
 			m.LeaderNode = g.Leader[:]
 		}
@@ -315,10 +334,20 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 		return nil, bad("status has too many groups or problems, or a long name")
 	}
 	s := &NodeStatus{Name: p.GetName(), DirectoryVersion: p.GetDirectoryVersion(), DiskBytes: p.GetDiskBytes(),
-		Now: time.UnixMilli(p.GetNowMs()), Problems: p.GetProblems()}
+		Now: time.UnixMilli(p.GetNowMs()), Problems: p.GetProblems(), Instance: p.GetInstance(),
+		CallerReceipts: p.GetCallerReceipts()}
+	if slices.ContainsFunc(s.CallerReceipts, func(r []byte) bool { return len(r) != ReceiptSize }) {
+		return nil, bad("status has a malformed receipt")
+	}
 	for _, m := range p.GetGroups() {
 		g := GroupStatus{Group: ident.SwarmID(m.GetGroup()), Leads: m.GetLeader(), Applied: m.GetApplied(),
-			Last: m.GetLast(), Committed: m.GetCommitted(), Full: m.GetFull(), Tight: m.GetTight()}
+			Last: m.GetLast(), Committed: m.GetCommitted(), Full: m.GetFull(), Tight: m.GetTight(),
+			EntryTerm: m.GetEntryTerm()}
+		if b := m.GetReceipt(); len(b) == ReceiptSize {
+			g.Receipt = b
+		} else if len(b) > 0 {
+			return nil, bad("status has a malformed receipt")
+		}
 		switch len(m.GetLeaderNode()) {
 		case 0:
 		case len(g.Leader):

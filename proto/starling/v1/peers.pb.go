@@ -228,7 +228,9 @@ type ExportRequest struct {
 	// Where to go on, as an earlier answer said; empty: from the beginning.
 	Cursor []byte `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Position in the swarm's log that the replica must have come to.
-	MinIndex      uint64 `protobuf:"varint,4,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
+	MinIndex uint64 `protobuf:"varint,4,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
+	// A follower is to export changes too, and not leave them to its leader.
+	AnyReplica    bool `protobuf:"varint,5,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -289,6 +291,13 @@ func (x *ExportRequest) GetMinIndex() uint64 {
 		return x.MinIndex
 	}
 	return 0
+}
+
+func (x *ExportRequest) GetAnyReplica() bool {
+	if x != nil {
+		return x.AnyReplica
+	}
+	return false
 }
 
 type ExportResponse struct {
@@ -382,7 +391,10 @@ type ForwardRequest struct {
 	// An encoded signed request (docs/formats.md, section 3).
 	Signed []byte `protobuf:"bytes,4,opt,name=signed,proto3" json:"signed,omitempty"`
 	// How long the caller waits, in milliseconds.
-	TimeoutMs     uint32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	TimeoutMs uint32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// If set, the request is replayed from a log that the swarm has lost, and this is the ID of the ingress node that
+	// its signature covers. Needs protocol 3.
+	ReplayIngress []byte `protobuf:"bytes,6,opt,name=replay_ingress,json=replayIngress,proto3" json:"replay_ingress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -450,6 +462,13 @@ func (x *ForwardRequest) GetTimeoutMs() uint32 {
 		return x.TimeoutMs
 	}
 	return 0
+}
+
+func (x *ForwardRequest) GetReplayIngress() []byte {
+	if x != nil {
+		return x.ReplayIngress
+	}
+	return nil
 }
 
 type ForwardResponse struct {
@@ -828,8 +847,11 @@ type StatusRequest struct {
 	// Leave out what takes long to find out: disk_bytes is 0.
 	Brief bool `protobuf:"varint,1,opt,name=brief,proto3" json:"brief,omitempty"`
 	// An entry that the status of its group is to say more of (GroupStatus.entry); 0: none.
-	Group         uint32 `protobuf:"varint,2,opt,name=group,proto3" json:"group,omitempty"`
-	Index         uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	Group uint32 `protobuf:"varint,2,opt,name=group,proto3" json:"group,omitempty"`
+	Index uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	// Set when a node calls its own address to look for a clone of itself: its instance and its peer address.
+	Instance      uint64 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"`
+	PeerAddr      string `protobuf:"bytes,5,opt,name=peer_addr,json=peerAddr,proto3" json:"peer_addr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -885,6 +907,20 @@ func (x *StatusRequest) GetIndex() uint64 {
 	return 0
 }
 
+func (x *StatusRequest) GetInstance() uint64 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
+}
+
+func (x *StatusRequest) GetPeerAddr() string {
+	if x != nil {
+		return x.PeerAddr
+	}
+	return ""
+}
+
 type StatusResponse struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	DirectoryVersion uint64                 `protobuf:"varint,1,opt,name=directory_version,json=directoryVersion,proto3" json:"directory_version,omitempty"`
@@ -895,9 +931,13 @@ type StatusResponse struct {
 	// The node's clock, Unix milliseconds: a swarm's leader takes the median of its replicas after downtime.
 	NowMs int64 `protobuf:"varint,5,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// What the operator calls the node; at most 64 bytes.
-	Name          string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Name string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
+	// Random number that identifies this run of the node.
+	Instance uint64 `protobuf:"varint,7,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The newest receipt that the caller has issued for each of its replicas (GroupStatus.receipt).
+	CallerReceipts [][]byte `protobuf:"bytes,8,rep,name=caller_receipts,json=callerReceipts,proto3" json:"caller_receipts,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -972,6 +1012,20 @@ func (x *StatusResponse) GetName() string {
 	return ""
 }
 
+func (x *StatusResponse) GetInstance() uint64 {
+	if x != nil {
+		return x.Instance
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetCallerReceipts() [][]byte {
+	if x != nil {
+		return x.CallerReceipts
+	}
+	return nil
+}
+
 // GroupStatus is one node's view of one Raft group that it hosts; group 0 is the directory.
 type GroupStatus struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -995,7 +1049,12 @@ type GroupStatus struct {
 	// SHA-256 over type and data of the entry that was asked for. Empty: the log no longer has it, or not yet.
 	Entry []byte `protobuf:"bytes,10,opt,name=entry,proto3" json:"entry,omitempty"`
 	// The node's disk has no room for more files; messages go on.
-	Tight         bool `protobuf:"varint,11,opt,name=tight,proto3" json:"tight,omitempty"`
+	Tight bool `protobuf:"varint,11,opt,name=tight,proto3" json:"tight,omitempty"`
+	// Term of the entry that was asked for; 0: not known.
+	EntryTerm uint64 `protobuf:"varint,12,opt,name=entry_term,json=entryTerm,proto3" json:"entry_term,omitempty"`
+	// The position that the replica has applied, authenticated with a key that only its node has. Peers return it, so
+	// that the node notices when its disk is rolled back (docs/formats.md, section 8).
+	Receipt       []byte `protobuf:"bytes,13,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1107,6 +1166,20 @@ func (x *GroupStatus) GetTight() bool {
 	return false
 }
 
+func (x *GroupStatus) GetEntryTerm() uint64 {
+	if x != nil {
+		return x.EntryTerm
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetReceipt() []byte {
+	if x != nil {
+		return x.Receipt
+	}
+	return nil
+}
+
 // SnapshotStatus says what a replica's state was after an entry of its log. Replicas that are in order agree.
 type SnapshotStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1192,25 +1265,28 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\n" +
 	"newer_than\x18\x01 \x01(\x04R\tnewerThan\":\n" +
 	"\rWatchResponse\x12)\n" +
-	"\x10signed_directory\x18\x01 \x01(\fR\x0fsignedDirectory\"n\n" +
+	"\x10signed_directory\x18\x01 \x01(\fR\x0fsignedDirectory\"\x8f\x01\n" +
 	"\rExportRequest\x12\x14\n" +
 	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12\x12\n" +
 	"\x04move\x18\x02 \x01(\x04R\x04move\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\x1b\n" +
-	"\tmin_index\x18\x04 \x01(\x04R\bminIndex\"~\n" +
+	"\tmin_index\x18\x04 \x01(\x04R\bminIndex\x12\x1f\n" +
+	"\vany_replica\x18\x05 \x01(\bR\n" +
+	"anyReplica\"~\n" +
 	"\x0eExportResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\fR\x04rows\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\fR\x06cursor\x12\x12\n" +
 	"\x04last\x18\x03 \x01(\bR\x04last\x12\x16\n" +
 	"\x06frozen\x18\x04 \x01(\x04R\x06frozen\x12\x14\n" +
-	"\x05index\x18\x05 \x01(\x04R\x05index\"\x7f\n" +
+	"\x05index\x18\x05 \x01(\x04R\x05index\"\xa6\x01\n" +
 	"\x0eForwardRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05swarm\x18\x02 \x01(\rR\x05swarm\x12\x10\n" +
 	"\x03tag\x18\x03 \x01(\fR\x03tag\x12\x16\n" +
 	"\x06signed\x18\x04 \x01(\fR\x06signed\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x05 \x01(\rR\ttimeoutMs\"\x95\x01\n" +
+	"timeout_ms\x18\x05 \x01(\rR\ttimeoutMs\x12%\n" +
+	"\x0ereplay_ingress\x18\x06 \x01(\fR\rreplayIngress\"\x95\x01\n" +
 	"\x0fForwardResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\bresponse\x18\x02 \x01(\fH\x00R\bresponse\x12*\n" +
@@ -1234,11 +1310,13 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\benvelope\x18\x02 \x01(\fH\x00R\benvelope\x12&\n" +
 	"\x03end\x18\x03 \x01(\v2\x12.starling.v1.FaultH\x00R\x03endB\a\n" +
-	"\x05event\"Q\n" +
+	"\x05event\"\x8a\x01\n" +
 	"\rStatusRequest\x12\x14\n" +
 	"\x05brief\x18\x01 \x01(\bR\x05brief\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"\xd5\x01\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1a\n" +
+	"\binstance\x18\x04 \x01(\x04R\binstance\x12\x1b\n" +
+	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\"\x9a\x02\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x11directory_version\x18\x01 \x01(\x04R\x10directoryVersion\x12\x1d\n" +
 	"\n" +
@@ -1246,7 +1324,9 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x18.starling.v1.GroupStatusR\x06groups\x12\x1a\n" +
 	"\bproblems\x18\x04 \x03(\tR\bproblems\x12\x15\n" +
 	"\x06now_ms\x18\x05 \x01(\x03R\x05nowMs\x12\x12\n" +
-	"\x04name\x18\x06 \x01(\tR\x04name\"\xd4\x02\n" +
+	"\x04name\x18\x06 \x01(\tR\x04name\x12\x1a\n" +
+	"\binstance\x18\a \x01(\x04R\binstance\x12'\n" +
+	"\x0fcaller_receipts\x18\b \x03(\fR\x0ecallerReceipts\"\x8d\x03\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
@@ -1260,7 +1340,10 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x04last\x18\t \x01(\x04R\x04last\x12\x14\n" +
 	"\x05entry\x18\n" +
 	" \x01(\fR\x05entry\x12\x14\n" +
-	"\x05tight\x18\v \x01(\bR\x05tight\"f\n" +
+	"\x05tight\x18\v \x01(\bR\x05tight\x12\x1d\n" +
+	"\n" +
+	"entry_term\x18\f \x01(\x04R\tentryTerm\x12\x18\n" +
+	"\areceipt\x18\r \x01(\fR\areceipt\"f\n" +
 	"\x0eSnapshotStatus\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
