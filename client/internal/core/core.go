@@ -115,6 +115,7 @@ type Core struct {
 	hooks      hooks
 	// by the ident.PeerKey of whom something left for: to compute one takes 0.2 ms
 	mailboxes sync.Map
+	quorums   sync.Map // ident.MailboxID to the quorum of its last store, if that was reduced
 }
 
 // hooks are what other rooms do at certain moments. They are registered before Run, by those who make the

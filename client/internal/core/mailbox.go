@@ -96,7 +96,11 @@ func (c *Core) Majority(peer ident.PeerKey) int {
 	if !ok {
 		return 0
 	}
-	return len(swarm.Replicas)/2 + 1
+	majority := len(swarm.Replicas)/2 + 1
+	if reduced, ok := c.quorums.Load(mailbox); ok { // the swarm is recovering from its last copy
+		return min(majority, reduced.(int))
+	}
+	return majority
 }
 
 // MailboxOf returns the mailbox of an account or a group. Errors: NotFound (none can have that ID).

@@ -206,6 +206,11 @@ func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 		return nil, path, err
 	}
 	c.WentOnline()
+	if n, stored := resp.Quorum(r); n > 0 {
+		c.quorums.Store(r.Mailbox, n)
+	} else if stored {
+		c.quorums.Delete(r.Mailbox)
+	}
 	resp, err = check(r, resp)
 	return resp, path, err
 }
