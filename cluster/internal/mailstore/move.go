@@ -59,3 +59,18 @@ func (s *Store) MoveDigest(number uint64) (sum [32]byte, bytes uint64, err error
 	h.Sum(sum[:0])
 	return sum, bytes, nil
 }
+
+// Mailboxes calls yield with each mailbox until it returns false. yield may use the store. Errors: Corrupt.
+func (s *Store) Mailboxes(yield func(ident.MailboxID) bool) error {
+	for after := (*ident.MailboxID)(nil); ; {
+		var m ident.MailboxID
+		var ok bool
+		if err := s.view(func(v *statemachine.View) { m, ok = v.NextMailbox(after) }); err != nil {
+			return err
+		}
+		if !ok || !yield(m) {
+			return nil
+		}
+		after = &m
+	}
+}

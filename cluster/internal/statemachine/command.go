@@ -21,6 +21,7 @@ const (
 	kindImport  commandKind = 4
 	kindTidy    commandKind = 5
 	kindFloor   commandKind = 6
+	kindReplay  commandKind = 7
 )
 
 // Stamp is what a swarm's leader puts on a command that it proposes.
@@ -45,6 +46,7 @@ type Ingress struct {
 	Node   ident.NodeID // the replica that the client spoke to
 	Tag    [32]byte     // of the circuit
 	Signed envelope.Signed
+	Replay bool // a node salvaged the request from a lost log; see shortenForReplay
 
 	verified bool // the signature was, under the key that the request names
 }
@@ -94,11 +96,17 @@ func (s *SlotSet) Add(slot ident.Slot) { s[slot/8] |= 0x80 >> (slot % 8) }
 // Has reports whether slot is in s.
 func (s *SlotSet) Has(slot ident.Slot) bool { return s[slot/8]&(0x80>>(slot%8)) != 0 }
 
-func (c *Request) command() (commandKind, Stamp) { return kindRequest, c.Stamp }
-func (c *Expire) command() (commandKind, Stamp)  { return kindExpire, c.Stamp }
-func (c *Config) command() (commandKind, Stamp)  { return kindConfig, c.Stamp }
-func (c *Import) command() (commandKind, Stamp)  { return kindImport, c.Stamp }
-func (c *Tidy) command() (commandKind, Stamp)    { return kindTidy, c.Stamp }
+func (c *Request) command() (commandKind, Stamp) {
+	if c.Replay {
+		return kindReplay, c.Stamp
+	}
+	return kindRequest, c.Stamp
+}
+
+func (c *Expire) command() (commandKind, Stamp) { return kindExpire, c.Stamp }
+func (c *Config) command() (commandKind, Stamp) { return kindConfig, c.Stamp }
+func (c *Import) command() (commandKind, Stamp) { return kindImport, c.Stamp }
+func (c *Tidy) command() (commandKind, Stamp)   { return kindTidy, c.Stamp }
 
 func (c *Request) body(b *cryptobyte.Builder) {
 	b.AddBytes(c.Node[:])
@@ -157,8 +165,8 @@ func DecodeCommand(p []byte) (Command, error) {
 	var c Command
 	ok := false
 	switch commandKind(kind) {
-	case kindRequest:
-		c, ok = decodeRequestCommand(&s, stamp)
+	case kindRequest, kindReplay:
+		c, ok = decodeRequestCommand(&s, stamp, commandKind(kind) == kindReplay)
 	case kindExpire:
 		e := &Expire{Stamp: stamp}
 		ok = readTime(&s, &e.UpTo) && s.ReadUint32(&e.Max)
@@ -189,8 +197,8 @@ func DecodeCommand(p []byte) (Command, error) {
 	return c, nil
 }
 
-func decodeRequestCommand(s *cryptobyte.String, stamp Stamp) (Command, bool) {
-	c := &Request{Stamp: stamp}
+func decodeRequestCommand(s *cryptobyte.String, stamp Stamp, replay bool) (Command, bool) {
+	c := &Request{Stamp: stamp, Ingress: Ingress{Replay: replay}}
 	if !s.CopyBytes(c.Node[:]) || !s.CopyBytes(c.Tag[:]) {
 		return nil, false
 	}

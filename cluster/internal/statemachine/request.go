@@ -214,7 +214,9 @@ func (m *Machine) request(c *Request) Result {
 	box := m.mailbox(r.Mailbox)
 	p, ferr := m.authenticate(r.Mailbox, box, &c.Ingress, envelope.LabelRequest, r.Authority,
 		purpose(change != nil && change.Change != envelope.Rotate))
-	if ferr == nil && p.who != nobody && c.Signed.TimeMS < m.now-SignedFor {
+	if ferr == nil && c.Replay {
+		ferr = m.shortenForReplay(r, &c.Ingress)
+	} else if ferr == nil && p.who != nobody && c.Signed.TimeMS < m.now-SignedFor {
 		ferr = fault.New(fault.Unauthenticated, "authenticate request",
 			"signed %d s before it was proposed, want at most %d", (m.now-c.Signed.TimeMS)/1000, SignedFor/1000)
 	}
