@@ -29,16 +29,12 @@ type contacts struct {
 
 // look asks all nodes of the directory, and returns those that were away for long.
 func (c *contacts) look(ctx context.Context, n *Node, d *directory.Directory) (gone dirstate.Missed) {
-	var nodes []ident.NodeID
-	for i := range d.Nodes {
-		if d.Nodes[i].State != directory.Removed {
-			nodes = append(nodes, d.Nodes[i].ID)
-		}
-	}
+	nodes := activeNodes(d)
 	limited, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	answers := n.ask(limited, nodes, wire.Peer.BriefStatus)
 	now := time.Now()
+	n.fetchNewer(limited, answers) // after a rollback, a node may have versions that the signers have lost
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := make(map[ident.NodeID]time.Time, len(nodes))

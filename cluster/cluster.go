@@ -18,6 +18,8 @@ package cluster
 
 import (
 	"context"
+	"crypto/sha256"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -59,18 +61,26 @@ type Node struct {
 	memtables mailstore.Budget   // of all its replicas
 	asking    singleflight.Group // see sharedStatus
 
+	peerCache  *peerCache
+	instance   uint64 // random; tells this process from a clone
+	clone      atomic.Pointer[cloneSighting]
+	receiptKey [32]byte
+	retired    chan struct{} // wakes runSalvage
+	lastLeader sync.Map      // ident.SwarmID to the ident.NodeID that answered the last replay
+
 	started atomic.Bool
 	ended   chan struct{} // closed when Run has returned
 	crash   chan struct{} // closed by Crash
 	crashed sync.Once
 
-	mu       sync.Mutex
-	running  context.Context // of Run while it serves; nil before and after
-	abort    context.CancelCauseFunc
-	listener *rpc.PeerListener
-	replicas map[ident.SwarmID]*replica
-	troubles map[ident.SwarmID]trouble // of replicas that are not whole
-	changed  chan struct{}             // closed and replaced when something that Ready looks at changes
+	mu        sync.Mutex
+	running   context.Context // of Run while it serves; nil before and after
+	abort     context.CancelCauseFunc
+	listener  *rpc.PeerListener
+	replicas  map[ident.SwarmID]*replica
+	troubles  map[ident.SwarmID]trouble // of replicas that are not whole
+	histories map[ident.SwarmID]historyState
+	changed   chan struct{} // closed and replaced when something that Ready looks at changes
 
 	// Set once by Run before it serves.
 	mux        *consensus.Mux
@@ -111,8 +121,12 @@ func New(cfg Config) (*Node, error) {
 		registration: registration{want: 1, changed: make(chan struct{})},
 		ended:        make(chan struct{}), crash: make(chan struct{}),
 		replicas: make(map[ident.SwarmID]*replica), troubles: make(map[ident.SwarmID]trouble),
-		changed: make(chan struct{}),
+		changed: make(chan struct{}), histories: make(map[ident.SwarmID]historyState),
+		peerCache: openPeerCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
+		retired: make(chan struct{}, 1),
 	}
+	secret := cfg.Identity.Sign([]byte(receiptLabel)) // Ed25519 signatures are deterministic
+	n.receiptKey = sha256.Sum256(secret[:])
 	n.peers = &peerConns{dialer: rpc.NewPeerDialer(identity, cfg.Faults.Dial), addr: n.addrOf,
 		conns: make(map[ident.NodeID]*grpc.ClientConn)}
 	return n, nil

@@ -20,6 +20,9 @@ import (
 // period.
 const reissueEvery = time.Hour
 
+// maxLostVersions bounds how many versions the leader issues to overtake those lost in a rollback.
+const maxLostVersions = 100_000
+
 // signAgain is how long a member that lags waits until it sends the same signature again.
 const signAgain = 2 * time.Second
 
@@ -33,7 +36,7 @@ type dirGroup struct {
 }
 
 // openDirectory starts this node's replica of the directory, and founds the group on a new cluster.
-func (n *Node) openDirectory(set *directory.SignerSet) (*dirGroup, error) {
+func (n *Node) openDirectory(ctx context.Context, set *directory.SignerSet) (*dirGroup, error) {
 	id := raftGroup(set.Group)
 	k, err := n.begin(id)
 	if err != nil {
@@ -46,6 +49,7 @@ func (n *Node) openDirectory(set *directory.SignerSet) (*dirGroup, error) {
 		WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: g.fail, Disk: n.disk,
 		TallyAge: n.cfg.tallyAge,
 		Wrote:    k.wrote, OnWrite: func() error { return n.wrote(id) },
+		Required: n.requiredAtOpen(ctx, k),
 	})
 	if err != nil {
 		return nil, err
@@ -215,8 +219,9 @@ func (g *dirGroup) duties(ctx context.Context, changes <-chan struct{}) {
 			return
 		}
 	}
-	for ctx.Err() == nil {
+	for lost := uint64(0); ctx.Err() == nil; {
 		var issued unixms.Time
+		seen := g.n.view.version() // before the state, which is never behind what it has published
 		var version uint64
 		var members []consensus.ServerID
 		changed := g.fsm.with(func(s *dirstate.State) {
@@ -246,7 +251,11 @@ func (g *dirGroup) duties(ctx context.Context, changes <-chan struct{}) {
 			due = next
 		}
 		ahead := issued.Time().Sub(now) > maxSkew // from when clocks were wrong: clients would refuse it
-		if version > 0 && (ahead || !due.After(now)) {
+		// After a rollback nodes have versions that the group has lost, and would ignore new ones up to those.
+		if seen > version && seen-version < maxLostVersions {
+			lost = seen
+		}
+		if version > 0 && (ahead || version <= lost || !due.After(now)) {
 			if _, err := g.propose(ctx, &dirstate.Reissue{Now: unixms.Of(now)}); err != nil {
 				g.n.cfg.Logger.Warn("directory is not renewed", "err", err)
 				return

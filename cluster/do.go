@@ -279,7 +279,10 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 	if !r.store.Owns(req.Mailbox.Slot()) { // spares the log what waits
 		return nil, errElsewhere(req.Mailbox.Slot())
 	}
-	r.n.heed(ctx, in.Signed.TimeMS)
+	if !in.Replay {
+		r.n.heed(ctx, in.Signed.TimeMS)
+	}
+	quorum := int(r.quorum.Load())
 	res, err := r.propose(ctx, func(s statemachine.Stamp) statemachine.Command {
 		return &statemachine.Request{Stamp: s, Ingress: *in}
 	})
@@ -294,6 +297,9 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 	}
 	if errors.Is(res.Response.Err(), fault.WrongSwarm) {
 		return nil, errElsewhere(req.Mailbox.Slot())
+	}
+	if quorum <= int(r.store.Config().Replicas)/2 {
+		res.Response.SetQuorum(req, quorum)
 	}
 	return res.Response.Encode(), nil
 }
@@ -316,12 +322,16 @@ func (n *Node) handleForwarded(ctx context.Context, from ident.NodeID, q *wire.R
 	if reign, _, _, _ := r.role(); reign == nil {
 		return notLeader("another node leads swarm " + q.Swarm.String())
 	}
-	if !n.isReplica(q.Swarm, from) {
+	replay := !q.ReplayIngress.IsZero() // needs no privilege, and may come from a former replica
+	if !replay && !n.isReplica(q.Swarm, from) {
 		// It may have had one until now. Then it tries again until its directory says where the mailbox is.
 		return refuse(&fault.Error{Kind: fault.Denied, Cause: consensus.ErrNotLeader,
 			Detail: fmt.Sprintf("node %s has no replica of swarm %s", from.Short(), q.Swarm)})
 	}
 	in := statemachine.Ingress{Node: from, Tag: q.Tag}
+	if replay {
+		in.Node, in.Replay = q.ReplayIngress, n.requireProtocol3("replay request") == nil
+	}
 	var err error
 	if in.Signed, err = envelope.DecodeSigned(q.Signed); err != nil {
 		return refuse(err)
@@ -329,6 +339,12 @@ func (n *Node) handleForwarded(ctx context.Context, from ident.NodeID, q *wire.R
 	req, err := envelope.DecodeRequest(in.Signed.Bytes)
 	if err != nil {
 		return refuse(err)
+	}
+	if replay && req.ReadOnly() && req.Authority != [32]byte{} {
+		return refuse(fault.New(fault.Denied, "replay request", "a signed read cannot be replayed"))
+	}
+	if replay && !in.Replay && in.Node != from {
+		return refuse(fault.New(fault.Denied, "replay request", "not all nodes have protocol 3"))
 	}
 	if q.Timeout > 0 {
 		var cancel context.CancelFunc

@@ -7,10 +7,9 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// floorAllowed returns why swarms may not use statemachine.Floor yet: nodes of protocol 2 cannot decode it.
+// requireProtocol3 fails while any node runs protocol 2, which cannot decode floors and replays.
 // Errors: Unavailable.
-func (n *Node) floorAllowed() error {
-	const op = "raise the floor of sequence numbers"
+func (n *Node) requireProtocol3(op string) error {
 	d, _ := n.view.current()
 	if d == nil {
 		return fault.New(fault.Unavailable, op, "this node has no directory yet")
@@ -23,7 +22,7 @@ func (n *Node) floorAllowed() error {
 
 // raiseFloor keeps the swarm from reusing sequence numbers, if all nodes can. This replica must lead.
 func (r *replica) raiseFloor(ctx context.Context) error {
-	if r.n.floorAllowed() != nil {
+	if r.n.requireProtocol3("raise floor") != nil {
 		return nil
 	}
 	_, err := r.propose(ctx, func(s statemachine.Stamp) statemachine.Command {

@@ -133,9 +133,14 @@ type nodeServer struct {
 	n *Node
 }
 
-func (s nodeServer) Status(_ context.Context, q *pb.StatusRequest) (*pb.StatusResponse, error) {
+func (s nodeServer) Status(ctx context.Context, q *pb.StatusRequest) (*pb.StatusResponse, error) {
+	from, _ := rpc.PeerOf(ctx)
+	if from == s.n.id && q.GetInstance() != s.n.instance {
+		s.n.recordClone(q.GetPeerAddr())
+	}
 	if q.GetBrief() {
 		status := s.n.briefStatus()
+		status.CallerReceipts = s.n.peerCache.receipts(from)
 		if q.GetIndex() > 0 {
 			s.n.addEntry(status, ident.SwarmID(q.GetGroup()), q.GetIndex())
 		}

@@ -26,7 +26,9 @@ func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secre
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return secret, err
 	}
-	d := &dirstate.Descriptor{Cluster: cfg.ClusterFile.ID, Serial: uint64(time.Now().UnixMilli()), Node: cfg.entry()}
+	// The node's first own registration may follow in the same millisecond, and needs a higher serial.
+	serial := uint64(time.Now().UnixMilli()) - 1
+	d := &dirstate.Descriptor{Cluster: cfg.ClusterFile.ID, Serial: serial, Node: cfg.entry()}
 	d.Node.Announce(directory.CurrentProtocol)
 	command := dirstate.NewRegister(cfg.Identity, [32]byte{}, d)
 	command.UseTicket(cfg.Ticket.Signing())

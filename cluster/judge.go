@@ -53,7 +53,11 @@ func (j *swarmJudge) Commands(o consensus.Offer, commands [][]byte) error {
 		case *statemachine.Config:
 			err = j.configuration(o, c)
 		case *statemachine.Floor:
-			err = j.n.floorAllowed()
+			err = j.n.requireProtocol3("raise floor")
+		case *statemachine.Request:
+			if c.Replay {
+				err = j.n.requireProtocol3("replay request")
+			}
 		}
 		if err != nil {
 			return err
@@ -125,7 +129,15 @@ func (j *swarmJudge) replicas() []ident.NodeID {
 
 // Snapshot implements consensus.Judge.
 func (j *swarmJudge) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
-	return j.n.otherSnapshots(j.id, j.replicas(), leader, index, term)
+	r := j.n.replica(j.id)
+	if r == nil {
+		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
+	}
+	sum, err := j.n.otherSnapshots(j.id, r.group, j.replicas(), leader, index, term)
+	if err != nil {
+		return nil, err
+	}
+	return sum, r.checkBeforeSnapshot()
 }
 
 // membersOf are the servers that the directory gives a swarm.
@@ -267,5 +279,8 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 
 // Snapshot implements consensus.Judge.
 func (g *dirGroup) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
-	return g.n.otherSnapshots(ident.DirectoryGroup, g.n.signers(), leader, index, term)
+	if g.n.dirGroup.Load() != g {
+		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
+	}
+	return g.n.otherSnapshots(ident.DirectoryGroup, g.group, g.n.signers(), leader, index, term)
 }

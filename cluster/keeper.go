@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
@@ -29,8 +30,8 @@ const (
 	maxOpenPause = 10 * time.Second
 	// wholeEvery is how often a replica without a vote looks whether it has got one.
 	wholeEvery = time.Second
-	// asideFormat follows the name of a directory that was set aside.
-	asideFormat = ".damaged-20060102-150405.000"
+	// asideTime ends the name of a directory that was set aside.
+	asideTime = "20060102-150405.000"
 )
 
 // hosted is one replica as its keeper sees it.
@@ -63,7 +64,7 @@ func (n *Node) keep(ctx context.Context, group ident.SwarmID, open func() (hoste
 				return nil
 			}
 			// What is damaged on disk shows when it is opened again; a state that is merely wrong does not.
-			damaged = errors.Is(err, errOdd)
+			damaged = errors.Is(err, errOdd) || errors.Is(err, errForked)
 		}
 		if time.Since(began) > time.Minute {
 			pause = minOpenPause
@@ -88,20 +89,20 @@ func (n *Node) keep(ctx context.Context, group ident.SwarmID, open func() (hoste
 // attend runs an open replica until ctx ends or the replica meets damage, which it returns.
 func (n *Node) attend(ctx context.Context, group ident.SwarmID, r hosted) error {
 	ctx, cancel := context.WithCancel(ctx)
-	served := make(chan struct{})
-	go func() {
-		defer close(served)
-		r.work(ctx)
-	}()
-	odd := make(chan error, 1)
-	compared := make(chan struct{})
-	go func() {
-		defer close(compared)
-		if err := n.compare(ctx, group, r.raft()); err != nil {
-			odd <- err
-		}
-	}()
-	defer func() { cancel(); <-served; <-compared }()
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { r.work(ctx) })
+	odd := make(chan error, 2)
+	for _, watch := range []func(context.Context, ident.SwarmID, *consensus.Group) error{
+		n.compare, n.watchHistory,
+	} {
+		running.Go(func() {
+			if err := watch(ctx, group, r.raft()); err != nil {
+				odd <- err
+			}
+		})
+	}
 	look := time.NewTicker(wholeEvery)
 	defer look.Stop()
 	for whole := false; ; {
@@ -197,7 +198,16 @@ func (n *Node) rebuild(group ident.SwarmID, why error) error {
 	if err := n.marks.put(next); err != nil {
 		return err
 	}
-	aside, err := setAside(n.replicaDir(group), k.rebuilt(), n.now())
+	var aside string
+	var err error
+	switch {
+	case errors.Is(why, errForked):
+		aside, err = n.retire(group, forkedInfix)
+	case errors.Is(why, errOdd): // a fork within one term shows only in the state
+		aside, err = n.retire(group, suspectInfix)
+	default:
+		aside, err = setAside(n.replicaDir(group), k.rebuilt(), n.now())
+	}
 	if err != nil {
 		return err
 	}
@@ -220,7 +230,7 @@ func setAside(dir string, unfinished bool, now time.Time) (aside string, err err
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return "", nil
 	}
-	if aside = dir + now.UTC().Format(asideFormat); unfinished {
+	if aside = dir + ".damaged-" + now.UTC().Format(asideTime); unfinished {
 		aside = dir + ".damaged-0-unfinished" // sorts before all others
 		err = os.RemoveAll(aside)
 	}

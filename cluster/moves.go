@@ -129,6 +129,11 @@ func (n *Node) dropReplica(id ident.SwarmID, times uint16, kept map[ident.SwarmI
 	if r := n.replica(id); r != nil {
 		r.crash()
 	}
+	if !n.historyOf(id).verified { // it was away, and the others may have lost what it has
+		if _, err := n.retire(id, suspectInfix); err != nil {
+			return err
+		}
+	}
 	if err := os.RemoveAll(n.replicaDir(id)); err != nil {
 		return fault.Wrap(fault.Internal, "delete replica of swarm "+id.String(), err)
 	}

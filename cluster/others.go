@@ -28,8 +28,8 @@ func (n *Node) others(id ident.SwarmID, replicas []ident.NodeID, leader ident.No
 
 // otherSnapshots returns what other replicas than the leader have of the snapshot that ends with an entry, as
 // consensus.Confirm does.
-func (n *Node) otherSnapshots(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID, index,
-	term uint64) (*consensus.Sum, error) {
+func (n *Node) otherSnapshots(id ident.SwarmID, own *consensus.Group, replicas []ident.NodeID,
+	leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
 	var sums []*consensus.Sum
 	members := len(replicas)
 	answers := n.others(id, replicas, leader, wire.Peer.BriefStatus)
@@ -41,9 +41,11 @@ func (n *Node) otherSnapshots(id ident.SwarmID, replicas []ident.NodeID, leader 
 		})
 		members = min(members, len(left)+1)
 	}
+	_, rolledBack := own.MissingEntry()
 	for _, g := range answers {
-		if g.Last == 0 {
-			members-- // it is being rebuilt as well, and can say nothing
+		// An empty replica can confirm nothing. Nor can one that lags, if this one has lost what it had.
+		if g.Last == 0 || rolledBack && g.Last < index {
+			members--
 			continue
 		}
 		sums = append(sums, (*consensus.Sum)(g.Snapshot))

@@ -118,6 +118,9 @@ func (n *Node) register(ctx context.Context) error {
 		}
 		var err error
 		if !n.listedAs(keys) { // after a restart it mostly is
+			if err := n.checkMovedClone(ctx); err != nil {
+				return err
+			}
 			err = n.submitEntry(ctx, keys)
 		}
 		switch kind := fault.KindOf(err); {

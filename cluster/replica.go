@@ -52,13 +52,14 @@ type replica struct {
 	crowded atomic.Bool             // as the leader: too few replicas have room for more
 	tight   atomic.Bool             // as the leader: too few have room for more files
 	fresh   atomic.Bool             // it has caught up since it was opened
-	floored bool                    // as the leader: it has led before; see raiseFloor
+	probed  atomic.Uint64           // the commit index at which checkBeforeSnapshot passed
+	quorum  atomic.Int32            // as the leader: a majority of the voters
 	untidy  time.Time               // as the leader: since when it has rows that moved away; zero: it has none
 	stalled atomic.Pointer[trouble] // as the leader: why slots do not come; nil: they do, or none shall
 }
 
 // openReplica starts the node's replica of a swarm, and founds the swarm if it is a new one.
-func (n *Node) openReplica(id ident.SwarmID) (*replica, error) {
+func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, error) {
 	d, _ := n.view.current()
 	w, ok := d.Swarm(id)
 	if !ok {
@@ -82,6 +83,7 @@ func (n *Node) openReplica(id ident.SwarmID) (*replica, error) {
 		Mux:      n.mux, WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: r.fail,
 		Disk:  n.disk,
 		Wrote: k.wrote, OnWrite: func() error { return n.wrote(id) },
+		Required: n.requiredAtOpen(ctx, k),
 	})
 	if err == nil && w.Config == 1 && self.Incarnation == 0 {
 		// A replica that lost its data must not found the swarm again: it waits until the leader adds its new
@@ -141,6 +143,11 @@ func (r *replica) fail(err error) {
 		r.n.fail(err)
 		return
 	}
+	r.closeFor(err)
+}
+
+// closeFor asks the supervisor to close the replica because of err.
+func (r *replica) closeFor(err error) {
 	select {
 	case r.damage <- err:
 	default: // it is being closed for an earlier one
@@ -328,14 +335,14 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 		r.n.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
 		return
 	}
-	// A swarm cannot tell a restart from a restore, so each replica raises the floor when it first leads.
-	if !r.floored && r.store.Clock() > 0 {
+	// A new leader cannot tell whether a voter was restored from a copy, so it always raises the floor.
+	if r.store.Clock() > 0 {
 		if err := r.raiseFloor(ctx); err != nil {
 			r.n.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
 			return
 		}
 	}
-	r.floored = true
+	r.countQuorum()
 	if err := r.configure(ctx); err != nil {
 		r.n.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
 		return
@@ -371,6 +378,7 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 			r.n.cfg.Logger.Warn("replicas are not compared", "swarm", r.id, "err", err)
 		}
 		more, err := r.changeMembers(ctx)
+		r.countQuorum()
 		if err != nil && ctx.Err() == nil {
 			r.n.cfg.Logger.Warn("members of the swarm are not changed", "swarm", r.id, "err", err)
 		}
@@ -395,6 +403,9 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 		}
 	}
 }
+
+// countQuorum updates r.quorum. After AcceptCopy a swarm has fewer voters than the directory lists replicas.
+func (r *replica) countQuorum() { r.quorum.Store(int32(len(votersOf(r.group))/2 + 1)) }
 
 // keepConfigured follows the directory beside all other duties: slots that move wait for it.
 func (r *replica) keepConfigured(ctx context.Context) {

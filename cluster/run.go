@@ -29,7 +29,7 @@ var errCrash = errors.New("crashed")
 // after Run has returned.
 //
 // Errors: Invalid (the nodes disagree about bootstrap_expect), Corrupt or Internal (a disk failed: the
-// process should exit), Unavailable (an address cannot be bound).
+// process should exit), Unavailable (an address cannot be bound), ErrClone.
 func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	if n.started.Swap(true) {
 		return fault.New(fault.Internal, "run node", "it ran already")
@@ -39,6 +39,11 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 		return fault.Wrap(fault.Internal, "run node", err)
 	}
 	n.disk.Measure() // a new node has no reserve yet
+	// Before gossip, which would announce this process's address as the node's.
+	if err := n.checkCloneAtStart(ctx); err != nil {
+		n.peers.close()
+		return err
+	}
 	// The base outlives ctx: handing over needs the network.
 	base, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
@@ -150,6 +155,10 @@ func (n *Node) loops(ctx context.Context, talk *gossip.Gossip) error {
 		if err := n.recall(ctx); err != nil {
 			return err
 		}
+		if err := n.checkMovedClone(ctx); err != nil { // an empty node has only now fetched the directory
+			return err
+		}
+		g.Go(func() error { return n.watchClone(ctx) })
 		g.Go(func() error { return n.register(ctx) })
 		g.Go(func() error { return n.host(ctx) })
 		return n.takePart(ctx)
@@ -159,6 +168,8 @@ func (n *Node) loops(ctx context.Context, talk *gossip.Gossip) error {
 	g.Go(func() error { return n.watchDisk(ctx) })
 	g.Go(func() error { return n.measureDisk(ctx) })
 	g.Go(func() error { return n.scrub(ctx) })
+	g.Go(func() error { return n.peerCache.run(ctx) })
+	g.Go(func() error { return n.runSalvage(ctx) })
 	g.Go(func() error { return n.finishUpgrade(ctx) })
 	// Two, so that a signer that is cut off from the others does not hold this node back.
 	g.Go(func() error { n.follow(ctx, false); return nil })
@@ -273,7 +284,7 @@ func (n *Node) host(ctx context.Context) error {
 				keepers.Go(func() error {
 					defer cancel()
 					defer close(done)
-					return n.keep(own, id, func() (hosted, error) { return n.openReplica(id) })
+					return n.keep(own, id, func() (hosted, error) { return n.openReplica(own, id) })
 				})
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // refounded marks the group numbers of directories that were founded anew, apart from swarms' and from the
@@ -73,7 +74,7 @@ func (n *Node) takePart(ctx context.Context) error {
 			p := &directoryPart{n: n, founding: set.Group, cancel: cancel, ended: make(chan struct{})}
 			parts.Go(func() error {
 				defer close(p.ended)
-				return n.keep(mine, raftGroup(p.founding), func() (hosted, error) { return n.openDirectory(set) })
+				return n.keep(mine, raftGroup(p.founding), func() (hosted, error) { return n.openDirectory(mine, set) })
 			})
 			part = p
 		}
@@ -196,6 +197,21 @@ func (n *Node) learn(id ident.NodeID) {
 	defer cancel()
 	ctx, end := context.WithTimeout(ctx, statusTimeout)
 	defer end()
+	n.fetchFrom(ctx, id)
+}
+
+// fetchNewer fetches the directory from the nodes whose answers show a newer one.
+func (n *Node) fetchNewer(ctx context.Context, answers map[ident.NodeID]*wire.NodeStatus) {
+	var all sync.WaitGroup
+	for id, a := range answers {
+		if a.DirectoryVersion > n.view.version() {
+			all.Go(func() { n.fetchFrom(ctx, id) })
+		}
+	}
+	all.Wait()
+}
+
+func (n *Node) fetchFrom(ctx context.Context, id ident.NodeID) {
 	if p, err := n.peer(id); err == nil {
 		_ = p.Watch(ctx, n.view.version(), func(s *directory.Signed) error {
 			return errors.Join(n.view.adopt(s), errLearned)

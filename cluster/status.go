@@ -94,21 +94,15 @@ func (n *Node) Status(ctx context.Context) Status {
 		return s
 	}
 	s.ValidUntil, s.Params, s.Moving = d.ValidUntil.Time(), d.Params, d.Moving
-	var nodes []ident.NodeID
-	for i := range d.Nodes {
-		if d.Nodes[i].State != directory.Removed {
-			nodes = append(nodes, d.Nodes[i].ID)
-		}
-	}
 	limited, cancel := context.WithTimeout(ctx, statusTimeout)
-	answers := n.ask(limited, nodes, wire.Peer.Status)
+	answers := n.ask(limited, activeNodes(d), wire.Peer.Status)
 	cancel()
 	answers[n.id] = own
 	for i := range d.Nodes {
 		e := &d.Nodes[i]
 		ns := NodeStatus{
 			ID: e.ID, PeerAddr: e.PeerAddr, ClientAddrs: e.ClientAddrs, Roles: e.Roles, State: e.State,
-			Zone: e.Zone, Operator: e.Operator,
+			Zone: e.Zone, Operator: e.Operator, Name: n.peerCache.name(e.ID),
 		}
 		if a := answers[e.ID]; a != nil {
 			ns.Name, ns.Reachable, ns.DiskBytes, ns.Version = a.Name, true, a.DiskBytes, a.DirectoryVersion
@@ -154,6 +148,16 @@ func (n *Node) Status(ctx context.Context) Status {
 				"wrong", Try: "swarmd swarm show 0"})
 	}
 	return s
+}
+
+// activeNodes returns the nodes of d that were not removed.
+func activeNodes(d *directory.Directory) (out []ident.NodeID) {
+	for i := range d.Nodes {
+		if d.Nodes[i].State != directory.Removed {
+			out = append(out, d.Nodes[i].ID)
+		}
+	}
+	return out
 }
 
 // losses says what a swarm lacks.
@@ -271,6 +275,8 @@ func (n *Node) ask(ctx context.Context, nodes []ident.NodeID,
 			if err != nil {
 				return
 			}
+			d, _ := n.view.current()
+			n.peerCache.record(d, id, a)
 			mu.Lock()
 			defer mu.Unlock()
 			answers[id] = a
@@ -285,15 +291,17 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 	s := n.briefStatus()
 	if n.disk.Hung() == nil {
 		s.Problems = append(s.Problems, resourceProblems(os.DirFS("/"))...)
+		s.Problems = append(s.Problems, n.salvageProblems()...)
 		s.DiskBytes = diskBytes(n.cfg.Dir)
 	}
+	s.Problems = append(s.Problems, n.cloneProblems()...)
 	return s
 }
 
 // briefStatus leaves out what takes long to find out: nodes ask each other for it all the time.
 func (n *Node) briefStatus() *wire.NodeStatus {
 	s := &wire.NodeStatus{Name: n.cfg.Name[:min(len(n.cfg.Name), wire.MaxNodeName)],
-		DirectoryVersion: n.view.version(), Now: n.clock.wall()}
+		DirectoryVersion: n.view.version(), Now: n.clock.wall(), Instance: n.instance}
 	if err := n.disk.Hung(); err != nil { // what follows may wait for it
 		s.Problems = []string{err.Error() + ", other nodes took over: see what dmesg says of it"}
 		return s
@@ -312,7 +320,11 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 		st := g.group.Stats()
 		s.Groups = append(s.Groups, wire.GroupStatus{Leads: g.group.IsLeader(), Leader: st.Leader,
 			Applied: st.Applied, Committed: st.CommitIndex, Last: st.LastIndex,
-			Snapshot: snapshotStatus(g.group), State: stateStatus(g.group)})
+			Snapshot: snapshotStatus(g.group), State: stateStatus(g.group),
+			Receipt: n.issueReceipt(raftGroup(g.founding), g.fsm)})
+		if p, ok := rollbackProblem(g.group); ok {
+			s.Problems = append(s.Problems, "directory: "+p)
+		}
 		for _, err := range g.group.Problems() {
 			s.Problems = append(s.Problems, "directory: "+err.Error())
 		}
@@ -323,8 +335,8 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 		reign, leader, known, _ := r.role()
 		g := wire.GroupStatus{Group: r.id, Leads: reign != nil, Applied: st.Applied,
 			Committed: st.CommitIndex, Last: st.LastIndex, Snapshot: snapshotStatus(r.group),
-			State: stateStatus(r.group),
-			Full:  r.full(), Tight: r.n.disk.Room().Tight}
+			State: stateStatus(r.group), Receipt: n.issueReceipt(r.id, r.fsm),
+			Full: r.full(), Tight: r.n.disk.Room().Tight}
 		if known {
 			g.Leader = leader
 		}
@@ -336,6 +348,9 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: slots have not come to it for %s: %s; it "+
 				"tries again, and swarmd swarm halt lets them stay where they are", r.id,
 				time.Since(t.since).Round(time.Second), t.what))
+		}
+		if p, ok := rollbackProblem(r.group); ok {
+			s.Problems = append(s.Problems, "swarm "+r.id.String()+": "+p)
 		}
 		for _, err := range r.group.Problems() {
 			s.Problems = append(s.Problems, "swarm "+r.id.String()+": "+err.Error())
@@ -357,9 +372,9 @@ func (n *Node) addEntry(s *wire.NodeStatus, id ident.SwarmID, index uint64) {
 		return
 	}
 	if r := n.replica(id); r != nil {
-		s.Groups[i].Entry = r.group.EntryDigest(index)
+		s.Groups[i].Entry, s.Groups[i].EntryTerm = r.group.EntryDigest(index), r.group.EntryTerm(index)
 	} else if g := n.dirGroup.Load(); g != nil && id == ident.DirectoryGroup {
-		s.Groups[i].Entry = g.group.EntryDigest(index)
+		s.Groups[i].Entry, s.Groups[i].EntryTerm = g.group.EntryDigest(index), g.group.EntryTerm(index)
 	}
 }
 

@@ -89,11 +89,11 @@ func (a *app) swarmCommand() *cobra.Command {
 	return cmd
 }
 
-// findNode takes a node's ID or the beginning of it that names no other.
+// findNode looks up a node by its name, its peer address or a unique prefix of its ID.
 func findNode(s *node.Status, id string) (map[string]any, string) {
 	var found []node.NodeStatus
 	for _, n := range s.Nodes {
-		if id != "" && strings.HasPrefix(n.ID, id) {
+		if matchesNode(n, id) {
 			found = append(found, n)
 		}
 	}

@@ -86,7 +86,7 @@ func nodesOf(s *node.Status, args []string) (out []ident.NodeID, err error) {
 	for _, arg := range args {
 		var found []string
 		for _, n := range s.Nodes {
-			if strings.HasPrefix(n.ID, arg) || n.Name == arg || n.PeerAddr == arg && n.State != "removed" {
+			if matchesNode(n, arg) {
 				found = append(found, n.ID)
 			}
 		}
@@ -101,6 +101,12 @@ func nodesOf(s *node.Status, args []string) (out []ident.NodeID, err error) {
 		out = append(out, id)
 	}
 	return out, nil
+}
+
+// matchesNode reports whether arg names n. A removed node's successor may have its name and address.
+func matchesNode(n node.NodeStatus, arg string) bool {
+	return arg != "" && (strings.HasPrefix(n.ID, arg) ||
+		(n.Name == arg || n.PeerAddr == arg) && n.State != "removed")
 }
 
 func (a *app) signerList() *cobra.Command {

@@ -3,10 +3,12 @@ package node
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -21,7 +23,7 @@ func (e *Embedded) Join(ctx context.Context, host Host) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	first := e.member(0)
+	first := e.member(max(0, slices.IndexFunc(e.all(), func(m *member) bool { return m.run() != nil })))
 	e.mu.Lock()
 	i := len(e.members)
 	plan := Plan{Out: e.dir}
@@ -67,6 +69,19 @@ func (e *Embedded) newcomer(j Joining, host Host) (*member, error) {
 // Order gives an order about node i. Errors: those of cluster.Node.Operate.
 func (e *Embedded) Order(ctx context.Context, verb cluster.Verb, i int) error {
 	return e.order(ctx, cluster.Order{Verb: verb, Node: e.member(i).id})
+}
+
+// AcceptCopy makes node i's copy of a swarm the swarm. Errors: those of cluster.Node.AcceptCopy.
+func (e *Embedded) AcceptCopy(ctx context.Context, i int, swarm ident.SwarmID) error {
+	r := e.member(i).run()
+	if r == nil {
+		return fault.New(fault.NotFound, "accept copy", "node %d is not running", i)
+	}
+	c, err := r.node.running()
+	if err == nil {
+		_, err = c.AcceptCopy(ctx, swarm, false)
+	}
+	return err
 }
 
 // order has the first node that runs bring an order to the directory.

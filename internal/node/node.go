@@ -22,6 +22,9 @@ import (
 // ErrDisk is in the chain of the error for a disk that failed under the node.
 var ErrDisk = cluster.ErrDisk
 
+// ErrClone is in the chain of the error of a node whose key another running node uses.
+var ErrClone = cluster.ErrClone
+
 // ErrKeyGone is in the chain of the error of a node whose key is not there any more: the cluster knows it by
 // that, so that only another node can take its place.
 var ErrKeyGone = errors.New("the node's key is gone: put back a copy of it, or let a new node take its place")

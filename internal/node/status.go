@@ -38,7 +38,7 @@ type Status struct {
 // NodeStatus is one node.
 type NodeStatus struct {
 	ID               string   `json:"id"`
-	Name             string   `json:"name,omitempty"` // as its configuration says; only of nodes that answer
+	Name             string   `json:"name,omitempty"` // the last that it reported
 	PeerAddr         string   `json:"peer_addr"`
 	ClientAddrs      []string `json:"client_addrs"`
 	Roles            []string `json:"roles"`

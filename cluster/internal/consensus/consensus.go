@@ -148,6 +148,8 @@ type Config struct {
 	Wrote bool
 	// OnWrite is called after the first write since Open, before the write counts. Nil: nothing is called.
 	OnWrite func() error
+	// Required is passed to Group.RequireEntry before the replica can vote.
+	Required Position
 
 	// without a leader for 1 to 2 times this a follower stands for election (1.5 s)
 	HeartbeatTimeout time.Duration

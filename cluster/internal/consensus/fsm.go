@@ -25,6 +25,8 @@ type adapter struct {
 	tally func(*raft.Log)
 	// captured is called when held was set; the channel wants to know when it is written.
 	captured func(taken chan error)
+	// committed, if not nil, is called with the last index of each batch before it is applied.
+	committed func(index uint64)
 
 	mu   sync.Mutex
 	held *captured // the state as of the last checkpoint; nil: Raft has it
@@ -43,6 +45,9 @@ func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	if a.halted() {
 		return results
+	}
+	if a.committed != nil && len(logs) > 0 {
+		a.committed(logs[len(logs)-1].Index)
 	}
 	applied, _ := a.fsm.Applied()
 	batches := make([]Batch, 0, len(logs))

@@ -57,6 +57,9 @@ type Group struct {
 
 	rest rest
 
+	commits  commitFile
+	required atomic.Pointer[Position] // see RequireEntry
+
 	commands, entries atomic.Uint64
 	snapshotting      atomic.Bool
 	missing           atomic.Bool // a damaged snapshot was set aside, and no other was taken
@@ -81,6 +84,7 @@ func Open(cfg Config) (*Group, error) {
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.due, g.submitted = time.AfterFunc(time.Hour, g.launch), g.opened
 	g.due.Stop()
+	g.RequireEntry(cfg.Required)
 	if err := g.open(); err != nil {
 		g.cancel()
 		var f *fault.Error
@@ -100,6 +104,7 @@ func (g *Group) open() (err error) {
 	defer func() {
 		if err != nil {
 			_ = g.log.Close()
+			g.commits.close()
 		}
 	}()
 	if g.snaps, err = openSnapshots(filepath.Join(g.cfg.Dir, "snapshots"), g.cfg.Disk); err != nil {
@@ -135,14 +140,20 @@ func (g *Group) open() (err error) {
 	if err := g.checkHistory(snapshot); err != nil {
 		return err
 	}
+	last, err := g.log.LastIndex()
+	if err != nil {
+		return err
+	}
+	g.commits = openCommitFile(g.cfg.Dir, last)
 	if g.stream, err = g.cfg.Mux.open(g.cfg.Group, g.cfg.Self, g.takeBeat); err != nil {
 		return err
 	}
 	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 10 * g.cfg.CommitTimeout,
 		committed: g.committedIn, busy: g.busy, calls: g.calls, heir: g.answerHeir, screen: g.screen,
-		sent: g.sentSnapshot, leapt: g.noteLeap, resting: g.resting, sendHeartbeat: g.sendHeartbeat})
+		sent: g.sentSnapshot, leapt: g.noteLeap, resting: g.resting, sendHeartbeat: g.sendHeartbeat,
+		checkOwnLog: g.checkCandidateLog})
 	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, passed: g.passed, captured: g.captured,
-		halted: g.log.isDamaged, tally: g.addUp}
+		halted: g.log.isDamaged, tally: g.addUp, committed: g.commits.record}
 	g.log.early = g.sendEarly
 	g.raft, err = raft.NewRaft(conf, g.state, g.log, g.log, g.snaps, g.trans)
 	if err != nil {

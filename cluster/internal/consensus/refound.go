@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,31 +32,58 @@ func Refound(cfg Config) error {
 	return nil
 }
 
-func (g *Group) refound() (err error) {
-	dirs := []string{filepath.Join(g.cfg.Dir, "snapshots"), filepath.Join(g.cfg.Dir, "log")}
-	if g.snaps, err = openSnapshots(dirs[0], g.cfg.Disk); err != nil {
-		return err
+// ReplayLog brings cfg.FSM up to date with the closed replica in cfg.Dir, and returns the commands of all
+// entries that can be read. Unless uncommitted is set, it applies only entries known to be committed.
+//
+// Errors: Corrupt, and those of the disk.
+func ReplayLog(cfg Config, uncommitted bool) (commands [][]byte, err error) {
+	limit := uint64(math.MaxUint64)
+	if !uncommitted {
+		limit = readCommitFile(cfg.Dir)
+	}
+	entries, err := (&Group{cfg: cfg}).replayLog(limit)
+	for _, l := range entries {
+		if l.Type == raft.LogCommand {
+			some, _ := decodeEntry(l.Data) // not every entry has commands
+			commands = append(commands, some...)
+		}
+	}
+	return commands, err
+}
+
+// replayLog applies the readable entries up to limit to the FSM, and returns all readable entries.
+func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err error) {
+	if g.snaps, err = openSnapshots(filepath.Join(g.cfg.Dir, "snapshots"), g.cfg.Disk); err != nil {
+		return nil, err
 	}
 	a := &adapter{fsm: g.cfg.FSM, restored: func(uint64, uint64) error { return nil }, passed: g.passed,
 		halted: func() bool { return false }, tally: func(*raft.Log) {},
 		captured: func(chan error) {}}
 	if applied, _ := a.fsm.Applied(); applied == 0 {
 		if err := g.restoreNewest(a); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	readable, err := salvage(dirs[1])
-	if err != nil {
-		return err
+	if readable, err = salvage(filepath.Join(g.cfg.Dir, "log")); err != nil {
+		return nil, err
 	}
 	applied, _ := a.fsm.Applied()
-	for l := readable[applied+1]; l != nil; l = readable[l.Index+1] {
+	for l := readable[applied+1]; l != nil && l.Index <= limit; l = readable[l.Index+1] {
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration { // what Raft passes on
 			a.Apply(l)
+			a.release() // a held checkpoint would block a store that has to grow
 		}
 	}
-	a.release()
-	index, term := a.fsm.Applied()
+	return readable, nil
+}
+
+func (g *Group) refound() (err error) {
+	dirs := []string{filepath.Join(g.cfg.Dir, "snapshots"), filepath.Join(g.cfg.Dir, "log"),
+		filepath.Join(g.cfg.Dir, commitFileName)}
+	if _, err := g.replayLog(math.MaxUint64); err != nil {
+		return err
+	}
+	index, term := g.cfg.FSM.Applied()
 	if index == 0 {
 		return fault.New(fault.Corrupt, "", "nothing of the replica can be read")
 	}

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"time"
@@ -139,9 +140,9 @@ func (g *Group) screen(call any) error {
 		}
 		return g.blame(raft.ServerID(c.ID), c.Term, err)
 	case *raft.RequestVoteRequest:
-		return g.screenCandidate(raft.ServerID(c.ID), c.Term)
+		return g.screenCandidate(raft.ServerID(c.ID), c.Term, Position{c.LastLogTerm, c.LastLogIndex})
 	case *raft.RequestPreVoteRequest:
-		return g.screenCandidate(raft.ServerID(c.ID), c.Term)
+		return g.screenCandidate(raft.ServerID(c.ID), c.Term, Position{c.LastLogTerm, c.LastLogIndex})
 	}
 	return nil
 }
@@ -154,11 +155,11 @@ func (g *Group) screenTerm(term uint64) error {
 	return nil
 }
 
-func (g *Group) screenCandidate(id raft.ServerID, term uint64) error {
+func (g *Group) screenCandidate(id raft.ServerID, term uint64, last Position) error {
 	if g.distrusts(id) {
 		return fault.New(fault.Denied, g.op("vote in"), "what the candidate sent as a leader was refused")
 	}
-	return g.screenTerm(term)
+	return cmp.Or(g.screenTerm(term), g.checkCandidateLog(last))
 }
 
 // screenLeader lets one replica lead in each term, and none that was refused in an earlier one.
@@ -249,7 +250,7 @@ func (g *Group) takeFirst(c *raft.AppendEntriesRequest, n int) {
 func (g *Group) screenEntries(c *raft.AppendEntriesRequest) (good int, err error) {
 	op := g.op("append entries to")
 	refuse := func(format string, args ...any) error { return fault.New(fault.Denied, op, format, args...) }
-	last, committed, recent := g.raft.LastIndex(), g.committed(), g.recent(c)
+	last, committed, recent := g.raft.LastIndex(), g.Committed(), g.recent(c)
 	var members []Server
 	prev, term, has := c.PrevLogEntry, c.PrevLogTerm, true
 	for i, l := range c.Entries {
@@ -289,12 +290,6 @@ func (g *Group) screenEntries(c *raft.AppendEntriesRequest) (good int, err error
 	return len(c.Entries), nil
 }
 
-// committed returns the last entry that is known to be committed. Raft does not know after a restart.
-func (g *Group) committed() uint64 {
-	applied, _ := g.cfg.FSM.Applied()
-	return max(applied, g.raft.CommitIndex())
-}
-
 // screenSnapshot looks at what is said of a snapshot.
 func (g *Group) screenSnapshot(c *raft.InstallSnapshotRequest) error {
 	op := g.op("install snapshot in")
@@ -302,7 +297,7 @@ func (g *Group) screenSnapshot(c *raft.InstallSnapshotRequest) error {
 		return fault.New(fault.Denied, op, "has version %d, want %d", c.SnapshotVersion,
 			raft.SnapshotVersionMax)
 	}
-	if now := g.committed(); c.LastLogIndex < now {
+	if now := g.Committed(); c.LastLogIndex < now {
 		return fault.New(fault.Unavailable, op, "ends at entry %d, this replica has %d", c.LastLogIndex, now)
 	}
 	if _, err := g.screenMembers(Offer{Leader: nodeOf(raft.ServerID(c.ID)), Index: c.LastLogIndex}, nil,

@@ -54,6 +54,7 @@ func (g *Group) halt() error {
 	g.futures.Wait() // Raft answers none after its shutdown
 	err := g.raft.Shutdown().Error()
 	g.state.release()
+	g.commits.close()
 	if e := g.log.Close(); err == nil {
 		err = e
 	}

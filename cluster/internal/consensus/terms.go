@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,12 +30,56 @@ func (t *transport) limitAnswer(peer raft.ServerID, asked uint64, term *uint64, 
 	*term, *granted = asked+maxAnswerLeap, false
 }
 
+// Any answer with a higher term ends a leadership or a candidacy, so a peer that always gave one would keep
+// the group from working. A correct peer needs one to rejoin after it has stood in vain. Each peer therefore
+// gets termBurst of them, and one more for each termRefill; further ones count as failed calls.
+const (
+	termBurst  = 3
+	termRefill = time.Minute
+)
+
+// termBudgets holds, for each peer, the time at which its budget of higher terms is full again.
+type termBudgets struct {
+	mu   sync.Mutex
+	full map[raft.ServerID]time.Time
+}
+
+// checkAnswerTerm refuses an answer with a higher term than was asked if the peer has used up its budget.
+// spend is false for answers whose term Raft ignores.
+func (t *transport) checkAnswerTerm(peer raft.ServerID, asked, term uint64, spend bool) error {
+	if term <= asked || t.budgets.allow(peer, spend) {
+		return nil
+	}
+	err := fault.New(fault.Denied, "call node "+nodeOf(peer).Short(),
+		"it keeps answering with higher terms, which are ignored: the node may be faulty")
+	if t.leapt != nil {
+		t.leapt(err)
+	}
+	return err
+}
+
+func (b *termBudgets) allow(peer raft.ServerID, spend bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	used := max(time.Until(b.full[peer]), 0)
+	if used > (termBurst-1)*termRefill {
+		return false
+	}
+	if spend {
+		b.full[peer] = time.Now().Add(used + termRefill)
+	}
+	return true
+}
+
 // leapShownFor is how long Problems reports such an answer.
 const leapShownFor = time.Hour
 
 func (g *Group) noteLeap(err error) {
-	g.cfg.Logger.Error("answer to a vote request is out of range", "err", err)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if time.Until(g.leap.until) > leapShownFor-termRefill {
+		return // it was reported just now
+	}
+	g.cfg.Logger.Error("a peer answers with an implausible term", "err", err)
 	g.leap = refusal{until: time.Now().Add(leapShownFor), err: err}
 }

@@ -25,7 +25,8 @@ func TestVoteAnsweredWithTheHighestTermLeavesTheGroupALeader(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			answers := startTransport(stream, hclog.NewNullLogger(), filters{calls: new(founding)})
+			answers := startTransport(stream, hclog.NewNullLogger(), filters{calls: &founding{
+				ready: make(map[raft.ServerID]bool)}})
 			for lies := 0; lies < 3; {
 				call := <-answers.Consumer()
 				if q, ok := call.Command.(*raft.RequestPreVoteRequest); ok && !lieInPreVote {

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"sync"
@@ -32,7 +33,8 @@ type transport struct {
 	closed chan struct{}
 	tasks  sync.WaitGroup
 
-	paces paces
+	paces   paces
+	budgets termBudgets
 
 	mu        sync.Mutex
 	pipelines map[*pipeline]bool // that are open
@@ -56,6 +58,8 @@ type filters struct {
 	sent func(to raft.ServerID, err error)
 	// called when an answer's term was lowered, if not nil; see terms.go
 	leapt func(error)
+	// why this replica may not stand with the given log, if not nil; see history.go
+	checkOwnLog func(last Position) error
 	// see rest.go; nil: the group never rests
 	resting       func() <-chan struct{}
 	sendHeartbeat func(to raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
@@ -73,6 +77,7 @@ func startTransport(s *stream, logger hclog.Logger, f filters) *transport {
 		closed:           make(chan struct{}),
 		callers:          make(map[ident.NodeID]*caller),
 		pipelines:        make(map[*pipeline]bool),
+		budgets:          termBudgets{full: make(map[raft.ServerID]time.Time)},
 	}
 	t.tasks.Go(t.accept)
 	return t
@@ -217,6 +222,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 	} else {
 		err = alone()
 	}
+	if err == nil {
+		err = t.checkAnswerTerm(id, req.Term, resp.Term, covered(req) > 0)
+	}
 	t.paces.answered(id, err == nil)
 	if err == nil {
 		t.paces.note(id, req, resp, time.Since(began))
@@ -231,6 +239,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.NetworkTransport.InstallSnapshot(id, to, req, resp, data)
+	if err == nil {
+		err = t.checkAnswerTerm(id, req.Term, resp.Term, true)
+	}
 	if t.sent != nil {
 		t.sent(id, err)
 	}
@@ -240,17 +251,29 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req
 // RequestVote asks a peer for its vote.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse) error {
-	err := again(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
+	err := t.askForVote(Position{req.LastLogTerm, req.LastLogIndex},
+		func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
 	t.limitAnswer(id, req.Term, &resp.Term, &resp.Granted)
-	return err
+	return cmp.Or(err, t.checkAnswerTerm(id, req.Term, resp.Term, true))
 }
 
 // RequestPreVote asks a peer whether it would vote.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
-	err := again(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
+	err := t.askForVote(Position{req.LastLogTerm, req.LastLogIndex},
+		func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
 	t.limitAnswer(id, req.Term, &resp.Term, &resp.Granted)
-	return err
+	return cmp.Or(err, t.checkAnswerTerm(id, req.Term, resp.Term, true))
+}
+
+// askForVote makes call unless this replica, whose log ends at last, may not stand.
+func (t *transport) askForVote(last Position, call func() error) error {
+	if t.checkOwnLog != nil {
+		if err := t.checkOwnLog(last); err != nil {
+			return err
+		}
+	}
+	return again(call)
 }
 
 // again repeats a call as often as there may be idle connections that the peer has closed since: a peer that
@@ -280,6 +303,10 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID,
 			return time.Since(since) < t.quiet && t.paces.steady(id, since, t.quiet/4)
 		},
 		noted: func(f raft.AppendFuture, took time.Duration) {
+			// Raft gives up a pipeline on a refusal, and AppendEntries then sees the term again.
+			if req, resp := f.Request(), f.Response(); resp.Term > req.Term {
+				resp.Term, resp.Success = req.Term, false
+			}
 			t.paces.note(id, f.Request(), f.Response(), took)
 		},
 		committed: t.committed,

@@ -1,0 +1,208 @@
+package cluster
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// A node that is restored from an old disk image has lost entries that it acknowledged.
+//
+// To notice that, each replica puts a receipt into its status: its applied position, authenticated with a key
+// that only its node has. Peers cache the receipt and return it, and cannot forge one. A replica that starts
+// with a log shorter than its receipt restricts its vote (consensus.Group.RequireEntry).
+//
+// If no peer with a receipt is reachable, the replica may form a majority with one that lags, and the history
+// forks. A replica that has the lost entries detects the fork by comparing its log with the others'. It is
+// then set aside and rebuilt, and its mail is stored again (salvage.go).
+
+const (
+	receiptLabel = "starling/v1/receipt-key\x00"
+	// receiptTimeout is shorter than an election timeout, so waiting for receipts delays no election.
+	receiptTimeout = time.Second
+
+	// Bounds of the delay between two comparisons. It starts over at each change of leader.
+	minHistoryDelay, maxHistoryDelay = 250 * time.Millisecond, time.Minute
+	// lackLimit is how long a majority may lack a committed entry before that counts as a fork.
+	lackLimit = 30 * time.Second
+)
+
+// errForked reports a replica whose committed entries a majority of its group does not have.
+var errForked = errors.New("a majority of the replicas has lost entries that this one committed")
+
+// historyState is the result of the last comparison of a replica's log with the others'.
+type historyState struct {
+	synced   bool // it has had a leader and is not rolled back, so it may issue receipts
+	verified bool // a peer has its last committed entry
+}
+
+// receipt returns term u64 | index u64 | 16 bytes of HMAC-SHA-256 over group, incarnation, term and index.
+func (n *Node) receipt(group ident.SwarmID, p consensus.Position) []byte {
+	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, p.Term), p.Index)
+	mac := hmac.New(sha256.New, n.receiptKey[:])
+	mac.Write(binary.BigEndian.AppendUint32(nil, uint32(group)))
+	mac.Write(binary.BigEndian.AppendUint32(nil, n.serverOf(group).Incarnation))
+	mac.Write(b)
+	return mac.Sum(b)[:wire.ReceiptSize]
+}
+
+// issueReceipt returns the receipt for a replica's status. It is nil until the replica is in sync, because a
+// new receipt replaces the one that would reveal a rollback.
+func (n *Node) issueReceipt(group ident.SwarmID, fsm consensus.FSM) []byte {
+	if !n.historyOf(group).synced {
+		return nil
+	}
+	index, term := fsm.Applied()
+	return n.receipt(group, consensus.Position{Term: term, Index: index})
+}
+
+// acknowledged returns the highest position for which any reachable node has a receipt of this replica.
+func (n *Node) acknowledged(ctx context.Context, group ident.SwarmID) (highest consensus.Position) {
+	d, _ := n.view.current()
+	if d == nil {
+		return highest
+	}
+	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
+	defer cancel()
+	for _, a := range n.ask(ctx, activeNodes(d), n.sharedStatus) {
+		for _, r := range a.CallerReceipts {
+			p := consensus.Position{Term: binary.BigEndian.Uint64(r), Index: binary.BigEndian.Uint64(r[8:])}
+			if highest.Before(p) && hmac.Equal(r, n.receipt(group, p)) {
+				highest = p
+			}
+		}
+	}
+	return highest
+}
+
+// requiredAtOpen is acknowledged for a replica that is about to be opened.
+func (n *Node) requiredAtOpen(ctx context.Context, k mark) consensus.Position {
+	n.setHistory(k.group, historyState{})
+	if !k.wrote {
+		return consensus.Position{} // watchHistory asks once it is open
+	}
+	return n.acknowledged(ctx, k.group)
+}
+
+// watchHistory compares a replica's log with the others' until ctx ends or it finds a fork.
+func (n *Node) watchHistory(ctx context.Context, group ident.SwarmID, g *consensus.Group) error {
+	var state historyState
+	var delay time.Duration
+	var lacked uint64 // an entry that a majority has lacked since lackedSince
+	var lackedSince time.Time
+	for ctx.Err() == nil {
+		changes := g.LeaderChanges()
+		_, led := g.Leader()
+		if !state.synced && !led { // a peer with a receipt may have started since
+			had, _ := g.MissingEntry()
+			if p := n.acknowledged(ctx, group); had.Before(p) {
+				g.RequireEntry(p)
+			}
+		}
+		if lacked == 0 {
+			lacked, lackedSince = g.Committed(), time.Now()
+		}
+		c := n.compareHistory(group, g, lacked)
+		if c.forked || c.lacking && time.Since(lackedSince) > lackLimit {
+			return errForked
+		}
+		if !c.lacking {
+			lacked = 0
+		}
+		if c.caughtUp { // the entry that a receipt names may belong to a history that was abandoned
+			g.RequireEntry(consensus.Position{})
+		}
+		_, missing := g.MissingEntry()
+		state = historyState{synced: (state.synced || led) && !missing, verified: c.verified}
+		n.setHistory(group, state)
+		if delay = retry.Double(delay, minHistoryDelay, maxHistoryDelay); !state.synced || c.lacking {
+			delay = min(delay, time.Second)
+		}
+		timer := time.NewTimer(delay)
+		select {
+		case <-changes:
+			delay = 0
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+		timer.Stop()
+	}
+	return nil
+}
+
+// comparison is the result of compareHistory.
+type comparison struct {
+	forked   bool // a majority has committed another entry where this replica has committed one
+	lacking  bool // the logs of a majority end before the given entry
+	verified bool // nothing is committed, or a peer has this replica's last committed entry
+	caughtUp bool // this replica's log is as long as that of a peer that leads
+}
+
+// compareHistory compares the last entry that both this replica and a peer have committed, for each peer. It
+// takes a majority to find a fork, so no single node can make a replica discard its data.
+func (n *Node) compareHistory(group ident.SwarmID, g *consensus.Group, entry uint64) (c comparison) {
+	committed, voters, id := g.Committed(), votersOf(g), statusGroup(group)
+	differ, lack := 0, 0
+	c.verified = committed == 0
+	for node, s := range n.others(id, voters, n.id, wire.Peer.BriefStatus) {
+		c.caughtUp = c.caughtUp || s.Leads && s.Last <= g.Stats().LastIndex
+		// A peer without a receipt is empty or knows that it was rolled back: it cannot form a majority.
+		if s.Last < entry && s.Last > 0 && s.Receipt != nil {
+			lack++
+		}
+		index := min(committed, s.Committed)
+		digest, term := g.EntryDigest(index), g.EntryTerm(index)
+		if digest == nil {
+			continue
+		}
+		theirs := n.others(id, []ident.NodeID{node}, n.id,
+			func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
+				return p.StatusOfEntry(ctx, id, index)
+			})[node]
+		switch {
+		case theirs.Entry == nil:
+		case *theirs.Entry != *digest || theirs.EntryTerm != 0 && term != 0 && theirs.EntryTerm != term:
+			differ++
+		case index == committed:
+			c.verified = true
+		}
+	}
+	c.forked, c.lacking = differ > len(voters)/2, lack > len(voters)/2
+	return c
+}
+
+// statusGroup returns the number under which a group appears in a status.
+func statusGroup(group ident.SwarmID) ident.SwarmID {
+	if isDirectory(group) {
+		return ident.DirectoryGroup
+	}
+	return group
+}
+
+// rollbackProblem describes a replica that was rolled back and has not caught up.
+func rollbackProblem(g *consensus.Group) (problem string, ok bool) {
+	p, missing := g.MissingEntry()
+	return fmt.Sprintf("its replica was rolled back from entry %d to %d, probably to an old disk image; it "+
+		"votes only for replicas that have the lost entries: start those", p.Index, g.Stats().LastIndex), missing
+}
+
+func (n *Node) historyOf(group ident.SwarmID) historyState {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.histories[group]
+}
+
+func (n *Node) setHistory(group ident.SwarmID, s historyState) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.histories[group] = s
+}

@@ -1,0 +1,355 @@
+package cluster
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// rollback is a swarm in which lagging was down while intact and restored acknowledged lostMessages
+// messages. All three are stopped, and restored has its disk from before those.
+type rollback struct {
+	*testCluster
+	intact, restored, lagging *testNode
+	box                       *mailbox
+	cursor                    envelope.Seq // of a reader that has fetched everything
+}
+
+const lostMessages = 60
+
+// newRollback calls beforeStop, if not nil, after the messages are acknowledged.
+func newRollback(t *testing.T, nodes int, beforeStop func(*rollback)) *rollback {
+	t.Helper()
+	c := prepareCluster(t, nodes, nodes, func(_ int, cfg *Config) {
+		cfg.Swarms, cfg.retainBytes = 1, 1
+	})
+	for _, n := range c.nodes {
+		n.start()
+	}
+	c.waitReady()
+	r := &rollback{testCluster: c, box: newMailbox("alice")}
+	replicas := c.replicasOf(r.box)
+	r.intact, r.restored, r.lagging = replicas[0], replicas[1], replicas[2]
+	r.box.genesis(t, r.intact.node)
+	time.Sleep(time.Second)
+	r.lagging.crash()
+	r.restored.crash()
+	image := filepath.Join(t.TempDir(), "image")
+	copyDir(t, image, r.restored.cfg.Dir)
+	r.restored.start()
+	for i := range lostMessages {
+		r.cursor = r.box.sendUntilDone(t, r.intact.node, i)
+	}
+	if beforeStop != nil {
+		beforeStop(r)
+	}
+	for _, n := range c.nodes {
+		n.crash()
+	}
+	copyDir(t, r.restored.cfg.Dir, image)
+	return r
+}
+
+func copyDir(t *testing.T, to, from string) {
+	t.Helper()
+	if err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from))); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fork starts all nodes but the intact one, and stores a message in the history that they begin.
+func (r *rollback) fork(t *testing.T) {
+	t.Helper()
+	for _, n := range r.nodes {
+		if n != r.intact {
+			_ = os.Remove(filepath.Join(n.cfg.Dir, peerCacheFile)) // so that no peer knows
+			n.start()
+		}
+	}
+	r.waitReady()
+	if seq := r.box.sendUntilDone(t, r.lagging.node, lostMessages); seq <= r.cursor {
+		t.Errorf("new message has number %d, which a reader at %d would skip", seq, r.cursor)
+	}
+}
+
+// compact stores enough that a snapshot of the swarm deletes all earlier entries from the logs.
+func (r *rollback) compact(t *testing.T) {
+	t.Helper()
+	leader := r.replicasOf(r.box)[0].node
+	for i := range 4 {
+		filler := append(body(int(time.Now().UnixMilli())+i), make([]byte, 50_000)...)
+		put := envelope.Store{Namespace: envelope.Application, TTL: 3600, Body: filler}
+		if err := r.box.do(t, leader, r.box.own, 0, put).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := leader.replica(1).group.TakeSnapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(time.Second)
+}
+
+// waitProblem waits until n's status has a problem that contains want.
+func waitProblem(t *testing.T, n *Node, want string) {
+	t.Helper()
+	for began := time.Now(); !reportsProblem(t, n, want); time.Sleep(time.Second) {
+		if time.Since(began) > patience {
+			t.Fatalf("got problems %q, want %q", n.Status(t.Context()).Problems, want)
+		}
+	}
+}
+
+func reportsProblem(t *testing.T, n *Node, want string) bool {
+	return slices.ContainsFunc(n.Status(t.Context()).Problems,
+		func(p Problem) bool { return strings.Contains(p.What, want) })
+}
+
+// wantMessages checks that every replica has the first count messages, each once.
+func (r *rollback) wantMessages(t *testing.T, count int) {
+	t.Helper()
+	r.waitReady()
+	time.Sleep(time.Second)
+	for _, n := range r.replicasOf(r.box) {
+		var got, want []string
+		for _, e := range r.box.fetch(t, n.node, 0) {
+			got = append(got, string(e.Body))
+		}
+		for i := range count {
+			want = append(want, string(body(i)))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("node %s has %d messages, want each of %d once", n.node.ID().Short(), len(got), count)
+		}
+	}
+}
+
+func TestMailSurvivesARollbackThatNoPeerKnowsOf(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	compact := func(t *testing.T, r *rollback) { r.compact(t) }
+	for name, test := range map[string]struct {
+		beforeStop, afterFork func(*testing.T, *rollback)
+	}{
+		"only in the log": {},
+		"applied": {beforeStop: func(t *testing.T, r *rollback) {
+			if err := r.intact.leave(); err != nil {
+				t.Fatal(err)
+			}
+		}},
+		"signatures are old":  {afterFork: func(*testing.T, *rollback) { time.Sleep(11 * time.Minute) }},
+		"compacted":           {beforeStop: compact},
+		"is sent a snapshot":  {afterFork: compact},
+		"compacted on all":    {beforeStop: compact, afterFork: compact},
+		"others have gone on": {afterFork: func(t *testing.T, r *rollback) { r.advance(t) }},
+		"has a higher term": {beforeStop: func(t *testing.T, r *rollback) {
+			for range 4 {
+				if err := r.replicasOf(r.box)[0].node.replica(1).group.TransferLeadership(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(5 * time.Second)
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testenv.Bubble(t, func(t *testing.T) {
+				r := newRollback(t, 3, func(r *rollback) {
+					if test.beforeStop != nil {
+						test.beforeStop(t, r)
+					}
+				})
+				r.fork(t)
+				if test.afterFork != nil {
+					test.afterFork(t, r)
+				}
+				r.intact.start()
+				waitProblem(t, r.lagging.node, "messages stored again: 60, refused: 0")
+				r.wantMessages(t, lostMessages+1)
+
+				r.intact.crash()
+				r.intact.start()
+				waitProblem(t, r.lagging.node, "to dismiss this, delete swarms/1.")
+			})
+		})
+	}
+}
+
+// advance makes the log of the forked history longer than the lost one.
+func (r *rollback) advance(t *testing.T) {
+	for range 2 * lostMessages {
+		r.box.sendUntilDone(t, r.lagging.node, lostMessages)
+	}
+}
+
+// The intact node is away for so long that its replica moves to another node.
+func TestMailSurvivesARollbackAndAMoveOfTheReplica(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		r := newRollback(t, 5, nil)
+		r.fork(t)
+		time.Sleep(deadAfter)
+		waitFor(t, r.lagging.node, func(d *directory.Directory) bool {
+			return atRest(d) && hosts(d, r.intact.cfg.id()) == 0
+		}, "the replica to move")
+		r.intact.start()
+		waitProblem(t, r.lagging.node, "messages stored again: 60, refused: 0")
+		r.wantMessages(t, lostMessages+1)
+	})
+}
+
+// A node that has no replica of the swarm knows of the rollback.
+func TestRolledBackReplicaElectsNoLeaderThatLags(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		r := newRollback(t, 5, func(*rollback) { time.Sleep(2 * (lookEvery + peerCacheInterval)) })
+		for _, n := range r.nodes {
+			if n != r.intact {
+				n.start()
+			}
+		}
+		waitProblem(t, r.lagging.node, "swarm 1: its replica was rolled back")
+		time.Sleep(30 * time.Second)
+		if _, led := r.lagging.node.replica(1).group.Leader(); led {
+			t.Fatal("the swarm elected a leader without the acknowledged messages")
+		}
+		r.intact.start()
+		r.waitReady()
+		r.holds(t, r.box, lostMessages)
+		time.Sleep(5 * time.Second)
+		if got := r.lagging.node.Status(t.Context()).Problems; len(got) > 0 {
+			t.Errorf("got problems %q, want none", got)
+		}
+	})
+}
+
+func TestDirectoryGoesOnAfterARollback(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		order := func(r *rollback, n *testNode, quota uint64) {
+			t.Helper()
+			d, _ := n.node.Directory()
+			o := Order{Verb: Limit, Params: d.Params, Cluster: r.file.ID, Serial: uint64(time.Now().UnixMilli())}
+			o.Params.QuotaBytes = quota
+			if err := n.node.Operate(t.Context(), SignOrder(signingKeyOf("admin"), o)); err != nil {
+				t.Fatal(err)
+			}
+			waitFor(t, n.node, func(d *directory.Directory) bool { return d.Params.QuotaBytes == quota }, "the limit")
+			time.Sleep(time.Second)
+		}
+		r := newRollback(t, 3, func(r *rollback) {
+			time.Sleep(5 * time.Second)
+			for i := range uint64(10) {
+				order(r, r.intact, (40+i)<<20)
+			}
+		})
+		r.fork(t)
+		r.intact.start()
+		waitProblem(t, r.lagging.node, "directory: committed entries were lost")
+		time.Sleep(time.Minute)
+		if err := r.intact.node.Ready(); err != nil {
+			t.Fatal(err)
+		}
+		r.restored.crash() // so that the rebuilt replicas have to vote
+		time.Sleep(10 * time.Second)
+		order(r, r.intact, 64<<20)
+	})
+}
+
+// A replica that merely lags raises no alarm, whether it is sent a snapshot or has been replaced.
+func TestLaggingReplicaIsNotSalvaged(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := prepareCluster(t, 5, 5, func(_ int, cfg *Config) { cfg.Swarms, cfg.retainBytes = 1, 1 })
+		for _, n := range c.nodes {
+			n.start()
+		}
+		c.waitReady()
+		r := &rollback{testCluster: c, box: newMailbox("alice")}
+		replicas := c.replicasOf(r.box)
+		leader, away := replicas[0], replicas[2]
+		r.box.genesis(t, leader.node)
+		r.box.send(t, leader.node, 0)
+		for _, absence := range []func(){
+			func() { r.compact(t) },
+			func() { time.Sleep(deadAfter + time.Minute) },
+		} {
+			time.Sleep(time.Second)
+			away.crash()
+			absence()
+			away.start()
+			time.Sleep(time.Minute)
+			r.wantMessages(t, 1)
+			if copies, _ := fs.Glob(os.DirFS(away.cfg.Dir), "swarms/*.*"); len(copies) > 0 {
+				t.Errorf("got copies %q, want none", copies)
+			}
+		}
+	})
+}
+
+func TestStoresReportAReducedQuorum(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	inFakeTime(t, nil, func(t *testing.T, c *testCluster) {
+		m, last := newMailbox("alice"), c.nodes[0]
+		m.genesis(t, last.node)
+		quorum := func(i int) int {
+			m.sendUntilDone(t, last.node, i)
+			req := &envelope.Request{Ops: []envelope.Op{
+				envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: body(i)}}}
+			n, _ := m.do(t, last.node, m.own, 0, req.Ops...).Quorum(req)
+			return n
+		}
+		if got := quorum(0); got != 0 {
+			t.Errorf("three replicas: got a reduced quorum of %d", got)
+		}
+		c.nodes[1].crash()
+		c.nodes[2].crash()
+		time.Sleep(10 * time.Second)
+		if _, err := last.node.AcceptCopy(t.Context(), ident.SwarmID(1), false); err != nil {
+			t.Fatal(err)
+		}
+		if got := quorum(1); got != 1 {
+			t.Errorf("one replica: got a quorum of %d, want 1", got)
+		}
+	})
+}
+
+func TestReceiptsCannotBeForged(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, nil, func(t *testing.T, c *testCluster) {
+		n, peer := c.nodes[0].node, c.nodes[1].node
+		time.Sleep(time.Second + time.Millisecond) // until no status call is under way
+		far := consensus.Position{Term: 99, Index: 1 << 40}
+		for name, test := range map[string]struct {
+			receipt []byte
+			valid   bool
+		}{
+			"its own":          {n.receipt(1, far), true},
+			"of another group": {n.receipt(2, far), false},
+			"of another node":  {peer.receipt(1, far), false},
+		} {
+			d, _ := peer.Directory()
+			peer.peerCache.record(d, n.ID(),
+				&wire.NodeStatus{Groups: []wire.GroupStatus{{Group: 1, Receipt: test.receipt}}})
+			if got := n.acknowledged(t.Context(), 1); (got == far) != test.valid {
+				t.Errorf("%s: got position %v, want it accepted: %t", name, got, test.valid)
+			}
+		}
+	})
+}
