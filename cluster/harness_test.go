@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -51,6 +53,8 @@ type testNode struct {
 	cfg    Config
 	gossip string
 	faults *netfault.Switch
+	// intercept, if not nil, stands between the node and the server of its peer listener.
+	intercept func(grpc.ServiceRegistrar) grpc.ServiceRegistrar
 
 	node *Node
 	peer *rpc.PeerListener
@@ -189,7 +193,11 @@ func (n *testNode) start() {
 	n.node = node
 	n.peer = rpc.NewPeerListener(n.faults.Listen(l), rpc.PeerConfig{Identity: node.Identity(),
 		Trust: node.Trust})
-	node.RegisterPeer(n.peer.Server())
+	if n.intercept != nil {
+		node.RegisterPeer(n.intercept(n.peer.Server()))
+	} else {
+		node.RegisterPeer(n.peer.Server())
+	}
 	var ctx context.Context
 	ctx, n.stop = context.WithCancel(context.Background())
 	done := make(chan error, 1)

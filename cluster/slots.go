@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -36,6 +37,8 @@ const (
 	tidyAfter = time.Minute
 	// clockSlack is how far a swarm's clock may be ahead when slots come: their mail would end early.
 	clockSlack = 5 * time.Second
+	// attemptLimit is how long the first attempt to copy a step may take. It doubles with each further one.
+	attemptLimit = time.Minute
 )
 
 // takeSlots copies the slots that come to this swarm, while this replica leads it.
@@ -71,16 +74,39 @@ type copying struct {
 	wait   time.Duration // from since until the slots may be frozen again
 	said   bool          // that the slots can be frozen
 	source int           // index of the replica that answered last
+
+	// Any replica may export false rows, or a cursor that leads nowhere. Then the digests differ, and the
+	// directory begins the step again. Each further attempt copies from a single replica, each in turn.
+	from     ident.SwarmID
+	first    ident.Slot
+	failures int       // earlier attempts at these slots
+	began    time.Time // of the first export in this attempt
+}
+
+// overdue reports whether the attempt has taken too long.
+func (c *copying) overdue() bool {
+	return !c.began.IsZero() && time.Since(c.began) > attemptLimit<<min(c.failures, 8)
+}
+
+// tryNextSource moves on to the next replica, unless the attempt is bound to one.
+func (c *copying) tryNextSource() {
+	if c.failures == 0 {
+		c.source++
+	}
 }
 
 // step begins a step of m. Slots that could not be moved while they were frozen wait longer each time.
 func (c *copying) step(m *directory.SlotMove, now time.Time) {
-	next := copying{move: m.ID, number: m.Number, since: now, source: c.source}
-	if c.move == m.ID {
-		next.wait = c.wait
+	next := copying{move: m.ID, number: m.Number, since: now, source: c.source, from: m.From, first: m.First}
+	switch {
+	case c.move == m.ID:
+		next.wait, next.failures, next.began = c.wait, c.failures, c.began
+	case c.move != 0 && c.from == m.From && c.first == m.First:
+		next.failures, next.source = c.failures+1, c.source+1
+		next.wait = min(thawedFor<<min(c.failures, 8), thawedMost)
 	}
 	if m.Number != m.ID && !m.Frozen {
-		next.wait = min(max(2*next.wait, thawedFor), thawedMost)
+		next.wait = retry.Double(next.wait, thawedFor, thawedMost)
 	}
 	*c = next
 }
@@ -89,6 +115,9 @@ func (c *copying) step(m *directory.SlotMove, now time.Time) {
 func (r *replica) copySlots(ctx context.Context, c *copying) (pause time.Duration, err error) {
 	d, _ := r.n.view.current()
 	m := d.Moving
+	if m == nil || m.To != r.id {
+		*c = copying{source: c.source}
+	}
 	if m == nil || m.To != r.id || r.store.Config().Move.Number != m.Number {
 		return untilNext(expireEvery), nil
 	}
@@ -107,8 +136,16 @@ func (r *replica) copySlots(ctx context.Context, c *copying) (pause time.Duratio
 			return expireEvery, err
 		}
 	}
-	p, err := r.fetch(ctx, d, have, c)
-	if err != nil {
+	if c.began.IsZero() {
+		c.began = time.Now()
+	}
+	var p *wire.Exported
+	if c.overdue() && r.n.requireProtocol3("copy slots again") == nil {
+		// Declare the copy complete. If it is not, the digests differ and the next attempt begins.
+		if p = (&wire.Exported{Cursor: have.Cursor, Last: true}); m.Frozen {
+			p.Frozen = m.Number
+		}
+	} else if p, err = r.fetch(ctx, d, have, c); err != nil {
 		return retryPause, err
 	}
 	done := uint64(0)
@@ -121,12 +158,16 @@ func (r *replica) copySlots(ctx context.Context, c *copying) (pause time.Duratio
 				Rows: p.Rows}
 		})
 		if err != nil {
-			c.source++ // its rows may be malformed
+			c.tryNextSource() // its rows may be malformed
 			return retryPause, err
 		}
 	}
 	if !p.Last || done != 0 {
 		return 0, nil
+	}
+	if c.failures > 0 && time.Since(c.since) < c.wait {
+		return retryPause, fault.New(fault.Unavailable, "copy slots",
+			"the copy differed from the source in %d attempts", c.failures)
 	}
 	if m.Frozen || c.said || time.Since(c.since) < c.wait {
 		return copyPause, nil
@@ -177,7 +218,8 @@ func (r *replica) fetch(ctx context.Context, d *directory.Directory, have statem
 	w, _ := d.Swarm(d.Moving.From) // the directory lists it
 	for range w.Replicas {
 		id := w.Replicas[c.source%len(w.Replicas)]
-		q := &wire.Export{Swarm: w.ID, Move: d.Moving.ID, Cursor: have.Cursor, MinIndex: have.Source}
+		q := &wire.Export{Swarm: w.ID, Move: d.Moving.ID, Cursor: have.Cursor, MinIndex: have.Source,
+			AnyReplica: c.failures > 0}
 		if id == r.n.id {
 			p, err = r.n.export(id, q)
 		} else if peer, e := r.n.peer(id); e != nil {
@@ -190,7 +232,7 @@ func (r *replica) fetch(ctx context.Context, d *directory.Directory, have statem
 		if err == nil {
 			return p, nil
 		}
-		c.source++
+		c.tryNextSource()
 	}
 	return nil, err
 }
@@ -209,7 +251,7 @@ func (n *Node) export(from ident.NodeID, q *wire.Export) (*wire.Exported, error)
 	}
 	// Followers hear of changes later: once all has been copied the leader is asked.
 	reign, _, _, _ := r.role()
-	if reign == nil && statemachine.Scanned(q.Cursor) {
+	if reign == nil && !q.AnyReplica && statemachine.Scanned(q.Cursor) {
 		return nil, fault.New(fault.Unavailable, op, "this replica does not lead")
 	}
 	p, index, err := r.store.Export(q.Move, q.Cursor)

@@ -341,7 +341,7 @@ func TestSlotsThatDoNotMoveWaitLongerEachTime(t *testing.T) {
 		c.step(&m, time.Now())
 		m.Number, m.Frozen = m.Number+1, false
 	}
-	if c.step(&directory.SlotMove{ID: 30, Number: 30}, time.Now()); c.wait != 0 {
+	if c.step(&directory.SlotMove{ID: 30, Number: 30, First: 32}, time.Now()); c.wait != 0 {
 		t.Errorf("the next slots wait %s, want 0", c.wait)
 	}
 }

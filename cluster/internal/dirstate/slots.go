@@ -132,11 +132,18 @@ func (s *State) slotReport(c *SlotReport) Result {
 		s.give(m)
 		slots := uint64(m.Last-m.First) + 1
 		s.perStep = uint16(min(max(slots*stepBytes/max(c.Bytes, 1), 1), 4*slots, maxStep))
-	default: // one of the swarms is damaged, or nodes run different versions
+	case !s.allHave(3): // earlier releases give the transfer up
 		s.transfers = s.transfers[1:]
-	}
+	} // otherwise the exporter may have sent false rows, and the step begins again under a new ID
 	s.moving, s.votes = nil, nil
 	return s.settle(s.clock, true)
+}
+
+// allHave reports whether every node has announced protocol p.
+func (s *State) allHave(p directory.Protocol) bool {
+	return !slices.ContainsFunc(s.nodes, func(m member) bool {
+		return m.node.State != directory.Removed && m.node.Protocol() < p
+	})
 }
 
 func (s *State) swarm(id ident.SwarmID) *directory.Swarm {

@@ -226,7 +226,8 @@ func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
 		}
 		if o == 0 { // the portion begins within a mailbox
 			value := v.r.Get(TableOwn, own)
-			if value == nil { // it is gone, and that was noted
+			// If it is gone, that was noted. A cursor may also name a mailbox that does not move.
+			if value == nil || !v.config.Move.Has(ident.Slot(binary.BigEndian.Uint16(own))) {
 				own, table, key = append(own, 0), 0, nil
 				continue
 			}
