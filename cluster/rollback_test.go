@@ -139,6 +139,7 @@ func TestMailSurvivesARollbackThatNoPeerKnowsOf(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	compact := func(t *testing.T, r *rollback) { r.compact(t) }
+	overtake := func(t *testing.T, r *rollback) { r.advance(t); r.compact(t) }
 	for name, test := range map[string]struct {
 		beforeStop, afterFork func(*testing.T, *rollback)
 	}{
@@ -150,8 +151,8 @@ func TestMailSurvivesARollbackThatNoPeerKnowsOf(t *testing.T) {
 		}},
 		"signatures are old":  {afterFork: func(*testing.T, *rollback) { time.Sleep(11 * time.Minute) }},
 		"compacted":           {beforeStop: compact},
-		"is sent a snapshot":  {afterFork: compact},
-		"compacted on all":    {beforeStop: compact, afterFork: compact},
+		"is sent a snapshot":  {afterFork: overtake},
+		"compacted on all":    {beforeStop: compact, afterFork: overtake},
 		"others have gone on": {afterFork: func(t *testing.T, r *rollback) { r.advance(t) }},
 		"has a higher term": {beforeStop: func(t *testing.T, r *rollback) {
 			for range 4 {
