@@ -38,8 +38,6 @@ const (
 
 	salvageWorkers = 16
 	salvageRetry   = time.Minute
-	// probeCount is how many of its newest messages a replica looks up before it installs a snapshot.
-	probeCount = 8
 )
 
 // retire moves a closed replica's directory aside for salvage, if it exists.
@@ -116,6 +114,12 @@ func (n *Node) salvage(ctx context.Context, dir string) error {
 		"recent changes to nodes, limits and signers"
 	if id, err := strconv.ParseUint(name, 10, 31); err == nil {
 		stored, failed, err := n.salvageMail(ctx, ident.SwarmID(id), dir, forked)
+		if err == nil && !forked && stored+failed > 0 { // it was a fork after all, so all its entries count
+			var more int64
+			forked = true
+			more, failed, err = n.salvageMail(ctx, ident.SwarmID(id), dir, forked)
+			stored += more
+		}
 		if err != nil && !errors.Is(err, fault.Corrupt) {
 			return err
 		}
@@ -174,22 +178,32 @@ func (n *Node) salvageMail(ctx context.Context, id ident.SwarmID, dir string, fo
 func indexStores(commands [][]byte) map[envelope.Hash]*statemachine.Ingress {
 	out := make(map[envelope.Hash]*statemachine.Ingress)
 	for _, p := range commands {
-		c, _ := statemachine.DecodeCommand(p)
-		q, ok := c.(*statemachine.Request)
-		if !ok {
-			continue
-		}
-		req, err := envelope.DecodeRequest(q.Signed.Bytes)
-		if err != nil || req.Authority == [32]byte{} {
-			continue
-		}
-		for _, op := range req.Ops {
-			if s, ok := op.(envelope.Store); ok {
+		if q, req, stores := decodeStores(p); len(stores) > 0 && req.Authority != [32]byte{} {
+			for _, s := range stores {
 				out[envelope.HashOf(req.Mailbox, s.Namespace, s.Key, s.Body)] = &q.Ingress
 			}
 		}
 	}
 	return out
+}
+
+// decodeStores returns the request in a command, and those of its operations that store a message.
+func decodeStores(command []byte) (q *statemachine.Request, req *envelope.Request, stores []envelope.Store) {
+	c, _ := statemachine.DecodeCommand(command)
+	q, ok := c.(*statemachine.Request)
+	if !ok {
+		return nil, nil, nil
+	}
+	req, err := envelope.DecodeRequest(q.Signed.Bytes)
+	if err != nil {
+		return nil, nil, nil
+	}
+	for _, op := range req.Ops {
+		if s, ok := op.(envelope.Store); ok && slices.Contains(statemachine.MailNamespaces, s.Namespace) {
+			stores = append(stores, s)
+		}
+	}
+	return q, req, stores
 }
 
 // eachMissing calls f, in order, with each message of a mailbox in store that the cluster does not have.
@@ -212,60 +226,4 @@ func (n *Node) eachMissing(ctx context.Context, store *mailstore.Store, m ident.
 		after, more = page.Seq, page.More
 	}
 	return nil
-}
-
-// checkBeforeSnapshot keeps a snapshot from replacing entries that the group has lost. If the others have
-// compacted this replica's last committed entry, it looks up its newest messages instead.
-//
-// Errors: Unavailable.
-func (r *replica) checkBeforeSnapshot() error {
-	const op = "compare history"
-	committed := r.group.Committed()
-	if r.probed.Load() == committed {
-		return nil
-	}
-	c := r.n.compareHistory(r.id, r.group, 0)
-	if !c.forked && !c.verified {
-		var err error
-		if c.forked, err = r.newestMailIsMissing(); err != nil {
-			return fault.Wrap(fault.Unavailable, op, err)
-		}
-	}
-	if c.forked {
-		r.closeFor(errForked)
-		return fault.Wrap(fault.Unavailable, op, errForked)
-	}
-	r.probed.Store(committed)
-	return nil
-}
-
-// newestMailIsMissing reports whether the cluster lacks any of this replica's newest messages.
-func (r *replica) newestMailIsMissing() (bool, error) {
-	type message struct {
-		mailbox ident.MailboxID
-		envelope.Envelope
-	}
-	var newest []message
-	err := r.store.Mailboxes(func(m ident.MailboxID) bool {
-		box, _ := r.store.Mailbox(m) // damage makes Mailboxes fail too
-		page, _ := r.store.ReadAfter(m, statemachine.MailNamespaces, box.Head-min(box.Head, probeCount), 0, 0)
-		for _, e := range page.Envelopes {
-			newest = append(newest, message{m, e})
-		}
-		slices.SortFunc(newest, func(a, b message) int { return cmp.Compare(b.StoredAt, a.StoredAt) })
-		newest = newest[:min(len(newest), probeCount)]
-		return true
-	})
-	if err != nil {
-		return false, err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
-	defer cancel()
-	for _, m := range newest {
-		missing, err := r.n.missingMail(ctx, m.mailbox, []envelope.Envelope{m.Envelope}, false)
-		if err != nil || len(missing) > 0 {
-			return len(missing) > 0, err
-		}
-	}
-	return false, nil
 }

@@ -64,6 +64,24 @@ func (g *Group) EntryTerm(index uint64) uint64 {
 	return l.Term
 }
 
+// Unapplied yields the commands that are committed but not in the FSM, newest entry first. After a kill, these
+// are the commands that the FSM had not made durable.
+func (g *Group) Unapplied(yield func(command []byte) bool) {
+	applied, _ := g.cfg.FSM.Applied()
+	for index := g.Committed(); index > applied; index-- {
+		var l raft.Log
+		if g.log.read(index, &l) != nil || l.Type != raft.LogCommand {
+			continue
+		}
+		commands, _ := decodeEntry(l.Data) // not every entry has commands
+		for _, c := range commands {
+			if !yield(c) {
+				return
+			}
+		}
+	}
+}
+
 const commitFileName = "committed"
 
 // commitFile stores a lower bound of the commit index, as index u64 | CRC-32C u32. It is overwritten in
