@@ -40,6 +40,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/closed"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/outbox"
@@ -100,6 +101,7 @@ type Client struct {
 	in        *inbox.Inbox         // what comes
 	out       *outbox.Outbox       // what leaves
 	groups    *closed.Groups       // closed groups
+	docs      *docsync.Syncer      // documents shared between devices
 	came      notify.Broadcast     // messages that the index of texts does not have
 	mail      atomic.Int64         // how many came since upkeep was last woken for them
 	histories *histories.Histories // messages for a device that joins
@@ -175,13 +177,16 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.records.init()
 	c.people = people.New(k, c.records.wake)
 	c.rows = conv.New(k, c.people)
-	c.in = inbox.New(k, c.people, c.rows, c.takeSnapshot)
-	c.out = outbox.New(k, c.people, c.rows, c.in, c.pushDocuments)
+	c.in = inbox.New(k, c.people, c.rows,
+		func(ctx context.Context) error { return c.docs.FetchSnapshot(ctx) })
+	c.out = outbox.New(k, c.people, c.rows, c.in, func(ctx context.Context) (bool,
+		error) {
+		return c.docs.Push(ctx)
+	})
 	c.groups = closed.New(k, c.people, c.rows, c.in, c.out)
 	c.files = attachments.New(k, c.rows, c.out)
 	c.histories = histories.New(k, c.people, c.rows, c.files, c.in)
-	c.in.OnDelta(c.delta)
-	c.in.OnAhead(c.readAhead)
+	c.docs = docsync.New(k, c.people, c.rows, c.in, c.out, c.groups, c.records.wake, c.scheduled.Fire)
 	c.in.OnLink(c.askToLink)
 	c.in.OnCopy(account.CopySent, c.sentCopy)
 	c.in.OnCopy(account.CopyFetched, c.fetched)
@@ -192,7 +197,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	k.OnRestored(c.onRestored)
 	k.OnAdopted(func(tx *store.Tx, b *core.Batch, a *account.Adoption) error {
 		c.recordDevices(tx, b, a)
-		c.removed(tx, a)
+		c.docs.NoteRemoval(tx, a)
 		b.Then(c.records.wake)
 		return tx.Err()
 	})

@@ -72,11 +72,11 @@ func createWith(ctx context.Context, cfg Config, p *core.Profile, root *account.
 		}
 		if err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
 			if name != "" {
-				if err := c.setName(tx, name, c.core.NowMS()); err != nil {
+				if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
 					return err
 				}
 			}
-			return c.renewAccess(tx, a)
+			return c.docs.RenewAccess(tx, a)
 		}); err != nil {
 			return err
 		}

@@ -217,12 +217,12 @@ func (c *Client) DocumentKeys() (lies, newest ident.Generation) {
 type NetReport = circuit.Status
 
 // ShareDocuments returns once every change of the documents is stored.
-func (c *Client) ShareDocuments(ctx context.Context) error { return c.shareDocuments(ctx) }
+func (c *Client) ShareDocuments(ctx context.Context) error { return c.docs.Flush(ctx) }
 
 // SweepWhile clears the mailbox as after the removal of a device. change happens between the look at the
 // account and the look at the mailbox.
 func (c *Client) SweepWhile(ctx context.Context, change func()) error {
-	keep := c.keptOfRest(0)
+	keep := c.docs.KeepAfterSnapshot(0)
 	change()
-	return c.sweep(ctx, keep, envelope.Devices, envelope.Days)
+	return c.docs.Sweep(ctx, keep, envelope.Devices, envelope.Days)
 }

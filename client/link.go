@@ -117,17 +117,7 @@ func (c *Client) restore(ctx context.Context, root *account.Root,
 			return false, err
 		}
 	}
-	return c.wasRecovered(), c.settleIn(ctx, root, o.Name)
-}
-
-// wasRecovered reports whether this device came to the account by a recovery: its first generation is one.
-func (c *Client) wasRecovered() (recovered bool) {
-	c.core.Keys.Read(func(s *account.State) {
-		if chain, ok := s.Chain(); ok {
-			recovered = chain.Head().Kind == account.CertRecover
-		}
-	})
-	return recovered
+	return c.core.Keys.WasRecovered(), c.settleIn(ctx, root, o.Name)
 }
 
 // beginRestore makes the device's keys, or finds those of an earlier call.
@@ -303,23 +293,23 @@ func (c *Client) joinFrom(ctx context.Context, news <-chan envelope.Seq,
 
 // settleIn reads what the account's devices share and counts the mail that came too early for this device.
 func (c *Client) settleIn(ctx context.Context, root *account.Root, name string) error {
-	if err := c.loadShared(ctx, root); err != nil {
+	if err := c.docs.Load(ctx, root); err != nil {
 		return err
 	}
 	early, err := c.countEarlyMail(ctx)
 	if err != nil {
 		return err
 	}
-	recovered := c.wasRecovered()
+	recovered := c.core.Keys.WasRecovered()
 	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
 		tx.SetNumber(store.MetaUnreadable, early)
 		if name != "" && c.core.ProfileName() == "" {
-			if err := c.setName(tx, name, c.core.NowMS()); err != nil {
+			if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
 				return err
 			}
 		}
 		if recovered {
-			return c.renewAccess(tx, a) // the devices that are left out have the old one
+			return c.docs.RenewAccess(tx, a) // the devices that are left out have the old one
 		}
 		return nil
 	})

@@ -97,7 +97,7 @@ func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 	}
 	return h.change(ctx, "block", func(tx *store.Tx, a *core.Batch, now unixms.Time) error {
 		if p, err := h.c.people.Get(tx, h.id); err == nil && p.Approved && on {
-			if err := h.c.renewAccess(tx, a); err != nil {
+			if err := h.c.docs.RenewAccess(tx, a); err != nil {
 				return err
 			}
 		}
@@ -141,7 +141,7 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 		p.Approved, p.Named = false, false
 		c.people.Save(tx, p)
 		if known {
-			return c.renewAccess(tx, a)
+			return c.docs.RenewAccess(tx, a)
 		}
 		return nil
 	})

@@ -22,7 +22,7 @@ func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 		if err := c.core.Docs.Set(now, devicesync.ProfilePicture, "", picture); err != nil {
 			return err
 		}
-		c.noteProfile(tx)
+		c.docs.NoteProfile(tx)
 		return tx.Err()
 	})
 }

@@ -286,7 +286,7 @@ func (c *Client) LinkDevice(ctx context.Context, invite string) (Device, error) 
 		return Device{}, err
 	}
 	// The new device begins with what is in the mailbox: what this one has not shared yet goes first.
-	if err := c.shareDocuments(ctx); err != nil {
+	if err := c.docs.Flush(ctx); err != nil {
 		return Device{}, err
 	}
 	in := func(s *account.State) bool {

@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/client/internal/core"
-	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 )
 
 // Repaired says what Repair found, and what it did.
@@ -21,26 +19,4 @@ func Repair(dir, password string) (Repaired, error) { return core.RepairProfile(
 // Mend takes what a repaired profile has lost from the documents that the account's devices share: contacts,
 // settings, conversations and groups, whose keys are asked for then. It does nothing in any other profile.
 // Run does it by itself. Errors: Unavailable, ctx's.
-func (c *Client) Mend(ctx context.Context) error {
-	lost := false
-	err := c.core.View(func(tx *store.Tx) error {
-		lost = tx.Number(store.MetaMend) > 0
-		return nil
-	})
-	if err != nil || !lost {
-		return err
-	}
-	if err := c.loadShared(ctx, nil); err != nil {
-		return err
-	}
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
-		var all []devicesync.Touched
-		for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations, devicesync.Groups} {
-			for _, subject := range c.core.Docs.Subjects(doc) {
-				all = append(all, devicesync.Touched{Doc: doc, Subject: subject})
-			}
-		}
-		tx.SetNumber(store.MetaMend, 0)
-		return c.merged(tx, a, all)
-	})
-}
+func (c *Client) Mend(ctx context.Context) error { return c.docs.Mend(ctx) }

@@ -103,7 +103,7 @@ func (h DeviceHandle) Revoke(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.core.Update(c.renewAccess) // the device had the old one
+	return c.core.Update(c.docs.RenewAccess) // the device had the old one
 }
 
 // Expel revokes the device that was lost or stolen with the recovery phrase, which outranks whoever holds the
@@ -180,7 +180,7 @@ func (c *Client) tryExpel(ctx context.Context, root *account.Root, id ident.Devi
 
 // noteRecovery records a recovery that this device made, and takes the access key from those it left out.
 func (c *Client) noteRecovery() error {
-	if err := c.core.Update(c.renewAccess); err != nil {
+	if err := c.core.Update(c.docs.RenewAccess); err != nil {
 		return err
 	}
 	return c.core.NoteOwn([]account.Event{{Kind: account.EventRecovered, At: c.core.LastCertAt()}})
@@ -213,7 +213,7 @@ func (c *Client) recoverThis(ctx context.Context, root *account.Root) error {
 	if err := c.noteRecovery(); err != nil {
 		return err
 	}
-	if err := c.loadShared(ctx, root); err != nil {
+	if err := c.docs.Load(ctx, root); err != nil {
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {

@@ -12,12 +12,6 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// The user is told when the own mailbox is so full, in percent, and again only after it had more room.
-const (
-	nearlyFull = 80
-	roomAgain  = 70
-)
-
 // The own mailbox is looked at now and then, and again after so much mail: somebody may write a thousand
 // messages in minutes.
 const (
@@ -135,9 +129,9 @@ func (c *Client) lookAtRoom(ctx context.Context) error {
 			return tx.Err() // a node that does not say; the next time another one may
 		}
 		switch told := tx.Number(store.MetaRoomTold) == 1; {
-		case told && info.Filled < roomAgain:
+		case told && info.Filled < core.RoomAgain:
 			tx.SetNumber(store.MetaRoomTold, 0)
-		case !told && info.Filled >= nearlyFull:
+		case !told && info.Filled >= core.NearlyFull:
 			tx.SetNumber(store.MetaRoomTold, 1)
 			a.Tell(core.Fact{Kind: core.FactNotice, Text: fmt.Sprintf("this account's mailbox is %d %% full. "+
 				"Once it is full, messages to you wait with those who wrote them. What is 14 days old leaves "+

@@ -79,7 +79,7 @@ func (c *Client) Rename(ctx context.Context, name string) error {
 	}
 	return c.changeDocuments(ctx, "rename account", c.core.Me, func(tx *store.Tx, _ *core.Batch,
 		now unixms.Time) error {
-		return c.setName(tx, name, now)
+		return c.docs.SetName(tx, name, now)
 	})
 }
 

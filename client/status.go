@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -45,7 +46,7 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 		for _, d := range devicesync.Docs {
 			out.Documents = append(out.Documents, DocumentStatus{Name: d.String(),
 				Version: c.core.Docs.Version(d), Pending: c.core.Docs.Pending(d),
-				MergedAt: unixms.Time(tx.Number(mergedKey(d))).Time()})
+				MergedAt: unixms.Time(tx.Number(docsync.MergedKey(d))).Time()})
 		}
 		for _, d := range devices {
 			s := DeviceStatus{ID: d.ID, This: d.ID == me}
@@ -61,15 +62,13 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 	return out, err
 }
 
-func mergedKey(d devicesync.Doc) string { return "merged_" + d.String() }
-
 // Push returns once every change of the documents is stored. Errors: Unavailable as soon as the cluster
 // proves to be out of reach, ctx's. It needs Run.
 func (c *Client) Push(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}
-	return c.shareDocuments(ctx)
+	return c.docs.Flush(ctx)
 }
 
 // Flush returns once everything that is due has left: messages, changes of messages, documents, what is

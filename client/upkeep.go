@@ -102,7 +102,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	var failed error
 	for _, task := range []func(context.Context) error{
 		c.noteOutage, c.storeLostData, c.Mend, c.publishRecords, c.people.LookAtAll, c.lookForOwnContest,
-		c.catchUpShared, c.keepAccess, c.snapshotIfDue, c.rotateIfDue, c.eraseSeeds, c.lookAtRoom,
+		c.docs.CatchUp, c.docs.PublishAccess, c.docs.SnapshotIfDue, c.rotateIfDue, c.eraseSeeds, c.lookAtRoom,
 		func(ctx context.Context) error { return c.out.FailExpired(ctx, c.in.Sync) },
 	} {
 		if failed = errors.Join(failed, task(ctx)); ctx.Err() != nil {

@@ -30,6 +30,8 @@ var clientRooms = []part{
 		"it delivers what the deliverers take that registered, and names none of them"},
 	{"closed", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "outbox"},
 		"closed groups know no other use of the account"},
+	{"docsync", []string{"core", "store", "people", "conv", "inbox", "outbox", "closed"},
+		"documents are merged in the same way however a device joined"},
 	{"attachments", []string{"core", "store", "conv", "content", "onetime", "outbox"},
 		"a file is the same whoever it is for"},
 	{"histories", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "attachments"},

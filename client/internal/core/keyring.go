@@ -190,3 +190,13 @@ func FindDevice(s *account.State, id ident.DeviceID) (account.Device, bool) {
 	}
 	return account.Device{}, false
 }
+
+// WasRecovered reports whether this device came to the account by a recovery: its first generation is one.
+func (k *Keyring) WasRecovered() (recovered bool) {
+	k.Read(func(s *account.State) {
+		if chain, ok := s.Chain(); ok {
+			recovered = chain.Head().Kind == account.CertRecover
+		}
+	})
+	return recovered
+}

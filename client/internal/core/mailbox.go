@@ -118,3 +118,9 @@ func (c *Core) MailboxOf(peer ident.PeerKey) (m ident.MailboxID, err error) {
 	}
 	return m, err
 }
+
+// The user is told when the own mailbox is so full, in percent, and again only after it had more room.
+const (
+	NearlyFull = 80
+	RoomAgain  = 70
+)

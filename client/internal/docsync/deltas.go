@@ -1,4 +1,4 @@
-package client
+package docsync
 
 import (
 	"context"
@@ -21,26 +21,26 @@ import (
 // transaction of the store: the store's lock serialises it, and SaveDocuments writes what changed in the same
 // transaction.
 
-// setName names the account. Only inside a transaction.
-func (c *Client) setName(tx *store.Tx, name string, now unixms.Time) error {
+// SetName names the account. Only inside a transaction.
+func (c *Syncer) SetName(tx *store.Tx, name string, now unixms.Time) error {
 	if err := c.core.Docs.Set(now, devicesync.ProfileName, "", devicesync.Text(name)); err != nil {
 		return err
 	}
-	c.noteProfile(tx)
+	c.NoteProfile(tx)
 	return c.core.SaveDocuments(tx)
 }
 
-// noteProfile notes when the name or the picture of the account changed last: the same number on all devices,
+// NoteProfile notes when the name or the picture of the account changed last: the same number on all devices,
 // so that contacts take the newest whoever tells them.
-func (c *Client) noteProfile(tx *store.Tx) {
+func (c *Syncer) NoteProfile(tx *store.Tx) {
 	tx.SetNumber(store.MetaProfileChanged, uint64(max(c.core.Docs.ChangedAt(devicesync.ProfileName, ""),
 		c.core.Docs.ChangedAt(devicesync.ProfilePicture, ""))))
 }
 
-// pushDocuments stores one delta of what waits to be shared. It reports whether there was anything. Dirty
+// Push stores one delta of what waits to be shared. It reports whether there was anything. Dirty
 // entries are on disk and stay dirty until the store is acknowledged; a delta that was stored twice changes
 // nothing.
-func (c *Client) pushDocuments(ctx context.Context) (pushed bool, err error) {
+func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 	var delta []byte
 	err = c.core.View(func(*store.Tx) error {
 		delta = c.core.Docs.Delta()
@@ -67,7 +67,7 @@ func (c *Client) pushDocuments(ctx context.Context) (pushed bool, err error) {
 		}
 		tx.AddDelta(c.deltaOf(resp.Results[0].Seq, body, resp.Clock))
 		if n, size := tx.CountDeltas(); n >= c.core.Pace.SnapshotDeltas || size >= c.core.Pace.SnapshotBytes {
-			c.records.wake()
+			c.wakeUpkeep()
 		}
 		return c.core.SaveDocuments(tx)
 	})
@@ -78,8 +78,8 @@ func (c *Client) pushDocuments(ctx context.Context) (pushed bool, err error) {
 	return true, err
 }
 
-// shareDocuments returns once every change of the documents is stored.
-func (c *Client) shareDocuments(ctx context.Context) error {
+// Flush returns once every change of the documents is stored.
+func (c *Syncer) Flush(ctx context.Context) error {
 	c.core.Kick(c.core.Me)
 	for {
 		gone := c.out.Gone.Watch()
@@ -99,25 +99,25 @@ func (c *Client) shareDocuments(ctx context.Context) error {
 	}
 }
 
-func (c *Client) deltaOf(seq envelope.Seq, body []byte, storedAt unixms.Time) store.Delta {
+func (c *Syncer) deltaOf(seq envelope.Seq, body []byte, storedAt unixms.Time) store.Delta {
 	return store.Delta{Seq: seq, StoredAt: storedAt, Hash: envelope.HashOf(c.core.Mailbox, envelope.Sync,
 		[envelope.KeySize]byte{}, body), Size: len(body)}
 }
 
-// delta takes in another device's changes.
-func (c *Client) delta(tx *store.Tx, a *core.Batch, delta []byte, e envelope.Envelope) error {
+// ApplyDelta takes in another device's changes.
+func (c *Syncer) ApplyDelta(tx *store.Tx, a *core.Batch, delta []byte, e envelope.Envelope) error {
 	touched, err := c.core.Docs.MergeDelta(delta, e.StoredAt)
 	if err != nil {
 		c.core.Log.Debug("delta dropped", "error", err)
 		return nil // malformed: no other device can do anything with it either
 	}
 	tx.AddDelta(c.deltaOf(e.Seq, e.Body, e.StoredAt))
-	return c.merged(tx, a, touched)
+	return c.ApplyMerged(tx, a, touched)
 }
 
 // afterRemoval settles what this device did to a contact that another one had removed: whom it wrote to since
 // is a contact again, and any other change goes with the removal.
-func (c *Client) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) error {
+func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) error {
 	id := p.Account
 	if _, ok := c.core.Docs.Get(devicesync.ContactApproved, string(id[:])); ok || c.people.Blocked(id) {
 		return nil // added or blocked since
@@ -137,16 +137,16 @@ func (c *Client) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) e
 	return nil
 }
 
-// merged writes what a merge changed and brings the rest of the store in step with it.
-func (c *Client) merged(tx *store.Tx, a *core.Batch, touched []devicesync.Touched) error {
+// ApplyMerged writes what a merge changed and brings the rest of the store in step with it.
+func (c *Syncer) ApplyMerged(tx *store.Tx, a *core.Batch, touched []devicesync.Touched) error {
 	for _, t := range touched {
-		tx.SetNumber(mergedKey(t.Doc), uint64(a.Now.UnixMilli()))
+		tx.SetNumber(MergedKey(t.Doc), uint64(a.Now.UnixMilli()))
 		switch {
 		case t.Doc == devicesync.Profile:
-			c.noteProfile(tx)
+			c.NoteProfile(tx)
 			a.Tell(core.Fact{Kind: core.FactAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Scheduled:
-			a.Then(c.scheduled.Fire)
+			a.Then(c.scheduleChanged)
 		case t.Doc == devicesync.Settings:
 			a.Tell(core.Fact{Kind: core.FactAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Conversations && len(t.Subject) == len(ident.AccountID{}):
@@ -164,13 +164,12 @@ func (c *Client) merged(tx *store.Tx, a *core.Batch, touched []devicesync.Touche
 					return err
 				}
 			}
-			con := c.contact(tx, id)
-			if con.Approved != p.Approved {
-				p.Approved = con.Approved
+			if approved := c.core.IsTrue(devicesync.ContactApproved, t.Subject); approved != p.Approved {
+				p.Approved = approved
 				c.people.Save(tx, p)
 				a.Then(c.in.Verify)
 			}
-			if con.Blocked {
+			if c.people.Blocked(id) {
 				a.Kick(id) // what waits for them ends
 			}
 			if b := c.people.Block(id); b.Cuts() && tx.ForgetSince(id, b.From, b.Until) > 0 {
@@ -181,3 +180,6 @@ func (c *Client) merged(tx *store.Tx, a *core.Batch, touched []devicesync.Touche
 	}
 	return c.core.SaveDocuments(tx)
 }
+
+// MergedKey is the key in the table meta of the time at which a document was last merged.
+func MergedKey(d devicesync.Doc) string { return "merged_" + d.String() }

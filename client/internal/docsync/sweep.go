@@ -1,4 +1,4 @@
-package client
+package docsync
 
 import (
 	"context"
@@ -23,22 +23,22 @@ const wrapSize = 2 << 10
 // groupsKept is how many generations' device groups stay, for devices that were away.
 const groupsKept = 16
 
-// removed notes that this device removed others, or recovered the account. Only inside a transaction.
-func (c *Client) removed(tx *store.Tx, a *account.Adoption) {
-	if a.By == c.core.Keys.Device() && (len(a.Removed) > 0 || c.wasRecovered()) {
+// NoteRemoval notes that this device removed others, or recovered the account. Only inside a transaction.
+func (c *Syncer) NoteRemoval(tx *store.Tx, a *account.Adoption) {
+	if a.By == c.core.Keys.Device() && (len(a.Removed) > 0 || c.core.Keys.WasRecovered()) {
 		tx.SetNumber(store.MetaSweep, 1)
 	}
 }
 
-func (c *Client) sweepDue() bool { return c.core.Number(store.MetaSweep) > 0 }
+func (c *Syncer) sweepDue() bool { return c.core.Number(store.MetaSweep) > 0 }
 
 // lacksShared reports whether this device has not read yet what the account's devices share.
-func (c *Client) lacksShared() bool {
+func (c *Syncer) lacksShared() bool {
 	return c.core.Number(store.MetaUnshared)+c.core.Number(store.MetaMend) > 0
 }
 
 // sweepVault makes room for a snapshot: of the vault the one before stays, and the keys that open it.
-func (c *Client) sweepVault(ctx context.Context, old *devicesync.Manifest) error {
+func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest) error {
 	if !c.sweepDue() {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (c *Client) sweepVault(ctx context.Context, old *devicesync.Manifest) error
 		}
 	}
 	g, last := c.newest()
-	return c.sweep(ctx, func(e *envelope.Envelope) bool {
+	return c.Sweep(ctx, func(e *envelope.Envelope) bool {
 		return e.Key == devicesync.ManifestKey() || parts[c.hashOf(e)] ||
 			len(e.Body) < wrapSize && (e.Seq > last || generationOf(e.Key, account.WrapKey, 1, g))
 	}, envelope.Vault)
@@ -57,7 +57,7 @@ func (c *Client) sweepVault(ctx context.Context, old *devicesync.Manifest) error
 
 // newest returns the newest generation that is known, and where its certificate lies. What came after that is
 // not of a device that was removed: it may belong to a generation that begins while this device sweeps.
-func (c *Client) newest() (g ident.Generation, last envelope.Seq) {
+func (c *Syncer) newest() (g ident.Generation, last envelope.Seq) {
 	c.core.Keys.Read(func(s *account.State) {
 		if chain, ok := s.Chain(); ok {
 			g, last = chain.G(), s.LastCert()
@@ -68,19 +68,20 @@ func (c *Client) newest() (g ident.Generation, last envelope.Seq) {
 
 // sweepRest clears the rest once a snapshot contains all deltas up to a number. Copies of what was sent stay
 // for devices that are away, unless there is no room even so.
-func (c *Client) sweepRest(ctx context.Context, upTo envelope.Seq) error {
+func (c *Syncer) sweepRest(ctx context.Context, upTo envelope.Seq) error {
 	if !c.sweepDue() {
 		return nil
 	}
-	if err := c.sweep(ctx, c.keptOfRest(upTo), envelope.Devices, envelope.Days, envelope.Sync); err != nil {
+	if err := c.Sweep(ctx, c.KeepAfterSnapshot(upTo), envelope.Devices, envelope.Days,
+		envelope.Sync); err != nil {
 		return err
 	}
 	resp, _, err := c.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{envelope.Info{}}})
 	if err != nil {
 		return err
 	}
-	if info := resp.Results[0].Info; info != nil && info.Filled >= nearlyFull {
-		err = c.sweep(ctx, func(e *envelope.Envelope) bool { return e.Seq > upTo }, envelope.Sync)
+	if info := resp.Results[0].Info; info != nil && info.Filled >= core.NearlyFull {
+		err = c.Sweep(ctx, func(e *envelope.Envelope) bool { return e.Seq > upTo }, envelope.Sync)
 		if err != nil {
 			return err
 		}
@@ -91,8 +92,8 @@ func (c *Client) sweepRest(ctx context.Context, upTo envelope.Seq) error {
 	})
 }
 
-// keptOfRest says what sweepRest leaves, as this device knows the account now.
-func (c *Client) keptOfRest(upTo envelope.Seq) func(*envelope.Envelope) bool {
+// KeepAfterSnapshot says what sweepRest leaves, as this device knows the account now.
+func (c *Syncer) KeepAfterSnapshot(upTo envelope.Seq) func(*envelope.Envelope) bool {
 	g, last := c.newest()
 	first := max(g, groupsKept) - groupsKept + 1
 	return func(e *envelope.Envelope) bool {
@@ -118,12 +119,12 @@ func generationOf(k [envelope.KeySize]byte, key func(ident.Generation) [envelope
 	return false
 }
 
-func (c *Client) hashOf(e *envelope.Envelope) envelope.Hash {
+func (c *Syncer) hashOf(e *envelope.Envelope) envelope.Hash {
 	return envelope.HashOf(c.core.Mailbox, e.Namespace, e.Key, e.Body)
 }
 
-// sweep deletes from namespaces of the own mailbox what is not to be kept.
-func (c *Client) sweep(ctx context.Context, keep func(*envelope.Envelope) bool,
+// Sweep deletes from namespaces of the own mailbox what is not to be kept.
+func (c *Syncer) Sweep(ctx context.Context, keep func(*envelope.Envelope) bool,
 	namespaces ...envelope.Namespace) error {
 	junk := map[envelope.Namespace][]envelope.Hash{}
 	err := c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
@@ -153,7 +154,7 @@ func unreadable(err error) bool {
 }
 
 // passSnapshot takes note of a snapshot that nobody can read: the next one takes its place.
-func (c *Client) passSnapshot(m *devicesync.Manifest, why error) error {
+func (c *Syncer) passSnapshot(m *devicesync.Manifest, why error) error {
 	c.core.Log.Debug("snapshot passed over", "error", why)
 	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
 		tx.SetMeta(store.MetaSnapshot, m.ID[:])

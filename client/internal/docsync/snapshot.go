@@ -1,4 +1,4 @@
-package client
+package docsync
 
 import (
 	"context"
@@ -20,8 +20,8 @@ import (
 // snapshot before. Manifest.Parts holds the envelope hashes of the parts, which verify them and are what a
 // delete names.
 
-// catchUpShared takes in a snapshot that another device wrote while this one was away.
-func (c *Client) catchUpShared(ctx context.Context) error {
+// CatchUp takes in a snapshot that another device wrote while this one was away.
+func (c *Syncer) CatchUp(ctx context.Context) error {
 	if !c.core.Keys.ManyDevices() {
 		return nil
 	}
@@ -29,8 +29,8 @@ func (c *Client) catchUpShared(ctx context.Context) error {
 	return err
 }
 
-// snapshotIfDue writes a snapshot if there are many deltas, or if some documents lie under an older data key.
-func (c *Client) snapshotIfDue(ctx context.Context) error {
+// SnapshotIfDue writes a snapshot if there are many deltas, or if some documents lie under an older data key.
+func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	n, size := 0, 0
 	var gen, vaultGen ident.Generation
 	c.core.Keys.Read(func(s *account.State) { vaultGen = s.VaultGen() })
@@ -43,12 +43,12 @@ func (c *Client) snapshotIfDue(ctx context.Context) error {
 		max(gen, 1) >= vaultGen {
 		return err
 	}
-	return c.writeSnapshot(ctx)
+	return c.WriteSnapshot(ctx)
 }
 
-// writeSnapshot writes a snapshot of everything that is settled. Merging the newest one first keeps it from
+// WriteSnapshot writes a snapshot of everything that is settled. Merging the newest one first keeps it from
 // losing what only that one holds.
-func (c *Client) writeSnapshot(ctx context.Context) error {
+func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 	// It contains what a second replica has confirmed, and the next one may not be due for long.
 	if err := c.in.Confirm(ctx); err != nil {
 		return err
@@ -154,7 +154,7 @@ func deletes(deltas []store.Delta, old *devicesync.Manifest) (ops []envelope.Op)
 	return ops
 }
 
-func (c *Client) stagePart(ctx context.Context, key [envelope.KeySize]byte,
+func (c *Syncer) stagePart(ctx context.Context, key [envelope.KeySize]byte,
 	part []byte) (hash [32]byte, err error) {
 	_, err = c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		var body []byte
@@ -171,7 +171,7 @@ func (c *Client) stagePart(ctx context.Context, key [envelope.KeySize]byte,
 // before a recovery; nil: without. Whoever has recovered may be the account's only device, which looks for no
 // newer snapshot later: it wants two replicas to say that there is none. What is new, and dates all that it
 // holds, two replicas show in any case.
-func (c *Client) readManifest(ctx context.Context,
+func (c *Syncer) readManifest(ctx context.Context,
 	root *account.Root) (*devicesync.Manifest, *envelope.Envelope, error) {
 	read := func(e *envelope.Envelope) (*devicesync.Manifest, error) {
 		plain, err := c.openDocument(ctx, root, e.Body)
@@ -196,7 +196,7 @@ func (c *Client) readManifest(ctx context.Context,
 
 // openDocument opens a document. With the phrase it also finds data keys that only their wraps in the vault
 // still hold.
-func (c *Client) openDocument(ctx context.Context, root *account.Root,
+func (c *Syncer) openDocument(ctx context.Context, root *account.Root,
 	blob []byte) (plain []byte, err error) {
 	c.core.Keys.Read(func(s *account.State) { plain, err = s.OpenDocument(blob) })
 	if !errors.Is(err, fault.NotFound) || root == nil {
@@ -220,9 +220,9 @@ func (c *Client) openDocument(ctx context.Context, root *account.Root,
 	return plain, err
 }
 
-// loadShared reads the documents that the account's devices share: the newest snapshot and the deltas after
+// Load reads the documents that the account's devices share: the newest snapshot and the deltas after
 // it.
-func (c *Client) loadShared(ctx context.Context, root *account.Root) error {
+func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 	oldest, err := c.mergeSnapshot(ctx, root)
 	if err != nil {
 		return err
@@ -239,9 +239,9 @@ func (c *Client) loadShared(ctx context.Context, root *account.Root) error {
 	})
 }
 
-// takeSnapshot takes in the newest snapshot: it may contain deltas that were deleted while this device was
+// FetchSnapshot takes in the newest snapshot: it may contain deltas that were deleted while this device was
 // away.
-func (c *Client) takeSnapshot(ctx context.Context) error {
+func (c *Syncer) FetchSnapshot(ctx context.Context) error {
 	_, err := c.mergeSnapshot(ctx, nil)
 	return err
 }
@@ -249,7 +249,7 @@ func (c *Client) takeSnapshot(ctx context.Context) error {
 // mergeSnapshot takes in the newest snapshot unless it was taken in before: it may contain deltas that were
 // deleted while this device was away. It returns the generation of the oldest data key that a part lies
 // under.
-func (c *Client) mergeSnapshot(ctx context.Context, root *account.Root) (oldest ident.Generation, err error) {
+func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root) (oldest ident.Generation, err error) {
 	var last *devicesync.Manifest
 	for range 4 {
 		m, e, rerr := c.readManifest(ctx, root)
@@ -278,7 +278,7 @@ func (c *Client) mergeSnapshot(ctx context.Context, root *account.Root) (oldest 
 }
 
 // hasSnapshot reports whether the snapshot that m names was taken in.
-func (c *Client) hasSnapshot(m *devicesync.Manifest) (has bool) {
+func (c *Syncer) hasSnapshot(m *devicesync.Manifest) (has bool) {
 	c.core.View(func(tx *store.Tx) error {
 		has = string(tx.Meta(store.MetaSnapshot)) == string(m.ID[:])
 		return nil
@@ -286,7 +286,7 @@ func (c *Client) hasSnapshot(m *devicesync.Manifest) (has bool) {
 	return has
 }
 
-func (c *Client) mergeParts(ctx context.Context, root *account.Root, m *devicesync.Manifest,
+func (c *Syncer) mergeParts(ctx context.Context, root *account.Root, m *devicesync.Manifest,
 	e *envelope.Envelope) (ident.Generation, error) {
 	oldest := ident.Generation(math.MaxUint32)
 	var parts [][]byte
@@ -316,7 +316,7 @@ func (c *Client) mergeParts(ctx context.Context, root *account.Root, m *devicesy
 			if err != nil {
 				return err
 			}
-			if err := c.merged(tx, a, touched); err != nil {
+			if err := c.ApplyMerged(tx, a, touched); err != nil {
 				return err
 			}
 		}
@@ -340,7 +340,7 @@ func olderGen(g ident.Generation, blob []byte) ident.Generation {
 }
 
 // loadDeltas merges every delta that lies in the mailbox.
-func (c *Client) loadDeltas(ctx context.Context, root *account.Root,
+func (c *Syncer) loadDeltas(ctx context.Context, root *account.Root,
 	oldest ident.Generation) (ident.Generation, error) {
 	err := c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
 		for _, e := range page {
@@ -354,7 +354,7 @@ func (c *Client) loadDeltas(ctx context.Context, root *account.Root,
 }
 
 // mergeDeltas takes in the deltas among envelopes of the mailbox.
-func (c *Client) mergeDeltas(ctx context.Context, root *account.Root, page []envelope.Envelope) error {
+func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []envelope.Envelope) error {
 	for _, e := range page {
 		if e.Expiry != 0 {
 			continue
@@ -364,7 +364,7 @@ func (c *Client) mergeDeltas(ctx context.Context, root *account.Root, page []env
 			c.core.Log.Debug("delta not opened", "error", err)
 			continue
 		}
-		err = c.core.Update(func(tx *store.Tx, a *core.Batch) error { return c.delta(tx, a, plain, e) })
+		err = c.core.Update(func(tx *store.Tx, a *core.Batch) error { return c.ApplyDelta(tx, a, plain, e) })
 		if err != nil {
 			return err
 		}
@@ -372,10 +372,10 @@ func (c *Client) mergeDeltas(ctx context.Context, root *account.Root, page []env
 	return nil
 }
 
-// readAhead takes in what the account's other devices changed after the place that this one has reached in
+// ReadAhead takes in what the account's other devices changed after the place that this one has reached in
 // the mailbox.
-func (c *Client) readAhead(ctx context.Context) error {
-	if err := c.takeSnapshot(ctx); err != nil {
+func (c *Syncer) ReadAhead(ctx context.Context) error {
+	if err := c.FetchSnapshot(ctx); err != nil {
 		return err
 	}
 	key, err := c.core.Keys.Authority()

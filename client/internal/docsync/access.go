@@ -1,4 +1,4 @@
-package client
+package docsync
 
 import (
 	"context"
@@ -12,28 +12,28 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// renewAccess makes another access key, because somebody has the old one who should not: to the nodes they
+// RenewAccess makes another access key, because somebody has the old one who should not: to the nodes they
 // are a stranger once upkeep has told the mailbox. Contacts get it with the next message. Only inside a
 // transaction.
-func (c *Client) renewAccess(tx *store.Tx, a *core.Batch) error {
+func (c *Syncer) RenewAccess(tx *store.Tx, a *core.Batch) error {
 	var seed [private.Size]byte
 	rand.Read(seed[:])
 	if err := c.core.Docs.Set(unixms.Of(a.Now), devicesync.ProfileAccess, "", seed[:]); err != nil {
 		return err
 	}
-	a.Then(c.records.wake)
+	a.Then(c.wakeUpkeep)
 	return c.core.SaveDocuments(tx)
 }
 
-// keepAccess sees to it that the own mailbox knows the account's access key and no other. What this device
+// PublishAccess sees to it that the own mailbox knows the account's access key and no other. What this device
 // saw there last is remembered, so that it asks again only when the key has changed.
-func (c *Client) keepAccess(ctx context.Context) error {
+func (c *Syncer) PublishAccess(ctx context.Context) error {
 	var want [32]byte
 	known := false
 	err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
 		seed, _, ok := c.people.OwnAccess()
 		if !ok {
-			if err := c.renewAccess(tx, a); err != nil {
+			if err := c.RenewAccess(tx, a); err != nil {
 				return err
 			}
 			seed, _, _ = c.people.OwnAccess()

@@ -1,0 +1,37 @@
+// Package docsync keeps the documents that an account's devices share (contacts, profile, settings) in step
+// through the account's mailbox. It stores local changes as deltas, merges those of other devices, compacts
+// deltas into snapshots, and cleans up after a removed device. Package devicesync defines the merge.
+package docsync
+
+import (
+	"github.com/starling-swarm/starling/client/internal/closed"
+	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/outbox"
+	"github.com/starling-swarm/starling/client/internal/people"
+)
+
+// Syncer synchronizes the documents of one device.
+type Syncer struct {
+	core   *core.Core
+	people *people.People
+	rows   *conv.Rows
+	in     *inbox.Inbox
+	out    *outbox.Outbox
+	groups *closed.Groups
+
+	wakeUpkeep      func()
+	scheduleChanged func()
+}
+
+// New returns a Syncer. It calls wakeUpkeep when SnapshotIfDue or PublishAccess has work, and scheduleChanged
+// when another device has changed the scheduled messages.
+func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox, out *outbox.Outbox, g *closed.Groups,
+	wakeUpkeep, scheduleChanged func()) *Syncer {
+	d := &Syncer{core: c, people: p, rows: r, in: in, out: out, groups: g, wakeUpkeep: wakeUpkeep,
+		scheduleChanged: scheduleChanged}
+	in.OnDelta(d.ApplyDelta)
+	in.OnAhead(d.ReadAhead)
+	return d
+}

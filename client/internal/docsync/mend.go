@@ -1,0 +1,35 @@
+package docsync
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+)
+
+// Mend merges the shared documents into a profile that was repaired, and does nothing in any other.
+func (c *Syncer) Mend(ctx context.Context) error {
+	lost := false
+	err := c.core.View(func(tx *store.Tx) error {
+		lost = tx.Number(store.MetaMend) > 0
+		return nil
+	})
+	if err != nil || !lost {
+		return err
+	}
+	if err := c.Load(ctx, nil); err != nil {
+		return err
+	}
+	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		var all []devicesync.Touched
+		for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations,
+			devicesync.Groups} {
+			for _, subject := range c.core.Docs.Subjects(doc) {
+				all = append(all, devicesync.Touched{Doc: doc, Subject: subject})
+			}
+		}
+		tx.SetNumber(store.MetaMend, 0)
+		return c.ApplyMerged(tx, a, all)
+	})
+}
