@@ -40,6 +40,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/closed"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/inbox"
@@ -102,6 +103,7 @@ type Client struct {
 	out       *outbox.Outbox       // what leaves
 	groups    *closed.Groups       // closed groups
 	docs      *docsync.Syncer      // documents shared between devices
+	devices   *devices.Manager     // devices and their keys
 	came      notify.Broadcast     // messages that the index of texts does not have
 	mail      atomic.Int64         // how many came since upkeep was last woken for them
 	histories *histories.Histories // messages for a device that joins
@@ -162,7 +164,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	if err != nil {
 		return nil, err
 	}
-	label, err := deviceLabel(cfg.Label)
+	label, err := devices.Label(cfg.Label)
 	if err != nil {
 		return nil, err
 	}
@@ -187,16 +189,14 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.files = attachments.New(k, c.rows, c.out)
 	c.histories = histories.New(k, c.people, c.rows, c.files, c.in)
 	c.docs = docsync.New(k, c.people, c.rows, c.in, c.out, c.groups, c.records.wake, c.scheduled.Fire)
-	c.in.OnLink(c.askToLink)
+	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.docs, c.records.wake, c.SyncToHeads)
 	c.in.OnCopy(account.CopySent, c.sentCopy)
-	c.in.OnCopy(account.CopyFetched, c.fetched)
 	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.takeTyping)
-	c.in.OnUnverifiedMail((*bodyv1.Body_Contest)(nil), c.contest)
 	k.OnFacts(c.render)
 	k.OnOnline(c.records.wake)
 	k.OnRestored(c.onRestored)
 	k.OnAdopted(func(tx *store.Tx, b *core.Batch, a *account.Adoption) error {
-		c.recordDevices(tx, b, a)
+		c.devices.RecordChanges(tx, b, a)
 		c.docs.NoteRemoval(tx, a)
 		b.Then(c.records.wake)
 		return tx.Err()
@@ -231,7 +231,7 @@ func (c *Client) Run(ctx context.Context) error {
 			if tx.Meta(store.MetaAccount) == nil { // made by an earlier version
 				tx.SetMeta(store.MetaAccount, c.core.Me[:])
 			}
-			c.recordDevices(tx, a, nil)
+			c.devices.RecordChanges(tx, a, nil)
 			return nil
 		})
 	})

@@ -2,19 +2,14 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
-	"slices"
+	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Devices is the account's device list as this device knows it.
@@ -51,9 +46,6 @@ type DeviceEvent struct {
 	By     *ident.DeviceID // the device that made it; nil if the phrase did, or if it is not known
 }
 
-// linkLife is how long a request to join is shown: its envelope lives no longer either.
-const linkLife = content.MailTTL * time.Second
-
 // Devices returns the device list, requests to join and what happened. It needs no network; SyncToHeads first
 // makes it current.
 func (c *Client) Devices(ctx context.Context) (Devices, error) {
@@ -82,7 +74,7 @@ func (c *Client) Devices(ctx context.Context) (Devices, error) {
 		}
 	})
 	err := c.core.View(func(tx *store.Tx) error {
-		for _, l := range c.pendingLinks(tx) {
+		for _, l := range c.devices.PendingLinks(tx) {
 			out.Pending = append(out.Pending, pendingLink(l))
 		}
 		for _, e := range tx.DeviceEvents() {
@@ -93,97 +85,12 @@ func (c *Client) Devices(ctx context.Context) (Devices, error) {
 	return out, err
 }
 
-func (c *Client) otherDevices() (out []ident.DeviceID) {
-	me := c.core.Keys.Device()
-	c.core.Keys.Read(func(s *account.State) {
-		for _, d := range s.Devices() {
-			if d.ID != me {
-				out = append(out, d.ID)
-			}
-		}
-	})
-	return out
-}
-
-// pendingLinks returns the requests that can still be granted.
-func (c *Client) pendingLinks(tx *store.Tx) (out []store.Link) {
-	oldest := unixms.Of(c.core.Net.Now().Add(-linkLife))
-	for _, l := range tx.Links() {
-		if l.AskedAt >= oldest {
-			out = append(out, l)
-		}
-	}
-	return out
-}
-
 func pendingLink(l store.Link) PendingLink {
 	return PendingLink{ID: l.Device, Code: l.Code, Label: naming.Clean(l.Label), AskedAt: l.AskedAt.Time()}
 }
 
 func deviceEvent(e store.DeviceEvent) DeviceEvent {
 	return DeviceEvent{Kind: e.Kind, Device: e.Device, At: e.At.Time(), By: e.By}
-}
-
-// recordDevices brings the recorded history of the device list in step with the device group: what the group
-// says is the truth, so a process that died between the two makes up for it here. by is the adoption that
-// just changed it, if one did: it says who let a device in.
-func (c *Client) recordDevices(tx *store.Tx, a *core.Batch, by *account.Adoption) {
-	var devices []account.Device
-	var tombs []account.Tombstone
-	c.core.Keys.Read(func(s *account.State) { devices, tombs = s.Devices(), s.Tombstones() })
-	known := map[ident.DeviceID]bool{}
-	for _, e := range tx.DeviceEvents() {
-		known[e.Device] = known[e.Device] || e.Kind == "linked"
-	}
-	for _, d := range devices {
-		tx.DropLink(d.ID)
-		if known[d.ID] {
-			continue
-		}
-		e := store.DeviceEvent{Kind: "linked", Device: d.ID, At: d.AddedAt}
-		if by != nil && by.By != d.ID && slices.ContainsFunc(by.Added,
-			func(a account.Device) bool { return a.ID == d.ID }) {
-			e.By = &by.By
-		}
-		core.NoteDevice(tx, a, e)
-	}
-	for _, t := range tombs {
-		tx.DropLink(t.ID)
-		who := t.By
-		e := store.DeviceEvent{Kind: "revoked", Device: t.ID, At: t.At}
-		if who != (ident.DeviceID{}) {
-			e.By = &who
-		}
-		if !core.NoteDevice(tx, a, e) {
-			continue
-		}
-		switch me := c.core.Keys.Device(); {
-		case t.ID == me:
-		case t.By == me || by != nil && by.By == me:
-			c.groups.ShutOut(tx)
-		default:
-			c.groups.ShutOutElsewhere(tx)
-		}
-	}
-}
-
-// askToLink keeps a request to join, unless the device is or was part of the account.
-func (c *Client) askToLink(tx *store.Tx, a *core.Batch, l *account.LinkRequest) {
-	known := false
-	c.core.Keys.Read(func(s *account.State) {
-		for _, d := range s.Devices() {
-			known = known || d.ID == l.Device
-		}
-		for _, t := range s.Tombstones() {
-			known = known || t.ID == l.Device
-		}
-	})
-	if known {
-		return
-	}
-	row := store.Link{Device: l.Device, Code: l.Code, Label: l.Label, AskedAt: l.AskedAt, Request: l.Bytes()}
-	tx.AddLink(row)
-	a.Tell(core.Fact{Kind: core.FactLink, Link: &row})
 }
 
 // Approve lets in the device whose screen shows code: one atomic batch makes a generation with it. Another
@@ -193,114 +100,11 @@ func (c *Client) askToLink(tx *store.Tx, a *core.Batch, l *account.LinkRequest) 
 // Errors: Invalid (no code), NotFound (no pending request has it), Denied (this device was revoked),
 // Unavailable.
 func (c *Client) Approve(ctx context.Context, code string) (Device, error) {
-	code, err := account.ParseCode(code)
+	id, err := c.devices.Approve(ctx, code)
 	if err != nil {
 		return Device{}, err
 	}
-	if err := c.SyncToHeads(ctx); err != nil {
-		return Device{}, err
-	}
-	req, err := c.findLink(code)
-	if err != nil {
-		return Device{}, err
-	}
-	// The new device begins with what is in the mailbox: what this one has not shared yet goes first.
-	if err := c.docs.Flush(ctx); err != nil {
-		return Device{}, err
-	}
-	if err := c.rotate(ctx, account.Rotation{Add: []*account.LinkRequest{req}}, func(s *account.State) bool {
-		_, in := core.FindDevice(s, req.Device)
-		return in
-	}); err != nil {
-		return Device{}, err
-	}
-	var d account.Device
-	c.core.Keys.Read(func(s *account.State) { d, _ = core.FindDevice(s, req.Device) })
-	return Device{ID: req.Device, Label: naming.Clean(d.Label), AddedAt: d.AddedAt.Time(),
-		LastSeen: time.Unix(int64(d.LastSeen)*86_400, 0), Status: "active"}, nil
-}
-
-// supply gives devices that were let in what they need besides: the keys of groups, and the history.
-func (c *Client) supply(ctx context.Context, r account.Rotation) {
-	var added []ident.DeviceID
-	for _, l := range r.Add {
-		added = append(added, l.Device)
-	}
-	for _, o := range r.Invite {
-		added = append(added, o.Device)
-	}
-	if len(added) == 0 {
-		return
-	}
-	if err := c.groups.HandOver(); err != nil {
-		c.core.Log.Error("groups not handed over", "error", err)
-	}
-	if err := c.core.Update(c.core.ShareJournal); err != nil {
-		c.core.Log.Error("journal not handed over", "error", err)
-	}
-	c.histories.HandOver(ctx, added)
-}
-
-func (c *Client) findLink(code string) (req *account.LinkRequest, err error) {
-	err = c.core.View(func(tx *store.Tx) error {
-		for _, l := range c.pendingLinks(tx) {
-			if l.Code == code {
-				var err error
-				req, err = account.DecodeLinkRequest(c.core.Me, l.Request)
-				return err
-			}
-		}
-		return fault.New(fault.NotFound, "approve device", "no pending request has code %s", code)
-	})
-	return req, err
-}
-
-// rotate makes the next generation. done reports, after a lost race, that another device did what was to be
-// done.
-func (c *Client) rotate(ctx context.Context, r account.Rotation, done func(*account.State) bool) error {
-	for range 8 {
-		change, err := c.tryRotate(ctx, r)
-		if err == nil {
-			c.supply(ctx, r)
-		}
-		if err == nil || !core.Superseded(err) && !errors.Is(err, fault.Exists) {
-			return err
-		}
-		if change == nil && errors.Is(err, fault.Denied) {
-			return err
-		}
-		if change == nil { // it was not sent: the account's certificates are not known yet
-			if err := c.core.CatchUpOwn(ctx, 0); err != nil {
-				return err
-			}
-		}
-		finished := false
-		c.core.Keys.Read(func(s *account.State) { finished = done(s) })
-		if finished {
-			return nil
-		}
-		if errors.Is(err, fault.Exists) {
-			return err // it was in the account and is no more
-		}
-	}
-	return fault.New(fault.Unavailable, "change devices", "other devices keep changing them: try again")
-}
-
-// tryRotate makes one attempt. The change is nil if it was not even sent.
-func (c *Client) tryRotate(ctx context.Context, r account.Rotation) (*account.Change, error) {
-	var change *account.Change
-	var err error
-	key, err := c.core.Keys.Authority()
-	if err != nil {
-		return nil, err
-	}
-	c.core.Keys.Read(func(s *account.State) {
-		change, err = s.Rotate(rand.Reader, r, c.core.Net.Now())
-	})
-	if err != nil {
-		return nil, err
-	}
-	return change, c.core.Begin(ctx, change, key)
+	return c.deviceNow(id), nil
 }
 
 // Resume makes this copy of a profile the device again, whose other copy is in use or was: for a backup whose
@@ -315,4 +119,82 @@ func (c *Client) WaitAlone(ctx context.Context) error {
 		return err
 	}
 	return c.core.Alone(ctx)
+}
+
+// ResolveDevice finds a device of the account by its ID, the beginning of it, or its label. Errors: NotFound,
+// Invalid (several match).
+func (c *Client) ResolveDevice(ctx context.Context, s string) (Device, error) {
+	ds, err := c.Devices(ctx)
+	if err != nil {
+		return Device{}, err
+	}
+	var exact, prefixed []Device
+	for _, d := range ds.Devices {
+		if d.Status != "active" {
+			continue
+		}
+		if id := ident.PastedID(s); d.ID.String() == id || strings.EqualFold(d.Label, s) {
+			exact = append(exact, d)
+		} else if len(id) >= 4 && strings.HasPrefix(d.ID.String(), id) {
+			prefixed = append(prefixed, d)
+		}
+	}
+	for _, found := range [][]Device{exact, prefixed} {
+		switch len(found) {
+		case 0:
+		case 1:
+			return found[0], nil
+		default:
+			ids := make([]string, len(found))
+			for i, d := range found {
+				ids[i] = d.ID.String()
+			}
+			return Device{}, fault.New(fault.Invalid, "find device", "%q fits %d devices: use the ID: %s", s,
+				len(found), strings.Join(ids, ", "))
+		}
+	}
+	return Device{}, fault.New(fault.NotFound, "find device", "no device of the account is called %q", s)
+}
+
+// DeviceHandle is one device of the account to act on.
+type DeviceHandle struct {
+	c  *Client
+	id ident.DeviceID
+}
+
+// Device returns the handle of a device, known or not.
+func (c *Client) Device(id ident.DeviceID) DeviceHandle { return DeviceHandle{c, id} }
+
+// SendHistory hands everything that this device has to the device, in the background: it needs Run. A history
+// that is on its way to it goes on. Errors: Invalid (this device), NotFound (no such device), Denied (this
+// device was revoked).
+func (h DeviceHandle) SendHistory(ctx context.Context) error { return h.c.histories.Send(ctx, h.id) }
+
+// Rename gives the device another label, on all devices. It needs Run. Errors: Invalid (it is no
+// label), NotFound, Denied (this device was revoked), Unavailable.
+func (h DeviceHandle) Rename(ctx context.Context, label string) (Device, error) {
+	if err := h.c.devices.Rename(ctx, h.id, label); err != nil {
+		return Device{}, err
+	}
+	return h.c.deviceNow(h.id), nil
+}
+
+// Revoke makes a generation without the device, and gives the documents a new data key: from then on it can
+// neither fetch nor open anything new. Contacts notice nothing. It needs Run.
+//
+// Errors: Invalid (this device itself), NotFound (no such device), Denied (this device was revoked itself),
+// Unavailable.
+func (h DeviceHandle) Revoke(ctx context.Context) error {
+	return h.c.devices.Revoke(ctx, h.id)
+}
+
+// Expel revokes the device that was lost or stolen with the recovery phrase, which outranks whoever holds the
+// account's keys. If the thief was faster and this device is out, it recovers the account for this device
+// alone. Contacts see it as a recovery. It needs Run; after it the client of a device that was out has to be
+// opened again.
+//
+// Errors: Invalid (a mistyped phrase, or this device itself), Denied (the phrase of another account),
+// NotFound (no such device), Unavailable.
+func (h DeviceHandle) Expel(ctx context.Context, words string) error {
+	return h.c.devices.Expel(ctx, h.id, words)
 }

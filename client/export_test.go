@@ -71,14 +71,14 @@ func (c *Client) Upkeep() { c.records.wake() }
 func (c *Client) Round(ctx context.Context) error { return c.upkeepRound(ctx) }
 
 // Erase does the last part of a round of upkeep alone: it drops day keys that are over.
-func (c *Client) Erase(ctx context.Context) error { return c.eraseSeeds(ctx) }
+func (c *Client) Erase(ctx context.Context) error { return c.devices.EraseSeeds(ctx) }
 
 // Confirm returns once a second replica has the mailbox as this device took it in.
 func (c *Client) Confirm(ctx context.Context) error { return c.in.Confirm(ctx) }
 
 // Rotate begins a generation with the same devices.
 func (c *Client) Rotate(ctx context.Context) error {
-	return c.rotate(ctx, account.Rotation{}, func(*account.State) bool { return false })
+	return c.devices.Rotate(ctx, account.Rotation{}, func(*account.State) bool { return false })
 }
 
 // Put does in the own mailbox whatever a device of the account may.

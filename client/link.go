@@ -2,21 +2,15 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
-	"github.com/starling-swarm/starling/client/internal/people"
-	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/devicesync/phrase"
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/naming"
 )
 
 // RestoreOptions say how Restore behaves.
@@ -44,291 +38,78 @@ func Restore(ctx context.Context, cfg Config, words string,
 	defer entropy.Wipe()
 	root := account.NewRoot(entropy)
 	defer root.Wipe()
-	p, err := restorableProfile(cfg.Dir, cfg.Password, root.ID())
+	p, err := devices.ProfileForRestore(cfg.Dir, cfg.Password, root.ID())
 	if err != nil {
 		return nil, false, err
 	}
 	c, err = makeClient(cfg, p, root.ID(), nil)
 	if err == nil {
-		err = c.connected(ctx, func(ctx context.Context) (err error) {
-			recovered, err = c.restore(ctx, root, o)
-			return err
-		})
-	}
-	if err == nil {
-		err = c.ready()
+		recovered, err = c.devices.Restore(ctx, root, devices.RestoreOptions(o))
 	}
 	if err != nil {
 		// A request that lies in the inbox can still be granted: what it needs stays. Without keys nothing
 		// began.
 		if c == nil || c.core.Keys == nil {
-			return nil, false, errors.Join(err, leave(p))
+			return nil, false, errors.Join(err, devices.Abandon(p))
 		}
 		return nil, false, errors.Join(err, p.Close())
 	}
 	return c, recovered, nil
 }
 
-func (c *Client) restore(ctx context.Context, root *account.Root,
-	o RestoreOptions) (recovered bool, err error) {
-	certs, err := c.core.ReadCerts(ctx, 0, 0)
+// JoinOptions say how Join behaves.
+type JoinOptions struct {
+	// OnInvite is called once the invitation can be read on another device. It is not called if an earlier
+	// call got an answer already.
+	OnInvite func(invite string, device ident.DeviceID)
+}
+
+// Join makes this device one of an account's, without the recovery phrase: it shows an invitation that a live
+// device of the account reads (Client.LinkDevice), and waits for the answer in a one-time mailbox until ctx
+// ends. A later call goes on with the same invitation. A profile whose device was removed from its account,
+// or is in use in another copy, joins it anew, with its history.
+//
+// Errors: Exists (the directory holds an account that works), Denied (who answered is not the account of this
+// profile), Unavailable.
+func Join(ctx context.Context, cfg Config, o JoinOptions) (*Client, error) {
+	p, old, err := devices.ProfileForJoin(cfg.Dir, cfg.Password)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	if len(account.OpenCerts(c.core.Me, certs)) == 0 {
-		return false, fault.New(fault.NotFound, "restore account", "cluster %q has no account of this phrase",
-			c.core.Cluster.Name)
-	}
-	stage, err := c.core.Profile.Stage()
-	if err != nil {
-		return false, err
-	}
-	resumed := stage == core.StageRestore
-	if err := c.beginRestore(resumed); err != nil {
-		return false, err
-	}
-	var g ident.Generation
-	var pending bool
-	err = c.core.Keys.Change(func(s *account.State) error {
-		s.LearnCerts(certs)
-		g = s.G()
-		_, pending = s.Pending()
-		return nil
-	})
-	if err != nil {
-		return false, err
+	shown := false
+	c, err := makeClient(cfg, p, ident.AccountID{}, nil)
+	if err == nil {
+		shown, err = c.devices.Join(ctx, old, devices.JoinOptions(o))
 	}
 	switch {
-	case g > 0: // an earlier call got this far
-	case pending || o.NoWait:
-		if err := c.recover(ctx, root); err != nil {
-			return false, err
-		}
-		// Other devices read it in the certificate log; this one wrote it.
-		if err := c.core.NoteOwn([]account.Event{{Kind: account.EventRecovered,
-			At: c.core.LastCertAt()}}); err != nil {
-			return false, err
-		}
-		if err := c.histories.NoteLost(); err != nil {
-			return false, err
-		}
-	default:
-		if err := c.askForLink(ctx, root, resumed, o.OnPending); err != nil {
-			return false, err
-		}
+	case err == nil:
+		return c, nil
+	case old == nil && !shown:
+		return nil, errors.Join(err, devices.Abandon(p))
 	}
-	return c.core.Keys.WasRecovered(), c.settleIn(ctx, root, o.Name)
+	return nil, errors.Join(err, p.Close())
 }
 
-// beginRestore makes the device's keys, or finds those of an earlier call.
-func (c *Client) beginRestore(resumed bool) error {
-	if resumed {
-		return c.core.Resume()
-	}
-	state, err := account.NewDevice(rand.Reader, c.core.Me, c.core.Cluster.ID, c.core.Label, c.core.Net.Now())
+// LinkDevice reads an invitation that a new device shows and lets it into the account: one atomic batch makes
+// a generation with it, then the sealed answer is stored where the new device waits. Doing it again after a
+// failure goes on where it was. It needs Run.
+//
+// Errors: Invalid (no invitation, or a mistyped one), Denied (it is of another cluster; or what lies in its
+// mailbox is not the device that showed it; or this device was revoked), NotFound (nothing lies there: too
+// old, or used), Exists (somebody else has answered it), Unavailable.
+func (c *Client) LinkDevice(ctx context.Context, invite string) (Device, error) {
+	id, err := c.devices.Link(ctx, invite)
 	if err != nil {
-		return err
+		return Device{}, err
 	}
-	if err := c.core.Equip(state); err != nil {
-		return err
-	}
-	return c.core.Profile.SetStage(core.StageRestore)
+	return c.deviceNow(id), nil
 }
 
-// recover makes the next generation with this device alone, signed by the phrase.
-func (c *Client) recover(ctx context.Context, root *account.Root) error {
-	for attempt := range 8 {
-		err := c.core.Keys.Change(func(s *account.State) error {
-			if _, ok := s.Pending(); ok && attempt == 0 {
-				return nil
-			}
-			return s.Recover(rand.Reader, root, c.core.Net.Now())
-		})
-		if err != nil {
-			return err
-		}
-		if err = c.submitPending(ctx); !core.Superseded(err) {
-			return err // else the account went on meanwhile: recover it from there
-		}
-	}
-	return fault.New(fault.Unavailable, "recover account",
-		"the account's devices keep changing it: try again")
-}
-
-// askForLink puts a request to join into the account's inbox and waits until a device grants it. resumed: an
-// earlier call may have put it there, and it may have been granted since.
-func (c *Client) askForLink(ctx context.Context, root *account.Root, resumed bool, onPending func(string,
-	ident.DeviceID)) error {
-	req, err := c.storeLinkRequest(ctx, root, resumed)
-	if err != nil || req == nil {
-		return err
-	}
-	if onPending != nil {
-		onPending(req.Code, req.Device)
-	}
-	for delay := time.Duration(0); ; {
-		news := make(chan envelope.Seq, 8)
-		watch, stop := context.WithCancel(ctx)
-		ended := make(chan error, 1)
-		var watcher sync.WaitGroup
-		watcher.Go(func() { ended <- c.watchCerts(watch, news) })
-		joined, err := c.joinFrom(ctx, news, ended)
-		stop()
-		watcher.Wait()
-		if joined || ctx.Err() != nil {
-			if !joined {
-				err = fault.Wrap(fault.Unavailable, "wait for approval", ctx.Err())
-			}
-			return err
-		}
-		delay = min(retry.NextDelay(delay, err), 5*time.Second)
-		retry.Sleep(ctx, delay)
-	}
-}
-
-// storeLinkRequest seals the request to the account's day key and stores it. It returns nil if the device
-// turns out to be part of the account already.
-func (c *Client) storeLinkRequest(ctx context.Context, root *account.Root,
-	resumed bool) (*account.LinkRequest, error) {
-	minSeq := envelope.Seq(0)
-	for attempt := range 4 {
-		if resumed || attempt > 0 {
-			if err := c.core.CatchUpOwn(ctx, minSeq); err != nil {
-				return nil, err
-			}
-			if _, g, _ := c.core.Keys.Summary(); g > 0 {
-				return nil, nil
-			}
-		}
-		to, head, err := c.ownRecipient(ctx)
-		if err != nil {
-			return nil, err
-		}
-		var req *account.LinkRequest
-		var blob []byte
-		err = c.core.Keys.Change(func(s *account.State) (err error) {
-			req, blob, err = s.LinkRequest(root, to, c.core.Net.Now())
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		_, err = c.core.Mail(ctx, core.PurposeInbox, c.core.Mailbox, nil, envelope.Store{
-			Namespace: envelope.Inbox, TTL: content.MailTTL, IfCerts: &head, Body: blob})
-		if !errors.Is(err, fault.Stale) {
-			return req, err
-		}
-		minSeq = core.HeadOf(err)
-	}
-	return nil, fault.New(fault.Unavailable, "ask to join",
-		"the account's devices keep changing it: try again")
-}
-
-// ownRecipient is the own account as somebody who writes to it sees it.
-func (c *Client) ownRecipient(ctx context.Context) (to account.Recipient, head envelope.Seq, err error) {
-	pub, err := c.people.FetchPublic(ctx, core.PurposeInbox, c.core.Mailbox, 0, 0)
-	if err != nil {
-		return to, 0, err
-	}
-	err = c.core.Keys.Change(func(s *account.State) error {
-		s.LearnCerts(pub.Certs)
-		to.Chain, _ = s.Chain()
-		return nil
-	})
-	if err != nil {
-		return to, 0, err
-	}
-	if to.Record = people.BestRecord(c.core.Me, to.Chain, pub.Days, pub.Now); to.Record == nil {
-		return to, 0, fault.New(fault.Stale, "ask to join",
-			"no device of the account was online for two weeks, so none can be asked: recover the account "+
-				"instead (--no-wait)")
-	}
-	return to, pub.Head, nil
-}
-
-// watchCerts sends the sequence number of every certificate that comes to the account, and first 0, until the
-// subscription ends.
-func (c *Client) watchCerts(ctx context.Context, news chan<- envelope.Seq) error {
-	signal := func(seq envelope.Seq) {
-		select {
-		case news <- seq:
-		case <-ctx.Done():
-		}
-	}
-	build := func() []byte {
-		signal(0)
-		var head envelope.Seq
-		c.core.Keys.Read(func(s *account.State) { head = s.CertsHead() })
-		sub := envelope.Subscribe{Mailbox: c.core.Mailbox, Namespaces: []envelope.Namespace{envelope.Certs},
-			Cursor: head}
-		return sub.Encode()
-	}
-	return c.core.Net.Subscribe(ctx, c.core.Mailbox, build, core.Unsigned, func(e envelope.Envelope) error {
-		signal(e.Seq)
-		return nil
-	})
-}
-
-// joinFrom tries to take part in the account at every signal, until it does or the subscription ends.
-func (c *Client) joinFrom(ctx context.Context, news <-chan envelope.Seq,
-	ended <-chan error) (joined bool, err error) {
-	for {
-		var seq envelope.Seq
-		select {
-		case seq = <-news:
-		case err := <-ended:
-			return false, err
-		case <-ctx.Done():
-			<-ended
-			return false, ctx.Err()
-		}
-		if err := c.core.CatchUpOwn(ctx, seq); err != nil {
-			return false, err
-		}
-		if _, g, _ := c.core.Keys.Summary(); g > 0 {
-			return true, nil
-		}
-	}
-}
-
-// settleIn reads what the account's devices share and counts the mail that came too early for this device.
-func (c *Client) settleIn(ctx context.Context, root *account.Root, name string) error {
-	if err := c.docs.Load(ctx, root); err != nil {
-		return err
-	}
-	early, err := c.countEarlyMail(ctx)
-	if err != nil {
-		return err
-	}
-	recovered := c.core.Keys.WasRecovered()
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
-		tx.SetNumber(store.MetaUnreadable, early)
-		if name != "" && c.core.ProfileName() == "" {
-			if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
-				return err
-			}
-		}
-		if recovered {
-			return c.docs.RenewAccess(tx, a) // the devices that are left out have the old one
-		}
-		return nil
-	})
-}
-
-func (c *Client) countEarlyMail(ctx context.Context) (n uint64, err error) {
-	var first envelope.Seq
-	c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
-	resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
-		return &envelope.Request{Ops: []envelope.Op{envelope.Retrieve{
-			Namespaces: []envelope.Namespace{envelope.Inbox}, MaxCount: 100}}}, nil
-	})
-	if err != nil {
-		return 0, err
-	}
-	for _, e := range resp.Results[0].Envelopes {
-		if e.Seq < first {
-			n++
-		}
-	}
-	return n, nil
+// deviceNow is a device of the account as this one knows it now.
+func (c *Client) deviceNow(id ident.DeviceID) Device {
+	var d account.Device
+	c.core.Keys.Read(func(s *account.State) { d, _ = core.FindDevice(s, id) })
+	return Device{ID: id, Label: naming.Clean(d.Label), This: id == c.core.Keys.Device(),
+		AddedAt:  d.AddedAt.Time(),
+		LastSeen: time.Unix(int64(d.LastSeen)*86_400, 0), Status: "active"}
 }

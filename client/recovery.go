@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -12,7 +13,7 @@ import (
 // CheckPhrase reports whether words are this account's recovery phrase. Errors: Invalid (mistyped; see
 // package phrase), Denied (the phrase of another account).
 func (c *Client) CheckPhrase(words string) error {
-	root, err := c.rootOf(words)
+	root, err := c.devices.RootOf(words)
 	if err != nil {
 		return err
 	}
@@ -58,4 +59,22 @@ func (c *Client) ForgetPhrase() (had bool, err error) {
 		return false, f.Remove()
 	}
 	return true, f.Remove()
+}
+
+// ContestResult says who was told of a contest.
+type ContestResult struct {
+	Recorded bool // it lies beside the account's certificates, where every contact finds it
+	Told     int  // recent contacts whose inbox has it
+	Failed   int  // recent contacts who could not be told now
+}
+
+// Contest objects to the recovery that left this device out: the owner did not make it. The objection is
+// stored once, where nobody can delete it, and goes to the inboxes of recent contacts, who stop writing to
+// the account until they have verified it again. It needs Run, and may be called again for those who were not
+// told.
+//
+// Errors: NotFound (no recovery has left this device out), Unavailable.
+func (c *Client) Contest(ctx context.Context) (out ContestResult, err error) {
+	r, err := c.devices.Contest(ctx)
+	return ContestResult(r), err
 }

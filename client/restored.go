@@ -54,7 +54,7 @@ func (c *Client) storeLostData(ctx context.Context) error {
 	}
 	if stage == restoreAll {
 		for _, step := range []func(context.Context) error{
-			c.publishRecords, c.docs.PublishAccess, c.storeVaultWrap, c.docs.WriteSnapshot,
+			c.devices.PublishDayKeys, c.docs.PublishAccess, c.storeVaultWrap, c.docs.WriteSnapshot,
 		} {
 			if err := step(ctx); err != nil {
 				return err

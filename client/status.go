@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
@@ -39,8 +40,8 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 	if err := ctx.Err(); err != nil {
 		return out, err
 	}
-	var devices []account.Device
-	c.core.Keys.Read(func(s *account.State) { devices = s.Devices() })
+	var all []account.Device
+	c.core.Keys.Read(func(s *account.State) { all = s.Devices() })
 	me := c.core.Keys.Device()
 	err = c.core.View(func(tx *store.Tx) error {
 		for _, d := range devicesync.Docs {
@@ -48,11 +49,11 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 				Version: c.core.Docs.Version(d), Pending: c.core.Docs.Pending(d),
 				MergedAt: unixms.Time(tx.Number(docsync.MergedKey(d))).Time()})
 		}
-		for _, d := range devices {
+		for _, d := range all {
 			s := DeviceStatus{ID: d.ID, This: d.ID == me}
 			if s.This {
 				s.Known = true // what it has not taken in it does not know of
-			} else if at := unixms.Time(tx.Number(fetchedBy(d.ID))); at > 0 {
+			} else if at := unixms.Time(tx.Number(devices.FetchedKey(d.ID))); at > 0 {
 				s.Known, s.Behind = true, tx.CountDeltasSince(at)
 			}
 			out.Devices = append(out.Devices, s)

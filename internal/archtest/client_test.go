@@ -36,6 +36,9 @@ var clientRooms = []part{
 		"a file is the same whoever it is for"},
 	{"histories", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "attachments"},
 		"a history is handed over whatever the account is used for"},
+	{"devices", []string{"core", "store", "people", "content", "onetime", "inbox", "closed", "histories",
+		"docsync"},
+		"a new device needs everything else, and nothing else needs to know how it joined"},
 }
 
 func TestClientRoomsPointDown(t *testing.T) {

@@ -1,4 +1,4 @@
-package client
+package devices
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 // The own mailbox is looked at now and then, and again after so much mail: somebody may write a thousand
 // messages in minutes.
 const (
-	roomEvery = 6 * time.Hour
-	roomMail  = 1_000
+	roomEvery          = 6 * time.Hour
+	QuotaCheckMessages = 1_000
 )
 
 // crowded is how full the mailbox may be, in percent, before mail leaves it that still has keys. All devices
@@ -26,17 +26,9 @@ const crowded = 50
 // clockSkew is by how much the times at which devices fetched may differ from the nodes'.
 const clockSkew = 5 * time.Minute
 
-// noteMail has upkeep look at the mailbox when many messages came.
-func (c *Client) noteMail(n int) {
-	if c.mail.Add(int64(n)) >= roomMail {
-		c.mail.Store(0)
-		c.records.wake()
-	}
-}
-
 // spent returns the instant before which the inbox holds nothing that is of use to any device: all of them
 // have fetched it, and its keys are gone.
-func (c *Client) spent() (unixms.Time, error) {
+func (c *Manager) spent() (unixms.Time, error) {
 	acked, err := c.ackedTime()
 	if err != nil || acked.IsZero() {
 		return 0, err
@@ -48,7 +40,7 @@ func (c *Client) spent() (unixms.Time, error) {
 
 // fetchedByAll fetches what is there, and returns an instant before which all devices have what the inbox
 // held.
-func (c *Client) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
+func (c *Manager) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
 	t, err := c.core.SureTime(ctx)
 	if err != nil {
 		return 0, err
@@ -75,7 +67,7 @@ func (c *Client) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
 
 // empty deletes what the inbox held before an instant, unless that was done, and returns what a node says of
 // the mailbox then; nil: nothing.
-func (c *Client) empty(ctx context.Context, before unixms.Time) (*envelope.MailboxInfo, error) {
+func (c *Manager) empty(ctx context.Context, before unixms.Time) (*envelope.MailboxInfo, error) {
 	emptied := unixms.Time(0)
 	if err := c.core.View(func(tx *store.Tx) error {
 		emptied = unixms.Time(tx.Number(store.MetaSpent))
@@ -97,13 +89,13 @@ func (c *Client) empty(ctx context.Context, before unixms.Time) (*envelope.Mailb
 	})
 }
 
-// lookAtRoom deletes what is of no use in the account's mailbox, and tells the user when it fills up all the
+// CheckQuota deletes what is of no use in the account's mailbox, and tells the user when it fills up all the
 // same: once it is full it takes in nothing more from contacts, and only they see that.
-func (c *Client) lookAtRoom(ctx context.Context) error {
+func (c *Manager) CheckQuota(ctx context.Context) error {
 	now, due, cursor := c.core.NowMS(), false, uint64(c.core.Cursor())
 	err := c.core.View(func(tx *store.Tx) error {
 		due = now.Sub(unixms.Time(tx.Number(store.MetaRoomAt))) >= roomEvery ||
-			cursor >= tx.Number(store.MetaRoomSeq)+roomMail
+			cursor >= tx.Number(store.MetaRoomSeq)+QuotaCheckMessages
 		return tx.Err()
 	})
 	if err != nil || !due {
@@ -133,9 +125,11 @@ func (c *Client) lookAtRoom(ctx context.Context) error {
 			tx.SetNumber(store.MetaRoomTold, 0)
 		case !told && info.Filled >= core.NearlyFull:
 			tx.SetNumber(store.MetaRoomTold, 1)
-			a.Tell(core.Fact{Kind: core.FactNotice, Text: fmt.Sprintf("this account's mailbox is %d %% full. "+
-				"Once it is full, messages to you wait with those who wrote them. What is 14 days old leaves "+
-				"it, and what all your devices have; whoever runs the cluster can give it more room", info.Filled)})
+			a.Tell(core.Fact{Kind: core.FactNotice,
+				Text: fmt.Sprintf("this account's mailbox is %d %% full. "+
+					"Once it is full, messages to you wait with those who wrote them. What is 14 days old leaves "+
+					"it, and what all your devices have; whoever runs the cluster can give it more room",
+					info.Filled)})
 		}
 		return tx.Err()
 	})

@@ -1,4 +1,4 @@
-package client
+package devices
 
 import (
 	"context"
@@ -18,11 +18,11 @@ const (
 	fetchedKey = "fetched"
 )
 
-// fetchedBy is the key of what another device acknowledged.
-func fetchedBy(d ident.DeviceID) string { return fetchedKey + "/" + d.String() }
+// FetchedKey is the key of what another device acknowledged.
+func FetchedKey(d ident.DeviceID) string { return fetchedKey + "/" + d.String() }
 
-// rotateIfDue makes the next generation when it is this device's turn, without the devices that fell silent.
-func (c *Client) rotateIfDue(ctx context.Context) error {
+// RotateIfDue makes the next generation when it is this device's turn, without the devices that fell silent.
+func (c *Manager) RotateIfDue(ctx context.Context) error {
 	var was ident.Generation
 	due := func(t time.Time) (is bool) {
 		c.core.Keys.Read(func(s *account.State) {
@@ -39,10 +39,10 @@ func (c *Client) rotateIfDue(ctx context.Context) error {
 		return err
 	}
 	// What the other devices said of themselves comes first; one of them may have been faster, too.
-	if err := c.SyncToHeads(ctx); err != nil || !due(t) {
+	if err := c.syncAll(ctx); err != nil || !due(t) {
 		return err
 	}
-	if err := c.noteOutage(ctx); err != nil {
+	if err := c.NoteOutage(ctx); err != nil {
 		return err
 	}
 	var until time.Time
@@ -54,13 +54,13 @@ func (c *Client) rotateIfDue(ctx context.Context) error {
 	}
 	var r account.Rotation
 	c.core.Keys.Read(func(s *account.State) { r.Silent = s.Silent(until) })
-	return c.rotate(ctx, r, func(s *account.State) bool { return s.G() > was })
+	return c.Rotate(ctx, r, func(s *account.State) bool { return s.G() > was })
 }
 
-// eraseSeeds drops day keys by the rule of docs/formats.md, section 5.10: first everything sealed to them is
+// EraseSeeds drops day keys by the rule of docs/formats.md, section 5.10: first everything sealed to them is
 // fetched and opened, and on disk; then the other devices are told; then keys go that all devices are done
 // with.
-func (c *Client) eraseSeeds(ctx context.Context) error {
+func (c *Manager) EraseSeeds(ctx context.Context) error {
 	c.core.Advance()
 	over, due, err := c.overDays(c.core.LikelyTime())
 	if err != nil || !over && !due {
@@ -98,7 +98,7 @@ func (c *Client) eraseSeeds(ctx context.Context) error {
 
 // overDays reports whether, at t, the mail of a day is complete and this device has not fetched it since, and
 // whether a day key may go.
-func (c *Client) overDays(t time.Time) (over, due bool, err error) {
+func (c *Manager) overDays(t time.Time) (over, due bool, err error) {
 	acked, err := c.ackedTime()
 	if err != nil {
 		return false, false, err
@@ -121,11 +121,11 @@ func (c *Client) overDays(t time.Time) (over, due bool, err error) {
 }
 
 // ackedTime returns the instant up to which all devices have fetched, as far as this one knows.
-func (c *Client) ackedTime() (t time.Time, err error) {
+func (c *Manager) ackedTime() (t time.Time, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		c.core.Keys.Read(func(s *account.State) {
 			t = s.Acked(unixms.Time(tx.Number(fetchedKey)),
-				func(d ident.DeviceID) unixms.Time { return unixms.Time(tx.Number(fetchedBy(d))) })
+				func(d ident.DeviceID) unixms.Time { return unixms.Time(tx.Number(FetchedKey(d))) })
 		})
 		return nil
 	})
@@ -133,8 +133,8 @@ func (c *Client) ackedTime() (t time.Time, err error) {
 }
 
 // fetchUpTo fetches and opens all that was stored up to t, makes that durable, and tells the other devices.
-func (c *Client) fetchUpTo(ctx context.Context, t time.Time) error {
-	if err := c.SyncToHeads(ctx); err != nil {
+func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
+	if err := c.syncAll(ctx); err != nil {
 		return err
 	}
 	// Keys go on more than one node's word that there is nothing more for them. Without it they go when their
@@ -156,7 +156,7 @@ func (c *Client) fetchUpTo(ctx context.Context, t time.Time) error {
 }
 
 // fetched takes in how far another device has fetched.
-func (c *Client) fetched(tx *store.Tx, a *core.Batch, body []byte, storedAt unixms.Time) error {
+func (c *Manager) fetched(tx *store.Tx, a *core.Batch, body []byte, storedAt unixms.Time) error {
 	var f account.Fetched
 	var refused error
 	if err := c.core.Keys.Change(func(s *account.State) error {
@@ -170,7 +170,7 @@ func (c *Client) fetched(tx *store.Tx, a *core.Batch, body []byte, storedAt unix
 		c.core.Log.Debug("acknowledgement dropped", "error", refused)
 		return nil
 	}
-	tx.Advance(fetchedBy(f.Device), uint64(max(f.UpTo, 0)))
-	c.records.wake()
+	tx.Advance(FetchedKey(f.Device), uint64(max(f.UpTo, 0)))
+	c.wakeUpkeep()
 	return tx.Err()
 }

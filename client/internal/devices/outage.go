@@ -1,4 +1,4 @@
-package client
+package devices
 
 import (
 	"context"
@@ -24,8 +24,8 @@ const (
 	metaOutageEnd   = "outage/end"
 )
 
-// noteOutage compares the current directory with the last one that it saw, and records any downtime.
-func (c *Client) noteOutage(context.Context) error {
+// NoteOutage compares the current directory with the last one that it saw, and records any downtime.
+func (c *Manager) NoteOutage(context.Context) error {
 	d := c.core.Net.Directory()
 	if d == nil {
 		return nil

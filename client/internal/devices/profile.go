@@ -1,4 +1,4 @@
-package client
+package devices
 
 import (
 	"errors"
@@ -11,8 +11,8 @@ import (
 // Which directories Create, Restore and Join may put an account in. Nothing that somebody could miss is ever
 // overwritten or removed, and a profile that is damaged may hold anything.
 
-// emptyProfile locks a directory without an account; what an init left that died is removed.
-func emptyProfile(dir, password string) (*core.Profile, error) {
+// ProfileForCreate locks a directory without an account; what an init left that died is removed.
+func ProfileForCreate(dir, password string) (*core.Profile, error) {
 	p, err := core.MakeProfile(dir, password)
 	if err != nil {
 		return nil, err
@@ -58,22 +58,23 @@ func occupied(op string, p *core.Profile, stage string) error {
 	case core.StageReady:
 		return fault.New(fault.Exists, op, "%q holds an account already", p.Dir)
 	case core.StageRestore:
-		return fault.New(fault.Exists, op, "an account is being restored in %q: finish it with its phrase", p.Dir)
+		return fault.New(fault.Exists, op, "an account is being restored in %q: finish it with its phrase",
+			p.Dir)
 	}
 	return fault.New(fault.Exists, op, "a device is being linked in %q: finish it", p.Dir)
 }
 
-// leave closes a profile in which nothing began, and removes what was made for that.
-func leave(p *core.Profile) error {
+// Abandon closes a profile in which nothing began, and removes what was made for that.
+func Abandon(p *core.Profile) error {
 	if vacant, err := p.Vacant(); err != nil || !vacant {
 		return errors.Join(err, p.Close())
 	}
 	return p.Wipe()
 }
 
-// restorableProfile locks a directory that is empty, holds an unfinished restore of the same account, or its
+// ProfileForRestore locks a directory that is empty, holds an unfinished restore of the same account, or its
 // messages with keys that are out of it, or with none.
-func restorableProfile(dir, password string, id ident.AccountID) (*core.Profile, error) {
+func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile, error) {
 	p, err := core.MakeProfile(dir, password)
 	if err != nil {
 		return nil, err
@@ -103,10 +104,10 @@ func isOut(k *core.Keyring) bool {
 	return g == 0 || k.Out("") != nil
 }
 
-// joinableProfile locks a directory that is empty, holds an unfinished Join, an account that left this device
+// ProfileForJoin locks a directory that is empty, holds an unfinished Join, an account that left this device
 // out, a copy of a profile that is in use elsewhere, or messages without the keys. old is the device's state
 // if it has one.
-func joinableProfile(dir, password string) (p *core.Profile, old *core.Keyring, err error) {
+func ProfileForJoin(dir, password string) (p *core.Profile, old *core.Keyring, err error) {
 	if p, err = core.MakeProfile(dir, password); err != nil {
 		return nil, nil, err
 	}

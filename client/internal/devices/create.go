@@ -1,0 +1,160 @@
+package devices
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/naming"
+)
+
+// probeTimeout is how long the cluster may take to answer at all when an account is made or restored, and
+// four times as long once more if its nodes took farEnough for a word: then it is the way to them that is
+// long.
+const (
+	probeTimeout = 8 * time.Second
+	farEnough    = time.Second
+)
+
+// ready ends an init or restore: the profile opens from now on.
+func (c *Manager) ready() error {
+	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		var first envelope.Seq
+		c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
+		tx.Advance(core.CursorKey, uint64(first))
+		tx.SetMeta(store.MetaStage, []byte(core.StageReady))
+		tx.SetMeta(store.MetaAccount, c.core.Me[:])
+		c.RecordChanges(tx, a, nil)
+		return nil
+	})
+}
+
+// connected runs f while the network runs, once the cluster has answered, and leaves the client with a fresh
+// network for Run.
+func (c *Manager) connected(ctx context.Context, f func(context.Context) error) error {
+	if err := c.connectedOnce(ctx, f); err != nil {
+		return err
+	}
+	return c.core.Reconnect()
+}
+
+// connectedOnce is connected that leaves it to its caller to make the next network.
+func (c *Manager) connectedOnce(ctx context.Context, f func(context.Context) error) error {
+	run, stop := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- c.core.Net.Run(run) }()
+	err := c.probe(ctx)
+	if err == nil {
+		err = f(ctx)
+	}
+	stop()
+	if nerr := <-ended; err == nil && nerr != nil && ctx.Err() == nil && !errors.Is(nerr, context.Canceled) {
+		err = nerr
+	}
+	c.core.Link.Reset()
+	return err
+}
+
+// probe asks the own mailbox's swarm for its limits: it shows that the cluster answers, and brings the
+// client's clock in step with it.
+func (c *Manager) probe(ctx context.Context) error {
+	var why error
+	for _, within := range []time.Duration{probeTimeout, 4 * probeTimeout} {
+		err := c.askOwn(ctx, within)
+		if !errors.Is(err, fault.Unavailable) && !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+		c.core.Log.Debug("the cluster does not answer", "error", err)
+		began, answers := time.Now(), false
+		if why, answers = c.core.Silence(ctx); !answers || time.Since(began) < farEnough {
+			break
+		}
+	}
+	switch {
+	case errors.Is(ctx.Err(), context.Canceled):
+		return ctx.Err()
+	case ctx.Err() != nil:
+		return fault.New(fault.Unavailable, "connect", "cluster %q has not answered in time",
+			c.core.Cluster.Name)
+	}
+	return why
+}
+
+// askOwn asks for the limits of the own mailbox, which there need not be yet.
+func (c *Manager) askOwn(ctx context.Context, within time.Duration) error {
+	ctx, stop := context.WithTimeout(ctx, within)
+	defer stop()
+	_, _, err := c.core.Request(ctx, core.PurposeInbox, &envelope.Request{Mailbox: c.core.Mailbox,
+		Ops: []envelope.Op{envelope.Info{}}}, nil)
+	if errors.Is(err, fault.NotFound) {
+		return nil
+	}
+	return err
+}
+
+// submitPending stores the genesis or recover batch that the state holds, and takes part in its generation.
+func (c *Manager) submitPending(ctx context.Context) error {
+	var p *account.Pending
+	c.core.Keys.Read(func(s *account.State) { p, _ = s.Pending() })
+	if p == nil {
+		return fault.New(fault.Internal, "store generation", "none is pending")
+	}
+	return c.storeChange(ctx, p.Change, p.Signer)
+}
+
+// Label is the given label, or the host's name. Errors: Invalid.
+func Label(label string) (string, error) {
+	if label != "" {
+		return checkLabel("name device", label)
+	}
+	host, _ := os.Hostname()
+	if label, err := checkLabel("name device", host); err == nil {
+		return label, nil
+	}
+	return "device", nil
+}
+
+// checkLabel returns a device's label as it is kept.
+func checkLabel(op, label string) (string, error) {
+	label, err := naming.Check(op, label)
+	if err == nil && len(label) > account.MaxLabel {
+		err = fault.New(fault.Invalid, op, "label of %d bytes, want at most %d", len(label), account.MaxLabel)
+	}
+	return label, err
+}
+
+// Create makes the account of root with this device as its first, and publishes it.
+func (c *Manager) Create(ctx context.Context, root *account.Root, name string) error {
+	err := c.connected(ctx, func(ctx context.Context) error {
+		state, err := account.Create(rand.Reader, root, c.core.Cluster.ID, c.core.Label,
+			c.core.Net.Now(), nil)
+		if err != nil {
+			return err
+		}
+		if err := c.core.Equip(state); err != nil {
+			return err
+		}
+		if err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+			if name != "" {
+				if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
+					return err
+				}
+			}
+			return c.docs.RenewAccess(tx, a)
+		}); err != nil {
+			return err
+		}
+		return c.submitPending(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	return c.ready()
+}

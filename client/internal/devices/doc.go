@@ -1,0 +1,42 @@
+// Package devices manages the devices of an account and their keys. It creates and restores accounts, links,
+// approves and revokes devices, contests recoveries, rotates generations, and publishes and erases day keys.
+// Package account defines the formats and the cryptography.
+package devices
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/client/internal/closed"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/docsync"
+	"github.com/starling-swarm/starling/client/internal/histories"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/internal/account"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// Manager acts for one device.
+type Manager struct {
+	core      *core.Core
+	people    *people.People
+	in        *inbox.Inbox
+	groups    *closed.Groups
+	histories *histories.Histories
+	docs      *docsync.Syncer
+
+	wakeUpkeep func()
+	syncAll    func(context.Context) error
+}
+
+// New returns a Manager. It calls wakeUpkeep when one of its periodic jobs has work, and syncAll to apply
+// everything that waits in the mailboxes of the account and its groups.
+func New(c *core.Core, p *people.People, in *inbox.Inbox, g *closed.Groups, h *histories.Histories,
+	docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
+	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, docs: docs, wakeUpkeep: wakeUpkeep,
+		syncAll: syncAll}
+	in.OnLink(m.askToLink)
+	in.OnCopy(account.CopyFetched, m.fetched)
+	in.OnUnverifiedMail((*bodyv1.Body_Contest)(nil), m.contest)
+	return m
+}

@@ -1,0 +1,119 @@
+package devices
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// readOffer reads the offer of an invitation.
+func (c *Manager) readOffer(ctx context.Context, i account.Invite) (*account.Offer, error) {
+	blob, err := boxOf(i).Get(ctx, c.core, account.OfferKey)
+	if errors.Is(err, fault.NotFound) {
+		return nil, fault.New(fault.NotFound, "link device",
+			"no device waits with this invitation: it is used, or the new device was never online with it")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return i.OpenOffer(blob)
+}
+
+// answer stores the sealed answer. It is on disk before: a device that dies after the answer is stored, and
+// before it knows, stores the same bytes again, which changes nothing.
+func (c *Manager) answer(ctx context.Context, i account.Invite, o *account.Offer) error {
+	blob, err := c.sealAnswer(i, o)
+	if err != nil {
+		return err
+	}
+	err = boxOf(i).PutFirst(ctx, c.core, account.AnswerKey, blob)
+	if errors.Is(err, fault.Stale) {
+		return fault.New(fault.Exists, "link device",
+			"the invitation has been answered already. If the new device does not show up as yours, "+
+				"revoke %s", o.Device)
+	}
+	if errors.Is(err, fault.NotFound) {
+		return nil // the new device has emptied the mailbox: it has the answer
+	}
+	return err
+}
+
+// answerKey is where the newest answer to an invitation is kept: the mailbox, the device, the sealed bytes.
+const answerKey = "link_answer"
+
+// sealAnswer seals the answer to an invitation, once.
+func (c *Manager) sealAnswer(i account.Invite, o *account.Offer) (blob []byte, err error) {
+	mailbox := i.Rendezvous().Mailbox
+	err = c.core.Update(func(tx *store.Tx, _ *core.Batch) (err error) {
+		if kept, ok := bytes.CutPrefix(tx.Meta(answerKey), append(mailbox[:], o.Device[:]...)); ok {
+			blob = kept
+			return nil
+		}
+		c.core.Keys.Read(func(s *account.State) { blob, err = i.SealAnswer(rand.Reader, o, s) })
+		if err != nil {
+			return err
+		}
+		tx.SetMeta(answerKey, slices.Concat(mailbox[:], o.Device[:], blob))
+		return tx.Err()
+	})
+	return blob, err
+}
+
+// answered returns the device that this one has let in by an invitation before.
+func (c *Manager) answered(i account.Invite) (d ident.DeviceID, ok bool) {
+	mailbox := i.Rendezvous().Mailbox
+	c.core.View(func(tx *store.Tx) error {
+		var rest []byte
+		if rest, ok = bytes.CutPrefix(tx.Meta(answerKey), mailbox[:]); ok && len(rest) >= len(d) {
+			copy(d[:], rest)
+		}
+		return nil
+	})
+	return d, ok
+}
+
+// Link implements client.Client.LinkDevice.
+func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, err error) {
+	i, err := account.ParseInvite(invite)
+	if err != nil {
+		return id, err
+	}
+	if !i.For(c.core.Cluster.ID) {
+		return id, fault.New(fault.Denied, "link device",
+			"the new device is in another cluster than %q (%s)", c.core.Cluster.Name,
+			c.core.Cluster.ID.String()[:8])
+	}
+	if err := c.syncAll(ctx); err != nil {
+		return id, err
+	}
+	offer, err := c.readOffer(ctx, i)
+	if d, ok := c.answered(i); ok && errors.Is(err, fault.NotFound) {
+		return d, nil // and the new device has emptied the mailbox since
+	}
+	if err != nil {
+		return id, err
+	}
+	// The new device begins with what is in the mailbox: what this one has not shared yet goes first.
+	if err := c.docs.Flush(ctx); err != nil {
+		return id, err
+	}
+	in := func(s *account.State) bool {
+		_, ok := core.FindDevice(s, offer.Device)
+		return ok
+	}
+	if err := c.Rotate(ctx, account.Rotation{Invite: []*account.Offer{offer}}, in); err != nil {
+		return id, err
+	}
+	if err := c.answer(ctx, i, offer); err != nil {
+		return id, err
+	}
+	return offer.Device, nil
+}

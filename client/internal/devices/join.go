@@ -1,0 +1,229 @@
+package devices
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/onetime"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+)
+
+// rendezvousTTL is how long an invitation waits in its mailbox, in seconds; a device that still waits renews
+// it.
+const rendezvousTTL = 3_600
+
+// meet shows the invitation, waits for the answer and leaves the device's state on disk. of is whose profile
+// it is; zero: nobody's yet.
+func (c *Manager) meet(ctx context.Context, of ident.AccountID, o JoinOptions) error {
+	j, err := c.newJoiner()
+	if err != nil {
+		return err
+	}
+	c.core.Mailbox = j.Invite().Rendezvous().Mailbox
+	if err := c.core.Reconnect(); err != nil {
+		return err
+	}
+	var state *account.State
+	err = c.connectedOnce(ctx, func(ctx context.Context) error {
+		a, err := c.awaitAnswer(ctx, j, o)
+		if err != nil {
+			return err
+		}
+		if of != (ident.AccountID{}) && of != a.Account {
+			if err := c.core.Profile.Joiner().Remove(); err != nil { // the invitation is spent
+				return err
+			}
+			return fault.New(fault.Denied, "join account",
+				"who read the invitation is account %s, and this profile belongs to %s",
+				core.Short(a.Account), core.Short(of))
+		}
+		if c.core.Mailbox, err = account.MailboxOf(a.Account, c.core.Cluster.ID); err != nil {
+			return err
+		}
+		c.core.Me = a.Account
+		state, err = c.joinLog(ctx, j, a)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.core.Equip(state); err != nil {
+		return err
+	}
+	if err := c.core.Profile.SetStage(core.StageLink); err != nil {
+		return err
+	}
+	return c.core.Become(state.Account())
+}
+
+// newJoiner makes the keys of the new device, or finds those of an earlier call.
+func (c *Manager) newJoiner() (*account.Joiner, error) {
+	b, err := c.core.Profile.Joiner().Load()
+	if err == nil {
+		return account.UnmarshalJoiner(b)
+	}
+	if !errors.Is(err, fault.NotFound) {
+		return nil, core.DamageOf("joiner", err)
+	}
+	j, err := account.NewJoiner(rand.Reader, c.core.Cluster.ID, c.core.Label, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return j, c.core.Profile.Joiner().Replace(j.Marshal())
+}
+
+// errAnswered ends a subscription whose purpose is fulfilled.
+var errAnswered = errors.New("answered")
+
+// awaitAnswer puts the offer where the invitation leads and waits for who answers it.
+func (c *Manager) awaitAnswer(ctx context.Context, j *account.Joiner,
+	o JoinOptions) (answer *account.Answer, err error) {
+	box := boxOf(j.Invite())
+	shown := false
+	for delay := time.Duration(0); ; {
+		if err = c.putOffer(ctx, box, j); err == nil {
+			if !shown {
+				o.OnInvite(j.Invite().String(), j.Device())
+			}
+			shown = true
+			err = box.Subscribe(ctx, c.core, 0, func(e envelope.Envelope) error {
+				if e.Key != account.AnswerKey {
+					return nil
+				}
+				var aerr error
+				if answer, aerr = j.OpenAnswer(e.Body); aerr != nil {
+					c.core.Log.Debug("answer not opened", "error", aerr)
+					return nil // not for this device: somebody disturbs
+				}
+				return errAnswered
+			})
+		}
+		switch {
+		case answer != nil:
+			return answer, nil
+		case ctx.Err() != nil:
+			return nil, fault.Wrap(fault.Unavailable, "wait for an answer", ctx.Err())
+		case !shown && !errors.Is(err, fault.Unavailable):
+			return nil, err
+		}
+		delay = min(retry.NextDelay(delay, err), 5*time.Second)
+		retry.Sleep(ctx, delay)
+	}
+}
+
+// boxOf is the one-time mailbox of an invitation: the new device reaches it by its own circuits, so does who
+// answers.
+func boxOf(i account.Invite) onetime.Box {
+	r := i.Rendezvous()
+	return onetime.Box{Mailbox: r.Mailbox, Key: r.Key, Authority: r.Authority, Purpose: core.PurposeFetch,
+		TTL: rendezvousTTL}
+}
+
+// putOffer makes the one-time mailbox and stores the offer. Doing so again changes nothing but the time it
+// has.
+func (c *Manager) putOffer(ctx context.Context, box onetime.Box, j *account.Joiner) error {
+	if err := box.Open(ctx, c.core); err != nil {
+		return err
+	}
+	blob, err := j.SealOffer(rand.Reader)
+	if err != nil {
+		return err
+	}
+	return box.Put(ctx, c.core, account.OfferKey, blob)
+}
+
+// joinLog reads the account's certificates up to the one that the answer names.
+func (c *Manager) joinLog(ctx context.Context, j *account.Joiner, a *account.Answer) (*account.State, error) {
+	for delay := time.Duration(0); ; {
+		certs, err := c.core.ReadCerts(ctx, 0, 0)
+		if err == nil {
+			var s *account.State
+			if s, err = j.Join(a, certs); err == nil {
+				return s, nil
+			}
+		}
+		if !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
+			return nil, err
+		}
+		delay = min(retry.NextDelay(delay, err), 5*time.Second)
+		retry.Sleep(ctx, delay)
+	}
+}
+
+// settleJoined takes part in the account and reads what its devices share; then the rendezvous mailbox can
+// go.
+func (c *Manager) settleJoined(ctx context.Context) error {
+	for delay := time.Duration(0); ; {
+		err := c.core.CatchUpOwn(ctx, 0)
+		if _, g, _ := c.core.Keys.Summary(); g > 0 {
+			break
+		}
+		if err != nil && !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
+			return errors.Join(err, ctx.Err())
+		}
+		delay = min(retry.NextDelay(delay, err), 5*time.Second)
+		retry.Sleep(ctx, delay)
+	}
+	if err := c.settleIn(ctx, nil, ""); err != nil {
+		return err
+	}
+	if b, err := c.core.Profile.Joiner().Load(); err == nil {
+		if j, err := account.UnmarshalJoiner(b); err == nil {
+			// It expires by itself within the hour: not worth failing for.
+			c.core.Log.Debug("rendezvous closed", "error", boxOf(j.Invite()).Empty(ctx, c.core))
+		}
+	}
+	return nil
+}
+
+// JoinOptions is client.JoinOptions.
+type JoinOptions struct {
+	OnInvite func(invite string, device ident.DeviceID)
+}
+
+// Join implements client.Join. old is the profile's keyring, if it has one. Join reports whether the
+// invitation was shown, after which it may be answered at any time.
+func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (shown bool, err error) {
+	p := c.core.Profile
+	stage, err := p.Stage()
+	if err != nil {
+		return false, err
+	}
+	if old == nil || stage == core.StageReady && old.Out("") != nil {
+		show := o.OnInvite
+		o.OnInvite = func(invite string, device ident.DeviceID) {
+			shown = true
+			if show != nil {
+				show(invite, device)
+			}
+		}
+		of := p.Account()
+		if old != nil {
+			of = old.Account()
+		}
+		err = c.meet(ctx, of, o)
+	} else { // an earlier call got the answer; what is left is to take part
+		c.core.Keys = old
+		err = c.core.Become(old.Account())
+	}
+	if err == nil {
+		err = c.connected(ctx, c.settleJoined)
+	}
+	if err == nil {
+		err = c.ready()
+	}
+	if err != nil {
+		return shown, err
+	}
+	if c.core.WasCopied() {
+		c.histories.HandOver(ctx, c.otherDevices())
+	}
+	return shown, c.core.Profile.Joiner().Remove()
+}

@@ -1,0 +1,143 @@
+package devices
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// linkLife is how long a request to join is shown: its envelope lives no longer either.
+const linkLife = content.MailTTL * time.Second
+
+func (c *Manager) otherDevices() (out []ident.DeviceID) {
+	me := c.core.Keys.Device()
+	c.core.Keys.Read(func(s *account.State) {
+		for _, d := range s.Devices() {
+			if d.ID != me {
+				out = append(out, d.ID)
+			}
+		}
+	})
+	return out
+}
+
+// PendingLinks returns the requests that can still be granted.
+func (c *Manager) PendingLinks(tx *store.Tx) (out []store.Link) {
+	oldest := unixms.Of(c.core.Net.Now().Add(-linkLife))
+	for _, l := range tx.Links() {
+		if l.AskedAt >= oldest {
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+// RecordChanges brings the recorded history of the device list in step with the device group: what the group
+// says is the truth, so a process that died between the two makes up for it here. by is the adoption that
+// just changed it, if one did: it says who let a device in.
+func (c *Manager) RecordChanges(tx *store.Tx, a *core.Batch, by *account.Adoption) {
+	var devices []account.Device
+	var tombs []account.Tombstone
+	c.core.Keys.Read(func(s *account.State) { devices, tombs = s.Devices(), s.Tombstones() })
+	known := map[ident.DeviceID]bool{}
+	for _, e := range tx.DeviceEvents() {
+		known[e.Device] = known[e.Device] || e.Kind == "linked"
+	}
+	for _, d := range devices {
+		tx.DropLink(d.ID)
+		if known[d.ID] {
+			continue
+		}
+		e := store.DeviceEvent{Kind: "linked", Device: d.ID, At: d.AddedAt}
+		if by != nil && by.By != d.ID && slices.ContainsFunc(by.Added,
+			func(a account.Device) bool { return a.ID == d.ID }) {
+			e.By = &by.By
+		}
+		core.NoteDevice(tx, a, e)
+	}
+	for _, t := range tombs {
+		tx.DropLink(t.ID)
+		who := t.By
+		e := store.DeviceEvent{Kind: "revoked", Device: t.ID, At: t.At}
+		if who != (ident.DeviceID{}) {
+			e.By = &who
+		}
+		if !core.NoteDevice(tx, a, e) {
+			continue
+		}
+		switch me := c.core.Keys.Device(); {
+		case t.ID == me:
+		case t.By == me || by != nil && by.By == me:
+			c.groups.ShutOut(tx)
+		default:
+			c.groups.ShutOutElsewhere(tx)
+		}
+	}
+}
+
+// askToLink keeps a request to join, unless the device is or was part of the account.
+func (c *Manager) askToLink(tx *store.Tx, a *core.Batch, l *account.LinkRequest) {
+	known := false
+	c.core.Keys.Read(func(s *account.State) {
+		for _, d := range s.Devices() {
+			known = known || d.ID == l.Device
+		}
+		for _, t := range s.Tombstones() {
+			known = known || t.ID == l.Device
+		}
+	})
+	if known {
+		return
+	}
+	row := store.Link{Device: l.Device, Code: l.Code, Label: l.Label, AskedAt: l.AskedAt, Request: l.Bytes()}
+	tx.AddLink(row)
+	a.Tell(core.Fact{Kind: core.FactLink, Link: &row})
+}
+
+func (c *Manager) findLink(code string) (req *account.LinkRequest, err error) {
+	err = c.core.View(func(tx *store.Tx) error {
+		for _, l := range c.PendingLinks(tx) {
+			if l.Code == code {
+				var err error
+				req, err = account.DecodeLinkRequest(c.core.Me, l.Request)
+				return err
+			}
+		}
+		return fault.New(fault.NotFound, "approve device", "no pending request has code %s", code)
+	})
+	return req, err
+}
+
+// Approve implements client.Client.Approve.
+func (c *Manager) Approve(ctx context.Context, code string) (id ident.DeviceID, err error) {
+	code, err = account.ParseCode(code)
+	if err != nil {
+		return id, err
+	}
+	if err := c.syncAll(ctx); err != nil {
+		return id, err
+	}
+	req, err := c.findLink(code)
+	if err != nil {
+		return id, err
+	}
+	// The new device begins with what is in the mailbox: what this one has not shared yet goes first.
+	if err := c.docs.Flush(ctx); err != nil {
+		return id, err
+	}
+	if err := c.Rotate(ctx, account.Rotation{Add: []*account.LinkRequest{req}}, func(s *account.State) bool {
+		_, in := core.FindDevice(s, req.Device)
+		return in
+	}); err != nil {
+		return id, err
+	}
+	return req.Device, nil
+}

@@ -1,0 +1,140 @@
+package devices
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync/phrase"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// RootOf reads the phrase of this account.
+func (c *Manager) RootOf(words string) (*account.Root, error) {
+	entropy, err := phrase.Decode(words)
+	if err != nil {
+		return nil, err
+	}
+	defer entropy.Wipe()
+	root := account.NewRoot(entropy)
+	if root.ID() != c.core.Me {
+		root.Wipe()
+		return nil, fault.New(fault.Denied, "read recovery phrase",
+			"it is the phrase of another account than %s", core.Short(c.core.Me))
+	}
+	return root, nil
+}
+
+// tryExpel makes one attempt.
+func (c *Manager) tryExpel(ctx context.Context, root *account.Root, id ident.DeviceID) (err error) {
+	var change *account.Change
+	var key *account.MailboxKey
+	c.core.Keys.Read(func(s *account.State) {
+		change, key, err = s.Expel(rand.Reader, root, []ident.DeviceID{id}, c.core.Net.Now())
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.storeChange(ctx, change, key); err != nil {
+		return err
+	}
+	return c.noteRecovery()
+}
+
+// noteRecovery records a recovery that this device made, and takes the access key from those it left out.
+func (c *Manager) noteRecovery() error {
+	if err := c.core.Update(c.docs.RenewAccess); err != nil {
+		return err
+	}
+	return c.core.NoteOwn([]account.Event{{Kind: account.EventRecovered, At: c.core.LastCertAt()}})
+}
+
+// storeChange stores a generation that the phrase signs, and takes part in it. It may have been stored by a
+// process that died: the same bytes change nothing then.
+func (c *Manager) storeChange(ctx context.Context, change *account.Change, key account.Signer) error {
+	if put, ok := change.Request.Ops[0].(envelope.Store); ok {
+		c.core.Admit(c.core.Mailbox, &put)
+		change.Request.Ops[0] = put
+	}
+	return c.core.Begin(ctx, change, key)
+}
+
+// recoverThis recovers the account for this device, which others have removed from it.
+func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
+	unshared := func(n uint64) error {
+		return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+			tx.SetNumber(store.MetaUnshared, n)
+			return nil
+		})
+	}
+	if err := unshared(1); err != nil {
+		return err
+	}
+	if err := c.recover(ctx, root); err != nil {
+		return err
+	}
+	if err := c.noteRecovery(); err != nil {
+		return err
+	}
+	if err := c.docs.Load(ctx, root); err != nil {
+		return err
+	}
+	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		tx.SetNumber(store.MetaUnshared, 0)
+		c.RecordChanges(tx, a, nil)
+		return nil
+	})
+}
+
+// Revoke implements client.DeviceHandle.Revoke.
+func (c *Manager) Revoke(ctx context.Context, id ident.DeviceID) error {
+	if err := c.syncAll(ctx); err != nil {
+		return err
+	}
+	err := c.Rotate(ctx, account.Rotation{Remove: []ident.DeviceID{id}}, func(s *account.State) bool {
+		_, in := core.FindDevice(s, id)
+		return !in
+	})
+	if err != nil {
+		return err
+	}
+	return c.core.Update(c.docs.RenewAccess) // the device had the old one
+}
+
+// Expel implements client.DeviceHandle.Expel.
+func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) error {
+	root, err := c.RootOf(words)
+	if err != nil {
+		return err
+	}
+	defer root.Wipe()
+	err = c.syncAll(ctx)
+	if _, _, revoked := c.core.Keys.Summary(); revoked {
+		return c.recoverThis(ctx, root)
+	}
+	if err != nil && !core.Superseded(err) { // superseded without a word: the phrase outranks that, too
+		return err
+	}
+	for attempt := range 8 {
+		err := c.tryExpel(ctx, root, id)
+		if attempt > 0 && errors.Is(err, fault.NotFound) {
+			return nil // another device removed it meanwhile
+		}
+		if err == nil || !core.Superseded(err) {
+			return err
+		}
+		err = c.core.CatchUpOwn(ctx, 0)
+		if _, _, revoked := c.core.Keys.Summary(); revoked {
+			return c.recoverThis(ctx, root)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return fault.New(fault.Unavailable, "change devices", "other devices keep changing them: try again")
+}

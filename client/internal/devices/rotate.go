@@ -1,0 +1,97 @@
+package devices
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// supply gives devices that were let in what they need besides: the keys of groups, and the history.
+func (c *Manager) supply(ctx context.Context, r account.Rotation) {
+	var added []ident.DeviceID
+	for _, l := range r.Add {
+		added = append(added, l.Device)
+	}
+	for _, o := range r.Invite {
+		added = append(added, o.Device)
+	}
+	if len(added) == 0 {
+		return
+	}
+	if err := c.groups.HandOver(); err != nil {
+		c.core.Log.Error("groups not handed over", "error", err)
+	}
+	if err := c.core.Update(c.core.ShareJournal); err != nil {
+		c.core.Log.Error("journal not handed over", "error", err)
+	}
+	c.histories.HandOver(ctx, added)
+}
+
+// Rotate makes the next generation. done reports, after a lost race, that another device did what was to be
+// done.
+func (c *Manager) Rotate(ctx context.Context, r account.Rotation, done func(*account.State) bool) error {
+	for range 8 {
+		change, err := c.tryRotate(ctx, r)
+		if err == nil {
+			c.supply(ctx, r)
+		}
+		if err == nil || !core.Superseded(err) && !errors.Is(err, fault.Exists) {
+			return err
+		}
+		if change == nil && errors.Is(err, fault.Denied) {
+			return err
+		}
+		if change == nil { // it was not sent: the account's certificates are not known yet
+			if err := c.core.CatchUpOwn(ctx, 0); err != nil {
+				return err
+			}
+		}
+		finished := false
+		c.core.Keys.Read(func(s *account.State) { finished = done(s) })
+		if finished {
+			return nil
+		}
+		if errors.Is(err, fault.Exists) {
+			return err // it was in the account and is no more
+		}
+	}
+	return fault.New(fault.Unavailable, "change devices", "other devices keep changing them: try again")
+}
+
+// tryRotate makes one attempt. The change is nil if it was not even sent.
+func (c *Manager) tryRotate(ctx context.Context, r account.Rotation) (*account.Change, error) {
+	var change *account.Change
+	var err error
+	key, err := c.core.Keys.Authority()
+	if err != nil {
+		return nil, err
+	}
+	c.core.Keys.Read(func(s *account.State) {
+		change, err = s.Rotate(rand.Reader, r, c.core.Net.Now())
+	})
+	if err != nil {
+		return nil, err
+	}
+	return change, c.core.Begin(ctx, change, key)
+}
+
+// Rename implements client.DeviceHandle.Rename.
+func (c *Manager) Rename(ctx context.Context, id ident.DeviceID, label string) error {
+	label, err := checkLabel("rename device", label)
+	if err != nil {
+		return err
+	}
+	if err := c.syncAll(ctx); err != nil {
+		return err
+	}
+	return c.Rotate(ctx, account.Rotation{Rename: map[ident.DeviceID]string{id: label}},
+		func(s *account.State) bool {
+			d, ok := core.FindDevice(s, id)
+			return ok && d.Label == label
+		})
+}
