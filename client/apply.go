@@ -12,10 +12,10 @@ import (
 
 // sentCopy takes in a message that another own device sent. Whether its recipient is approved, the contacts
 // document says: its delta leaves before the copy.
-func (c *Client) sentCopy(tx *store.Tx, a *core.Batch, b []byte, storedAt unixms.Time) error {
+func (c *Client) sentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	cp, err := account.DecodeSentCopy(b)
 	if err == nil && cp.To[0] == ident.GroupType {
-		return c.groups.TakeSentCopy(tx, a, cp, storedAt)
+		return c.groups.TakeSentCopy(tx, fx, cp, storedAt)
 	}
 	if err != nil || cp.To[0] != ident.AccountType {
 		return nil
@@ -30,7 +30,7 @@ func (c *Client) sentCopy(tx *store.Tx, a *core.Batch, b []byte, storedAt unixms
 	}
 	if peer != c.core.Me && !p.Named {
 		p.Named = true
-		a.Then(c.in.Verify)
+		fx.Then(c.in.Verify)
 	}
 	if peer != c.core.Me {
 		c.people.Save(tx, p)
@@ -41,16 +41,16 @@ func (c *Client) sentCopy(tx *store.Tx, a *core.Batch, b []byte, storedAt unixms
 	}
 	sentAt := content.Capped(cp.SentAt, storedAt)
 	s := conv.Said{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: sentAt, Change: cp.ID}}
-	if c.rows.Said(tx, a, s, body, cp.Body) {
+	if c.rows.Said(tx, fx, s, body, cp.Body) {
 		return tx.Err()
 	}
 	m := store.Message{ID: cp.ID, Sender: c.core.Me, Conversation: peer.String(), Mine: true,
 		Text: body.GetText().GetText(), Body: cp.Body,
-		SentAt: sentAt, ReceivedAt: unixms.Of(a.Now), ReplyTo: content.ReplyTo(body), HandedOut: true,
-		State: store.StateStored, StoredAt: min(storedAt, unixms.Of(a.Now))}
+		SentAt: sentAt, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body), HandedOut: true,
+		State: store.StateStored, StoredAt: min(storedAt, unixms.Of(fx.Now))}
 	c.rows.EndDraft(tx, m.Conversation, sentAt)
-	if c.rows.AddMessage(tx, a, &m, body.GetExpire()) {
-		c.rows.Came(tx, a, m)
+	if c.rows.AddMessage(tx, fx, &m, body.GetExpire()) {
+		c.rows.Came(tx, fx, m)
 	}
 	return tx.Err()
 }

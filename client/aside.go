@@ -24,8 +24,9 @@ func (r Consumer) SetAside(ctx context.Context, seq int64, cause string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return r.c.core.Update(func(tx *store.Tx, b *core.Batch) error {
-		if !tx.SetAside(r.name, store.Aside{Seq: seq, At: unixms.Of(b.Now), Cause: cause}) && tx.Err() == nil {
+	return r.c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if !tx.SetAside(r.name, store.Aside{Seq: seq, At: unixms.Of(fx.Now), Cause: cause}) &&
+			tx.Err() == nil {
 			return fault.New(fault.NotFound, "set event aside", "no event %d", seq)
 		}
 		return nil
@@ -41,7 +42,7 @@ func (r Consumer) Aside(ctx context.Context) (out []Aside, err error) {
 		for _, a := range tx.AsideOf(r.name) {
 			one := Aside{Seq: a.Seq, At: a.At.Time(), Cause: a.Cause}
 			if rows := tx.Events(a.Seq-1, 1); len(rows) == 1 && rows[0].Seq == a.Seq {
-				if f, ok := core.Recall(tx, rows[0]); ok {
+				if f, ok := core.LoadEvent(tx, rows[0]); ok {
 					e := r.c.event(tx, f)
 					one.Event = &e
 				}
@@ -59,7 +60,7 @@ func (r Consumer) Replay(ctx context.Context, seq int64) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	err := r.c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err := r.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		if !tx.Replay(r.name, seq) && tx.Err() == nil {
 			return fault.New(fault.NotFound, "replay event", "%d was not set aside", seq)
 		}

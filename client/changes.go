@@ -155,10 +155,10 @@ func (h MessageHandle) change(ctx context.Context, op string,
 	if err := ctx.Err(); err != nil {
 		return out, err
 	}
-	if err := c.core.Keys.Out(op + " message"); err != nil {
+	if err := c.core.Keys.CheckActive(op + " message"); err != nil {
 		return out, err
 	}
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		m, ok := tx.MessageOf(ref.Author, ref.ID)
 		if !ok {
 			return fault.New(fault.NotFound, op+" "+ref.ID.Short(), "no such message")
@@ -181,7 +181,7 @@ func (h MessageHandle) change(ctx context.Context, op string,
 			return err
 		}
 		rand.Read(s.Stamp.Change[:])
-		a.Kick(peer, c.core.Me)
+		fx.Kick(peer, c.core.Me)
 		raw, err := c.queueChange(tx, op+" message", peer, s.Stamp, body)
 		if err != nil {
 			return err
@@ -189,7 +189,7 @@ func (h MessageHandle) change(ctx context.Context, op string,
 		if body.GetDeletion() != nil && s.Moderates {
 			c.groups.QueueErase(tx, id, &m)
 		}
-		c.rows.Said(tx, a, s, body, raw)
+		c.rows.Said(tx, fx, s, body, raw)
 		out = c.message(tx, m)
 		if now, ok := tx.MessageOf(ref.Author, ref.ID); ok {
 			out = c.message(tx, now)

@@ -75,7 +75,7 @@ type Config struct {
 	// network and wall replace the onion network and the clock in tests; pace shortens delays and thresholds
 	// there.
 	network func(core.NetworkConfig) (core.Network, error)
-	pace    *core.Pace
+	pace    *core.Tunables
 	wall    func() time.Time // Clock, but not the network's idea of it
 }
 
@@ -149,7 +149,7 @@ func assemble(cfg Config, p *core.Profile) (*Client, error) {
 	}
 	keys, err := p.Keyring()
 	if errors.Is(err, fault.NotFound) {
-		err = core.Gone("secrets")
+		err = core.MissingFile("secrets")
 	}
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	}
 	k, err := core.New(core.Config{Profile: p, Cluster: cluster, Account: id, Keys: keys,
 		Label: label, Logger: cfg.Logger,
-		Pace: cfg.pace, Patience: cfg.Patience, Clock: cfg.Clock, Wall: cfg.wall, Dial: cfg.Dial,
+		Tunables: cfg.pace, Patience: cfg.Patience, Clock: cfg.Clock, Wall: cfg.wall, Dial: cfg.Dial,
 		Network: cfg.network})
 	if err != nil {
 		return nil, err
@@ -192,13 +192,13 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.docs, c.records.wake, c.SyncToHeads)
 	c.in.OnCopy(account.CopySent, c.sentCopy)
 	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.takeTyping)
-	k.OnFacts(c.render)
+	k.OnEvents(c.render)
 	k.OnOnline(c.records.wake)
 	k.OnRestored(c.onRestored)
-	k.OnAdopted(func(tx *store.Tx, b *core.Batch, a *account.Adoption) error {
-		c.devices.RecordChanges(tx, b, a)
+	k.OnAdopted(func(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+		c.devices.RecordChanges(tx, fx, a)
 		c.docs.NoteRemoval(tx, a)
-		b.Then(c.records.wake)
+		fx.Then(c.records.wake)
 		return tx.Err()
 	})
 	return c, nil
@@ -223,15 +223,15 @@ func (c *Client) Run(ctx context.Context) error {
 	if c.ran.Swap(true) {
 		return fault.New(fault.Exists, "run client", "a client runs once: open the profile again")
 	}
-	err := c.core.Outlast(ctx, func() error {
+	err := c.core.RetryWhileDiskFull(ctx, func() error {
 		if err := c.histories.TellRecovered(); err != nil {
 			return err
 		}
-		return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			if tx.Meta(store.MetaAccount) == nil { // made by an earlier version
 				tx.SetMeta(store.MetaAccount, c.core.Me[:])
 			}
-			c.devices.RecordChanges(tx, a, nil)
+			c.devices.RecordChanges(tx, fx, nil)
 			return nil
 		})
 	})
@@ -240,7 +240,7 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 	c.core.Advance()
 	c.core.ScheduleRestoreCheck()
-	c.core.GuardPlace()
+	c.core.EnableFencing()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		select {
@@ -251,7 +251,7 @@ func (c *Client) Run(ctx context.Context) error {
 		}
 	})
 	g.Go(func() error { return c.core.Net.Run(ctx) })
-	g.Go(func() error { return c.core.KeepPlace(ctx) })
+	g.Go(func() error { return c.core.RunFencing(ctx) })
 	g.Go(func() error { return c.core.RunRestoreChecks(ctx) })
 	g.Go(func() error { return c.in.Run(ctx) })
 	g.Go(func() error { return c.out.Run(ctx) })
@@ -290,7 +290,7 @@ func (c *Client) Account() Account {
 }
 
 // Out returns why this device takes no part in its account any more, nil if it does. Errors: Denied.
-func (c *Client) Out() error { return c.core.Keys.Out("") }
+func (c *Client) Out() error { return c.core.Keys.CheckActive("") }
 
 // Net describes the network.
 func (c *Client) Net() NetStatus {
@@ -331,7 +331,7 @@ func (c *Client) WaitOnline(ctx context.Context) error { return c.core.WaitOnlin
 // AnyNode asks at once whether the cluster can be reached at all, where WaitOnline is patient with one that
 // is being started. It needs Run. Errors: Unavailable if no node answers; ctx's.
 func (c *Client) AnyNode(ctx context.Context) error {
-	if why, answers := c.core.Silence(ctx); !answers && ctx.Err() == nil {
+	if why, answers := c.core.Diagnose(ctx); !answers && ctx.Err() == nil {
 		return why
 	}
 	return ctx.Err()

@@ -120,7 +120,7 @@ func (c *Client) AddContact(ctx context.Context, id ident.AccountID, nick string
 		return Contact{}, err
 	}
 	var out Contact
-	err = c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := c.people.Get(tx, id)
 		if err != nil {
 			return err
@@ -142,7 +142,7 @@ func (c *Client) AddContact(ctx context.Context, id ident.AccountID, nick string
 	if err != nil {
 		return Contact{}, err
 	}
-	c.core.Announce(core.Fact{Kind: core.FactContact, Contact: &id})
+	c.core.Announce(core.Event{Kind: core.EventContact, Contact: &id})
 	c.in.Verify()
 	return out, nil
 }

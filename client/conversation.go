@@ -105,7 +105,7 @@ func (h ConversationHandle) Show(ctx context.Context) error {
 }
 
 func (h ConversationHandle) set(ctx context.Context, f devicesync.Field, value []byte) error {
-	return h.c.changeDocuments(ctx, "change conversation", h.peer, func(tx *store.Tx, _ *core.Batch,
+	return h.c.changeDocuments(ctx, "change conversation", h.peer, func(tx *store.Tx, _ *core.Effects,
 		now unixms.Time) error {
 		return h.c.core.Docs.Set(now, f, conv.SubjectOfPeer(h.peer), value)
 	})
@@ -116,7 +116,7 @@ func (h ConversationHandle) set(ctx context.Context, f devicesync.Field, value [
 func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 	c, peer := h.c, h.peer
 	c.settle(ctx, peer)
-	err = c.changeDocuments(ctx, "mark as read", peer, func(tx *store.Tx, a *core.Batch,
+	err = c.changeDocuments(ctx, "mark as read", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
 		subject, conversation := conv.SubjectOfPeer(peer), peer.String()
 		upTo, _ := tx.NewestOf(conversation)
@@ -137,7 +137,7 @@ func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 				return err
 			}
 		}
-		if err := c.rows.Read(tx, a, conversation, upTo); err != nil {
+		if err := c.rows.Read(tx, fx, conversation, upTo); err != nil {
 			return err
 		}
 		id, direct := peer.(ident.AccountID)
@@ -150,7 +150,7 @@ func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 			return err
 		}
 		if n > 0 {
-			a.Kick(id)
+			fx.Kick(id)
 		}
 		return c.rows.QueueReceipts(tx, id, bodyv1.Receipt_KIND_READ, ids, now)
 	})
@@ -162,9 +162,9 @@ func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 func (h ConversationHandle) Clear(ctx context.Context) error {
 	c, peer := h.c, h.peer
 	c.settle(ctx, peer)
-	return c.changeDocuments(ctx, "clear conversation", peer, func(tx *store.Tx, a *core.Batch,
+	return c.changeDocuments(ctx, "clear conversation", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
-		a.Kick(peer) // what waits ends
+		fx.Kick(peer) // what waits ends
 		return c.clear(tx, peer, now)
 	})
 }
@@ -174,9 +174,9 @@ func (h ConversationHandle) Clear(ctx context.Context) error {
 func (h ConversationHandle) Delete(ctx context.Context) error {
 	c, peer := h.c, h.peer
 	c.settle(ctx, peer)
-	return c.changeDocuments(ctx, "delete conversation", peer, func(tx *store.Tx, a *core.Batch,
+	return c.changeDocuments(ctx, "delete conversation", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
-		a.Kick(peer)
+		fx.Kick(peer)
 		if err := c.clear(tx, peer, now); err != nil {
 			return err
 		}

@@ -212,22 +212,22 @@ func (c *Client) inGroup(tx *store.Tx, v *Conversation) {
 
 // changeDocuments makes a change of the documents that concerns an account or a group, and lets it leave.
 func (c *Client) changeDocuments(ctx context.Context, op string, peer ident.Peer,
-	f func(tx *store.Tx, a *core.Batch, now unixms.Time) error) error {
+	f func(tx *store.Tx, fx *core.Effects, now unixms.Time) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := c.core.Keys.Out(op); err != nil {
+	if err := c.core.Keys.CheckActive(op); err != nil {
 		return err
 	}
 	if err := c.checkPeer(peer); err != nil {
 		return err
 	}
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		before := c.core.Docs.Revision()
-		if err := f(tx, a, unixms.Of(a.Now)); err != nil || c.core.Docs.Revision() == before {
+		if err := f(tx, fx, unixms.Of(fx.Now)); err != nil || c.core.Docs.Revision() == before {
 			return err
 		}
-		c.rows.ConversationChanged(a, peer.String())
+		c.rows.ConversationChanged(fx, peer.String())
 		return c.core.SaveDocuments(tx)
 	})
 }
@@ -246,7 +246,7 @@ func (c *Client) checkPeer(peer ident.Peer) error {
 
 // checkWrite says whether this device may write to an account.
 func (c *Client) checkWrite(op string, peer ident.Peer) error {
-	if err := c.core.Keys.Out(op); err != nil {
+	if err := c.core.Keys.CheckActive(op); err != nil {
 		return err
 	}
 	if err := c.checkPeer(peer); err != nil {
@@ -282,11 +282,12 @@ const unproven = 1 << 10
 // cursorOf is how far a conversation has come in the mailbox that brings its messages, the group's or the own
 // one.
 func (c *Client) cursorOf(tx *store.Tx, peer ident.Peer) envelope.Seq {
-	t, cursor := core.TailOf(tx)
+	t, cursor := core.UnconfirmedOf(tx)
 	most := max(t.From, envelope.Seq(c.core.NowMS())) // what is public has the time for its number
 	if id, ok := peer.(ident.GroupID); ok {
 		g, _ := tx.Group(id)
-		t, cursor = core.DecodeTail(g.Tail, g.Cursor), max(g.Cursor, 1) // 1: an invitation came before anything
+		// 1: an invitation came before anything
+		t, cursor = core.DecodeUnconfirmed(g.Tail, g.Cursor), max(g.Cursor, 1)
 		most = t.From
 	}
 	newest, _ := tx.NewestOf(peer.String()) // it may be read again just now, from further back
@@ -318,6 +319,6 @@ func (c *Client) tellAccepted(tx *store.Tx, p *people.Person, now unixms.Time) e
 	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{
 		RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
 	c.people.TellProfile(tx, p, body)
-	return c.queueQuiet(tx, p.Account, body, now.Time().Add(retry.Jitter(c.core.Pace.ReceiptMin,
-		c.core.Pace.ReceiptMax)))
+	return c.queueQuiet(tx, p.Account, body, now.Time().Add(retry.Jitter(c.core.Tunables.ReceiptMin,
+		c.core.Tunables.ReceiptMax)))
 }

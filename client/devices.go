@@ -110,7 +110,7 @@ func (c *Client) Approve(ctx context.Context, code string) (Device, error) {
 // Resume makes this copy of a profile the device again, whose other copy is in use or was: for a backup whose
 // original is gone. If it is not, that one stores nothing any more, and says so. Call it before Run. A
 // profile that was never copied stays as it is.
-func (c *Client) Resume() error { return c.core.TakePlace() }
+func (c *Client) Resume() error { return c.core.TakeOverDevice() }
 
 // WaitAlone returns once it is certain that no other copy of this profile is in use. It needs Run. Errors:
 // Denied (one is), those of WaitOnline.
@@ -118,7 +118,7 @@ func (c *Client) WaitAlone(ctx context.Context) error {
 	if err := c.WaitOnline(ctx); err != nil {
 		return err
 	}
-	return c.core.Alone(ctx)
+	return c.core.EnsureExclusive(ctx)
 }
 
 // ResolveDevice finds a device of the account by its ID, the beginning of it, or its label. Errors: NotFound,

@@ -21,7 +21,7 @@ func (h ConversationHandle) SetDraft(ctx context.Context, text string) error {
 		return err
 	}
 	c, peer := h.c, h.peer
-	if err := c.core.Keys.Out("keep draft"); err != nil {
+	if err := c.core.Keys.CheckActive("keep draft"); err != nil {
 		return err
 	}
 	if err := c.checkPeer(peer); err != nil {
@@ -31,7 +31,7 @@ func (h ConversationHandle) SetDraft(ctx context.Context, text string) error {
 		return fault.New(fault.Invalid, "keep draft", "want at most %d bytes of UTF-8", content.MaxText)
 	}
 	many, key := c.core.Keys.ManyDevices(), peer.Key()
-	err := c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		old, at := tx.Draft(peer.String())
 		if old == text {
 			return nil

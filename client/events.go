@@ -73,11 +73,11 @@ type Event struct {
 }
 
 // render makes events of facts. publish hands them to the subscribers.
-func (c *Client) render(tx *store.Tx, facts []core.Fact) (publish func()) {
+func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 	events, came := make([]Event, len(facts)), 0
 	for i, f := range facts {
 		events[i] = c.event(tx, f)
-		if f.Kind == core.FactMessage {
+		if f.Kind == core.EventMessage {
 			came++
 		}
 	}
@@ -88,18 +88,18 @@ func (c *Client) render(tx *store.Tx, facts []core.Fact) (publish func()) {
 	return func() { c.bus.publish(events...) }
 }
 
-func (c *Client) event(tx *store.Tx, f core.Fact) Event {
+func (c *Client) event(tx *store.Tx, f core.Event) Event {
 	e := Event{Seq: f.Seq, Kind: EventKind(f.Kind), At: f.At, Contact: f.Contact, Group: f.Group,
 		Cause: f.Cause, Text: f.Text,
 		Conversation: f.Conversation}
 	switch {
-	case f.Row != nil && f.Kind == core.FactState:
+	case f.Row != nil && f.Kind == core.EventState:
 		r := c.receiptOf(tx, *f.Row)
 		e.Receipt = &r
 	case f.Row != nil:
 		m := c.message(tx, *f.Row)
 		e.Message = &m
-		if f.Kind == core.FactNotice {
+		if f.Kind == core.EventNotice {
 			e.Text = m.Text
 		}
 	case f.Link != nil:

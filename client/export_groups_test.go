@@ -80,7 +80,7 @@ func (c *Client) ErrandDue(id ident.GroupID, kind string) (d time.Duration, ok b
 
 // LoseGroup drops the keys of a group from the disk of a client that does not run, as damage might.
 func (c *Client) LoseGroup(id ident.GroupID) error {
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SaveGroupState(id, nil)
 		return tx.Err()
 	})
@@ -88,7 +88,7 @@ func (c *Client) LoseGroup(id ident.GroupID) error {
 
 // EmptyGroup is LoseGroup, and drops what was written in the group, as a device does that is set up anew.
 func (c *Client) EmptyGroup(id ident.GroupID) error {
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SaveGroupState(id, nil)
 		tx.Exec("DELETE FROM messages WHERE conversation = ?", id.String())
 		tx.Exec("DELETE FROM seen")
@@ -112,7 +112,7 @@ func (c *Client) Spare(id ident.GroupID) (b []byte, generation ident.GroupGenera
 
 // SetSpare writes spare keys into the documents.
 func (c *Client) SetSpare(id ident.GroupID, b []byte) error {
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupSpare, string(id[:]), b); err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func (c *Client) Seed(contacts, conversations, messages int) error {
 		ids[i] = root.ID()
 		root.Wipe()
 	}
-	if err := c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for i, id := range ids {
 			p, err := c.people.Get(tx, id)
 			if err != nil {
@@ -46,7 +46,7 @@ func (c *Client) Seed(contacts, conversations, messages int) error {
 	}); err != nil {
 		return err
 	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for i := range messages {
 			peer := ids[i%conversations]
 			const words = "the quick brown fox jumps over the lazy dog, " +
@@ -79,7 +79,7 @@ func (c *Client) Grow(n int) error {
 	if err != nil {
 		return err
 	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		all, err := tx.Messages(store.Query{})
 		for _, m := range all {
 			tx.SetText(m.Seq, text, body)

@@ -32,19 +32,19 @@ func (cfg *Config) SetNetwork(wrap func(core.Network) core.Network) {
 
 // Hurry shortens the delays of cfg's clients: their purpose is to be long.
 func (cfg *Config) Hurry() {
-	p := core.UsualPace
+	p := core.DefaultTunables
 	p.CopyMin, p.CopyMax = time.Millisecond, 5*time.Millisecond
 	p.ReceiptMin, p.ReceiptMax = time.Millisecond, 5*time.Millisecond
 	p.GroupAsk, p.GroupAnswer, p.GroupAlone, p.GroupPatience = 50*time.Millisecond, 20*time.Millisecond,
 		100*time.Millisecond, 2*time.Second
 	p.Coalesce = 10 * time.Millisecond
-	p.Turn, p.Race = 200*time.Millisecond, 20*time.Millisecond
-	p.Rest, p.Shut = 50*time.Millisecond, 2*time.Second
+	p.AdminDelay, p.RaceBackoff = 200*time.Millisecond, 20*time.Millisecond
+	p.MinGeneration, p.RevokeWait = 50*time.Millisecond, 2*time.Second
 	cfg.pace = &p
 }
 
 // AtCommit makes cfg's clients call f around the store of a group's commit, at "staged" and "stored".
-func (cfg *Config) AtCommit(f func(ctx context.Context, point string)) { cfg.pace.Commit = f }
+func (cfg *Config) AtCommit(f func(ctx context.Context, point string)) { cfg.pace.CommitHook = f }
 
 // SetWall gives cfg's clients another clock than this machine's.
 func (cfg *Config) SetWall(now func() time.Time) { cfg.wall = now }
@@ -119,7 +119,7 @@ func (c *Client) HasSnapshot() (has bool) {
 
 // Forget drops what is known of an account: its certificates, its approval.
 func (c *Client) Forget(id ident.AccountID) error {
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := c.people.Get(tx, id)
 		if err != nil {
 			return err
@@ -132,7 +132,7 @@ func (c *Client) Forget(id ident.AccountID) error {
 
 // ForgetCertificates drops the certificates of an account, as a device lacks them that knows documents only.
 func (c *Client) ForgetCertificates(id ident.AccountID) error {
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := c.people.Get(tx, id)
 		if err != nil {
 			return err
@@ -177,11 +177,11 @@ func (c *Client) ChangeEarly(peer ident.AccountID, edited, deleted, removed Ref,
 		{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: []*bodyv1.MessageRef{
 			{MessageId: removed.ID[:], Author: removed.Author[:]}}}}},
 	} {
-		err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			s := conv.Said{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: c.core.NowMS()}}
 			rand.Read(s.Stamp.Change[:])
 			raw, err := c.queueChange(tx, "tell", peer, s.Stamp, body)
-			c.rows.Said(tx, a, s, body, raw)
+			c.rows.Said(tx, fx, s, body, raw)
 			return err
 		})
 		if err != nil {

@@ -27,7 +27,7 @@ func (c *Client) ImportContacts(ctx context.Context, book []ImportedContact) err
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := c.core.Keys.Out("import contacts"); err != nil {
+	if err := c.core.Keys.CheckActive("import contacts"); err != nil {
 		return err
 	}
 	nicks := make([]string, len(book))
@@ -46,8 +46,8 @@ func (c *Client) ImportContacts(ctx context.Context, book []ImportedContact) err
 			return err
 		}
 	}
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
-		ms := unixms.Of(a.Now)
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		ms := unixms.Of(fx.Now)
 		for i := range book {
 			b := &book[i]
 			p, err := c.people.Get(tx, b.ID)
@@ -64,7 +64,7 @@ func (c *Client) ImportContacts(ctx context.Context, book []ImportedContact) err
 					return err
 				}
 			}
-			a.Tell(core.Fact{Kind: core.FactContact, Contact: &b.ID})
+			fx.Emit(core.Event{Kind: core.EventContact, Contact: &b.ID})
 		}
 		return c.core.SaveDocuments(tx)
 	})

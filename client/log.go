@@ -63,10 +63,10 @@ func (r Consumer) Read(ctx context.Context, p Page) (events []Event, err error) 
 		}
 		grown := r.c.core.Logged.Watch()
 		// What is given out is on disk first, so that a power cut does not give its number to another event.
-		err := r.c.core.Update(func(tx *store.Tx, b *core.Batch) error {
+		err := r.c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			at, ok := tx.Consumer(r.name)
 			if !ok {
-				at = store.Consumer{Name: r.name, Seq: tx.EventsEnd(), AckedAt: unixms.Of(b.Now)}
+				at = store.Consumer{Name: r.name, Seq: tx.EventsEnd(), AckedAt: unixms.Of(fx.Now)}
 				tx.SetConsumer(at)
 			}
 			events = r.logged(tx, max(at.Seq, p.After), p.Max)
@@ -104,7 +104,7 @@ func (r Consumer) logged(tx *store.Tx, after int64, most int) (out []Event) {
 			if row.Kind == store.EventGap || row.Reader != "" && row.Reader != r.name {
 				continue
 			}
-			if f, ok := core.Recall(tx, row); ok {
+			if f, ok := core.LoadEvent(tx, row); ok {
 				out = append(out, r.c.event(tx, f))
 			}
 		}
@@ -149,11 +149,11 @@ func (r Consumer) move(ctx context.Context, op string, seq int64,
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return r.c.core.UpdateLazy(func(tx *store.Tx, b *core.Batch) error {
+	return r.c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		if end := tx.EventsEnd(); seq < 0 || seq > end {
 			return fault.New(fault.Invalid, op, "%d, want 0 to %d", seq, end)
 		}
-		return set(tx, unixms.Of(b.Now))
+		return set(tx, unixms.Of(fx.Now))
 	})
 }
 
@@ -162,7 +162,7 @@ func (r Consumer) Forget(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return r.c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return r.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		if !tx.DropConsumer(r.name) && tx.Err() == nil {
 			return fault.New(fault.NotFound, "forget consumer", "no consumer %q", r.name)
 		}

@@ -161,7 +161,7 @@ func (c *Client) MarkHandedOut(ctx context.Context, ids ...ident.MessageID) erro
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for _, id := range ids {
 			tx.MarkHandedOut(id)
 		}
@@ -174,7 +174,7 @@ func (h MessageHandle) MarkHandedOut(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return h.c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return h.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.MarkHandedOutOf(h.ref.Author, h.ref.ID)
 		return nil
 	})

@@ -74,7 +74,7 @@ func (h ContactHandle) SetNick(ctx context.Context, nick string) error {
 	if err != nil {
 		return err
 	}
-	return h.change(ctx, "name contact", func(_ *store.Tx, _ *core.Batch, now unixms.Time) error {
+	return h.change(ctx, "name contact", func(_ *store.Tx, _ *core.Effects, now unixms.Time) error {
 		return h.c.core.Docs.Set(now, devicesync.ContactNick, string(h.id[:]), devicesync.Text(nick))
 	})
 }
@@ -95,13 +95,13 @@ func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 	if h.id == h.c.core.Me {
 		return fault.New(fault.Invalid, "block", "that is this account")
 	}
-	return h.change(ctx, "block", func(tx *store.Tx, a *core.Batch, now unixms.Time) error {
+	return h.change(ctx, "block", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		if p, err := h.c.people.Get(tx, h.id); err == nil && p.Approved && on {
-			if err := h.c.docs.RenewAccess(tx, a); err != nil {
+			if err := h.c.docs.RenewAccess(tx, fx); err != nil {
 				return err
 			}
 		}
-		a.Kick(h.id) // what waits for them ends
+		fx.Kick(h.id) // what waits for them ends
 		return h.c.people.SetBlocked(tx, h.id, on, now)
 	})
 }
@@ -114,8 +114,8 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 		return fault.New(fault.Invalid, "remove contact", "that is this account")
 	}
 	c.settle(ctx, id)
-	return h.change(ctx, "remove contact", func(tx *store.Tx, a *core.Batch, now unixms.Time) error {
-		a.Kick(id) // what waits for them ends
+	return h.change(ctx, "remove contact", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
+		fx.Kick(id) // what waits for them ends
 		block := c.people.Block(id)
 		if err := c.clear(tx, id, now); err != nil {
 			return err
@@ -141,21 +141,21 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 		p.Approved, p.Named = false, false
 		c.people.Save(tx, p)
 		if known {
-			return c.docs.RenewAccess(tx, a)
+			return c.docs.RenewAccess(tx, fx)
 		}
 		return nil
 	})
 }
 
 // change is changeDocuments that tells that the contact changed.
-func (h ContactHandle) change(ctx context.Context, op string, f func(tx *store.Tx, a *core.Batch,
+func (h ContactHandle) change(ctx context.Context, op string, f func(tx *store.Tx, fx *core.Effects,
 	now unixms.Time) error) error {
-	return h.c.changeDocuments(ctx, op, h.id, func(tx *store.Tx, a *core.Batch, now unixms.Time) error {
+	return h.c.changeDocuments(ctx, op, h.id, func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		before := h.c.core.Docs.Revision()
-		if err := f(tx, a, now); err != nil || h.c.core.Docs.Revision() == before {
+		if err := f(tx, fx, now); err != nil || h.c.core.Docs.Revision() == before {
 			return err
 		}
-		a.Tell(core.Fact{Kind: core.FactContact, Contact: &h.id})
+		fx.Emit(core.Event{Kind: core.EventContact, Contact: &h.id})
 		return nil
 	})
 }
@@ -198,7 +198,7 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 // (they are blocked).
 func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 	c := h.c
-	err = h.change(ctx, "accept request", func(tx *store.Tx, a *core.Batch, now unixms.Time) error {
+	err = h.change(ctx, "accept request", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		if c.people.Blocked(h.id) {
 			return people.ErrBlocked("accept request", h.id)
 		}
@@ -213,8 +213,8 @@ func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 			return err
 		}
 		c.people.Save(tx, p)
-		a.Kick(h.id)
-		a.Then(c.in.Verify)
+		fx.Kick(h.id)
+		fx.Then(c.in.Verify)
 		out = c.contact(tx, h.id)
 		return nil
 	})
@@ -225,7 +225,7 @@ func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 // Errors: NotFound (there is no request).
 func (h ContactHandle) Decline(ctx context.Context) error {
 	h.c.settle(ctx, h.id)
-	return h.change(ctx, "decline request", func(tx *store.Tx, _ *core.Batch, now unixms.Time) error {
+	return h.change(ctx, "decline request", func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
 		return h.c.decline(tx, h.id, now)
 	})
 }
@@ -234,11 +234,11 @@ func (h ContactHandle) Decline(ctx context.Context) error {
 // request).
 func (h ContactHandle) DeclineAndBlock(ctx context.Context) error {
 	h.c.settle(ctx, h.id)
-	return h.change(ctx, "decline request", func(tx *store.Tx, a *core.Batch, now unixms.Time) error {
+	return h.change(ctx, "decline request", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		if err := h.c.decline(tx, h.id, now); err != nil {
 			return err
 		}
-		a.Kick(h.id) // as for Block
+		fx.Kick(h.id) // as for Block
 		return h.c.people.SetBlocked(tx, h.id, true, now)
 	})
 }

@@ -18,7 +18,7 @@ func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 	if len(picture) > MaxPreview {
 		return fault.New(fault.Invalid, op, "it has %d bytes, want at most %d", len(picture), MaxPreview)
 	}
-	return c.changeDocuments(ctx, op, c.core.Me, func(tx *store.Tx, _ *core.Batch, now unixms.Time) error {
+	return c.changeDocuments(ctx, op, c.core.Me, func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
 		if err := c.core.Docs.Set(now, devicesync.ProfilePicture, "", picture); err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ func (c *Client) SetPreference(ctx context.Context, name, value string) error {
 	if len(value) > maxPreference {
 		return fault.New(fault.Invalid, "keep preference", "%d bytes, want at most %d", len(value), maxPreference)
 	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetMeta(store.MetaPreference+name, []byte(value))
 		return tx.Err()
 	})

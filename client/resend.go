@@ -25,7 +25,7 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 		return sent, err
 	}
 	c, op := h.c, "resend "+h.ref.ID.Short()
-	if err := c.core.Keys.Out(op); err != nil {
+	if err := c.core.Keys.CheckActive(op); err != nil {
 		return sent, err
 	}
 	taken, err := c.retakeFiles(ctx, op, h.ref)
@@ -37,14 +37,14 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 	if err != nil {
 		return sent, err
 	}
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		m, peer, err := c.unsent(tx, op, h.ref)
 		if err != nil {
 			return err
 		}
-		a.Kick(peer)
+		fx.Kick(peer)
 		if m.State == store.StateQueued {
-			tx.HurryLegs(m.ID, unixms.Of(a.Now))
+			tx.HurryLegs(m.ID, unixms.Of(fx.Now))
 			sent = Sent{ID: m.ID, Conversation: m.Conversation, QueuedAt: m.SentAt.Time(), Existed: true}
 			return tx.Err()
 		}
@@ -58,12 +58,12 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 		for _, t := range taken {
 			again.files = append(again.files, t.File)
 		}
-		c.files.Attach(tx, a, m.ID, taken, again.files)
+		c.files.Attach(tx, fx, m.ID, taken, again.files)
 		tx.RemoveMessage(&m)
-		sent, err = c.queue(tx, a, peer, again)
+		sent, err = c.queue(tx, fx, peer, again)
 		if again.ReplyTo != nil && errors.Is(err, fault.NotFound) { // what it answers is gone
 			again.ReplyTo = nil
-			sent, err = c.queue(tx, a, peer, again)
+			sent, err = c.queue(tx, fx, peer, again)
 		}
 		return err
 	})

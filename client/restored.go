@@ -24,11 +24,11 @@ var errGroupsWait = fault.New(fault.Unavailable, "store group changes again",
 	"other members have to store earlier changes first")
 
 // onRestored forgets what this device believed the mailbox to hold.
-func (c *Client) onRestored(tx *store.Tx, b *core.Batch) error {
+func (c *Client) onRestored(tx *store.Tx, fx *core.Effects) error {
 	tx.SetNumber(store.MetaRestore, restoreAll)
 	tx.SetNumber(store.MetaRecordsUntil, 0)
 	tx.SetMeta(store.MetaAccess, nil)
-	b.Then(c.records.wake)
+	fx.Then(c.records.wake)
 	return tx.Err()
 }
 
@@ -61,11 +61,11 @@ func (c *Client) storeLostData(ctx context.Context) error {
 			}
 		}
 	}
-	err = c.core.Update(func(tx *store.Tx, b *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		if stage == restoreAll {
-			c.files.Reupload(tx, b)
+			c.files.Reupload(tx, fx)
 			for _, peer := range tx.UndeliveredPeers() {
-				c.out.QueueRecheck(tx, b, peer)
+				c.out.QueueRecheck(tx, fx, peer)
 			}
 		}
 		tx.SetNumber(store.MetaRestore, next)

@@ -89,8 +89,8 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	if err != nil {
 		return s, err
 	}
-	return s, c.changeDocuments(ctx, op, peer, func(_ *store.Tx, a *core.Batch, now unixms.Time) error {
-		a.Then(c.scheduled.Fire)
+	return s, c.changeDocuments(ctx, op, peer, func(_ *store.Tx, fx *core.Effects, now unixms.Time) error {
+		fx.Then(c.scheduled.Fire)
 		if l := s.out.Link; l != nil && len(l.Picture) > 0 {
 			err := c.core.Docs.Set(now, devicesync.ScheduledPicture, string(m.ID[:]), l.Picture)
 			if err != nil {
@@ -117,7 +117,7 @@ func (c *Client) Scheduled(ctx context.Context) (out []Scheduled, err error) {
 func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
 	const op = "take back scheduled message"
 	var s Scheduled
-	err := c.changeDocuments(ctx, op, c.core.Me, func(_ *store.Tx, _ *core.Batch, now unixms.Time) error {
+	err := c.changeDocuments(ctx, op, c.core.Me, func(_ *store.Tx, _ *core.Effects, now unixms.Time) error {
 		b, ok := c.core.Docs.Get(devicesync.ScheduledMessage, string(id[:]))
 		if !ok {
 			return fault.New(fault.NotFound, op, "none has the ID %s, or it has left", id.Short())
@@ -313,21 +313,21 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 		refused = fault.New(fault.NotFound, "send files", "the note to yourself that had them is gone")
 	}
 	for {
-		err := c.changeDocuments(ctx, "send scheduled message", s.Peer, func(tx *store.Tx, a *core.Batch,
+		err := c.changeDocuments(ctx, "send scheduled message", s.Peer, func(tx *store.Tx, fx *core.Effects,
 			now unixms.Time) error {
 			if err := c.core.Docs.Remove(now, devicesync.Scheduled, string(s.ID[:])); err != nil {
 				return err
 			}
-			a.Kick(s.Peer, c.core.Me)
+			fx.Kick(s.Peer, c.core.Me)
 			if refused != nil {
-				a.Tell(core.Fact{Kind: core.FactNotice, Text: "a scheduled message was not sent: " +
+				fx.Emit(core.Event{Kind: core.EventNotice, Text: "a scheduled message was not sent: " +
 					refused.Error() + ". It said: " + s.Text})
 				return nil
 			}
 			if _, sent := tx.MessageOf(c.core.Me, s.ID); !sent && len(s.out.files) > 0 {
-				c.files.Attach(tx, a, s.ID, nil, s.out.files)
+				c.files.Attach(tx, fx, s.ID, nil, s.out.files)
 			}
-			_, err := c.queue(tx, a, s.Peer, s.out)
+			_, err := c.queue(tx, fx, s.Peer, s.out)
 			return err
 		})
 		if err == nil && refused == nil && s.note != (ident.MessageID{}) {

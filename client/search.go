@@ -127,8 +127,8 @@ func (c *Client) index(ctx context.Context, least int) error {
 		}); err != nil || left < least {
 			return err
 		}
-		if err := c.core.Outlast(ctx, func() error {
-			return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+		if err := c.core.RetryWhileDiskFull(ctx, func() error {
+			return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 				tx.IndexTexts(indexBatch)
 				return tx.Err()
 			})

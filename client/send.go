@@ -91,12 +91,12 @@ func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, e
 		return Sent{}, err
 	}
 	var sent Sent
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) (err error) {
-		a.Kick(peer)
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) (err error) {
+		fx.Kick(peer)
 		if _, sentBefore := tx.MessageOf(c.core.Me, m.ID); !sentBefore {
-			c.files.Attach(tx, a, m.ID, taken, m.files)
+			c.files.Attach(tx, fx, m.ID, taken, m.files)
 		}
-		sent, err = c.queue(tx, a, peer, m)
+		sent, err = c.queue(tx, fx, peer, m)
 		return err
 	})
 	if err != nil || sent.Existed {
@@ -142,14 +142,14 @@ func (c *Client) checkOutgoing(peer ident.Peer, m *Outgoing) error {
 }
 
 // queue writes a message and its legs.
-func (c *Client) queue(tx *store.Tx, a *core.Batch, to ident.Peer, m Outgoing) (sent Sent, err error) {
+func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing) (sent Sent, err error) {
 	if id, ok := to.(ident.GroupID); ok {
-		s, err := c.groups.Queue(tx, a, id, conv.Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo,
+		s, err := c.groups.Queue(tx, fx, id, conv.Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo,
 			Expire: (*conv.Timer)(m.Expire), Mentions: m.Mentions, Files: m.files,
 			Link: m.Link.body(), ReplyToAuthor: m.ReplyToAuthor, Automatic: m.Automatic})
 		return Sent(s), err
 	}
-	peer, ms := ident.AccountID(to.Key()), tx.After(to.String(), unixms.Of(a.Now))
+	peer, ms := ident.AccountID(to.Key()), tx.After(to.String(), unixms.Of(fx.Now))
 	p, err := c.people.Get(tx, peer)
 	if err != nil {
 		return sent, err
@@ -168,7 +168,7 @@ func (c *Client) queue(tx *store.Tx, a *core.Batch, to ident.Peer, m Outgoing) (
 	if self && !c.core.Keys.ManyDevices() && !tx.FilesWait(m.ID) {
 		row.State, row.StoredAt = store.StateStored, ms // nobody else to tell: on this disk is all there is
 	}
-	sent = Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: a.Now}
+	sent = Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}
 	c.rows.SetExpiry(&row, c.rows.ExpireOf(peer, (*conv.Timer)(m.Expire)), ms)
 	if !tx.AddMessage(&row) {
 		s, err := c.rows.SentBefore(tx, m.ID)
@@ -180,10 +180,10 @@ func (c *Client) queue(tx *store.Tx, a *core.Batch, to ident.Peer, m Outgoing) (
 			return sent, err
 		}
 		if dirty {
-			a.Kick(c.core.Me)
+			fx.Kick(c.core.Me)
 		}
 		if err := c.queueFirstLeg(tx, &p, store.Leg{Kind: store.LegMessage, Peer: peer.Key(), Message: m.ID,
-			SentAt: ms, Body: body, Due: conv.Due(tx, m.ID)}, a.Now); err != nil {
+			SentAt: ms, Body: body, Due: conv.Due(tx, m.ID)}, fx.Now); err != nil {
 			return sent, err
 		}
 	}
@@ -191,10 +191,10 @@ func (c *Client) queue(tx *store.Tx, a *core.Batch, to ident.Peer, m Outgoing) (
 	if c.core.Keys.ManyDevices() {
 		c.rows.QueueCopy(tx, conv.Copy{Alone: self, SentCopy: account.SentCopy{To: peer.Key(), ID: m.ID,
 			SentAt: ms, Certs: p.Certs, Body: body}})
-		a.Kick(c.core.Me)
+		fx.Kick(c.core.Me)
 	}
 	c.people.Save(tx, p)
-	c.rows.Queued(a, &row)
+	c.rows.Queued(fx, &row)
 	return sent, tx.Err()
 }
 

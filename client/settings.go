@@ -52,7 +52,7 @@ func (c *Client) Settings(ctx context.Context) (out []Setting, err error) {
 func (c *Client) Set(ctx context.Context, name string, on bool) error {
 	for _, s := range settings {
 		if s.name == name {
-			return c.changeDocuments(ctx, "change setting", c.core.Me, func(_ *store.Tx, _ *core.Batch,
+			return c.changeDocuments(ctx, "change setting", c.core.Me, func(_ *store.Tx, _ *core.Effects,
 				now unixms.Time) error {
 				return c.core.Docs.Set(now, s.field, "", devicesync.Bool(on))
 			})
@@ -77,7 +77,7 @@ func (c *Client) Rename(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return c.changeDocuments(ctx, "rename account", c.core.Me, func(tx *store.Tx, _ *core.Batch,
+	return c.changeDocuments(ctx, "rename account", c.core.Me, func(tx *store.Tx, _ *core.Effects,
 		now unixms.Time) error {
 		return c.docs.SetName(tx, name, now)
 	})
@@ -87,13 +87,13 @@ func (c *Client) Rename(ctx context.Context, name string) error {
 const typingFor = time.Minute
 
 // takeTyping takes in that a contact types, or not any more.
-func (c *Client) takeTyping(tx *store.Tx, a *core.Batch, m *inbox.Mail) error {
+func (c *Client) takeTyping(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	id, text := m.Sender, ""
 	if m.Body.GetTyping().GetStopped() {
 		text = "stopped"
 	}
-	if fresh := unixms.Of(a.Now).Sub(m.SentAt) < typingFor; m.From.Approved && fresh {
-		a.Tell(core.Fact{Kind: core.FactTyping, Contact: &id, Text: text})
+	if fresh := unixms.Of(fx.Now).Sub(m.SentAt) < typingFor; m.From.Approved && fresh {
+		fx.Emit(core.Event{Kind: core.EventTyping, Contact: &id, Text: text})
 	}
 	return tx.Err()
 }
@@ -122,7 +122,7 @@ func (h ConversationHandle) typing(ctx context.Context, t *bodyv1.Typing) error 
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}
-	err := c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := c.people.Get(tx, peer)
 		if err != nil || !p.Approved || c.people.Contested(&p.Peer) ||
 			!c.core.Setting(devicesync.SettingTyping) {

@@ -36,7 +36,7 @@ func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 		return c.groups.SetInfo(ctx, id, closed.Info{Timer: &t})
 	}
 	peer := ident.AccountID(to.Key())
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		body := &bodyv1.Body{Kind: &bodyv1.Body_Timer{Timer: t.Body()}}
 		s := conv.Said{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: c.core.NowMS()}}
 		if last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer,
@@ -44,11 +44,11 @@ func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 			s.Stamp.At = (unixms.Time(last.SetAt) + 1) * 1000 // later than the one in force
 		}
 		rand.Read(s.Stamp.Change[:])
-		a.Kick(peer, c.core.Me)
+		fx.Kick(peer, c.core.Me)
 		if _, err := c.queueChange(tx, "set timer", peer, s.Stamp, body); err != nil {
 			return err
 		}
-		c.rows.Timer(tx, a, s, body.GetTimer())
+		c.rows.Timer(tx, fx, s, body.GetTimer())
 		return c.core.SaveDocuments(tx)
 	})
 }

@@ -92,7 +92,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if c.core.Keys.Out("") != nil {
+	if c.core.Keys.CheckActive("") != nil {
 		return nil
 	}
 	c.groups.WakeKeeper() // time may have moved on more than its timers did
@@ -109,16 +109,16 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 			return failed
 		}
 	}
-	return errors.Join(failed, c.core.UpdateLazy(func(tx *store.Tx, a *core.Batch) error {
-		c.core.NoteTime(tx, c.core.LikelyTime())
-		c.core.Docs.Collect(unixms.Of(c.core.LikelyTime()))
+	return errors.Join(failed, c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		c.core.NoteTime(tx, c.core.EstimatedTime())
+		c.core.Docs.Collect(unixms.Of(c.core.EstimatedTime()))
 		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-seenFor)))
 		tx.ForgetChanges(unixms.Of(c.core.Net.Now().Add(-seenFor)))
 		tx.ForgetClaims(unixms.Of(c.core.Net.Now().Add(-seenFor)))
 		tx.PruneJournal(unixms.Of(c.core.Net.Now().Add(-core.JournalLife)))
 		if n := tx.Number(store.MetaUnreadable); n > 0 {
 			tx.SetNumber(store.MetaUnreadable, 0)
-			a.Tell(core.Fact{Kind: core.FactNotice,
+			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text: "messages from before this device joined are here only as far as another device " +
 					"hands them over"})
 		}

@@ -97,7 +97,7 @@ func (h ContactHandle) setVerified(ctx context.Context, at unixms.Time) (out Con
 		return out, err
 	}
 	c, id := h.c, h.id
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		p, err := c.people.Get(tx, id)
 		if err != nil {
 			return err
@@ -109,13 +109,13 @@ func (h ContactHandle) setVerified(ctx context.Context, at unixms.Time) (out Con
 			c.people.Save(tx, p)
 			at = max(at, p.ContestedAt+1) // whatever the clocks say, this came after what it answers
 		}
-		if err := c.core.Docs.Set(unixms.Of(a.Now), devicesync.ContactVerified, string(id[:]),
+		if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.ContactVerified, string(id[:]),
 			devicesync.Uint(uint64(at))); err != nil {
 			return err
 		}
 		out = c.contact(tx, id)
-		a.Tell(core.Fact{Kind: core.FactContact, Contact: &id, Text: "verified"})
-		a.Kick(c.core.Me, id) // what waited for this may go now
+		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "verified"})
+		fx.Kick(c.core.Me, id) // what waited for this may go now
 		return c.core.SaveDocuments(tx)
 	})
 	return out, err

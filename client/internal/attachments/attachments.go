@@ -41,7 +41,7 @@ type Attachments struct {
 	mu       sync.Mutex
 	holders  map[store.FileID]store.FileID // for a key's name, the reference whose file is known to have it
 	fetching map[store.FileID]*fetching
-	moving   map[store.FileID]core.FileMove // how far files have come that are on their way now
+	moving   map[store.FileID]core.FileProgress // how far files have come that are on their way now
 }
 
 // New makes Attachments.
@@ -49,7 +49,7 @@ func New(c *core.Core, r *conv.Rows, out *outbox.Outbox) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1),
 		leaving: newLane(out.Talking), coming: newLane(func(time.Time) bool { return true }),
 		holders:  map[store.FileID]store.FileID{},
-		fetching: map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileMove{}}
+		fetching: map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileProgress{}}
 	r.OnDeleted(func() { notify.Wake(a.woken) })
 	return a
 }
@@ -80,18 +80,18 @@ func onDisk(op string, err error) error {
 }
 
 // Moving returns the files that are on their way now.
-func (c *Attachments) Moving() []core.FileMove {
+func (c *Attachments) Moving() []core.FileProgress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.moving))
 }
 
 // move notes how far a file has come, and tells.
-func (c *Attachments) move(id store.FileID, m core.FileMove) {
+func (c *Attachments) move(id store.FileID, m core.FileProgress) {
 	c.mu.Lock()
 	c.moving[id] = m
 	c.mu.Unlock()
-	c.core.Announce(core.Fact{Kind: core.FactFile, File: &m})
+	c.core.Announce(core.Event{Kind: core.EventFile, File: &m})
 }
 
 // stopped notes that a file is not on its way any more.

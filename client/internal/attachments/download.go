@@ -110,7 +110,8 @@ func (d *fetching) came(i int, fresh bool) {
 		d.fresh++
 	}
 	size := int64(d.file.GetSize())
-	now := core.FileMove{Message: d.message, Total: size, Done: min(int64(d.count)*sealedfile.ChunkSize, size)}
+	now := core.FileProgress{Message: d.message, Total: size,
+		Done: min(int64(d.count)*sealedfile.ChunkSize, size)}
 	d.c.mu.Unlock()
 	d.more.Fire()
 	if fresh {

@@ -154,7 +154,7 @@ func (r reader) Read(p []byte) (int, error) {
 
 // Attach makes a message of ours wait until the nodes have its files: those that were taken for it, and
 // others that were sent before.
-func (c *Attachments) Attach(tx *store.Tx, b *core.Batch, message ident.MessageID, taken []Taken,
+func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.MessageID, taken []Taken,
 	files []*bodyv1.Attachment) {
 	for _, t := range taken {
 		tx.AddSentFile(t.row)
@@ -164,7 +164,7 @@ func (c *Attachments) Attach(tx *store.Tx, b *core.Batch, message ident.MessageI
 			tx.UseSentFile(id, message)
 		}
 	}
-	b.Then(func() { notify.Wake(c.woken) })
+	fx.Then(func() { notify.Wake(c.woken) })
 }
 
 // Forget removes files that no message has.

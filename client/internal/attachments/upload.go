@@ -75,7 +75,7 @@ func (c *Attachments) Run(ctx context.Context) error {
 }
 
 // Reupload verifies the files that were uploaded for current messages, and uploads what the nodes have lost.
-func (c *Attachments) Reupload(tx *store.Tx, b *core.Batch) {
+func (c *Attachments) Reupload(tx *store.Tx, fx *core.Effects) {
 	for _, f := range tx.SentFiles() {
 		over := c.over(f)
 		f.StoredAt = 0
@@ -83,7 +83,7 @@ func (c *Attachments) Reupload(tx *store.Tx, b *core.Batch) {
 			tx.SaveSentFile(f)
 		}
 	}
-	b.Then(func() { notify.Wake(c.woken) })
+	fx.Then(func() { notify.Wake(c.woken) })
 }
 
 // over reports whether the nodes have dropped a file by themselves.
@@ -183,11 +183,11 @@ func (c *Attachments) attempt(ctx context.Context, id store.FileID) (before int,
 // drop forgets what the nodes had of a file. A message that still waits for it is let go, for the outbox to
 // find out what became of it.
 func (c *Attachments) drop(f store.SentFile) error {
-	return broken(c.core.Update(func(tx *store.Tx, b *core.Batch) error {
+	return broken(c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		uses := tx.SentFileUses(f.ID)
 		tx.DropSentFile(f.ID)
 		for _, id := range uses {
-			c.out.Release(tx, b, id)
+			c.out.Release(tx, fx, id)
 		}
 		return tx.Err()
 	}))
@@ -195,9 +195,9 @@ func (c *Attachments) drop(f store.SentFile) error {
 
 // giveUp fails the messages that wait for a file that can never leave.
 func (c *Attachments) giveUp(f store.SentFile, cause error) error {
-	return broken(c.core.Update(func(tx *store.Tx, b *core.Batch) error {
+	return broken(c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, id := range tx.SentFileUses(f.ID) {
-			c.out.Fail(tx, b, id, cause)
+			c.out.Fail(tx, fx, id, cause)
 		}
 		tx.DropSentFile(f.ID)
 		return tx.Err()
@@ -206,9 +206,9 @@ func (c *Attachments) giveUp(f store.SentFile, cause error) error {
 
 // note tells the messages that wait for a file what the last attempt met.
 func (c *Attachments) note(f store.SentFile, cause error) error {
-	return broken(c.core.UpdateLazy(func(tx *store.Tx, b *core.Batch) error {
+	return broken(c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		for _, id := range tx.SentFileUses(f.ID) {
-			c.out.NoteWait(tx, b, id, cause)
+			c.out.NoteWait(tx, fx, id, cause)
 		}
 		return tx.Err()
 	}))
@@ -218,7 +218,7 @@ func broken(err error) error {
 	if err == nil {
 		return nil
 	}
-	return core.Broken(err)
+	return core.WrapStoreError(err)
 }
 
 func boxOf(f store.SentFile, i int) onetime.Box {
@@ -292,11 +292,11 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	if err != nil {
 		return errors.Join(err, up.save())
 	}
-	return broken(c.core.Update(func(tx *store.Tx, b *core.Batch) error {
-		f.Stored, f.StoredAt = len(up.have), unixms.Of(b.Now)
+	return broken(c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		f.Stored, f.StoredAt = len(up.have), unixms.Of(fx.Now)
 		tx.SaveSentFile(f)
 		for _, id := range tx.SentFileUses(f.ID) {
-			c.out.Release(tx, b, id)
+			c.out.Release(tx, fx, id)
 		}
 		return tx.Err()
 	}))

@@ -105,7 +105,7 @@ func (u *uploading) save() error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.file.Stored = u.prefix()
-	return broken(u.c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+	return broken(u.c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SaveSentFile(u.file)
 		return nil
 	}))
@@ -121,6 +121,6 @@ func (u *uploading) tell() {
 		}
 	}
 	u.mu.Unlock()
-	u.c.move(u.file.ID, core.FileMove{Message: u.message, Outgoing: true, Total: int64(u.file.Size),
+	u.c.move(u.file.ID, core.FileProgress{Message: u.message, Outgoing: true, Total: int64(u.file.Size),
 		Done: min(int64(stored)*sealedfile.ChunkSize, int64(u.file.Size))})
 }

@@ -222,9 +222,9 @@ func (n *Network) Do(ctx context.Context, purpose string, mailbox ident.MailboxI
 	}
 }
 
-// Elsewhere makes the next requests to mailbox end at other replicas than those before, as far as there are
-// any: for a caller who wants a second opinion. A caller who names the replicas whose word it doubts leaves
-// only those, and for longer. Subscriptions go on where they are.
+// Elsewhere makes the next requests to mailbox end at other replicas than those before, as far as there
+// are any: for a caller who wants a second opinion. A caller who names the replicas whose word it doubts
+// leaves only those, and for longer. Subscriptions go on where they are.
 func (n *Network) Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID) {
 	n.mu.Lock()
 	var asked []*live

@@ -64,11 +64,11 @@ func (w *worker) readAsks(ctx context.Context, reached envelope.Seq) error {
 	p, err := w.course(w.adminCourse)
 	switch {
 	case err != nil:
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	case len(p.namespaces) == 0, reached > 1 && reached <= p.cursor:
 		return nil
 	}
-	_, err = w.c.core.Read(ctx, core.Stretch{Purpose: core.PurposeInbox, Mailbox: w.mailbox,
+	_, err = w.c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: w.mailbox,
 		Namespaces: p.namespaces, After: p.cursor, Key: seedKey{p.key}, MinSeq: reached},
 		func(page []envelope.Envelope) error { return w.takeAsks(ctx, page) })
 	return err
@@ -78,7 +78,7 @@ func (w *worker) readAsks(ctx context.Context, reached envelope.Seq) error {
 func (w *worker) takeAsks(ctx context.Context, batch []envelope.Envelope) error {
 	for checked := envelope.Seq(0); len(batch) > 0; {
 		n := 0
-		err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+		err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 			g, err := w.c.get(tx, w.id)
 			if err != nil || !g.admin() {
 				n = len(batch)
@@ -91,7 +91,7 @@ func (w *worker) takeAsks(ctx context.Context, batch []envelope.Envelope) error 
 				}
 				if e.Namespace == envelope.GroupAsk {
 					tx.AddGroupAsk(&store.GroupAsk{Group: w.id, Kind: askRequest, Body: e.Body, At: e.StoredAt})
-				} else if err := w.c.takeWord(tx, a, g, e); err != nil && e.Seq != checked {
+				} else if err := w.c.takeWord(tx, fx, g, e); err != nil && e.Seq != checked {
 					break // its sender may have joined just now
 				} else if err != nil {
 					w.c.core.Log.Debug("word to the admins not opened", "error", err)
@@ -99,7 +99,7 @@ func (w *worker) takeAsks(ctx context.Context, batch []envelope.Envelope) error 
 				g.AdminCursor = e.Seq
 			}
 			w.c.save(tx, g)
-			w.c.changed(a, w.id)
+			w.c.changed(fx, w.id)
 			return tx.Err()
 		})
 		if err != nil {
@@ -131,7 +131,7 @@ func (w *worker) waitLog(ctx context.Context, before envelope.Seq) error {
 			}
 			return err
 		}); err != nil {
-			return core.Broken(err)
+			return core.WrapStoreError(err)
 		}
 		if !read {
 			var err error
@@ -152,13 +152,13 @@ func (w *worker) waitLog(ctx context.Context, before envelope.Seq) error {
 
 // takeWord keeps what a member said to the admins. An error means that it does not open: it is noise, or its
 // sender joined by a commit that was not taken in yet.
-func (c *Groups) takeWord(tx *store.Tx, a *core.Batch, g *group, e envelope.Envelope) error {
+func (c *Groups) takeWord(tx *store.Tx, fx *core.Effects, g *group, e envelope.Envelope) error {
 	word, err := g.state.ReadToAdmins(e.Body)
 	switch {
 	case err != nil:
 		return err
 	case word.Urgent:
-		c.takeUrgent(tx, a, g, word, e.StoredAt)
+		c.takeUrgent(tx, fx, g, word, e.StoredAt)
 	case word.Leaf != nil:
 		c.keepLeaf(tx, &store.GroupAsk{Group: g.ID, Kind: askLeaf, Account: word.Account,
 			Body: word.Leaf.Encode(), At: e.StoredAt})
@@ -175,8 +175,8 @@ func (w *worker) answer(ctx context.Context) error {
 	var t *attempt
 	rest := false
 	var a *answers
-	err := w.c.core.Update(func(tx *store.Tx, b *core.Batch) (err error) {
-		a = &answers{Batch: b, w: w, who: map[ident.AccountID]bool{}}
+	err := w.c.core.Update(func(tx *store.Tx, fx *core.Effects) (err error) {
+		a = &answers{Effects: fx, w: w, who: map[ident.AccountID]bool{}}
 		defer func() { rest = waiting(tx.GroupAsks(w.id)) }()
 		g, err := w.c.get(tx, w.id)
 		if err != nil || !g.admin() {
@@ -207,7 +207,7 @@ func (w *worker) answer(ctx context.Context) error {
 		return nil
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	switch {
 	case t != nil:
@@ -271,7 +271,7 @@ func (a *answers) newcomers(tx *store.Tx, g *group) (*groups.Change, error) {
 			err = a.w.c.checkGroupCredential(tx, g.ID, m)
 			if errors.Is(err, fault.NotFound) {
 				if a.hopeless(tx, &ask) {
-					a.w.c.answered(tx, a.Batch, &ask)
+					a.w.c.answered(tx, a.Effects, &ask)
 				} else {
 					a.who[m.Account] = true
 				}
@@ -286,7 +286,7 @@ func (a *answers) newcomers(tx *store.Tx, g *group) (*groups.Change, error) {
 			tx.SaveGroupAsk(&ask)
 		default:
 			a.w.c.core.Log.Debug("request to join not granted", "error", err)
-			a.w.c.answered(tx, a.Batch, &ask)
+			a.w.c.answered(tx, a.Effects, &ask)
 		}
 	}
 	if len(all) == 0 {
@@ -316,7 +316,7 @@ func (a *answers) returns(tx *store.Tx, g *group) error {
 			}
 		}
 		tx.DropGroupAsk(ask.N)
-		a.w.c.changed(a.Batch, g.ID)
+		a.w.c.changed(a.Effects, g.ID)
 		if err != nil {
 			a.w.c.core.Log.Debug("return not granted", "error", err)
 			continue

@@ -91,10 +91,10 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 		return out, err
 	}
 	seq := resp.Results[at].Seq
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		seed := genesis.Seed().Reveal()
 		c.core.AddJournal(tx, 1, seed[:], r)
-		if err := c.enter(tx, a, id, s, seq); err != nil {
+		if err := c.enter(tx, fx, id, s, seq); err != nil {
 			return err
 		}
 		g, err := c.get(tx, id)
@@ -103,7 +103,7 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 		}
 		g.HeadSeq = seq
 		c.save(tx, g)
-		c.changed(a, id)
+		c.changed(fx, id)
 		out = c.viewGroup(tx, g)
 		return c.entered(tx, g)
 	})
@@ -129,7 +129,7 @@ func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, 
 		return err
 	}
 	var rows []int64
-	err := c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		g, err := c.get(tx, id)
 		if err != nil {
 			return err
@@ -334,7 +334,7 @@ func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
 
 func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *group,
 	*groups.Invitation) error) error {
-	err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := c.get(tx, id)
 		if err != nil {
 			return err
@@ -346,7 +346,7 @@ func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *group,
 		if err != nil {
 			return err
 		}
-		c.changed(a, id)
+		c.changed(fx, id)
 		return f(tx, g, in)
 	})
 	if err != nil {

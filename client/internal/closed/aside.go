@@ -63,8 +63,8 @@ func (w *worker) tried(ctx context.Context, ch store.GroupChange, cause error) e
 		w.c.core.Net.Elsewhere(w.mailbox)
 	}
 	ch.Cause = metText(cause)
-	err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
-		return w.c.noteCause(tx, a, ch, cause)
+	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		return w.c.noteCause(tx, fx, ch, cause)
 	})
 	if err != nil {
 		return err
@@ -79,12 +79,13 @@ func (w *worker) tried(ctx context.Context, ch store.GroupChange, cause error) e
 func metText(cause error) string { return strings.TrimPrefix(cause.Error(), "change group: ") }
 
 // noteCause saves a change with its cause, or gives it up if it was refused too often.
-func (c *Groups) noteCause(tx *store.Tx, a *core.Batch, ch store.GroupChange, cause error) error {
+func (c *Groups) noteCause(tx *store.Tx, fx *core.Effects, ch store.GroupChange, cause error) error {
 	if !slices.ContainsFunc(tx.GroupChanges(ch.Group),
 		func(o store.GroupChange) bool { return o.N == ch.N }) {
 		return tx.Err() // it came about all the same, or the group is over
 	}
-	a.Tell(core.Fact{Kind: core.FactGroup, Group: &ch.Group}) // without waking the worker, which is to wait
+	// without waking the worker, which is to wait
+	fx.Emit(core.Event{Kind: core.EventGroup, Group: &ch.Group})
 	if _, forGood := refusal(cause); forGood {
 		w, err := decodeWanted(ch.Want)
 		if err != nil {
@@ -93,7 +94,7 @@ func (c *Groups) noteCause(tx *store.Tx, a *core.Batch, ch store.GroupChange, ca
 		if w.Refused++; w.Refused >= maxRefusals {
 			g, err := c.get(tx, ch.Group)
 			if err == nil {
-				c.giveUp(tx, a, g, ch, cause)
+				c.giveUp(tx, fx, g, ch, cause)
 			}
 			return err
 		}
@@ -164,7 +165,7 @@ func accountsOf(ch *groups.Change) []ident.AccountID {
 
 // overtaken ends what was wanted before a removal and stood aside as it came about: it would let those in
 // again.
-func (c *Groups) overtaken(tx *store.Tx, a *core.Batch, g *group, by store.GroupChange,
+func (c *Groups) overtaken(tx *store.Tx, fx *core.Effects, g *group, by store.GroupChange,
 	removed *groups.Change) error {
 	if removed.Kind != groups.KindRemove && removed.Kind != groups.KindRevokeInvite || removed.Return {
 		return tx.Err()
@@ -184,7 +185,7 @@ func (c *Groups) overtaken(tx *store.Tx, a *core.Batch, g *group, by store.Group
 		ch.Invite.For = slices.DeleteFunc(ch.Invite.For, func(g groups.Guest) bool { return out(g.Account) })
 		ch.Invite.Uses = uint32(len(ch.Invite.For))
 		if ch.Kind == groups.KindAdd || ch.Invite.Uses == 0 {
-			c.giveUp(tx, a, g, row, fault.New(fault.Denied, "add to group", "%s was removed meanwhile",
+			c.giveUp(tx, fx, g, row, fault.New(fault.Denied, "add to group", "%s was removed meanwhile",
 				core.Short(gone[0])))
 			continue
 		}

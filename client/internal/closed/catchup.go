@@ -27,14 +27,14 @@ func (e *Groups) catchUp(ctx context.Context, id ident.GroupID) error {
 	if err := w.reachHead(ctx, w.memberCourse, len(memberNamespaces)); err != nil {
 		return err
 	}
-	w.tail.Settle(ctx)
+	w.tail.TryConfirm(ctx)
 	return nil
 }
 
 // Settle has a second replica confirm what came from a group just now, if one answers soon.
 func (e *Groups) Settle(ctx context.Context, id ident.GroupID) {
 	if w := e.worker(id); w != nil {
-		w.tail.Settle(ctx)
+		w.tail.TryConfirm(ctx)
 	}
 }
 
@@ -65,8 +65,8 @@ func (w *worker) reachHead(ctx context.Context, plan func(*store.Tx) (course, er
 			continue
 		case errors.Is(err, fault.Denied), errors.Is(err, fault.NotFound): // one replica could lie
 			if unknown++; unknown == logWitnesses {
-				return errors.Join(errBehind, w.note(func(tx *store.Tx, a *core.Batch, g *group) {
-					w.c.warn(tx, a, g, errBehind.Detail)
+				return errors.Join(errBehind, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
+					w.c.warn(tx, fx, g, errBehind.Detail)
 				}))
 			}
 			w.c.core.Net.Elsewhere(w.mailbox)

@@ -176,12 +176,12 @@ func (e *Groups) forgetChange(tx *store.Tx, ch store.GroupChange, cause error) (
 }
 
 // giveUp forgets a change that can never come about. If nobody waits for it any more, the user is told.
-func (c *Groups) giveUp(tx *store.Tx, a *core.Batch, g *group, ch store.GroupChange, cause error) {
+func (c *Groups) giveUp(tx *store.Tx, fx *core.Effects, g *group, ch store.GroupChange, cause error) {
 	if !c.forgetChange(tx, ch, cause) {
-		a.Tell(core.Fact{Kind: core.FactNotice, Group: &g.ID, Text: "group " + g.Name +
+		fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID, Text: "group " + g.Name +
 			": what was wanted cannot be done: " + cause.Error()})
 	}
-	c.changed(a, g.ID)
+	c.changed(fx, g.ID)
 }
 
 // attend counts those who wait for a change.
@@ -194,12 +194,12 @@ func (e *Groups) attend(n int64, by int) {
 }
 
 // settleChanges ends the changes that a commit brought about.
-func (c *Groups) settleChanges(tx *store.Tx, a *core.Batch, g *group, commit [32]byte) error {
+func (c *Groups) settleChanges(tx *store.Tx, fx *core.Effects, g *group, commit [32]byte) error {
 	for _, ch := range tx.GroupChanges(g.ID) {
 		if ch.Tried != commit {
 			continue
 		}
-		if err := c.changeDone(tx, a, g, ch); err != nil {
+		if err := c.changeDone(tx, fx, g, ch); err != nil {
 			return err
 		}
 	}
@@ -207,9 +207,9 @@ func (c *Groups) settleChanges(tx *store.Tx, a *core.Batch, g *group, commit [32
 }
 
 // changeDone ends a change that is in the log. What an invitation leads to begins with it.
-func (c *Groups) changeDone(tx *store.Tx, a *core.Batch, g *group, ch store.GroupChange) error {
+func (c *Groups) changeDone(tx *store.Tx, fx *core.Effects, g *group, ch store.GroupChange) error {
 	tx.DropGroupChange(ch.N)
-	c.changed(a, g.ID)
+	c.changed(fx, g.ID)
 	w, err := decodeWanted(ch.Want)
 	if err != nil || w.Change == nil {
 		return err
@@ -219,7 +219,7 @@ func (c *Groups) changeDone(tx *store.Tx, a *core.Batch, g *group, ch store.Grou
 		return err
 	}
 	if w.Seed == nil {
-		return c.overtaken(tx, a, g, ch, &change)
+		return c.overtaken(tx, fx, g, ch, &change)
 	}
-	return c.invite(tx, a, g, change.Invite, private.KeyOf([32]byte(w.Seed)))
+	return c.invite(tx, fx, g, change.Invite, private.KeyOf([32]byte(w.Seed)))
 }

@@ -97,7 +97,7 @@ func (w *worker) journal(index uint64, signer private.Key, batches ...[]envelope
 		requests = append(requests, &envelope.Request{Mailbox: w.mailbox, Ops: ops})
 	}
 	seed := signer.Reveal()
-	return w.c.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
+	return w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 		w.c.core.AddJournal(tx, index, seed[:], requests...)
 		return tx.Err()
 	})
@@ -105,8 +105,8 @@ func (w *worker) journal(index uint64, signer private.Key, batches ...[]envelope
 
 // point is where tests let a process die.
 func (w *worker) point(ctx context.Context, name string) {
-	if w.c.core.Pace.Commit != nil {
-		w.c.core.Pace.Commit(ctx, name)
+	if w.c.core.Tunables.CommitHook != nil {
+		w.c.core.Tunables.CommitHook(ctx, name)
 	}
 }
 
@@ -161,7 +161,7 @@ func (w *worker) settle(ctx context.Context, t *attempt) error {
 // win the next.
 func (w *worker) jitter(ctx context.Context) {
 	if w.lost = min(w.lost+1, 6); w.lost > 1 {
-		retry.Sleep(ctx, retry.Jitter(0, w.c.core.Pace.Race<<w.lost))
+		retry.Sleep(ctx, retry.Jitter(0, w.c.core.Tunables.RaceBackoff<<w.lost))
 	}
 }
 
@@ -174,7 +174,7 @@ func (w *worker) rest(ctx context.Context) {
 	}
 	first := w.recent[0]
 	if w.recent = w.recent[1:]; now.Sub(first) < time.Second {
-		retry.Sleep(ctx, w.c.core.Pace.Race)
+		retry.Sleep(ctx, w.c.core.Tunables.RaceBackoff)
 	}
 }
 
@@ -197,7 +197,7 @@ func (w *worker) waitIndex(ctx context.Context, index uint64) error {
 			return nil
 		})
 		if err != nil {
-			return core.Broken(err)
+			return core.WrapStoreError(err)
 		}
 		if done {
 			return nil
@@ -221,7 +221,7 @@ func (w *worker) findHead(ctx context.Context, key account.Signer, sum [32]byte)
 		if envelope.CommitHash(e.Body) != sum {
 			continue
 		}
-		return w.c.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
+		return w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 			g, err := w.c.get(tx, w.id)
 			if err != nil {
 				return err

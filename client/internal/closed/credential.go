@@ -185,7 +185,7 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 	if len(found) == 0 {
 		return err
 	}
-	if serr := c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	if serr := c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		for k, good := range found {
 			_, known := tx.GroupVouched(k.group, k.account, k.joined)
 			tx.SaveGroupVouch(store.GroupVouch{Group: k.group, Account: k.account,
@@ -197,7 +197,7 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 			if m := g.state.Member(k.account); m == nil || m.Joined != k.joined {
 				continue
 			}
-			if err := c.forged(tx, a, g, k.account); err != nil {
+			if err := c.forged(tx, fx, g, k.account); err != nil {
 				return err
 			}
 		}
@@ -210,7 +210,7 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 
 // settleVouch looks at a member again whose certificates were read.
 func (c *Groups) settleVouch(k vouchKey) error {
-	err := c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	err := c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := c.get(tx, k.group)
 		if err != nil || g.state == nil {
 			return orNoGroup(err)
@@ -230,11 +230,11 @@ func (c *Groups) settleVouch(k vouchKey) error {
 			return nil // its messages stay marked
 		}
 		tx.SaveGroupVouch(store.GroupVouch{Group: k.group, Account: k.account, Joined: k.joined, Good: good})
-		c.changed(a, k.group)
+		c.changed(fx, k.group)
 		if !good {
-			return c.forged(tx, a, g, k.account)
+			return c.forged(tx, fx, g, k.account)
 		}
-		return c.groupVerified(tx, a, g, k.account)
+		return c.groupVerified(tx, fx, g, k.account)
 	})
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ func TestDeviceInMoreGroupsThanItCanFollow(t *testing.T) {
 	testenv.Slow(t)
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		cfg := configure(t, m)
-		cfg.pace.Followed, cfg.pace.Quiet = 2, 50*time.Millisecond
+		cfg.pace.MaxSubscriptions, cfg.pace.Quiet = 2, 50*time.Millisecond
 		alice := createWith(t, cfg)
 		bob := create(t, m)
 		approve(t, alice, bob)

@@ -65,7 +65,7 @@ type device struct {
 type config struct {
 	dir       string
 	mailboxes *clustertest.Mailboxes
-	pace      core.Pace
+	pace      core.Tunables
 	wrap      func(core.Network) core.Network // nil: nothing stands between the device and the mailboxes
 }
 
@@ -76,12 +76,12 @@ func (reached) Status() circuit.Status { return circuit.Status{Connected: true} 
 
 func configure(t testing.TB, m *clustertest.Mailboxes) *config {
 	t.Helper()
-	return &config{dir: t.TempDir(), mailboxes: m, pace: core.UsualPace}
+	return &config{dir: t.TempDir(), mailboxes: m, pace: core.DefaultTunables}
 }
 
 func (cfg *config) core(p *core.Profile, id ident.AccountID, keys *core.Keyring) (*core.Core, error) {
 	return core.New(core.Config{Profile: p, Cluster: cfg.mailboxes.ClusterFile(), Account: id, Keys: keys,
-		Label: "device", Pace: &cfg.pace, Network: func(core.NetworkConfig) (core.Network, error) {
+		Label: "device", Tunables: &cfg.pace, Network: func(core.NetworkConfig) (core.Network, error) {
 			if cfg.wrap == nil {
 				return reached{cfg.mailboxes}, nil
 			}
@@ -106,9 +106,9 @@ func createWith(t testing.TB, cfg *config) *device {
 	ok(t, "make core", err)
 	state, err := account.Create(rand.Reader, root, k.Cluster.ID, k.Label, k.Net.Now(), nil)
 	ok(t, "create account", err)
-	ok(t, "equip", k.Equip(state))
+	ok(t, "equip", k.SetKeys(state))
 	ok(t, "publish account", publish(patient(t), k))
-	ok(t, "finish profile", k.Update(func(tx *store.Tx, _ *core.Batch) error {
+	ok(t, "finish profile", k.Update(func(tx *store.Tx, _ *core.Effects) error {
 		k.Keys.Read(func(s *account.State) { tx.Advance(core.CursorKey, uint64(s.FirstSeq())) })
 		return tx.Err()
 	}))
@@ -142,7 +142,7 @@ func (cfg *config) open(t testing.TB) *device {
 	d.inbox = inbox.New(k, known, rows, func(context.Context) error { return nil })
 	d.outbox = outbox.New(k, known, rows, d.inbox, func(context.Context) (bool, error) { return false, nil })
 	d.Groups = New(k, known, rows, d.inbox, d.outbox)
-	k.OnFacts(func(_ *store.Tx, all []core.Fact) func() { return func() { d.facts.add(all) } })
+	k.OnEvents(func(_ *store.Tx, all []core.Event) func() { return func() { d.facts.add(all) } })
 	ctx, cancel := context.WithCancel(t.Context())
 	g, ctx := errgroup.WithContext(ctx)
 	k.Advance()
@@ -200,7 +200,7 @@ func (d *device) call(t testing.TB, id ident.AccountID, name string) {
 // know changes what is known of an account.
 func (d *device) know(t testing.TB, id ident.AccountID, change func(*store.Tx, *people.Person) error) {
 	t.Helper()
-	ok(t, "note", d.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	ok(t, "note", d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := d.people.Get(tx, id)
 		if err == nil {
 			err = change(tx, &p)
@@ -253,11 +253,11 @@ func (d *device) until(t testing.TB, what string, holds func() bool) {
 // facts are what transactions told, in order.
 type facts struct {
 	mu   sync.Mutex
-	all  []core.Fact
+	all  []core.Event
 	more notify.Broadcast
 }
 
-func (f *facts) add(all []core.Fact) {
+func (f *facts) add(all []core.Event) {
 	f.mu.Lock()
 	f.all = append(f.all, all...)
 	f.mu.Unlock()
@@ -265,7 +265,7 @@ func (f *facts) add(all []core.Fact) {
 }
 
 // take returns the next fact that want accepts, and drops it and those before.
-func (f *facts) take(want func(core.Fact) bool) (core.Fact, bool) {
+func (f *facts) take(want func(core.Event) bool) (core.Event, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i, fact := range f.all {
@@ -275,11 +275,11 @@ func (f *facts) take(want func(core.Fact) bool) (core.Fact, bool) {
 		}
 	}
 	f.all = nil
-	return core.Fact{}, false
+	return core.Event{}, false
 }
 
 // next waits for the next fact that want accepts.
-func (d *device) next(t testing.TB, what string, want func(core.Fact) bool) (f core.Fact) {
+func (d *device) next(t testing.TB, what string, want func(core.Event) bool) (f core.Event) {
 	t.Helper()
 	d.until(t, what, func() (ok bool) {
 		f, ok = d.facts.take(want)
@@ -291,8 +291,8 @@ func (d *device) next(t testing.TB, what string, want func(core.Fact) bool) (f c
 // message waits for the next message with a text.
 func (d *device) message(t testing.TB, text string) *store.Message {
 	t.Helper()
-	return d.next(t, "message "+text, func(f core.Fact) bool {
-		return f.Kind == core.FactMessage && f.Row.Text == text
+	return d.next(t, "message "+text, func(f core.Event) bool {
+		return f.Kind == core.EventMessage && f.Row.Text == text
 	}).Row
 }
 
@@ -301,9 +301,9 @@ func (d *device) say(t testing.TB, id ident.GroupID, text string) {
 	t.Helper()
 	m := conv.Outgoing{Text: text}
 	rand.Read(m.ID[:])
-	ok(t, "send "+text, d.core.Update(func(tx *store.Tx, a *core.Batch) error {
-		a.Kick(id)
-		_, err := d.Queue(tx, a, id, m)
+	ok(t, "send "+text, d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		fx.Kick(id)
+		_, err := d.Queue(tx, fx, id, m)
 		return err
 	}))
 	d.until(t, text+" is stored", func() (stored bool) {

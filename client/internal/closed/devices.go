@@ -171,9 +171,9 @@ func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
 }
 
 // committed keeps documents and schedules in step with a commit that was taken in.
-func (c *Groups) committed(tx *store.Tx, a *core.Batch, g *group, b before) error {
+func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) error {
 	if b.Generation != g.state.Generation() {
-		c.countLate(tx, a, g)
+		c.countLate(tx, fx, g)
 		c.scheduleRekey(tx, g)
 	}
 	if me := g.state.Member(c.core.Me); me != nil {
@@ -189,11 +189,11 @@ func (c *Groups) committed(tx *store.Tx, a *core.Batch, g *group, b before) erro
 }
 
 // Merged brings a group in step with what another device wrote into the document.
-func (c *Groups) Merged(tx *store.Tx, a *core.Batch, id ident.GroupID) {
+func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
 	if err := c.stands(tx, id); err != nil {
 		c.core.Log.Error("group not brought in step", "error", err)
 	}
-	c.changed(a, id)
+	c.changed(fx, id)
 	c.WakeKeeper()
 }
 
@@ -232,7 +232,7 @@ func (c *Groups) stands(tx *store.Tx, id ident.GroupID) error {
 		c.save(tx, g)
 		_, returning := tx.GroupErrand(id, errandReturn)
 		if _, trying := tx.GroupErrand(id, errandSpare); !returning && !trying {
-			c.putNew(tx, id, errandAsk, c.core.Pace.GroupAsk)
+			c.putNew(tx, id, errandAsk, c.core.Tunables.GroupAsk)
 		}
 		return tx.Err()
 	case devicesync.GroupLeft:

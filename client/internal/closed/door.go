@@ -83,7 +83,7 @@ func (w *worker) newKnock(ctx context.Context) (k *knock, err error) {
 		return err
 	})
 	if err != nil {
-		return nil, core.Broken(err)
+		return nil, core.WrapStoreError(err)
 	}
 	if k == nil {
 		w.door = nil
@@ -254,14 +254,14 @@ func (w *worker) revoke(ctx context.Context) error {
 		return nil
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	if admin && len(rows) > 0 {
 		if err := w.each(ctx, r, seedKey{key}); err != nil {
 			return err
 		}
 	}
-	return w.c.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
+	return w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 		for _, n := range rows {
 			tx.DropGroupChange(n)
 		}

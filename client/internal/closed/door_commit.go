@@ -94,19 +94,19 @@ func (w *worker) turnedAway(k *knock, why error) error {
 		return w.refuse(why)
 	}
 	w.door = nil
-	err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err != nil || !g.knocks() || !g.by(k.in) {
 			return err
 		}
 		switch fault.KindOf(why) {
 		case fault.Exists:
-			return w.c.inElsewhere(tx, a, g)
+			return w.c.inElsewhere(tx, fx, g)
 		case fault.Denied:
-			return w.c.joinEnded(tx, a, g, reasonOf(why))
+			return w.c.joinEnded(tx, fx, g, reasonOf(why))
 		}
 		if k.in.Generation < g.Past { // no admin lets the account in by that
-			return w.c.joinEnded(tx, a, g, errOldLink.Detail)
+			return w.c.joinEnded(tx, fx, g, errOldLink.Detail)
 		}
 		g.Cause = reasonOf(why)
 		if errors.Is(why, fault.Invalid) {
@@ -121,7 +121,7 @@ func (w *worker) turnedAway(k *knock, why error) error {
 			return err
 		}
 		w.c.save(tx, g)
-		w.c.changed(a, g.ID)
+		w.c.changed(fx, g.ID)
 		return tx.Err()
 	})
 	if err != nil {
@@ -134,7 +134,7 @@ func (w *worker) turnedAway(k *knock, why error) error {
 // stayOut notes that no commit went in of a join that was declined.
 func (w *worker) stayOut() error {
 	w.door = nil
-	return w.note(func(tx *store.Tx, a *core.Batch, g *group) {
+	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
 		if g.backsOut() {
 			g.Keys = nil
 			w.c.save(tx, g)
@@ -143,13 +143,13 @@ func (w *worker) stayOut() error {
 }
 
 // inElsewhere waits for the keys: the account is a member, and not by this device.
-func (c *Groups) inElsewhere(tx *store.Tx, a *core.Batch, g *group) error {
+func (c *Groups) inElsewhere(tx *store.Tx, fx *core.Effects, g *group) error {
 	g.Status, g.Invitation, g.Keys, g.Cause = string(Returning), nil, nil, ""
 	g.Warning = "the account is in the group already, with keys that this device waits for: if no other " +
 		"device of the account has them, an admin has to remove the account first"
 	c.save(tx, g)
-	c.putNew(tx, g.ID, errandAsk, c.core.Pace.GroupAsk)
-	c.changed(a, g.ID)
+	c.putNew(tx, g.ID, errandAsk, c.core.Tunables.GroupAsk)
+	c.changed(fx, g.ID)
 	return tx.Err()
 }
 

@@ -268,7 +268,7 @@ func TestJoinSurvivesDeathAfterItsCommit(t *testing.T) {
 		reached := make(chan struct{})
 		var dead atomic.Bool
 		cfg := configure(t, m)
-		cfg.pace.Commit = func(ctx context.Context, at string) {
+		cfg.pace.CommitHook = func(ctx context.Context, at string) {
 			if at == "stored" && !dead.Swap(true) {
 				close(reached)
 				<-ctx.Done()
@@ -306,7 +306,7 @@ func TestDeclinedJoinIsUndone(t *testing.T) {
 				var once atomic.Bool
 				declined := make(chan error, 1)
 				cfg := configure(t, m)
-				cfg.pace.Commit = func(ctx context.Context, at string) {
+				cfg.pace.CommitHook = func(ctx context.Context, at string) {
 					if at == "stored" && !once.Swap(true) {
 						declined <- bob.Decline(ctx, id)
 						if dies {

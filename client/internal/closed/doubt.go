@@ -48,7 +48,7 @@ func (w *worker) compareLog(ctx context.Context,
 		return err
 	})
 	if err != nil {
-		return nil, nil, core.Broken(err)
+		return nil, nil, core.WrapStoreError(err)
 	}
 	if len(p.namespaces) == 0 || head == 0 {
 		return nil, nil, nil
@@ -113,16 +113,16 @@ func (w *worker) lookInto(ctx context.Context, e envelope.Envelope,
 		w.noise = time.Now()
 		return false, nil
 	case odd != nil:
-		return false, w.note(func(tx *store.Tx, a *core.Batch, g *group) {
-			w.c.warn(tx, a, g, "the nodes show this device another log of the group than "+w.c.people.Name(tx,
+		return false, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
+			w.c.warn(tx, fx, g, "the nodes show this device another log of the group than "+w.c.people.Name(tx,
 				m.Sender)+" has: changes of the group may be kept from one of you. "+
 				"Ask other members what they see")
 		})
 	}
-	return false, w.note(func(tx *store.Tx, a *core.Batch, g *group) {
+	return false, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
 		tx.SetGroupErrand(store.GroupErrand{Group: g.ID, Kind: errandDoubted + m.Sender.String(),
 			Due: store.Held})
-		w.c.tellOf(a, g, w.c.people.Name(tx, m.Sender)+
+		w.c.tellOf(fx, g, w.c.people.Name(tx, m.Sender)+
 			" writes as if the group's log were another one, but what the nodes have is what this device "+
 			"knows: "+
 			"a device of that member is at fault, or lies. What else it says of the log is passed over")
@@ -139,30 +139,30 @@ func (w *worker) doubted(id ident.AccountID) (yes bool) {
 }
 
 // note runs f in a transaction, if the group is there.
-func (w *worker) note(f func(*store.Tx, *core.Batch, *group)) error {
-	return w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+func (w *worker) note(f func(*store.Tx, *core.Effects, *group)) error {
+	return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err == nil {
-			f(tx, a, g)
+			f(tx, fx, g)
 		}
 		return err
 	})
 }
 
 // warn keeps a warning with a group and tells it, unless there is one.
-func (c *Groups) warn(tx *store.Tx, a *core.Batch, g *group, text string) {
+func (c *Groups) warn(tx *store.Tx, fx *core.Effects, g *group, text string) {
 	if g.Warning != "" {
 		return
 	}
 	g.Warning = text
 	c.save(tx, g)
-	c.tellOf(a, g, text)
+	c.tellOf(fx, g, text)
 }
 
 // tellOf tells something of a group once.
-func (c *Groups) tellOf(a *core.Batch, g *group, text string) {
-	a.Tell(core.Fact{Kind: core.FactNotice, Group: &g.ID, Text: "group " + g.Name + ": " + text})
-	c.changed(a, g.ID)
+func (c *Groups) tellOf(fx *core.Effects, g *group, text string) {
+	fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID, Text: "group " + g.Name + ": " + text})
+	c.changed(fx, g.ID)
 }
 
 // warned reports whether a group has a warning that may cease to hold by itself.
@@ -180,7 +180,7 @@ func (w *worker) lookAgainIn() time.Duration {
 }
 
 func (w *worker) lookLater() {
-	delay := retry.Double(w.lookAgain.delay, 6*w.c.core.Pace.Turn, time.Hour)
+	delay := retry.Double(w.lookAgain.delay, 6*w.c.core.Tunables.AdminDelay, time.Hour)
 	w.lookAgain = aside{time.Now().Add(delay), delay}
 }
 
@@ -192,12 +192,12 @@ func (w *worker) lookIntoWarning(ctx context.Context) error {
 		return err
 	}
 	w.lookAgain = aside{}
-	return w.note(func(tx *store.Tx, a *core.Batch, g *group) { w.c.unwarn(tx, a, g) })
+	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) { w.c.unwarn(tx, fx, g) })
 }
 
 // unwarn takes a warning back.
-func (c *Groups) unwarn(tx *store.Tx, a *core.Batch, g *group) {
+func (c *Groups) unwarn(tx *store.Tx, fx *core.Effects, g *group) {
 	g.Warning = ""
 	c.save(tx, g)
-	c.changed(a, g.ID)
+	c.changed(fx, g.ID)
 }

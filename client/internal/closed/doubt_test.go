@@ -134,7 +134,7 @@ func (d *deceived) rename(t *testing.T, name string) {
 // noticed waits until Bob was told, once, and his client says so of the group.
 func (d *deceived) noticed(t *testing.T) {
 	t.Helper()
-	d.bob.next(t, "warning", func(f core.Fact) bool { return f.Kind == core.FactNotice })
+	d.bob.next(t, "warning", func(f core.Event) bool { return f.Kind == core.EventNotice })
 	d.bob.in(t, d.id, "warning", func(g View) bool { return g.Warning != "" })
 }
 

@@ -58,12 +58,13 @@ type Groups struct {
 func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox, out *outbox.Outbox) *Groups {
 	e := &Groups{core: c, people: p, rows: r, syncOwn: in.Sync, known: map[ident.GroupID]*group{},
 		workers: map[ident.GroupID]*worker{},
-		turns:   turns{most: c.Pace.Followed, least: c.Pace.Quiet, held: map[ident.GroupID]*turn{}},
+		turns: turns{most: c.Tunables.MaxSubscriptions, least: c.Tunables.Quiet,
+			held: map[ident.GroupID]*turn{}},
 		waiters: map[int64]int{}, failures: map[int64]error{}, failed: make(chan error, 1)}
 	e.keeper.init()
 	in.OnCopy(account.CopyGroup, e.takeOwnCopy)
-	in.OnMail((*bodyv1.Body_GroupReturn)(nil), func(tx *store.Tx, a *core.Batch, m *inbox.Mail) error {
-		return e.takeReturn(tx, a, m.Sender, m.Body.GetGroupReturn())
+	in.OnMail((*bodyv1.Body_GroupReturn)(nil), func(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+		return e.takeReturn(tx, fx, m.Sender, m.Body.GetGroupReturn())
 	})
 	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), e.takeInvitationMail)
 	in.OnReceipt(e.invitationsDelivered)
@@ -75,7 +76,7 @@ func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox, out *out
 		Namespace: envelope.Sync})
 	c.OnRollback(e.forgetKnown)
 	c.OnOnline(e.kickAll)
-	c.OnAdopted(func(tx *store.Tx, _ *core.Batch, _ *account.Adoption) error { return e.renewAsks(tx) })
+	c.OnAdopted(func(tx *store.Tx, _ *core.Effects, _ *account.Adoption) error { return e.renewAsks(tx) })
 	return e
 }
 
@@ -210,7 +211,7 @@ func (w *worker) run(ctx context.Context) {
 	all, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
-	wg.Go(func() { w.tail.Keep(all) })
+	wg.Go(func() { w.tail.Run(all) })
 	wg.Go(func() { w.keepReadingAsks(all) })
 	for _, loop := range []func(context.Context) error{w.follow, w.administer, w.carryOut} {
 		wg.Go(func() {
@@ -308,7 +309,7 @@ func (c *Groups) saveState(tx *store.Tx, g *group) {
 // enter puts a state in force that another own device handed over, or that was joined with: what follows the
 // cursor in the mailbox is still to be taken in. Messages that waited for keys leave. Kick the group
 // afterwards.
-func (c *Groups) enter(tx *store.Tx, a *core.Batch, id ident.GroupID, state *groups.State,
+func (c *Groups) enter(tx *store.Tx, fx *core.Effects, id ident.GroupID, state *groups.State,
 	cursor envelope.Seq) error {
 	g, err := c.get(tx, id)
 	if errors.Is(err, fault.NotFound) {
@@ -320,12 +321,12 @@ func (c *Groups) enter(tx *store.Tx, a *core.Batch, id ident.GroupID, state *gro
 	g.state, g.Status, g.Cursor, g.HeadSeq, g.AdminCursor = state, string(Joined), cursor, 0, 0
 	g.Tail = nil
 	if w := c.worker(id); w != nil {
-		w.tail.Leave() // it follows an earlier stay
+		w.tail.Abort() // it follows an earlier stay
 	}
 	g.Invitation, g.Keys, g.Request, g.Asked, g.Cause, g.Past, g.Leaving, g.Warning = nil, nil, nil, false,
 		"", 0, false, ""
 	c.saveState(tx, g)
-	c.groupStarted(tx, a, g)
+	c.groupStarted(tx, fx, g)
 	c.core.Kick(id)
 	return tx.Err()
 }
@@ -364,13 +365,13 @@ func beforeOf(s *groups.State) before {
 const requestTimeout = 20 * time.Second
 
 // changed tells, after the transaction, that what Group returns changed.
-func (c *Groups) changed(a *core.Batch, id ident.GroupID) {
-	if a.Told(id) {
+func (c *Groups) changed(fx *core.Effects, id ident.GroupID) {
+	if fx.Emitted(id) {
 		return
 	}
-	a.Tell(core.Fact{Kind: core.FactGroup, Group: &id})
-	a.Kick(c.core.Me) // what the account's other devices are told of it
-	a.Then(func() {
+	fx.Emit(core.Event{Kind: core.EventGroup, Group: &id})
+	fx.Kick(c.core.Me) // what the account's other devices are told of it
+	fx.Then(func() {
 		c.kick(id)
 		c.Moved.Fire()
 	})

@@ -72,7 +72,7 @@ func (w *worker) subscribe(ctx context.Context, plan func(*store.Tx) (course, er
 		turned := w.turned.Watch()
 		p, err := w.course(plan)
 		if err != nil {
-			return core.Broken(err)
+			return core.WrapStoreError(err)
 		}
 		if len(p.namespaces) == 0 {
 			select {
@@ -115,7 +115,7 @@ func (w *worker) subscribeInTurn(ctx context.Context, plan func(*store.Tx) (cour
 	defer w.c.turns.give(w.id, h)
 	p, err := w.course(plan) // it may have waited for long
 	if err != nil {
-		return false, core.Broken(err)
+		return false, core.WrapStoreError(err)
 	}
 	if len(p.namespaces) == 0 {
 		return false, nil
@@ -200,7 +200,7 @@ func (w *worker) subscribeOnce(ctx context.Context, h *turn, p course, plan func
 	switch {
 	case errors.As(terr, &broken):
 		return live, terr
-	case changed || core.Left(ctx):
+	case changed || core.Aborted(ctx):
 		return live, nil
 	case terr != nil:
 		return live, terr
@@ -230,5 +230,5 @@ func (w *worker) watchCourse(ctx context.Context, h *turn, p course,
 
 // takeBatch takes in envelopes in order. A commit ends a stretch: what follows it is of the state after it.
 func (w *worker) takeBatch(ctx context.Context, batch []envelope.Envelope) error {
-	return core.InStretches(ctx, batch, envelope.GroupLog, w.takeMessages, w.takeCommit)
+	return core.InSegments(ctx, batch, envelope.GroupLog, w.takeMessages, w.takeCommit)
 }

@@ -15,7 +15,7 @@ import (
 
 // lookAtDoor has an admin's device check who came in by itself with the newest commit, or before the account
 // became an admin.
-func (c *Groups) lookAtDoor(tx *store.Tx, a *core.Batch, g *group, was *before) error {
+func (c *Groups) lookAtDoor(tx *store.Tx, fx *core.Effects, g *group, was *before) error {
 	if !g.admin() {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (c *Groups) removeForged(tx *store.Tx, g *group) error {
 
 // forged takes in that a member is not the account whose ID it has. What it wrote meanwhile goes, unless the
 // account was a member before: then that may be the account's, and stays marked as unverified.
-func (c *Groups) forged(tx *store.Tx, a *core.Batch, g *group, id ident.AccountID) error {
+func (c *Groups) forged(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID) error {
 	if !g.state.WasMember(id) {
 		rows, err := tx.Messages(store.Query{Conversation: g.ID.String()})
 		if err != nil {
@@ -94,7 +94,7 @@ func (c *Groups) forged(tx *store.Tx, a *core.Batch, g *group, id ident.AccountI
 			if m.Sender == id && m.Unverified {
 				tx.RemoveMessage(&m)
 				m.Deleted, m.Text, m.Body = true, "", nil
-				c.rows.Updated(tx, a, m)
+				c.rows.Updated(tx, fx, m)
 			}
 		}
 	}
@@ -102,6 +102,6 @@ func (c *Groups) forged(tx *store.Tx, a *core.Batch, g *group, id ident.AccountI
 	if g.admin() {
 		text += ", and is removed"
 	}
-	c.tellOf(a, g, text)
+	c.tellOf(fx, g, text)
 	return c.removeForged(tx, g)
 }

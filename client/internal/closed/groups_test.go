@@ -184,7 +184,7 @@ func TestGroupChangeSurvivesDeathAroundItsCommit(t *testing.T) {
 				var armed atomic.Bool
 				reached := make(chan struct{})
 				cfg := configure(t, m)
-				cfg.pace.Commit = func(ctx context.Context, at string) {
+				cfg.pace.CommitHook = func(ctx context.Context, at string) {
 					if at == point && armed.Swap(false) {
 						close(reached)
 						<-ctx.Done()
@@ -337,7 +337,7 @@ func (d *device) hasKeys(id ident.GroupID) (has bool) {
 
 // repeatInvitation sends what the links of a group hold to an account, as an invitation.
 func (d *device) repeatInvitation(ctx context.Context, id ident.GroupID, to ident.AccountID) error {
-	err := d.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err := d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := d.get(tx, id)
 		if err != nil {
 			return err
@@ -351,7 +351,7 @@ func (d *device) repeatInvitation(ctx context.Context, id ident.GroupID, to iden
 				if err != nil {
 					return err
 				}
-				if err := d.sendInvitation(tx, a, to, in); err != nil {
+				if err := d.sendInvitation(tx, fx, to, in); err != nil {
 					return err
 				}
 			}

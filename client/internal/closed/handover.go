@@ -28,7 +28,7 @@ func (c *Groups) addHandover(tx *store.Tx, g *group) int64 {
 // HandOver queues the keys of all groups for own devices: one joined, which would otherwise have to ask for
 // them.
 func (c *Groups) HandOver() error {
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for _, id := range tx.GroupIDs() {
 			g, err := c.get(tx, id)
 			if err != nil {
@@ -53,7 +53,7 @@ func (c *Groups) addGroupCopy(tx *store.Tx, cp account.GroupCopy) int64 {
 }
 
 // takeOwnCopy takes in what another own device says of a group.
-func (c *Groups) takeOwnCopy(tx *store.Tx, a *core.Batch, b []byte, _ unixms.Time) error {
+func (c *Groups) takeOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
 	cp, err := account.DecodeGroupCopy(b)
 	if err != nil || cp.From == c.core.Keys.Device() {
 		return nil
@@ -66,7 +66,7 @@ func (c *Groups) takeOwnCopy(tx *store.Tx, a *core.Batch, b []byte, _ unixms.Tim
 	here := g != nil && g.state != nil && Status(g.Status) == Joined
 	switch {
 	case cp.Kind == account.GroupAsk && here:
-		c.put(tx, cp.Group, errandAnswer, retry.Jitter(0, c.core.Pace.GroupAnswer), nil)
+		c.put(tx, cp.Group, errandAnswer, retry.Jitter(0, c.core.Tunables.GroupAnswer), nil)
 	case cp.Kind == account.GroupHandover && here:
 		tx.DropGroupErrands(cp.Group, errandAnswer) // somebody else was faster
 		switch err := g.state.TakeHandover(cp.Body); {
@@ -95,10 +95,10 @@ func (c *Groups) askDevices(e store.GroupErrand) error {
 			return tx.Err()
 		}
 		spare := len(c.spares(e.Group)) > 0
-		wait := c.core.Pace.GroupAlone
+		wait := c.core.Tunables.GroupAlone
 		switch {
 		case c.core.Keys.ManyDevices():
-			wait = c.core.Pace.GroupPatience
+			wait = c.core.Tunables.GroupPatience
 			c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupAsk, From: c.core.Keys.Device(),
 				Group: e.Group})
 		case spare:
@@ -182,7 +182,7 @@ func (c *Groups) ticketOf(h store.GroupHandover) (handed, bool, error) {
 }
 
 func (c *Groups) dropHandover(h store.GroupHandover) error {
-	return c.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 		tx.DropGroupHandover(h.N)
 		return tx.Err()
 	})
@@ -247,7 +247,7 @@ func generationSeq(log []envelope.Envelope, g ident.GroupGeneration) envelope.Se
 
 // enterHandedOver puts a state in force, unless the stay that it is of has ended or another one is in force.
 func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place placed) error {
-	err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DropGroupHandover(h.N)
 		g, err := c.get(tx, h.Group)
 		if err := orNoGroup(err); err != nil {
@@ -263,7 +263,7 @@ func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place p
 			return tx.Err()
 		}
 		fresh := c.keepComebacks(tx, h.Group, s) || h.Welcome // the other own devices have no such keys
-		if err := c.enter(tx, a, h.Group, s, place.cursor); err != nil {
+		if err := c.enter(tx, fx, h.Group, s, place.cursor); err != nil {
 			return err
 		}
 		if g, err = c.get(tx, h.Group); err != nil {
@@ -271,14 +271,14 @@ func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place p
 		}
 		g.HeadSeq = place.headSeq
 		c.save(tx, g)
-		c.changed(a, h.Group)
+		c.changed(fx, h.Group)
 		if fresh {
 			return c.entered(tx, g)
 		}
 		return c.isHere(tx, g)
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	c.core.Kick(c.core.Me)
 	c.core.Kick(h.Group)

@@ -14,7 +14,8 @@ import (
 )
 
 // invite follows up an invitation that is in the log: a link is kept, accounts are written to.
-func (c *Groups) invite(tx *store.Tx, a *core.Batch, g *group, invite groups.Invite, seed private.Key) error {
+func (c *Groups) invite(tx *store.Tx, fx *core.Effects, g *group, invite groups.Invite,
+	seed private.Key) error {
 	if len(invite.For) == 0 {
 		if _, err := g.state.Invitation(invite.Serial, seed); err != nil {
 			c.core.Log.Debug("invitation is over before it was sent", "error", err)
@@ -29,7 +30,7 @@ func (c *Groups) invite(tx *store.Tx, a *core.Batch, g *group, invite groups.Inv
 			c.core.Log.Debug("invitation is over before it was sent", "error", err)
 			continue
 		}
-		if err := c.sendInvitation(tx, a, id, in); err != nil {
+		if err := c.sendInvitation(tx, fx, id, in); err != nil {
 			return err
 		}
 	}
@@ -37,7 +38,7 @@ func (c *Groups) invite(tx *store.Tx, a *core.Batch, g *group, invite groups.Inv
 }
 
 // sendInvitation writes an invitation to an account.
-func (c *Groups) sendInvitation(tx *store.Tx, a *core.Batch, to ident.AccountID,
+func (c *Groups) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountID,
 	in *groups.Invitation) error {
 	p, err := c.people.Get(tx, to)
 	if err != nil {
@@ -50,10 +51,10 @@ func (c *Groups) sendInvitation(tx *store.Tx, a *core.Batch, to ident.AccountID,
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode invitation", err)
 	}
-	leg := store.Leg{Kind: store.LegReceipt, Peer: to.Key(), SentAt: unixms.Of(a.Now), Body: body,
-		Due: unixms.Of(a.Now), Message: invitationID(in.Group, in.Serial, to)}
+	leg := store.Leg{Kind: store.LegReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: body,
+		Due: unixms.Of(fx.Now), Message: invitationID(in.Group, in.Serial, to)}
 	tx.AddLeg(&leg)
 	c.people.Save(tx, p)
-	a.Kick(to)
+	fx.Kick(to)
 	return tx.Err()
 }

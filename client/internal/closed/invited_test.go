@@ -141,7 +141,7 @@ func TestWhoUsesAnInvitationAsItIsWithdrawnIsRemoved(t *testing.T) {
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		all, id := band(t, m, 2)
 		alice, bob := all[0], all[1]
-		ok(t, "withdraw", alice.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+		ok(t, "withdraw", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 			_, err := alice.want(tx, id, wantChange(groups.Change{Kind: groups.KindRevokeInvite,
 				Accounts: []ident.AccountID{bob.id()}}))
 			return err

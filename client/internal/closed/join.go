@@ -100,7 +100,7 @@ func (c *Groups) supersedes(tx *store.Tx, g *group, in *groups.Invitation, by tr
 
 // takeInvitation takes in an invitation that somebody sent: from an approved contact it is answered at once,
 // unless there were many lately; from anybody else it waits.
-func (c *Groups) takeInvitation(tx *store.Tx, a *core.Batch, p people.Person, from ident.AccountID,
+func (c *Groups) takeInvitation(tx *store.Tx, fx *core.Effects, p people.Person, from ident.AccountID,
 	raw []byte) error {
 	in, err := groups.DecodeInvitation(raw)
 	if err != nil || from == c.core.Me || from != in.Inviter {
@@ -110,12 +110,12 @@ func (c *Groups) takeInvitation(tx *store.Tx, a *core.Batch, p people.Person, fr
 	if err != nil || !fresh {
 		return err
 	}
-	g.Since = unixms.Of(a.Now)
-	c.changed(a, g.ID)
+	g.Since = unixms.Of(fx.Now)
+	c.changed(fx, g.ID)
 	// Who declined is asked again.
 	if p.Approved && g.Status != Declined && (Status(g.Status) == Waiting || c.draws(tx, from, g.ID)) {
 		if Status(g.Status) != Waiting {
-			if err := c.groupInvited(tx, a, g, in); err != nil {
+			if err := c.groupInvited(tx, fx, g, in); err != nil {
 				return err
 			}
 		}
@@ -129,14 +129,14 @@ func (c *Groups) takeInvitation(tx *store.Tx, a *core.Batch, p people.Person, fr
 	if told { // nobody fills a conversation with invitations
 		return tx.Err()
 	}
-	if err := c.groupInvited(tx, a, g, in); err != nil {
+	if err := c.groupInvited(tx, fx, g, in); err != nil {
 		return err
 	}
-	return c.boundWaiting(tx, a, g)
+	return c.boundWaiting(tx, fx, g)
 }
 
 // answerLate looks at an invitation that came before the removal of the account did.
-func (c *Groups) answerLate(tx *store.Tx, a *core.Batch, g *group) error {
+func (c *Groups) answerLate(tx *store.Tx, fx *core.Effects, g *group) error {
 	raw := g.Invitation
 	if raw == nil {
 		return nil
@@ -150,7 +150,7 @@ func (c *Groups) answerLate(tx *store.Tx, a *core.Batch, g *group) error {
 	if err != nil {
 		return nil // no account can have that ID
 	}
-	return c.takeInvitation(tx, a, p, in.Inviter, raw)
+	return c.takeInvitation(tx, fx, p, in.Inviter, raw)
 }
 
 // askToJoin makes the request to join by an invitation, if that wants one; the group's worker does the rest.
@@ -183,7 +183,7 @@ func (g *group) joinKeys() (*groups.Keys, error) {
 func (w *worker) ask(ctx context.Context, g store.Group) error {
 	in, err := groups.DecodeInvitation(g.Invitation)
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: requestTTL, Body: g.Request}
 	_, _, err = w.c.request(ctx, w.id, seedKey{in.RequestSigner()}, put)
@@ -192,17 +192,17 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 	if err != nil && !gone {
 		return err
 	}
-	terr := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	terr := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err != nil || Status(g.Status) != Waiting {
 			return err
 		}
 		if gone { // revoked, or over
-			return w.c.joinEnded(tx, a, g, "the invitation was revoked or is over")
+			return w.c.joinEnded(tx, fx, g, "the invitation was revoked or is over")
 		}
 		g.Asked = true
 		w.c.save(tx, g)
-		w.c.changed(a, w.id)
+		w.c.changed(fx, w.id)
 		return tx.Err()
 	})
 	if terr != nil {
@@ -212,11 +212,12 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 }
 
 // joinEnded gives up on a join that no admin will answer.
-func (c *Groups) joinEnded(tx *store.Tx, a *core.Batch, g *group, why string) error {
+func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string) error {
 	g.Status, g.Invitation, g.Keys, g.Request, g.Asked, g.Cause = string(Removed), nil, nil, nil, false, why
 	c.save(tx, g)
-	a.Tell(core.Fact{Kind: core.FactNotice, Group: &g.ID, Text: "group " + g.Name + ": cannot join: " + why})
-	c.changed(a, g.ID)
+	fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID,
+		Text: "group " + g.Name + ": cannot join: " + why})
+	c.changed(fx, g.ID)
 	return c.gone(tx, g)
 }
 
@@ -236,7 +237,7 @@ func (w *worker) takeWaiting(ctx context.Context, batch []envelope.Envelope) err
 		if c.Index == 1 {
 			w.log = heldLog{}
 		}
-		if err := w.log.add(w.c.core.Pace.GroupLog, e); err != nil {
+		if err := w.log.add(w.c.core.Tunables.GroupLog, e); err != nil {
 			w.log = heldLog{}
 			return w.warn(err.Error())
 		}
@@ -280,12 +281,12 @@ func (w *worker) brought(slot []byte) bool {
 }
 
 func (w *worker) endJoin(why string) error {
-	err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err != nil || Status(g.Status) != Waiting {
 			return err
 		}
-		return w.c.joinEnded(tx, a, g, why)
+		return w.c.joinEnded(tx, fx, g, why)
 	})
 	if err != nil {
 		return err
@@ -310,7 +311,7 @@ func (w *worker) joining() (in *groups.Invitation, ticket *groups.Ticket, err er
 		return err
 	})
 	if err != nil {
-		return nil, nil, core.Broken(err)
+		return nil, nil, core.WrapStoreError(err)
 	}
 	return in, ticket, nil
 }
@@ -338,7 +339,7 @@ func bodies(log []envelope.Envelope) [][]byte {
 
 // entered puts the state in force that the account has joined with.
 func (w *worker) entered(s *groups.State, log []envelope.Envelope) error {
-	err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		leaves := err == nil && g.backsOut()
 		if err != nil || Status(g.Status) != Waiting && !leaves {
@@ -348,13 +349,13 @@ func (w *worker) entered(s *groups.State, log []envelope.Envelope) error {
 		if in, err := groups.DecodeInvitation(g.Invitation); err == nil && in.Bound {
 			cursor = min(cursor, log[s.SlotIndex()-1].Seq) // what was written since this account was invited
 		}
-		if err := w.c.enter(tx, a, w.id, s, cursor); err != nil {
+		if err := w.c.enter(tx, fx, w.id, s, cursor); err != nil {
 			return err
 		}
 		index, _ := s.Head()
 		g.HeadSeq = log[index-1].Seq
 		w.c.save(tx, g)
-		w.c.changed(a, w.id)
+		w.c.changed(fx, w.id)
 		if err := w.c.entered(tx, g); err != nil {
 			return err
 		}

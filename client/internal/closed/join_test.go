@@ -43,7 +43,7 @@ func TestRemovalEndsAReturn(t *testing.T) {
 		var armed atomic.Bool
 		staged, removed := make(chan struct{}), make(chan struct{})
 		cfg := configure(t, m)
-		cfg.pace.Commit = func(ctx context.Context, at string) {
+		cfg.pace.CommitHook = func(ctx context.Context, at string) {
 			if at == "staged" && armed.Swap(false) {
 				close(staged)
 				select {
@@ -89,7 +89,7 @@ func (d *device) forgeInvitation(ctx context.Context, id ident.GroupID, to ident
 	if _, err := d.MakeLink(ctx, own.ID, d.core.Net.Now().Add(time.Hour), 1, 0); err != nil {
 		return err
 	}
-	err = d.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := d.get(tx, own.ID)
 		if err != nil {
 			return err
@@ -100,7 +100,7 @@ func (d *device) forgeInvitation(ctx context.Context, id ident.GroupID, to ident
 			return err
 		}
 		in.Group, in.HeadIndex = id, 1<<40
-		return d.sendInvitation(tx, a, to, in)
+		return d.sendInvitation(tx, fx, to, in)
 	})
 	return err
 }
@@ -111,7 +111,7 @@ func (d *device) wantReturn(id ident.GroupID, account ident.AccountID) error {
 	if err != nil {
 		return err
 	}
-	err = d.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err = d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		g, err := d.get(tx, id)
 		if err != nil {
 			return err

@@ -62,7 +62,7 @@ const (
 
 // keep runs until ctx ends or the local store fails.
 func (c *Groups) keep(ctx context.Context) error {
-	if err := c.core.Outlast(ctx, c.resumeGroups); err != nil {
+	if err := c.core.RetryWhileDiskFull(ctx, c.resumeGroups); err != nil {
 		return err
 	}
 	delay := time.Duration(0)
@@ -104,7 +104,7 @@ func (k *keeper) sleep(ctx context.Context, d time.Duration, timed bool) {
 // resumeGroups finds what a device has to do that knows of groups but has no keys, or whose process ended in
 // between.
 func (c *Groups) resumeGroups() error {
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, subject := range c.core.Docs.Subjects(devicesync.Groups) {
 			if len(subject) != len(ident.GroupID{}) {
 				continue
@@ -148,7 +148,7 @@ func (c *Groups) keepOnce(ctx context.Context) (failed error) {
 		return tx.Err()
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	tasks := []func(context.Context) error{c.checkVouches}
 	for _, h := range handovers {
@@ -209,7 +209,7 @@ func (c *Groups) runErrand(ctx context.Context, e store.GroupErrand) error {
 // errand runs f in a transaction if the errand is still there as it was; an errand of a group that is gone is
 // dropped.
 func (c *Groups) errand(e store.GroupErrand, f func(*store.Tx, *group) error) error {
-	err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		if now, ok := tx.GroupErrand(e.Group, e.Kind); !ok || now.Due != e.Due ||
 			string(now.Note) != string(e.Note) {
 			return tx.Err()
@@ -222,14 +222,14 @@ func (c *Groups) errand(e store.GroupErrand, f func(*store.Tx, *group) error) er
 		if err != nil {
 			return err
 		}
-		c.changed(a, e.Group)
+		c.changed(fx, e.Group)
 		if err := f(tx, g); err != nil {
 			return err
 		}
 		return c.core.SaveDocuments(tx)
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	c.core.Kick(c.core.Me)
 	return nil

@@ -129,9 +129,9 @@ func (c *Groups) publishLink(ctx context.Context, id ident.GroupID, serial uint6
 				"and make another: %v", serial, err)
 	}
 	kept := false
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		kept = tx.PinGroupLink(id, serial, link.Pin())
-		c.changed(a, id)
+		c.changed(fx, id)
 		return tx.Err()
 	})
 	if err != nil {
@@ -245,7 +245,7 @@ func (w *worker) clearLink(ctx context.Context, l store.GroupLink) error {
 	if err := boxOf(groups.NewLink(l.Seed, [16]byte{})).Empty(ctx, w.c.core); err != nil {
 		return err
 	}
-	return w.c.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
+	return w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 		tx.DropGroupLink(w.id, l.Serial)
 		return tx.Err()
 	})
@@ -275,7 +275,7 @@ func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error
 
 // joinBy joins by what a link leads to.
 func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) (out View, err error) {
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, fresh, err := c.invited(tx, in, raw, ofTrusted)
 		switch {
 		case err != nil:
@@ -283,17 +283,17 @@ func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) 
 		case fresh || Status(g.Status) == Invited || g.Status == Declined && g.Invitation != nil ||
 			g.asksAt(in),
 			// the log says why that cannot be
-			in.Door && in.NotAfter > unixms.Of(a.Now) && Status(g.Status) == Removed:
+			in.Door && in.NotAfter > unixms.Of(fx.Now) && Status(g.Status) == Removed:
 			// another one may have waited
-			g.Invitation, g.Name, g.Since = raw, naming.Clean(in.Name), unixms.Of(a.Now)
+			g.Invitation, g.Name, g.Since = raw, naming.Clean(in.Name), unixms.Of(fx.Now)
 			err = c.askToJoin(tx, g, in)
 		case g.lives():
-		case in.NotAfter <= unixms.Of(a.Now):
+		case in.NotAfter <= unixms.Of(fx.Now):
 			return fault.New(fault.NotFound, "join group", "the link has expired: ask for a new one")
 		default:
 			return errOldLink
 		}
-		c.changed(a, in.Group)
+		c.changed(fx, in.Group)
 		out = c.viewGroup(tx, g)
 		return err
 	})

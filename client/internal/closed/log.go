@@ -73,7 +73,7 @@ func (w *worker) fetchLog(ctx context.Context, key account.Signer, after,
 		if err != nil {
 			return nil, err
 		}
-		if err := log.add(w.c.core.Pace.GroupLog, page.Envelopes...); err != nil {
+		if err := log.add(w.c.core.Tunables.GroupLog, page.Envelopes...); err != nil {
 			return nil, err
 		}
 		if !page.More {
@@ -167,7 +167,7 @@ func (w *worker) scout(ctx context.Context, head envelope.Seq) error {
 		return nil
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	if s == nil {
 		return fault.New(fault.Unavailable, "follow group", "there are no keys")
@@ -219,7 +219,7 @@ func (w *worker) takeCommit(ctx context.Context, e envelope.Envelope) error {
 		return err
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	slot, err := w.slot(ctx, wish, key)
 	if err != nil {
@@ -229,15 +229,15 @@ func (w *worker) takeCommit(ctx context.Context, e envelope.Envelope) error {
 		return w.leftOut(ctx, e, wish, key)
 	}
 	var refused error
-	err = w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	err = w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err != nil {
 			return err
 		}
-		if g.took(e) || g.state == nil || core.Left(ctx) {
+		if g.took(e) || g.state == nil || core.Aborted(ctx) {
 			return nil
 		}
-		refused, err = w.commitTo(tx, a, g, e, slot)
+		refused, err = w.commitTo(tx, fx, g, e, slot)
 		return err
 	})
 	if err != nil {
@@ -270,11 +270,11 @@ func (w *worker) refused(ctx context.Context, e envelope.Envelope, wish slotWish
 }
 
 // commitTo applies a commit. refused is why it cannot follow the state: then nothing changes.
-func (w *worker) commitTo(tx *store.Tx, a *core.Batch, g *group, e envelope.Envelope,
+func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.Envelope,
 	slot []byte) (refused, err error) {
 	c := w.c
 	was := beforeOf(g.state)
-	if err := g.state.Apply(a.Now, e.Body, slot); err != nil {
+	if err := g.state.Apply(fx.Now, e.Body, slot); err != nil {
 		return err, nil
 	}
 	w.passed(g, e)
@@ -287,14 +287,14 @@ func (w *worker) commitTo(tx *store.Tx, a *core.Batch, g *group, e envelope.Enve
 		return nil, tx.Err()
 	}
 	c.saveState(tx, g)
-	if err := c.settleChanges(tx, a, g, envelope.CommitHash(e.Body)); err != nil {
+	if err := c.settleChanges(tx, fx, g, envelope.CommitHash(e.Body)); err != nil {
 		return nil, err
 	}
 	if !g.Leaving {
-		if err := c.groupNotices(tx, a, g, was, e.Body, e); err != nil {
+		if err := c.groupNotices(tx, fx, g, was, e.Body, e); err != nil {
 			return nil, err
 		}
-		if err := c.committed(tx, a, g, was); err != nil {
+		if err := c.committed(tx, fx, g, was); err != nil {
 			return nil, err
 		}
 		if err := c.finishReturns(tx, g, e.Body); err != nil {
@@ -303,7 +303,7 @@ func (w *worker) commitTo(tx *store.Tx, a *core.Batch, g *group, e envelope.Enve
 		if err := c.voidJoin(tx, g, e.Body); err != nil {
 			return nil, err
 		}
-		if err := c.lookAtDoor(tx, a, g, &was); err != nil {
+		if err := c.lookAtDoor(tx, fx, g, &was); err != nil {
 			return nil, err
 		}
 	}
@@ -314,7 +314,7 @@ func (w *worker) commitTo(tx *store.Tx, a *core.Batch, g *group, e envelope.Enve
 			return nil, err
 		}
 	}
-	c.changed(a, g.ID)
+	c.changed(fx, g.ID)
 	return nil, tx.Err()
 }
 
@@ -329,7 +329,7 @@ func (g *group) beyond(commit envelope.Envelope) bool {
 // find that out takes several requests. Meanwhile another device may have said so, and the next stay have
 // begun.
 func (w *worker) end(e envelope.Envelope, how Status) error {
-	err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err != nil || g.state == nil || g.beyond(e) {
 			return err
@@ -338,19 +338,19 @@ func (w *worker) end(e envelope.Envelope, how Status) error {
 			how = Left
 		}
 		if how == Removed {
-			if err := w.c.groupEnded(tx, a, g, how, e); err != nil {
+			if err := w.c.groupEnded(tx, fx, g, how, e); err != nil {
 				return err
 			}
 		}
 		w.c.leave(tx, g, how)
-		w.c.changed(a, g.ID)
+		w.c.changed(fx, g.ID)
 		if how == Returning {
 			return w.c.stands(tx, g.ID) // it asks for keys
 		}
 		if err := w.c.gone(tx, g); err != nil {
 			return err
 		}
-		return w.c.answerLate(tx, a, g)
+		return w.c.answerLate(tx, fx, g)
 	})
 	if err != nil {
 		return err
@@ -367,7 +367,10 @@ func (w *worker) refuse(cause error) error {
 // warn keeps a warning with the group and tells it once. It returns an error, so that the subscription ends
 // and another replica is asked after a while.
 func (w *worker) warn(text string) error {
-	if err := w.note(func(tx *store.Tx, a *core.Batch, g *group) { w.c.warn(tx, a, g, text) }); err != nil {
+	if err := w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
+		w.c.warn(tx, fx, g,
+			text)
+	}); err != nil {
 		return err
 	}
 	return fault.New(fault.Unavailable, "follow group", "%s", text)

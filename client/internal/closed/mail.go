@@ -20,12 +20,12 @@ import (
 func (w *worker) takeMessages(ctx context.Context, batch []envelope.Envelope) error {
 	for checked := envelope.Seq(0); len(batch) > 0; {
 		n, odd := 0, (*groups.Message)(nil)
-		err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) (err error) {
-			if core.Left(ctx) {
+		err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) (err error) {
+			if core.Aborted(ctx) {
 				n = len(batch)
 				return nil
 			}
-			n, odd, err = w.c.takeGroupMail(tx, a, w, batch, checked)
+			n, odd, err = w.c.takeGroupMail(tx, fx, w, batch, checked)
 			return err
 		})
 		if err != nil {
@@ -48,7 +48,7 @@ func (w *worker) takeMessages(ctx context.Context, batch []envelope.Envelope) er
 
 // takeGroupMail takes in envelopes until one names a commit that this device has not, or another than it has:
 // that is odd, without a sender if its keys have not come. The one with the number checked is let pass.
-func (c *Groups) takeGroupMail(tx *store.Tx, a *core.Batch, w *worker, batch []envelope.Envelope,
+func (c *Groups) takeGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch []envelope.Envelope,
 	checked envelope.Seq) (n int, odd *groups.Message, err error) {
 	g, err := c.get(tx, w.id)
 	if err != nil {
@@ -63,9 +63,9 @@ func (c *Groups) takeGroupMail(tx *store.Tx, a *core.Batch, w *worker, batch []e
 			m, err := g.state.Open(e.Body)
 			switch {
 			case errors.Is(err, fault.Stale) && e.Seq != checked: // its sender has another log
-				return n, m, c.saveCursor(tx, a, g)
+				return n, m, c.saveCursor(tx, fx, g)
 			case err != nil && groups.GenerationOf(e.Body) > g.state.Generation() && e.Seq != checked:
-				return n, new(groups.Message), c.saveCursor(tx, a, g)
+				return n, new(groups.Message), c.saveCursor(tx, fx, g)
 			case err != nil:
 				c.core.Log.Debug("group message not opened", "error", err)
 			case m.Generation != g.state.Generation() && e.Seq > g.HeadSeq:
@@ -73,16 +73,16 @@ func (c *Groups) takeGroupMail(tx *store.Tx, a *core.Batch, w *worker, batch []e
 				// through one that lies.
 				c.core.Log.Debug("group message of a generation that is over")
 			case m.Behind && e.Seq != checked:
-				return n, m, c.saveCursor(tx, a, g)
+				return n, m, c.saveCursor(tx, fx, g)
 			default:
-				if err := c.groupMessage(tx, a, g, m, e); err != nil {
+				if err := c.groupMessage(tx, fx, g, m, e); err != nil {
 					return n, nil, err
 				}
 			}
 		}
 		w.passed(g, e)
 	}
-	return n, nil, c.saveCursor(tx, a, g)
+	return n, nil, c.saveCursor(tx, fx, g)
 }
 
 // followed says how far the follow loop is, and that a second replica has to confirm it.
@@ -96,14 +96,14 @@ func (w *worker) followed() core.Followed {
 			}
 			return core.Reader{Mailbox: w.mailbox, Namespaces: p.namespaces, Key: seedKey{p.key}}, nil
 		},
-		Load: func(tx *store.Tx) (t core.Tail, cursor envelope.Seq, err error) {
+		Load: func(tx *store.Tx) (t core.Unconfirmed, cursor envelope.Seq, err error) {
 			g, err := w.c.get(tx, w.id)
 			if err != nil {
 				return t, 0, err
 			}
-			return core.DecodeTail(g.Tail, g.Cursor), g.Cursor, nil
+			return core.DecodeUnconfirmed(g.Tail, g.Cursor), g.Cursor, nil
 		},
-		Save: func(tx *store.Tx, t core.Tail, cursor envelope.Seq) error {
+		Save: func(tx *store.Tx, t core.Unconfirmed, cursor envelope.Seq) error {
 			g, err := w.c.get(tx, w.id)
 			if err != nil {
 				return err
@@ -116,12 +116,12 @@ func (w *worker) followed() core.Followed {
 
 // passed moves the cursor behind an envelope that was taken in.
 func (w *worker) passed(g *group, e envelope.Envelope) {
-	t := core.DecodeTail(g.Tail, g.Cursor)
-	w.tail.Take(&t, &g.Cursor, e)
+	t := core.DecodeUnconfirmed(g.Tail, g.Cursor)
+	w.tail.Advance(&t, &g.Cursor, e)
 	g.Tail = t.Encode()
 }
 
-func (c *Groups) saveCursor(tx *store.Tx, a *core.Batch, g *group) error {
+func (c *Groups) saveCursor(tx *store.Tx, fx *core.Effects, g *group) error {
 	c.save(tx, g)
 	return tx.Err()
 }

@@ -20,9 +20,9 @@ import (
 
 // groupMessage takes in what a member wrote. g is the group at that place in its log. An error is one of the
 // store.
-func (c *Groups) groupMessage(tx *store.Tx, a *core.Batch, g *group, m *groups.Message,
+func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *groups.Message,
 	env envelope.Envelope) error {
-	if !tx.Seen(m.Sender, m.ID, unixms.Of(a.Now)) { // stored twice, replayed, or read again elsewhere
+	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or read again elsewhere
 		tx.Correct(m.Sender, m.ID, env.Seq, env.StoredAt, content.Capped(m.SentAt, env.StoredAt))
 		return tx.Err()
 	}
@@ -30,7 +30,7 @@ func (c *Groups) groupMessage(tx *store.Tx, a *core.Batch, g *group, m *groups.M
 	if !ok {
 		return tx.Err()
 	}
-	verified, err := c.verifyMember(tx, a, g, m.Sender)
+	verified, err := c.verifyMember(tx, fx, g, m.Sender)
 	if err != nil {
 		c.core.Log.Debug("group message dropped", "error", err)
 		return tx.Err()
@@ -42,7 +42,7 @@ func (c *Groups) groupMessage(tx *store.Tx, a *core.Batch, g *group, m *groups.M
 	if p, err := c.people.Get(tx, m.Sender); err == nil {
 		switch name := body.GetProfile().GetName(); {
 		case verified:
-			c.people.LearnProfile(tx, a, &p, body.GetProfile())
+			c.people.LearnProfile(tx, fx, &p, body.GetProfile())
 		case p.Name == "" && name != "": // better than none, until the account itself says so
 			p.Name = name
 			c.people.Save(tx, p)
@@ -50,7 +50,7 @@ func (c *Groups) groupMessage(tx *store.Tx, a *core.Batch, g *group, m *groups.M
 	}
 	s := conv.Said{By: m.Sender, Conversation: g.ID.String(), Stamp: store.Stamp{At: content.Capped(m.SentAt,
 		env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender)}
-	if c.rows.Said(tx, a, s, body, m.Body) {
+	if c.rows.Said(tx, fx, s, body, m.Body) {
 		return tx.Err()
 	}
 	switch body.GetKind().(type) {
@@ -60,14 +60,14 @@ func (c *Groups) groupMessage(tx *store.Tx, a *core.Batch, g *group, m *groups.M
 		// These have no meaning in a group.
 	case nil: // a newcomer's name
 	default:
-		c.groupRow(tx, a, g, s, body, m.Body, env, verified)
+		c.groupRow(tx, fx, g, s, body, m.Body, env, verified)
 	}
 	return tx.Err()
 }
 
 // verifyMember reports whether a member's account answers for what the member signs. An error means that it
 // does not: the member is somebody else.
-func (c *Groups) verifyMember(tx *store.Tx, a *core.Batch, g *group,
+func (c *Groups) verifyMember(tx *store.Tx, fx *core.Effects, g *group,
 	id ident.AccountID) (verified bool, err error) {
 	m := g.state.Member(id)
 	if id == c.core.Me {
@@ -84,49 +84,50 @@ func (c *Groups) verifyMember(tx *store.Tx, a *core.Batch, g *group,
 }
 
 // groupRow adds a message to the conversation, or says where one of ours lies that this device sent.
-func (c *Groups) groupRow(tx *store.Tx, a *core.Batch, g *group, s conv.Said, body *bodyv1.Body, raw []byte,
+func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Said, body *bodyv1.Body,
+	raw []byte,
 	env envelope.Envelope, verified bool) {
 	own := s.By == c.core.Me
-	hash := envelope.HashOf(c.groupMailbox(a, g.ID), env.Namespace, env.Key, env.Body)
+	hash := envelope.HashOf(c.groupMailbox(fx, g.ID), env.Namespace, env.Key, env.Body)
 	m := store.Message{ID: s.Stamp.Change, Sender: s.By, Conversation: s.Conversation, Mine: own,
 		Unverified: !verified, Text: body.GetText().GetText(),
-		Body: raw, SentAt: s.Stamp.At, ReceivedAt: unixms.Of(a.Now), ReplyTo: content.ReplyTo(body),
+		Body: raw, SentAt: s.Stamp.At, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body),
 		HandedOut: own, StoredAt: env.StoredAt, MailboxSeq: env.Seq, Envelope: hash[:],
 		Mentioned: content.Mentions(body.GetText(), c.core.Me)}
 	if own {
 		m.State = store.StateStored
 		if old, ok := tx.MessageOf(s.By, m.ID); ok {
-			c.ownPlaced(tx, a, g, old, &m, body.GetExpire())
+			c.ownPlaced(tx, fx, g, old, &m, body.GetExpire())
 			return
 		}
 		c.rows.EndDraft(tx, m.Conversation, m.SentAt)
 	}
-	if c.rows.AddMessage(tx, a, &m, g.expire(body.GetExpire())) {
-		c.rows.Came(tx, a, m)
+	if c.rows.AddMessage(tx, fx, &m, g.expire(body.GetExpire())) {
+		c.rows.Came(tx, fx, m)
 	}
 }
 
 // ownPlaced takes in that a message which this device sent lies in the group's mailbox. What is still queued
 // waits for its acknowledgement, which brings the path; the leg is tried until it comes.
-func (c *Groups) ownPlaced(tx *store.Tx, a *core.Batch, g *group, old store.Message, m *store.Message,
+func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, g *group, old store.Message, m *store.Message,
 	expire *bodyv1.Timer) {
 	if old.Conversation != m.Conversation {
 		return
 	}
 	old.MailboxSeq, old.Envelope, old.StoredAt = m.MailboxSeq, m.Envelope, m.StoredAt
-	c.rows.SetExpiry(&old, g.expire(expire), unixms.Of(a.Now))
+	c.rows.SetExpiry(&old, g.expire(expire), unixms.Of(fx.Now))
 	tx.SetPlace(&old)
 	if old.ExpiresAt != 0 {
-		a.Then(c.rows.Timed.Fire)
+		fx.Then(c.rows.Timed.Fire)
 	}
 	if old.State != store.StateFailed {
 		return
 	}
 	old.State, old.Cause = m.State, ""
-	c.rows.Moved(tx, a, &old)
+	c.rows.Moved(tx, fx, &old)
 }
 
-func (c *Groups) groupMailbox(a *core.Batch, id ident.GroupID) ident.MailboxID {
+func (c *Groups) groupMailbox(fx *core.Effects, id ident.GroupID) ident.MailboxID {
 	m, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
 	if err != nil {
 		return ident.MailboxID{} // it had none, then nothing came from it
@@ -136,9 +137,9 @@ func (c *Groups) groupMailbox(a *core.Batch, id ident.GroupID) ident.MailboxID {
 
 // groupVerified takes in that the certificates of a member have come and answer for it: what was kept
 // unverified is theirs.
-func (c *Groups) groupVerified(tx *store.Tx, a *core.Batch, g *group, id ident.AccountID) error {
+func (c *Groups) groupVerified(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID) error {
 	if tx.VerifySender(g.ID.String(), id) {
-		c.rows.ConversationChanged(a, g.ID.String())
+		c.rows.ConversationChanged(fx, g.ID.String())
 	}
 	return tx.Err()
 }

@@ -22,7 +22,7 @@ import (
 // at the same place and with the same IDs.
 
 // groupNotices adds what a commit changed, in words. g is the group after the commit.
-func (c *Groups) groupNotices(tx *store.Tx, a *core.Batch, g *group, b before, commit []byte,
+func (c *Groups) groupNotices(tx *store.Tx, fx *core.Effects, g *group, b before, commit []byte,
 	env envelope.Envelope) error {
 	c.groupTold(tx, g, b)
 	d, err := g.state.Describe(commit)
@@ -32,7 +32,7 @@ func (c *Groups) groupNotices(tx *store.Tx, a *core.Batch, g *group, b before, c
 	}
 	id := ident.MessageID(d.Hash[:16])
 	for _, n := range noticesOf(d, &b, g.state.Members()) {
-		c.notice(tx, a, g, id, n, content.Capped(d.At, env.StoredAt), env.Seq)
+		c.notice(tx, fx, g, id, n, content.Capped(d.At, env.StoredAt), env.Seq)
 		id[15]++
 	}
 	return tx.Err()
@@ -155,7 +155,7 @@ func infoNotices(old, now *groups.Info, say func(bodyv1.Notice_Kind, string)) {
 }
 
 // groupStarted adds that the own account created or joined the group; once for each stay, on all devices.
-func (c *Groups) groupStarted(tx *store.Tx, a *core.Batch, g *group) {
+func (c *Groups) groupStarted(tx *store.Tx, fx *core.Effects, g *group) {
 	me := g.state.Member(c.core.Me)
 	if me == nil {
 		return
@@ -164,11 +164,12 @@ func (c *Groups) groupStarted(tx *store.Tx, a *core.Batch, g *group) {
 	if me.Joined == 1 {
 		n = &bodyv1.Notice{Kind: bodyv1.Notice_KIND_CREATED, By: c.core.Me[:], Text: g.state.Info().Name}
 	}
-	c.notice(tx, a, g, noticeID("start", g.ID, me.Joined), n, c.core.NowMS(), g.Cursor)
+	c.notice(tx, fx, g, noticeID("start", g.ID, me.Joined), n, c.core.NowMS(), g.Cursor)
 }
 
 // groupEnded adds that the own account is no member any more; once for each stay, on all devices.
-func (c *Groups) groupEnded(tx *store.Tx, a *core.Batch, g *group, how Status, env envelope.Envelope) error {
+func (c *Groups) groupEnded(tx *store.Tx, fx *core.Effects, g *group, how Status,
+	env envelope.Envelope) error {
 	joined := uint64(0)
 	if g.state != nil {
 		if me := g.state.Member(c.core.Me); me != nil {
@@ -182,14 +183,14 @@ func (c *Groups) groupEnded(tx *store.Tx, a *core.Batch, g *group, how Status, e
 	case Disbanded:
 		n = &bodyv1.Notice{Kind: bodyv1.Notice_KIND_DISBANDED}
 	}
-	c.notice(tx, a, g, noticeID("end", g.ID, joined), n, env.StoredAt, max(env.Seq, g.Cursor))
+	c.notice(tx, fx, g, noticeID("end", g.ID, joined), n, env.StoredAt, max(env.Seq, g.Cursor))
 	return tx.Err()
 }
 
 // groupInvited adds that an invitation waits for an answer.
-func (c *Groups) groupInvited(tx *store.Tx, a *core.Batch, g *group, in *groups.Invitation) error {
+func (c *Groups) groupInvited(tx *store.Tx, fx *core.Effects, g *group, in *groups.Invitation) error {
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_INVITED, By: in.Inviter[:], Members: [][]byte{c.core.Me[:]}}
-	c.notice(tx, a, g, noticeID("invited", g.ID, in.Serial), n, unixms.Of(a.Now), g.Cursor)
+	c.notice(tx, fx, g, noticeID("invited", g.ID, in.Serial), n, unixms.Of(fx.Now), g.Cursor)
 	return tx.Err()
 }
 
@@ -201,7 +202,7 @@ func noticeID(what string, id ident.GroupID, n uint64) ident.MessageID {
 }
 
 // notice adds a row. Its author is who did it, or else whom it concerns.
-func (c *Groups) notice(tx *store.Tx, a *core.Batch, g *group, id ident.MessageID, n *bodyv1.Notice,
+func (c *Groups) notice(tx *store.Tx, fx *core.Effects, g *group, id ident.MessageID, n *bodyv1.Notice,
 	at unixms.Time, seq envelope.Seq) {
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Notice{Notice: n}})
 	if err != nil {
@@ -209,7 +210,7 @@ func (c *Groups) notice(tx *store.Tx, a *core.Batch, g *group, id ident.MessageI
 		return
 	}
 	m := store.Message{ID: id, Conversation: g.ID.String(), Text: c.rows.NoticeText(tx, conv.NoticeOf(n)),
-		Body: body, SentAt: at, ReceivedAt: unixms.Of(a.Now),
+		Body: body, SentAt: at, ReceivedAt: unixms.Of(fx.Now),
 		HandedOut: true, Notice: true, MailboxSeq: max(seq, 1)} // 0 would mean that it is still to be sent
 	switch {
 	case len(n.GetBy()) > 0:
@@ -217,8 +218,8 @@ func (c *Groups) notice(tx *store.Tx, a *core.Batch, g *group, id ident.MessageI
 	case len(n.GetMembers()) > 0:
 		m.Sender = ident.AccountID(n.GetMembers()[0])
 	}
-	if !c.rows.AddMessage(tx, a, &m, nil) {
+	if !c.rows.AddMessage(tx, fx, &m, nil) {
 		return
 	}
-	a.Tell(core.Fact{Kind: core.FactNotice, Row: &m, Group: &g.ID, Conversation: m.Conversation})
+	fx.Emit(core.Event{Kind: core.EventNotice, Row: &m, Group: &g.ID, Conversation: m.Conversation})
 }

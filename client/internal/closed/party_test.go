@@ -196,8 +196,8 @@ func (d *device) messages(t testing.TB, id ident.GroupID) (all []store.Message) 
 // isTold waits until the user is told something with these words.
 func (d *device) isTold(t testing.TB, words string) {
 	t.Helper()
-	d.next(t, words, func(f core.Fact) bool {
-		return f.Kind == core.FactNotice && (strings.Contains(f.Text, words) ||
+	d.next(t, words, func(f core.Event) bool {
+		return f.Kind == core.EventNotice && (strings.Contains(f.Text, words) ||
 			f.Row != nil && strings.Contains(f.Row.Text, words))
 	})
 }

@@ -38,19 +38,19 @@ const (
 
 // answers is one attempt at what is asked of a group's admins.
 type answers struct {
-	*core.Batch
+	*core.Effects
 	w     *worker
 	who   map[ident.AccountID]bool // whose certificates must be read first
 	asked []store.GroupAsk         // the requests that the change grants
 }
 
 // answered ends a request to join, and makes sure that it is deleted from the nodes.
-func (c *Groups) answered(tx *store.Tx, a *core.Batch, ask *store.GroupAsk) {
+func (c *Groups) answered(tx *store.Tx, fx *core.Effects, ask *store.GroupAsk) {
 	tx.DropGroupAsk(ask.N)
-	hash := envelope.HashOf(c.groupMailbox(a, ask.Group), envelope.GroupAsk, [envelope.KeySize]byte{},
+	hash := envelope.HashOf(c.groupMailbox(fx, ask.Group), envelope.GroupAsk, [envelope.KeySize]byte{},
 		ask.Body)
-	tx.AddGroupAsk(&store.GroupAsk{Group: ask.Group, Kind: askDone, Body: hash[:], At: unixms.Of(a.Now)})
-	c.changed(a, ask.Group)
+	tx.AddGroupAsk(&store.GroupAsk{Group: ask.Group, Kind: askDone, Body: hash[:], At: unixms.Of(fx.Now)})
+	c.changed(fx, ask.Group)
 }
 
 // hopeless reports whether nobody needs to look at a request any more: it is older than it lies at the nodes,
@@ -113,8 +113,8 @@ func (w *worker) granted(ctx context.Context, asked []store.GroupAsk, err error)
 		if w.suspect[who] < maxRefusals {
 			break
 		}
-		if err := w.c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
-			w.c.answered(tx, a,
+		if err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+			w.c.answered(tx, fx,
 				&asked[0])
 			return tx.Err()
 		}); err != nil {
@@ -192,7 +192,7 @@ func (w *worker) clearAsks(ctx context.Context, key seedKey, done []store.GroupA
 		}
 		w.c.core.Log.Debug("answered requests stay with the nodes until they expire", "error", err)
 	}
-	return w.c.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
+	return w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 		for _, ask := range done {
 			tx.DropGroupAsk(ask.N)
 		}

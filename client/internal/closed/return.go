@@ -203,14 +203,15 @@ func (c *Groups) welcome(tx *store.Tx, g *group, id ident.AccountID) error {
 }
 
 // takeReturn takes in what a member without keys asks, or what an admin answers.
-func (c *Groups) takeReturn(tx *store.Tx, a *core.Batch, from ident.AccountID, r *bodyv1.GroupReturn) error {
+func (c *Groups) takeReturn(tx *store.Tx, fx *core.Effects, from ident.AccountID,
+	r *bodyv1.GroupReturn) error {
 	g, err := c.get(tx, ident.GroupID(r.GetGroupId()))
 	if err != nil {
 		return orNoGroup(err)
 	}
 	switch {
 	case len(r.GetRequest()) > 0 && g.admin() && g.state.Member(from) != nil:
-		return c.returnAsked(tx, a, g, from, r.GetRequest())
+		return c.returnAsked(tx, fx, g, from, r.GetRequest())
 	case len(r.GetWelcome()) > 0 && g.state == nil && Status(g.Status) == Returning && g.Keys != nil &&
 		slices.Contains(c.groupAdmins(g.ID), from):
 		waiting := 0
@@ -229,7 +230,7 @@ func (c *Groups) takeReturn(tx *store.Tx, a *core.Batch, from ident.AccountID, r
 
 // returnAsked keeps the wish of a member to return, the newest only, until it is known whether it needs an
 // admin's word.
-func (c *Groups) returnAsked(tx *store.Tx, a *core.Batch, g *group, from ident.AccountID,
+func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from ident.AccountID,
 	request []byte) error {
 	waits := false
 	for _, ask := range tx.GroupAsks(g.ID) {
@@ -249,14 +250,14 @@ func (c *Groups) returnAsked(tx *store.Tx, a *core.Batch, g *group, from ident.A
 		return tx.Err()
 	}
 	if !waits {
-		c.countWanted(tx, a, g, from)
+		c.countWanted(tx, fx, g, from)
 	}
 	tx.SetGroupErrand(store.GroupErrand{Group: g.ID, Kind: errandBack + from.String(), Due: store.Held})
 	err := c.askGroup(tx, store.GroupAsk{Group: g.ID, Kind: askReturn, Account: from, Body: request,
-		At: unixms.Of(a.Now), Held: true})
+		At: unixms.Of(fx.Now), Held: true})
 	c.put(tx, g.ID, errandJudge, 0, nil)
 	c.WakeKeeper()
-	c.changed(a, g.ID)
+	c.changed(fx, g.ID)
 	return err
 }
 
@@ -273,7 +274,7 @@ func (c *Groups) judgeReturns(ctx context.Context, e store.GroupErrand) error {
 		return tx.Err()
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	next := time.Duration(0)
 	for id := range held {
@@ -308,7 +309,7 @@ func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.T
 	if err != nil {
 		return at, err
 	}
-	certs, _, err := c.core.ReadAll(ctx, core.Stretch{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
+	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
 		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead})
 	for _, e := range certs {
 		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {
@@ -340,7 +341,7 @@ func (c *Groups) welcomeTicket(h store.GroupHandover) (out handed, ok bool, err 
 		return nil
 	})
 	if err != nil {
-		return out, false, core.Broken(err)
+		return out, false, core.WrapStoreError(err)
 	}
 	return out, ok, nil
 }

@@ -35,7 +35,7 @@ func TestDeviceThatLostItsStateReturnsByItself(t *testing.T) {
 
 // loseGroup drops the keys of a group, as a damaged device might.
 func (d *device) loseGroup(id ident.GroupID) {
-	d.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
+	d.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 		g, err := d.get(tx, id)
 		if err != nil {
 			return err

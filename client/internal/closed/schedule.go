@@ -45,7 +45,7 @@ func nextLeaf() time.Duration { return retry.Jitter(leafLife-groupDay, leafLife-
 // scheduleRekey puts the next generation off: one has just begun.
 func (c *Groups) scheduleRekey(tx *store.Tx, g *group) {
 	if g.admin() {
-		c.put(tx, g.ID, errandRest, c.core.Pace.Rest, nil)
+		c.put(tx, g.ID, errandRest, c.core.Tunables.MinGeneration, nil)
 	}
 	c.putRekeyOff(tx, g)
 	c.hurryRekey(tx, g) // for a key that came too late for the one that began
@@ -144,7 +144,7 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupErrand) error {
 		return err
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	if waits { // handoverStored ends that
 		return c.errand(e, func(tx *store.Tx, _ *group) error {
@@ -221,7 +221,7 @@ func (c *Groups) makeLeaf(e store.GroupErrand) error {
 // eraseGroup erases keys of days that are over, and leaf keys that were superseded long ago. First everything
 // sealed to them is fetched.
 func (c *Groups) eraseGroup(ctx context.Context, e store.GroupErrand) error {
-	t, err := c.core.SureTime(ctx)
+	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {
 		return err
 	}

@@ -80,7 +80,7 @@ func (g *group) expire(own *bodyv1.Timer) *bodyv1.Timer {
 }
 
 // Queue writes a message to a group and its leg.
-func (c *Groups) Queue(tx *store.Tx, a *core.Batch, id ident.GroupID,
+func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	m conv.Outgoing) (sent conv.Sent, err error) {
 	g, err := c.get(tx, id)
 	if err != nil {
@@ -106,7 +106,7 @@ func (c *Groups) Queue(tx *store.Tx, a *core.Batch, id ident.GroupID,
 	if err != nil {
 		return sent, fault.Wrap(fault.Internal, "encode message", err)
 	}
-	ms := unixms.Of(a.Now)
+	ms := unixms.Of(fx.Now)
 	row := store.Message{ID: m.ID, Sender: c.core.Me, Conversation: id.String(), Mine: true,
 		Text: m.Text, Body: raw,
 		SentAt: ms, ReceivedAt: ms, ReplyTo: m.ReplyTo, HandedOut: true, State: store.StateQueued}
@@ -120,8 +120,8 @@ func (c *Groups) Queue(tx *store.Tx, a *core.Batch, id ident.GroupID,
 	}
 	c.rows.EndDraft(tx, row.Conversation, ms)
 	c.turns.hurry(id) // an answer may come
-	c.rows.Queued(a, &row)
-	return conv.Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: a.Now}, tx.Err()
+	c.rows.Queued(fx, &row)
+	return conv.Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}, tx.Err()
 }
 
 // queueGroupLeg adds a leg to a group, sealed at once if there are keys: then the message leaves with the one
@@ -214,7 +214,7 @@ func (c *Groups) QueueErase(tx *store.Tx, id ident.GroupID, m *store.Message) {
 func (c *Groups) deliver(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
 	return c.toGroup(ctx, &leg, func(tx *store.Tx, g *group) (envelope.Op, account.Signer, error) {
 		if leg.Sealed == nil || leg.Certs != uint64(g.state.Generation()) ||
-			core.Outlived(leg, c.core.Net.Now()) {
+			core.SealExpired(leg, c.core.Net.Now()) {
 			s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
 			if err != nil {
 				return nil, nil, err
@@ -261,7 +261,7 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Leg, build func(*store.
 		var op envelope.Op
 		var key account.Signer
 		var refused error
-		err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+		err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 			op, key, refused = c.buildForGroup(tx, id, build)
 			return tx.Err()
 		})
@@ -307,10 +307,11 @@ func (c *Groups) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store
 }
 
 // TakeSentCopy takes in what another own device did to a conversation in a group for this account alone.
-func (c *Groups) TakeSentCopy(tx *store.Tx, a *core.Batch, cp *account.SentCopy, storedAt unixms.Time) error {
+func (c *Groups) TakeSentCopy(tx *store.Tx, fx *core.Effects, cp *account.SentCopy,
+	storedAt unixms.Time) error {
 	if body, ok := content.DecodeBody(cp.Body); ok && content.StaysHome(body) {
 		id := ident.GroupID(cp.To)
-		c.rows.Said(tx, a, conv.Said{By: c.core.Me, Conversation: id.String(), InGroup: true,
+		c.rows.Said(tx, fx, conv.Said{By: c.core.Me, Conversation: id.String(), InGroup: true,
 			Stamp: store.Stamp{At: content.Capped(cp.SentAt, storedAt), Change: cp.ID}}, body, cp.Body)
 	}
 	return tx.Err()

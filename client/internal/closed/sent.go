@@ -50,14 +50,14 @@ func (g *group) openInvite(id ident.AccountID) *groups.Invite {
 }
 
 // noteReach keeps how far the open invitation of an account has come.
-func (c *Groups) noteReach(tx *store.Tx, a *core.Batch, g *group, id ident.AccountID, reach Reach) error {
+func (c *Groups) noteReach(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID, reach Reach) error {
 	in := g.openInvite(id)
 	if in == nil {
 		return tx.Err()
 	}
 	tx.SetGroupErrand(store.GroupErrand{Group: g.ID, Kind: errandSent + id.String(), Due: store.Held,
 		Note: append(binary.BigEndian.AppendUint64(nil, in.Serial), reach...)})
-	c.changed(a, g.ID)
+	c.changed(fx, g.ID)
 	return tx.Err()
 }
 
@@ -87,12 +87,12 @@ func (c *Groups) reach(tx *store.Tx, g *group, id ident.AccountID) Reach {
 
 // invitationsDelivered takes in that a device of an account has messages, and returns those that are no
 // invitations.
-func (c *Groups) invitationsDelivered(tx *store.Tx, a *core.Batch, by ident.AccountID,
+func (c *Groups) invitationsDelivered(tx *store.Tx, fx *core.Effects, by ident.AccountID,
 	ids [][]byte) (rest [][]byte) {
 	open := c.invitationsTo(tx, by)
 	for _, b := range ids {
 		g := open[ident.MessageID(b)]
-		if g == nil || c.noteReach(tx, a, g, by, ReachDelivered) != nil {
+		if g == nil || c.noteReach(tx, fx, g, by, ReachDelivered) != nil {
 			rest = append(rest, b)
 		}
 	}
@@ -100,9 +100,10 @@ func (c *Groups) invitationsDelivered(tx *store.Tx, a *core.Batch, by ident.Acco
 }
 
 // invitationLost takes in that a message can never be delivered: perhaps an invitation.
-func (c *Groups) invitationLost(tx *store.Tx, a *core.Batch, to ident.AccountID, id ident.MessageID) error {
+func (c *Groups) invitationLost(tx *store.Tx, fx *core.Effects, to ident.AccountID,
+	id ident.MessageID) error {
 	if g := c.invitationsTo(tx, to)[id]; g != nil {
-		return c.noteReach(tx, a, g, to, ReachFailed)
+		return c.noteReach(tx, fx, g, to, ReachFailed)
 	}
 	return tx.Err()
 }
@@ -123,7 +124,7 @@ func (c *Groups) invitationsTo(tx *store.Tx, who ident.AccountID) map[ident.Mess
 }
 
 // takeInvitationMail takes in an invitation, or the answer to one.
-func (c *Groups) takeInvitationMail(tx *store.Tx, a *core.Batch, m *inbox.Mail) error {
+func (c *Groups) takeInvitationMail(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	b := m.Body.GetGroupInvitation()
 	if b.GetDeclined() {
 		g, err := c.get(tx, ident.GroupID(b.GetGroupId()))
@@ -133,10 +134,10 @@ func (c *Groups) takeInvitationMail(tx *store.Tx, a *core.Batch, m *inbox.Mail) 
 		if err != nil {
 			return err
 		}
-		return c.noteReach(tx, a, g, m.Sender, ReachDeclined)
+		return c.noteReach(tx, fx, g, m.Sender, ReachDeclined)
 	}
 	if m.From.Approved {
-		a.Delivered(m.Sender, m.ID)
+		fx.Delivered(m.Sender, m.ID)
 	}
-	return c.takeInvitation(tx, a, m.From, m.Sender, b.GetInvitation())
+	return c.takeInvitation(tx, fx, m.From, m.Sender, b.GetInvitation())
 }

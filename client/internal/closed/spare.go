@@ -91,7 +91,7 @@ func (c *Groups) comeBack(ctx context.Context, e store.GroupErrand) error {
 		return tx.Err()
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	mailbox, err := account.GroupMailboxOf(e.Group, c.core.Cluster.ID)
 	if len(all) == 0 || err != nil {

@@ -25,7 +25,7 @@ func TestDeviceThatIsBehindKeepsTheSpareKeysOfOthers(t *testing.T) {
 		old := spare()
 		ok(t, "rekey", alice.Rekey(patient(t), id))
 		newest := spare()
-		ok(t, "write the old ones again", alice.core.Update(func(*store.Tx, *core.Batch) error {
+		ok(t, "write the old ones again", alice.core.Update(func(*store.Tx, *core.Effects) error {
 			return alice.writeSpare(id, 1, old)
 		}))
 		if len(old) == 0 || bytes.Equal(old, newest) || !bytes.Equal(spare(), newest) {

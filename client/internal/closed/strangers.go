@@ -47,7 +47,7 @@ func (c *Groups) byContact(tx *store.Tx, raw []byte) bool {
 
 // boundWaiting forgets the oldest invitations beyond maxWaiting, but not the one that just came: those of
 // contacts if it is a contact's, else those of strangers.
-func (c *Groups) boundWaiting(tx *store.Tx, a *core.Batch, came *group) error {
+func (c *Groups) boundWaiting(tx *store.Tx, fx *core.Effects, came *group) error {
 	held, ofContact := 1, c.byContact(tx, came.Invitation)
 	for _, id := range tx.GroupIDs() { // newest first
 		g, err := c.get(tx, id)
@@ -58,7 +58,7 @@ func (c *Groups) boundWaiting(tx *store.Tx, a *core.Batch, came *group) error {
 			continue
 		}
 		if held++; held > maxWaiting {
-			if err := c.forgetInvitation(tx, a, g); err != nil {
+			if err := c.forgetInvitation(tx, fx, g); err != nil {
 				return err
 			}
 		}
@@ -68,8 +68,8 @@ func (c *Groups) boundWaiting(tx *store.Tx, a *core.Batch, came *group) error {
 
 // forgetInvitation forgets a group that this account never had anything to do with but the invitation, and
 // its conversation if nobody wrote there. Of a group that it was in, the invitation alone.
-func (c *Groups) forgetInvitation(tx *store.Tx, a *core.Batch, g *group) error {
-	c.changed(a, g.ID)
+func (c *Groups) forgetInvitation(tx *store.Tx, fx *core.Effects, g *group) error {
+	c.changed(fx, g.ID)
 	if g.Past > 0 {
 		g.Status, g.Invitation = string(Removed), nil
 		c.save(tx, g)
@@ -81,7 +81,7 @@ func (c *Groups) forgetInvitation(tx *store.Tx, a *core.Batch, g *group) error {
 	}
 	if !slices.ContainsFunc(rows, func(m store.Message) bool { return !m.Notice }) {
 		tx.Clear(g.ID.String(), math.MaxInt64, math.MaxInt64)
-		c.rows.ConversationChanged(a, g.ID.String())
+		c.rows.ConversationChanged(fx, g.ID.String())
 	}
 	tx.DropGroup(g.ID)
 	delete(c.known, g.ID)

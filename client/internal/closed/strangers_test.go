@@ -87,7 +87,7 @@ func (d *device) makeUpGroups(ctx context.Context, own ident.GroupID, to ident.A
 		return nil, err
 	}
 	for range n {
-		err := d.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		err := d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			g, err := d.get(tx, own)
 			if err != nil {
 				return err
@@ -103,7 +103,7 @@ func (d *device) makeUpGroups(ctx context.Context, own ident.GroupID, to ident.A
 			}
 			copy(in.Group[1:], pub)
 			out = append(out, in.Group)
-			return d.sendInvitation(tx, a, to, in)
+			return d.sendInvitation(tx, fx, to, in)
 		})
 		if err != nil {
 			return nil, err

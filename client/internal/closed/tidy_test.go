@@ -39,7 +39,7 @@ func TestLeftoversOfGroupsGo(t *testing.T) {
 
 // noteReturn leaves what an admin's device notes of a member that asked to return, without the wish itself.
 func (d *device) noteReturn(id ident.GroupID, account ident.AccountID) error {
-	return d.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetGroupErrand(store.GroupErrand{Group: id, Kind: errandBack + account.String(), Due: store.Held})
 		return tx.Err()
 	})

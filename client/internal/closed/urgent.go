@@ -27,7 +27,7 @@ func (c *Groups) ShutOut(tx *store.Tx) {
 // then.
 func (c *Groups) ShutOutElsewhere(tx *store.Tx) {
 	c.urgent(tx, func(g *group) (time.Duration, []byte) {
-		return retry.Jitter(c.core.Pace.Shut, 2*c.core.Pace.Shut),
+		return retry.Jitter(c.core.Tunables.RevokeWait, 2*c.core.Tunables.RevokeWait),
 			binary.BigEndian.AppendUint32(nil, g.state.NewestLeaf())
 	})
 }
@@ -70,7 +70,7 @@ const (
 )
 
 // takeUrgent keeps a leaf key that wants a generation of its own. The admins take it up one after the other.
-func (c *Groups) takeUrgent(tx *store.Tx, a *core.Batch, g *group, word *groups.Word, at unixms.Time) {
+func (c *Groups) takeUrgent(tx *store.Tx, fx *core.Effects, g *group, word *groups.Word, at unixms.Time) {
 	waits := slices.ContainsFunc(urgentAsks(tx, g), func(ask store.GroupAsk) bool {
 		return ask.Account == word.Account // both go into the same generation
 	})
@@ -79,13 +79,13 @@ func (c *Groups) takeUrgent(tx *store.Tx, a *core.Batch, g *group, word *groups.
 		return
 	}
 	if !waits {
-		c.countWanted(tx, a, g, word.Account)
+		c.countWanted(tx, fx, g, word.Account)
 	}
 	c.hurryRekey(tx, g)
 }
 
 // countWanted notes that a member wants another generation, and until when that waits.
-func (c *Groups) countWanted(tx *store.Tx, a *core.Batch, g *group, who ident.AccountID) {
+func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident.AccountID) {
 	n := 1
 	if e, ok := tx.GroupErrand(g.ID, errandWanted+who.String()); ok && len(e.Note) == wantedNote {
 		n += int(e.Note[0])
@@ -98,23 +98,24 @@ func (c *Groups) countWanted(tx *store.Tx, a *core.Batch, g *group, who ident.Ac
 			if name == "" {
 				name = core.Short(who)
 			}
-			a.Tell(core.Fact{Kind: core.FactNotice, Group: &g.ID, Text: "group " + g.state.Info().Name + ": " +
-				name + " makes everybody change keys again and again. That is now done less and less often for " +
-				"them; it ends if you remove them"})
+			fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID,
+				Text: "group " + g.state.Info().Name + ": " +
+					name + " makes everybody change keys again and again. That is now done less and less often for " +
+					"them; it ends if you remove them"})
 		}
 	}
-	note := binary.BigEndian.AppendUint64([]byte{byte(min(n, 255))}, uint64(unixms.Of(a.Now.Add(pause))))
+	note := binary.BigEndian.AppendUint64([]byte{byte(min(n, 255))}, uint64(unixms.Of(fx.Now.Add(pause))))
 	c.put(tx, g.ID, errandWanted+who.String(), pause+wantedMemory, note)
 }
 
 // countLate counts a further generation for those whose urgent leaf keys came too late for the one that has
 // begun.
-func (c *Groups) countLate(tx *store.Tx, a *core.Batch, g *group) {
+func (c *Groups) countLate(tx *store.Tx, fx *core.Effects, g *group) {
 	counted := map[ident.AccountID]bool{}
 	for _, ask := range urgentAsks(tx, g) {
 		if !counted[ask.Account] {
 			counted[ask.Account] = true
-			c.countWanted(tx, a, g, ask.Account)
+			c.countWanted(tx, fx, g, ask.Account)
 		}
 	}
 }
@@ -144,7 +145,7 @@ func (c *Groups) hurryRekey(tx *store.Tx, g *group) {
 	for _, ask := range asks {
 		first = min(first, wantedFrom(tx, g.ID, ask.Account))
 	}
-	soon := max(time.Duration(rank(g.state))*c.core.Pace.Turn, first.Sub(now))
+	soon := max(time.Duration(rank(g.state))*c.core.Tunables.AdminDelay, first.Sub(now))
 	if rest, ok := tx.GroupErrand(g.ID, errandRest); ok {
 		soon = max(soon, rest.Due.Sub(now))
 	}

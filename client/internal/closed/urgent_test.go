@@ -20,7 +20,7 @@ func TestUrgentKeysOfAMemberCountLessAndLess(t *testing.T) {
 		alice, bob, carol := all[0], all[1], all[2]
 		urge := func(d *device) {
 			t.Helper()
-			ok(t, "urge", d.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+			ok(t, "urge", d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 				d.ShutOut(tx)
 				return tx.Err()
 			}))
@@ -64,7 +64,7 @@ func TestReturnsOfAMemberCountLessAndLess(t *testing.T) {
 		before, err := alice.View(t.Context(), id)
 		ok(t, "look", err)
 		for range 24 * 6 {
-			ok(t, "ask", bob.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+			ok(t, "ask", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 				keys, err := groups.NewKeys(cryptoRand)
 				if err != nil {
 					return err

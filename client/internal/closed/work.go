@@ -33,7 +33,7 @@ func (w *worker) carryOut(ctx context.Context) error {
 	for ctx.Err() == nil {
 		t, err := w.nextTask()
 		if err != nil {
-			return core.Broken(err)
+			return core.WrapStoreError(err)
 		}
 		if t.over {
 			return nil
@@ -115,12 +115,12 @@ func (w *worker) nextTask() (t task, err error) {
 		case next != nil:
 			t.run = func(ctx context.Context) error { return w.change(ctx, *next) }
 		case g.admin() && waiting(tx.GroupAsks(w.id)):
-			t = task{run: w.answer, wait: time.Duration(rank(g.state)) * w.c.core.Pace.Turn}
+			t = task{run: w.answer, wait: time.Duration(rank(g.state)) * w.c.core.Tunables.AdminDelay}
 		case g.admin() && len(answeredAsks(tx.GroupAsks(w.id))) > 0:
 			done := answeredAsks(tx.GroupAsks(w.id))
 			admin, _ := g.state.AdminKey()
 			t = task{run: func(ctx context.Context) error { return w.clearAsks(ctx, seedKey{admin}, done) },
-				wait: time.Duration(rank(g.state)) * w.c.core.Pace.Turn}
+				wait: time.Duration(rank(g.state)) * w.c.core.Tunables.AdminDelay}
 		default:
 			if l, ok := endedLink(tx, g); ok {
 				t.run = func(ctx context.Context) error { return w.clearLink(ctx, l) }
@@ -170,7 +170,7 @@ func rank(s *groups.State) (n int) {
 func (w *worker) change(ctx context.Context, ch store.GroupChange) error {
 	want, err := decodeWanted(ch.Want)
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	if want.Leave {
 		return w.tried(ctx, ch, w.sayLeave(ctx, ch))
@@ -179,7 +179,7 @@ func (w *worker) change(ctx context.Context, ch store.GroupChange) error {
 		return w.tried(ctx, ch, w.revoke(ctx))
 	}
 	var t *attempt
-	err = w.c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = w.c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err != nil || g.state == nil {
 			return err
@@ -196,16 +196,16 @@ func (w *worker) change(ctx context.Context, ch store.GroupChange) error {
 			ch.Tried = envelope.CommitHash(t.p.Commit)
 			tx.SaveGroupChange(&ch)
 		case errors.Is(err, fault.Exists):
-			return w.c.changeDone(tx, a, g, ch)
+			return w.c.changeDone(tx, fx, g, ch)
 		case errors.Is(err, fault.Internal):
 			return err
 		default:
-			w.c.giveUp(tx, a, g, ch, err)
+			w.c.giveUp(tx, fx, g, ch, err)
 		}
 		return tx.Err()
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	if t == nil {
 		return nil
@@ -254,13 +254,13 @@ func (w *worker) sayLeave(ctx context.Context, ch store.GroupChange) error {
 	var word []byte
 	var key seedKey
 	var generation ident.GroupGeneration
-	err := w.c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err := w.c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err != nil || g.state == nil {
 			return err
 		}
 		if word, err = g.state.Leave(cryptoRand); err != nil {
-			w.c.giveUp(tx, a, g, ch, err)
+			w.c.giveUp(tx, fx, g, ch, err)
 			word = nil
 			return tx.Err()
 		}
@@ -268,7 +268,7 @@ func (w *worker) sayLeave(ctx context.Context, ch store.GroupChange) error {
 		return nil
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	if word == nil {
 		return nil
@@ -278,7 +278,7 @@ func (w *worker) sayLeave(ctx context.Context, ch store.GroupChange) error {
 	if _, _, err := w.c.request(ctx, w.id, key, put); err != nil {
 		return err
 	}
-	err = w.c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = w.c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DropGroupChange(ch.N)
 		g, err := w.c.get(tx, w.id)
 		if err != nil || g.state == nil {
@@ -286,14 +286,15 @@ func (w *worker) sayLeave(ctx context.Context, ch store.GroupChange) error {
 		}
 		g.Status, g.Leaving = string(Left), true
 		w.c.save(tx, g)
-		w.c.changed(a, w.id)
-		if err := w.c.groupEnded(tx, a, g, Left, envelope.Envelope{StoredAt: unixms.Of(a.Now)}); err != nil {
+		w.c.changed(fx, w.id)
+		if err := w.c.groupEnded(tx, fx, g, Left,
+			envelope.Envelope{StoredAt: unixms.Of(fx.Now)}); err != nil {
 			return err
 		}
 		return w.c.gone(tx, g)
 	})
 	if err != nil {
-		return core.Broken(err)
+		return core.WrapStoreError(err)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ type Said struct {
 	Moderates    bool // who says it may change what others wrote
 }
 
-func (c *Rows) reaction(tx *store.Tx, a *core.Batch, s Said, r *bodyv1.Reaction) {
+func (c *Rows) reaction(tx *store.Tx, fx *core.Effects, s Said, r *bodyv1.Reaction) {
 	ref := Ref{ident.AccountID(r.GetAuthor()), ident.MessageID(r.GetMessageId())}
 	if !tx.React(store.Reaction{Message: ref.ID, Author: ref.Author, Sender: s.By, Emoji: r.GetEmoji(),
 		Conversation: s.Conversation,
@@ -34,67 +34,67 @@ func (c *Rows) reaction(tx *store.Tx, a *core.Batch, s Said, r *bodyv1.Reaction)
 		return
 	}
 	if m, ok := tx.MessageOf(ref.Author, ref.ID); ok && m.Conversation == s.Conversation && !m.Deleted {
-		a.Tell(core.Fact{Kind: core.FactUpdate, Row: &m, Contact: &s.By, Text: core.UpdateReaction})
+		fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m, Contact: &s.By, Text: core.UpdateReaction})
 	}
 }
 
 // edit takes in what replaces the text of a message of the same author. raw is the whole body.
-func (c *Rows) edit(tx *store.Tx, a *core.Batch, s Said, e *bodyv1.Edit, raw []byte) {
-	c.change(tx, a, s, store.ChangeEdit, Ref{s.By, ident.MessageID(e.GetMessageId())}, raw)
+func (c *Rows) edit(tx *store.Tx, fx *core.Effects, s Said, e *bodyv1.Edit, raw []byte) {
+	c.change(tx, fx, s, store.ChangeEdit, Ref{s.By, ident.MessageID(e.GetMessageId())}, raw)
 }
 
-func (c *Rows) deletion(tx *store.Tx, a *core.Batch, s Said, d *bodyv1.Deletion) {
+func (c *Rows) deletion(tx *store.Tx, fx *core.Effects, s Said, d *bodyv1.Deletion) {
 	for _, id := range d.GetMessageIds() {
-		c.change(tx, a, s, store.ChangeDelete, Ref{s.By, ident.MessageID(id)}, nil)
+		c.change(tx, fx, s, store.ChangeDelete, Ref{s.By, ident.MessageID(id)}, nil)
 	}
 	for _, m := range d.GetMessages() {
 		if author := ident.AccountID(m.GetAuthor()); author == s.By || s.Moderates {
-			c.change(tx, a, s, store.ChangeDelete, Ref{author, ident.MessageID(m.GetMessageId())}, nil)
+			c.change(tx, fx, s, store.ChangeDelete, Ref{author, ident.MessageID(m.GetMessageId())}, nil)
 		}
 	}
 }
 
 // removal takes in what this account removed for itself alone.
-func (c *Rows) removal(tx *store.Tx, a *core.Batch, s Said, r *bodyv1.Removal) {
+func (c *Rows) removal(tx *store.Tx, fx *core.Effects, s Said, r *bodyv1.Removal) {
 	for _, m := range r.GetMessages() {
-		c.change(tx, a, s, store.ChangeRemoval, Ref{ident.AccountID(m.GetAuthor()),
+		c.change(tx, fx, s, store.ChangeRemoval, Ref{ident.AccountID(m.GetAuthor()),
 			ident.MessageID(m.GetMessageId())}, nil)
 	}
 }
 
 // played takes in that the account has heard voice messages. They are not heard again for the first time.
-func (c *Rows) played(tx *store.Tx, a *core.Batch, s Said, p *bodyv1.Played) {
+func (c *Rows) played(tx *store.Tx, fx *core.Effects, s Said, p *bodyv1.Played) {
 	for _, r := range p.GetMessages() {
 		ref := Ref{ident.AccountID(r.GetAuthor()), ident.MessageID(r.GetMessageId())}
-		if !c.addChange(tx, a, store.Change{Message: ref.ID, Author: ref.Author, Kind: store.ChangePlayed,
+		if !c.addChange(tx, fx, store.Change{Message: ref.ID, Author: ref.Author, Kind: store.ChangePlayed,
 			Conversation: s.Conversation, Stamp: s.Stamp}) {
 			continue
 		}
 		if m, ok := tx.MessageOf(ref.Author, ref.ID); ok {
-			c.Updated(tx, a, m)
+			c.Updated(tx, fx, m)
 		}
 	}
 }
 
-func (c *Rows) change(tx *store.Tx, a *core.Batch, s Said, kind store.ChangeKind, ref Ref, body []byte) {
+func (c *Rows) change(tx *store.Tx, fx *core.Effects, s Said, kind store.ChangeKind, ref Ref, body []byte) {
 	ch := store.Change{Message: ref.ID, Author: ref.Author, Kind: kind, Conversation: s.Conversation,
 		Stamp: s.Stamp, Body: body}
-	if c.addChange(tx, a, ch) {
-		c.Settle(tx, a, ref)
+	if c.addChange(tx, fx, ch) {
+		c.Settle(tx, fx, ref)
 	}
 }
 
 // addChange keeps a change. What is said in another conversation than the message's does not count, nor take
 // the place of what does.
-func (c *Rows) addChange(tx *store.Tx, a *core.Batch, ch store.Change) bool {
+func (c *Rows) addChange(tx *store.Tx, fx *core.Effects, ch store.Change) bool {
 	if m, ok := tx.MessageOf(ch.Author, ch.Message); ok && m.Conversation != ch.Conversation {
 		return false
 	}
-	return tx.AddChange(ch, unixms.Of(a.Now))
+	return tx.AddChange(ch, unixms.Of(fx.Now))
 }
 
 // Settle brings a message that is there in step with its changes.
-func (c *Rows) Settle(tx *store.Tx, a *core.Batch, ref Ref) {
+func (c *Rows) Settle(tx *store.Tx, fx *core.Effects, ref Ref) {
 	m, ok := tx.MessageOf(ref.Author, ref.ID)
 	if !ok {
 		return
@@ -103,7 +103,7 @@ func (c *Rows) Settle(tx *store.Tx, a *core.Batch, ref Ref) {
 	if !c.Changed(tx, &m) {
 		tx.RemoveMessage(&m)
 		m.Deleted, m.Text, m.Body = true, "", nil
-		c.Updated(tx, a, m)
+		c.Updated(tx, fx, m)
 		return
 	}
 	if m.Deleted == was.Deleted && bytes.Equal(m.Body, was.Body) {
@@ -113,10 +113,10 @@ func (c *Rows) Settle(tx *store.Tx, a *core.Batch, ref Ref) {
 	tx.SetText(m.Seq, m.Text, m.Body)
 	tx.SetMentioned(m.Seq, m.Mentioned)
 	if m.Deleted {
-		c.Updated(tx, a, m)
+		c.Updated(tx, fx, m)
 		return
 	}
-	a.Tell(core.Fact{Kind: core.FactUpdate, Row: &m, Contact: &m.Sender, Text: core.UpdateEdit})
+	fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m, Contact: &m.Sender, Text: core.UpdateEdit})
 }
 
 // Changed applies to m what is known to change it. It returns false if the account removed m.
@@ -144,8 +144,8 @@ func (c *Rows) Changed(tx *store.Tx, m *store.Message) bool {
 
 // AddMessage adds a row as its changes, the conversation's clearing and its timer want it. It returns false
 // if there is nothing to add.
-func (c *Rows) AddMessage(tx *store.Tx, a *core.Batch, m *store.Message, expire *bodyv1.Timer) bool {
-	if c.IsCleared(m) || !c.SetExpiry(m, expire, unixms.Of(a.Now)) || !c.Changed(tx, m) ||
+func (c *Rows) AddMessage(tx *store.Tx, fx *core.Effects, m *store.Message, expire *bodyv1.Timer) bool {
+	if c.IsCleared(m) || !c.SetExpiry(m, expire, unixms.Of(fx.Now)) || !c.Changed(tx, m) ||
 		!tx.AddMessage(m) {
 		return false
 	}
@@ -153,7 +153,7 @@ func (c *Rows) AddMessage(tx *store.Tx, a *core.Batch, m *store.Message, expire 
 		tx.DropReceipts(m.ID, m.Sender)
 	}
 	if m.ExpiresAt != 0 {
-		a.Then(c.Timed.Fire)
+		fx.Then(c.Timed.Fire)
 	}
 	return true
 }
@@ -174,27 +174,27 @@ func (c *Rows) StampAfter(tx *store.Tx, ref Ref) unixms.Time {
 }
 
 // Said applies a body that changes something else than a conversation's rows; it reports whether body is one.
-func (c *Rows) Said(tx *store.Tx, a *core.Batch, s Said, body *bodyv1.Body, raw []byte) bool {
+func (c *Rows) Said(tx *store.Tx, fx *core.Effects, s Said, body *bodyv1.Body, raw []byte) bool {
 	switch k := body.GetKind().(type) {
 	case *bodyv1.Body_Reaction:
-		c.reaction(tx, a, s, k.Reaction)
+		c.reaction(tx, fx, s, k.Reaction)
 	case *bodyv1.Body_Edit:
-		c.edit(tx, a, s, k.Edit, raw)
+		c.edit(tx, fx, s, k.Edit, raw)
 	case *bodyv1.Body_Deletion:
-		c.deletion(tx, a, s, k.Deletion)
+		c.deletion(tx, fx, s, k.Deletion)
 	case *bodyv1.Body_Removal:
 		if s.By == c.core.Me {
-			c.removal(tx, a, s, k.Removal)
+			c.removal(tx, fx, s, k.Removal)
 		}
 	case *bodyv1.Body_Played:
 		if s.By == c.core.Me {
-			c.played(tx, a, s, k.Played)
+			c.played(tx, fx, s, k.Played)
 		}
 	case *bodyv1.Body_Pin:
-		c.pin(tx, a, s, k.Pin)
+		c.pin(tx, fx, s, k.Pin)
 	case *bodyv1.Body_Timer:
 		if !s.InGroup { // a group's timer is part of its state
-			c.Timer(tx, a, s, k.Timer)
+			c.Timer(tx, fx, s, k.Timer)
 		}
 	default:
 		return false
@@ -203,7 +203,7 @@ func (c *Rows) Said(tx *store.Tx, a *core.Batch, s Said, body *bodyv1.Body, raw 
 }
 
 // pin takes in that somebody pinned a message or let it go. Strangers pin nothing.
-func (c *Rows) pin(tx *store.Tx, a *core.Batch, s Said, p *bodyv1.Pin) {
+func (c *Rows) pin(tx *store.Tx, fx *core.Effects, s Said, p *bodyv1.Pin) {
 	if s.InGroup && !s.Moderates {
 		return
 	}
@@ -218,11 +218,11 @@ func (c *Rows) pin(tx *store.Tx, a *core.Batch, s Said, p *bodyv1.Pin) {
 	if !p.GetRemove() {
 		ch.Body = []byte{1}
 	}
-	if !c.addChange(tx, a, ch) {
+	if !c.addChange(tx, fx, ch) {
 		return
 	}
-	c.ConversationChanged(a, s.Conversation)
+	c.ConversationChanged(fx, s.Conversation)
 	if m, ok := tx.MessageOf(ref.Author, ref.ID); ok && m.Conversation == s.Conversation {
-		c.Updated(tx, a, m)
+		c.Updated(tx, fx, m)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Draft takes in a draft of another own device.
-func (c *Rows) Draft(tx *store.Tx, a *core.Batch, b []byte, storedAt unixms.Time) error {
+func (c *Rows) Draft(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	body, ok := content.DecodeBody(b)
 	d := body.GetDraft()
 	if !ok || d == nil || len(d.GetText()) > content.MaxText {
@@ -20,7 +20,7 @@ func (c *Rows) Draft(tx *store.Tx, a *core.Batch, b []byte, storedAt unixms.Time
 	}
 	at := content.Capped(unixms.Time(d.GetChangedAt()), storedAt)
 	if tx.SetDraft(d.GetConversation(), d.GetText(), at) {
-		c.ConversationChanged(a, d.GetConversation())
+		c.ConversationChanged(fx, d.GetConversation())
 	}
 	return tx.Err()
 }

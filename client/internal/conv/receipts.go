@@ -27,7 +27,8 @@ func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Recei
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {
 		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
 		leg := store.Leg{Kind: store.LegReceipt, Peer: to.Key(), SentAt: now,
-			Due: unixms.Of(now.Time().Add(retry.Jitter(c.core.Pace.ReceiptMin, c.core.Pace.ReceiptMax)))}
+			Due: unixms.Of(now.Time().Add(retry.Jitter(c.core.Tunables.ReceiptMin,
+				c.core.Tunables.ReceiptMax)))}
 		rand.Read(leg.Message[:])
 		for _, l := range tx.OpenLegs(to.Key(), store.LegReceipt, now) {
 			b, _ := content.DecodeBody(l.Body)
@@ -63,9 +64,9 @@ func (c *Rows) confirmRequests(tx *store.Tx, from ident.AccountID, now unixms.Ti
 
 // Receipt takes in that somebody got or read messages of ours, and returns those of them that went to who
 // says so. If another device sent a message, its copy may come later than the receipt, which waits for it.
-func (c *Rows) Receipt(tx *store.Tx, a *core.Batch, from ident.AccountID,
+func (c *Rows) Receipt(tx *store.Tx, fx *core.Effects, from ident.AccountID,
 	r *bodyv1.Receipt) (known []ident.MessageID) {
-	now, reached := unixms.Of(a.Now), store.ChangeDelivered
+	now, reached := unixms.Of(fx.Now), store.ChangeDelivered
 	switch r.GetKind() {
 	case bodyv1.Receipt_KIND_DELIVERED:
 	case bodyv1.Receipt_KIND_READ:
@@ -84,7 +85,7 @@ func (c *Rows) Receipt(tx *store.Tx, a *core.Batch, from ident.AccountID,
 		case m.Conversation != from.String():
 			continue
 		case reach(&m, reached, now):
-			c.Moved(tx, a, &m)
+			c.Moved(tx, fx, &m)
 		}
 		known = append(known, id)
 	}

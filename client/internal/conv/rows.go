@@ -17,38 +17,38 @@ import (
 )
 
 // Came tells of a new row. One that was deleted before it came is no news.
-func (c *Rows) Came(tx *store.Tx, a *core.Batch, m store.Message) {
-	kind := core.FactMessage
+func (c *Rows) Came(tx *store.Tx, fx *core.Effects, m store.Message) {
+	kind := core.EventMessage
 	if m.Deleted {
-		kind = core.FactUpdate
+		kind = core.EventUpdate
 	}
-	a.Tell(core.Fact{Kind: kind, Row: &m})
+	fx.Emit(core.Event{Kind: kind, Row: &m})
 }
 
 // Updated tells that a message changed.
-func (c *Rows) Updated(tx *store.Tx, a *core.Batch, m store.Message) {
-	f := core.Fact{Kind: core.FactUpdate, Row: &m}
+func (c *Rows) Updated(tx *store.Tx, fx *core.Effects, m store.Message) {
+	f := core.Event{Kind: core.EventUpdate, Row: &m}
 	if m.Deleted {
 		f.Text = core.UpdateDeletion
 		if c.onDeleted != nil {
-			a.Then(c.onDeleted)
+			fx.Then(c.onDeleted)
 		}
 	}
-	a.Tell(f)
+	fx.Emit(f)
 }
 
 // Moved writes how far a message of ours has come, and tells. Its timer runs from when the nodes had it.
-func (c *Rows) Moved(tx *store.Tx, a *core.Batch, m *store.Message) {
+func (c *Rows) Moved(tx *store.Tx, fx *core.Effects, m *store.Message) {
 	switch {
 	case m.ExpireAfter == 0:
 	case m.StoredAt == 0:
 		m.ExpiresAt = 0
 	case m.ExpiresAt == 0:
 		m.ExpiresAt = m.StoredAt + 1000*unixms.Time(m.ExpireAfter)
-		a.Then(c.Timed.Fire)
+		fx.Then(c.Timed.Fire)
 	}
 	tx.SaveMessage(m)
-	a.Tell(core.Fact{Kind: core.FactState, Row: m})
+	fx.Emit(core.Event{Kind: core.EventState, Row: m})
 }
 
 // ReadUpTo is the sequence number in the own mailbox up to which a conversation is read.
@@ -109,15 +109,15 @@ func (c *Rows) IsCleared(m *store.Message) bool {
 }
 
 // ConversationMerged brings messages in step with what another device did to their conversation.
-func (c *Rows) ConversationMerged(tx *store.Tx, a *core.Batch, conversation string) {
+func (c *Rows) ConversationMerged(tx *store.Tx, fx *core.Effects, conversation string) {
 	c.ApplyClearing(tx, conversation)
-	c.startTimers(tx, a, conversation)
-	c.ConversationChanged(a, conversation)
+	c.startTimers(tx, fx, conversation)
+	c.ConversationChanged(fx, conversation)
 }
 
 // ConversationChanged tells that what is known of a conversation changed.
-func (c *Rows) ConversationChanged(a *core.Batch, conversation string) {
-	a.Tell(core.Fact{Kind: core.FactConversation, Conversation: conversation})
+func (c *Rows) ConversationChanged(fx *core.Effects, conversation string) {
+	fx.Emit(core.Event{Kind: core.EventConversation, Conversation: conversation})
 }
 
 // Outgoing is a text to send.
@@ -150,10 +150,10 @@ func Due(tx *store.Tx, id ident.MessageID) unixms.Time {
 }
 
 // Queued tells of a new message of ours.
-func (c *Rows) Queued(a *core.Batch, row *store.Message) {
-	a.Tell(core.Fact{Kind: core.FactMessage, Row: row})
+func (c *Rows) Queued(fx *core.Effects, row *store.Message) {
+	fx.Emit(core.Event{Kind: core.EventMessage, Row: row})
 	if row.ExpiresAt != 0 {
-		a.Then(c.Timed.Fire)
+		fx.Then(c.Timed.Fire)
 	}
 }
 

@@ -57,7 +57,7 @@ func (c *Rows) TimerOf(peer ident.AccountID) Timer {
 
 // Timer takes in a timer that either side set. Every device sees the message that sets it, and the largest
 // number counts.
-func (c *Rows) Timer(tx *store.Tx, a *core.Batch, s Said, t *bodyv1.Timer) {
+func (c *Rows) Timer(tx *store.Tx, fx *core.Effects, s Said, t *bodyv1.Timer) {
 	peer, err := ident.ParseAccountID(s.Conversation)
 	if err != nil {
 		return
@@ -84,7 +84,7 @@ func (c *Rows) Timer(tx *store.Tx, a *core.Batch, s Said, t *bodyv1.Timer) {
 		return
 	}
 	if c.core.SaveDocuments(tx) == nil {
-		c.ConversationChanged(a, s.Conversation)
+		c.ConversationChanged(fx, s.Conversation)
 	}
 }
 
@@ -134,12 +134,12 @@ func (c *Rows) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.Time) boo
 
 // Read lets the time of messages run that disappear after they are read, and lets own devices know since
 // when.
-func (c *Rows) Read(tx *store.Tx, a *core.Batch, conversation string, upTo envelope.Seq) error {
-	now := unixms.Of(a.Now)
+func (c *Rows) Read(tx *store.Tx, fx *core.Effects, conversation string, upTo envelope.Seq) error {
+	now := unixms.Of(fx.Now)
 	if !tx.StartTimers(conversation, upTo, now) {
 		return nil
 	}
-	a.Then(c.Timed.Fire)
+	fx.Then(c.Timed.Fire)
 	marks := append(c.readMarks(conversation), devicesync.ReadMark{UpTo: upTo, At: now})
 	return c.core.Docs.Set(now, devicesync.ConvReadMarks, SubjectOf(conversation),
 		devicesync.PackReadMarks(marks))
@@ -161,15 +161,15 @@ func (c *Rows) readAt(m *store.Message, now unixms.Time) unixms.Time {
 }
 
 // startTimers lets the time of messages run that another device has read.
-func (c *Rows) startTimers(tx *store.Tx, a *core.Batch, conversation string) {
-	now, started := unixms.Of(a.Now), false
+func (c *Rows) startTimers(tx *store.Tx, fx *core.Effects, conversation string) {
+	now, started := unixms.Of(fx.Now), false
 	for _, mark := range c.readMarks(conversation) {
 		upTo := tx.Reached(conversation, mark.UpTo, latest(mark.At))
 		started = tx.StartTimers(conversation, upTo, min(mark.At, now)) || started
 	}
 	started = tx.StartTimers(conversation, c.ReadUpTo(tx, conversation), now) || started
 	if started {
-		a.Then(c.Timed.Fire)
+		fx.Then(c.Timed.Fire)
 	}
 }
 
@@ -218,11 +218,11 @@ func (c *Rows) removeExpired() (next unixms.Time, err error) {
 	if err != nil || !due {
 		return next, err
 	}
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, m := range tx.Expired(now) {
 			tx.RemoveMessage(&m)
 			m.Deleted, m.Text, m.Body = true, "", nil
-			c.Updated(tx, a, m)
+			c.Updated(tx, fx, m)
 		}
 		next = tx.NextExpiry()
 		return nil

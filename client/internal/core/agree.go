@@ -11,7 +11,7 @@ import (
 // accepts. Replicas that lag get a moment to catch up. Errors: Unavailable, ctx's.
 func (c *Core) OthersAgree(ctx context.Context, r envelope.Request, by ident.NodeID,
 	agree func([]envelope.Result) bool) (bool, error) {
-	return c.borneOut(ctx, &proof{ask: r, agree: func(results []envelope.Result) bool {
+	return c.confirmedByReplica(ctx, &proof{ask: r, agree: func(results []envelope.Result) bool {
 		return len(results) == len(r.Ops) && agree(results)
 	}}, nil, by)
 }

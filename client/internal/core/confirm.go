@@ -21,8 +21,8 @@ type Followed struct {
 	Mailbox func() ident.MailboxID // a device that is being linked learns later whose it is
 	// Reader says which namespaces are followed, and with which key; none: nothing is for now.
 	Reader func() (Reader, error)
-	Load   func(*store.Tx) (Tail, envelope.Seq, error)
-	Save   func(*store.Tx, Tail, envelope.Seq) error
+	Load   func(*store.Tx) (Unconfirmed, envelope.Seq, error)
+	Save   func(*store.Tx, Unconfirmed, envelope.Seq) error
 	// Moved fires when the cursor has moved.
 	Moved *notify.Broadcast
 	// Unproven is for a mailbox whose first cursor is one node's word: if no other replica has come as far,
@@ -49,12 +49,12 @@ func (c *Core) Confirmer(f Followed) *Confirmer {
 	return &Confirmer{core: c, of: f, comparing: make(chan struct{}, 1)}
 }
 
-// ErrElsewhere ends a subscription whose replica gave something else than the others have.
-var ErrElsewhere = errors.New("read again at another replica")
+// ErrReread ends a subscription whose replica gave something else than the others have.
+var ErrReread = errors.New("read again at another replica")
 
-// Left reports whether what the subscription of ctx gave is to be read again: none of it may be taken in any
-// more.
-func Left(ctx context.Context) bool { return context.Cause(ctx) == ErrElsewhere }
+// Aborted reports whether what the subscription of ctx gave is to be read again: none of it may be taken in
+// any more.
+func Aborted(ctx context.Context) bool { return context.Cause(ctx) == ErrReread }
 
 // Begin returns the context of a new subscription, and what ends it.
 func (f *Confirmer) Begin(ctx context.Context) (context.Context, context.CancelCauseFunc) {
@@ -67,13 +67,13 @@ func (f *Confirmer) Begin(ctx context.Context) (context.Context, context.CancelC
 	return ctx, stop
 }
 
-// Leave ends the subscription under way, of which nothing is taken in any more. Before the cursor moves
+// Abort ends the subscription under way, of which nothing is taken in any more. Before the cursor moves
 // elsewhere it is called in the transaction that moves it.
-func (f *Confirmer) Leave() {
+func (f *Confirmer) Abort() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.leave != nil {
-		f.leave(ErrElsewhere)
+		f.leave(ErrReread)
 	}
 }
 
@@ -87,34 +87,34 @@ func (f *Confirmer) Noting(sign SignFunc) SignFunc {
 	}
 }
 
-func (f *Confirmer) giver() ident.NodeID {
+func (f *Confirmer) source() ident.NodeID {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.node
 }
 
-// Take moves tail and cursor behind an envelope that the subscription gave.
-func (f *Confirmer) Take(t *Tail, cursor *envelope.Seq, e envelope.Envelope) {
+// Advance moves tail and cursor behind an envelope that the subscription gave.
+func (f *Confirmer) Advance(t *Unconfirmed, cursor *envelope.Seq, e envelope.Envelope) {
 	if e.Seq > *cursor {
-		t.Take(f.of.Mailbox(), f.giver(), e)
+		t.Add(f.of.Mailbox(), f.source(), e)
 		*cursor = e.Seq
 	}
 }
 
 const (
-	// lookFirst is how long nothing comes until another replica is asked whether that is true; the time
-	// doubles with each such look, up to lookEvery.
-	lookFirst = 2 * time.Minute
-	lookEvery = time.Hour
-	// underWay is how long what another replica has already may take to come.
-	underWay = 5 * time.Second
+	// idleCheckFirst is how long nothing comes until another replica is asked whether that is true; the time
+	// doubles with each such look, up to idleCheckMax.
+	idleCheckFirst = 2 * time.Minute
+	idleCheckMax   = time.Hour
+	// deliveryTimeout is how long what another replica has already may take to come.
+	deliveryTimeout = 5 * time.Second
 	// rounds bounds the comparisons of one Confirm.
 	rounds = 8
 )
 
-// Keep compares what came with other replicas until ctx ends. What comes together is compared together.
-func (f *Confirmer) Keep(ctx context.Context) {
-	for quiet := lookFirst; ctx.Err() == nil; {
+// Run compares what came with other replicas until ctx ends. What comes together is compared together.
+func (f *Confirmer) Run(ctx context.Context) {
+	for quiet := idleCheckFirst; ctx.Err() == nil; {
 		moved := f.of.Moved.Watch()
 		if f.unconfirmed() == 0 {
 			t := time.NewTimer(retry.Jitter(quiet/2, quiet))
@@ -123,18 +123,18 @@ func (f *Confirmer) Keep(ctx context.Context) {
 				t.Stop()
 				continue
 			case <-t.C:
-				quiet = min(2*quiet, lookEvery)
+				quiet = min(2*quiet, idleCheckMax)
 			case <-ctx.Done():
 				t.Stop()
 				return
 			}
 		} else {
-			quiet = lookFirst
-			retry.Sleep(ctx, f.core.Pace.Confirm)
+			quiet = idleCheckFirst
+			retry.Sleep(ctx, f.core.Tunables.Confirm)
 		}
 		if err := f.Confirm(ctx); err != nil && ctx.Err() == nil {
 			f.core.Log.Debug("mailbox not compared", "error", err)
-			retry.Sleep(ctx, f.core.Pace.Confirm)
+			retry.Sleep(ctx, f.core.Tunables.Confirm)
 		}
 	}
 }
@@ -163,13 +163,13 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 		return ctx.Err()
 	}
 	for range rounds {
-		giver := f.giver()
+		giver := f.source()
 		verdict, cursor, err := f.compare(ctx)
 		switch {
 		case err != nil || verdict == Agrees:
 			return err
 		case verdict == Beyond:
-			wait, stop := context.WithTimeout(ctx, underWay)
+			wait, stop := context.WithTimeout(ctx, deliveryTimeout)
 			err := f.WaitCursor(wait, cursor+1)
 			stop()
 			if err == nil || giver == (ident.NodeID{}) && ctx.Err() == nil {
@@ -180,8 +180,8 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 			break
 		}
 		f.core.Log.Warn("a storage node gave something else than the others have; reading again elsewhere",
-			"node", f.giver().Short())
-		if err := f.readAgain(verdict); err != nil {
+			"node", f.source().Short())
+		if err := f.rewind(verdict); err != nil {
 			return err
 		}
 	}
@@ -198,8 +198,8 @@ func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq
 	if err != nil || len(r.Namespaces) == 0 {
 		return Agrees, 0, err
 	}
-	var t Tail
-	if err := f.core.UpdateLazy(func(tx *store.Tx, _ *Batch) (err error) {
+	var t Unconfirmed
+	if err := f.core.UpdateLazy(func(tx *store.Tx, _ *Effects) (err error) {
 		if t, cursor, err = f.of.Load(tx); err == nil && t.From < cursor {
 			t.Mark(cursor)
 			err = f.of.Save(tx, t, cursor)
@@ -208,11 +208,11 @@ func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq
 	}); err != nil {
 		return v, cursor, err
 	}
-	v, err = f.core.Compare(ctx, r, t, cursor, f.giver())
+	v, err = f.core.Compare(ctx, r, t, cursor, f.source())
 	if err != nil || v != Agrees && v != Beyond || t.From >= cursor {
 		return v, cursor, err
 	}
-	return v, cursor, f.core.UpdateLazy(func(tx *store.Tx, _ *Batch) error {
+	return v, cursor, f.core.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 		t, now, err := f.of.Load(tx)
 		if err == nil && t.Confirm(cursor) {
 			err = f.of.Save(tx, t, now)
@@ -221,18 +221,18 @@ func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq
 	})
 }
 
-// readAgain goes back to where the replicas agreed, and follows the mailbox at another one.
-func (f *Confirmer) readAgain(v Verdict) error {
+// rewind goes back to where the replicas agreed, and follows the mailbox at another one.
+func (f *Confirmer) rewind(v Verdict) error {
 	f.returning.Lock()
 	defer f.returning.Unlock()
 	f.mu.Lock()
 	node, leave := f.node, f.leave
 	f.mu.Unlock()
 	if leave != nil {
-		leave(ErrElsewhere)
+		leave(ErrReread)
 	}
 	f.core.Net.Elsewhere(f.of.Mailbox(), node)
-	return f.core.Update(func(tx *store.Tx, _ *Batch) error {
+	return f.core.Update(func(tx *store.Tx, _ *Effects) error {
 		t, _, err := f.of.Load(tx)
 		if err != nil {
 			return err
@@ -240,7 +240,7 @@ func (f *Confirmer) readAgain(v Verdict) error {
 		if v == Ahead && f.of.Unproven {
 			t.From = 0
 		}
-		return f.of.Save(tx, Tail{From: t.From}, t.From)
+		return f.of.Save(tx, Unconfirmed{From: t.From}, t.From)
 	})
 }
 
@@ -263,13 +263,13 @@ func (f *Confirmer) WaitCursor(ctx context.Context, seq envelope.Seq) error {
 	}
 }
 
-// Settle asks another replica for what came just now, if there is anything that none has confirmed and one
-// answers soon.
-func (f *Confirmer) Settle(ctx context.Context) {
+// TryConfirm asks another replica for what came just now, if there is anything that none has confirmed and
+// one answers soon.
+func (f *Confirmer) TryConfirm(ctx context.Context) {
 	if online, _ := f.core.Link.Get(); !online || f.unconfirmed() == 0 {
 		return
 	}
-	ctx, stop := context.WithTimeout(ctx, underWay)
+	ctx, stop := context.WithTimeout(ctx, deliveryTimeout)
 	defer stop()
 	if err := f.Confirm(ctx); err != nil {
 		f.core.Log.Debug("mailbox not compared", "error", err)

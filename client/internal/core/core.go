@@ -18,9 +18,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Pace holds the delays that keep a node which hosts two mailboxes from pairing what belongs together by
+// Tunables holds the delays that keep a node which hosts two mailboxes from pairing what belongs together by
 // time, and the thresholds of snapshots.
-type Pace struct {
+type Tunables struct {
 	// from a sent message to the copy for own devices
 	CopyMin, CopyMax       time.Duration
 	ReceiptMin, ReceiptMax time.Duration // from a message to its receipt
@@ -29,16 +29,16 @@ type Pace struct {
 	// from what a replica gave until another one is asked whether it has the same
 	Confirm time.Duration
 	// how long the second admin of a group lets the first answer a request, the third twice that
-	Turn time.Duration
+	AdminDelay time.Duration
 	// how long a generation of a group lasts before another member's urgent leaf key begins the next
-	Rest time.Duration
+	MinGeneration time.Duration
 	// the least that a device waits, after another one was shut out, for the one that did it to change the
 	// leaf keys
-	Shut time.Duration
+	RevokeWait time.Duration
 	// the most that is waited after a race for a group's log was lost; it doubles with each
-	Race time.Duration
+	RaceBackoff time.Duration
 	// called around the store of a commit, at "staged" and "stored"; nil: nothing
-	Commit func(ctx context.Context, point string)
+	CommitHook func(ctx context.Context, point string)
 	// how long a device that has no keys of a group waits for them before it asks the others
 	GroupAsk time.Duration
 	// the most that a device waits before it answers, so that one of them does
@@ -47,8 +47,8 @@ type Pace struct {
 	GroupAlone    time.Duration
 	GroupPatience time.Duration // likewise for one of several devices
 	// the most bytes of a group's log that are read at once
-	GroupLog int
-	Followed int // groups that are followed at once
+	GroupLog         int
+	MaxSubscriptions int // groups that are followed at once
 	// how long a group stays silent before it makes room for another
 	Quiet time.Duration
 	// how long changes of documents after a delta wait for each other: the first leaves at once
@@ -57,26 +57,27 @@ type Pace struct {
 	SnapshotBytes  int
 }
 
-var UsualPace = Pace{
+var DefaultTunables = Tunables{
 	CopyMin: 500 * time.Millisecond, CopyMax: 5 * time.Second,
 	ReceiptMin: 500 * time.Millisecond, ReceiptMax: 3 * time.Second,
 	Unreachable: 4 * time.Second, Confirm: 30 * time.Second,
-	Turn: 5 * time.Second, Race: 250 * time.Millisecond, Rest: time.Minute, Shut: 30 * time.Second,
-	GroupAsk: 5 * time.Second, GroupAnswer: 5 * time.Second, GroupAlone: time.Minute,
+	AdminDelay: 5 * time.Second, RaceBackoff: 250 * time.Millisecond, MinGeneration: time.Minute,
+	RevokeWait: 30 * time.Second,
+	GroupAsk:   5 * time.Second, GroupAnswer: 5 * time.Second, GroupAlone: time.Minute,
 	GroupPatience: 10 * time.Minute, GroupLog: 256 << 20,
-	Followed: 32, Quiet: 30 * time.Second, Coalesce: 300 * time.Millisecond,
+	MaxSubscriptions: 32, Quiet: 30 * time.Second, Coalesce: 300 * time.Millisecond,
 	SnapshotDeltas: 64, SnapshotBytes: 256 << 10,
 }
 
 // Config is what a Core is made of.
 type Config struct {
-	Profile *Profile
-	Cluster *directory.ClusterFile
-	Account ident.AccountID // zero: not known yet, see Become
-	Keys    *Keyring        // nil: the device has none yet
-	Label   string          // what other devices call a device that is made
-	Logger  *slog.Logger
-	Pace    *Pace
+	Profile  *Profile
+	Cluster  *directory.ClusterFile
+	Account  ident.AccountID // zero: not known yet, see Become
+	Keys     *Keyring        // nil: the device has none yet
+	Label    string          // what other devices call a device that is made
+	Logger   *slog.Logger
+	Tunables *Tunables
 	// how long the cluster may be silent; 0: Pace.Unreachable
 	Patience time.Duration
 	Clock    func() time.Time // this machine's clock
@@ -88,20 +89,20 @@ type Config struct {
 
 // Core is what every room of the client stands on.
 type Core struct {
-	Me      ident.AccountID
-	Mailbox ident.MailboxID
-	Cluster *directory.ClusterFile
-	Profile *Profile
-	Keys    *Keyring            // the device's secrets
-	Docs    *devicesync.Replica // only touched inside a transaction, which serialises it
-	toShare bool                // SaveDocuments wrote what other devices lack; as Docs
-	Net     Network
-	Link    LinkState
-	Log     *slog.Logger
-	Pace    *Pace
-	Label   string           // of a device that is made
-	Moved   notify.Broadcast // the cursor of the own mailbox moved
-	Logged  notify.Broadcast // the log of events grew
+	Me       ident.AccountID
+	Mailbox  ident.MailboxID
+	Cluster  *directory.ClusterFile
+	Profile  *Profile
+	Keys     *Keyring            // the device's secrets
+	Docs     *devicesync.Replica // only touched inside a transaction, which serialises it
+	toShare  bool                // SaveDocuments wrote what other devices lack; as Docs
+	Net      Network
+	Link     LinkState
+	Log      *slog.Logger
+	Tunables *Tunables
+	Label    string           // of a device that is made
+	Moved    notify.Broadcast // the cursor of the own mailbox moved
+	Logged   notify.Broadcast // the log of events grew
 
 	cfg     Config
 	lastDay atomic.Uint64 // that the day keys were moved to, behind its generation
@@ -123,36 +124,36 @@ type Core struct {
 type hooks struct {
 	rollback []func()
 	online   []func()
-	adopted  []func(*store.Tx, *Batch, *account.Adoption) error
-	restored []func(*store.Tx, *Batch) error
+	adopted  []func(*store.Tx, *Effects, *account.Adoption) error
+	restored []func(*store.Tx, *Effects) error
 	kick     func(peer ident.PeerKey)
-	render   func(*store.Tx, []Fact) (publish func())
+	render   func(*store.Tx, []Event) (publish func())
 }
 
 // New makes a Core and its network; it starts nothing.
 func New(cfg Config) (*Core, error) {
 	c := &Core{Label: cfg.Label, Cluster: cfg.Cluster, Profile: cfg.Profile, Keys: cfg.Keys, Log: cfg.Logger,
-		Pace: cfg.Pace, cfg: cfg, own: make(chan struct{}, 1), fence: newFence()}
+		Tunables: cfg.Tunables, cfg: cfg, own: make(chan struct{}, 1), fence: newFence()}
 	c.restore.turn, c.restore.woken = make(chan struct{}, 1), make(chan struct{}, 1)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	if c.Pace == nil {
-		c.Pace = &UsualPace
+	if c.Tunables == nil {
+		c.Tunables = &DefaultTunables
 	}
 	if c.cfg.Network == nil {
 		c.cfg.Network = NewCircuits
 	}
 	c.hooks.kick = func(ident.PeerKey) {}
-	c.hooks.render = func(*store.Tx, []Fact) func() { return func() {} }
+	c.hooks.render = func(*store.Tx, []Event) func() { return func() {} }
 	if cfg.Account == (ident.AccountID{}) {
 		return c, nil
 	}
-	return c, c.Become(cfg.Account)
+	return c, c.SetAccount(cfg.Account)
 }
 
-// Become makes c the core of an account's device, with a network of its own.
-func (c *Core) Become(id ident.AccountID) (err error) {
+// SetAccount makes c the core of an account's device, with a network of its own.
+func (c *Core) SetAccount(id ident.AccountID) (err error) {
 	c.Me = id
 	if c.Mailbox, err = account.MailboxOf(id, c.Cluster.ID); err != nil {
 		return err
@@ -180,8 +181,8 @@ func (c *Core) Reconnect() (err error) {
 	return err
 }
 
-// Equip writes the state of a new device to disk and gives the client its keys.
-func (c *Core) Equip(state *account.State) error {
+// SetKeys writes the state of a new device to disk and gives the client its keys.
+func (c *Core) SetKeys(state *account.State) error {
 	c.Keys = &Keyring{state: state, file: c.Profile.Secrets}
 	if err := c.Keys.Change(func(*account.State) error { return nil }); err != nil {
 		return err
@@ -196,16 +197,16 @@ func (c *Core) OnRollback(f func()) { c.hooks.rollback = append(c.hooks.rollback
 func (c *Core) OnOnline(f func()) { c.hooks.online = append(c.hooks.online, f) }
 
 // OnAdopted registers what happens in the transaction that takes note of a new generation of the account.
-func (c *Core) OnAdopted(f func(*store.Tx, *Batch, *account.Adoption) error) {
+func (c *Core) OnAdopted(f func(*store.Tx, *Effects, *account.Adoption) error) {
 	c.hooks.adopted = append(c.hooks.adopted, f)
 }
 
 // OnKick registers what looks for legs to an account or a group.
 func (c *Core) OnKick(f func(peer ident.PeerKey)) { c.hooks.kick = f }
 
-// OnFacts registers what makes events of facts, inside of the transaction that they are of; publish runs
+// OnEvents registers what makes events of facts, inside of the transaction that they are of; publish runs
 // after it.
-func (c *Core) OnFacts(render func(*store.Tx, []Fact) (publish func())) { c.hooks.render = render }
+func (c *Core) OnEvents(render func(*store.Tx, []Event) (publish func())) { c.hooks.render = render }
 
 // Kick makes the outbox look for legs to an account or a group.
 func (c *Core) Kick(peer ident.Peer) { c.hooks.kick(peer.Key()) }
@@ -218,29 +219,29 @@ func (c *Core) View(f func(*store.Tx) error) error { return c.Profile.db.View(f)
 // fails, what memory knows better than the disk is forgotten.
 //
 // Errors: those of f; Limited (the disk is full), Corrupt, Internal of the store.
-func (c *Core) Update(f func(*store.Tx, *Batch) error) error {
+func (c *Core) Update(f func(*store.Tx, *Effects) error) error {
 	return c.transact(c.Profile.db.Update, f)
 }
 
 // UpdateLazy is update for what the cluster still holds: see store.DB.UpdateLazy.
-func (c *Core) UpdateLazy(f func(*store.Tx, *Batch) error) error {
+func (c *Core) UpdateLazy(f func(*store.Tx, *Effects) error) error {
 	return c.transact(c.Profile.db.UpdateLazy, f)
 }
 
-func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx, *Batch) error) error {
-	var b *Batch
+func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx, *Effects) error) error {
+	var fx *Effects
 	var publish func()
 	logged := false
 	err := run(func(tx *store.Tx) error {
-		b, c.toShare = &Batch{Now: c.Net.Now()}, false
-		if err := f(tx, b); err != nil {
+		fx, c.toShare = &Effects{Now: c.Net.Now()}, false
+		if err := f(tx, fx); err != nil {
 			return err
 		}
 		if c.toShare {
-			b.Kick(c.Me)
+			fx.Kick(c.Me)
 		}
-		logged = logFacts(tx, b)
-		publish = c.hooks.render(tx, b.facts)
+		logged = logEvents(tx, fx)
+		publish = c.hooks.render(tx, fx.events)
 		return tx.Err()
 	})
 	if err != nil {
@@ -254,10 +255,10 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 		return err
 	}
 	c.noteDisk(nil)
-	for _, peer := range b.kicks {
+	for _, peer := range fx.kicks {
 		c.hooks.kick(peer)
 	}
-	for _, then := range b.after {
+	for _, then := range fx.after {
 		then()
 	}
 	publish()
@@ -268,12 +269,12 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 }
 
 // Announce publishes facts that are of no transaction.
-func (c *Core) Announce(facts ...Fact) {
-	b := Batch{Now: c.Net.Now()}
-	b.Tell(facts...)
+func (c *Core) Announce(facts ...Event) {
+	fx := Effects{Now: c.Net.Now()}
+	fx.Emit(facts...)
 	var publish func()
 	if err := c.View(func(tx *store.Tx) error {
-		publish = c.hooks.render(tx, b.facts)
+		publish = c.hooks.render(tx, fx.events)
 		return nil
 	}); err == nil {
 		publish()
@@ -302,10 +303,10 @@ func (e *StoreError) Error() string { return e.Cause.Error() }
 // Unwrap returns the cause.
 func (e *StoreError) Unwrap() error { return e.Cause }
 
-// Commit runs a transaction of the receiving side; its failure is a StoreError.
-func (c *Core) Commit(f func(*store.Tx, *Batch) error) error {
+// ApplyIncoming runs a transaction of the receiving side; its failure is a StoreError.
+func (c *Core) ApplyIncoming(f func(*store.Tx, *Effects) error) error {
 	if err := c.UpdateLazy(f); err != nil {
-		return Broken(err)
+		return WrapStoreError(err)
 	}
 	c.Moved.Fire()
 	return nil
@@ -325,8 +326,8 @@ func (c *Core) Advance() {
 	}
 }
 
-// Broken marks a failure of the local store, unless it only has no room.
-func Broken(cause error) error {
+// WrapStoreError marks a failure of the local store, unless it only has no room.
+func WrapStoreError(cause error) error {
 	if IsDiskFull(cause) {
 		return cause
 	}

@@ -36,8 +36,8 @@ func DamageOf(file string, err error) error {
 	return &Damage{File: file, Why: why, cause: err}
 }
 
-// Gone is the damage of a file that is not there.
-func Gone(file string) error {
+// MissingFile is the damage of a file that is not there.
+func MissingFile(file string) error {
 	return DamageOf(file, fault.New(fault.Corrupt, "open profile", "it is gone"))
 }
 
@@ -46,8 +46,9 @@ func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// Outlast calls f until the disk has room for what it writes, and returns its other errors and ctx's.
-func (c *Core) Outlast(ctx context.Context, f func() error) error {
+// RetryWhileDiskFull calls f until the disk has room for what it writes, and returns its other errors and
+// ctx's.
+func (c *Core) RetryWhileDiskFull(ctx context.Context, f func() error) error {
 	for delay := time.Duration(0); ; {
 		err := f()
 		if !IsDiskFull(err) {
@@ -64,6 +65,6 @@ func (c *Core) Outlast(ctx context.Context, f func() error) error {
 func (c *Core) noteDisk(err error) {
 	full := IsDiskFull(err)
 	if (full || err == nil) && c.full.Swap(full) != full {
-		c.Announce(Fact{Kind: FactDisk, Cause: err})
+		c.Announce(Event{Kind: EventDisk, Cause: err})
 	}
 }

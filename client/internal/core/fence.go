@@ -82,8 +82,8 @@ func (t token) follows(seq envelope.Seq) bool {
 	return binary.BigEndian.Uint64(t[16:]) == 0 && uint64(seq) <= binary.BigEndian.Uint64(t[24:])
 }
 
-// place is what a profile knows of its device's token. It lies in the store under store.MetaFence.
-type place struct {
+// fenceRecord is what a profile knows of its device's token. It lies in the store under store.MetaFence.
+type fenceRecord struct {
 	device ident.DeviceID
 	state  uint8
 	head   envelope.Seq // of the envelope with the token
@@ -96,27 +96,27 @@ type place struct {
 // maxAcked is how many tokens may rest on the word of one node each: the next one two have to have.
 const maxAcked = 8
 
-func (p place) knows(t token) bool { return t == p.next || slices.Contains(p.acked, t) }
+func (p fenceRecord) knows(t token) bool { return t == p.next || slices.Contains(p.acked, t) }
 
 const (
-	placeOurs = 0
-	placeLost = 1 // another copy of the profile is the device
-	placeTake = 2 // the user says that there is no other copy any more
+	fenceOurs     = 0
+	fenceLost     = 1 // another copy of the profile is the device
+	fenceTakeOver = 2 // the user says that there is no other copy any more
 )
 
-func placeOf(tx *store.Tx, me ident.DeviceID) place {
-	if p := newestPlace(tx); p.device == me {
+func fenceRecordOf(tx *store.Tx, me ident.DeviceID) fenceRecord {
+	if p := lastFenceRecord(tx); p.device == me {
 		return p
 	}
-	return place{device: me} // the profile was another device's, or none
+	return fenceRecord{device: me} // the profile was another device's, or none
 }
 
-// newestPlace is also that of the device whose profile this was before it was linked anew.
-func newestPlace(tx *store.Tx) (p place) {
+// lastFenceRecord is also that of the device whose profile this was before it was linked anew.
+func lastFenceRecord(tx *store.Tx) (p fenceRecord) {
 	s := cryptobyte.String(tx.Meta(store.MetaFence))
 	if !s.CopyBytes(p.device[:]) || !s.ReadUint8(&p.state) || !s.ReadUint64((*uint64)(&p.head)) ||
 		!s.CopyBytes(p.next[:]) {
-		return place{}
+		return fenceRecord{}
 	}
 	for t := (token{}); s.CopyBytes(t[:]); {
 		p.acked = append(p.acked, t)
@@ -128,13 +128,13 @@ func newestPlace(tx *store.Tx) (p place) {
 // messages that no other device knows.
 func (c *Core) WasCopied() (was bool) {
 	c.View(func(tx *store.Tx) error {
-		was = newestPlace(tx).state == placeLost
+		was = lastFenceRecord(tx).state == fenceLost
 		return nil
 	})
 	return was
 }
 
-func (p place) keep(tx *store.Tx) {
+func (p fenceRecord) save(tx *store.Tx) {
 	b := binary.BigEndian.AppendUint64(append(p.device[:], p.state), uint64(p.head))
 	b = append(b, p.next[:]...)
 	for _, t := range p.acked {
@@ -143,24 +143,24 @@ func (p place) keep(tx *store.Tx) {
 	tx.SetMeta(store.MetaFence, b)
 }
 
-// GuardPlace has stores wait from now on until it is certain that no other copy of the profile is in use.
-func (c *Core) GuardPlace() {
+// EnableFencing has stores wait from now on until it is certain that no other copy of the profile is in use.
+func (c *Core) EnableFencing() {
 	c.fence.guarded.Store(true)
 	c.View(func(tx *store.Tx) error {
-		if placeOf(tx, c.Keys.Device()).state == placeTake {
+		if fenceRecordOf(tx, c.Keys.Device()).state == fenceTakeOver {
 			notify.Wake(c.fence.woken)
 		}
 		return nil
 	})
 }
 
-// TakePlace makes this copy of the profile the device, whichever was it before: the others store nothing any
-// more. Before Run.
-func (c *Core) TakePlace() error {
-	err := c.Update(func(tx *store.Tx, _ *Batch) error {
-		p := placeOf(tx, c.Keys.Device())
-		p.state = placeTake
-		p.keep(tx)
+// TakeOverDevice makes this copy of the profile the device, whichever was it before: the others store nothing
+// any more. Before Run.
+func (c *Core) TakeOverDevice() error {
+	err := c.Update(func(tx *store.Tx, _ *Effects) error {
+		p := fenceRecordOf(tx, c.Keys.Device())
+		p.state = fenceTakeOver
+		p.save(tx)
 		return tx.Err()
 	})
 	if err == nil {
@@ -172,12 +172,12 @@ func (c *Core) TakePlace() error {
 // Displaced is closed once another copy of the profile is the device.
 func (c *Core) Displaced() <-chan struct{} { return c.fence.closed }
 
-// DoubtPlace makes the next store look for copies of the profile first: for a while this process has not
+// InvalidateFence makes the next store look for copies of the profile first: for a while this process has not
 // heard of any.
-func (c *Core) DoubtPlace() { c.fence.state.Store(fenceOpen) }
+func (c *Core) InvalidateFence() { c.fence.state.Store(fenceOpen) }
 
-// KeepPlace answers copies of the profile that replace the token, until ctx ends.
-func (c *Core) KeepPlace(ctx context.Context) error {
+// RunFencing answers copies of the profile that replace the token, until ctx ends.
+func (c *Core) RunFencing(ctx context.Context) error {
 	for {
 		select {
 		case <-c.fence.woken:
@@ -186,7 +186,7 @@ func (c *Core) KeepPlace(ctx context.Context) error {
 		}
 		err := c.WaitOnline(ctx)
 		if err == nil {
-			err = c.Alone(ctx)
+			err = c.EnsureExclusive(ctx)
 		}
 		if err != nil { // the next store tries it again
 			c.Log.Debug("place not taken", "error", err)
@@ -197,9 +197,9 @@ func (c *Core) KeepPlace(ctx context.Context) error {
 // renewing marks the context of requests that renew the token.
 type renewing struct{}
 
-// Alone returns once it is certain that no other copy of this profile is the device: nothing is stored
-// before. Errors: Denied (another one is), those of Request.
-func (c *Core) Alone(ctx context.Context) error {
+// EnsureExclusive returns once it is certain that no other copy of this profile is the device: nothing is
+// stored before. Errors: Denied (another one is), those of Request.
+func (c *Core) EnsureExclusive(ctx context.Context) error {
 	f := &c.fence
 	if !f.guarded.Load() || f.state.Load() == fenceHeld || ctx.Value(renewing{}) != nil {
 		return nil
@@ -247,10 +247,10 @@ func (c *Core) renew(ctx context.Context) error {
 			}
 			p.head, p.acked, p.next = resp.Results[0].Seq, append(p.acked, p.next), token{}
 			if fresh {
-				p.state = placeOurs
+				p.state = fenceOurs
 			}
-			if err := c.UpdateLazy(func(tx *store.Tx, _ *Batch) error {
-				p.keep(tx)
+			if err := c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
+				p.save(tx)
 				c.NoteWitness(tx, store.MetaWitnessToken, &witness)
 				return tx.Err()
 			}); err != nil {
@@ -263,7 +263,7 @@ func (c *Core) renew(ctx context.Context) error {
 		case !errors.Is(err, fault.Stale):
 			return err
 		default:
-			if err := c.meetToken(ctx, p, before == fenceChallenged); err != nil {
+			if err := c.resolveTokenConflict(ctx, p, before == fenceChallenged); err != nil {
 				return err
 			}
 		}
@@ -272,9 +272,9 @@ func (c *Core) renew(ctx context.Context) error {
 }
 
 // nextToken returns the token to send. fresh: nobody has sent it before.
-func (c *Core) nextToken(firm bool) (p place, fresh bool, err error) {
+func (c *Core) nextToken(firm bool) (p fenceRecord, fresh bool, err error) {
 	if err := c.View(func(tx *store.Tx) error {
-		p = placeOf(tx, c.Keys.Device())
+		p = fenceRecordOf(tx, c.Keys.Device())
 		return tx.Err()
 	}); err != nil || p.next != (token{}) {
 		return p, false, err
@@ -282,15 +282,15 @@ func (c *Core) nextToken(firm bool) (p place, fresh bool, err error) {
 	rand.Read(p.next[:16])
 	binary.BigEndian.PutUint64(p.next[24:], uint64(p.head))
 	p.next[0] &^= 1
-	if firm || p.state == placeTake {
+	if firm || p.state == fenceTakeOver {
 		p.next[0] |= 1
 	}
-	return p, true, c.keepPlace(p)
+	return p, true, c.saveFenceRecord(p)
 }
 
-func (c *Core) keepPlace(p place) error {
-	return c.Update(func(tx *store.Tx, _ *Batch) error {
-		p.keep(tx)
+func (c *Core) saveFenceRecord(p fenceRecord) error {
+	return c.Update(func(tx *store.Tx, _ *Effects) error {
+		p.save(tx)
 		return tx.Err()
 	})
 }
@@ -300,8 +300,8 @@ func (c *Core) keepPlace(p place) error {
 const noticeLife = 600
 
 // storeToken replaces the token that the profile knows, and tells other copies, which have the same keys.
-func (c *Core) storeToken(ctx context.Context, p place) (*envelope.Response, error) {
-	return c.ownSure(ctx, func() (*envelope.Request, error) {
+func (c *Core) storeToken(ctx context.Context, p fenceRecord) (*envelope.Response, error) {
+	return c.ownRequestVerified(ctx, func() (*envelope.Request, error) {
 		var notice []byte
 		var err error
 		c.Keys.Read(func(s *account.State) {
@@ -315,15 +315,15 @@ func (c *Core) storeToken(ctx context.Context, p place) (*envelope.Response, err
 		}}, err
 	}, func(r *envelope.Request, _ *envelope.Response) *proof {
 		if len(p.acked) < maxAcked {
-			return nil // if it is not true, meetToken sees it
+			return nil // if it is not true, resolveTokenConflict sees it
 		}
-		return stored(r)
+		return storedProof(r)
 	})
 }
 
-// meetToken looks at the token that lies where another one was expected: it is one of this profile's or
-// older than they are, or another copy is the device. Errors: Denied.
-func (c *Core) meetToken(ctx context.Context, p place, challenged bool) error {
+// resolveTokenConflict looks at the token that lies where another one was expected: it is one of this
+// profile's or older than they are, or another copy is the device. Errors: Denied.
+func (c *Core) resolveTokenConflict(ctx context.Context, p fenceRecord, challenged bool) error {
 	e, err := c.OwnKey(ctx, envelope.Vault, account.FenceKey(p.device),
 		func(*envelope.Envelope) bool { return false })
 	if err != nil {
@@ -339,19 +339,19 @@ func (c *Core) meetToken(ctx context.Context, p place, challenged bool) error {
 	// confirmed means that the cluster was restored from a backup.
 	restored := len(p.acked) > 0 && p.acked[0].follows(p.head)
 	switch {
-	case e == nil, restored, p.knows(there), p.state == placeTake, challenged && !there.firm():
+	case e == nil, restored, p.knows(there), p.state == fenceTakeOver, challenged && !there.firm():
 		p.acked, p.next = []token{there}, token{}
-		return c.keepPlace(p)
+		return c.saveFenceRecord(p)
 	}
-	return c.displaced("store")
+	return c.markDisplaced("store")
 }
 
-// displaced notes for good that another copy of the profile is the device, and returns that as an error.
-func (c *Core) displaced(op string) error {
-	if err := c.Update(func(tx *store.Tx, _ *Batch) error {
-		p := placeOf(tx, c.Keys.Device())
-		p.state = placeLost
-		p.keep(tx)
+// markDisplaced notes for good that another copy of the profile is the device, and returns that as an error.
+func (c *Core) markDisplaced(op string) error {
+	if err := c.Update(func(tx *store.Tx, _ *Effects) error {
+		p := fenceRecordOf(tx, c.Keys.Device())
+		p.state = fenceLost
+		p.save(tx)
 		return tx.Err()
 	}); err != nil {
 		return err
@@ -359,24 +359,24 @@ func (c *Core) displaced(op string) error {
 	if !c.Keys.copied.Swap(true) {
 		close(c.fence.closed)
 	}
-	return c.Keys.Out(op)
+	return c.Keys.CheckActive(op)
 }
 
-// TakeNotice takes in that a process with this device's keys has renewed the token.
-func (c *Core) TakeNotice(tx *store.Tx, b *Batch, notice []byte, _ unixms.Time) error {
+// ApplyFenceNotice takes in that a process with this device's keys has renewed the token.
+func (c *Core) ApplyFenceNotice(tx *store.Tx, fx *Effects, notice []byte, _ unixms.Time) error {
 	var t token
 	var replaced envelope.Seq
 	s := cryptobyte.String(notice)
 	if !s.CopyBytes(t[:]) || !s.ReadUint64((*uint64)(&replaced)) {
 		return nil
 	}
-	p := placeOf(tx, c.Keys.Device())
+	p := fenceRecordOf(tx, c.Keys.Device())
 	if p.knows(t) {
 		return tx.Err()
 	}
 	c.fence.note(replaced)
 	if replaced == p.head && c.fence.state.CompareAndSwap(fenceHeld, fenceChallenged) {
-		b.Then(func() { notify.Wake(c.fence.woken) })
+		fx.Then(func() { notify.Wake(c.fence.woken) })
 	}
 	return tx.Err()
 }

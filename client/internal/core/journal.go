@@ -50,7 +50,7 @@ func (c *Core) journalGeneration(g ident.Generation, group []byte) (err error) {
 	if err != nil || r == nil {
 		return err
 	}
-	return c.UpdateLazy(func(tx *store.Tx, _ *Batch) error {
+	return c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 		c.AddJournal(tx, uint64(g), signer, r)
 		return tx.Err()
 	})
@@ -150,22 +150,22 @@ func findStore(r *envelope.Request, namespaces ...envelope.Namespace) (envelope.
 
 // ShareJournal queues the account's entries for its other devices. A new device needs the older ones if the
 // device that linked it is gone when the cluster is restored.
-func (c *Core) ShareJournal(tx *store.Tx, b *Batch) error {
+func (c *Core) ShareJournal(tx *store.Tx, fx *Effects) error {
 	for _, e := range tx.Journal(c.Mailbox) {
 		var body cryptobyte.Builder
 		body.AddUint64(e.Index)
 		body.AddUint64(uint64(e.At))
 		body.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(e.Signer) })
 		body.AddBytes(e.Requests)
-		tx.AddLeg(&store.Leg{Kind: store.LegJournal, Peer: c.Me.Key(), SentAt: unixms.Of(b.Now),
+		tx.AddLeg(&store.Leg{Kind: store.LegJournal, Peer: c.Me.Key(), SentAt: unixms.Of(fx.Now),
 			Body: body.BytesOrPanic()})
 	}
-	b.Kick(c.Me)
+	fx.Kick(c.Me)
 	return tx.Err()
 }
 
 // ApplyJournalCopy stores an entry that ShareJournal sent, unless this device has its own.
-func (c *Core) ApplyJournalCopy(tx *store.Tx, _ *Batch, body []byte, storedAt unixms.Time) error {
+func (c *Core) ApplyJournalCopy(tx *store.Tx, _ *Effects, body []byte, storedAt unixms.Time) error {
 	e := store.JournalEntry{Mailbox: c.Mailbox}
 	s := cryptobyte.String(body)
 	var at uint64

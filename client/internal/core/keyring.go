@@ -142,9 +142,9 @@ func (a Authority) Sign(msg []byte) (sig [64]byte) {
 	return sig
 }
 
-// Out returns why this device cannot do something any more, nil if it can. Errors: Denied (it was revoked, or
-// another copy of its profile is in use).
-func (k *Keyring) Out(op string) error {
+// CheckActive returns why this device cannot do something any more, nil if it can. Errors: Denied (it was
+// revoked, or another copy of its profile is in use).
+func (k *Keyring) CheckActive(op string) error {
 	if k.copied.Load() {
 		return errCopied(op)
 	}

@@ -6,26 +6,26 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// lasts reports whether a fact belongs into the log: those that tell of a moment, such as how far a file has
-// come, are for who listens now.
-func (f *Fact) lasts() bool {
+// durable reports whether a fact belongs into the log: those that tell of a moment, such as how far a file
+// has come, are for who listens now.
+func (f *Event) durable() bool {
 	switch f.Kind {
-	case FactTyping, FactHistory, FactFile, FactOnline, FactOffline, FactDisk:
+	case EventTyping, EventHistory, EventFile, EventOnline, EventOffline, EventDisk:
 		return false
-	case FactUpdate:
+	case EventUpdate:
 		return f.Text != ""
-	case FactState:
+	case EventState:
 		return f.Row.State != store.StateQueued // an attempt failed, and is repeated
 	}
 	return true
 }
 
-// logFacts writes what a transaction did into the log of events, as part of it, and reports
+// logEvents writes what a transaction did into the log of events, as part of it, and reports
 // whether there was anything.
-func logFacts(tx *store.Tx, b *Batch) (logged bool) {
-	for i := range b.facts {
-		f := &b.facts[i]
-		if !f.lasts() {
+func logEvents(tx *store.Tx, fx *Effects) (logged bool) {
+	for i := range fx.events {
+		f := &fx.events[i]
+		if !f.durable() {
 			continue
 		}
 		e := store.Event{At: unixms.Of(f.At), Kind: string(f.Kind), Text: f.Text}
@@ -50,18 +50,18 @@ func logFacts(tx *store.Tx, b *Batch) (logged bool) {
 	return logged
 }
 
-// Recall makes the fact of an event again. ok is false if what it tells of is gone.
-func Recall(tx *store.Tx, e store.Event) (f Fact, ok bool) {
-	f = Fact{Seq: e.Seq, Kind: FactKind(e.Kind), At: e.At.Time(), Text: e.Text}
+// LoadEvent makes the fact of an event again. ok is false if what it tells of is gone.
+func LoadEvent(tx *store.Tx, e store.Event) (f Event, ok bool) {
+	f = Event{Seq: e.Seq, Kind: EventKind(e.Kind), At: e.At.Time(), Text: e.Text}
 	if e.Message != 0 {
 		m, ok := tx.MessageAt(e.Message)
 		if !ok {
 			return f, false
 		}
-		if f.Row = &m; f.Kind == FactState {
+		if f.Row = &m; f.Kind == EventState {
 			m.State = e.State
 		}
-		if f.Kind == FactNotice {
+		if f.Kind == EventNotice {
 			f.Conversation = m.Conversation
 		}
 	}
@@ -72,11 +72,11 @@ func Recall(tx *store.Tx, e store.Event) (f Fact, ok bool) {
 		f.Group = &id
 	}
 	switch f.Kind {
-	case FactConversation:
+	case EventConversation:
 		f.Conversation, f.Contact, f.Group = e.Peer.String(), nil, nil
-	case FactDevice:
+	case EventDevice:
 		f.Device, f.Text = &store.DeviceEvent{Kind: e.Text, Device: *e.Device, At: e.At, By: e.By}, ""
-	case FactLink:
+	case EventLink:
 		for _, l := range tx.Links() {
 			if l.Device == *e.Device {
 				f.Link = &l

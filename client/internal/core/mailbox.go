@@ -15,18 +15,18 @@ import (
 // transaction as what it counts, and is the only truth about what was received.
 const CursorKey = "cursor"
 
-// TailKey is what of that no other replica has confirmed yet: a Tail, in the same transaction.
-const TailKey = "tail"
+// UnconfirmedKey is what of that no other replica has confirmed yet: a Tail, in the same transaction.
+const UnconfirmedKey = "tail"
 
-// TailOf returns what of the own mailbox is not confirmed, and the cursor.
-func TailOf(tx *store.Tx) (Tail, envelope.Seq) {
+// UnconfirmedOf returns what of the own mailbox is not confirmed, and the cursor.
+func UnconfirmedOf(tx *store.Tx) (Unconfirmed, envelope.Seq) {
 	cursor := envelope.Seq(tx.Number(CursorKey))
-	return DecodeTail(tx.Meta(TailKey), cursor), cursor
+	return DecodeUnconfirmed(tx.Meta(UnconfirmedKey), cursor), cursor
 }
 
-// SetTail keeps what of the own mailbox is not confirmed, and the cursor.
-func SetTail(tx *store.Tx, t Tail, cursor envelope.Seq) {
-	tx.SetMeta(TailKey, t.Encode())
+// SetUnconfirmed keeps what of the own mailbox is not confirmed, and the cursor.
+func SetUnconfirmed(tx *store.Tx, t Unconfirmed, cursor envelope.Seq) {
+	tx.SetMeta(UnconfirmedKey, t.Encode())
 	tx.SetNumber(CursorKey, uint64(cursor))
 }
 

@@ -41,8 +41,8 @@ type Network interface {
 	// circuit dies, the storage node ends the subscription, or handle fails.
 	Subscribe(ctx context.Context, mailbox ident.MailboxID, build func() []byte, sign SignFunc,
 		handle func(envelope.Envelope) error) error
-	// Elsewhere makes the next requests to mailbox end at other replicas than those before, as far as there
-	// are any; if some are doubted, than those.
+	// Elsewhere makes the next requests to mailbox end at other replicas than those before, as far as
+	// there are any; if some are doubted, than those.
 	Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID)
 	// Directory returns the newest verified directory; nil before the first.
 	Directory() *directory.Directory
@@ -128,18 +128,18 @@ func (l *LinkState) giveUp(watch context.Context, cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if watch.Err() == nil {
-		l.giveLocked(cause)
+		l.failLocked(cause)
 	}
 }
 
-// Give tells those who wait that there is no use in it.
-func (l *LinkState) Give(cause error) {
+// Fail tells those who wait that there is no use in it.
+func (l *LinkState) Fail(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.giveLocked(cause)
+	l.failLocked(cause)
 }
 
-func (l *LinkState) giveLocked(cause error) {
+func (l *LinkState) failLocked(cause error) {
 	if !l.online {
 		l.cause = cause
 		l.Changed.Fire()
@@ -190,7 +190,7 @@ func (c *Core) WaitOnline(ctx context.Context) error {
 func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 	key account.Signer) (*envelope.Response, ident.Path, error) {
 	if r.Stores() {
-		if err := c.Alone(ctx); err != nil {
+		if err := c.EnsureExclusive(ctx); err != nil {
 			return nil, ident.Path{}, err
 		}
 	}
@@ -272,7 +272,7 @@ func (c *Core) WentOnline() {
 		return // nothing that waits would leave
 	}
 	if c.Link.up() {
-		c.Announce(Fact{Kind: FactOnline})
+		c.Announce(Event{Kind: EventOnline})
 		for _, again := range c.hooks.online {
 			again()
 		}
@@ -285,11 +285,11 @@ const refusedSkew = 24 * time.Hour
 // WentOffline records that the connection is lost, or not made yet, and why.
 func (c *Core) WentOffline(cause error) {
 	if c.Link.down(c.watchSilence) {
-		c.Announce(Fact{Kind: FactOffline, Cause: cause})
+		c.Announce(Event{Kind: EventOffline, Cause: cause})
 	}
 	if errors.Is(cause, fault.Denied) && c.Net.Status().Skew.Abs() > refusedSkew ||
 		errors.Is(cause, fault.ErrVersion) {
-		c.Link.Give(cause) // waiting neither sets this machine's clock nor upgrades a program
+		c.Link.Fail(cause) // waiting neither sets this machine's clock nor upgrades a program
 	}
 }
 
@@ -297,14 +297,14 @@ func (c *Core) WentOffline(cause error) {
 // new connection and an answer take five times the way there and back.
 const answerTimeout = 10 * time.Second
 
-// hopeful times patience more is given while nodes answer, but no circuit through them: ways around those
-// that are broken are being tried.
-const hopeful = 4
+// patienceFactor times patience more is given while nodes answer, but no circuit through them: ways around
+// those that are broken are being tried.
+const patienceFactor = 4
 
 // watchSilence returns why there is no use in waiting for the cluster any longer; nil if ctx ends before that
 // is known.
 func (c *Core) watchSilence(ctx context.Context) error {
-	patience := c.Pace.Unreachable
+	patience := c.Tunables.Unreachable
 	if c.cfg.Patience > 0 {
 		patience = c.cfg.Patience
 	}
@@ -312,9 +312,9 @@ func (c *Core) watchSilence(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	why, answers := c.Silence(ctx)
+	why, answers := c.Diagnose(ctx)
 	if answers {
-		retry.Sleep(ctx, hopeful*patience)
+		retry.Sleep(ctx, patienceFactor*patience)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -322,9 +322,9 @@ func (c *Core) watchSilence(ctx context.Context) error {
 	return why
 }
 
-// Silence says in a person's words why nothing comes through, and whether nodes answer at all. Errors:
+// Diagnose says in a person's words why nothing comes through, and whether nodes answer at all. Errors:
 // Unavailable.
-func (c *Core) Silence(ctx context.Context) (why error, nodesAnswer bool) {
+func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
 	ctx, stop := context.WithTimeout(ctx, answerTimeout)
 	defer stop()
 	if err := c.Net.Probe(ctx); errors.Is(err, fault.ErrVersion) {

@@ -14,10 +14,10 @@ import (
 )
 
 // NoteDevice records what happened to the list of devices, and tells it. It returns false if that is known.
-func NoteDevice(tx *store.Tx, a *Batch, e store.DeviceEvent) bool {
+func NoteDevice(tx *store.Tx, fx *Effects, e store.DeviceEvent) bool {
 	fresh := tx.AddDeviceEvent(e)
 	if fresh {
-		a.Tell(Fact{Kind: FactDevice, Device: &e})
+		fx.Emit(Event{Kind: EventDevice, Device: &e})
 	}
 	return fresh
 }
@@ -39,7 +39,10 @@ func (c *Core) OwnRequest(ctx context.Context, r *envelope.Request) (*envelope.R
 // A refusal that the account's certificates do not explain counts once a second replica gives it.
 func (c *Core) OwnRequestRetry(ctx context.Context, build func() (*envelope.Request,
 	error)) (*envelope.Response, error) {
-	return c.ownSure(ctx, build, func(r *envelope.Request, _ *envelope.Response) *proof { return stored(r) })
+	return c.ownRequestVerified(ctx, build, func(r *envelope.Request,
+		_ *envelope.Response) *proof {
+		return storedProof(r)
+	})
 }
 
 // OwnKey returns the newest envelope under a key of the own mailbox, nil if there is none. enough says for
@@ -52,14 +55,14 @@ func (c *Core) OwnKey(ctx context.Context, ns envelope.Namespace, key [envelope.
 		}
 		return nil
 	}
-	resp, err := c.ownSure(ctx, func() (*envelope.Request, error) {
+	resp, err := c.ownRequestVerified(ctx, func() (*envelope.Request, error) {
 		return &envelope.Request{Mode: envelope.Each,
 			Ops: []envelope.Op{envelope.RetrieveKey{Namespace: ns, Key: key}}}, nil
 	}, func(r *envelope.Request, resp *envelope.Response) *proof {
 		if err := resp.Results[0].Err; (err == nil || err.Kind == fault.NotFound) && enough(only(resp)) {
 			return nil
 		}
-		return again(r, resp)
+		return sameAnswer(r, resp)
 	})
 	if err == nil {
 		err = resp.Err()
@@ -82,7 +85,7 @@ func (c *Core) OwnRead(ctx context.Context, take func([]envelope.Envelope) error
 		if err != nil {
 			return err
 		}
-		_, err = c.Read(ctx, Stretch{Purpose: PurposeInbox, Mailbox: c.Mailbox, Namespaces: namespaces,
+		_, err = c.Read(ctx, Range{Purpose: PurposeInbox, Mailbox: c.Mailbox, Namespaces: namespaces,
 			Key: key}, take)
 		return err
 	})
@@ -102,8 +105,9 @@ func (c *Core) WithNewest(ctx context.Context, request func() error) error {
 	}
 }
 
-// ownSure carries what build makes to the own mailbox, until an answer is borne out as proofOf wants.
-func (c *Core) ownSure(ctx context.Context, build func() (*envelope.Request, error),
+// ownRequestVerified carries what build makes to the own mailbox, until an answer is borne out as proofOf
+// wants.
+func (c *Core) ownRequestVerified(ctx context.Context, build func() (*envelope.Request, error),
 	proofOf func(*envelope.Request, *envelope.Response) *proof) (*envelope.Response, error) {
 	var doubted []ident.NodeID
 	var refused error
@@ -118,7 +122,7 @@ func (c *Core) ownSure(ctx context.Context, build func() (*envelope.Request, err
 			return nil, err
 		}
 		r.Mailbox = c.Mailbox
-		resp, by, err := c.sure(ctx, PurposeInbox, r, key, doubted,
+		resp, by, err := c.requestVerified(ctx, PurposeInbox, r, key, doubted,
 			func(resp *envelope.Response) (*proof, error) { return proofOf(r, resp), nil })
 		if err == nil && Superseded(resp.Err()) {
 			err = resp.Err() // of a request in mode Each
@@ -206,7 +210,7 @@ func (c *Core) catchUp(ctx context.Context, minSeq envelope.Seq, made *account.C
 // ReadCerts returns the own certificates after a sequence number, as two replicas have them; none if there is
 // no account. minSeq is as for CatchUpOwn.
 func (c *Core) ReadCerts(ctx context.Context, after, minSeq envelope.Seq) ([]envelope.Envelope, error) {
-	certs, _, err := c.ReadAll(ctx, Stretch{Purpose: PurposeInbox, Mailbox: c.Mailbox,
+	certs, _, err := c.ReadAll(ctx, Range{Purpose: PurposeInbox, Mailbox: c.Mailbox,
 		Namespaces: []envelope.Namespace{envelope.Certs}, After: after, MinSeq: minSeq})
 	if errors.Is(err, fault.NotFound) {
 		return nil, nil
@@ -221,7 +225,7 @@ func (c *Core) adoptNext(ctx context.Context, made *account.Change) (adopted boo
 	var ok bool
 	c.Keys.Read(func(s *account.State) { g, ok = s.Next() })
 	if !ok {
-		return false, c.Keys.Out("follow account")
+		return false, c.Keys.CheckActive("follow account")
 	}
 	var body []byte
 	if made != nil && made.G == g && c.fits(g, made.Group) {
@@ -251,7 +255,7 @@ func (c *Core) adoptNext(ctx context.Context, made *account.Change) (adopted boo
 	case denied:
 		return false, errRevoked("follow account") // the same words whenever it is noticed
 	case errors.Is(err, fault.Exists):
-		return false, c.displaced("follow account")
+		return false, c.markDisplaced("follow account")
 	}
 	if err != nil || a == nil {
 		return err == nil, err
@@ -271,12 +275,13 @@ func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error
 	c.Keys.Read(func(s *account.State) { last = s.LastCert() })
 	r := &envelope.Request{Mailbox: c.Mailbox, MinSeq: last, Mode: envelope.Each,
 		Ops: []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Devices, Key: account.GroupKey(g)}}}
-	resp, _, err := c.sure(ctx, PurposeInbox, r, nil, nil, func(resp *envelope.Response) (*proof, error) {
-		if found := resp.Results[0].Envelopes; len(found) == 1 && c.fits(g, found[0].Body) {
-			return nil, nil
-		}
-		return again(r, resp), nil
-	})
+	resp, _, err := c.requestVerified(ctx, PurposeInbox, r, nil, nil,
+		func(resp *envelope.Response) (*proof, error) {
+			if found := resp.Results[0].Envelopes; len(found) == 1 && c.fits(g, found[0].Body) {
+				return nil, nil
+			}
+			return sameAnswer(r, resp), nil
+		})
 	if err == nil {
 		err = resp.Err()
 	}
@@ -303,7 +308,7 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 	var doubted []ident.NodeID
 	var refused error
 	for {
-		resp, by, err := c.besides(ctx, PurposeInbox, change.Request, key, doubted)
+		resp, by, err := c.requestExcluding(ctx, PurposeInbox, change.Request, key, doubted)
 		switch {
 		case refused != nil && errors.Is(err, errDisagree):
 			return refused // there is no second replica
@@ -332,13 +337,13 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 // afterAdoption tells the other devices the next key, forgets requests that were granted, and shows what
 // changed.
 func (c *Core) afterAdoption(a *account.Adoption) error {
-	return c.Update(func(tx *store.Tx, b *Batch) error {
+	return c.Update(func(tx *store.Tx, fx *Effects) error {
 		if a.Announce {
 			tx.AddLeg(&store.Leg{Kind: store.LegAnnounce, Peer: c.Me.Key(), SentAt: c.NowMS()})
 		}
-		b.Kick(c.Me)
+		fx.Kick(c.Me)
 		for _, f := range c.hooks.adopted {
-			if err := f(tx, b, a); err != nil {
+			if err := f(tx, fx, a); err != nil {
 				return err
 			}
 		}
@@ -348,15 +353,16 @@ func (c *Core) afterAdoption(a *account.Adoption) error {
 
 // NoteOwn records recoveries of the own account: an alarm for every device that did not make it.
 func (c *Core) NoteOwn(changes []account.Event) error {
-	return c.Update(func(tx *store.Tx, a *Batch) error {
+	return c.Update(func(tx *store.Tx, fx *Effects) error {
 		for _, e := range changes {
 			if e.Kind != account.EventRecovered {
 				continue
 			}
-			NoteDevice(tx, a, store.DeviceEvent{Kind: "recovered", At: e.At})
+			NoteDevice(tx, fx, store.DeviceEvent{Kind: "recovered", At: e.At})
 		}
 		if _, _, revoked := c.Keys.Summary(); revoked {
-			NoteDevice(tx, a, store.DeviceEvent{Kind: "revoked", Device: c.Keys.Device(), At: c.LastCertAt()})
+			NoteDevice(tx, fx, store.DeviceEvent{Kind: "revoked", Device: c.Keys.Device(),
+				At: c.LastCertAt()})
 		}
 		return nil
 	})

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Stretch is what lives in some namespaces of a mailbox above a sequence number.
-type Stretch struct {
+// Range is what lives in some namespaces of a mailbox above a sequence number.
+type Range struct {
 	Purpose    string
 	Mailbox    ident.MailboxID
 	Namespaces []envelope.Namespace
@@ -23,7 +23,7 @@ type Stretch struct {
 	// MinSeq is a number that somebody says the mailbox has reached; 0: none. Replicas that have not are
 	// given a moment.
 	MinSeq envelope.Seq
-	Beside []envelope.Op // read with the first page, on one replica's word
+	Extra  []envelope.Op // read with the first page, on one replica's word
 
 	doubtful bool // somebody said that there is more
 }
@@ -38,7 +38,7 @@ const reachTimeout = 2 * time.Second
 //
 // Errors: NotFound (there is no such mailbox), Unavailable (none answers, or no two replicas agree), those of
 // Request, and take's.
-func (c *Core) Read(ctx context.Context, s Stretch,
+func (c *Core) Read(ctx context.Context, s Range,
 	take func([]envelope.Envelope) error) (beside []envelope.Result, err error) {
 	s.doubtful = s.MinSeq > 0
 	for {
@@ -58,25 +58,25 @@ func (c *Core) Read(ctx context.Context, s Stretch,
 		if !page.More {
 			return beside, nil
 		}
-		s.Beside = nil
+		s.Extra = nil
 	}
 }
 
 // page reads the next page of a stretch.
-func (c *Core) page(ctx context.Context, s *Stretch) (page envelope.Result, beside []envelope.Result,
+func (c *Core) page(ctx context.Context, s *Range) (page envelope.Result, beside []envelope.Result,
 	err error) {
 	r := &envelope.Request{Mailbox: s.Mailbox, MinSeq: s.MinSeq, Mode: envelope.Each,
-		Ops: append([]envelope.Op{envelope.Retrieve{Namespaces: s.Namespaces, After: s.After}}, s.Beside...)}
+		Ops: append([]envelope.Op{envelope.Retrieve{Namespaces: s.Namespaces, After: s.After}}, s.Extra...)}
 	prove := func(resp *envelope.Response) (*proof, error) { return s.prove(&resp.Results[0]) }
 	within, stop := ctx, func() {}
 	if s.MinSeq > 0 {
 		within, stop = context.WithTimeout(ctx, reachTimeout)
 	}
-	resp, _, err := c.sure(within, s.Purpose, r, s.Key, nil, prove)
+	resp, _, err := c.requestVerified(within, s.Purpose, r, s.Key, nil, prove)
 	stop()
 	if s.MinSeq > 0 && errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
 		s.MinSeq, r.MinSeq = 0, 0
-		resp, _, err = c.sure(ctx, s.Purpose, r, s.Key, nil, prove)
+		resp, _, err = c.requestVerified(ctx, s.Purpose, r, s.Key, nil, prove)
 	}
 	if err != nil {
 		return page, nil, err
@@ -88,7 +88,7 @@ func (c *Core) page(ctx context.Context, s *Stretch) (page envelope.Result, besi
 }
 
 // prove says what another replica has to have if page is right. Error: it cannot be.
-func (s *Stretch) prove(page *envelope.Result) (*proof, error) {
+func (s *Range) prove(page *envelope.Result) (*proof, error) {
 	if page.Err != nil {
 		if page.Err.Kind != fault.NotFound && s.Key != nil {
 			return nil, nil // it is about the key, which the caller knows more of
@@ -98,7 +98,7 @@ func (s *Stretch) prove(page *envelope.Result) (*proof, error) {
 	}
 	n := len(page.Envelopes)
 	want := envelope.Digest{Namespaces: s.Namespaces, After: s.After, UpTo: math.MaxUint64,
-		Lasting: fleeting.Milliseconds()}
+		Lasting: minComparedLife.Milliseconds()}
 	if n > 0 {
 		want.UpTo = page.Envelopes[n-1].Seq
 	}
@@ -124,7 +124,7 @@ func (s *Stretch) prove(page *envelope.Result) (*proof, error) {
 }
 
 // follows checks that a page goes on where the stretch is, in order, with what was asked for.
-func (s *Stretch) follows(page *envelope.Result) error {
+func (s *Range) follows(page *envelope.Result) error {
 	last := s.After
 	for i := range page.Envelopes {
 		e := &page.Envelopes[i]
@@ -141,7 +141,7 @@ func (s *Stretch) follows(page *envelope.Result) error {
 }
 
 // ReadAll is Read that gathers the envelopes.
-func (c *Core) ReadAll(ctx context.Context, s Stretch) (all []envelope.Envelope, beside []envelope.Result,
+func (c *Core) ReadAll(ctx context.Context, s Range) (all []envelope.Envelope, beside []envelope.Result,
 	err error) {
 	beside, err = c.Read(ctx, s, func(page []envelope.Envelope) error {
 		all = append(all, page...)

@@ -116,7 +116,7 @@ func (p *Profile) open(password string) error {
 		errors.Is(err, fs.ErrNotExist) {
 		had, err := holds(p.Dir, "secrets", "secrets.new", "joiner", "phrase")
 		if had {
-			err = Gone("store.db")
+			err = MissingFile("store.db")
 		}
 		if err != nil {
 			return err
@@ -181,7 +181,7 @@ func (p *Profile) Keyring() (*Keyring, error) {
 		return nil, err
 	}
 	return k, DamageOf("store.db", p.db.View(func(tx *store.Tx) error {
-		k.copied.Store(placeOf(tx, k.Device()).state == placeLost)
+		k.copied.Store(fenceRecordOf(tx, k.Device()).state == fenceLost)
 		return tx.Err()
 	}))
 }

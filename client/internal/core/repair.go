@@ -135,13 +135,13 @@ func (r *repair) repairStore(k ProfileKeys, keys *Keyring) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(db.Update(func(tx *store.Tx) error { return mend(tx, keys) }), db.Close())
+	return errors.Join(db.Update(func(tx *store.Tx) error { return scheduleRefetch(tx, keys) }), db.Close())
 }
 
 // checkStore reads all of a store.
 func checkStore(path string, k ProfileKeys) (messages int, err error) {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		return 0, Gone("store.db")
+		return 0, MissingFile("store.db")
 	}
 	db, err := store.Open(path, k.Store)
 	if err != nil {
@@ -166,15 +166,16 @@ func (r *repair) newestStore() string {
 	return slices.Max(found)
 }
 
-// mend has a store that lost rows take in anew what the cluster still has.
-func mend(tx *store.Tx, keys *Keyring) error {
+// scheduleRefetch has a store that lost rows take in anew what the cluster still has.
+func scheduleRefetch(tx *store.Tx, keys *Keyring) error {
 	tx.Mend()
 	var first envelope.Seq
 	if keys != nil {
 		keys.Read(func(s *account.State) { first = s.FirstSeq() })
-		if p := placeOf(tx, keys.Device()); p.state != placeLost { // what was read may be older than the cluster
-			p.state = placeTake
-			p.keep(tx)
+		// what was read may be older than the cluster
+		if p := fenceRecordOf(tx, keys.Device()); p.state != fenceLost {
+			p.state = fenceTakeOver
+			p.save(tx)
 		}
 		id := keys.Account()
 		tx.SetMeta(store.MetaAccount, id[:])
@@ -182,7 +183,7 @@ func mend(tx *store.Tx, keys *Keyring) error {
 	if tx.Meta(store.MetaStage) == nil && (keys != nil && keys.inUse() || tx.CountMessages() > 0) {
 		tx.SetMeta(store.MetaStage, []byte(StageReady))
 	}
-	tx.SetMeta(TailKey, nil)
+	tx.SetMeta(UnconfirmedKey, nil)
 	tx.SetNumber(CursorKey, uint64(first))
 	tx.SetMeta(store.MetaSnapshot, nil)
 	tx.SetNumber(store.MetaMend, 1)

@@ -46,7 +46,7 @@ const witnessSize = 2 + 32 + 8
 func (c *Core) NoteWitness(tx *store.Tx, key string, e *envelope.Envelope) bool {
 	until := e.StoredAt.Add(JournalLife)
 	if e.Expiry != 0 {
-		until = e.Expiry.Add(-fleeting)
+		until = e.Expiry.Add(-minComparedLife)
 	}
 	if until <= e.StoredAt {
 		return false
@@ -60,7 +60,7 @@ func (c *Core) NoteWitness(tx *store.Tx, key string, e *envelope.Envelope) bool 
 // ScheduleRestoreCheck makes a check due. Call it before every new connection: it sets the witnesses aside,
 // so that mail which arrives before the check does not replace them.
 func (c *Core) ScheduleRestoreCheck() {
-	if err := c.UpdateLazy(func(tx *store.Tx, _ *Batch) error {
+	if err := c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 		w := slices.Concat(tx.Meta(store.MetaWitnessRead), tx.Meta(store.MetaWitnessToken))
 		if old := tx.Meta(store.MetaUnchecked); len(w) > 0 && len(old) < 8*witnessSize {
 			tx.SetMeta(store.MetaUnchecked, append(old, w...))
@@ -98,7 +98,7 @@ func (c *Core) RunRestoreChecks(ctx context.Context) error {
 
 // OnRestored registers a function for the transaction that follows a restore, once the mailbox accepts this
 // device's keys.
-func (c *Core) OnRestored(f func(*store.Tx, *Batch) error) {
+func (c *Core) OnRestored(f func(*store.Tx, *Effects) error) {
 	c.hooks.restored = append(c.hooks.restored, f)
 }
 
@@ -112,7 +112,7 @@ func (c *Core) CheckRestore(ctx context.Context) error {
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, "check mailbox", ctx.Err())
 	}
-	if !c.restore.due.Swap(false) || c.Keys.Out("") != nil {
+	if !c.restore.due.Swap(false) || c.Keys.CheckActive("") != nil {
 		return nil
 	}
 	// The fencing token cannot be renewed before the mailbox accepts this device.
@@ -128,7 +128,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.UpdateLazy(func(tx *store.Tx, b *Batch) error {
+	if err := c.UpdateLazy(func(tx *store.Tx, fx *Effects) error {
 		if len(tx.Meta(store.MetaUnchecked)) > 0 {
 			tx.SetMeta(store.MetaUnchecked, nil)
 		}
@@ -136,9 +136,9 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			return tx.Err()
 		}
 		tx.SetNumber(store.MetaRestoring, 1)
-		tx.SetNumber(store.MetaRestoredAt, uint64(unixms.Of(b.Now)))
+		tx.SetNumber(store.MetaRestoredAt, uint64(unixms.Of(fx.Now)))
 		if found > lostToken {
-			b.Tell(Fact{Kind: FactNotice, Text: restoreNotice})
+			fx.Emit(Event{Kind: EventNotice, Text: restoreNotice})
 		}
 		return tx.Err()
 	}); err != nil || !c.Restoring() {
@@ -158,13 +158,13 @@ func (c *Core) checkRestore(ctx context.Context) error {
 	if _, err := c.catchUp(ctx, 0, nil); err != nil {
 		return err
 	}
-	return c.Update(func(tx *store.Tx, b *Batch) error {
+	return c.Update(func(tx *store.Tx, fx *Effects) error {
 		tx.SetNumber(store.MetaRestoring, 0)
 		for _, key := range []string{store.MetaWitnessRead, store.MetaWitnessToken, store.MetaUnchecked} {
 			tx.SetMeta(key, nil)
 		}
 		for _, f := range c.hooks.restored {
-			if err := f(tx, b); err != nil {
+			if err := f(tx, fx); err != nil {
 				return err
 			}
 		}
@@ -212,9 +212,9 @@ func (c *Core) findLoss(ctx context.Context) (loss, error) {
 		var by ident.NodeID
 		resp, by, err = c.Ask(ctx, r, key, asked...)
 		switch {
-		case len(asked) > 0 && nobodyElse(by, err), len(asked) > 1 && errors.Is(err, fault.Unavailable):
+		case len(asked) > 0 && noOtherReplica(by, err), len(asked) > 1 && errors.Is(err, fault.Unavailable):
 			return least, nil
-		case errors.Is(err, fault.NotFound) && !nobodyElse(by, err):
+		case errors.Is(err, fault.NotFound) && !noOtherReplica(by, err):
 		case err != nil:
 			return lostNothing, fault.Wrap(fault.Unavailable, "check mailbox", err)
 		default:
@@ -229,7 +229,7 @@ func (c *Core) findLoss(ctx context.Context) (loss, error) {
 func (c *Core) lossQuery() (r *envelope.Request, confirmed envelope.Seq) {
 	r = &envelope.Request{Mailbox: c.Mailbox, Mode: envelope.Each, Ops: []envelope.Op{envelope.Info{}}}
 	c.View(func(tx *store.Tx) error {
-		tail, _ := TailOf(tx)
+		tail, _ := UnconfirmedOf(tx)
 		confirmed = tail.From
 		for w := range slices.Chunk(tx.Meta(store.MetaUnchecked), witnessSize) {
 			if len(w) == witnessSize && c.NowMS() < unixms.Time(binary.BigEndian.Uint64(w[34:])) {

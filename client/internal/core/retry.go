@@ -38,9 +38,9 @@ func Drain(queue <-chan envelope.Envelope, take func([]envelope.Envelope) error)
 	return nil
 }
 
-// InStretches hands over a batch in its order: each envelope of the namespace last alone, and what lies
+// InSegments hands over a batch in its order: each envelope of the namespace last alone, and what lies
 // between two together.
-func InStretches(ctx context.Context, batch []envelope.Envelope, last envelope.Namespace,
+func InSegments(ctx context.Context, batch []envelope.Envelope, last envelope.Namespace,
 	stretch func(context.Context, []envelope.Envelope) error, alone func(context.Context,
 		envelope.Envelope) error) error {
 	start := 0
@@ -59,7 +59,7 @@ func InStretches(ctx context.Context, batch []envelope.Envelope, last envelope.N
 	return stretch(ctx, batch[start:])
 }
 
-const LegTimeout = 20 * time.Second // of one attempt
+const DeliveryTimeout = 20 * time.Second // of one attempt
 
 // HeadOf returns the sequence number that a Stale error met, which a replica must have reached to know
 // better; 0: any.
@@ -83,8 +83,8 @@ func Short(id ident.AccountID) string { return id.String()[:10] }
 // IsGone reports whether an account or a mailbox does not exist: asking again does not help.
 func IsGone(err error) bool { return fault.KindOf(err) == fault.NotFound }
 
-// Outlived reports whether the bytes of a leg may be sealed to the key of a day that is over: nobody could
+// SealExpired reports whether the bytes of a leg may be sealed to the key of a day that is over: nobody could
 // open them any more. They are sealed again then, under the same message ID.
-func Outlived(leg store.Leg, now time.Time) bool {
+func SealExpired(leg store.Leg, now time.Time) bool {
 	return leg.Sealed != nil && account.Day(now) > leg.SentAt.Day()
 }

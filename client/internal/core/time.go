@@ -20,8 +20,8 @@ const maxStep = 24 * time.Hour
 // askClocks is how many nodes' clocks must agree with this machine's.
 const askClocks = 2
 
-// LikelyTime is the lesser of this machine's time and the network's; nobody is asked.
-func (c *Core) LikelyTime() time.Time {
+// EstimatedTime is the lesser of this machine's time and the network's; nobody is asked.
+func (c *Core) EstimatedTime() time.Time {
 	local := time.Now()
 	switch {
 	case c.cfg.Wall != nil:
@@ -39,11 +39,11 @@ func (c *Core) NoteTime(tx *store.Tx, t time.Time) {
 	}
 }
 
-// SureTime returns an instant that has passed by this machine's clock, the network's and those of two nodes;
-// after a leap, of two further nodes as well. What cannot be undone (erasing keys, leaving devices out) goes
-// by it: a clock that runs ahead must not do harm.
-func (c *Core) SureTime(ctx context.Context) (time.Time, error) {
-	t := c.LikelyTime()
+// VerifiedTime returns an instant that has passed by this machine's clock, the network's and those of two
+// nodes; after a leap, of two further nodes as well. What cannot be undone (erasing keys, leaving devices
+// out) goes by it: a clock that runs ahead must not do harm.
+func (c *Core) VerifiedTime(ctx context.Context) (time.Time, error) {
+	t := c.EstimatedTime()
 	asked, at, err := c.askTime(ctx, nil)
 	if err != nil {
 		return t, err
@@ -62,7 +62,7 @@ func (c *Core) SureTime(ctx context.Context) (time.Time, error) {
 		}
 		t = earlier(t, at)
 	}
-	return t, c.UpdateLazy(func(tx *store.Tx, _ *Batch) error {
+	return t, c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 		tx.Advance(clockKey, uint64(t.UnixMilli()))
 		return nil
 	})

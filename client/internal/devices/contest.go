@@ -47,22 +47,22 @@ func (c *Manager) CheckOwnContest(ctx context.Context) error {
 		return err
 	}
 	e := store.DeviceEvent{Kind: "contested", At: k.At}
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
-		core.NoteDevice(tx, a, e)
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		core.NoteDevice(tx, fx, e)
 		return nil
 	})
 }
 
 // noteContested records on this device that the own account's recovery was contested.
 func (c *Manager) noteContested(at unixms.Time) error {
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, e := range tx.DeviceEvents() {
 			if e.Kind == "contested" && e.Device == c.core.Keys.Device() {
 				return nil
 			}
 		}
 		me := c.core.Keys.Device()
-		core.NoteDevice(tx, a, store.DeviceEvent{Kind: "contested", Device: me, At: at, By: &me})
+		core.NoteDevice(tx, fx, store.DeviceEvent{Kind: "contested", Device: me, At: at, By: &me})
 		return nil
 	})
 }
@@ -121,7 +121,7 @@ func (c *Manager) tellContest(ctx context.Context, id ident.AccountID, k *accoun
 // contest takes in what a message says about its sender's recovery. It verifies by itself, so it may come
 // unverified: who has heard of the recovery already holds the sender's new chain, and the message is of the
 // old one.
-func (c *Manager) contest(tx *store.Tx, a *core.Batch, in *inbox.Mail) error {
+func (c *Manager) contest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error {
 	storedAt, body := in.Envelope.StoredAt, in.Body.GetContest()
 	k, err := account.DecodeContest(body.GetEntry())
 	if err != nil || k.Account != in.Sender {
@@ -138,7 +138,7 @@ func (c *Manager) contest(tx *store.Tx, a *core.Batch, in *inbox.Mail) error {
 		c.wakeUpkeep()
 		return tx.Err()
 	}
-	c.people.Contest(tx, a, &p, people.ContestFound{Contest: k, StoredAt: storedAt})
+	c.people.Contest(tx, fx, &p, people.ContestFound{Contest: k, StoredAt: storedAt})
 	return tx.Err()
 }
 

@@ -25,13 +25,13 @@ const (
 
 // ready ends an init or restore: the profile opens from now on.
 func (c *Manager) ready() error {
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		var first envelope.Seq
 		c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
 		tx.Advance(core.CursorKey, uint64(first))
 		tx.SetMeta(store.MetaStage, []byte(core.StageReady))
 		tx.SetMeta(store.MetaAccount, c.core.Me[:])
-		c.RecordChanges(tx, a, nil)
+		c.RecordChanges(tx, fx, nil)
 		return nil
 	})
 }
@@ -73,7 +73,7 @@ func (c *Manager) probe(ctx context.Context) error {
 		}
 		c.core.Log.Debug("the cluster does not answer", "error", err)
 		began, answers := time.Now(), false
-		if why, answers = c.core.Silence(ctx); !answers || time.Since(began) < farEnough {
+		if why, answers = c.core.Diagnose(ctx); !answers || time.Since(began) < farEnough {
 			break
 		}
 	}
@@ -138,16 +138,16 @@ func (c *Manager) Create(ctx context.Context, root *account.Root, name string) e
 		if err != nil {
 			return err
 		}
-		if err := c.core.Equip(state); err != nil {
+		if err := c.core.SetKeys(state); err != nil {
 			return err
 		}
-		if err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		if err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			if name != "" {
 				if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
 					return err
 				}
 			}
-			return c.docs.RenewAccess(tx, a)
+			return c.docs.RenewAccess(tx, fx)
 		}); err != nil {
 			return err
 		}

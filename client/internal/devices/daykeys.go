@@ -38,7 +38,7 @@ func (c *Manager) PublishDayKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(today+account.RecordsAhead-1))
 		return nil
 	})
@@ -48,7 +48,7 @@ func (c *Manager) PublishDayKeys(ctx context.Context) error {
 func (c *Manager) publishedDays(ctx context.Context) (map[uint32]bool, error) {
 	_, g, _ := c.core.Keys.Summary()
 	have := map[uint32]bool{}
-	_, err := c.core.Read(ctx, core.Stretch{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
+	_, err := c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
 		Namespaces: []envelope.Namespace{envelope.Days}}, func(page []envelope.Envelope) error {
 		for _, e := range page {
 			if rec, err := account.OpenRecord(c.core.Me, e); err == nil && rec.G == g {

@@ -31,10 +31,10 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 		})
 		return is
 	}
-	if !due(c.core.LikelyTime()) {
+	if !due(c.core.EstimatedTime()) {
 		return nil
 	}
-	t, err := c.core.SureTime(ctx)
+	t, err := c.core.VerifiedTime(ctx)
 	if err != nil || !due(t) {
 		return err
 	}
@@ -62,11 +62,11 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 // with.
 func (c *Manager) EraseSeeds(ctx context.Context) error {
 	c.core.Advance()
-	over, due, err := c.overDays(c.core.LikelyTime())
+	over, due, err := c.overDays(c.core.EstimatedTime())
 	if err != nil || !over && !due {
 		return err
 	}
-	t, err := c.core.SureTime(ctx)
+	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (c *Manager) EraseSeeds(ctx context.Context) error {
 	}
 	// Messages are committed without a sync while the mailbox has them: it must not be the only one when the
 	// keys go. An Update that writes nothing syncs what came before it, too.
-	if err := c.core.Update(func(_ *store.Tx, _ *core.Batch) error { return nil }); err != nil {
+	if err := c.core.Update(func(_ *store.Tx, _ *core.Effects) error { return nil }); err != nil {
 		return err
 	}
 	acked, err := c.ackedTime()
@@ -142,7 +142,7 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	if err := c.in.Confirm(ctx); err != nil {
 		return err
 	}
-	if err := c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.Advance(fetchedKey, uint64(t.UnixMilli()))
 		if c.core.Keys.ManyDevices() {
 			tx.AddLeg(&store.Leg{Kind: store.LegFetched, Peer: c.core.Me.Key(), SentAt: unixms.Of(t)})
@@ -156,7 +156,7 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 }
 
 // fetched takes in how far another device has fetched.
-func (c *Manager) fetched(tx *store.Tx, a *core.Batch, body []byte, storedAt unixms.Time) error {
+func (c *Manager) fetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	var f account.Fetched
 	var refused error
 	if err := c.core.Keys.Change(func(s *account.State) error {

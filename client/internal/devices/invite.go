@@ -52,7 +52,7 @@ const answerKey = "link_answer"
 // sealAnswer seals the answer to an invitation, once.
 func (c *Manager) sealAnswer(i account.Invite, o *account.Offer) (blob []byte, err error) {
 	mailbox := i.Rendezvous().Mailbox
-	err = c.core.Update(func(tx *store.Tx, _ *core.Batch) (err error) {
+	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) (err error) {
 		if kept, ok := bytes.CutPrefix(tx.Meta(answerKey), append(mailbox[:], o.Device[:]...)); ok {
 			blob = kept
 			return nil

@@ -54,13 +54,13 @@ func (c *Manager) meet(ctx context.Context, of ident.AccountID, o JoinOptions) e
 	if err != nil {
 		return err
 	}
-	if err := c.core.Equip(state); err != nil {
+	if err := c.core.SetKeys(state); err != nil {
 		return err
 	}
 	if err := c.core.Profile.SetStage(core.StageLink); err != nil {
 		return err
 	}
-	return c.core.Become(state.Account())
+	return c.core.SetAccount(state.Account())
 }
 
 // newJoiner makes the keys of the new device, or finds those of an earlier call.
@@ -196,7 +196,7 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 	if err != nil {
 		return false, err
 	}
-	if old == nil || stage == core.StageReady && old.Out("") != nil {
+	if old == nil || stage == core.StageReady && old.CheckActive("") != nil {
 		show := o.OnInvite
 		o.OnInvite = func(invite string, device ident.DeviceID) {
 			shown = true
@@ -211,7 +211,7 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 		err = c.meet(ctx, of, o)
 	} else { // an earlier call got the answer; what is left is to take part
 		c.core.Keys = old
-		err = c.core.Become(old.Account())
+		err = c.core.SetAccount(old.Account())
 	}
 	if err == nil {
 		err = c.connected(ctx, c.settleJoined)

@@ -43,7 +43,7 @@ func (c *Manager) PendingLinks(tx *store.Tx) (out []store.Link) {
 // RecordChanges brings the recorded history of the device list in step with the device group: what the group
 // says is the truth, so a process that died between the two makes up for it here. by is the adoption that
 // just changed it, if one did: it says who let a device in.
-func (c *Manager) RecordChanges(tx *store.Tx, a *core.Batch, by *account.Adoption) {
+func (c *Manager) RecordChanges(tx *store.Tx, fx *core.Effects, by *account.Adoption) {
 	var devices []account.Device
 	var tombs []account.Tombstone
 	c.core.Keys.Read(func(s *account.State) { devices, tombs = s.Devices(), s.Tombstones() })
@@ -61,7 +61,7 @@ func (c *Manager) RecordChanges(tx *store.Tx, a *core.Batch, by *account.Adoptio
 			func(a account.Device) bool { return a.ID == d.ID }) {
 			e.By = &by.By
 		}
-		core.NoteDevice(tx, a, e)
+		core.NoteDevice(tx, fx, e)
 	}
 	for _, t := range tombs {
 		tx.DropLink(t.ID)
@@ -70,7 +70,7 @@ func (c *Manager) RecordChanges(tx *store.Tx, a *core.Batch, by *account.Adoptio
 		if who != (ident.DeviceID{}) {
 			e.By = &who
 		}
-		if !core.NoteDevice(tx, a, e) {
+		if !core.NoteDevice(tx, fx, e) {
 			continue
 		}
 		switch me := c.core.Keys.Device(); {
@@ -84,7 +84,7 @@ func (c *Manager) RecordChanges(tx *store.Tx, a *core.Batch, by *account.Adoptio
 }
 
 // askToLink keeps a request to join, unless the device is or was part of the account.
-func (c *Manager) askToLink(tx *store.Tx, a *core.Batch, l *account.LinkRequest) {
+func (c *Manager) askToLink(tx *store.Tx, fx *core.Effects, l *account.LinkRequest) {
 	known := false
 	c.core.Keys.Read(func(s *account.State) {
 		for _, d := range s.Devices() {
@@ -99,7 +99,7 @@ func (c *Manager) askToLink(tx *store.Tx, a *core.Batch, l *account.LinkRequest)
 	}
 	row := store.Link{Device: l.Device, Code: l.Code, Label: l.Label, AskedAt: l.AskedAt, Request: l.Bytes()}
 	tx.AddLink(row)
-	a.Tell(core.Fact{Kind: core.FactLink, Link: &row})
+	fx.Emit(core.Event{Kind: core.EventLink, Link: &row})
 }
 
 func (c *Manager) findLink(code string) (req *account.LinkRequest, err error) {

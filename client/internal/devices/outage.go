@@ -30,7 +30,7 @@ func (c *Manager) NoteOutage(context.Context) error {
 	if d == nil {
 		return nil
 	}
-	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		version, issued := tx.Number(metaSeenVersion), unixms.Time(tx.Number(metaSeenIssued))
 		if d.Version == version {
 			return tx.Err()

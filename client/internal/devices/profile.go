@@ -101,7 +101,7 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile,
 // isOut reports whether the keys of a finished profile are of no use any more, or not yet.
 func isOut(k *core.Keyring) bool {
 	_, g, _ := k.Summary()
-	return g == 0 || k.Out("") != nil
+	return g == 0 || k.CheckActive("") != nil
 }
 
 // ProfileForJoin locks a directory that is empty, holds an unfinished Join, an account that left this device

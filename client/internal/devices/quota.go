@@ -41,7 +41,7 @@ func (c *Manager) spent() (unixms.Time, error) {
 // fetchedByAll fetches what is there, and returns an instant before which all devices have what the inbox
 // held.
 func (c *Manager) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
-	t, err := c.core.SureTime(ctx)
+	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -54,8 +54,8 @@ func (c *Manager) fetchedByAll(ctx context.Context) (at unixms.Time, err error) 
 	}
 	// What this device has not seen yet is younger than what it has, whatever the clocks say. More may have
 	// come since it fetched: an Update syncs that, too, before the nodes forget it.
-	err = c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
-		confirmed, _ := core.TailOf(tx)
+	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		confirmed, _ := core.UnconfirmedOf(tx)
 		at = tx.NewestMail(confirmed.From)
 		return tx.Err()
 	})
@@ -83,7 +83,7 @@ func (c *Manager) empty(ctx context.Context, before unixms.Time) (*envelope.Mail
 	if err != nil {
 		return nil, err
 	}
-	return resp.Results[len(ops)-1].Info, c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+	return resp.Results[len(ops)-1].Info, c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		tx.Advance(store.MetaSpent, uint64(max(before, 0)))
 		return tx.Err()
 	})
@@ -114,7 +114,7 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.core.UpdateLazy(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		tx.SetNumber(store.MetaRoomAt, uint64(now))
 		tx.SetNumber(store.MetaRoomSeq, cursor)
 		if info == nil {
@@ -125,7 +125,7 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 			tx.SetNumber(store.MetaRoomTold, 0)
 		case !told && info.Filled >= core.NearlyFull:
 			tx.SetNumber(store.MetaRoomTold, 1)
-			a.Tell(core.Fact{Kind: core.FactNotice,
+			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text: fmt.Sprintf("this account's mailbox is %d %% full. "+
 					"Once it is full, messages to you wait with those who wrote them. What is 14 days old leaves "+
 					"it, and what all your devices have; whoever runs the cluster can give it more room",

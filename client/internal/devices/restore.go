@@ -78,7 +78,7 @@ func (c *Manager) beginRestore(resumed bool) error {
 	if err != nil {
 		return err
 	}
-	if err := c.core.Equip(state); err != nil {
+	if err := c.core.SetKeys(state); err != nil {
 		return err
 	}
 	return c.core.Profile.SetStage(core.StageRestore)
@@ -250,7 +250,7 @@ func (c *Manager) settleIn(ctx context.Context, root *account.Root, name string)
 		return err
 	}
 	recovered := c.core.Keys.WasRecovered()
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.SetNumber(store.MetaUnreadable, early)
 		if name != "" && c.core.ProfileName() == "" {
 			if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
@@ -258,7 +258,7 @@ func (c *Manager) settleIn(ctx context.Context, root *account.Root, name string)
 			}
 		}
 		if recovered {
-			return c.docs.RenewAccess(tx, a) // the devices that are left out have the old one
+			return c.docs.RenewAccess(tx, fx) // the devices that are left out have the old one
 		}
 		return nil
 	})

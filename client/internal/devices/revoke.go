@@ -67,7 +67,7 @@ func (c *Manager) storeChange(ctx context.Context, change *account.Change, key a
 // recoverThis recovers the account for this device, which others have removed from it.
 func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
 	unshared := func(n uint64) error {
-		return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+		return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 			tx.SetNumber(store.MetaUnshared, n)
 			return nil
 		})
@@ -84,9 +84,9 @@ func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
 	if err := c.docs.Load(ctx, root); err != nil {
 		return err
 	}
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.SetNumber(store.MetaUnshared, 0)
-		c.RecordChanges(tx, a, nil)
+		c.RecordChanges(tx, fx, nil)
 		return nil
 	})
 }

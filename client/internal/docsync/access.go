@@ -15,13 +15,13 @@ import (
 // RenewAccess makes another access key, because somebody has the old one who should not: to the nodes they
 // are a stranger once upkeep has told the mailbox. Contacts get it with the next message. Only inside a
 // transaction.
-func (c *Syncer) RenewAccess(tx *store.Tx, a *core.Batch) error {
+func (c *Syncer) RenewAccess(tx *store.Tx, fx *core.Effects) error {
 	var seed [private.Size]byte
 	rand.Read(seed[:])
-	if err := c.core.Docs.Set(unixms.Of(a.Now), devicesync.ProfileAccess, "", seed[:]); err != nil {
+	if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.ProfileAccess, "", seed[:]); err != nil {
 		return err
 	}
-	a.Then(c.wakeUpkeep)
+	fx.Then(c.wakeUpkeep)
 	return c.core.SaveDocuments(tx)
 }
 
@@ -30,10 +30,10 @@ func (c *Syncer) RenewAccess(tx *store.Tx, a *core.Batch) error {
 func (c *Syncer) PublishAccess(ctx context.Context) error {
 	var want [32]byte
 	known := false
-	err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		seed, _, ok := c.people.OwnAccess()
 		if !ok {
-			if err := c.RenewAccess(tx, a); err != nil {
+			if err := c.RenewAccess(tx, fx); err != nil {
 				return err
 			}
 			seed, _, _ = c.people.OwnAccess()
@@ -66,7 +66,7 @@ func (c *Syncer) PublishAccess(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetMeta(store.MetaAccess, want[:])
 		return nil
 	})

@@ -49,7 +49,7 @@ func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 	if err != nil || delta == nil {
 		return false, err
 	}
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	var body []byte
 	resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
@@ -61,19 +61,20 @@ func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	err = c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		if err := c.core.Docs.Acked(delta, resp.Clock); err != nil {
 			return err
 		}
 		tx.AddDelta(c.deltaOf(resp.Results[0].Seq, body, resp.Clock))
-		if n, size := tx.CountDeltas(); n >= c.core.Pace.SnapshotDeltas || size >= c.core.Pace.SnapshotBytes {
+		if n, size := tx.CountDeltas(); n >= c.core.Tunables.SnapshotDeltas ||
+			size >= c.core.Tunables.SnapshotBytes {
 			c.wakeUpkeep()
 		}
 		return c.core.SaveDocuments(tx)
 	})
 	c.out.Gone.Fire()
 	if err == nil {
-		retry.Sleep(ctx, c.core.Pace.Coalesce)
+		retry.Sleep(ctx, c.core.Tunables.Coalesce)
 	}
 	return true, err
 }
@@ -105,14 +106,14 @@ func (c *Syncer) deltaOf(seq envelope.Seq, body []byte, storedAt unixms.Time) st
 }
 
 // ApplyDelta takes in another device's changes.
-func (c *Syncer) ApplyDelta(tx *store.Tx, a *core.Batch, delta []byte, e envelope.Envelope) error {
+func (c *Syncer) ApplyDelta(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error {
 	touched, err := c.core.Docs.MergeDelta(delta, e.StoredAt)
 	if err != nil {
 		c.core.Log.Debug("delta dropped", "error", err)
 		return nil // malformed: no other device can do anything with it either
 	}
 	tx.AddDelta(c.deltaOf(e.Seq, e.Body, e.StoredAt))
-	return c.ApplyMerged(tx, a, touched)
+	return c.ApplyMerged(tx, fx, touched)
 }
 
 // afterRemoval settles what this device did to a contact that another one had removed: whom it wrote to since
@@ -138,21 +139,21 @@ func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) e
 }
 
 // ApplyMerged writes what a merge changed and brings the rest of the store in step with it.
-func (c *Syncer) ApplyMerged(tx *store.Tx, a *core.Batch, touched []devicesync.Touched) error {
+func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesync.Touched) error {
 	for _, t := range touched {
-		tx.SetNumber(MergedKey(t.Doc), uint64(a.Now.UnixMilli()))
+		tx.SetNumber(MergedKey(t.Doc), uint64(fx.Now.UnixMilli()))
 		switch {
 		case t.Doc == devicesync.Profile:
 			c.NoteProfile(tx)
-			a.Tell(core.Fact{Kind: core.FactAccount, Text: t.Doc.String()})
+			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Scheduled:
-			a.Then(c.scheduleChanged)
+			fx.Then(c.scheduleChanged)
 		case t.Doc == devicesync.Settings:
-			a.Tell(core.Fact{Kind: core.FactAccount, Text: t.Doc.String()})
+			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Conversations && len(t.Subject) == len(ident.AccountID{}):
-			c.rows.ConversationMerged(tx, a, hex.EncodeToString([]byte(t.Subject)))
+			c.rows.ConversationMerged(tx, fx, hex.EncodeToString([]byte(t.Subject)))
 		case t.Doc == devicesync.Groups && len(t.Subject) == len(ident.GroupID{}):
-			c.groups.Merged(tx, a, ident.GroupID([]byte(t.Subject)))
+			c.groups.Merged(tx, fx, ident.GroupID([]byte(t.Subject)))
 		case t.Doc == devicesync.Contacts && len(t.Subject) == len(ident.AccountID{}):
 			id := ident.AccountID([]byte(t.Subject))
 			p, err := c.people.Get(tx, id)
@@ -160,22 +161,22 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, a *core.Batch, touched []devicesync.T
 				continue // no account can have that ID
 			}
 			if t.Removed {
-				if err := c.afterRemoval(tx, &p, unixms.Of(a.Now)); err != nil {
+				if err := c.afterRemoval(tx, &p, unixms.Of(fx.Now)); err != nil {
 					return err
 				}
 			}
 			if approved := c.core.IsTrue(devicesync.ContactApproved, t.Subject); approved != p.Approved {
 				p.Approved = approved
 				c.people.Save(tx, p)
-				a.Then(c.in.Verify)
+				fx.Then(c.in.Verify)
 			}
 			if c.people.Blocked(id) {
-				a.Kick(id) // what waits for them ends
+				fx.Kick(id) // what waits for them ends
 			}
 			if b := c.people.Block(id); b.Cuts() && tx.ForgetSince(id, b.From, b.Until) > 0 {
-				c.rows.ConversationChanged(a, id.String())
+				c.rows.ConversationChanged(fx, id.String())
 			}
-			a.Tell(core.Fact{Kind: core.FactContact, Contact: &id})
+			fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 		}
 	}
 	return c.core.SaveDocuments(tx)

@@ -21,7 +21,7 @@ func (c *Syncer) Mend(ctx context.Context) error {
 	if err := c.Load(ctx, nil); err != nil {
 		return err
 	}
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		var all []devicesync.Touched
 		for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations,
 			devicesync.Groups} {
@@ -30,6 +30,6 @@ func (c *Syncer) Mend(ctx context.Context) error {
 			}
 		}
 		tx.SetNumber(store.MetaMend, 0)
-		return c.ApplyMerged(tx, a, all)
+		return c.ApplyMerged(tx, fx, all)
 	})
 }

@@ -39,7 +39,7 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 		gen = ident.Generation(tx.Number(store.MetaSnapshotGen))
 		return nil
 	})
-	if err != nil || n < c.core.Pace.SnapshotDeltas && size < c.core.Pace.SnapshotBytes &&
+	if err != nil || n < c.core.Tunables.SnapshotDeltas && size < c.core.Tunables.SnapshotBytes &&
 		max(gen, 1) >= vaultGen {
 		return err
 	}
@@ -76,7 +76,7 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 	rand.Read(m.ID[:])
 	err = c.core.View(func(tx *store.Tx) error {
 		parts = c.core.Docs.Snapshot()
-		t, _ := core.TailOf(tx)
+		t, _ := core.UnconfirmedOf(tx)
 		m.UpTo = t.From
 		deltas = tx.Deltas(m.UpTo)
 		return nil
@@ -119,7 +119,7 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for _, d := range deltas {
 			tx.DropDelta(d.Seq)
 		}
@@ -233,7 +233,7 @@ func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 	if oldest == math.MaxUint32 { // nothing is there
 		c.core.Keys.Read(func(s *account.State) { oldest = s.VaultGen() })
 	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetNumber(store.MetaSnapshotGen, uint64(oldest))
 		return nil
 	})
@@ -310,13 +310,13 @@ func (c *Syncer) mergeParts(ctx context.Context, root *account.Root, m *devicesy
 		}
 		parts = append(parts, plain)
 	}
-	err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, part := range parts {
 			touched, err := c.core.Docs.MergeSnapshot(part, e.StoredAt)
 			if err != nil {
 				return err
 			}
-			if err := c.ApplyMerged(tx, a, touched); err != nil {
+			if err := c.ApplyMerged(tx, fx, touched); err != nil {
 				return err
 			}
 		}
@@ -364,7 +364,10 @@ func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []env
 			c.core.Log.Debug("delta not opened", "error", err)
 			continue
 		}
-		err = c.core.Update(func(tx *store.Tx, a *core.Batch) error { return c.ApplyDelta(tx, a, plain, e) })
+		err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+			return c.ApplyDelta(tx, fx, plain,
+				e)
+		})
 		if err != nil {
 			return err
 		}
@@ -382,7 +385,7 @@ func (c *Syncer) ReadAhead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.core.Read(ctx, core.Stretch{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
+	_, err = c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
 		Namespaces: []envelope.Namespace{envelope.Sync}, After: c.core.Cursor(), Key: key},
 		func(page []envelope.Envelope) error { return c.mergeDeltas(ctx, nil, page) })
 	return err

@@ -86,7 +86,7 @@ func (c *Syncer) sweepRest(ctx context.Context, upTo envelope.Seq) error {
 			return err
 		}
 	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetNumber(store.MetaSweep, 0)
 		return nil
 	})
@@ -156,7 +156,7 @@ func unreadable(err error) bool {
 // passSnapshot takes note of a snapshot that nobody can read: the next one takes its place.
 func (c *Syncer) passSnapshot(m *devicesync.Manifest, why error) error {
 	c.core.Log.Debug("snapshot passed over", "error", why)
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetMeta(store.MetaSnapshot, m.ID[:])
 		return nil
 	})

@@ -136,7 +136,7 @@ func (c *Histories) Wait(ctx context.Context, way Direction) error {
 
 // historyMoved tells how far a history has come.
 func (c *Histories) historyMoved(t core.Transfer) {
-	c.core.Announce(core.Fact{Kind: core.FactHistory, History: &t})
+	c.core.Announce(core.Event{Kind: core.EventHistory, History: &t})
 	c.moved.Fire()
 }
 
@@ -160,7 +160,7 @@ func (c *Histories) otherDevice(op string, id ident.DeviceID) (d account.Device,
 
 // NoteLost remembers that the device came by the phrase alone, for TellRecovered.
 func (c *Histories) NoteLost() error {
-	return c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetNumber(store.MetaTellRecovered, 1)
 		return nil
 	})
@@ -169,14 +169,14 @@ func (c *Histories) NoteLost() error {
 // TellRecovered says once, plainly, what a device that came by the phrase alone cannot have.
 func (c *Histories) TellRecovered() error {
 	var tell bool
-	err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+	err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		if tell = tx.Number(store.MetaTellRecovered) == 1; tell {
 			tx.SetNumber(store.MetaTellRecovered, 0)
 		}
 		return nil
 	})
 	if err == nil && tell {
-		c.core.Announce(core.Fact{Kind: core.FactNotice,
+		c.core.Announce(core.Event{Kind: core.EventNotice,
 			Text: "this account was recovered with its phrase: contacts and settings are here; " +
 				"messages from before are not and cannot be fetched, because only the devices of then " +
 				"could read them"})

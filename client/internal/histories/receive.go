@@ -38,15 +38,15 @@ const (
 )
 
 // takeOffer takes in the manifest of a history. Those for other devices are none of ours.
-func (c *Histories) takeOffer(tx *store.Tx, a *core.Batch, body []byte, _ unixms.Time) error {
+func (c *Histories) takeOffer(tx *store.Tx, fx *core.Effects, body []byte, _ unixms.Time) error {
 	m, err := history.DecodeManifest(body)
 	if err != nil || m.To != c.core.Keys.Device() {
 		return nil
 	}
-	if tx.AddHistoryIn(m.Transfer, body, unixms.Of(a.Now)) {
+	if tx.AddHistoryIn(m.Transfer, body, unixms.Of(fx.Now)) {
 		t := inTransfer(m, &store.HistoryIn{})
-		a.Tell(core.Fact{Kind: core.FactHistory, History: &t})
-		a.Then(c.added.Fire)
+		fx.Emit(core.Event{Kind: core.EventHistory, History: &t})
+		fx.Then(c.added.Fire)
 	}
 	return tx.Err()
 }
@@ -198,7 +198,7 @@ func (r *receiving) giveUp() error {
 	if err := r.save(); err != nil {
 		return err
 	}
-	r.c.core.Announce(core.Fact{Kind: core.FactNotice,
+	r.c.core.Announce(core.Event{Kind: core.EventNotice,
 		Text: "the history that another device sent is not there any more:" +
 			" ask for it again with \"device history-send\" on that device"})
 	r.tell()
@@ -206,7 +206,7 @@ func (r *receiving) giveUp() error {
 }
 
 func (r *receiving) save() error {
-	return storeFailure(r.c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	return storeFailure(r.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SaveHistoryIn(&r.h)
 		return nil
 	}))
@@ -248,11 +248,11 @@ func (r *receiving) take(ctx context.Context, e envelope.Envelope) error {
 			return err
 		}
 	}
-	err = r.c.core.UpdateLazy(func(tx *store.Tx, a *core.Batch) error {
+	err = r.c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		if h.Floor == 0 {
 			h.Floor = tx.HistoryFloor()
 		}
-		messages, err := r.c.historyChunk(tx, a, &h, r.m, records)
+		messages, err := r.c.historyChunk(tx, fx, &h, r.m, records)
 		if err != nil {
 			return err
 		}

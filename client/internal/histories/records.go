@@ -17,7 +17,7 @@ import (
 
 // historyChunk writes the records of a chunk and returns how many messages it had. A message that is here
 // stays, and none of them is news: they are neither announced nor handed out.
-func (c *Histories) historyChunk(tx *store.Tx, a *core.Batch, h *store.HistoryIn, m *history.Manifest,
+func (c *Histories) historyChunk(tx *store.Tx, fx *core.Effects, h *store.HistoryIn, m *history.Manifest,
 	records []byte) (messages int, err error) {
 	var bad error
 	err = history.Read(records, func(rec history.Record) {
@@ -25,18 +25,18 @@ func (c *Histories) historyChunk(tx *store.Tx, a *core.Batch, h *store.HistoryIn
 		case *history.Message:
 			messages++
 			if rec.Order <= m.Top {
-				c.historyMessage(tx, a, rec, h.Floor-int64(m.Top-rec.Order))
+				c.historyMessage(tx, fx, rec, h.Floor-int64(m.Top-rec.Order))
 			}
 		case *history.Person:
-			if perr := c.historyPerson(tx, a, rec); bad == nil {
+			if perr := c.historyPerson(tx, fx, rec); bad == nil {
 				bad = perr
 			}
 		case *history.Change:
 			ch := store.Change{Message: rec.Message, Author: rec.Author, Kind: store.ChangeKind(rec.Kind),
 				Conversation: rec.Conversation,
 				Stamp:        store.Stamp{At: rec.At, Change: rec.ID}, Body: bytes.Clone(rec.Body)}
-			if tx.AddChange(ch, unixms.Of(a.Now)) {
-				c.rows.Settle(tx, a, conv.Ref{Author: rec.Author, ID: rec.Message})
+			if tx.AddChange(ch, unixms.Of(fx.Now)) {
+				c.rows.Settle(tx, fx, conv.Ref{Author: rec.Author, ID: rec.Message})
 			}
 		case *history.Reaction:
 			tx.React(store.Reaction{Message: rec.Message, Author: rec.Author, Sender: rec.From,
@@ -51,7 +51,7 @@ func (c *Histories) historyChunk(tx *store.Tx, a *core.Batch, h *store.HistoryIn
 	return messages, errors.Join(bad, tx.Err())
 }
 
-func (c *Histories) historyMessage(tx *store.Tx, a *core.Batch, rec *history.Message, seq int64) {
+func (c *Histories) historyMessage(tx *store.Tx, fx *core.Effects, rec *history.Message, seq int64) {
 	if seq <= 0 || rec.State > uint8(store.StateFailed) {
 		return
 	}
@@ -66,7 +66,7 @@ func (c *Histories) historyMessage(tx *store.Tx, a *core.Batch, rec *history.Mes
 	if rec.ReplyTo != (ident.MessageID{}) {
 		m.ReplyTo = &rec.ReplyTo
 	}
-	if m.ExpiresAt != 0 && m.ExpiresAt <= unixms.Of(a.Now) {
+	if m.ExpiresAt != 0 && m.ExpiresAt <= unixms.Of(fx.Now) {
 		return
 	}
 	if body, ok := content.DecodeBody(rec.Body); ok && !m.Deleted {
@@ -93,7 +93,7 @@ func shown(body *bodyv1.Body) *bodyv1.Text {
 func shownText(body *bodyv1.Body) string { return shown(body).GetText() }
 
 // historyPerson takes in what another device knows of somebody. What this one has learned itself stays.
-func (c *Histories) historyPerson(tx *store.Tx, a *core.Batch, rec *history.Person) error {
+func (c *Histories) historyPerson(tx *store.Tx, fx *core.Effects, rec *history.Person) error {
 	p, err := c.people.Get(tx, rec.Account)
 	if err != nil {
 		return tx.Err() // no account can have that ID

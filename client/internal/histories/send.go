@@ -34,7 +34,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := c.core.Keys.Out("send history"); err != nil {
+	if err := c.core.Keys.CheckActive("send history"); err != nil {
 		return err
 	}
 	if _, err := c.otherDevice("send history", to); err != nil {
@@ -45,7 +45,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 		return err
 	}
 	var t *core.Transfer
-	err = c.core.Update(func(tx *store.Tx, _ *core.Batch) (err error) {
+	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) (err error) {
 		for _, h := range tx.HistoriesOut() {
 			m, err := history.DecodeManifest(h.Manifest)
 			if err == nil && h.Device == to && h.Stage != store.HistoryDone && !c.overAge(m) {
@@ -142,7 +142,7 @@ func (s *sending) run(ctx context.Context, w *worker) error {
 // pointless reports whether nobody will read what is sent.
 func (s *sending) pointless() bool {
 	_, err := s.c.otherDevice("send history", s.m.To)
-	return err != nil || s.c.core.Keys.Out("send history") != nil || s.c.overAge(s.m)
+	return err != nil || s.c.core.Keys.CheckActive("send history") != nil || s.c.overAge(s.m)
 }
 
 // drop gives a history up; what lies in its mailbox goes.
@@ -155,7 +155,7 @@ func (s *sending) drop(ctx context.Context) error {
 			return err
 		}
 	}
-	err := s.c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err := s.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.DropHistoryOut(s.m.To)
 		return nil
 	})
@@ -167,7 +167,7 @@ func storeFailure(err error) error {
 	if err == nil {
 		return nil
 	}
-	return core.Broken(err)
+	return core.WrapStoreError(err)
 }
 
 func (s *sending) stage(n int) error {
@@ -175,7 +175,7 @@ func (s *sending) stage(n int) error {
 	s.h.Stage = n
 	t := outTransfer(s.m, &s.h)
 	s.mu.Unlock()
-	err := s.c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err := s.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetHistoryOut(s.m.To, n)
 		return nil
 	})
@@ -195,7 +195,7 @@ func (s *sending) unsent() (unsent []int, all int, err error) {
 
 // offer tells the new device where its history will lie.
 func (s *sending) offer(ctx context.Context) error {
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	_, err := s.c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		var body []byte
@@ -253,7 +253,7 @@ func (s *sending) chunk(ctx context.Context, n, all int) error {
 		return err
 	}
 	// Losing this in a power cut stores the chunk again, which changes nothing.
-	err = s.c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+	err = s.c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		tx.ChunkSent(s.m.To, n)
 		return nil
 	})
@@ -299,7 +299,7 @@ func (s *sending) pack(n int) (records []byte, messages int, spilled bool, err e
 		return p.Bytes(), messages, false, storeFailure(err)
 	}
 	p, messages = history.NewPacker(history.MaxRecords), 0
-	err = s.c.core.Update(func(tx *store.Tx, _ *core.Batch) error {
+	err = s.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		refs, fitting, err := fit(tx)
 		if err != nil {
 			return err

@@ -41,9 +41,9 @@ type Inbox struct {
 	table    table
 	tail     *core.Confirmer // of what came
 	looks    looks
-	rewinds  atomic.Int32                                                     // calls of rewind
-	hidden   func(*store.Tx, *core.Batch, ident.AccountID, [][]byte) [][]byte // see OnReceipt
-	accepted func(*store.Tx, *core.Batch, ident.PeerKey)                      // see OnAccepted
+	rewinds  atomic.Int32                                                       // calls of rewind
+	hidden   func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
+	accepted func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
 
 	ahead   func(context.Context) error // see OnAhead; nil: nothing
 	aheadAt time.Time                   // when it was called last
@@ -59,12 +59,12 @@ func New(c *core.Core, p *people.People, r *conv.Rows, synced func(context.Conte
 			key, err := c.Keys.Authority()
 			return core.Reader{Mailbox: c.Mailbox, Namespaces: ownNamespaces, Key: key}, err
 		},
-		Load: func(tx *store.Tx) (core.Tail, envelope.Seq, error) {
-			t, cursor := core.TailOf(tx)
+		Load: func(tx *store.Tx) (core.Unconfirmed, envelope.Seq, error) {
+			t, cursor := core.UnconfirmedOf(tx)
 			return t, cursor, tx.Err()
 		},
-		Save: func(tx *store.Tx, t core.Tail, cursor envelope.Seq) error {
-			core.SetTail(tx, t, cursor)
+		Save: func(tx *store.Tx, t core.Unconfirmed, cursor envelope.Seq) error {
+			core.SetUnconfirmed(tx, t, cursor)
 			return tx.Err()
 		}})
 	in.table.rest = in.talk
@@ -73,10 +73,10 @@ func New(c *core.Core, p *people.People, r *conv.Rows, synced func(context.Conte
 	}
 	in.OnMail((*bodyv1.Body_Receipt)(nil), in.receipt)
 	in.OnCopy(account.CopyDraft, r.Draft)
-	in.OnCopy(account.CopyFence, c.TakeNotice)
+	in.OnCopy(account.CopyFence, c.ApplyFenceNotice)
 	in.OnCopy(account.CopyJournal, c.ApplyJournalCopy)
 	c.OnRestored(in.rewind)
-	in.OnCopy(account.CopyAnnounce, func(_ *store.Tx, _ *core.Batch, b []byte, _ unixms.Time) error {
+	in.OnCopy(account.CopyAnnounce, func(_ *store.Tx, _ *core.Effects, b []byte, _ unixms.Time) error {
 		// A forged or stale announcement changes nothing, so its error has nobody to go to.
 		if err := c.Keys.Change(func(s *account.State) error { return s.ApplyAnnouncement(b) }); errors.Is(
 			err, fault.Internal) {
@@ -93,14 +93,14 @@ func (c *Inbox) Run(ctx context.Context) error {
 	defer beside.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	beside.Go(func() { c.tail.Keep(ctx) })
+	beside.Go(func() { c.tail.Run(ctx) })
 	beside.Go(func() { c.keepVerifying(ctx) })
 	back := make(chan struct{}, 1)
 	beside.Go(func() { c.syncAfter(ctx, back) })
 	beside.Go(func() {
 		select {
 		case <-c.core.Displaced():
-			c.tail.Leave()
+			c.tail.Abort()
 		case <-ctx.Done():
 		}
 	})
@@ -108,7 +108,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 	c.core.WentOffline(nil)
 	for ctx.Err() == nil {
 		live, err := c.subscribeOnce(ctx)
-		if errors.Is(err, core.ErrElsewhere) {
+		if errors.Is(err, core.ErrReread) {
 			notify.Wake(back)
 			continue
 		}
@@ -122,7 +122,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 		if live {
 			delay = 0
 			c.core.ScheduleRestoreCheck()
-			c.core.DoubtPlace()
+			c.core.InvalidateFence()
 		}
 		c.core.Log.Debug("mailbox not followed any more", "error", err)
 		c.core.WentOffline(err)
@@ -134,8 +134,8 @@ func (c *Inbox) Run(ctx context.Context) error {
 			} else {
 				delay = 0
 			}
-			if out := c.core.Keys.Out("receive"); out != nil {
-				c.core.Link.Give(out)
+			if out := c.core.Keys.CheckActive("receive"); out != nil {
+				c.core.Link.Fail(out)
 				<-ctx.Done()
 				break
 			}
@@ -200,8 +200,8 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	if terr := <-done; terr != nil {
 		return live.Load(), terr
 	}
-	if context.Cause(ctx) == core.ErrElsewhere {
-		return live.Load(), core.ErrElsewhere
+	if context.Cause(ctx) == core.ErrReread {
+		return live.Load(), core.ErrReread
 	}
 	return live.Load(), err
 }
@@ -214,7 +214,7 @@ func (c *Inbox) takeIn(ctx context.Context, queue <-chan envelope.Envelope) erro
 // takeBatch takes in envelopes in order. A certificate ends a stretch: what follows it may be sealed to the
 // generation that it begins.
 func (c *Inbox) takeBatch(ctx context.Context, batch []envelope.Envelope) error {
-	return core.InStretches(ctx, batch, envelope.Certs, c.takeStretch, c.takeCert)
+	return core.InSegments(ctx, batch, envelope.Certs, c.takeStretch, c.takeCert)
 }
 
 // takeCert adopts the generation of a certificate that was pushed.
@@ -226,8 +226,8 @@ func (c *Inbox) takeCert(ctx context.Context, e envelope.Envelope) error {
 			return err
 		}
 	}
-	return c.core.Commit(func(tx *store.Tx, _ *core.Batch) error {
-		if !core.Left(ctx) {
+	return c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
+		if !core.Aborted(ctx) {
 			c.took(tx, []envelope.Envelope{e})
 		}
 		return tx.Err()
@@ -255,12 +255,12 @@ func (c *Inbox) takeStretch(ctx context.Context, envs []envelope.Envelope) error
 		return &core.StoreError{Cause: err}
 	}
 	c.lookAhead(ctx, all)
-	return c.core.Commit(func(tx *store.Tx, a *core.Batch) error {
-		if core.Left(ctx) {
+	return c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		if core.Aborted(ctx) {
 			return nil
 		}
 		for i := range all {
-			if err := c.apply(tx, a, &all[i]); err != nil {
+			if err := c.apply(tx, fx, &all[i]); err != nil {
 				return err
 			}
 		}
@@ -271,7 +271,7 @@ func (c *Inbox) takeStretch(ctx context.Context, envs []envelope.Envelope) error
 			}
 		}
 		c.took(tx, envs)
-		return c.queueReceipts(tx, a)
+		return c.queueReceipts(tx, fx)
 	})
 }
 
@@ -297,13 +297,13 @@ func (c *Inbox) Sync(ctx context.Context) error {
 
 // rewind reads the mailbox again from its start, because a restored cluster may have reused sequence numbers.
 // Messages that are already here are recognized by their IDs.
-func (c *Inbox) rewind(tx *store.Tx, b *core.Batch) error {
+func (c *Inbox) rewind(tx *store.Tx, fx *core.Effects) error {
 	var first envelope.Seq
 	c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
-	c.tail.Leave()
-	core.SetTail(tx, core.Tail{From: first}, first)
+	c.tail.Abort()
+	core.SetUnconfirmed(tx, core.Unconfirmed{From: first}, first)
 	c.rewinds.Add(1)
-	b.Then(c.tail.Leave) // a subscription may have begun at the old cursor meanwhile
+	fx.Then(c.tail.Abort) // a subscription may have begun at the old cursor meanwhile
 	return tx.Err()
 }
 
@@ -332,7 +332,8 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 			if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 				return err
 			}
-			c.core.Net.Elsewhere(c.core.Mailbox) // it is made up, or the node that is followed keeps it back
+			// it is made up, or the node that is followed keeps it back
+			c.core.Net.Elsewhere(c.core.Mailbox)
 		}
 		// One replica's word that there is nothing more is not enough; but where no other answers, what it
 		// gave is all that can be had now.
@@ -349,11 +350,11 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 
 // took moves the cursor behind envelopes that were taken in.
 func (c *Inbox) took(tx *store.Tx, envs []envelope.Envelope) {
-	t, cursor := core.TailOf(tx)
+	t, cursor := core.UnconfirmedOf(tx)
 	for _, e := range envs {
-		c.tail.Take(&t, &cursor, e)
+		c.tail.Advance(&t, &cursor, e)
 	}
-	core.SetTail(tx, t, cursor)
+	core.SetUnconfirmed(tx, t, cursor)
 }
 
 // Confirm returns once a second replica has what was taken in, and nothing more. Errors: those of
@@ -364,4 +365,4 @@ func (c *Inbox) Confirm(ctx context.Context) error {
 
 // Settle has a second replica confirm what came just now, if one answers soon. What goes into documents that
 // all devices share names no number beyond what is confirmed.
-func (c *Inbox) Settle(ctx context.Context) { c.tail.Settle(ctx) }
+func (c *Inbox) Settle(ctx context.Context) { c.tail.TryConfirm(ctx) }

@@ -17,52 +17,52 @@ var ignored = []any{(*bodyv1.Body_RequestResponse)(nil), (*bodyv1.Body_Draft)(ni
 	(*bodyv1.Body_Notice)(nil)}
 
 // ignore takes in a body that says nothing.
-func ignore(tx *store.Tx, _ *core.Batch, _ *Mail) error { return tx.Err() }
+func ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
 
 // talk takes in what belongs in the conversation with the sender: changes of other messages, text, voice, and
 // what only a later version can show.
-func (c *Inbox) talk(tx *store.Tx, a *core.Batch, in *Mail) error {
+func (c *Inbox) talk(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	p, body, env := in.From, in.Body, in.Envelope
 	s := conv.Said{By: in.Sender, Conversation: in.Sender.String(),
 		Stamp: store.Stamp{At: content.Capped(in.SentAt, env.StoredAt), Change: in.ID}}
-	if c.rows.Said(tx, a, s, body, in.Incoming.Body) {
+	if c.rows.Said(tx, fx, s, body, in.Incoming.Body) {
 		return tx.Err()
 	}
 	m := store.Message{ID: in.ID, Sender: in.Sender, Conversation: in.Sender.String(), Request: !p.Approved &&
 		in.Sender != c.core.Me, Text: body.GetText().GetText(), Body: in.Incoming.Body,
 		SentAt:     content.Capped(in.SentAt, env.StoredAt),
-		ReceivedAt: unixms.Of(a.Now), StoredAt: env.StoredAt, ReplyTo: content.ReplyTo(body),
+		ReceivedAt: unixms.Of(fx.Now), StoredAt: env.StoredAt, ReplyTo: content.ReplyTo(body),
 		MailboxSeq: env.Seq,
 		Mentioned:  content.Mentions(body.GetText(), c.core.Me)}
 	quiet := m.Request && !c.core.Setting(devicesync.SettingRequests)
 	m.HandedOut = quiet
-	if !c.rows.AddMessage(tx, a, &m, body.GetExpire()) {
+	if !c.rows.AddMessage(tx, fx, &m, body.GetExpire()) {
 		return tx.Err()
 	}
 	if quiet {
-		c.rows.Updated(tx, a, m)
+		c.rows.Updated(tx, fx, m)
 	} else {
-		c.rows.Came(tx, a, m)
+		c.rows.Came(tx, fx, m)
 	}
 	if p.Approved {
-		a.Delivered(in.Sender, in.ID)
+		fx.Delivered(in.Sender, in.ID)
 	}
 	return tx.Err()
 }
 
 // OnReceipt gives f the IDs in a receipt that no conversation shows; it returns those that it does not know
 // either. Before Run.
-func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Batch, ident.AccountID, [][]byte) [][]byte) {
+func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte) {
 	c.hidden = f
 }
 
 // OnAccepted registers f for the first access key of an account, which shows that it has accepted this one.
 // Call it before Run.
-func (c *Inbox) OnAccepted(f func(*store.Tx, *core.Batch, ident.PeerKey)) { c.accepted = f }
+func (c *Inbox) OnAccepted(f func(*store.Tx, *core.Effects, ident.PeerKey)) { c.accepted = f }
 
 // receipt takes in that the sender got or read messages of ours. What it has need not be kept for a second
 // try.
-func (c *Inbox) receipt(tx *store.Tx, a *core.Batch, m *Mail) error {
+func (c *Inbox) receipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	r := m.Body.GetReceipt()
 	var shown, rest [][]byte
 	for _, b := range r.GetMessageIds() {
@@ -74,10 +74,10 @@ func (c *Inbox) receipt(tx *store.Tx, a *core.Batch, m *Mail) error {
 		}
 	}
 	if len(rest) > 0 && c.hidden != nil {
-		rest = c.hidden(tx, a, m.Sender, rest)
+		rest = c.hidden(tx, fx, m.Sender, rest)
 	}
 	r.MessageIds = append(shown, rest...)
-	for _, id := range c.rows.Receipt(tx, a, m.Sender, r) {
+	for _, id := range c.rows.Receipt(tx, fx, m.Sender, r) {
 		tx.DropDelivered(id)
 	}
 	return tx.Err()

@@ -21,18 +21,18 @@ type Mail struct {
 }
 
 // A MailHandler takes in a message. An error is one of the store.
-type MailHandler func(*store.Tx, *core.Batch, *Mail) error
+type MailHandler func(*store.Tx, *core.Effects, *Mail) error
 
 // A CopyHandler takes in what another own device told the others, stored at an instant.
 // An error is one of the store.
-type CopyHandler func(tx *store.Tx, b *core.Batch, copy []byte, storedAt unixms.Time) error
+type CopyHandler func(tx *store.Tx, fx *core.Effects, copy []byte, storedAt unixms.Time) error
 
 // A DeltaHandler takes in another device's change of the documents. An error is one of the store.
-type DeltaHandler func(tx *store.Tx, b *core.Batch, delta []byte, e envelope.Envelope) error
+type DeltaHandler func(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error
 
 // A LinkHandler takes in a request of a device to join the account, which is proven to know the recovery
 // phrase.
-type LinkHandler func(*store.Tx, *core.Batch, *account.LinkRequest)
+type LinkHandler func(*store.Tx, *core.Effects, *account.LinkRequest)
 
 // table says who takes in what. The rooms register themselves; a kind that nobody registered goes to rest.
 type table struct {

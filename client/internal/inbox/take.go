@@ -14,38 +14,38 @@ import (
 
 // apply takes one opened envelope into the store. What cannot be opened or is malformed is dropped and
 // counted: an error of this function is one of the store.
-func (c *Inbox) apply(tx *store.Tx, a *core.Batch, o *opened) error {
+func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 	switch {
 	case o.err != nil:
-		c.unopened(tx, a, o)
+		c.unopened(tx, fx, o)
 		return tx.Err()
 	case o.in != nil && o.in.Link != nil:
-		c.table.link(tx, a, o.in.Link)
+		c.table.link(tx, fx, o.in.Link)
 		return tx.Err()
 	case o.in != nil:
 		if o.in.Verified { // what it proves to be of the same sender came before
-			if _, _, err := c.settle(tx, a, o.in.Sender, o.in.Chain, 0); err != nil {
+			if _, _, err := c.settle(tx, fx, o.in.Sender, o.in.Chain, 0); err != nil {
 				return err
 			}
 		}
-		return c.incoming(tx, a, o)
+		return c.incoming(tx, fx, o)
 	case o.doc != nil:
-		return c.table.delta(tx, a, o.doc, o.env)
+		return c.table.delta(tx, fx, o.doc, o.env)
 	}
 	if take := c.table.copies[o.kind]; take != nil {
-		return take(tx, a, o.copy, o.env.StoredAt)
+		return take(tx, fx, o.copy, o.env.StoredAt)
 	}
 	return nil // of another version
 }
 
 // unopened counts what this device cannot read. Mail from before it joined is reported once; the rest is
 // noise or forgery.
-func (c *Inbox) unopened(tx *store.Tx, a *core.Batch, o *opened) {
+func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 	if errors.Is(o.err, fault.NotFound) && o.env.Namespace == envelope.Inbox {
 		n := tx.Number(store.MetaUnopened) + 1
 		tx.SetNumber(store.MetaUnopened, n)
 		if n == 1 {
-			a.Tell(core.Fact{Kind: core.FactNotice,
+			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text: "a message could not be opened: it was sealed to a key that this device does not " +
 					"have or has erased"})
 		}
@@ -54,24 +54,24 @@ func (c *Inbox) unopened(tx *store.Tx, a *core.Batch, o *opened) {
 }
 
 // incoming takes in a message of another account (or of the own one to itself).
-func (c *Inbox) incoming(tx *store.Tx, a *core.Batch, o *opened) error {
+func (c *Inbox) incoming(tx *store.Tx, fx *core.Effects, o *opened) error {
 	in := o.in
 	p, err := c.people.Get(tx, in.Sender)
 	if err != nil {
 		return err
 	}
 	if in.Verified {
-		if !tx.Seen(in.Sender, in.ID, unixms.Of(a.Now)) {
+		if !tx.Seen(in.Sender, in.ID, unixms.Of(fx.Now)) {
 			// Only the sender can make a copy with a later time, so a node gets no receipt by replaying one.
 			sentAt := content.Capped(in.SentAt, o.env.StoredAt)
 			if old, ok := tx.MessageOf(in.Sender, in.ID); ok && old.SentAt < sentAt && p.Approved &&
 				!c.people.Blocked(in.Sender) {
-				a.Delivered(in.Sender, in.ID)
+				fx.Delivered(in.Sender, in.ID)
 			}
 			tx.Correct(in.Sender, in.ID, o.env.Seq, o.env.StoredAt, sentAt)
 			return tx.Err()
 		}
-		c.people.LearnSender(tx, a, &p, in)
+		c.people.LearnSender(tx, fx, &p, in)
 	}
 	if c.people.Block(in.Sender).Covers(o.env.StoredAt) {
 		return tx.Err()
@@ -82,31 +82,32 @@ func (c *Inbox) incoming(tx *store.Tx, a *core.Batch, o *opened) error {
 	}
 	m := &Mail{Incoming: in, From: p, Body: body, Envelope: o.env}
 	if take := c.table.unverified[kindOf(body)]; take != nil {
-		return take(tx, a, m)
+		return take(tx, fx, m)
 	}
 	if !in.Verified {
-		return c.claim(tx, a, m)
+		return c.claim(tx, fx, m)
 	}
-	c.people.LearnProfile(tx, a, &m.From, body.GetProfile())
+	c.people.LearnProfile(tx, fx, &m.From, body.GetProfile())
 	if c.people.LearnAccess(tx, &m.From, body.GetAccess()) && c.accepted != nil {
-		defer c.accepted(tx, a, in.Sender.Key()) // after the receipt that m may be
+		defer c.accepted(tx, fx, in.Sender.Key()) // after the receipt that m may be
 	}
 	if take := c.table.mail[kindOf(body)]; take != nil {
-		return take(tx, a, m)
+		return take(tx, fx, m)
 	}
-	return c.table.rest(tx, a, m)
+	return c.table.rest(tx, fx, m)
 }
 
 // queueReceipts acknowledges what came from approved contacts.
-func (c *Inbox) queueReceipts(tx *store.Tx, a *core.Batch) error {
-	for peer, ids := range a.Receipts {
+func (c *Inbox) queueReceipts(tx *store.Tx, fx *core.Effects) error {
+	for peer, ids := range fx.Receipts {
 		if peer == c.core.Me {
 			continue
 		}
-		if err := c.rows.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_DELIVERED, ids, unixms.Of(a.Now)); err != nil {
+		if err := c.rows.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_DELIVERED, ids,
+			unixms.Of(fx.Now)); err != nil {
 			return err
 		}
-		a.Kick(peer)
+		fx.Kick(peer)
 	}
 	return nil
 }

@@ -146,12 +146,12 @@ func (c *Inbox) look(ctx context.Context, id ident.AccountID) (proven bool, left
 		return false, 0, err
 	}
 	before := unixms.Of(c.core.Net.Now().Add(-settled))
-	err = c.core.Update(func(tx *store.Tx, a *core.Batch) error {
-		proven, left, err = c.settle(tx, a, id, nil, before)
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		proven, left, err = c.settle(tx, fx, id, nil, before)
 		if err != nil {
 			return err
 		}
-		return c.queueReceipts(tx, a)
+		return c.queueReceipts(tx, fx)
 	})
 	return proven, left, err
 }
@@ -159,7 +159,7 @@ func (c *Inbox) look(ctx context.Context, id ident.AccountID) (proven bool, left
 // settle takes in what is kept in an account's name and proven by its certificates: those of chain, or if it
 // is nil those that are known. What these do not bear out is forged if it was stored before an instant. left
 // is how much is still open. An error is one of the store.
-func (c *Inbox) settle(tx *store.Tx, a *core.Batch, id ident.AccountID, chain *account.Chain,
+func (c *Inbox) settle(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain *account.Chain,
 	before unixms.Time) (proven bool, left int, err error) {
 	for _, claim := range tx.ClaimsOf(id) {
 		e, err := envelope.DecodeEnvelope(claim.Envelope)
@@ -181,7 +181,7 @@ func (c *Inbox) settle(tx *store.Tx, a *core.Batch, id ident.AccountID, chain *a
 				continue
 			}
 			proven = true
-			if err := c.incoming(tx, a, &o); err != nil {
+			if err := c.incoming(tx, fx, &o); err != nil {
 				return proven, left, err
 			}
 		}
@@ -190,7 +190,7 @@ func (c *Inbox) settle(tx *store.Tx, a *core.Batch, id ident.AccountID, chain *a
 }
 
 // claim keeps mail whose sender is not proven, apart from all conversations.
-func (c *Inbox) claim(tx *store.Tx, a *core.Batch, m *Mail) error {
+func (c *Inbox) claim(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	env := m.Envelope
 	text := m.Body.GetText().GetText()
 	if m.Sender == c.core.Me || c.rows.IsCleared(&store.Message{Conversation: m.Sender.String(),
@@ -198,13 +198,14 @@ func (c *Inbox) claim(tx *store.Tx, a *core.Batch, m *Mail) error {
 		return tx.Err() // the account's own certificates lie before it, in the same mailbox
 	}
 	tx.AddClaim(store.Claim{Seq: env.Seq, Sender: m.Sender, Text: text,
-		SentAt: content.Capped(m.SentAt, env.StoredAt), ReceivedAt: unixms.Of(a.Now), Envelope: env.Encode()})
+		SentAt: content.Capped(m.SentAt, env.StoredAt), ReceivedAt: unixms.Of(fx.Now),
+		Envelope: env.Encode()})
 	if text != "" {
 		id := m.Sender
-		a.Tell(core.Fact{Kind: core.FactContact, Contact: &id})
+		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 	}
 	if m.From.Approved || m.From.Named {
-		a.Then(c.Verify)
+		fx.Then(c.Verify)
 	}
 	return tx.Err()
 }

@@ -50,7 +50,7 @@ func (b Box) PutLast(ctx context.Context, c *core.Core, key Key, blob []byte) er
 // Confirm checks that a replica other than by has stored the blobs with these hashes, at most envelope.MaxOps.
 // Blobs that were deleted since count as stored. Errors: ErrUnconfirmed, Unavailable, ctx's.
 func (b Box) Confirm(ctx context.Context, c *core.Core, hashes []envelope.Hash, by ident.NodeID) error {
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	confirmed, err := c.OthersHave(ctx, b.Mailbox, envelope.Blobs, hashes, by)
 	if err != nil || confirmed {
@@ -61,7 +61,7 @@ func (b Box) Confirm(ctx context.Context, c *core.Core, hashes []envelope.Hash, 
 
 func (b Box) confirm(ctx context.Context, c *core.Core, by ident.NodeID, agree func([]envelope.Result) bool,
 	ops ...envelope.Op) error {
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	confirmed, err := c.OthersAgree(ctx, envelope.Request{Mailbox: b.Mailbox, Ops: ops}, by, agree)
 	if err != nil || confirmed {

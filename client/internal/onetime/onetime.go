@@ -90,7 +90,7 @@ func (b Box) Get(ctx context.Context, c *core.Core, key Key) ([]byte, error) {
 // Read reads the blob under a key of a mailbox as whoever knows the mailbox may, from any replica. Errors:
 // NotFound (this replica has none), Unavailable, ctx's.
 func Read(ctx context.Context, c *core.Core, purpose string, mailbox ident.MailboxID, key Key) ([]byte, error) {
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	resp, _, err := c.Request(ctx, purpose, &envelope.Request{Mailbox: mailbox,
 		Ops: []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Blobs, Key: key}}}, nil)
@@ -189,7 +189,7 @@ func (b Box) write(ctx context.Context, c *core.Core, key account.Signer, ops ..
 // repeat sends a request through another replica than besides, and returns that replica.
 func (b Box) repeat(ctx context.Context, c *core.Core, key account.Signer, besides ident.NodeID,
 	ops ...envelope.Op) (ident.NodeID, error) {
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	_, by, err := c.Ask(ctx, &envelope.Request{Mailbox: b.Mailbox, Ops: ops}, key, besides)
 	return by, err
@@ -197,7 +197,7 @@ func (b Box) repeat(ctx context.Context, c *core.Core, key account.Signer, besid
 
 func (b Box) do(ctx context.Context, c *core.Core, key account.Signer,
 	ops ...envelope.Op) (*envelope.Response, error) {
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	resp, _, err := c.Request(ctx, b.Purpose, &envelope.Request{Mailbox: b.Mailbox, Ops: ops}, key)
 	return resp, err

@@ -27,8 +27,8 @@ func (o *Outbox) keepConfirmed(ctx context.Context) {
 		now := o.core.NowMS()
 		if err := o.core.View(func(tx *store.Tx) error {
 			// The oldest says when it is time, and younger ones come along.
-			legs, at = tx.AckedLegs(now.Add(-o.core.Pace.Confirm/2), askedAtOnce)
-			if len(legs) > 0 && legs[0].Due > now.Add(-o.core.Pace.Confirm) {
+			legs, at = tx.AckedLegs(now.Add(-o.core.Tunables.Confirm/2), askedAtOnce)
+			if len(legs) > 0 && legs[0].Due > now.Add(-o.core.Tunables.Confirm) {
 				legs, at = nil, legs[0].Due
 			}
 			return tx.Err()
@@ -52,9 +52,9 @@ func (o *Outbox) keepConfirmed(ctx context.Context) {
 			return
 		case err != nil:
 			o.core.Log.Debug("acknowledgements not confirmed", "error", err)
-			retry.Sleep(ctx, o.core.Pace.Confirm)
+			retry.Sleep(ctx, o.core.Tunables.Confirm)
 		case at > 0:
-			retry.Sleep(ctx, at.Sub(o.core.NowMS())+o.core.Pace.Confirm)
+			retry.Sleep(ctx, at.Sub(o.core.NowMS())+o.core.Tunables.Confirm)
 		default:
 			select {
 			case <-gone:
@@ -133,26 +133,26 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Leg) error {
 		}
 		o.core.Net.Elsewhere(mailbox, legs[0].AckedBy)
 	}
-	return o.core.Commit(func(tx *store.Tx, a *core.Batch) error {
+	return o.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		for _, l := range there {
 			tx.DropLeg(l.ID)
 		}
 		for _, l := range missing {
-			tx.ResendLeg(l.ID, unixms.Of(a.Now))
-			o.unstored(tx, a, l, "a node said that it was stored, but no other has it: it is sent again")
-			a.Then(func() { o.Kick(l.Peer) })
+			tx.ResendLeg(l.ID, unixms.Of(fx.Now))
+			o.unstored(tx, fx, l, "a node said that it was stored, but no other has it: it is sent again")
+			fx.Then(func() { o.Kick(l.Peer) })
 		}
 		return tx.Err()
 	})
 }
 
 // unstored takes back that a message is stored.
-func (o *Outbox) unstored(tx *store.Tx, a *core.Batch, l store.Leg, why string) {
+func (o *Outbox) unstored(tx *store.Tx, fx *core.Effects, l store.Leg, why string) {
 	m, ok := tx.MessageOf(o.core.Me, l.Message)
 	if !ok || m.State != store.StateStored || l.Kind != store.LegMessage && l.Kind != store.LegGroup {
 		return
 	}
 	m.State, m.StoredAt, m.Replicas = store.StateQueued, 0, 0
 	m.Cause = causeText(fault.New(fault.Unavailable, "send message "+m.ID.Short(), "%s", why))
-	o.rows.Moved(tx, a, &m)
+	o.rows.Moved(tx, fx, &m)
 }

@@ -19,7 +19,7 @@ import (
 
 // deliver makes one attempt at a leg and records how it went.
 func (c *Outbox) deliver(ctx context.Context, leg store.Leg) error {
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	d, ok := c.table[leg.Kind]
 	if !ok {
@@ -85,7 +85,7 @@ func (c *Outbox) tryElsewhere(ctx context.Context, d Deliverer, leg store.Leg, b
 // sealed for is sealed again under the same message ID.
 func (c *Outbox) deliverInbox(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
 	minSeq := envelope.Seq(0)
-	if core.Outlived(leg, c.core.Net.Now()) {
+	if core.SealExpired(leg, c.core.Net.Now()) {
 		leg.Sealed = nil
 	}
 	for range 4 {
@@ -142,7 +142,7 @@ func (c *Outbox) sealLeg(ctx context.Context, leg *store.Leg, minSeq envelope.Se
 // trySeal seals and keeps the bytes. done is false, without an error, if newer records should be fetched
 // first; a second failure is for good.
 func (c *Outbox) trySeal(leg *store.Leg, now time.Time) (done bool, err error) {
-	err = c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+	err = c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := c.people.Get(tx, ident.AccountID(leg.Peer))
 		if err != nil {
 			return err
@@ -180,7 +180,7 @@ func errNoDayKey(peer ident.AccountID) error {
 
 // DeliverOwn stores a copy or an announcement in the account's own mailbox.
 func (c *Outbox) DeliverOwn(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
-	if core.Outlived(leg, c.core.Net.Now()) {
+	if core.SealExpired(leg, c.core.Net.Now()) {
 		leg.Sealed = nil
 	}
 	for range 4 {
@@ -244,7 +244,7 @@ func (c *Outbox) sealOwn(leg *store.Leg) error {
 	if err != nil {
 		return err
 	}
-	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Batch) error {
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SealLeg(leg.ID, leg.Sealed, 0)
 		return nil
 	})

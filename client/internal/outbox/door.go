@@ -32,7 +32,7 @@ const (
 
 // pass reports whether a leg may leave. If not it has dealt with it.
 func (o *Outbox) pass(ctx context.Context, leg store.Leg) (bool, error) {
-	if err := o.core.Alone(ctx); err != nil {
+	if err := o.core.EnsureExclusive(ctx); err != nil {
 		return false, o.legDelayed(leg, err)
 	}
 	if leg.Peer == o.core.Me.Key() {
@@ -107,10 +107,10 @@ func isUnsent(leg store.Leg) bool {
 // withdraw drops the leg of a message that was deleted before it was stored, with what is queued about it. If
 // it may have been stored all the same, the readers are told to delete it.
 func (o *Outbox) withdraw(leg store.Leg) error {
-	return o.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tried := leg.Attempts > 0
 		tx.DropLeg(leg.ID)
-		a.Then(o.Gone.Fire)
+		fx.Then(o.Gone.Fire)
 		for _, l := range tx.LegsTo(leg.Peer, leg.Kind) {
 			body, _ := content.DecodeBody(l.Body)
 			if about(body, leg.Message) && (body.GetEdit() != nil || !tried) {
@@ -125,10 +125,10 @@ func (o *Outbox) withdraw(leg store.Leg) error {
 		case marked && alone:
 			tx.RemoveMessage(&m)
 		case marked:
-			o.noteAttempt(tx, a, leg, store.StateFailed, fault.New(fault.NotFound,
+			o.noteAttempt(tx, fx, leg, store.StateFailed, fault.New(fault.NotFound,
 				"send message "+leg.Message.Short(), "it was deleted before it was stored"))
 		case tried:
-			return o.retract(tx, a, leg)
+			return o.retract(tx, fx, leg)
 		}
 		return tx.Err()
 	})
@@ -142,13 +142,13 @@ func about(body *bodyv1.Body, id ident.MessageID) bool {
 }
 
 // retract has the readers delete a message that was deleted here when it may already have left.
-func (o *Outbox) retract(tx *store.Tx, a *core.Batch, leg store.Leg) error {
+func (o *Outbox) retract(tx *store.Tx, fx *core.Effects, leg store.Leg) error {
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Deletion{
 		Deletion: &bodyv1.Deletion{MessageIds: [][]byte{leg.Message[:]}}}})
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode deletion", err)
 	}
-	l := store.Leg{Kind: leg.Kind, Peer: leg.Peer, SentAt: unixms.Of(a.Now), Body: body}
+	l := store.Leg{Kind: leg.Kind, Peer: leg.Peer, SentAt: unixms.Of(fx.Now), Body: body}
 	rand.Read(l.Message[:])
 	tx.AddLeg(&l)
 	return tx.Err()

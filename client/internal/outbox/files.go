@@ -11,12 +11,12 @@ import (
 // nothing waiting that was written after it.
 
 // Release lets a message go unless some of its files are still on their way.
-func (o *Outbox) Release(tx *store.Tx, b *core.Batch, id ident.MessageID) {
+func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
 	if tx.FilesWait(id) {
 		return
 	}
-	b.Then(func() { _ = o.kickWaiting() }) // the store's errors end the workers, too
-	now := unixms.Of(b.Now)
+	fx.Then(func() { _ = o.kickWaiting() }) // the store's errors end the workers, too
+	now := unixms.Of(fx.Now)
 	if tx.ReleaseLegs(id, store.LegMessage, now) || tx.ReleaseLegs(id, store.LegGroup, now) {
 		return
 	}
@@ -26,17 +26,17 @@ func (o *Outbox) Release(tx *store.Tx, b *core.Batch, id ident.MessageID) {
 		tx.DropHeld(id)
 	case !tx.ReleaseLegs(id, store.LegCopy, now) && m.State == store.StateQueued:
 		m.State, m.StoredAt, m.Cause = store.StateStored, now, ""
-		o.rows.Moved(tx, b, &m)
+		o.rows.Moved(tx, fx, &m)
 	}
 }
 
 // NoteWait says why a message still waits for its files.
-func (o *Outbox) NoteWait(tx *store.Tx, b *core.Batch, id ident.MessageID, cause error) {
-	o.noteAttempt(tx, b, store.Leg{Message: id}, store.StateQueued, cause)
+func (o *Outbox) NoteWait(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause error) {
+	o.noteAttempt(tx, fx, store.Leg{Message: id}, store.StateQueued, cause)
 }
 
 // Fail gives up on a message whose files can never leave.
-func (o *Outbox) Fail(tx *store.Tx, b *core.Batch, id ident.MessageID, cause error) {
+func (o *Outbox) Fail(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause error) {
 	tx.DropHeld(id)
-	o.noteAttempt(tx, b, store.Leg{Message: id}, store.StateFailed, cause)
+	o.noteAttempt(tx, fx, store.Leg{Message: id}, store.StateFailed, cause)
 }

@@ -54,7 +54,7 @@ type Outbox struct {
 	synced   chan struct{} // held by whoever catches up, and for syncedAt
 	syncedAt time.Time     // when this device last knew what the others did
 
-	lost func(*store.Tx, *core.Batch, ident.AccountID, ident.MessageID) error
+	lost func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error
 
 	tried atomic.Int64 // when a message last tried to leave, in nanoseconds
 
@@ -101,7 +101,7 @@ type Deliverer struct {
 func (o *Outbox) Register(kind store.LegKind, d Deliverer) { o.table[kind] = d }
 
 // OnLost calls f for a message that no conversation shows and that can never be delivered. Before run.
-func (o *Outbox) OnLost(f func(*store.Tx, *core.Batch, ident.AccountID, ident.MessageID) error) {
+func (o *Outbox) OnLost(f func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error) {
 	o.lost = f
 }
 

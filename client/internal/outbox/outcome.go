@@ -15,10 +15,10 @@ import (
 // repeats the same bytes, which changes nothing.
 func (c *Outbox) legsDone(path ident.Path, by ident.NodeID, legs ...store.Leg) error {
 	replicas := c.core.Majority(legs[0].Peer)
-	return c.core.UpdateLazy(func(tx *store.Tx, a *core.Batch) error {
-		a.Then(c.Gone.Fire)
+	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		fx.Then(c.Gone.Fire)
 		for _, leg := range legs {
-			if err := c.legDone(tx, a, leg, path, by, replicas); err != nil {
+			if err := c.legDone(tx, fx, leg, path, by, replicas); err != nil {
 				return err
 			}
 		}
@@ -26,23 +26,23 @@ func (c *Outbox) legsDone(path ident.Path, by ident.NodeID, legs ...store.Leg) e
 	})
 }
 
-func (c *Outbox) legDone(tx *store.Tx, a *core.Batch, leg store.Leg, path ident.Path, by ident.NodeID,
+func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Leg, path ident.Path, by ident.NodeID,
 	replicas int) error {
 	m, ok := tx.MessageOf(c.core.Me, leg.Message)
 	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.LegMessage // the receipt was faster
 	if !delivered {
-		c.track(tx, leg, a.Now)
+		c.track(tx, leg, fx.Now)
 	}
 	if delivered || c.table[leg.Kind].Namespace == 0 || by == (ident.NodeID{}) {
 		tx.DropLeg(leg.ID)
 	} else {
-		tx.AckLeg(leg.ID, by, unixms.Of(a.Now))
+		tx.AckLeg(leg.ID, by, unixms.Of(fx.Now))
 	}
 	if done := c.table[leg.Kind].Done; done != nil {
 		done(tx, leg)
 	}
 	if !ok && isUnsent(leg) { // it was deleted in the meantime
-		if err := c.retract(tx, a, leg); err != nil {
+		if err := c.retract(tx, fx, leg); err != nil {
 			return err
 		}
 	}
@@ -53,36 +53,36 @@ func (c *Outbox) legDone(tx *store.Tx, a *core.Batch, leg store.Leg, path ident.
 	if ok && (leg.Kind != store.LegCopy || note) && m.Replicas == 0 {
 		// The recipient's receipt may have overtaken this.
 		if m.Replicas = replicas; m.State < store.StateStored {
-			m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(a.Now), ""
+			m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
 		}
 		if !note {
 			m.Path = path
 		}
-		c.rows.Moved(tx, a, &m)
+		c.rows.Moved(tx, fx, &m)
 	}
-	due := unixms.Of(a.Now.Add(retry.Jitter(c.core.Pace.CopyMin, c.core.Pace.CopyMax)))
+	due := unixms.Of(fx.Now.Add(retry.Jitter(c.core.Tunables.CopyMin, c.core.Tunables.CopyMax)))
 	if leg.Kind == store.LegMessage && tx.ReleaseLegs(leg.Message, store.LegCopy, due) {
-		a.Kick(c.core.Me)
+		fx.Kick(c.core.Me)
 	}
 	return nil
 }
 
 // legFailed gives up on a leg that can never be delivered.
 func (c *Outbox) legFailed(leg store.Leg, cause error) error {
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DropLeg(leg.ID)
-		a.Then(c.Gone.Fire)
-		a.Kick(c.core.Me)
+		fx.Then(c.Gone.Fire)
+		fx.Kick(c.core.Me)
 		if leg.Kind == store.LegReceipt && c.lost != nil {
-			return c.lost(tx, a, ident.AccountID(leg.Peer), leg.Message)
+			return c.lost(tx, fx, ident.AccountID(leg.Peer), leg.Message)
 		}
 		if leg.Kind == store.LegMessage || leg.Kind == store.LegGroup {
-			c.noteAttempt(tx, a, leg, store.StateFailed, cause)
+			c.noteAttempt(tx, fx, leg, store.StateFailed, cause)
 			if _, isText := tx.MessageOf(c.core.Me, leg.Message); isText {
 				tx.DropHeld(leg.Message)
 			} else {
 				// What changed a message did so here: other devices follow.
-				tx.ReleaseLegs(leg.Message, store.LegCopy, unixms.Of(a.Now))
+				tx.ReleaseLegs(leg.Message, store.LegCopy, unixms.Of(fx.Now))
 			}
 		}
 		return nil
@@ -120,14 +120,14 @@ func (c *Outbox) legDelayed(leg store.Leg, cause error) error {
 	case errors.Is(cause, fault.Limited):
 		cause = fault.Wrap(fault.Unavailable, "", cause)
 	}
-	err := c.core.UpdateLazy(func(tx *store.Tx, a *core.Batch) error {
+	err := c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DelayLeg(leg.ID, due)
 		if leg.Kind != store.LegMessage && leg.Kind != store.LegGroup {
 			return nil
 		}
-		c.noteAttempt(tx, a, leg, store.StateQueued, cause)
-		if tx.ReleaseLegs(leg.Message, store.LegCopy, unixms.Of(a.Now.Add(copyPatience))) {
-			a.Kick(c.core.Me)
+		c.noteAttempt(tx, fx, leg, store.StateQueued, cause)
+		if tx.ReleaseLegs(leg.Message, store.LegCopy, unixms.Of(fx.Now.Add(copyPatience))) {
+			fx.Kick(c.core.Me)
 		}
 		return nil
 	})
@@ -137,7 +137,7 @@ func (c *Outbox) legDelayed(leg store.Leg, cause error) error {
 	return cause
 }
 
-func (c *Outbox) noteAttempt(tx *store.Tx, a *core.Batch, leg store.Leg, state store.State, cause error) {
+func (c *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Leg, state store.State, cause error) {
 	m, ok := tx.MessageOf(c.core.Me, leg.Message)
 	if !ok || m.State >= store.StateStored {
 		return
@@ -145,7 +145,7 @@ func (c *Outbox) noteAttempt(tx *store.Tx, a *core.Batch, leg store.Leg, state s
 	m.State, m.Cause = state, causeText(cause)
 	if state == store.StateFailed && m.MailboxSeq != 0 {
 		// it came back from the group's mailbox: only the acknowledgement was lost
-		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(a.Now), ""
+		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
 	}
-	c.rows.Moved(tx, a, &m)
+	c.rows.Moved(tx, fx, &m)
 }

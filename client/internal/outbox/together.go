@@ -20,7 +20,7 @@ import (
 // joins reports whether a leg can leave with others: it is mail, sealed, and nothing went wrong with it yet.
 func joins(leg store.Leg, now time.Time) bool {
 	return (leg.Kind == store.LegMessage || leg.Kind == store.LegReceipt) && leg.Sealed != nil &&
-		leg.Attempts == 0 && !core.Outlived(leg, now)
+		leg.Attempts == 0 && !core.SealExpired(leg, now)
 }
 
 // fitting returns the first of legs that can leave together: no more bytes than one message may have, which
@@ -38,7 +38,7 @@ func fitting(legs []store.Leg, now time.Time) []store.Leg {
 // deliverTogether makes one attempt at several legs. If some of them may stand in the way of the others it
 // returns how many are to be tried alone.
 func (o *Outbox) deliverTogether(ctx context.Context, legs []store.Leg) (alone int, err error) {
-	ctx, stop := stall.WithTimeout(ctx, core.LegTimeout)
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	p, err := o.people.Lookup(ident.AccountID(legs[0].Peer))
 	if err != nil || p.AccessKey() == nil { // each message of a stranger costs work of its own

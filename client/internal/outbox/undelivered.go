@@ -48,10 +48,10 @@ func (o *Outbox) track(tx *store.Tx, leg store.Leg, now time.Time) {
 }
 
 // QueueRecheck schedules the resending of those messages to peer that its mailbox no longer has.
-func (o *Outbox) QueueRecheck(tx *store.Tx, b *core.Batch, peer ident.PeerKey) {
-	if now := unixms.Of(b.Now); len(tx.UndeliveredTo(peer, now)) > 0 {
+func (o *Outbox) QueueRecheck(tx *store.Tx, fx *core.Effects, peer ident.PeerKey) {
+	if now := unixms.Of(fx.Now); len(tx.UndeliveredTo(peer, now)) > 0 {
 		tx.AddLeg(&store.Leg{Kind: store.LegRecheck, Peer: peer, SentAt: now})
-		b.Then(func() { o.Kick(peer) })
+		fx.Then(func() { o.Kick(peer) })
 	}
 }
 
@@ -76,10 +76,10 @@ func (o *Outbox) recheck(ctx context.Context, leg store.Leg) (path ident.Path, e
 		}
 		have, err := o.core.Have(ctx, core.PurposeSend, mailbox, o.table[batch[0].Kind].Namespace, hashes...)
 		if err == nil {
-			err = o.core.Commit(func(tx *store.Tx, b *core.Batch) error {
+			err = o.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 				for i, u := range batch {
 					if !have[i] && tx.DropUndelivered(u.Peer, u.Message) {
-						o.requeue(tx, b, u.Leg)
+						o.requeue(tx, fx, u.Leg)
 					}
 				}
 				return tx.Err()
@@ -94,7 +94,7 @@ func (o *Outbox) recheck(ctx context.Context, leg store.Leg) (path ident.Path, e
 
 // requeue queues a tracked message again under its ID, by which recipients drop duplicates. It skips a text
 // or an edit whose message is gone from the conversation.
-func (o *Outbox) requeue(tx *store.Tx, b *core.Batch, leg store.Leg) {
+func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Leg) {
 	body, _ := content.DecodeBody(leg.Body)
 	id := leg.Message
 	if edit := body.GetEdit(); edit != nil {
@@ -115,7 +115,7 @@ func (o *Outbox) requeue(tx *store.Tx, b *core.Batch, leg store.Leg) {
 	leg.Due = conv.Due(tx, leg.Message)
 	tx.DropDelivered(leg.Message)
 	tx.AddLeg(&leg)
-	o.unstored(tx, b, leg, "the cluster no longer has it: it is sent again")
+	o.unstored(tx, fx, leg, "the cluster no longer has it: it is sent again")
 }
 
 // FailExpired marks the texts as failed that expired without a receipt, so that the user can resend them.
@@ -131,7 +131,7 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 	if err := sync(ctx); err != nil { // receipts may be waiting
 		return err
 	}
-	return o.core.Update(func(tx *store.Tx, b *core.Batch) error {
+	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		failed := map[ident.AccountID]int{}
 		for _, u := range tx.ExpiredUndelivered(now) {
 			tx.DropUndelivered(u.Peer, u.Message)
@@ -141,12 +141,12 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 			}
 			m.State, m.Cause = store.StateFailed, causeText(fault.New(fault.Unavailable, "deliver message "+
 				m.ID.Short(), "it expired before the recipient confirmed it: resend it"))
-			o.rows.Moved(tx, b, &m)
+			o.rows.Moved(tx, fx, &m)
 			failed[ident.AccountID(u.Peer)]++
 		}
 		for peer, n := range failed {
 			name := cmp.Or(o.people.Name(tx, peer), core.Short(peer))
-			b.Tell(core.Fact{Kind: core.FactNotice, Contact: &peer, Text: expiredNotice(n, name)})
+			fx.Emit(core.Event{Kind: core.EventNotice, Contact: &peer, Text: expiredNotice(n, name)})
 		}
 		return tx.Err()
 	})

@@ -40,7 +40,7 @@ type ContestFound struct {
 }
 
 // Contest marks an account as contested if k counts against it.
-func (c *People) Contest(tx *store.Tx, a *core.Batch, p *Person, k ContestFound) {
+func (c *People) Contest(tx *store.Tx, fx *core.Effects, p *Person, k ContestFound) {
 	var before *account.Chain
 	if len(p.Before) > 0 {
 		before, _ = account.UnmarshalChain(p.Before)
@@ -56,7 +56,7 @@ func (c *People) Contest(tx *store.Tx, a *core.Batch, p *Person, k ContestFound)
 	}
 	c.Save(tx, *p)
 	id := p.Account
-	a.Tell(core.Fact{Kind: core.FactContact, Contact: &id, Text: "contested"})
+	fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "contested"})
 }
 
 // LookAtAll reads the certificates of accounts of which something was heard that they do not bear out yet.
@@ -73,14 +73,14 @@ func (c *People) LookAtAll(ctx context.Context) error {
 		if err := c.Fetch(ctx, l.Account, 0); err != nil && !core.IsGone(err) {
 			return err
 		}
-		err := c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+		err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			tx.DropLook(l.Account)
 			p, err := c.Get(tx, l.Account)
 			if err != nil || l.Contest == nil {
 				return err
 			}
 			if k, err := account.DecodeContest(l.Contest); err == nil {
-				c.Contest(tx, a, &p, ContestFound{k, l.StoredAt})
+				c.Contest(tx, fx, &p, ContestFound{k, l.StoredAt})
 			}
 			return nil
 		})
@@ -101,10 +101,10 @@ func (c *People) lookForContest(ctx context.Context, id ident.AccountID) error {
 	if err != nil || k == nil {
 		return err
 	}
-	return c.core.Update(func(tx *store.Tx, a *core.Batch) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		p, err := c.Get(tx, id)
 		if err == nil && p.Certs != nil {
-			c.Contest(tx, a, &p, *k)
+			c.Contest(tx, fx, &p, *k)
 		}
 		return err
 	})

@@ -15,11 +15,11 @@ import (
 )
 
 // LearnSender keeps what a verified message told about its sender.
-func (c *People) LearnSender(tx *store.Tx, a *core.Batch, p *Person, in *account.Incoming) {
+func (c *People) LearnSender(tx *store.Tx, fx *core.Effects, p *Person, in *account.Incoming) {
 	changed := false
 	if in.Chain != nil && (p.Certs == nil || in.Chain.G() > p.Certs.G()) {
 		p.Certs, changed = in.Chain, true
-		c.noteChanges(tx, a, p, in.Events)
+		c.noteChanges(tx, fx, p, in.Events)
 	}
 	if in.Record != nil && (p.DayKey == nil || p.DayKey.Version().Less(in.Record.Version())) {
 		p.DayKey, changed = in.Record, true
@@ -33,7 +33,7 @@ func (c *People) LearnSender(tx *store.Tx, a *core.Batch, p *Person, in *account
 }
 
 // LearnProfile takes in what an account says of itself.
-func (c *People) LearnProfile(tx *store.Tx, a *core.Batch, p *Person, pr *bodyv1.Profile) {
+func (c *People) LearnProfile(tx *store.Tx, fx *core.Effects, p *Person, pr *bodyv1.Profile) {
 	if pr == nil || p.Account == c.core.Me {
 		return
 	}
@@ -41,7 +41,7 @@ func (c *People) LearnProfile(tx *store.Tx, a *core.Batch, p *Person, pr *bodyv1
 	seen := tx.SetPicture(p.Account, pr.GetPicture().GetPreview(), unixms.Time(pr.GetChangedAt()))
 	if unixms.Time(pr.GetChangedAt()) <= p.NameAt {
 		if id := p.Account; seen {
-			a.Tell(core.Fact{Kind: core.FactContact, Contact: &id})
+			fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 		}
 		return
 	}
@@ -52,7 +52,7 @@ func (c *People) LearnProfile(tx *store.Tx, a *core.Batch, p *Person, pr *bodyv1
 	p.Name, p.NameAt = name, unixms.Time(pr.GetChangedAt())
 	c.Save(tx, *p)
 	id := p.Account
-	a.Tell(core.Fact{Kind: core.FactContact, Contact: &id})
+	fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 }
 
 // rememberName keeps the first name of a contact who had none when they were approved: what the user has

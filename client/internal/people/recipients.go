@@ -169,8 +169,8 @@ func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.
 	if err != nil {
 		return err
 	}
-	err = c.core.UpdateLazy(func(tx *store.Tx, a *core.Batch) error {
-		return c.learnPerson(tx, a, id, public)
+	err = c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		return c.learnPerson(tx, fx, id, public)
 	})
 	if err != nil {
 		return err
@@ -196,8 +196,8 @@ func (c *People) FetchPublic(ctx context.Context, purpose string, mailbox ident.
 	minSeq envelope.Seq) (public, error) {
 	out := public{Head: after, Now: c.core.Net.Now()}
 	today := account.Day(out.Now)
-	certs, days, err := c.core.ReadAll(ctx, core.Stretch{Purpose: purpose, Mailbox: mailbox,
-		Namespaces: []envelope.Namespace{envelope.Certs}, After: after, MinSeq: minSeq, Beside: []envelope.Op{
+	certs, days, err := c.core.ReadAll(ctx, core.Range{Purpose: purpose, Mailbox: mailbox,
+		Namespaces: []envelope.Namespace{envelope.Certs}, After: after, MinSeq: minSeq, Extra: []envelope.Op{
 			envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(today)},
 			envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(today - 1)},
 		}})
@@ -215,7 +215,7 @@ func (c *People) FetchPublic(ctx context.Context, purpose string, mailbox ident.
 }
 
 // learnPerson takes in what was read of an account.
-func (c *People) learnPerson(tx *store.Tx, a *core.Batch, id ident.AccountID, pub public) error {
+func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID, pub public) error {
 	p, err := c.Get(tx, id)
 	if err != nil {
 		return err
@@ -245,7 +245,7 @@ func (c *People) learnPerson(tx *store.Tx, a *core.Batch, id ident.AccountID, pu
 		!r.Version().Less(p.DayKey.Version())) {
 		p.DayKey = r // never back: what a node shows may be older than what is known
 	}
-	c.noteChanges(tx, a, &p, changes)
+	c.noteChanges(tx, fx, &p, changes)
 	c.Save(tx, p)
 	return nil
 }
@@ -274,7 +274,7 @@ func BestRecord(id ident.AccountID, chain *account.Chain, days []envelope.Envelo
 
 // noteChanges records what happened to somebody's account. A recovery takes the verified mark away: whoever
 // has the phrase can recover.
-func (c *People) noteChanges(tx *store.Tx, a *core.Batch, p *Person, changes []account.Event) {
+func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes []account.Event) {
 	for _, e := range changes {
 		if e.Kind != account.EventRecovered ||
 			!tx.AddPeerEvent(p.Account, store.PeerEvent{Kind: "recovered", G: e.G, At: e.At}) {
@@ -285,6 +285,6 @@ func (c *People) noteChanges(tx *store.Tx, a *core.Batch, p *Person, changes []a
 		tx.AddLook(store.Look{Account: p.Account})
 		c.heard()
 		id := p.Account
-		a.Tell(core.Fact{Kind: core.FactContact, Contact: &id, Text: "recovered"})
+		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "recovered"})
 	}
 }

@@ -15,12 +15,12 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// Tail is the end of a mailbox as one replica gave it, which no other replica has confirmed yet. What a
-// storage node pushes is taken in at once, but a node that lies could leave something out, invent a number,
+// Unconfirmed is the end of a mailbox as one replica gave it, which no other replica has confirmed yet. What
+// a storage node pushes is taken in at once, but a node that lies could leave something out, invent a number,
 // or date an envelope. So a Tail travels in the transactions that take envelopes in, Compare holds it against
 // another replica, and where the two differ the reader goes back to From and reads again elsewhere: nothing
 // that one node says counts for good.
-type Tail struct {
+type Unconfirmed struct {
 	From envelope.Seq   // up to here another replica has confirmed what was taken in
 	sum  [32]byte       // of what came since
 	by   []ident.NodeID // who gave it
@@ -31,28 +31,28 @@ type Tail struct {
 	afterBy []ident.NodeID
 }
 
-// fleeting is the life below which an envelope is not compared: it may be gone from one replica and not yet
-// from another.
-const fleeting = 15 * time.Minute
+// minComparedLife is the life below which an envelope is not compared: it may be gone from one replica and
+// not yet from another.
+const minComparedLife = 15 * time.Minute
 
-// maxGivers bounds whom a Tail remembers.
-const maxGivers = 16
+// maxSources bounds whom a Tail remembers.
+const maxSources = 16
 
-// DecodeTail reads what Encode wrote. Without any, the tail begins at the cursor.
-func DecodeTail(p []byte, cursor envelope.Seq) Tail {
+// DecodeUnconfirmed reads what Encode wrote. Without any, the tail begins at the cursor.
+func DecodeUnconfirmed(p []byte, cursor envelope.Seq) Unconfirmed {
 	s := cryptobyte.String(p)
-	t := Tail{}
+	t := Unconfirmed{}
 	if !s.ReadUint64((*uint64)(&t.From)) || !s.CopyBytes(t.sum[:]) || !readNodes(&s, &t.by) ||
 		!s.ReadUint64((*uint64)(&t.mark)) || !s.CopyBytes(t.after[:]) ||
 		!readNodes(&s, &t.afterBy) || !s.Empty() {
-		return Tail{From: cursor}
+		return Unconfirmed{From: cursor}
 	}
 	return t
 }
 
 func readNodes(s *cryptobyte.String, out *[]ident.NodeID) bool {
 	var n uint8
-	if !s.ReadUint8(&n) || n > maxGivers {
+	if !s.ReadUint8(&n) || n > maxSources {
 		return false
 	}
 	for range n {
@@ -66,7 +66,7 @@ func readNodes(s *cryptobyte.String, out *[]ident.NodeID) bool {
 }
 
 // Encode returns the bytes that are kept beside the cursor.
-func (t *Tail) Encode() []byte {
+func (t *Unconfirmed) Encode() []byte {
 	var b cryptobyte.Builder
 	add := func(seq envelope.Seq, sum [32]byte, by []ident.NodeID) {
 		b.AddUint64(uint64(seq))
@@ -81,28 +81,28 @@ func (t *Tail) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// Take adds what a replica gave.
-func (t *Tail) Take(m ident.MailboxID, by ident.NodeID, e envelope.Envelope) {
-	if e.Lasts(fleeting.Milliseconds()) {
+// Add adds what a replica gave.
+func (t *Unconfirmed) Add(m ident.MailboxID, by ident.NodeID, e envelope.Envelope) {
+	if e.Lasts(minComparedLife.Milliseconds()) {
 		t.sum, t.after = envelope.Fold(t.sum, m, &e), envelope.Fold(t.after, m, &e)
 	}
 	for _, givers := range []*[]ident.NodeID{&t.by, &t.afterBy} {
-		if !slices.Contains(*givers, by) && len(*givers) < maxGivers {
+		if !slices.Contains(*givers, by) && len(*givers) < maxSources {
 			*givers = append(*givers, by)
 		}
 	}
 }
 
 // Mark begins a comparison of everything up to cursor.
-func (t *Tail) Mark(cursor envelope.Seq) { t.mark, t.after, t.afterBy = cursor, [32]byte{}, nil }
+func (t *Unconfirmed) Mark(cursor envelope.Seq) { t.mark, t.after, t.afterBy = cursor, [32]byte{}, nil }
 
 // Confirm ends a comparison in which another replica had the same up to seq. It returns false if another one
 // has begun meanwhile.
-func (t *Tail) Confirm(seq envelope.Seq) bool {
+func (t *Unconfirmed) Confirm(seq envelope.Seq) bool {
 	if t.mark != seq {
 		return false
 	}
-	*t = Tail{From: seq, sum: t.after, by: t.afterBy}
+	*t = Unconfirmed{From: seq, sum: t.after, by: t.afterBy}
 	t.Mark(0)
 	return true
 }
@@ -135,7 +135,7 @@ const (
 // Compare asks other replicas than those that gave the tail, and giver, whether they have the same up to
 // cursor; one that has is enough. Errors: Unavailable (none could be asked), Stale, Denied and
 // Unauthenticated (all that were refused the key), ctx's.
-func (c *Core) Compare(ctx context.Context, r Reader, t Tail, cursor envelope.Seq,
+func (c *Core) Compare(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq,
 	giver ident.NodeID) (Verdict, error) {
 	asked := slices.Clone(t.by)
 	if !slices.Contains(asked, giver) {
@@ -145,17 +145,17 @@ func (c *Core) Compare(ctx context.Context, r Reader, t Tail, cursor envelope.Se
 	for givers := len(asked); ; {
 		res, by, err := c.digest(ctx, r, t, cursor, asked)
 		switch {
-		case errors.Is(err, errAlone) && refused != nil:
+		case errors.Is(err, errNoOtherReplica) && refused != nil:
 			return Differs, refused // the key may be of the past
-		case errors.Is(err, errAlone) && odd && t.From == cursor:
+		case errors.Is(err, errNoOtherReplica) && odd && t.From == cursor:
 			return Ahead, nil
 		case err != nil && odd:
 			return Differs, nil
-		case errors.Is(err, errAlone) && len(asked) == 1:
+		case errors.Is(err, errNoOtherReplica) && len(asked) == 1:
 			return Agrees, nil // the swarm has one replica
-		case errors.Is(err, errAlone) && len(asked) == givers:
+		case errors.Is(err, errNoOtherReplica) && len(asked) == givers:
 			return c.compareParts(ctx, r, t, cursor) // each gave a part of it
-		case errors.Is(err, errAlone):
+		case errors.Is(err, errNoOtherReplica):
 			return Differs, nil
 		case err != nil:
 			return Differs, err
@@ -174,13 +174,14 @@ func (c *Core) Compare(ctx context.Context, r Reader, t Tail, cursor envelope.Se
 
 // compareParts is Compare for a tail of which every replica gave a part: two that have all of it bear each
 // other's part out.
-func (c *Core) compareParts(ctx context.Context, r Reader, t Tail, cursor envelope.Seq) (Verdict, error) {
+func (c *Core) compareParts(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq) (Verdict,
+	error) {
 	verdict := Agrees
 	var asked []ident.NodeID
 	for agree := 0; agree < 2; {
 		res, by, err := c.digest(ctx, r, t, cursor, asked)
 		switch {
-		case errors.Is(err, errAlone):
+		case errors.Is(err, errNoOtherReplica):
 			return Differs, nil
 		case err != nil:
 			return Differs, err
@@ -200,18 +201,18 @@ func (c *Core) waitForLag(ctx context.Context, tries int) {
 	retry.Sleep(ctx, min(lagPause<<tries, maxLagPause))
 }
 
-var errAlone = fault.New(fault.NotFound, "ask another replica", "there is none")
+var errNoOtherReplica = fault.New(fault.NotFound, "ask another replica", "there is none")
 
 // digest returns what a replica that is not among asked has after t.From up to cursor.
-func (c *Core) digest(ctx context.Context, r Reader, t Tail, cursor envelope.Seq,
+func (c *Core) digest(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq,
 	asked []ident.NodeID) (res envelope.Result, by ident.NodeID, err error) {
 	op := envelope.Digest{Namespaces: r.Namespaces, After: t.From, UpTo: cursor,
-		Lasting: fleeting.Milliseconds()}
+		Lasting: minComparedLife.Milliseconds()}
 	for tries := 0; ; {
 		resp, by, err := c.Ask(ctx, &envelope.Request{Mailbox: r.Mailbox, Mode: envelope.Each,
 			Ops: []envelope.Op{op}}, r.Key, asked...)
 		if errors.Is(err, fault.NotFound) {
-			return res, by, errAlone
+			return res, by, errNoOtherReplica
 		}
 		if err != nil {
 			return res, by, err

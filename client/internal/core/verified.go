@@ -22,16 +22,17 @@ type proof struct {
 // errDisagree is the cause of an Unavailable error: every replica is doubted.
 var errDisagree = errors.New("no two replicas say the same")
 
-// sure carries r to its mailbox and returns the answer once another replica bears it out: what one storage
-// node says alone does no lasting harm then. proofOf says what to ask about an answer; nil: nothing, it can
-// do none. An answer that cannot be right, or that nobody bears out, is as none: r goes to another replica.
+// requestVerified carries r to its mailbox and returns the answer once another replica bears it out: what one
+// storage node says alone does no lasting harm then. proofOf says what to ask about an answer; nil: nothing,
+// it can do none. An answer that cannot be right, or that nobody bears out, is as none: r goes to another
+// replica.
 //
 // Errors: those of Request, by whom they are; Unavailable (nobody bears out what any replica says).
-func (c *Core) sure(ctx context.Context, purpose string, r *envelope.Request, key account.Signer,
+func (c *Core) requestVerified(ctx context.Context, purpose string, r *envelope.Request, key account.Signer,
 	doubted []ident.NodeID, proofOf func(*envelope.Response) (*proof, error)) (*envelope.Response,
 	ident.NodeID, error) {
 	for {
-		resp, by, err := c.besides(ctx, purpose, r, key, doubted)
+		resp, by, err := c.requestExcluding(ctx, purpose, r, key, doubted)
 		if err != nil && !errors.Is(err, fault.Corrupt) {
 			return resp, by, err
 		}
@@ -44,7 +45,7 @@ func (c *Core) sure(ctx context.Context, purpose string, r *envelope.Request, ke
 				return resp, by, nil
 			}
 			var borne bool
-			if borne, err = c.borneOut(ctx, p, key, by); err != nil || borne {
+			if borne, err = c.confirmedByReplica(ctx, p, key, by); err != nil || borne {
 				return resp, by, err
 			}
 			err = errDisagree
@@ -61,43 +62,45 @@ func refuses(err error) bool {
 	return errors.As(err, &f) && f.Kind != fault.Unavailable
 }
 
-// besides is Request that goes to none of the doubted replicas, if there are any, and says who answered.
-func (c *Core) besides(ctx context.Context, purpose string, r *envelope.Request, key account.Signer,
+// requestExcluding is Request that goes to none of the doubted replicas, if there are any, and says who
+// answered.
+func (c *Core) requestExcluding(ctx context.Context, purpose string, r *envelope.Request, key account.Signer,
 	doubted []ident.NodeID) (resp *envelope.Response, by ident.NodeID, err error) {
 	if len(doubted) == 0 {
 		resp, _, err = c.Request(NoteStorage(ctx, &by), purpose, r, key)
 		return resp, by, err
 	}
 	resp, by, err = c.Ask(ctx, r, key, doubted...)
-	if nobodyElse(by, err) {
+	if noOtherReplica(by, err) {
 		err = fault.Wrap(fault.Unavailable, "reach mailbox", errDisagree)
 	}
 	return resp, by, err
 }
 
-// nobodyElse reports whether Ask found no replica to ask.
-func nobodyElse(by ident.NodeID, err error) bool {
+// noOtherReplica reports whether Ask found no replica to ask.
+func noOtherReplica(by ident.NodeID, err error) bool {
 	return by == ident.NodeID{} && errors.Is(err, fault.NotFound)
 }
 
-// borneOut reports whether another replica than by agrees. Where there is none, by has the only word. What
-// was stored just now the others apply a moment later, so the first is asked again before the next is. If
-// none answers it asks until one does, as Request would. Errors: ctx's, Unavailable.
-func (c *Core) borneOut(ctx context.Context, p *proof, key account.Signer, by ident.NodeID) (bool, error) {
+// confirmedByReplica reports whether another replica than by agrees. Where there is none, by has the only
+// word. What was stored just now the others apply a moment later, so the first is asked again before the next
+// is. If none answers it asks until one does, as Request would. Errors: ctx's, Unavailable.
+func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Signer, by ident.NodeID) (bool,
+	error) {
 	p.ask.Mode = envelope.Each // a refusal is a result then
 	asked := []ident.NodeID{by}
 	for tries := 0; tries < lagTries; {
 		resp, other, err := c.Ask(ctx, &p.ask, key, asked...)
 		alone := len(asked) == 1
 		switch {
-		case err == nil && p.agree(resp.Results), alone && nobodyElse(other, err):
+		case err == nil && p.agree(resp.Results), alone && noOtherReplica(other, err):
 			return true, nil
 		case ctx.Err() != nil:
 			return false, fault.Wrap(fault.Unavailable, "ask another replica", ctx.Err())
 		case errors.Is(err, fault.Unavailable) && alone:
 			retry.Sleep(ctx, maxLagPause)
 			continue
-		case nobodyElse(other, err), errors.Is(err, fault.Unavailable):
+		case noOtherReplica(other, err), errors.Is(err, fault.Unavailable):
 			asked = asked[:1]
 		case tries > 0:
 			asked = append(asked, other)
@@ -109,14 +112,14 @@ func (c *Core) borneOut(ctx context.Context, p *proof, key account.Signer, by id
 }
 
 // OthersHave reports whether another replica than by, which said so, has stored the envelopes with these
-// hashes, at most envelope.MaxOps. Errors: as for borneOut.
+// hashes, at most envelope.MaxOps. Errors: as for confirmedByReplica.
 func (c *Core) OthersHave(ctx context.Context, mailbox ident.MailboxID, ns envelope.Namespace,
 	hashes []envelope.Hash, by ident.NodeID) (bool, error) {
 	p := &proof{ask: envelope.Request{Mailbox: mailbox}, agree: haveAll}
 	for _, h := range hashes {
 		p.ask.Ops = append(p.ask.Ops, envelope.Has{Namespace: ns, Hash: h})
 	}
-	return c.borneOut(ctx, p, nil, by)
+	return c.confirmedByReplica(ctx, p, nil, by)
 }
 
 // Have reports, as two replicas agree, which of at most envelope.MaxOps envelopes a mailbox has stored.
@@ -127,8 +130,8 @@ func (c *Core) Have(ctx context.Context, purpose string, mailbox ident.MailboxID
 	for _, h := range hashes {
 		r.Ops = append(r.Ops, envelope.Has{Namespace: ns, Hash: h})
 	}
-	resp, _, err := c.sure(ctx, purpose, r, nil, nil,
-		func(resp *envelope.Response) (*proof, error) { return again(r, resp), nil })
+	resp, _, err := c.requestVerified(ctx, purpose, r, nil, nil,
+		func(resp *envelope.Response) (*proof, error) { return sameAnswer(r, resp), nil })
 	if err != nil {
 		return nil, err
 	}
@@ -139,8 +142,8 @@ func (c *Core) Have(ctx context.Context, purpose string, mailbox ident.MailboxID
 	return have, nil
 }
 
-// stored asks whether a replica has all that r stores.
-func stored(r *envelope.Request) *proof {
+// storedProof asks whether a replica has all that r stores.
+func storedProof(r *envelope.Request) *proof {
 	p := &proof{ask: envelope.Request{Mailbox: r.Mailbox}, agree: haveAll}
 	for _, op := range r.Ops {
 		if put, ok := op.(envelope.Store); ok {
@@ -158,8 +161,8 @@ func haveAll(results []envelope.Result) bool {
 	return !slices.ContainsFunc(results, func(r envelope.Result) bool { return r.Err != nil || !r.Existed })
 }
 
-// again asks for the same and wants the same envelopes and kinds of errors.
-func again(r *envelope.Request, resp *envelope.Response) *proof {
+// sameAnswer asks for the same and wants the same envelopes and kinds of errors.
+func sameAnswer(r *envelope.Request, resp *envelope.Response) *proof {
 	return &proof{ask: *r, agree: func(results []envelope.Result) bool {
 		return slices.EqualFunc(results, resp.Results, func(a, b envelope.Result) bool {
 			if a.Err != nil || b.Err != nil {

@@ -70,15 +70,16 @@ func TestReplicasThatGavePartsBearEachOtherOut(t *testing.T) {
 	}{"both are right": {mail(1, 2, 3), Agrees}, "one has dated what it gave": {dated, Differs}} {
 		synctest.Test(t, func(t *testing.T) {
 			core := &Core{Net: replicas{all: []replica{{a, row.first}, {b, mail(1, 2, 3)}}}}
-			var tail Tail
+			var tail Unconfirmed
 			for i, e := range row.first {
 				by := a
 				if i > 1 {
 					by = b
 				}
-				tail.Take(box, by, e)
+				tail.Add(box, by, e)
 			}
-			got, err := core.Compare(t.Context(), Reader{Mailbox: box, Namespaces: []envelope.Namespace{envelope.Inbox}},
+			got, err := core.Compare(t.Context(), Reader{Mailbox: box,
+				Namespaces: []envelope.Namespace{envelope.Inbox}},
 				tail, 3, b)
 			if err != nil || got != row.want {
 				t.Errorf("%s: got %v, %v, want %v", name, got, err, row.want)
@@ -106,11 +107,11 @@ func TestOneOtherReplicaConfirmsWhatCame(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			core := &Core{Net: replicas{all: row.others}}
-			var tail Tail
+			var tail Unconfirmed
 			for _, e := range mail(1, 2, 3) {
-				tail.Take(box, a, e)
+				tail.Add(box, a, e)
 			}
-			tail = DecodeTail(tail.Encode(), 0)
+			tail = DecodeUnconfirmed(tail.Encode(), 0)
 			got, err := core.Compare(t.Context(), Reader{Mailbox: box, Namespaces: []envelope.Namespace{
 				envelope.Inbox}}, tail, 3, a)
 			if err != nil || got != row.want {
@@ -123,11 +124,11 @@ func TestOneOtherReplicaConfirmsWhatCame(t *testing.T) {
 // TestWhatComesMeanwhileStaysToBeConfirmed takes something in while a comparison is under way.
 func TestWhatComesMeanwhileStaysToBeConfirmed(t *testing.T) {
 	a, b := ident.NodeID{1}, ident.NodeID{2}
-	var tail Tail
+	var tail Unconfirmed
 	all := mail(1, 2, 3)
-	tail.Take(box, a, all[0])
+	tail.Add(box, a, all[0])
 	tail.Mark(1)
-	tail.Take(box, b, all[1])
+	tail.Add(box, b, all[1])
 	if !tail.Confirm(1) || tail.Confirm(1) {
 		t.Fatal("a comparison ends once")
 	}
@@ -135,7 +136,7 @@ func TestWhatComesMeanwhileStaysToBeConfirmed(t *testing.T) {
 		tail.sum != envelope.Fold([32]byte{}, box, &all[1]) {
 		t.Errorf("got %+v, want what b gave after 1", tail)
 	}
-	if got := DecodeTail([]byte("no tail"), 7); got.From != 7 {
+	if got := DecodeUnconfirmed([]byte("no tail"), 7); got.From != 7 {
 		t.Errorf("got %+v without a tail, want one that begins at the cursor", got)
 	}
 }
