@@ -25,7 +25,7 @@ func (r Consumer) SetAside(ctx context.Context, seq int64, cause string) error {
 		return err
 	}
 	return r.c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if !tx.SetAside(r.name, store.Aside{Seq: seq, At: unixms.Of(fx.Now), Cause: cause}) &&
+		if !tx.SetSkipped(r.name, store.SkippedEvent{Seq: seq, At: unixms.Of(fx.Now), Cause: cause}) &&
 			tx.Err() == nil {
 			return fault.New(fault.NotFound, "set event aside", "no event %d", seq)
 		}
@@ -39,7 +39,7 @@ func (r Consumer) Aside(ctx context.Context) (out []Aside, err error) {
 		return nil, err
 	}
 	err = r.c.core.View(func(tx *store.Tx) error {
-		for _, a := range tx.AsideOf(r.name) {
+		for _, a := range tx.SkippedBy(r.name) {
 			one := Aside{Seq: a.Seq, At: a.At.Time(), Cause: a.Cause}
 			if rows := tx.Events(a.Seq-1, 1); len(rows) == 1 && rows[0].Seq == a.Seq {
 				if f, ok := core.LoadEvent(tx, rows[0]); ok {

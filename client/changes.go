@@ -232,7 +232,7 @@ func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store
 		return nil, fault.Wrap(fault.Internal, "encode message", err)
 	}
 	if !own {
-		leg := store.Leg{Kind: store.LegMessage, Peer: peer.Key(), Message: stamp.Change,
+		leg := store.Delivery{Kind: store.DeliveryMessage, Peer: peer.Key(), Message: stamp.Change,
 			SentAt: stamp.At, Body: raw}
 		if err := c.queueFirstLeg(tx, &p, leg, c.core.Net.Now()); err != nil {
 			return nil, err
@@ -254,9 +254,9 @@ func (c *Client) queueQuiet(tx *store.Tx, peer ident.AccountID, body *bodyv1.Bod
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode message", err)
 	}
-	leg := store.Leg{Kind: store.LegReceipt, Peer: peer.Key(), SentAt: c.core.NowMS(), Body: raw,
+	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: peer.Key(), SentAt: c.core.NowMS(), Body: raw,
 		Due: unixms.Of(due)}
 	rand.Read(leg.Message[:])
-	tx.AddLeg(&leg)
+	tx.AddDelivery(&leg)
 	return tx.Err()
 }

@@ -47,10 +47,11 @@ func (h ConversationHandle) SetDraft(ctx context.Context, text string) error {
 		if err != nil {
 			return fault.Wrap(fault.Internal, "encode draft", err)
 		}
-		leg := store.Leg{Kind: store.LegDraft, Peer: c.core.Me.Key(), Message: ident.MessageID(key[1:17]),
-			SentAt: at, Body: raw}
-		tx.DropDraftLegs(leg.Message)
-		tx.AddLeg(&leg)
+		leg := store.Delivery{Kind: store.DeliveryDraft, Peer: c.core.Me.Key(),
+			Message: ident.MessageID(key[1:17]),
+			SentAt:  at, Body: raw}
+		tx.DropDraftDeliveries(leg.Message)
+		tx.AddDelivery(&leg)
 		return nil
 	})
 	if err == nil && many {

@@ -69,8 +69,8 @@ func (c *Client) LeafKeys(id ident.GroupID) int {
 // ErrandDue returns how long it is until something is due that the device owes a group; false: there is none.
 func (c *Client) ErrandDue(id ident.GroupID, kind string) (d time.Duration, ok bool) {
 	c.core.View(func(tx *store.Tx) error {
-		var e store.GroupErrand
-		if e, ok = tx.GroupErrand(id, kind); ok {
+		var e store.GroupTask
+		if e, ok = tx.GroupTask(id, kind); ok {
 			d = e.Due.Time().Sub(c.core.Net.Now())
 		}
 		return nil

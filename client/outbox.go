@@ -18,7 +18,7 @@ func (c *Client) Idle(ctx context.Context) error {
 		gone, moved := c.out.Gone.Watch(), c.groups.Moved.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
-			busy = tx.CountLegs(store.Held) + c.core.Docs.Dirty() + tx.CountGroupChanges() + c.countDue(tx)
+			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + tx.CountGroupChanges() + c.countDue(tx)
 			return nil
 		})
 		if err != nil || busy == 0 {

@@ -181,7 +181,7 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 					Last: c.message(tx, rows[n-1])})
 			}
 		}
-		for _, r := range tx.ClaimRows() {
+		for _, r := range tx.UnverifiedRows() {
 			if id := r.Last.Sender; !c.people.Blocked(id) {
 				out = append(out, Request{Contact: c.contact(tx, id), Messages: r.Count, Claimed: true,
 					Last: Message{From: id, FromName: c.people.Name(tx, id), Request: true, Unverified: true,
@@ -245,7 +245,7 @@ func (h ContactHandle) DeclineAndBlock(ctx context.Context) error {
 
 func (c *Client) decline(tx *store.Tx, id ident.AccountID, now unixms.Time) error {
 	p, err := c.people.Get(tx, id)
-	if err == nil && p.Approved && tx.HideClaims(id) {
+	if err == nil && p.Approved && tx.HideUnverified(id) {
 		return nil // the conversation with a contact stays
 	}
 	if _, err := c.requester(tx, id); err != nil {
@@ -264,7 +264,7 @@ func (c *Client) requester(tx *store.Tx, id ident.AccountID) (people.Person, err
 	if err != nil {
 		return p, err
 	}
-	if len(rows) > 0 && rows[0].Request || !p.Approved && tx.HasClaim(id) {
+	if len(rows) > 0 && rows[0].Request || !p.Approved && tx.HasUnverified(id) {
 		return p, nil
 	}
 	return p, fault.New(fault.NotFound, "find request", "none of %s is open", core.Short(id))

@@ -182,8 +182,9 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 		if dirty {
 			fx.Kick(c.core.Me)
 		}
-		if err := c.queueFirstLeg(tx, &p, store.Leg{Kind: store.LegMessage, Peer: peer.Key(), Message: m.ID,
-			SentAt: ms, Body: body, Due: conv.Due(tx, m.ID)}, fx.Now); err != nil {
+		if err := c.queueFirstLeg(tx, &p, store.Delivery{Kind: store.DeliveryMessage, Peer: peer.Key(),
+			Message: m.ID,
+			SentAt:  ms, Body: body, Due: conv.Due(tx, m.ID)}, fx.Now); err != nil {
 			return sent, err
 		}
 	}
@@ -200,7 +201,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 
 // queueFirstLeg adds the leg to the recipient, sealed at once if everything needed is at hand: then the
 // message leaves with the one commit that makes it durable.
-func (c *Client) queueFirstLeg(tx *store.Tx, p *people.Person, leg store.Leg, now time.Time) error {
+func (c *Client) queueFirstLeg(tx *store.Tx, p *people.Person, leg store.Delivery, now time.Time) error {
 	if p.Sealable(now) && leg.Due != store.Held {
 		blob, err := c.people.SealFor(p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
 			Body: leg.Body}, now)
@@ -211,7 +212,7 @@ func (c *Client) queueFirstLeg(tx *store.Tx, p *people.Person, leg store.Leg, no
 			return err
 		}
 	}
-	tx.AddLeg(&leg)
+	tx.AddDelivery(&leg)
 	return nil
 }
 

@@ -82,7 +82,7 @@ func (c *Client) Flush(ctx context.Context) error {
 		gone, moved, changed := c.out.Gone.Watch(), c.groups.Moved.Watch(), c.core.Link.Changed.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
-			busy = tx.CountLegs(c.core.NowMS()) + c.core.Docs.Dirty() + tx.CountGroupChanges()
+			busy = tx.CountDeliveries(c.core.NowMS()) + c.core.Docs.Dirty() + tx.CountGroupChanges()
 			return nil
 		})
 		if err != nil || busy == 0 {

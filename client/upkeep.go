@@ -114,7 +114,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		c.core.Docs.Collect(unixms.Of(c.core.EstimatedTime()))
 		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-seenFor)))
 		tx.ForgetChanges(unixms.Of(c.core.Net.Now().Add(-seenFor)))
-		tx.ForgetClaims(unixms.Of(c.core.Net.Now().Add(-seenFor)))
+		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-seenFor)))
 		tx.PruneJournal(unixms.Of(c.core.Net.Now().Add(-core.JournalLife)))
 		if n := tx.Number(store.MetaUnreadable); n > 0 {
 			tx.SetNumber(store.MetaUnreadable, 0)

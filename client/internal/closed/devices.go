@@ -36,9 +36,9 @@ func (c *Groups) isHere(tx *store.Tx, g *group) error {
 	if me == nil {
 		return tx.Err() // the follow loop is about to find that out
 	}
-	tx.DropGroupErrands(g.ID)
+	tx.DropGroupTasks(g.ID)
 	tx.DropGroupHandovers(g.ID)
-	tx.SetGroupErrand(store.GroupErrand{Group: g.ID, Kind: errandStay, Due: store.Held,
+	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: errandStay, Due: store.Held,
 		Note: binary.BigEndian.AppendUint64(nil, me.Joined)})
 	c.scheduleGroup(tx, g)
 	if err := c.writeStanding(tx, g, devicesync.GroupJoined, me.Joined); err != nil {
@@ -156,13 +156,13 @@ func (c *Groups) gone(tx *store.Tx, g *group) error {
 }
 
 func (c *Groups) stay(tx *store.Tx, id ident.GroupID) (joined uint64, ok bool) {
-	e, ok := tx.GroupErrand(id, errandStay)
+	e, ok := tx.GroupTask(id, errandStay)
 	return devicesync.AsUint(e.Note), ok
 }
 
 // forgetKeys erases all that could open a group, but its state, which leave erases.
 func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
-	tx.DropGroupErrands(id, errandAsk, errandAnswer, errandSpare, errandReturn, errandJudge, errandLeaf,
+	tx.DropGroupTasks(id, errandAsk, errandAnswer, errandSpare, errandReturn, errandJudge, errandLeaf,
 		errandUrgent, errandRekey, errandRest, errandErase)
 	tx.DropGroupHandovers(id)
 	for _, l := range tx.GroupLinks(id) {
@@ -230,8 +230,8 @@ func (c *Groups) stands(tx *store.Tx, id ident.GroupID) error {
 			g.Status = string(Returning)
 		}
 		c.save(tx, g)
-		_, returning := tx.GroupErrand(id, errandReturn)
-		if _, trying := tx.GroupErrand(id, errandSpare); !returning && !trying {
+		_, returning := tx.GroupTask(id, errandReturn)
+		if _, trying := tx.GroupTask(id, errandSpare); !returning && !trying {
 			c.putNew(tx, id, errandAsk, c.core.Tunables.GroupAsk)
 		}
 		return tx.Err()

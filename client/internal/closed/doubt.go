@@ -120,7 +120,7 @@ func (w *worker) lookInto(ctx context.Context, e envelope.Envelope,
 		})
 	}
 	return false, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
-		tx.SetGroupErrand(store.GroupErrand{Group: g.ID, Kind: errandDoubted + m.Sender.String(),
+		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: errandDoubted + m.Sender.String(),
 			Due: store.Held})
 		w.c.tellOf(fx, g, w.c.people.Name(tx, m.Sender)+
 			" writes as if the group's log were another one, but what the nodes have is what this device "+
@@ -132,7 +132,7 @@ func (w *worker) lookInto(ctx context.Context, e envelope.Envelope,
 // doubted reports whether a member was found at fault.
 func (w *worker) doubted(id ident.AccountID) (yes bool) {
 	w.c.core.View(func(tx *store.Tx) error {
-		_, yes = tx.GroupErrand(w.id, errandDoubted+id.String())
+		_, yes = tx.GroupTask(w.id, errandDoubted+id.String())
 		return nil
 	})
 	return yes

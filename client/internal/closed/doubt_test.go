@@ -383,7 +383,7 @@ func (d *device) sayAhead(ctx context.Context, t testing.TB, id ident.GroupID, c
 // doubted counts the members of a group that were found at fault.
 func (d *device) doubted(id ident.GroupID) (n int) {
 	d.core.View(func(tx *store.Tx) error {
-		for _, e := range tx.GroupErrands() {
+		for _, e := range tx.GroupTasks() {
 			if e.Group == id && strings.HasPrefix(e.Kind, errandDoubted) {
 				n++
 			}

@@ -69,10 +69,10 @@ func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox, out *out
 	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), e.takeInvitationMail)
 	in.OnReceipt(e.invitationsDelivered)
 	out.OnLost(e.invitationLost)
-	out.Register(store.LegGroup, outbox.Deliverer{Try: e.deliver, DeniedForGood: true,
+	out.Register(store.DeliveryGroup, outbox.Deliverer{Try: e.deliver, DeniedForGood: true,
 		Namespace: envelope.GroupMail})
-	out.Register(store.LegErase, outbox.Deliverer{Try: e.deliverErase})
-	out.Register(store.LegGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.handoverStored,
+	out.Register(store.DeliveryErase, outbox.Deliverer{Try: e.deliverErase})
+	out.Register(store.DeliveryGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.handoverStored,
 		Namespace: envelope.Sync})
 	c.OnRollback(e.forgetKnown)
 	c.OnOnline(e.kickAll)

@@ -44,10 +44,10 @@ func (c *Groups) HandOver() error {
 
 func (c *Groups) addGroupCopy(tx *store.Tx, cp account.GroupCopy) int64 {
 	now := c.core.NowMS()
-	leg := store.Leg{Kind: store.LegGroupCopy, Peer: c.core.Me.Key(), SentAt: now,
+	leg := store.Delivery{Kind: store.DeliveryGroupCopy, Peer: c.core.Me.Key(), SentAt: now,
 		Body: cp.Encode(), Due: now}
 	rand.Read(leg.Message[:])
-	tx.AddLeg(&leg)
+	tx.AddDelivery(&leg)
 	c.core.Kick(c.core.Me)
 	return leg.ID
 }
@@ -68,7 +68,7 @@ func (c *Groups) takeOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.
 	case cp.Kind == account.GroupAsk && here:
 		c.put(tx, cp.Group, errandAnswer, retry.Jitter(0, c.core.Tunables.GroupAnswer), nil)
 	case cp.Kind == account.GroupHandover && here:
-		tx.DropGroupErrands(cp.Group, errandAnswer) // somebody else was faster
+		tx.DropGroupTasks(cp.Group, errandAnswer) // somebody else was faster
 		switch err := g.state.TakeHandover(cp.Body); {
 		case errors.Is(err, fault.Stale):
 			// perhaps of the next stay, whose beginning this device has not read yet
@@ -88,9 +88,9 @@ func (c *Groups) takeOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.
 
 // askDevices asks the other devices for the keys of a group. When none of them answers, the account comes
 // back with its spare keys if it has some, and else asks the admins.
-func (c *Groups) askDevices(e store.GroupErrand) error {
+func (c *Groups) askDevices(e store.GroupTask) error {
 	return c.errand(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupErrands(e.Group, errandAsk)
+		tx.DropGroupTasks(e.Group, errandAsk)
 		if g.state != nil || Status(g.Status) != Returning && Status(g.Status) != Waiting {
 			return tx.Err()
 		}
@@ -114,9 +114,9 @@ func (c *Groups) askDevices(e store.GroupErrand) error {
 }
 
 // answerDevice hands the keys of a group over to a device that asked.
-func (c *Groups) answerDevice(e store.GroupErrand) error {
+func (c *Groups) answerDevice(e store.GroupTask) error {
 	return c.errand(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupErrands(e.Group, errandAnswer)
+		tx.DropGroupTasks(e.Group, errandAnswer)
 		if g.state != nil && Status(g.Status) == Joined {
 			c.addHandover(tx, g)
 		}

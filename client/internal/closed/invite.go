@@ -51,9 +51,9 @@ func (c *Groups) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.Account
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode invitation", err)
 	}
-	leg := store.Leg{Kind: store.LegReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: body,
+	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: body,
 		Due: unixms.Of(fx.Now), Message: invitationID(in.Group, in.Serial, to)}
-	tx.AddLeg(&leg)
+	tx.AddDelivery(&leg)
 	c.people.Save(tx, p)
 	fx.Kick(to)
 	return tx.Err()

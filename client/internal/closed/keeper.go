@@ -136,11 +136,11 @@ func (c *Groups) resumeGroups() error {
 // keepOnce does all that is due. One task that fails does not keep the others from theirs.
 func (c *Groups) keepOnce(ctx context.Context) (failed error) {
 	var handovers []store.GroupHandover
-	var due []store.GroupErrand
+	var due []store.GroupTask
 	now := c.core.NowMS()
 	err := c.core.View(func(tx *store.Tx) error {
 		handovers = tx.GroupHandovers()
-		for _, e := range tx.GroupErrands() {
+		for _, e := range tx.GroupTasks() {
 			if e.Due <= now {
 				due = append(due, e)
 			}
@@ -169,7 +169,7 @@ func (c *Groups) keepOnce(ctx context.Context) (failed error) {
 func (c *Groups) nextErrand() (d time.Duration, ok bool) {
 	now := c.core.NowMS()
 	c.core.View(func(tx *store.Tx) error {
-		for _, e := range tx.GroupErrands() {
+		for _, e := range tx.GroupTasks() {
 			if e.Due != store.Held {
 				d, ok = time.Duration(max(e.Due-now, 0))*time.Millisecond, true
 				return nil
@@ -181,7 +181,7 @@ func (c *Groups) nextErrand() (d time.Duration, ok bool) {
 }
 
 // runErrand does one errand, which then is dropped or has another time.
-func (c *Groups) runErrand(ctx context.Context, e store.GroupErrand) error {
+func (c *Groups) runErrand(ctx context.Context, e store.GroupTask) error {
 	switch e.Kind {
 	case errandAsk:
 		return c.askDevices(e)
@@ -201,22 +201,22 @@ func (c *Groups) runErrand(ctx context.Context, e store.GroupErrand) error {
 		return c.eraseGroup(ctx, e)
 	}
 	return c.errand(e, func(tx *store.Tx, _ *group) error {
-		tx.DropGroupErrands(e.Group, e.Kind) // errandRest, or of another version
+		tx.DropGroupTasks(e.Group, e.Kind) // errandRest, or of another version
 		return nil
 	})
 }
 
 // errand runs f in a transaction if the errand is still there as it was; an errand of a group that is gone is
 // dropped.
-func (c *Groups) errand(e store.GroupErrand, f func(*store.Tx, *group) error) error {
+func (c *Groups) errand(e store.GroupTask, f func(*store.Tx, *group) error) error {
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if now, ok := tx.GroupErrand(e.Group, e.Kind); !ok || now.Due != e.Due ||
+		if now, ok := tx.GroupTask(e.Group, e.Kind); !ok || now.Due != e.Due ||
 			string(now.Note) != string(e.Note) {
 			return tx.Err()
 		}
 		g, err := c.get(tx, e.Group)
 		if errors.Is(err, fault.NotFound) {
-			tx.DropGroupErrands(e.Group)
+			tx.DropGroupTasks(e.Group)
 			return tx.Err()
 		}
 		if err != nil {
@@ -237,13 +237,13 @@ func (c *Groups) errand(e store.GroupErrand, f func(*store.Tx, *group) error) er
 
 // put sets an errand of a group, due after a time from now.
 func (c *Groups) put(tx *store.Tx, id ident.GroupID, kind string, after time.Duration, note []byte) {
-	tx.SetGroupErrand(store.GroupErrand{Group: id, Kind: kind, Due: unixms.Of(c.core.Net.Now().Add(after)),
+	tx.SetGroupTask(store.GroupTask{Group: id, Kind: kind, Due: unixms.Of(c.core.Net.Now().Add(after)),
 		Note: note})
 }
 
 // putNew is put unless there is one of its kind.
 func (c *Groups) putNew(tx *store.Tx, id ident.GroupID, kind string, after time.Duration) {
-	if _, ok := tx.GroupErrand(id, kind); !ok {
+	if _, ok := tx.GroupTask(id, kind); !ok {
 		c.put(tx, id, kind, after, nil)
 	}
 }

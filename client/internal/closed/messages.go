@@ -23,7 +23,7 @@ import (
 func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *groups.Message,
 	env envelope.Envelope) error {
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or read again elsewhere
-		tx.Correct(m.Sender, m.ID, env.Seq, env.StoredAt, content.Capped(m.SentAt, env.StoredAt))
+		tx.CorrectPosition(m.Sender, m.ID, env.Seq, env.StoredAt, content.Capped(m.SentAt, env.StoredAt))
 		return tx.Err()
 	}
 	body, ok := content.DecodeBody(m.Body)
@@ -116,7 +116,7 @@ func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, g *group, old store.M
 	}
 	old.MailboxSeq, old.Envelope, old.StoredAt = m.MailboxSeq, m.Envelope, m.StoredAt
 	c.rows.SetExpiry(&old, g.expire(expire), unixms.Of(fx.Now))
-	tx.SetPlace(&old)
+	tx.SetMailboxPosition(&old)
 	if old.ExpiresAt != 0 {
 		fx.Then(c.rows.Timed.Fire)
 	}

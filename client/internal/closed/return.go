@@ -39,9 +39,9 @@ const (
 )
 
 // askAdmins asks all admins of a group that the document knows to let this account in again.
-func (c *Groups) askAdmins(e store.GroupErrand) error {
+func (c *Groups) askAdmins(e store.GroupTask) error {
 	return c.errand(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupErrands(e.Group, errandReturn)
+		tx.DropGroupTasks(e.Group, errandReturn)
 		if s, ok := c.standing(e.Group); g.state != nil || !ok || s.Status != devicesync.GroupJoined {
 			return tx.Err()
 		}
@@ -120,10 +120,10 @@ func (c *Groups) say(tx *store.Tx, to ident.AccountID, b *bodyv1.Body) error {
 	if err != nil {
 		return err
 	}
-	leg := store.Leg{Kind: store.LegReceipt, Peer: to.Key(), SentAt: c.core.NowMS(), Body: body,
+	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: c.core.NowMS(), Body: body,
 		Due: c.core.NowMS()}
 	rand.Read(leg.Message[:])
-	tx.AddLeg(&leg)
+	tx.AddDelivery(&leg)
 	c.core.Kick(to)
 	return tx.Err()
 }
@@ -135,10 +135,10 @@ func (c *Groups) welcomeBack(tx *store.Tx, g *group, b before) error {
 		if m.Joined <= b.Index {
 			continue
 		}
-		if _, asked := tx.GroupErrand(g.ID, errandBack+m.Account.String()); !asked {
+		if _, asked := tx.GroupTask(g.ID, errandBack+m.Account.String()); !asked {
 			continue
 		}
-		tx.DropGroupErrands(g.ID, errandBack+m.Account.String())
+		tx.DropGroupTasks(g.ID, errandBack+m.Account.String())
 		if err := c.welcome(tx, g, m.Account); err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from iden
 	if !waits {
 		c.countWanted(tx, fx, g, from)
 	}
-	tx.SetGroupErrand(store.GroupErrand{Group: g.ID, Kind: errandBack + from.String(), Due: store.Held})
+	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: errandBack + from.String(), Due: store.Held})
 	err := c.askGroup(tx, store.GroupAsk{Group: g.ID, Kind: askReturn, Account: from, Body: request,
 		At: unixms.Of(fx.Now), Held: true})
 	c.put(tx, g.ID, errandJudge, 0, nil)
@@ -263,7 +263,7 @@ func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from iden
 
 // judgeReturns lets those return without an admin's word whose accounts were not recovered of late, and who
 // do not do so again and again.
-func (c *Groups) judgeReturns(ctx context.Context, e store.GroupErrand) error {
+func (c *Groups) judgeReturns(ctx context.Context, e store.GroupTask) error {
 	held, from := map[ident.AccountID]bool{}, map[ident.AccountID]unixms.Time{}
 	err := c.core.View(func(tx *store.Tx) error {
 		for _, ask := range tx.GroupAsks(e.Group) {
@@ -288,7 +288,7 @@ func (c *Groups) judgeReturns(ctx context.Context, e store.GroupErrand) error {
 		}
 	}
 	return c.errand(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupErrands(e.Group, errandJudge)
+		tx.DropGroupTasks(e.Group, errandJudge)
 		for _, ask := range tx.GroupAsks(e.Group) {
 			if ask.Kind == askReturn && ask.Held && !held[ask.Account] {
 				ask.Held = false

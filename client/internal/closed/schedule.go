@@ -35,7 +35,7 @@ const (
 func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {
 	c.putNew(tx, g.ID, errandLeaf, nextLeaf())
 	c.putNew(tx, g.ID, errandErase, groupDay)
-	if _, ok := tx.GroupErrand(g.ID, errandRekey); !ok {
+	if _, ok := tx.GroupTask(g.ID, errandRekey); !ok {
 		c.scheduleRekey(tx, g)
 	}
 }
@@ -57,10 +57,10 @@ func (c *Groups) putRekeyOff(tx *store.Tx, g *group) {
 }
 
 // rekeyGroup begins a generation that nothing else began for a week.
-func (c *Groups) rekeyGroup(e store.GroupErrand) error {
+func (c *Groups) rekeyGroup(e store.GroupTask) error {
 	return c.errand(e, func(tx *store.Tx, g *group) error {
 		if g.state == nil {
-			tx.DropGroupErrands(e.Group, errandRekey)
+			tx.DropGroupTasks(e.Group, errandRekey)
 			return tx.Err()
 		}
 		c.putRekeyOff(tx, g)
@@ -76,7 +76,7 @@ func (c *Groups) rekeyGroup(e store.GroupErrand) error {
 
 // leafTaken notes that a commit took in a leaf key of the own account.
 func (c *Groups) leafTaken(tx *store.Tx, id ident.GroupID, was, number uint32) {
-	e, ok := tx.GroupErrand(id, errandLeaf)
+	e, ok := tx.GroupTask(id, errandLeaf)
 	if ok && was != number && (len(e.Note) == 0 || leafNumber(e.Note) <= number) {
 		c.put(tx, id, errandLeaf, nextLeaf(), nil)
 	}
@@ -84,7 +84,7 @@ func (c *Groups) leafTaken(tx *store.Tx, id ident.GroupID, was, number uint32) {
 
 // leafHeard notes that another device handed over what may be a new leaf key: this one need not make one.
 func (c *Groups) leafHeard(tx *store.Tx, id ident.GroupID) {
-	if e, ok := tx.GroupErrand(id, errandLeaf); ok && len(e.Note) == 0 {
+	if e, ok := tx.GroupTask(id, errandLeaf); ok && len(e.Note) == 0 {
 		c.put(tx, id, errandLeaf, nextLeaf(), nil)
 	}
 }
@@ -111,14 +111,14 @@ func leafNumber(note []byte) uint32 {
 }
 
 // changeLeaf gives the account a new leaf key: first every own device has it, then the admins hear of it.
-func (c *Groups) changeLeaf(ctx context.Context, e store.GroupErrand) error {
+func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 	if len(e.Note) < 8 {
 		return c.makeLeaf(e)
 	}
 	leg, u, err := leafOfNote(e.Note)
 	if err != nil {
 		return c.errand(e, func(tx *store.Tx, _ *group) error {
-			tx.DropGroupErrands(e.Group, e.Kind)
+			tx.DropGroupTasks(e.Group, e.Kind)
 			c.putNew(tx, e.Group, errandLeaf, nextLeaf())
 			return tx.Err()
 		})
@@ -132,7 +132,7 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupErrand) error {
 		if err != nil || g.state == nil {
 			return orNoGroup(err)
 		}
-		if waits = leg != 0 && tx.HasLeg(leg); waits {
+		if waits = leg != 0 && tx.HasDelivery(leg); waits {
 			return nil
 		}
 		key, generation = seedKey{g.state.WriteKey()}, g.state.Generation()
@@ -160,7 +160,7 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupErrand) error {
 		}
 	}
 	return c.errand(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupErrands(e.Group, e.Kind)
+		tx.DropGroupTasks(e.Group, e.Kind)
 		c.put(tx, e.Group, errandLeaf, nextLeaf(), nil)
 		if e.Kind == errandUrgent && g.admin() {
 			tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: askUrgent, Account: c.core.Me, Body: u.Encode(),
@@ -173,8 +173,8 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupErrand) error {
 }
 
 // handoverStored lets a leaf key go to the admins whose handover is in the account's mailbox.
-func (c *Groups) handoverStored(tx *store.Tx, leg store.Leg) {
-	for _, e := range tx.GroupErrands() {
+func (c *Groups) handoverStored(tx *store.Tx, leg store.Delivery) {
+	for _, e := range tx.GroupTasks() {
 		if e.Kind != errandLeaf && e.Kind != errandUrgent || len(e.Note) < 8 {
 			continue
 		}
@@ -186,15 +186,15 @@ func (c *Groups) handoverStored(tx *store.Tx, leg store.Leg) {
 }
 
 // makeLeaf draws a leaf key and hands it over to the other devices.
-func (c *Groups) makeLeaf(e store.GroupErrand) error {
+func (c *Groups) makeLeaf(e store.GroupTask) error {
 	return c.errand(e, func(tx *store.Tx, g *group) error {
 		if g.state == nil {
-			tx.DropGroupErrands(e.Group, e.Kind)
+			tx.DropGroupTasks(e.Group, e.Kind)
 			return tx.Err()
 		}
 		if known, ok := knownLeaf(e.Note); ok && e.Kind == errandUrgent && g.state.NewestLeaf() > known {
 			if m := g.state.Member(c.core.Me); m == nil || m.LeafNumber > known {
-				tx.DropGroupErrands(e.Group, e.Kind)
+				tx.DropGroupTasks(e.Group, e.Kind)
 				return tx.Err()
 			}
 			// Another device made one and may have ended before it told the admins, or none was there: they
@@ -220,7 +220,7 @@ func (c *Groups) makeLeaf(e store.GroupErrand) error {
 
 // eraseGroup erases keys of days that are over, and leaf keys that were superseded long ago. First everything
 // sealed to them is fetched.
-func (c *Groups) eraseGroup(ctx context.Context, e store.GroupErrand) error {
+func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {
 		return err
@@ -232,7 +232,7 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupErrand) error {
 	}
 	return c.errand(e, func(tx *store.Tx, g *group) error {
 		if g.state == nil {
-			tx.DropGroupErrands(e.Group, errandErase)
+			tx.DropGroupTasks(e.Group, errandErase)
 			return tx.Err()
 		}
 		g.state.Erase(groups.Day(t)-groupKeyDays, t)

@@ -114,7 +114,7 @@ func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	if !tx.AddMessage(&row) {
 		return c.rows.SentBefore(tx, m.ID)
 	}
-	if err := c.queueGroupLeg(tx, g, store.Leg{Kind: store.LegGroup, Peer: id.Key(), Message: m.ID,
+	if err := c.queueGroupLeg(tx, g, store.Delivery{Kind: store.DeliveryGroup, Peer: id.Key(), Message: m.ID,
 		SentAt: ms, Body: raw, Due: conv.Due(tx, m.ID)}); err != nil {
 		return sent, err
 	}
@@ -126,7 +126,7 @@ func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 
 // queueGroupLeg adds a leg to a group, sealed at once if there are keys: then the message leaves with the one
 // commit that makes it durable.
-func (c *Groups) queueGroupLeg(tx *store.Tx, g *group, leg store.Leg) error {
+func (c *Groups) queueGroupLeg(tx *store.Tx, g *group, leg store.Delivery) error {
 	if g.opens() && leg.Due != store.Held {
 		s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
 		switch {
@@ -136,7 +136,7 @@ func (c *Groups) queueGroupLeg(tx *store.Tx, g *group, leg store.Leg) error {
 			return err
 		}
 	}
-	tx.AddLeg(&leg)
+	tx.AddDelivery(&leg)
 	return tx.Err()
 }
 
@@ -165,8 +165,9 @@ func (c *Groups) QueueChange(tx *store.Tx, id ident.GroupID, stamp store.Stamp,
 	if err := g.mayWrite("change message"); err != nil {
 		return nil, err
 	}
-	return raw, c.queueGroupLeg(tx, g, store.Leg{Kind: store.LegGroup, Peer: id.Key(), Message: stamp.Change,
-		SentAt: stamp.At, Body: raw})
+	return raw, c.queueGroupLeg(tx, g, store.Delivery{Kind: store.DeliveryGroup, Peer: id.Key(),
+		Message: stamp.Change,
+		SentAt:  stamp.At, Body: raw})
 }
 
 // toldKey names the change of our profile that a group was told last.
@@ -196,7 +197,7 @@ func (c *Groups) introduce(tx *store.Tx, g *group) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode profile", err)
 	}
-	leg := store.Leg{Kind: store.LegGroup, Peer: g.ID.Key(), SentAt: c.core.NowMS(), Body: raw}
+	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key(), SentAt: c.core.NowMS(), Body: raw}
 	rand.Read(leg.Message[:])
 	return c.queueGroupLeg(tx, g, leg)
 }
@@ -204,14 +205,15 @@ func (c *Groups) introduce(tx *store.Tx, g *group) error {
 // QueueErase lets a moderator's device take a message off the nodes, too, if it knows where it lies there.
 func (c *Groups) QueueErase(tx *store.Tx, id ident.GroupID, m *store.Message) {
 	if len(m.Envelope) == len(envelope.Hash{}) {
-		tx.AddLeg(&store.Leg{Kind: store.LegErase, Peer: id.Key(), Message: m.ID, SentAt: c.core.NowMS(),
-			Body: m.Envelope})
+		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryErase, Peer: id.Key(), Message: m.ID,
+			SentAt: c.core.NowMS(),
+			Body:   m.Envelope})
 	}
 }
 
 // deliver stores a message in a group's mailbox. A store that meets a newer generation waits until the log is
 // taken in and is sealed again under the same message ID.
-func (c *Groups) deliver(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
+func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	return c.toGroup(ctx, &leg, func(tx *store.Tx, g *group) (envelope.Op, account.Signer, error) {
 		if leg.Sealed == nil || leg.Certs != uint64(g.state.Generation()) ||
 			core.SealExpired(leg, c.core.Net.Now()) {
@@ -220,7 +222,7 @@ func (c *Groups) deliver(ctx context.Context, leg store.Leg) (path ident.Path, e
 				return nil, nil, err
 			}
 			leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
-			tx.SealLeg(leg.ID, leg.Sealed, leg.Certs)
+			tx.SealDelivery(leg.ID, leg.Sealed, leg.Certs)
 		}
 		generation := g.state.Generation()
 		put := envelope.Store{Namespace: envelope.GroupMail, TTL: mailTTL, IfGeneration: &generation,
@@ -230,7 +232,7 @@ func (c *Groups) deliver(ctx context.Context, leg store.Leg) (path ident.Path, e
 }
 
 // deliverErase deletes a message from a group's mailbox, as long as the own account is a moderator.
-func (c *Groups) deliverErase(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
+func (c *Groups) deliverErase(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	if len(leg.Body) != len(envelope.Hash{}) {
 		return path, fault.New(fault.Invalid, "delete from group", "hash of %d bytes", len(leg.Body))
 	}
@@ -250,7 +252,7 @@ func (c *Groups) deliverErase(ctx context.Context, leg store.Leg) (path ident.Pa
 
 // toGroup makes a request with the group's newest keys. Errors: Denied (this account is no member),
 // Unavailable (it has no keys yet).
-func (c *Groups) toGroup(ctx context.Context, leg *store.Leg, build func(*store.Tx, *group) (envelope.Op,
+func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*store.Tx, *group) (envelope.Op,
 	account.Signer, error)) (path ident.Path, err error) {
 	id := ident.GroupID(leg.Peer)
 	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)

@@ -55,7 +55,7 @@ func (c *Groups) noteReach(tx *store.Tx, fx *core.Effects, g *group, id ident.Ac
 	if in == nil {
 		return tx.Err()
 	}
-	tx.SetGroupErrand(store.GroupErrand{Group: g.ID, Kind: errandSent + id.String(), Due: store.Held,
+	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: errandSent + id.String(), Due: store.Held,
 		Note: append(binary.BigEndian.AppendUint64(nil, in.Serial), reach...)})
 	c.changed(fx, g.ID)
 	return tx.Err()
@@ -68,7 +68,7 @@ func (c *Groups) reach(tx *store.Tx, g *group, id ident.AccountID) Reach {
 		return ""
 	}
 	known := Reach("")
-	if e, ok := tx.GroupErrand(g.ID, errandSent+id.String()); ok && len(e.Note) > 8 &&
+	if e, ok := tx.GroupTask(g.ID, errandSent+id.String()); ok && len(e.Note) > 8 &&
 		binary.BigEndian.Uint64(e.Note) == in.Serial {
 		known = Reach(e.Note[8:])
 	}
@@ -79,7 +79,7 @@ func (c *Groups) reach(tx *store.Tx, g *group, id ident.AccountID) Reach {
 		return ReachFailed
 	case known != "":
 		return known
-	case tx.LegWaits(id.Key(), invitationID(g.ID, in.Serial, id)):
+	case tx.DeliveryPending(id.Key(), invitationID(g.ID, in.Serial, id)):
 		return ReachQueued
 	}
 	return ReachSent

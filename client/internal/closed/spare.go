@@ -84,7 +84,7 @@ func (c *Groups) spares(id ident.GroupID) (out []*groups.Spare) {
 
 // comeBack begins a generation with spare keys and enters the group with it. If that cannot be, the admins
 // are asked.
-func (c *Groups) comeBack(ctx context.Context, e store.GroupErrand) error {
+func (c *Groups) comeBack(ctx context.Context, e store.GroupTask) error {
 	var all []*groups.Spare
 	err := c.core.View(func(tx *store.Tx) error {
 		all = c.spares(e.Group)
@@ -154,7 +154,7 @@ func (w *worker) enterComeback(ctx context.Context, all []*groups.Spare,
 }
 
 // unlessHopeless passes on what may be better later, and asks the admins if the spare keys are of no use.
-func (c *Groups) unlessHopeless(e store.GroupErrand, err error) error {
+func (c *Groups) unlessHopeless(e store.GroupTask, err error) error {
 	switch fault.KindOf(err) {
 	case fault.Denied, fault.NotFound, fault.Corrupt, fault.Unauthenticated:
 		c.core.Log.Debug("spare keys are of no use", "error", err)
@@ -163,9 +163,9 @@ func (c *Groups) unlessHopeless(e store.GroupErrand, err error) error {
 	return err
 }
 
-func (c *Groups) askInstead(e store.GroupErrand) error {
+func (c *Groups) askInstead(e store.GroupTask) error {
 	return c.errand(e, func(tx *store.Tx, _ *group) error {
-		tx.DropGroupErrands(e.Group, errandSpare)
+		tx.DropGroupTasks(e.Group, errandSpare)
 		c.put(tx, e.Group, errandReturn, 0, nil)
 		return tx.Err()
 	})
@@ -173,13 +173,13 @@ func (c *Groups) askInstead(e store.GroupErrand) error {
 
 // keepComeback writes down what enters the group with a commit that is about to leave; false: it is not
 // wanted any more.
-func (c *Groups) keepComeback(e store.GroupErrand, handover []byte) (kept bool, err error) {
+func (c *Groups) keepComeback(e store.GroupTask, handover []byte) (kept bool, err error) {
 	err = c.errand(e, func(tx *store.Tx, g *group) error {
 		if kept = g.state == nil; !kept {
 			return tx.Err()
 		}
 		e.Note = noteOfComebacks(append([][]byte{handover}, comebacks(e.Note)...))
-		tx.SetGroupErrand(e)
+		tx.SetGroupTask(e)
 		return tx.Err()
 	})
 	return kept, err
@@ -188,7 +188,7 @@ func (c *Groups) keepComeback(e store.GroupErrand, handover []byte) (kept bool, 
 // keepComebacks adds to a state that was entered with the leaf keys of commits that may still reach the log;
 // false: there are none.
 func (c *Groups) keepComebacks(tx *store.Tx, id ident.GroupID, s *groups.State) (any bool) {
-	e, _ := tx.GroupErrand(id, errandSpare)
+	e, _ := tx.GroupTask(id, errandSpare)
 	for _, h := range comebacks(e.Note) {
 		any = s.TakeHandover(h) == nil || any
 	}

@@ -23,7 +23,7 @@ const (
 // draws reports whether an approved contact may put this account into a group at once, and notes that it did.
 func (c *Groups) draws(tx *store.Tx, from ident.AccountID, id ident.GroupID) bool {
 	kind, drawn := errandDrawn+from.String(), 0
-	for _, e := range tx.GroupErrands() {
+	for _, e := range tx.GroupTasks() {
 		if e.Kind == kind && e.Group != id {
 			drawn++
 		}

@@ -35,23 +35,23 @@ func (c *Groups) tidyGroup(tx *store.Tx, g *group) error {
 			}
 		}
 	}
-	for _, e := range tx.GroupErrands() {
+	for _, e := range tx.GroupTasks() {
 		if e.Group != g.ID {
 			continue
 		}
 		if who, ok := strings.CutPrefix(e.Kind, errandBack); ok {
 			if id, err := ident.ParseAccountID(who); err != nil || !waits[id] {
-				tx.DropGroupErrands(g.ID, e.Kind)
+				tx.DropGroupTasks(g.ID, e.Kind)
 			}
 		}
 		if who, ok := strings.CutPrefix(e.Kind, errandSent); ok {
 			if id, err := ident.ParseAccountID(who); err != nil || g.openInvite(id) == nil {
-				tx.DropGroupErrands(g.ID, e.Kind)
+				tx.DropGroupTasks(g.ID, e.Kind)
 			}
 		}
 		if who, ok := strings.CutPrefix(e.Kind, errandDoubted); ok {
 			if id, err := ident.ParseAccountID(who); err != nil || g.state.Member(id) == nil {
-				tx.DropGroupErrands(g.ID, e.Kind)
+				tx.DropGroupTasks(g.ID, e.Kind)
 			}
 		}
 	}

@@ -40,7 +40,7 @@ func TestLeftoversOfGroupsGo(t *testing.T) {
 // noteReturn leaves what an admin's device notes of a member that asked to return, without the wish itself.
 func (d *device) noteReturn(id ident.GroupID, account ident.AccountID) error {
 	return d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetGroupErrand(store.GroupErrand{Group: id, Kind: errandBack + account.String(), Due: store.Held})
+		tx.SetGroupTask(store.GroupTask{Group: id, Kind: errandBack + account.String(), Due: store.Held})
 		return tx.Err()
 	})
 }
@@ -49,7 +49,7 @@ func (d *device) noteReturn(id ident.GroupID, account ident.AccountID) error {
 // to it.
 func (d *device) leftovers(id ident.GroupID) (back int, invitation bool) {
 	d.core.View(func(tx *store.Tx) error {
-		for _, e := range tx.GroupErrands() {
+		for _, e := range tx.GroupTasks() {
 			if e.Group == id && len(e.Kind) > len(errandBack) && e.Kind[:len(errandBack)] == errandBack {
 				back++
 			}

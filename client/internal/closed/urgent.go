@@ -87,7 +87,7 @@ func (c *Groups) takeUrgent(tx *store.Tx, fx *core.Effects, g *group, word *grou
 // countWanted notes that a member wants another generation, and until when that waits.
 func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident.AccountID) {
 	n := 1
-	if e, ok := tx.GroupErrand(g.ID, errandWanted+who.String()); ok && len(e.Note) == wantedNote {
+	if e, ok := tx.GroupTask(g.ID, errandWanted+who.String()); ok && len(e.Note) == wantedNote {
 		n += int(e.Note[0])
 	}
 	pause := time.Duration(0)
@@ -126,7 +126,7 @@ const wantedNote = 1 + 8
 
 // wantedFrom returns when the generation may begin that a member wants; 0: now.
 func wantedFrom(tx *store.Tx, id ident.GroupID, who ident.AccountID) unixms.Time {
-	e, ok := tx.GroupErrand(id, errandWanted+who.String())
+	e, ok := tx.GroupTask(id, errandWanted+who.String())
 	if !ok || len(e.Note) != wantedNote {
 		return 0
 	}
@@ -146,10 +146,10 @@ func (c *Groups) hurryRekey(tx *store.Tx, g *group) {
 		first = min(first, wantedFrom(tx, g.ID, ask.Account))
 	}
 	soon := max(time.Duration(rank(g.state))*c.core.Tunables.AdminDelay, first.Sub(now))
-	if rest, ok := tx.GroupErrand(g.ID, errandRest); ok {
+	if rest, ok := tx.GroupTask(g.ID, errandRest); ok {
 		soon = max(soon, rest.Due.Sub(now))
 	}
-	if e, ok := tx.GroupErrand(g.ID, errandRekey); !ok || e.Due.Sub(now) > soon {
+	if e, ok := tx.GroupTask(g.ID, errandRekey); !ok || e.Due.Sub(now) > soon {
 		c.put(tx, g.ID, errandRekey, soon, nil)
 		c.WakeKeeper()
 	}

@@ -26,11 +26,11 @@ func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Recei
 	now unixms.Time) error {
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {
 		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
-		leg := store.Leg{Kind: store.LegReceipt, Peer: to.Key(), SentAt: now,
+		leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: now,
 			Due: unixms.Of(now.Time().Add(retry.Jitter(c.core.Tunables.ReceiptMin,
 				c.core.Tunables.ReceiptMax)))}
 		rand.Read(leg.Message[:])
-		for _, l := range tx.OpenLegs(to.Key(), store.LegReceipt, now) {
+		for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt, now) {
 			b, _ := content.DecodeBody(l.Body)
 			if open := b.GetReceipt(); open.GetKind() == kind && len(open.GetMessageIds())+len(part) <= together {
 				leg, r.MessageIds = l, open.GetMessageIds()
@@ -45,9 +45,9 @@ func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Recei
 			return fault.Wrap(fault.Internal, "encode receipt", err)
 		}
 		if leg.ID != 0 {
-			tx.SetLegBody(leg.ID, leg.Body)
+			tx.SetDeliveryBody(leg.ID, leg.Body)
 		} else {
-			tx.AddLeg(&leg)
+			tx.AddDelivery(&leg)
 		}
 	}
 	return tx.Err()
@@ -79,7 +79,7 @@ func (c *Rows) Receipt(tx *store.Tx, fx *core.Effects, from ident.AccountID,
 		m, ok := tx.MessageOf(c.core.Me, id)
 		switch {
 		case !ok:
-			tx.KeepReceipt(store.Change{Message: id, Author: c.core.Me, Kind: reached,
+			tx.AddEarlyReceipt(store.Change{Message: id, Author: c.core.Me, Kind: reached,
 				Conversation: from.String(), Stamp: store.Stamp{At: now}})
 			continue
 		case m.Conversation != from.String():

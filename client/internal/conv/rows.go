@@ -177,6 +177,7 @@ func (c *Rows) QueueCopy(tx *store.Tx, cp Copy) {
 	if cp.Alone && !tx.FilesWait(cp.ID) {
 		due = cp.SentAt
 	}
-	tx.AddLeg(&store.Leg{Kind: store.LegCopy, Peer: c.core.Me.Key(), Message: cp.ID, SentAt: cp.SentAt,
-		Body: cp.Encode(), Due: due})
+	tx.AddDelivery(&store.Delivery{Kind: store.DeliveryCopy, Peer: c.core.Me.Key(), Message: cp.ID,
+		SentAt: cp.SentAt,
+		Body:   cp.Encode(), Due: due})
 }

@@ -157,8 +157,9 @@ func (c *Core) ShareJournal(tx *store.Tx, fx *Effects) error {
 		body.AddUint64(uint64(e.At))
 		body.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(e.Signer) })
 		body.AddBytes(e.Requests)
-		tx.AddLeg(&store.Leg{Kind: store.LegJournal, Peer: c.Me.Key(), SentAt: unixms.Of(fx.Now),
-			Body: body.BytesOrPanic()})
+		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryJournal, Peer: c.Me.Key(),
+			SentAt: unixms.Of(fx.Now),
+			Body:   body.BytesOrPanic()})
 	}
 	fx.Kick(c.Me)
 	return tx.Err()

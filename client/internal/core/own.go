@@ -339,7 +339,7 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 func (c *Core) afterAdoption(a *account.Adoption) error {
 	return c.Update(func(tx *store.Tx, fx *Effects) error {
 		if a.Announce {
-			tx.AddLeg(&store.Leg{Kind: store.LegAnnounce, Peer: c.Me.Key(), SentAt: c.NowMS()})
+			tx.AddDelivery(&store.Delivery{Kind: store.DeliveryAnnounce, Peer: c.Me.Key(), SentAt: c.NowMS()})
 		}
 		fx.Kick(c.Me)
 		for _, f := range c.hooks.adopted {

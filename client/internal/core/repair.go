@@ -124,7 +124,7 @@ func (r *repair) repairStore(k ProfileKeys, keys *Keyring) error {
 	}
 	switch {
 	case err == nil:
-		err = store.Take(fresh, path)
+		err = store.ReplaceWith(fresh, path)
 	case errors.Is(err, fault.Corrupt):
 		r.Messages, r.Lost, err = 0, true, nil
 	}
@@ -168,7 +168,7 @@ func (r *repair) newestStore() string {
 
 // scheduleRefetch has a store that lost rows take in anew what the cluster still has.
 func scheduleRefetch(tx *store.Tx, keys *Keyring) error {
-	tx.Mend()
+	tx.DropOrphans()
 	var first envelope.Seq
 	if keys != nil {
 		keys.Read(func(s *account.State) { first = s.FirstSeq() })

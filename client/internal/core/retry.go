@@ -85,6 +85,6 @@ func IsGone(err error) bool { return fault.KindOf(err) == fault.NotFound }
 
 // SealExpired reports whether the bytes of a leg may be sealed to the key of a day that is over: nobody could
 // open them any more. They are sealed again then, under the same message ID.
-func SealExpired(leg store.Leg, now time.Time) bool {
+func SealExpired(leg store.Delivery, now time.Time) bool {
 	return leg.Sealed != nil && account.Day(now) > leg.SentAt.Day()
 }

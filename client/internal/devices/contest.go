@@ -134,7 +134,7 @@ func (c *Manager) contest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error 
 	if cert, ok := p.Certs.Cert(k.G); !ok || cert.Hash() != k.Cert {
 		// The recovery itself is not known yet. Reading the account's certificates brings contest and
 		// recovery at once.
-		tx.AddLook(store.Look{Account: in.Sender, Contest: k.Bytes(), StoredAt: storedAt})
+		tx.AddCertRefresh(store.CertRefresh{Account: in.Sender, Contest: k.Bytes(), StoredAt: storedAt})
 		c.wakeUpkeep()
 		return tx.Err()
 	}

@@ -145,7 +145,8 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.Advance(fetchedKey, uint64(t.UnixMilli()))
 		if c.core.Keys.ManyDevices() {
-			tx.AddLeg(&store.Leg{Kind: store.LegFetched, Peer: c.core.Me.Key(), SentAt: unixms.Of(t)})
+			tx.AddDelivery(&store.Delivery{Kind: store.DeliveryFetched, Peer: c.core.Me.Key(),
+				SentAt: unixms.Of(t)})
 		}
 		return nil
 	}); err != nil {

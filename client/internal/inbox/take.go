@@ -68,7 +68,7 @@ func (c *Inbox) incoming(tx *store.Tx, fx *core.Effects, o *opened) error {
 				!c.people.Blocked(in.Sender) {
 				fx.Delivered(in.Sender, in.ID)
 			}
-			tx.Correct(in.Sender, in.ID, o.env.Seq, o.env.StoredAt, sentAt)
+			tx.CorrectPosition(in.Sender, in.ID, o.env.Seq, o.env.StoredAt, sentAt)
 			return tx.Err()
 		}
 		c.people.LearnSender(tx, fx, &p, in)

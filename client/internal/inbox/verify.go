@@ -77,7 +77,7 @@ func (c *Inbox) Verify() { c.looks.moved.Fire() }
 // claimed returns the people in whose name something is kept that may yet be proven.
 func (c *Inbox) claimed() (out []ident.AccountID, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
-		out = tx.Claimed()
+		out = tx.UnverifiedSenders()
 		return tx.Err()
 	})
 	return out, err
@@ -161,21 +161,21 @@ func (c *Inbox) look(ctx context.Context, id ident.AccountID) (proven bool, left
 // is how much is still open. An error is one of the store.
 func (c *Inbox) settle(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain *account.Chain,
 	before unixms.Time) (proven bool, left int, err error) {
-	for _, claim := range tx.ClaimsOf(id) {
+	for _, claim := range tx.UnverifiedFrom(id) {
 		e, err := envelope.DecodeEnvelope(claim.Envelope)
 		if err != nil {
-			tx.DropClaim(claim.Seq)
+			tx.DropUnverified(claim.Seq)
 			continue
 		}
 		o := opened{env: e}
 		c.core.Keys.Read(func(s *account.State) { o.in, o.err = s.Open(e, c.chains(tx, chain)) })
 		switch {
 		case fault.KindOf(o.err) == fault.NotFound:
-			tx.KeepClaimText(e.Seq)
+			tx.DropUnverifiedEnvelope(e.Seq)
 		case o.err == nil && !o.in.Verified && e.StoredAt >= before:
 			left++
 		default:
-			tx.DropClaim(e.Seq)
+			tx.DropUnverified(e.Seq)
 			if o.err != nil || !o.in.Verified {
 				c.core.Log.Debug("forged message dropped", "sender", core.Short(id), "error", o.err)
 				continue
@@ -197,7 +197,7 @@ func (c *Inbox) claim(tx *store.Tx, fx *core.Effects, m *Mail) error {
 		MailboxSeq: env.Seq, StoredAt: env.StoredAt}) {
 		return tx.Err() // the account's own certificates lie before it, in the same mailbox
 	}
-	tx.AddClaim(store.Claim{Seq: env.Seq, Sender: m.Sender, Text: text,
+	tx.AddUnverified(store.UnverifiedMessage{Seq: env.Seq, Sender: m.Sender, Text: text,
 		SentAt: content.Capped(m.SentAt, env.StoredAt), ReceivedAt: unixms.Of(fx.Now),
 		Envelope: env.Encode()})
 	if text != "" {

@@ -22,12 +22,12 @@ const askedAtOnce = 256
 func (o *Outbox) keepConfirmed(ctx context.Context) {
 	for ctx.Err() == nil {
 		gone := o.Gone.Watch()
-		var legs []store.Leg
+		var legs []store.Delivery
 		var at unixms.Time
 		now := o.core.NowMS()
 		if err := o.core.View(func(tx *store.Tx) error {
 			// The oldest says when it is time, and younger ones come along.
-			legs, at = tx.AckedLegs(now.Add(-o.core.Tunables.Confirm/2), askedAtOnce)
+			legs, at = tx.AckedDeliveries(now.Add(-o.core.Tunables.Confirm/2), askedAtOnce)
 			if len(legs) > 0 && legs[0].Due > now.Add(-o.core.Tunables.Confirm) {
 				legs, at = nil, legs[0].Due
 			}
@@ -41,7 +41,7 @@ func (o *Outbox) keepConfirmed(ctx context.Context) {
 			err = o.core.WaitOnline(ctx)
 		}
 		for len(legs) > 0 && ctx.Err() == nil {
-			var batch []store.Leg
+			var batch []store.Delivery
 			batch, legs = sameWay(legs)
 			err = errors.Join(err, o.confirm(ctx, batch)) // one swarm that does not answer holds up no other
 		}
@@ -66,7 +66,7 @@ func (o *Outbox) keepConfirmed(ctx context.Context) {
 
 // sameWay takes out of legs those that went to the mailbox of the first and were acknowledged by the same
 // node, as many as fit one request.
-func sameWay(legs []store.Leg) (batch, rest []store.Leg) {
+func sameWay(legs []store.Delivery) (batch, rest []store.Delivery) {
 	first := legs[0]
 	for _, l := range legs {
 		if l.Peer == first.Peer && l.AckedBy == first.AckedBy && len(batch) < envelope.MaxOps {
@@ -79,12 +79,12 @@ func sameWay(legs []store.Leg) (batch, rest []store.Leg) {
 }
 
 // confirm lets go of the legs that another replica has. What no other has is sent again, elsewhere.
-func (o *Outbox) confirm(ctx context.Context, legs []store.Leg) error {
+func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	mailbox, err := o.core.MailboxOf(legs[0].Peer)
 	if err != nil {
 		return err
 	}
-	var there, missing []store.Leg
+	var there, missing []store.Delivery
 	for _, l := range legs {
 		// With half of its life over it goes unasked: nodes may have forgotten it soon.
 		if half := time.Duration(life(l)) * time.Second / 2; o.core.Net.Now().Sub(l.Due.Time()) < half {
@@ -116,7 +116,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Leg) error {
 			break
 		}
 		asked = append(asked, by)
-		var left []store.Leg
+		var left []store.Delivery
 		for i, l := range missing {
 			if resp.Results[i].Existed {
 				there = append(there, l)
@@ -135,10 +135,10 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Leg) error {
 	}
 	return o.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		for _, l := range there {
-			tx.DropLeg(l.ID)
+			tx.DropDelivery(l.ID)
 		}
 		for _, l := range missing {
-			tx.ResendLeg(l.ID, unixms.Of(fx.Now))
+			tx.ResendDelivery(l.ID, unixms.Of(fx.Now))
 			o.unstored(tx, fx, l, "a node said that it was stored, but no other has it: it is sent again")
 			fx.Then(func() { o.Kick(l.Peer) })
 		}
@@ -147,9 +147,10 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Leg) error {
 }
 
 // unstored takes back that a message is stored.
-func (o *Outbox) unstored(tx *store.Tx, fx *core.Effects, l store.Leg, why string) {
+func (o *Outbox) unstored(tx *store.Tx, fx *core.Effects, l store.Delivery, why string) {
 	m, ok := tx.MessageOf(o.core.Me, l.Message)
-	if !ok || m.State != store.StateStored || l.Kind != store.LegMessage && l.Kind != store.LegGroup {
+	if !ok || m.State != store.StateStored || l.Kind != store.DeliveryMessage &&
+		l.Kind != store.DeliveryGroup {
 		return
 	}
 	m.State, m.StoredAt, m.Replicas = store.StateQueued, 0, 0

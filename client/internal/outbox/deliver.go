@@ -18,7 +18,7 @@ import (
 )
 
 // deliver makes one attempt at a leg and records how it went.
-func (c *Outbox) deliver(ctx context.Context, leg store.Leg) error {
+func (c *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	d, ok := c.table[leg.Kind]
@@ -63,7 +63,7 @@ func (d Deliverer) refused(err error) bool {
 }
 
 // tryElsewhere has another replica say what the storage node by refused: one node's refusal is not final.
-func (c *Outbox) tryElsewhere(ctx context.Context, d Deliverer, leg store.Leg, by *ident.NodeID,
+func (c *Outbox) tryElsewhere(ctx context.Context, d Deliverer, leg store.Delivery, by *ident.NodeID,
 	refusal error) (path ident.Path, err error) {
 	mailbox, err := c.core.MailboxOf(leg.Peer)
 	if err != nil {
@@ -83,7 +83,7 @@ func (c *Outbox) tryElsewhere(ctx context.Context, d Deliverer, leg store.Leg, b
 
 // deliverInbox stores a message in somebody's inbox. A store that meets a newer certificate than it was
 // sealed for is sealed again under the same message ID.
-func (c *Outbox) deliverInbox(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
+func (c *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	minSeq := envelope.Seq(0)
 	if core.SealExpired(leg, c.core.Net.Now()) {
 		leg.Sealed = nil
@@ -113,14 +113,14 @@ func (c *Outbox) deliverInbox(ctx context.Context, leg store.Leg) (path ident.Pa
 }
 
 // mailOf is what a sealed leg stores in somebody's inbox.
-func mailOf(leg store.Leg) envelope.Store {
+func mailOf(leg store.Delivery) envelope.Store {
 	return envelope.Store{Namespace: envelope.Inbox, TTL: life(leg), IfCerts: (*envelope.Seq)(&leg.Certs),
 		Body: leg.Sealed}
 }
 
 // sealLeg seals a leg with the recipient's newest day key, which it fetches if need be, and keeps the bytes
 // for retries. With no valid day key the leg stays as it is.
-func (c *Outbox) sealLeg(ctx context.Context, leg *store.Leg, minSeq envelope.Seq) error {
+func (c *Outbox) sealLeg(ctx context.Context, leg *store.Delivery, minSeq envelope.Seq) error {
 	for fetched := false; ; fetched = true {
 		now := c.core.Net.Now()
 		p, err := c.people.Lookup(ident.AccountID(leg.Peer))
@@ -141,7 +141,7 @@ func (c *Outbox) sealLeg(ctx context.Context, leg *store.Leg, minSeq envelope.Se
 
 // trySeal seals and keeps the bytes. done is false, without an error, if newer records should be fetched
 // first; a second failure is for good.
-func (c *Outbox) trySeal(leg *store.Leg, now time.Time) (done bool, err error) {
+func (c *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err error) {
 	err = c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := c.people.Get(tx, ident.AccountID(leg.Peer))
 		if err != nil {
@@ -153,7 +153,7 @@ func (c *Outbox) trySeal(leg *store.Leg, now time.Time) (done bool, err error) {
 		if p.Certs == nil || p.DayKey == nil {
 			return errNoDayKey(ident.AccountID(leg.Peer))
 		}
-		if body := tx.LegBody(leg.ID); body != nil {
+		if body := tx.DeliveryBody(leg.ID); body != nil {
 			leg.Body = body // it was open until now
 		}
 		blob, err := c.people.SealFor(&p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
@@ -165,7 +165,7 @@ func (c *Outbox) trySeal(leg *store.Leg, now time.Time) (done bool, err error) {
 			return err
 		}
 		leg.Sealed, leg.Certs = blob, uint64(p.CertsHead)
-		tx.SealLeg(leg.ID, blob, uint64(p.CertsHead))
+		tx.SealDelivery(leg.ID, blob, uint64(p.CertsHead))
 		c.people.Save(tx, p)
 		return nil
 	})
@@ -179,7 +179,7 @@ func errNoDayKey(peer ident.AccountID) error {
 }
 
 // DeliverOwn stores a copy or an announcement in the account's own mailbox.
-func (c *Outbox) DeliverOwn(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
+func (c *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	if core.SealExpired(leg, c.core.Net.Now()) {
 		leg.Sealed = nil
 	}
@@ -205,11 +205,11 @@ func (c *Outbox) DeliverOwn(ctx context.Context, leg store.Leg) (path ident.Path
 }
 
 // life is how long nodes keep what a leg stores, in seconds.
-func life(leg store.Leg) uint32 {
+func life(leg store.Delivery) uint32 {
 	switch leg.Kind {
-	case store.LegMessage, store.LegReceipt:
+	case store.DeliveryMessage, store.DeliveryReceipt:
 		return content.Life(leg.Body, content.MailTTL)
-	case store.LegCopy:
+	case store.DeliveryCopy:
 		if sent, err := account.DecodeSentCopy(leg.Body); err == nil {
 			return content.Life(sent.Body, copyTTL)
 		}
@@ -217,21 +217,21 @@ func life(leg store.Leg) uint32 {
 	return copyTTL
 }
 
-var copyKinds = map[store.LegKind]account.CopyKind{store.LegCopy: account.CopySent,
-	store.LegDraft: account.CopyDraft, store.LegGroupCopy: account.CopyGroup,
-	store.LegJournal: account.CopyJournal}
+var copyKinds = map[store.DeliveryKind]account.CopyKind{store.DeliveryCopy: account.CopySent,
+	store.DeliveryDraft: account.CopyDraft, store.DeliveryGroupCopy: account.CopyGroup,
+	store.DeliveryJournal: account.CopyJournal}
 
 // sealOwn seals a leg for own devices and keeps the bytes for retries.
-func (c *Outbox) sealOwn(leg *store.Leg) error {
+func (c *Outbox) sealOwn(leg *store.Delivery) error {
 	now := c.core.Net.Now()
 	var err error
 	switch leg.Kind {
-	case store.LegFetched:
+	case store.DeliveryFetched:
 		c.core.Keys.Read(func(s *account.State) {
 			leg.Sealed, err = s.SealFetched(rand.Reader,
 				leg.SentAt, now)
 		})
-	case store.LegAnnounce:
+	case store.DeliveryAnnounce:
 		err = c.core.Keys.Change(func(s *account.State) (err error) {
 			leg.Sealed, err = s.Announcement(rand.Reader, now)
 			return err
@@ -245,7 +245,7 @@ func (c *Outbox) sealOwn(leg *store.Leg) error {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SealLeg(leg.ID, leg.Sealed, 0)
+		tx.SealDelivery(leg.ID, leg.Sealed, 0)
 		return nil
 	})
 }

@@ -31,7 +31,7 @@ const (
 )
 
 // pass reports whether a leg may leave. If not it has dealt with it.
-func (o *Outbox) pass(ctx context.Context, leg store.Leg) (bool, error) {
+func (o *Outbox) pass(ctx context.Context, leg store.Delivery) (bool, error) {
 	if err := o.core.EnsureExclusive(ctx); err != nil {
 		return false, o.legDelayed(leg, err)
 	}
@@ -69,7 +69,7 @@ func (o *Outbox) pass(ctx context.Context, leg store.Leg) (bool, error) {
 
 // catchUp takes in what the account's other devices did while a leg has waited long, as behind a network that
 // was away.
-func (o *Outbox) catchUp(ctx context.Context, leg store.Leg) error {
+func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 	now := o.core.Net.Now()
 	if now.Sub(leg.SentAt.Time()) < longWait || !o.core.Keys.ManyDevices() {
 		return nil
@@ -96,8 +96,9 @@ func (o *Outbox) catchUp(ctx context.Context, leg store.Leg) error {
 
 // isUnsent reports whether a leg carries a row of a conversation, not what changes one or is in none, that no
 // node has acknowledged yet. Once one did, the row may be gone because its time is over.
-func isUnsent(leg store.Leg) bool {
-	if leg.Kind != store.LegMessage && leg.Kind != store.LegGroup || leg.AckedBy != (ident.NodeID{}) {
+func isUnsent(leg store.Delivery) bool {
+	if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryGroup ||
+		leg.AckedBy != (ident.NodeID{}) {
 		return false
 	}
 	body, _ := content.DecodeBody(leg.Body)
@@ -106,20 +107,20 @@ func isUnsent(leg store.Leg) bool {
 
 // withdraw drops the leg of a message that was deleted before it was stored, with what is queued about it. If
 // it may have been stored all the same, the readers are told to delete it.
-func (o *Outbox) withdraw(leg store.Leg) error {
+func (o *Outbox) withdraw(leg store.Delivery) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tried := leg.Attempts > 0
-		tx.DropLeg(leg.ID)
+		tx.DropDelivery(leg.ID)
 		fx.Then(o.Gone.Fire)
-		for _, l := range tx.LegsTo(leg.Peer, leg.Kind) {
+		for _, l := range tx.DeliveriesTo(leg.Peer, leg.Kind) {
 			body, _ := content.DecodeBody(l.Body)
 			if about(body, leg.Message) && (body.GetEdit() != nil || !tried) {
-				tx.DropLeg(l.ID)
+				tx.DropDelivery(l.ID)
 				tx.DropHeld(l.Message)
 			}
 		}
 		// Own devices know it only if the copy has left.
-		alone := tx.DropHeld(leg.Message) || leg.Kind == store.LegGroup || !o.core.Keys.ManyDevices()
+		alone := tx.DropHeld(leg.Message) || leg.Kind == store.DeliveryGroup || !o.core.Keys.ManyDevices()
 		m, marked := tx.MessageOf(o.core.Me, leg.Message)
 		switch {
 		case marked && alone:
@@ -142,14 +143,14 @@ func about(body *bodyv1.Body, id ident.MessageID) bool {
 }
 
 // retract has the readers delete a message that was deleted here when it may already have left.
-func (o *Outbox) retract(tx *store.Tx, fx *core.Effects, leg store.Leg) error {
+func (o *Outbox) retract(tx *store.Tx, fx *core.Effects, leg store.Delivery) error {
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Deletion{
 		Deletion: &bodyv1.Deletion{MessageIds: [][]byte{leg.Message[:]}}}})
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode deletion", err)
 	}
-	l := store.Leg{Kind: leg.Kind, Peer: leg.Peer, SentAt: unixms.Of(fx.Now), Body: body}
+	l := store.Delivery{Kind: leg.Kind, Peer: leg.Peer, SentAt: unixms.Of(fx.Now), Body: body}
 	rand.Read(l.Message[:])
-	tx.AddLeg(&l)
+	tx.AddDelivery(&l)
 	return tx.Err()
 }

@@ -17,14 +17,15 @@ func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
 	}
 	fx.Then(func() { _ = o.kickWaiting() }) // the store's errors end the workers, too
 	now := unixms.Of(fx.Now)
-	if tx.ReleaseLegs(id, store.LegMessage, now) || tx.ReleaseLegs(id, store.LegGroup, now) {
+	if tx.ReleaseDeliveries(id, store.DeliveryMessage, now) ||
+		tx.ReleaseDeliveries(id, store.DeliveryGroup, now) {
 		return
 	}
 	m, ok := tx.MessageOf(o.core.Me, id) // a note to self
 	switch {
 	case !ok || m.Deleted:
 		tx.DropHeld(id)
-	case !tx.ReleaseLegs(id, store.LegCopy, now) && m.State == store.StateQueued:
+	case !tx.ReleaseDeliveries(id, store.DeliveryCopy, now) && m.State == store.StateQueued:
 		m.State, m.StoredAt, m.Cause = store.StateStored, now, ""
 		o.rows.Moved(tx, fx, &m)
 	}
@@ -32,11 +33,11 @@ func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
 
 // NoteWait says why a message still waits for its files.
 func (o *Outbox) NoteWait(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause error) {
-	o.noteAttempt(tx, fx, store.Leg{Message: id}, store.StateQueued, cause)
+	o.noteAttempt(tx, fx, store.Delivery{Message: id}, store.StateQueued, cause)
 }
 
 // Fail gives up on a message whose files can never leave.
 func (o *Outbox) Fail(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause error) {
 	tx.DropHeld(id)
-	o.noteAttempt(tx, fx, store.Leg{Message: id}, store.StateFailed, cause)
+	o.noteAttempt(tx, fx, store.Delivery{Message: id}, store.StateFailed, cause)
 }

@@ -44,7 +44,7 @@ type Outbox struct {
 	in     *inbox.Inbox
 	// stores a delta of the documents; false: nothing waits to be shared
 	push  func(context.Context) (bool, error)
-	table map[store.LegKind]Deliverer
+	table map[store.DeliveryKind]Deliverer
 
 	mu      sync.Mutex
 	ctx     context.Context                 // nil: not running
@@ -68,16 +68,17 @@ func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox,
 	push func(context.Context) (bool, error)) *Outbox {
 	o := &Outbox{core: c, people: p, rows: r, in: in, push: push, workers: map[ident.PeerKey]chan struct{}{},
 		failed: make(chan error, 1), synced: make(chan struct{}, 1),
-		table: map[store.LegKind]Deliverer{}}
-	for _, kind := range []store.LegKind{store.LegMessage, store.LegReceipt} {
+		table: map[store.DeliveryKind]Deliverer{}}
+	for _, kind := range []store.DeliveryKind{store.DeliveryMessage, store.DeliveryReceipt} {
 		o.Register(kind, Deliverer{Try: o.deliverInbox, DeniedForGood: true, Namespace: envelope.Inbox})
 	}
-	for _, kind := range []store.LegKind{store.LegCopy, store.LegAnnounce, store.LegFetched,
-		store.LegJournal} {
+	for _, kind := range []store.DeliveryKind{store.DeliveryCopy, store.DeliveryAnnounce,
+		store.DeliveryFetched,
+		store.DeliveryJournal} {
 		o.Register(kind, Deliverer{Try: o.DeliverOwn, Namespace: envelope.Sync})
 	}
-	o.Register(store.LegDraft, Deliverer{Try: o.DeliverOwn})
-	o.Register(store.LegRecheck, Deliverer{Try: o.recheck})
+	o.Register(store.DeliveryDraft, Deliverer{Try: o.DeliverOwn})
+	o.Register(store.DeliveryRecheck, Deliverer{Try: o.recheck})
 	in.OnAccepted(o.QueueRecheck)
 	c.OnKick(o.Kick)
 	c.OnOnline(o.KickAll)
@@ -87,9 +88,9 @@ func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox,
 // Deliverer makes attempts at the legs of a kind.
 type Deliverer struct {
 	// one attempt; it returns the path of the acknowledged store
-	Try func(context.Context, store.Leg) (ident.Path, error)
+	Try func(context.Context, store.Delivery) (ident.Path, error)
 	// in the transaction that drops an acknowledged leg; nil: nothing
-	Done func(*store.Tx, store.Leg)
+	Done func(*store.Tx, store.Delivery)
 	// Denied does not change: the leg has failed
 	DeniedForGood bool
 	// where the leg's sealed bytes lie once they are stored: another replica is asked whether it has them; 0:
@@ -98,7 +99,7 @@ type Deliverer struct {
 }
 
 // Register says how the legs of a kind are delivered, before run.
-func (o *Outbox) Register(kind store.LegKind, d Deliverer) { o.table[kind] = d }
+func (o *Outbox) Register(kind store.DeliveryKind, d Deliverer) { o.table[kind] = d }
 
 // OnLost calls f for a message that no conversation shows and that can never be delivered. Before run.
 func (o *Outbox) OnLost(f func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error) {
@@ -131,7 +132,7 @@ func (o *Outbox) Run(ctx context.Context) error {
 func (o *Outbox) kickWaiting() error {
 	var peers []ident.PeerKey
 	err := o.core.View(func(tx *store.Tx) error {
-		peers = tx.LegPeers()
+		peers = tx.DeliveryPeers()
 		return nil
 	})
 	for _, p := range append(peers, o.core.Me.Key()) {
@@ -209,7 +210,7 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 			return
 		}
 		ok := len(legs) > 0
-		if ok && (legs[0].Kind == store.LegMessage || legs[0].Kind == store.LegGroup) {
+		if ok && (legs[0].Kind == store.DeliveryMessage || legs[0].Kind == store.DeliveryGroup) {
 			o.tried.Store(time.Now().UnixNano())
 		}
 		switch {
@@ -250,15 +251,15 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 
 // next returns the oldest leg that is due and, if wanted, those behind it that can leave with it. If there is
 // none, at is when the next one will be.
-func (o *Outbox) next(peer ident.PeerKey, more bool) (legs []store.Leg, at unixms.Time, err error) {
+func (o *Outbox) next(peer ident.PeerKey, more bool) (legs []store.Delivery, at unixms.Time, err error) {
 	now := o.core.Net.Now()
 	err = o.core.View(func(tx *store.Tx) error {
-		leg, ok, next := tx.NextLeg(peer, unixms.Of(now))
+		leg, ok, next := tx.NextDelivery(peer, unixms.Of(now))
 		if at = next; !ok {
 			return tx.Err()
 		}
 		if legs = append(legs, leg); more && joins(leg, now) {
-			legs = fitting(append(legs, tx.LegsBehind(leg, unixms.Of(now), envelope.MaxOps-1)...), now)
+			legs = fitting(append(legs, tx.DeliveriesAfter(leg, unixms.Of(now), envelope.MaxOps-1)...), now)
 		}
 		return tx.Err()
 	})

@@ -13,7 +13,7 @@ import (
 
 // legsDone is for legs to one mailbox that the storage node by acknowledged. Losing this in a power cut
 // repeats the same bytes, which changes nothing.
-func (c *Outbox) legsDone(path ident.Path, by ident.NodeID, legs ...store.Leg) error {
+func (c *Outbox) legsDone(path ident.Path, by ident.NodeID, legs ...store.Delivery) error {
 	replicas := c.core.Majority(legs[0].Peer)
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		fx.Then(c.Gone.Fire)
@@ -26,17 +26,17 @@ func (c *Outbox) legsDone(path ident.Path, by ident.NodeID, legs ...store.Leg) e
 	})
 }
 
-func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Leg, path ident.Path, by ident.NodeID,
+func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Delivery, path ident.Path, by ident.NodeID,
 	replicas int) error {
 	m, ok := tx.MessageOf(c.core.Me, leg.Message)
-	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.LegMessage // the receipt was faster
+	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.DeliveryMessage // the receipt was faster
 	if !delivered {
 		c.track(tx, leg, fx.Now)
 	}
 	if delivered || c.table[leg.Kind].Namespace == 0 || by == (ident.NodeID{}) {
-		tx.DropLeg(leg.ID)
+		tx.DropDelivery(leg.ID)
 	} else {
-		tx.AckLeg(leg.ID, by, unixms.Of(fx.Now))
+		tx.AckDelivery(leg.ID, by, unixms.Of(fx.Now))
 	}
 	if done := c.table[leg.Kind].Done; done != nil {
 		done(tx, leg)
@@ -46,11 +46,12 @@ func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Leg, path ide
 			return err
 		}
 	}
-	if leg.Kind != store.LegMessage && leg.Kind != store.LegCopy && leg.Kind != store.LegGroup {
+	if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryCopy &&
+		leg.Kind != store.DeliveryGroup {
 		return nil
 	}
-	note := leg.Kind == store.LegCopy && ok && m.Conversation == c.core.Me.String()
-	if ok && (leg.Kind != store.LegCopy || note) && m.Replicas == 0 {
+	note := leg.Kind == store.DeliveryCopy && ok && m.Conversation == c.core.Me.String()
+	if ok && (leg.Kind != store.DeliveryCopy || note) && m.Replicas == 0 {
 		// The recipient's receipt may have overtaken this.
 		if m.Replicas = replicas; m.State < store.StateStored {
 			m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
@@ -61,28 +62,28 @@ func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Leg, path ide
 		c.rows.Moved(tx, fx, &m)
 	}
 	due := unixms.Of(fx.Now.Add(retry.Jitter(c.core.Tunables.CopyMin, c.core.Tunables.CopyMax)))
-	if leg.Kind == store.LegMessage && tx.ReleaseLegs(leg.Message, store.LegCopy, due) {
+	if leg.Kind == store.DeliveryMessage && tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, due) {
 		fx.Kick(c.core.Me)
 	}
 	return nil
 }
 
 // legFailed gives up on a leg that can never be delivered.
-func (c *Outbox) legFailed(leg store.Leg, cause error) error {
+func (c *Outbox) legFailed(leg store.Delivery, cause error) error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		tx.DropLeg(leg.ID)
+		tx.DropDelivery(leg.ID)
 		fx.Then(c.Gone.Fire)
 		fx.Kick(c.core.Me)
-		if leg.Kind == store.LegReceipt && c.lost != nil {
+		if leg.Kind == store.DeliveryReceipt && c.lost != nil {
 			return c.lost(tx, fx, ident.AccountID(leg.Peer), leg.Message)
 		}
-		if leg.Kind == store.LegMessage || leg.Kind == store.LegGroup {
+		if leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryGroup {
 			c.noteAttempt(tx, fx, leg, store.StateFailed, cause)
 			if _, isText := tx.MessageOf(c.core.Me, leg.Message); isText {
 				tx.DropHeld(leg.Message)
 			} else {
 				// What changed a message did so here: other devices follow.
-				tx.ReleaseLegs(leg.Message, store.LegCopy, unixms.Of(fx.Now))
+				tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, unixms.Of(fx.Now))
 			}
 		}
 		return nil
@@ -101,7 +102,7 @@ func (e *noRoom) Unwrap() error { return e.cause }
 
 // refusedRoom returns the refusal of a full mailbox in err. A node that is busy says Limited, too, but not
 // when to come again.
-func refusedRoom(err error, leg store.Leg) (*noRoom, bool) {
+func refusedRoom(err error, leg store.Delivery) (*noRoom, bool) {
 	f, ok := errors.AsType[*fault.Error](err)
 	if !ok || f.Kind != fault.Limited || f.RetryAfter == 0 {
 		return nil, false
@@ -111,7 +112,7 @@ func refusedRoom(err error, leg store.Leg) (*noRoom, bool) {
 
 // legDelayed records why an attempt failed and returns the cause, for the worker's back-off. What finds no
 // room waits by itself, and the cause is a noRoom.
-func (c *Outbox) legDelayed(leg store.Leg, cause error) error {
+func (c *Outbox) legDelayed(leg store.Delivery, cause error) error {
 	due := leg.Due
 	full, isFull := refusedRoom(cause, leg)
 	switch {
@@ -121,12 +122,12 @@ func (c *Outbox) legDelayed(leg store.Leg, cause error) error {
 		cause = fault.Wrap(fault.Unavailable, "", cause)
 	}
 	err := c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		tx.DelayLeg(leg.ID, due)
-		if leg.Kind != store.LegMessage && leg.Kind != store.LegGroup {
+		tx.DelayDelivery(leg.ID, due)
+		if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryGroup {
 			return nil
 		}
 		c.noteAttempt(tx, fx, leg, store.StateQueued, cause)
-		if tx.ReleaseLegs(leg.Message, store.LegCopy, unixms.Of(fx.Now.Add(copyPatience))) {
+		if tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, unixms.Of(fx.Now.Add(copyPatience))) {
 			fx.Kick(c.core.Me)
 		}
 		return nil
@@ -137,7 +138,8 @@ func (c *Outbox) legDelayed(leg store.Leg, cause error) error {
 	return cause
 }
 
-func (c *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Leg, state store.State, cause error) {
+func (c *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery, state store.State,
+	cause error) {
 	m, ok := tx.MessageOf(c.core.Me, leg.Message)
 	if !ok || m.State >= store.StateStored {
 		return

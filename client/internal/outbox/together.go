@@ -18,14 +18,14 @@ import (
 // store all of them, in their order, or none. What stands out is left to deliver, which knows what to do.
 
 // joins reports whether a leg can leave with others: it is mail, sealed, and nothing went wrong with it yet.
-func joins(leg store.Leg, now time.Time) bool {
-	return (leg.Kind == store.LegMessage || leg.Kind == store.LegReceipt) && leg.Sealed != nil &&
+func joins(leg store.Delivery, now time.Time) bool {
+	return (leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt) && leg.Sealed != nil &&
 		leg.Attempts == 0 && !core.SealExpired(leg, now)
 }
 
 // fitting returns the first of legs that can leave together: no more bytes than one message may have, which
 // any link has to carry in time.
-func fitting(legs []store.Leg, now time.Time) []store.Leg {
+func fitting(legs []store.Delivery, now time.Time) []store.Delivery {
 	size := 0
 	for i, leg := range legs {
 		if size += len(leg.Sealed); i > 0 && (size > account.MaxBlob || !joins(leg, now)) {
@@ -37,14 +37,14 @@ func fitting(legs []store.Leg, now time.Time) []store.Leg {
 
 // deliverTogether makes one attempt at several legs. If some of them may stand in the way of the others it
 // returns how many are to be tried alone.
-func (o *Outbox) deliverTogether(ctx context.Context, legs []store.Leg) (alone int, err error) {
+func (o *Outbox) deliverTogether(ctx context.Context, legs []store.Delivery) (alone int, err error) {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	p, err := o.people.Lookup(ident.AccountID(legs[0].Peer))
 	if err != nil || p.AccessKey() == nil { // each message of a stranger costs work of its own
 		return len(legs), nil //nolint:nilerr // the attempt at the first says what is wrong
 	}
-	var passed []store.Leg
+	var passed []store.Delivery
 	var mail []envelope.Store
 	for _, leg := range legs {
 		ok, err := o.pass(ctx, leg)

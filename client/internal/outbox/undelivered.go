@@ -25,7 +25,7 @@ import (
 
 // track records a message that the cluster has acknowledged. Texts are not copied: a deleted or disappeared
 // message must leave nothing behind, so they are read from the conversation when needed.
-func (o *Outbox) track(tx *store.Tx, leg store.Leg, now time.Time) {
+func (o *Outbox) track(tx *store.Tx, leg store.Delivery, now time.Time) {
 	ns := o.table[leg.Kind].Namespace
 	if ns != envelope.Inbox && ns != envelope.GroupMail {
 		return
@@ -40,9 +40,9 @@ func (o *Outbox) track(tx *store.Tx, leg store.Leg, now time.Time) {
 	} else if edit := body.GetEdit(); edit != nil {
 		edit.Text = &bodyv1.Text{}
 	}
-	u := store.Undelivered{Leg: leg, Expires: unixms.Of(now).Add(time.Duration(life(leg)) * time.Second)}
+	u := store.Undelivered{Delivery: leg, Expires: unixms.Of(now).Add(time.Duration(life(leg)) * time.Second)}
 	if u.Body, err = proto.Marshal(body); err == nil {
-		u.Hash = envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, tx.LegSealed(leg.ID))
+		u.Hash = envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, tx.DeliverySealed(leg.ID))
 		tx.PutUndelivered(u)
 	}
 }
@@ -50,13 +50,13 @@ func (o *Outbox) track(tx *store.Tx, leg store.Leg, now time.Time) {
 // QueueRecheck schedules the resending of those messages to peer that its mailbox no longer has.
 func (o *Outbox) QueueRecheck(tx *store.Tx, fx *core.Effects, peer ident.PeerKey) {
 	if now := unixms.Of(fx.Now); len(tx.UndeliveredTo(peer, now)) > 0 {
-		tx.AddLeg(&store.Leg{Kind: store.LegRecheck, Peer: peer, SentAt: now})
+		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryRecheck, Peer: peer, SentAt: now})
 		fx.Then(func() { o.Kick(peer) })
 	}
 }
 
-// recheck is the Deliverer of store.LegRecheck.
-func (o *Outbox) recheck(ctx context.Context, leg store.Leg) (path ident.Path, err error) {
+// recheck is the Deliverer of store.DeliveryRecheck.
+func (o *Outbox) recheck(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	mailbox, err := o.core.MailboxOf(leg.Peer)
 	if err != nil {
 		return path, err
@@ -79,7 +79,7 @@ func (o *Outbox) recheck(ctx context.Context, leg store.Leg) (path ident.Path, e
 			err = o.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 				for i, u := range batch {
 					if !have[i] && tx.DropUndelivered(u.Peer, u.Message) {
-						o.requeue(tx, fx, u.Leg)
+						o.requeue(tx, fx, u.Delivery)
 					}
 				}
 				return tx.Err()
@@ -94,7 +94,7 @@ func (o *Outbox) recheck(ctx context.Context, leg store.Leg) (path ident.Path, e
 
 // requeue queues a tracked message again under its ID, by which recipients drop duplicates. It skips a text
 // or an edit whose message is gone from the conversation.
-func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Leg) {
+func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Delivery) {
 	body, _ := content.DecodeBody(leg.Body)
 	id := leg.Message
 	if edit := body.GetEdit(); edit != nil {
@@ -114,7 +114,7 @@ func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Leg) {
 	leg.SentAt++ // asks a recipient that has the message for another receipt
 	leg.Due = conv.Due(tx, leg.Message)
 	tx.DropDelivered(leg.Message)
-	tx.AddLeg(&leg)
+	tx.AddDelivery(&leg)
 	o.unstored(tx, fx, leg, "the cluster no longer has it: it is sent again")
 }
 
@@ -136,7 +136,7 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 		for _, u := range tx.ExpiredUndelivered(now) {
 			tx.DropUndelivered(u.Peer, u.Message)
 			m, ok := tx.MessageOf(o.core.Me, u.Message)
-			if !ok || m.Deleted || u.Kind != store.LegMessage || m.State != store.StateStored {
+			if !ok || m.Deleted || u.Kind != store.DeliveryMessage || m.State != store.StateStored {
 				continue
 			}
 			m.State, m.Cause = store.StateFailed, causeText(fault.New(fault.Unavailable, "deliver message "+

@@ -61,9 +61,9 @@ func (c *People) Contest(tx *store.Tx, fx *core.Effects, p *Person, k ContestFou
 
 // LookAtAll reads the certificates of accounts of which something was heard that they do not bear out yet.
 func (c *People) LookAtAll(ctx context.Context) error {
-	var looks []store.Look
+	var looks []store.CertRefresh
 	err := c.core.View(func(tx *store.Tx) error {
-		looks = tx.Looks()
+		looks = tx.CertRefreshes()
 		return nil
 	})
 	if err != nil {
@@ -74,7 +74,7 @@ func (c *People) LookAtAll(ctx context.Context) error {
 			return err
 		}
 		err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			tx.DropLook(l.Account)
+			tx.DropCertRefresh(l.Account)
 			p, err := c.Get(tx, l.Account)
 			if err != nil || l.Contest == nil {
 				return err

@@ -282,7 +282,7 @@ func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes 
 		}
 		c.unverify(tx, p.Account)
 		p.Before = p.Chain // as it was when it was read
-		tx.AddLook(store.Look{Account: p.Account})
+		tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
 		c.heard()
 		id := p.Account
 		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "recovered"})

@@ -56,8 +56,8 @@ func (tx *Tx) AddChange(c Change, now unixms.Time) bool {
 // maxEarly bounds the receipts whose messages have not come.
 const maxEarly = 2_000
 
-// KeepReceipt keeps a receipt until its message comes. The newest maxEarly are kept.
-func (tx *Tx) KeepReceipt(c Change) {
+// AddEarlyReceipt keeps a receipt until its message comes. The newest maxEarly are kept.
+func (tx *Tx) AddEarlyReceipt(c Change) {
 	if tx.AddChange(c, c.At) {
 		tx.Exec("DELETE FROM changes WHERE kind >= 5 AND noted < (SELECT noted FROM changes WHERE kind >= 5 "+
 			"ORDER BY noted DESC LIMIT 1 OFFSET ?)", maxEarly-1)
@@ -166,7 +166,7 @@ func (tx *Tx) Reached(conversation string, upTo envelope.Seq, at unixms.Time) (s
 // Clear deletes the messages of a conversation: those of others up to a sequence number of the own mailbox,
 // our own up to a sent-at instant. It returns how many there were. Claims in the peer's name go, too.
 func (tx *Tx) Clear(conversation string, seq envelope.Seq, sentAt unixms.Time) int64 {
-	tx.clearClaims(conversation, seq)
+	tx.clearUnverified(conversation, seq)
 	return tx.forget("conversation = ? AND (mine = 0 AND mailbox_seq <= ? OR mine = 1 AND sent_at <= ?)",
 		conversation, seq, sentAt)
 }
@@ -291,9 +291,9 @@ func (tx *Tx) Draft(conversation string) (text string, at unixms.Time) {
 	return text, at
 }
 
-// DropDraftLegs forgets drafts that have not left yet: a newer one follows.
-func (tx *Tx) DropDraftLegs(conversation ident.MessageID) {
-	tx.Exec("DELETE FROM outbox WHERE kind = ? AND message = ?", int(LegDraft), conversation[:])
+// DropDraftDeliveries forgets drafts that have not left yet: a newer one follows.
+func (tx *Tx) DropDraftDeliveries(conversation ident.MessageID) {
+	tx.Exec("DELETE FROM outbox WHERE kind = ? AND message = ?", int(DeliveryDraft), conversation[:])
 }
 
 // NewestReaction returns when the newest reaction on a message was made, 0 if there is none.

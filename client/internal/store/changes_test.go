@@ -157,7 +157,7 @@ func TestNewestDraftCounts(t *testing.T) {
 		})
 		for i := range maxEarly + 5 {
 			id := ident.MessageID{byte(i), byte(i >> 8), 2}
-			tx.KeepReceipt(Change{Message: id, Kind: ChangeRead, Stamp: Stamp{At: unixms.Time(i)}})
+			tx.AddEarlyReceipt(Change{Message: id, Kind: ChangeRead, Stamp: Stamp{At: unixms.Time(i)}})
 		}
 		if kept := tx.Exec("DELETE FROM changes"); kept != maxEarly {
 			t.Errorf("got %d receipts kept, want the newest %d", kept, maxEarly)

@@ -14,7 +14,7 @@ import (
 
 const (
 	logEnough = 1_000                  // pages of a log that is worth a checkpoint
-	logMost   = 4_000                  // pages, 16 MB, from which on it is not put off any more
+	maxLog    = 4_000                  // pages, 16 MB, from which on it is not put off any more
 	pause     = 200 * time.Millisecond // without a transaction
 )
 
@@ -25,7 +25,7 @@ func (db *DB) checkpointLater() {
 	db.rest = time.AfterFunc(math.MaxInt64, db.checkpoint)
 	db.rest.Stop()
 	db.conn.WALHook(func(_ *sqlite3.Conn, _ string, pages int) error {
-		if pages >= logEnough && (pages < logMost || !db.resting) {
+		if pages >= logEnough && (pages < maxLog || !db.resting) {
 			db.rest.Reset(pause)
 			db.resting = true
 		}

@@ -41,14 +41,14 @@ func TestCheckpointsWaitForAPause(t *testing.T) {
 				if made := size() > before; made != tt.made {
 					t.Errorf("a checkpoint was made: got %v, want %v", made, tt.made)
 				}
-				write(logMost)
+				write(maxLog)
 				write(1)
 				for range 3 {
 					time.Sleep(pause / 2)
 					synctest.Wait()
 					write(1)
 				}
-				if size() < logMost*pageSize {
+				if size() < maxLog*pageSize {
 					t.Error("a long log still waits for a pause")
 				}
 			})

@@ -24,8 +24,8 @@ type Event struct {
 
 // The log keeps events for so long, and no more than so many, which are about 100 MB.
 const (
-	eventsFor  = 30 * 24 * 60 * 60 * 1000
-	eventsMost = 1_000_000
+	eventLife = 30 * 24 * 60 * 60 * 1000
+	maxEvents = 1_000_000
 )
 
 // cutEvery is after how many events the log is cut.
@@ -52,9 +52,9 @@ func (tx *Tx) AddEvent(e *Event) {
 	}
 	e.Seq = tx.db.conn.LastInsertRowID()
 	if e.Seq%cutEvery == 0 {
-		tx.Exec("DELETE FROM events WHERE seq <= ?", e.Seq-eventsMost)
+		tx.Exec("DELETE FROM events WHERE seq <= ?", e.Seq-maxEvents)
 		tx.Exec("DELETE FROM events WHERE seq < (SELECT seq FROM events WHERE at >= ? ORDER BY seq LIMIT 1)",
-			e.At-eventsFor)
+			e.At-eventLife)
 		tx.Exec("DELETE FROM aside WHERE seq < (SELECT min(seq) FROM events)")
 	}
 }
@@ -133,25 +133,25 @@ func (tx *Tx) DropConsumer(name string) bool {
 	return tx.Exec("DELETE FROM consumers WHERE name = ?", name) == 1
 }
 
-// Aside is an event that a reader could not deal with.
-type Aside struct {
+// SkippedEvent is an event that a reader could not deal with.
+type SkippedEvent struct {
 	Seq   int64
 	At    unixms.Time // when it was set aside
 	Cause string
 }
 
-// SetAside keeps a for a reader, and reports whether the log has the event.
-func (tx *Tx) SetAside(reader string, a Aside) bool {
+// SetSkipped keeps a for a reader, and reports whether the log has the event.
+func (tx *Tx) SetSkipped(reader string, a SkippedEvent) bool {
 	return tx.Exec("INSERT INTO aside (consumer, seq, at, cause) SELECT ?, seq, ?, ? FROM events WHERE seq = ? "+
 		"ON CONFLICT (consumer, seq) DO UPDATE SET at = excluded.at, cause = excluded.cause",
 		reader, a.At, a.Cause, a.Seq) == 1
 }
 
-// AsideOf returns what a reader has set aside, the oldest event first.
-func (tx *Tx) AsideOf(reader string) (out []Aside) {
+// SkippedBy returns what a reader has set aside, the oldest event first.
+func (tx *Tx) SkippedBy(reader string) (out []SkippedEvent) {
 	tx.Query("SELECT seq, at, cause FROM aside WHERE consumer = ? ORDER BY seq", []any{reader},
 		func(s *sqlite3.Stmt) bool {
-			out = append(out, Aside{s.ColumnInt64(0), timeOf(s, 1), s.ColumnText(2)})
+			out = append(out, SkippedEvent{s.ColumnInt64(0), timeOf(s, 1), s.ColumnText(2)})
 			return true
 		})
 	return out

@@ -23,7 +23,7 @@ func logEvents(t testing.TB, db *DB, at unixms.Time, n int) (last int64) {
 func TestLogForgetsOldEvents(t *testing.T) {
 	db := fresh(t)
 	logEvents(t, db, 1, cutEvery-1)
-	if last := logEvents(t, db, 2+eventsFor, 1); last != cutEvery {
+	if last := logEvents(t, db, 2+eventLife, 1); last != cutEvery {
 		t.Errorf("got number %d, want %d", last, cutEvery)
 	}
 	must(t, db.View(func(tx *Tx) error {
@@ -41,7 +41,7 @@ func TestNumbersOfLostEventsAreNotGivenAgain(t *testing.T) {
 	must(t, db.Update(func(tx *Tx) error {
 		tx.SetConsumer(Consumer{Name: "bot", Seq: last, AckedAt: 1})
 		tx.Exec("DELETE FROM events WHERE seq > 5")
-		tx.Mend()
+		tx.DropOrphans()
 		return nil
 	}))
 	if got := logEvents(t, db, 1, 1); got <= last {

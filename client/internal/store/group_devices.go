@@ -7,17 +7,17 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// GroupErrand is something that this device has to do for a group when its time has come. Kinds are those of
+// GroupTask is something that this device has to do for a group when its time has come. Kinds are those of
 // package client; a group has one errand of each kind at most.
-type GroupErrand struct {
+type GroupTask struct {
 	Group ident.GroupID
 	Kind  string
 	Due   unixms.Time
 	Note  []byte
 }
 
-// SetGroupErrand puts an errand in the place of the one of its kind.
-func (tx *Tx) SetGroupErrand(e GroupErrand) {
+// SetGroupTask puts an errand in the place of the one of its kind.
+func (tx *Tx) SetGroupTask(e GroupTask) {
 	if e.Note == nil {
 		e.Note = []byte{}
 	}
@@ -26,11 +26,11 @@ func (tx *Tx) SetGroupErrand(e GroupErrand) {
 		e.Group[:], e.Kind, e.Due, e.Note)
 }
 
-// GroupErrands returns all errands, the one that is due first before the others.
-func (tx *Tx) GroupErrands() (out []GroupErrand) {
+// GroupTasks returns all errands, the one that is due first before the others.
+func (tx *Tx) GroupTasks() (out []GroupTask) {
 	tx.Query("SELECT grp, kind, due, note FROM group_errands ORDER BY due, grp, kind", nil,
 		func(s *sqlite3.Stmt) bool {
-			out = append(out, GroupErrand{ident.GroupID(s.ColumnRawBlob(0)), s.ColumnText(1),
+			out = append(out, GroupTask{ident.GroupID(s.ColumnRawBlob(0)), s.ColumnText(1),
 				timeOf(s, 2),
 				s.ColumnBlob(3, nil)})
 			return true
@@ -38,18 +38,18 @@ func (tx *Tx) GroupErrands() (out []GroupErrand) {
 	return out
 }
 
-// GroupErrand returns one errand.
-func (tx *Tx) GroupErrand(id ident.GroupID, kind string) (e GroupErrand, ok bool) {
+// GroupTask returns one errand.
+func (tx *Tx) GroupTask(id ident.GroupID, kind string) (e GroupTask, ok bool) {
 	tx.Query("SELECT due, note FROM group_errands WHERE grp = ? AND kind = ?", []any{id[:], kind},
 		func(s *sqlite3.Stmt) bool {
-			e, ok = GroupErrand{id, kind, timeOf(s, 0), s.ColumnBlob(1, nil)}, true
+			e, ok = GroupTask{id, kind, timeOf(s, 0), s.ColumnBlob(1, nil)}, true
 			return false
 		})
 	return e, ok
 }
 
-// DropGroupErrands forgets errands of a group, all of them if no kind is named.
-func (tx *Tx) DropGroupErrands(id ident.GroupID, kinds ...string) {
+// DropGroupTasks forgets errands of a group, all of them if no kind is named.
+func (tx *Tx) DropGroupTasks(id ident.GroupID, kinds ...string) {
 	if len(kinds) == 0 {
 		tx.Exec("DELETE FROM group_errands WHERE grp = ?", id[:])
 	}

@@ -102,7 +102,7 @@ func (tx *Tx) SaveGroup(g *Group) {
 // DropGroup forgets a group that the account was only invited to.
 func (tx *Tx) DropGroup(id ident.GroupID) {
 	tx.Exec("DELETE FROM closed_groups WHERE id = ?", id[:])
-	tx.DropGroupErrands(id)
+	tx.DropGroupTasks(id)
 }
 
 // GroupState returns the secret state of a group, nil if there is none.

@@ -89,7 +89,7 @@ func TestUnreadCountsFollowEveryChange(t *testing.T) {
 			tx.AddMessage(m)
 			m.Deleted, m.MailboxSeq = flag("deleted"), place.Draw(rt, "later place")
 			tx.SaveMessage(m)
-			tx.SetPlace(m)
+			tx.SetMailboxPosition(m)
 			tx.SetMentioned(m.Seq, flag("mentioned after an edit"))
 			if flag("another goes") {
 				tx.Exec("DELETE FROM messages WHERE seq = (SELECT min(seq) FROM messages)")
@@ -127,7 +127,8 @@ func TestNoMessageIsPlacedAfterTheTimeOfItsConversation(t *testing.T) {
 			m.Conversation, m.Mine = hex.EncodeToString(m.ID[:]), rapid.Bool().Draw(rt, "mine")
 			m.SentAt, m.StoredAt = at.Draw(rt, "sent"), at.Draw(rt, "stored")
 			tx.AddMessage(m)
-			tx.Correct(m.Sender, m.ID, 0, at.Draw(rt, "stored after all"), at.Draw(rt, "sent after all"))
+			tx.CorrectPosition(m.Sender, m.ID, 0, at.Draw(rt, "stored after all"),
+				at.Draw(rt, "sent after all"))
 			row, _ := tx.Conversation(m.Conversation, 0)
 			if got := tx.ConversationTimes()[m.Conversation]; got < row.Last.Placed {
 				rt.Errorf("got %d, want %d at least", got, row.Last.Placed)

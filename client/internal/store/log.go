@@ -40,8 +40,8 @@ type logFile struct {
 	waits int    // bytes at the end of last that are not in the file
 }
 
-// mostWaits bounds what waits of a large transaction.
-const mostWaits = 64 * frameSize
+// maxWaits bounds what waits of a large transaction.
+const maxWaits = 64 * frameSize
 
 func newLogFile(f vfs.File) *logFile {
 	raw, _ := vfsutil.UnwrapFile[*gatherer](f)
@@ -110,7 +110,7 @@ func (f *logFile) write(b []byte, off int64) error {
 		return err
 	}
 	f.last, f.end, f.waits = append(f.last, b...), off+int64(len(b)), f.waits+len(b)
-	if f.waits > mostWaits || f.endsTransaction() {
+	if f.waits > maxWaits || f.endsTransaction() {
 		return f.flush()
 	}
 	return nil

@@ -158,15 +158,16 @@ func (tx *Tx) SetMentioned(seq int64, on bool) {
 	tx.Exec("UPDATE messages SET mentioned = ? WHERE seq = ?", on, seq)
 }
 
-// SetPlace says where a message lies in the group's mailbox, and what hash its envelope has.
-func (tx *Tx) SetPlace(m *Message) {
+// SetMailboxPosition says where a message lies in the group's mailbox, and what hash its envelope has.
+func (tx *Tx) SetMailboxPosition(m *Message) {
 	tx.Exec("UPDATE messages SET mailbox_seq = ?, envelope = ?, expires_at = ? WHERE seq = ?", m.MailboxSeq,
 		null(m.Envelope), m.ExpiresAt, m.Seq)
 }
 
-// Correct takes in where and when a message was stored that came before, and when it was sent: a storage node
-// may have said otherwise. The first place and the latest time count, in whatever order they come.
-func (tx *Tx) Correct(sender ident.AccountID, id ident.MessageID, mailboxSeq envelope.Seq,
+// CorrectPosition takes in where and when a message was stored that came before, and when it was sent: a
+// storage node may have said otherwise. The first place and the latest time count, in whatever order they
+// come.
+func (tx *Tx) CorrectPosition(sender ident.AccountID, id ident.MessageID, mailboxSeq envelope.Seq,
 	storedAt, sentAt unixms.Time) {
 	tx.Exec("UPDATE messages SET mailbox_seq = min(mailbox_seq, ?1), sent_at = max(sent_at, ?3), "+
 		"stored_at = CASE WHEN mailbox_seq >= ?1 THEN ?2 ELSE stored_at END "+

@@ -124,11 +124,11 @@ func renew(conn *sqlite3.Conn, path string, key private.Key) error {
 	if err != nil {
 		return err
 	}
-	return Take(fresh, path)
+	return ReplaceWith(fresh, path)
 }
 
-// Take gives the database at from, which is closed, the place of the one at to.
-func Take(from, to string) error {
+// ReplaceWith gives the database at from, which is closed, the place of the one at to.
+func ReplaceWith(from, to string) error {
 	// A log belongs to its database alone, and the mark would miss what is in none.
 	for _, ending := range []string{"-wal", markEnding, spareEnding} {
 		if err := os.Remove(to + ending); err != nil && !errors.Is(err, fs.ErrNotExist) {

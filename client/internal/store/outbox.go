@@ -7,24 +7,26 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// LegKind says what a leg carries and where it goes.
-type LegKind uint8
+// DeliveryKind says what a leg carries and where it goes.
+type DeliveryKind uint8
 
 // The kinds; their numbers are on disk. 5 and 7 stand for nothing.
 const (
-	LegMessage  LegKind = 1 // Body is a message to the peer's inbox
-	LegCopy     LegKind = 2 // Body is a copy of a sent message for own devices
-	LegReceipt  LegKind = 3 // Body is a receipt to the peer's inbox
-	LegAnnounce LegKind = 4 // the device's next key for own devices; Sealed is all of it
-	LegFetched  LegKind = 6 // how far the device has fetched (SentAt), for own devices
-	LegDraft    LegKind = 8 // Body is a draft for own devices; Message begins with what it belongs to
+	DeliveryMessage  DeliveryKind = 1 // Body is a message to the peer's inbox
+	DeliveryCopy     DeliveryKind = 2 // Body is a copy of a sent message for own devices
+	DeliveryReceipt  DeliveryKind = 3 // Body is a receipt to the peer's inbox
+	DeliveryAnnounce DeliveryKind = 4 // the device's next key for own devices; Sealed is all of it
+	DeliveryFetched  DeliveryKind = 6 // how far the device has fetched (SentAt), for own devices
+	// Body is a draft for own devices; Message begins with what it belongs to
+	DeliveryDraft DeliveryKind = 8
 	// Body is a message to the peer, a group; Certs is the generation that Sealed was made for
-	LegGroup     LegKind = 9
-	LegGroupCopy LegKind = 11 // Body tells own devices of a group's keys
+	DeliveryGroup     DeliveryKind = 9
+	DeliveryGroupCopy DeliveryKind = 11 // Body tells own devices of a group's keys
 	// Body is the hash of the message's envelope, which the group's nodes are to delete
-	LegErase   LegKind = 10
-	LegRecheck LegKind = 12 // no body: resend the undelivered messages that the peer's mailbox lacks
-	LegJournal LegKind = 13 // Body is a journal entry for own devices
+	DeliveryErase DeliveryKind = 10
+	// no body: resend the undelivered messages that the peer's mailbox lacks
+	DeliveryRecheck DeliveryKind = 12
+	DeliveryJournal DeliveryKind = 13 // Body is a journal entry for own devices
 )
 
 // Held is the due time of a leg that waits for another one.
@@ -34,14 +36,14 @@ const Held unixms.Time = 1 << 62
 // until another one has what they carry, and are passed over by everything else here.
 const acked = Held + 1
 
-// toLeave holds for legs that no storage node has acknowledged: due is at most Held. SQLite uses an index of
+// unacked holds for legs that no storage node has acknowledged: due is at most Held. SQLite uses an index of
 // some rows only for a query that has the index's own words.
-const toLeave = "due <= 4611686018427387904"
+const unacked = "due <= 4611686018427387904"
 
-// Leg is one row of the outbox.
-type Leg struct {
+// Delivery is one row of the outbox.
+type Delivery struct {
 	ID       int64
-	Kind     LegKind
+	Kind     DeliveryKind
 	Peer     ident.PeerKey // account or group
 	Message  ident.MessageID
 	SentAt   unixms.Time
@@ -53,8 +55,8 @@ type Leg struct {
 	AckedBy  ident.NodeID // the storage node that acknowledged it last; zero: none did
 }
 
-// AddLeg appends l to the outbox and sets its ID.
-func (tx *Tx) AddLeg(l *Leg) {
+// AddDelivery appends l to the outbox and sets its ID.
+func (tx *Tx) AddDelivery(l *Delivery) {
 	var sealed any
 	if l.Sealed != nil {
 		sealed = l.Sealed
@@ -68,10 +70,10 @@ func (tx *Tx) AddLeg(l *Leg) {
 	l.ID = tx.db.conn.LastInsertRowID()
 }
 
-const legColumns = "leg, kind, peer, message, sent_at, body, sealed, certs, due, attempts, acked_by"
+const deliveryColumns = "leg, kind, peer, message, sent_at, body, sealed, certs, due, attempts, acked_by"
 
-func scanLeg(s *sqlite3.Stmt) (l Leg) {
-	l.ID, l.Kind = s.ColumnInt64(0), LegKind(s.ColumnInt(1))
+func scanDelivery(s *sqlite3.Stmt) (l Delivery) {
+	l.ID, l.Kind = s.ColumnInt64(0), DeliveryKind(s.ColumnInt(1))
 	copy(l.Peer[:], s.ColumnRawBlob(2))
 	copy(l.Message[:], s.ColumnRawBlob(3))
 	l.SentAt, l.Body = timeOf(s, 4), s.ColumnBlob(5, nil)
@@ -83,18 +85,18 @@ func scanLeg(s *sqlite3.Stmt) (l Leg) {
 	return l
 }
 
-// NextLeg returns the oldest leg to peer that is due at now. If none is, at is when the next one will be (0:
-// never).
-func (tx *Tx) NextLeg(peer ident.PeerKey, now unixms.Time) (l Leg, ok bool, at unixms.Time) {
-	tx.Query("SELECT "+legColumns+" FROM outbox WHERE peer = ? AND "+toLeave+" AND due <= ? "+
+// NextDelivery returns the oldest leg to peer that is due at now. If none is, at is when the next one will be
+// (0: never).
+func (tx *Tx) NextDelivery(peer ident.PeerKey, now unixms.Time) (l Delivery, ok bool, at unixms.Time) {
+	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND "+unacked+" AND due <= ? "+
 		"ORDER BY leg LIMIT 1", []any{peer[:], now}, func(s *sqlite3.Stmt) bool {
-		l, ok = scanLeg(s), true
+		l, ok = scanDelivery(s), true
 		return false
 	})
 	if ok || tx.err != nil {
 		return l, ok, 0
 	}
-	tx.Query("SELECT min(due) FROM outbox WHERE peer = ? AND "+toLeave+" AND due < ?", []any{peer[:], Held},
+	tx.Query("SELECT min(due) FROM outbox WHERE peer = ? AND "+unacked+" AND due < ?", []any{peer[:], Held},
 		func(s *sqlite3.Stmt) bool {
 			at = timeOf(s, 0)
 			return false
@@ -102,37 +104,37 @@ func (tx *Tx) NextLeg(peer ident.PeerKey, now unixms.Time) (l Leg, ok bool, at u
 	return l, false, at
 }
 
-// LegsBehind returns the legs behind l to the same mailbox that are due at now, oldest first, at most n.
-func (tx *Tx) LegsBehind(l Leg, now unixms.Time, n int) (out []Leg) {
-	tx.Query("SELECT "+legColumns+" FROM outbox WHERE peer = ? AND leg > ? AND "+toLeave+" AND due <= ? "+
+// DeliveriesAfter returns the legs behind l to the same mailbox that are due at now, oldest first, at most n.
+func (tx *Tx) DeliveriesAfter(l Delivery, now unixms.Time, n int) (out []Delivery) {
+	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND leg > ? AND "+unacked+" AND due <= ? "+
 		"ORDER BY leg LIMIT ?", []any{l.Peer[:], l.ID, now, n}, func(s *sqlite3.Stmt) bool {
-		out = append(out, scanLeg(s))
+		out = append(out, scanDelivery(s))
 		return true
 	})
 	return out
 }
 
-// LegPeers returns the accounts and groups that legs go to.
-func (tx *Tx) LegPeers() (out []ident.PeerKey) {
-	tx.Query("SELECT DISTINCT peer FROM outbox WHERE "+toLeave, nil, func(s *sqlite3.Stmt) bool {
+// DeliveryPeers returns the accounts and groups that legs go to.
+func (tx *Tx) DeliveryPeers() (out []ident.PeerKey) {
+	tx.Query("SELECT DISTINCT peer FROM outbox WHERE "+unacked, nil, func(s *sqlite3.Stmt) bool {
 		out = append(out, ident.PeerKey(s.ColumnRawBlob(0)))
 		return true
 	})
 	return out
 }
 
-// HasLeg reports whether leg id still waits.
-func (tx *Tx) HasLeg(id int64) (ok bool) {
-	tx.Query("SELECT 1 FROM outbox WHERE leg = ? AND "+toLeave, []any{id}, func(*sqlite3.Stmt) bool {
+// HasDelivery reports whether leg id still waits.
+func (tx *Tx) HasDelivery(id int64) (ok bool) {
+	tx.Query("SELECT 1 FROM outbox WHERE leg = ? AND "+unacked, []any{id}, func(*sqlite3.Stmt) bool {
 		ok = true
 		return false
 	})
 	return ok
 }
 
-// LegWaits reports whether a message to a peer has not been acknowledged yet.
-func (tx *Tx) LegWaits(peer ident.PeerKey, message ident.MessageID) (waits bool) {
-	tx.Query("SELECT 1 FROM outbox WHERE peer = ? AND message = ? AND "+toLeave,
+// DeliveryPending reports whether a message to a peer has not been acknowledged yet.
+func (tx *Tx) DeliveryPending(peer ident.PeerKey, message ident.MessageID) (waits bool) {
+	tx.Query("SELECT 1 FROM outbox WHERE peer = ? AND message = ? AND "+unacked,
 		[]any{peer[:], message[:]}, func(*sqlite3.Stmt) bool {
 			waits = true
 			return false
@@ -140,8 +142,8 @@ func (tx *Tx) LegWaits(peer ident.PeerKey, message ident.MessageID) (waits bool)
 	return waits
 }
 
-// SealLeg keeps the bytes that every retry of a leg sends. nil: seal it anew.
-func (tx *Tx) SealLeg(id int64, sealed []byte, certs uint64) {
+// SealDelivery keeps the bytes that every retry of a leg sends. nil: seal it anew.
+func (tx *Tx) SealDelivery(id int64, sealed []byte, certs uint64) {
 	var b any
 	if sealed != nil {
 		b = sealed
@@ -149,18 +151,18 @@ func (tx *Tx) SealLeg(id int64, sealed []byte, certs uint64) {
 	tx.Exec("UPDATE outbox SET sealed = ?, certs = ? WHERE leg = ?", b, certs, id)
 }
 
-// DelayLeg makes a leg due at an instant and counts an attempt.
-func (tx *Tx) DelayLeg(id int64, due unixms.Time) {
+// DelayDelivery makes a leg due at an instant and counts an attempt.
+func (tx *Tx) DelayDelivery(id int64, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ?, attempts = attempts + 1 WHERE leg = ?", due, id)
 }
 
-// HurryLegs makes the legs that a message waits for due at an instant, if they wait for longer.
-func (tx *Tx) HurryLegs(message ident.MessageID, due unixms.Time) {
+// HurryDeliveries makes the legs that a message waits for due at an instant, if they wait for longer.
+func (tx *Tx) HurryDeliveries(message ident.MessageID, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ? WHERE message = ? AND due > ? AND due < ?", due, message[:], due, Held)
 }
 
-// ReleaseLegs gives the held legs of kind that belong to message a due time.
-func (tx *Tx) ReleaseLegs(message ident.MessageID, kind LegKind, due unixms.Time) (released bool) {
+// ReleaseDeliveries gives the held legs of kind that belong to message a due time.
+func (tx *Tx) ReleaseDeliveries(message ident.MessageID, kind DeliveryKind, due unixms.Time) (released bool) {
 	return tx.Exec("UPDATE outbox SET due = ? WHERE message = ? AND kind = ? AND due = ?", due, message[:],
 		int(kind), Held) > 0
 }
@@ -170,35 +172,35 @@ func (tx *Tx) DropHeld(message ident.MessageID) bool {
 	return tx.Exec("DELETE FROM outbox WHERE message = ? AND due = ?", message[:], Held) > 0
 }
 
-// LegsTo returns the legs of a kind to peer that wait, oldest first.
-func (tx *Tx) LegsTo(peer ident.PeerKey, kind LegKind) (out []Leg) {
-	tx.Query("SELECT "+legColumns+" FROM outbox WHERE peer = ? AND kind = ? AND "+toLeave+" AND due < ? "+
+// DeliveriesTo returns the legs of a kind to peer that wait, oldest first.
+func (tx *Tx) DeliveriesTo(peer ident.PeerKey, kind DeliveryKind) (out []Delivery) {
+	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND kind = ? AND "+unacked+" AND due < ? "+
 		"ORDER BY leg", []any{peer[:], int(kind), Held}, func(s *sqlite3.Stmt) bool {
-		out = append(out, scanLeg(s))
+		out = append(out, scanDelivery(s))
 		return true
 	})
 	return out
 }
 
-// OpenLegs returns the newest legs of a kind to peer that are due after now and were not sealed yet: their
-// bodies may still change.
-func (tx *Tx) OpenLegs(peer ident.PeerKey, kind LegKind, now unixms.Time) (out []Leg) {
-	tx.Query("SELECT "+legColumns+" FROM outbox WHERE peer = ? AND "+toLeave+" AND due > ? AND due < ? "+
+// OpenDeliveries returns the newest legs of a kind to peer that are due after now and were not sealed yet:
+// their bodies may still change.
+func (tx *Tx) OpenDeliveries(peer ident.PeerKey, kind DeliveryKind, now unixms.Time) (out []Delivery) {
+	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND "+unacked+" AND due > ? AND due < ? "+
 		"AND kind = ? AND sealed IS NULL ORDER BY leg DESC LIMIT 4", []any{peer[:], now, Held, int(kind)},
 		func(s *sqlite3.Stmt) bool {
-			out = append(out, scanLeg(s))
+			out = append(out, scanDelivery(s))
 			return true
 		})
 	return out
 }
 
-// SetLegBody changes what an open leg carries.
-func (tx *Tx) SetLegBody(id int64, body []byte) {
+// SetDeliveryBody changes what an open leg carries.
+func (tx *Tx) SetDeliveryBody(id int64, body []byte) {
 	tx.Exec("UPDATE outbox SET body = ? WHERE leg = ?", body, id)
 }
 
-// LegBody returns what a leg carries; nil: it is gone.
-func (tx *Tx) LegBody(id int64) (body []byte) {
+// DeliveryBody returns what a leg carries; nil: it is gone.
+func (tx *Tx) DeliveryBody(id int64) (body []byte) {
 	tx.Query("SELECT body FROM outbox WHERE leg = ?", []any{id}, func(s *sqlite3.Stmt) bool {
 		body = s.ColumnBlob(0, nil)
 		return false
@@ -206,8 +208,8 @@ func (tx *Tx) LegBody(id int64) (body []byte) {
 	return body
 }
 
-// LegSealed returns the bytes that a leg sent last.
-func (tx *Tx) LegSealed(id int64) (sealed []byte) {
+// DeliverySealed returns the bytes that a leg sent last.
+func (tx *Tx) DeliverySealed(id int64) (sealed []byte) {
 	tx.Query("SELECT sealed FROM outbox WHERE leg = ?", []any{id}, func(s *sqlite3.Stmt) bool {
 		sealed = s.ColumnBlob(0, nil)
 		return false
@@ -215,17 +217,18 @@ func (tx *Tx) LegSealed(id int64) (sealed []byte) {
 	return sealed
 }
 
-// AckLeg keeps a leg that the storage node by acknowledged at an instant.
-func (tx *Tx) AckLeg(id int64, by ident.NodeID, at unixms.Time) {
+// AckDelivery keeps a leg that the storage node by acknowledged at an instant.
+func (tx *Tx) AckDelivery(id int64, by ident.NodeID, at unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ?, acked_by = ? WHERE leg = ?", acked+at, by[:], id)
 }
 
-// AckedLegs returns the oldest legs that were acknowledged up to an instant, at most n. at is when the first
-// of those was that remain; 0: none do.
-func (tx *Tx) AckedLegs(upTo unixms.Time, n int) (legs []Leg, at unixms.Time) {
-	tx.Query("SELECT "+legColumns+" FROM outbox WHERE due >= ? ORDER BY due LIMIT ?", []any{acked, n + 1},
+// AckedDeliveries returns the oldest legs that were acknowledged up to an instant, at most n. at is when the
+// first of those was that remain; 0: none do.
+func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (legs []Delivery, at unixms.Time) {
+	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE due >= ? ORDER BY due LIMIT ?",
+		[]any{acked, n + 1},
 		func(s *sqlite3.Stmt) bool {
-			l := scanLeg(s)
+			l := scanDelivery(s)
 			if l.Due -= acked; l.Due > upTo || len(legs) == n {
 				at = l.Due
 				return false
@@ -236,22 +239,23 @@ func (tx *Tx) AckedLegs(upTo unixms.Time, n int) (legs []Leg, at unixms.Time) {
 	return legs, at
 }
 
-// ResendLeg makes an acknowledged leg due again. It keeps who acknowledged it.
-func (tx *Tx) ResendLeg(id int64, due unixms.Time) {
+// ResendDelivery makes an acknowledged leg due again. It keeps who acknowledged it.
+func (tx *Tx) ResendDelivery(id int64, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ? WHERE leg = ?", due, id)
 }
 
 // DropDelivered removes the acknowledged leg of a message that its recipient has.
 func (tx *Tx) DropDelivered(message ident.MessageID) {
-	tx.Exec("DELETE FROM outbox WHERE message = ? AND kind = ? AND due >= ?", message[:], int(LegMessage), acked)
+	tx.Exec("DELETE FROM outbox WHERE message = ? AND kind = ? AND due >= ?", message[:],
+		int(DeliveryMessage), acked)
 }
 
-// DropLeg removes a leg.
-func (tx *Tx) DropLeg(id int64) { tx.Exec("DELETE FROM outbox WHERE leg = ?", id) }
+// DropDelivery removes a leg.
+func (tx *Tx) DropDelivery(id int64) { tx.Exec("DELETE FROM outbox WHERE leg = ?", id) }
 
-// CountLegs returns how many legs are due before an instant.
-func (tx *Tx) CountLegs(due unixms.Time) (n int) {
-	tx.Query("SELECT count(*) FROM outbox WHERE "+toLeave+" AND due <= ?", []any{due},
+// CountDeliveries returns how many legs are due before an instant.
+func (tx *Tx) CountDeliveries(due unixms.Time) (n int) {
+	tx.Query("SELECT count(*) FROM outbox WHERE "+unacked+" AND due <= ?", []any{due},
 		func(s *sqlite3.Stmt) bool {
 			n = s.ColumnInt(0)
 			return false

@@ -138,16 +138,16 @@ func (tx *Tx) PeerEvents(a ident.AccountID) (out []PeerEvent) {
 	return out
 }
 
-// Look is an account whose certificates are to be read again, and the contest that came for a recovery which
-// was not known then (nil: none).
-type Look struct {
+// CertRefresh is an account whose certificates are to be read again, and the contest that came for a recovery
+// which was not known then (nil: none).
+type CertRefresh struct {
 	Account  ident.AccountID
 	Contest  []byte
 	StoredAt unixms.Time
 }
 
-// AddLook keeps l; a contest is not replaced by none.
-func (tx *Tx) AddLook(l Look) {
+// AddCertRefresh keeps l; a contest is not replaced by none.
+func (tx *Tx) AddCertRefresh(l CertRefresh) {
 	var contest any
 	if l.Contest != nil {
 		contest = l.Contest
@@ -158,11 +158,11 @@ func (tx *Tx) AddLook(l Look) {
 		l.Account[:], contest, l.StoredAt)
 }
 
-// Looks returns what AddLook kept.
-func (tx *Tx) Looks() (out []Look) {
+// CertRefreshes returns what AddCertRefresh kept.
+func (tx *Tx) CertRefreshes() (out []CertRefresh) {
 	tx.Query("SELECT account, contest, stored_at FROM looks ORDER BY account", nil,
 		func(s *sqlite3.Stmt) bool {
-			l := Look{StoredAt: timeOf(s, 2)}
+			l := CertRefresh{StoredAt: timeOf(s, 2)}
 			copy(l.Account[:], s.ColumnRawBlob(0))
 			if b := s.ColumnBlob(1, nil); len(b) > 0 {
 				l.Contest = b
@@ -173,8 +173,10 @@ func (tx *Tx) Looks() (out []Look) {
 	return out
 }
 
-// DropLook removes what AddLook kept of an account.
-func (tx *Tx) DropLook(a ident.AccountID) { tx.Exec("DELETE FROM looks WHERE account = ?", a[:]) }
+// DropCertRefresh removes what AddCertRefresh kept of an account.
+func (tx *Tx) DropCertRefresh(a ident.AccountID) {
+	tx.Exec("DELETE FROM looks WHERE account = ?", a[:])
+}
 
 // LastMessageAt is when the newest message of a conversation came or was written; 0: there is none.
 func (tx *Tx) LastMessageAt(conversation string) (at unixms.Time) {

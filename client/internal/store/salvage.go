@@ -80,10 +80,10 @@ func Salvage(from, to string, key private.Key) (s Salvaged, err error) {
 	return s, errors.Join(err, db.Close())
 }
 
-// Mend drops what stands in the way once other rows are lost: keys of groups that are not known, and that
-// messages which are not here have been received. Numbers of events that readers may know are not given
+// DropOrphans drops what stands in the way once other rows are lost: keys of groups that are not known, and
+// that messages which are not here have been received. Numbers of events that readers may know are not given
 // again.
-func (tx *Tx) Mend() {
+func (tx *Tx) DropOrphans() {
 	tx.Exec("DELETE FROM seen WHERE NOT EXISTS (SELECT 1 FROM messages AS m " +
 		"WHERE m.id = seen.id AND m.sender = seen.sender)")
 	tx.Exec("DELETE FROM group_states WHERE grp NOT IN (SELECT id FROM closed_groups)")

@@ -86,18 +86,18 @@ func keepSpare(c *sqlite3.Conn, path string, key private.Key) error {
 		if head[0] != interiorPage {
 			continue
 		}
-		todo = append(todo, placeOf(head[8:])) // of the last; the others are in cells
+		todo = append(todo, pageOffset(head[8:])) // of the last; the others are in cells
 		for i := range int(binary.BigEndian.Uint16(head[3:])) {
 			if cell := int(binary.BigEndian.Uint16(head[12+2*i:])); cell <= pageSize-4 {
-				todo = append(todo, placeOf(page[cell:]))
+				todo = append(todo, pageOffset(page[cell:]))
 			}
 		}
 	}
 	return safefile.Replace(path, s.encode(key))
 }
 
-// placeOf reads the number of a page, which are counted from 1.
-func placeOf(b []byte) int64 { return (int64(binary.BigEndian.Uint32(b)) - 1) * pageSize }
+// pageOffset reads the number of a page, which are counted from 1.
+func pageOffset(b []byte) int64 { return (int64(binary.BigEndian.Uint32(b)) - 1) * pageSize }
 
 func loadSpare(path string, key private.Key) spare {
 	b, err := os.ReadFile(path)

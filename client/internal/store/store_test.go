@@ -198,29 +198,30 @@ func TestFailedTransactionChangesNothing(t *testing.T) {
 func TestOutboxKeepsOrderAndDueTimes(t *testing.T) {
 	db := fresh(t)
 	a, b := ident.AccountID{5, 1}, ident.AccountID{5, 2}
-	next := func(peer ident.AccountID, now unixms.Time) (leg Leg, ok bool, at unixms.Time) {
-		must(t, db.View(func(tx *Tx) error { leg, ok, at = tx.NextLeg(peer.Key(), now); return nil }))
+	next := func(peer ident.AccountID, now unixms.Time) (leg Delivery, ok bool, at unixms.Time) {
+		must(t, db.View(func(tx *Tx) error { leg, ok, at = tx.NextDelivery(peer.Key(), now); return nil }))
 		return leg, ok, at
 	}
-	first, late, copied := Leg{Kind: LegMessage, Peer: a.Key(),
-		Message: ident.MessageID{1}}, Leg{Kind: LegReceipt, Peer: a.Key(), Due: 100},
-		Leg{Kind: LegCopy, Peer: b.Key(), Message: ident.MessageID{1}, Due: Held}
-	second := Leg{Kind: LegMessage, Peer: a.Key(), Message: ident.MessageID{2}, Sealed: []byte("sealed"),
-		Certs: 4}
+	first, late, copied := Delivery{Kind: DeliveryMessage, Peer: a.Key(),
+		Message: ident.MessageID{1}}, Delivery{Kind: DeliveryReceipt, Peer: a.Key(), Due: 100},
+		Delivery{Kind: DeliveryCopy, Peer: b.Key(), Message: ident.MessageID{1}, Due: Held}
+	second := Delivery{Kind: DeliveryMessage, Peer: a.Key(), Message: ident.MessageID{2},
+		Sealed: []byte("sealed"),
+		Certs:  4}
 	must(t, db.Update(func(tx *Tx) error {
-		for _, l := range []*Leg{&first, &late, &second, &copied} {
-			tx.AddLeg(l)
+		for _, l := range []*Delivery{&first, &late, &second, &copied} {
+			tx.AddDelivery(l)
 		}
 		return nil
 	}))
 	if l, ok, _ := next(a, 0); !ok || l.ID != first.ID || l.Sealed != nil {
 		t.Errorf("next: got %+v, want the first leg, unsealed", l)
 	}
-	must(t, db.Update(func(tx *Tx) error { tx.DropLeg(first.ID); return nil }))
+	must(t, db.Update(func(tx *Tx) error { tx.DropDelivery(first.ID); return nil }))
 	if l, ok, _ := next(a, 0); !ok || l.ID != second.ID || string(l.Sealed) != "sealed" || l.Certs != 4 {
 		t.Errorf("next: got %+v, want the second: the receipt is not due", l)
 	}
-	must(t, db.Update(func(tx *Tx) error { tx.DropLeg(second.ID); return nil }))
+	must(t, db.Update(func(tx *Tx) error { tx.DropDelivery(second.ID); return nil }))
 	if _, ok, at := next(a, 99); ok || at != 100 {
 		t.Errorf("before the receipt is due: got %v, %d, want to wait until 100", ok, at)
 	}
@@ -228,8 +229,8 @@ func TestOutboxKeepsOrderAndDueTimes(t *testing.T) {
 		t.Errorf("held leg: got %v, %d, want never", ok, at)
 	}
 	must(t, db.Update(func(tx *Tx) error {
-		if !tx.ReleaseLegs(ident.MessageID{1}, LegCopy, 50) ||
-			tx.ReleaseLegs(ident.MessageID{1}, LegCopy, 60) {
+		if !tx.ReleaseDeliveries(ident.MessageID{1}, DeliveryCopy, 50) ||
+			tx.ReleaseDeliveries(ident.MessageID{1}, DeliveryCopy, 60) {
 			t.Error("release: want it to work once")
 		}
 		return nil

@@ -10,9 +10,9 @@ import (
 
 // Undelivered is a message that the cluster has stored and for which no receipt has arrived.
 type Undelivered struct {
-	Leg     // Kind, Peer, Message, SentAt and Body; the body holds no text
-	Hash    envelope.Hash
-	Expires unixms.Time // on the nodes
+	Delivery // Kind, Peer, Message, SentAt and Body; the body holds no text
+	Hash     envelope.Hash
+	Expires  unixms.Time // on the nodes
 }
 
 // PutUndelivered adds u, or replaces the row of the same message.
@@ -49,7 +49,7 @@ func (tx *Tx) UndeliveredPeers() (out []ident.PeerKey) {
 func (tx *Tx) undelivered(where string, args ...any) (out []Undelivered) {
 	tx.Query("SELECT message, kind, peer, sent_at, body, hash, expires FROM undelivered WHERE "+where+
 		" ORDER BY sent_at, expires", args, func(s *sqlite3.Stmt) bool {
-		u := Undelivered{Leg: Leg{Kind: LegKind(s.ColumnInt(1)), SentAt: timeOf(s, 3),
+		u := Undelivered{Delivery: Delivery{Kind: DeliveryKind(s.ColumnInt(1)), SentAt: timeOf(s, 3),
 			Body: s.ColumnBlob(4, nil)},
 			Expires: timeOf(s, 6)}
 		copy(u.Message[:], s.ColumnRawBlob(0))

@@ -81,5 +81,5 @@ func (db *DB) Abandon() error {
 	if err := db.Close(); err != nil || !db.migrated {
 		return err
 	}
-	return Take(db.path+backupEnding, db.path)
+	return ReplaceWith(db.path+backupEnding, db.path)
 }

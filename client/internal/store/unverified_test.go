@@ -16,30 +16,31 @@ func TestClaimsAreBounded(t *testing.T) {
 	friend, seq := ident.AccountID{ident.AccountType}, envelope.Seq(0)
 	claim := func(tx *Tx, sender ident.AccountID) {
 		seq++
-		tx.AddClaim(Claim{Seq: seq, Sender: sender, Text: "x", ReceivedAt: unixms.Time(seq), Envelope: []byte{1}})
+		tx.AddUnverified(UnverifiedMessage{Seq: seq, Sender: sender, Text: "x", ReceivedAt: unixms.Time(seq),
+			Envelope: []byte{1}})
 	}
 	must(t, db.Update(func(tx *Tx) error {
 		tx.SavePeer(&Peer{Account: friend, Approved: true})
-		for range maxClaimsOfOne + 1 {
+		for range maxUnverifiedPerSender + 1 {
 			claim(tx, friend)
 		}
-		if all := tx.ClaimsOf(friend); len(all) != maxClaimsOfOne || all[0].Seq != 2 {
+		if all := tx.UnverifiedFrom(friend); len(all) != maxUnverifiedPerSender || all[0].Seq != 2 {
 			t.Errorf("in a friend's name: got %d claims from %d on, want %d from 2 on", len(all), all[0].Seq,
-				maxClaimsOfOne)
+				maxUnverifiedPerSender)
 		}
-		for i := range maxClaims {
+		for i := range maxUnverified {
 			claim(tx, ident.AccountID{ident.AccountType, 1, byte(i)})
 		}
 		all := 0
-		for _, r := range tx.ClaimRows() {
+		for _, r := range tx.UnverifiedRows() {
 			all += r.Count
 		}
-		if n := len(tx.ClaimsOf(friend)); n != maxClaimsOfOne || all != maxClaims {
+		if n := len(tx.UnverifiedFrom(friend)); n != maxUnverifiedPerSender || all != maxUnverified {
 			t.Errorf("after a flood in strangers' names: got %d of a friend and %d in all, want %d and %d", n,
-				all, maxClaimsOfOne, maxClaims)
+				all, maxUnverifiedPerSender, maxUnverified)
 		}
-		tx.ForgetClaims(unixms.Time(seq))
-		if rows := tx.ClaimRows(); len(rows) != 1 || rows[0].Last.Seq != seq {
+		tx.ForgetUnverified(unixms.Time(seq))
+		if rows := tx.UnverifiedRows(); len(rows) != 1 || rows[0].Last.Seq != seq {
 			t.Errorf("once all but the newest are old: got %+v, want the newest", rows)
 		}
 		return tx.Err()
@@ -54,7 +55,8 @@ func TestOldConversationsLoseWhatNobodyProved(t *testing.T) {
 	must(t, db.Update(func(tx *Tx) error {
 		tx.AddMessage(m)
 		tx.AddMessage(proven)
-		for _, later := range []string{"INDEX messages_placed", "INDEX messages_placed_in", "INDEX changes_early",
+		for _, later := range []string{"INDEX messages_placed", "INDEX messages_placed_in",
+			"INDEX changes_early",
 			"INDEX messages_with_files", "TABLE claims", "TABLE sent_files", "TABLE sent_file_uses",
 			"TABLE pictures", "TABLE events", "TABLE consumers", "TABLE aside",
 			"INDEX outbox_to_leave", "INDEX outbox_of_message", "INDEX messages_with_timer",
@@ -79,7 +81,8 @@ func TestOldConversationsLoseWhatNobodyProved(t *testing.T) {
 		if len(all) != 1 || all[0].Text != "true" {
 			t.Errorf("messages: got %+v, want the true one", all)
 		}
-		if c := tx.ClaimsOf(m.Sender); len(c) != 2 || c[0].Text != "claimed" || len(c[1].Envelope) != 1 {
+		if c := tx.UnverifiedFrom(m.Sender); len(c) != 2 || c[0].Text != "claimed" ||
+			len(c[1].Envelope) != 1 {
 			t.Errorf("claims: got %+v, want two", c)
 		}
 		return err
