@@ -40,8 +40,9 @@ func (c *Client) sentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedAt uni
 		return tx.Err()
 	}
 	sentAt := content.Capped(cp.SentAt, storedAt)
-	s := conv.Said{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: sentAt, Change: cp.ID}}
-	if c.rows.Said(tx, fx, s, body, cp.Body) {
+	s := conv.Origin{By: c.core.Me, Conversation: peer.String(),
+		Stamp: store.Stamp{At: sentAt, Change: cp.ID}}
+	if c.rows.ApplyChange(tx, fx, s, body, cp.Body) {
 		return tx.Err()
 	}
 	m := store.Message{ID: cp.ID, Sender: c.core.Me, Conversation: peer.String(), Mine: true,
@@ -50,7 +51,7 @@ func (c *Client) sentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedAt uni
 		State: store.StateStored, StoredAt: min(storedAt, unixms.Of(fx.Now))}
 	c.rows.EndDraft(tx, m.Conversation, sentAt)
 	if c.rows.AddMessage(tx, fx, &m, body.GetExpire()) {
-		c.rows.Came(tx, fx, m)
+		c.rows.EmitMessage(tx, fx, m)
 	}
 	return tx.Err()
 }

@@ -66,7 +66,7 @@ func (h MessageHandle) react(ctx context.Context, r *bodyv1.Reaction) (Message, 
 		return Message{}, fault.New(fault.Invalid, "react", "an emoji has 1 to %d bytes", content.MaxEmoji)
 	}
 	r.MessageId, r.Author = h.ref.ID[:], h.ref.Author[:]
-	return h.change(ctx, "react to", func(s *conv.Said, m store.Message) (*bodyv1.Body, error) {
+	return h.change(ctx, "react to", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		if m.Deleted || m.Notice {
 			return nil, fault.New(fault.Invalid, "react to "+m.ID.Short(),
 				"the message was deleted, or nobody wrote it")
@@ -82,7 +82,7 @@ func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 		return Message{}, fault.New(fault.Invalid, "edit message", "want a text of at most %d bytes of UTF-8",
 			content.MaxText)
 	}
-	return h.change(ctx, "edit", func(s *conv.Said, m store.Message) (*bodyv1.Body, error) {
+	return h.change(ctx, "edit", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		switch {
 		case !m.Mine:
 			return nil, fault.New(fault.Denied, "edit "+m.ID.Short(), "it is somebody else's message")
@@ -109,7 +109,7 @@ func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 // Delete removes the message from all devices of this account. One of ours that is still queued does not
 // leave. Errors: NotFound.
 func (h MessageHandle) Delete(ctx context.Context) (Message, error) {
-	return h.change(ctx, "delete", func(*conv.Said, store.Message) (*bodyv1.Body, error) {
+	return h.change(ctx, "delete", func(*conv.Origin, store.Message) (*bodyv1.Body, error) {
 		return &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: conv.Refs(
 			conv.Ref(h.ref))}}}, nil
 	})
@@ -119,7 +119,7 @@ func (h MessageHandle) Delete(ctx context.Context) (Message, error) {
 // and in a group that we moderate anybody's. Errors: NotFound, Denied (somebody else's message, or the other
 // side is blocked).
 func (h MessageHandle) DeleteForEveryone(ctx context.Context) (Message, error) {
-	return h.change(ctx, "delete", func(s *conv.Said, m store.Message) (*bodyv1.Body, error) {
+	return h.change(ctx, "delete", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		d := &bodyv1.Deletion{MessageIds: [][]byte{h.ref.ID[:]}}
 		switch {
 		case m.Notice:
@@ -138,7 +138,7 @@ func (h MessageHandle) DeleteForEveryone(ctx context.Context) (Message, error) {
 // MarkPlayed tells all devices of the account that the voice message has been heard; its sender is not told.
 // Errors: NotFound, Invalid (it is none of somebody else).
 func (h MessageHandle) MarkPlayed(ctx context.Context) (Message, error) {
-	return h.change(ctx, "mark", func(_ *conv.Said, m store.Message) (*bodyv1.Body, error) {
+	return h.change(ctx, "mark", func(_ *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		if m.Mine || !has(&m, HasVoice) {
 			return nil, fault.New(fault.Invalid, "mark "+m.ID.Short()+" as played",
 				"it is no voice message of somebody else")
@@ -150,7 +150,7 @@ func (h MessageHandle) MarkPlayed(ctx context.Context) (Message, error) {
 
 // change makes a change of the message, here and in the outbox, and returns the message after it.
 func (h MessageHandle) change(ctx context.Context, op string,
-	make func(*conv.Said, store.Message) (*bodyv1.Body, error)) (out Message, err error) {
+	make func(*conv.Origin, store.Message) (*bodyv1.Body, error)) (out Message, err error) {
 	c, ref := h.c, h.ref
 	if err := ctx.Err(); err != nil {
 		return out, err
@@ -167,7 +167,7 @@ func (h MessageHandle) change(ctx context.Context, op string,
 		if err != nil {
 			return fault.New(fault.Invalid, op+" "+ref.ID.Short(), "not in a conversation of this version")
 		}
-		s := conv.Said{By: c.core.Me, Conversation: m.Conversation,
+		s := conv.Origin{By: c.core.Me, Conversation: m.Conversation,
 			Stamp: store.Stamp{At: c.rows.StampAfter(tx, conv.Ref(ref))}}
 		id, inGroup := peer.(ident.GroupID)
 		if inGroup {
@@ -189,7 +189,7 @@ func (h MessageHandle) change(ctx context.Context, op string,
 		if body.GetDeletion() != nil && s.Moderates {
 			c.groups.QueueErase(tx, id, &m)
 		}
-		c.rows.Said(tx, fx, s, body, raw)
+		c.rows.ApplyChange(tx, fx, s, body, raw)
 		out = c.message(tx, m)
 		if now, ok := tx.MessageOf(ref.Author, ref.ID); ok {
 			out = c.message(tx, now)

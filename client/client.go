@@ -98,7 +98,7 @@ type Account struct {
 type Client struct {
 	core      *core.Core           // the door to the store, the keys, the documents, the line to the cluster
 	people    *people.People       // what is known of other accounts
-	rows      *conv.Rows           // of conversations
+	rows      *conv.Conversations  // of conversations
 	in        *inbox.Inbox         // what comes
 	out       *outbox.Outbox       // what leaves
 	groups    *closed.Groups       // closed groups

@@ -178,10 +178,11 @@ func (c *Client) ChangeEarly(peer ident.AccountID, edited, deleted, removed Ref,
 			{MessageId: removed.ID[:], Author: removed.Author[:]}}}}},
 	} {
 		err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			s := conv.Said{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: c.core.NowMS()}}
+			s := conv.Origin{By: c.core.Me, Conversation: peer.String(),
+				Stamp: store.Stamp{At: c.core.NowMS()}}
 			rand.Read(s.Stamp.Change[:])
 			raw, err := c.queueChange(tx, "tell", peer, s.Stamp, body)
-			c.rows.Said(tx, fx, s, body, raw)
+			c.rows.ApplyChange(tx, fx, s, body, raw)
 			return err
 		})
 		if err != nil {

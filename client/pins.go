@@ -23,7 +23,7 @@ func (h MessageHandle) Unpin(ctx context.Context) (Message, error) {
 
 // pin sends p. If in is not nil, the message must belong to that conversation.
 func (h MessageHandle) pin(ctx context.Context, in ident.Peer, p *bodyv1.Pin) (Message, error) {
-	return h.change(ctx, "pin", func(s *conv.Said, m store.Message) (*bodyv1.Body, error) {
+	return h.change(ctx, "pin", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		switch {
 		case in != nil && m.Conversation != in.String():
 			return nil, fault.New(fault.NotFound, "pin "+m.ID.Short(), "it is in another conversation")

@@ -104,7 +104,7 @@ func (c *Client) retakeFiles(ctx context.Context, op string, ref Ref) (taken []a
 // have it by now, its readers are told to delete it. Errors: NotFound (no such message), Invalid (it is
 // stored already: see DeleteForEveryone), Denied (somebody else's message).
 func (h MessageHandle) Cancel(ctx context.Context) (Message, error) {
-	return h.change(ctx, "cancel", func(_ *conv.Said, m store.Message) (*bodyv1.Body, error) {
+	return h.change(ctx, "cancel", func(_ *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		if err := checkUnsent("cancel "+m.ID.Short(), &m); err != nil {
 			return nil, err
 		}

@@ -195,7 +195,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 		fx.Kick(c.core.Me)
 	}
 	c.people.Save(tx, p)
-	c.rows.Queued(fx, &row)
+	c.rows.EmitQueued(fx, &row)
 	return sent, tx.Err()
 }
 

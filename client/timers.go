@@ -38,7 +38,7 @@ func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 	peer := ident.AccountID(to.Key())
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		body := &bodyv1.Body{Kind: &bodyv1.Body_Timer{Timer: t.Body()}}
-		s := conv.Said{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: c.core.NowMS()}}
+		s := conv.Origin{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: c.core.NowMS()}}
 		if last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer,
 			string(peer[:]))); unixms.Time(last.SetAt)*1000 >= s.Stamp.At-999 {
 			s.Stamp.At = (unixms.Time(last.SetAt) + 1) * 1000 // later than the one in force

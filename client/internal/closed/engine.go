@@ -36,7 +36,7 @@ type group struct {
 type Groups struct {
 	core    *core.Core
 	people  *people.People
-	rows    *conv.Rows
+	rows    *conv.Conversations
 	syncOwn func(context.Context) error // takes in what lies in the account's own mailbox
 	keeper  keeper
 
@@ -55,7 +55,7 @@ type Groups struct {
 }
 
 // New makes Groups.
-func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox, out *outbox.Outbox) *Groups {
+func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox) *Groups {
 	e := &Groups{core: c, people: p, rows: r, syncOwn: in.Sync, known: map[ident.GroupID]*group{},
 		workers: map[ident.GroupID]*worker{},
 		turns: turns{most: c.Tunables.MaxSubscriptions, least: c.Tunables.Quiet,

@@ -94,7 +94,7 @@ func (c *Groups) forged(tx *store.Tx, fx *core.Effects, g *group, id ident.Accou
 			if m.Sender == id && m.Unverified {
 				tx.RemoveMessage(&m)
 				m.Deleted, m.Text, m.Body = true, "", nil
-				c.rows.Updated(tx, fx, m)
+				c.rows.EmitUpdate(tx, fx, m)
 			}
 		}
 	}

@@ -48,9 +48,10 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 			c.people.Save(tx, p)
 		}
 	}
-	s := conv.Said{By: m.Sender, Conversation: g.ID.String(), Stamp: store.Stamp{At: content.Capped(m.SentAt,
-		env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender)}
-	if c.rows.Said(tx, fx, s, body, m.Body) {
+	s := conv.Origin{By: m.Sender, Conversation: g.ID.String(),
+		Stamp: store.Stamp{At: content.Capped(m.SentAt,
+			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender)}
+	if c.rows.ApplyChange(tx, fx, s, body, m.Body) {
 		return tx.Err()
 	}
 	switch body.GetKind().(type) {
@@ -84,7 +85,7 @@ func (c *Groups) verifyMember(tx *store.Tx, fx *core.Effects, g *group,
 }
 
 // groupRow adds a message to the conversation, or says where one of ours lies that this device sent.
-func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Said, body *bodyv1.Body,
+func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Origin, body *bodyv1.Body,
 	raw []byte,
 	env envelope.Envelope, verified bool) {
 	own := s.By == c.core.Me
@@ -103,7 +104,7 @@ func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Said,
 		c.rows.EndDraft(tx, m.Conversation, m.SentAt)
 	}
 	if c.rows.AddMessage(tx, fx, &m, g.expire(body.GetExpire())) {
-		c.rows.Came(tx, fx, m)
+		c.rows.EmitMessage(tx, fx, m)
 	}
 }
 
@@ -124,7 +125,7 @@ func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, g *group, old store.M
 		return
 	}
 	old.State, old.Cause = m.State, ""
-	c.rows.Moved(tx, fx, &old)
+	c.rows.SaveState(tx, fx, &old)
 }
 
 func (c *Groups) groupMailbox(fx *core.Effects, id ident.GroupID) ident.MailboxID {

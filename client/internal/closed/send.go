@@ -120,7 +120,7 @@ func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	}
 	c.rows.EndDraft(tx, row.Conversation, ms)
 	c.turns.hurry(id) // an answer may come
-	c.rows.Queued(fx, &row)
+	c.rows.EmitQueued(fx, &row)
 	return conv.Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}, tx.Err()
 }
 
@@ -313,7 +313,7 @@ func (c *Groups) TakeSentCopy(tx *store.Tx, fx *core.Effects, cp *account.SentCo
 	storedAt unixms.Time) error {
 	if body, ok := content.DecodeBody(cp.Body); ok && content.StaysHome(body) {
 		id := ident.GroupID(cp.To)
-		c.rows.Said(tx, fx, conv.Said{By: c.core.Me, Conversation: id.String(), InGroup: true,
+		c.rows.ApplyChange(tx, fx, conv.Origin{By: c.core.Me, Conversation: id.String(), InGroup: true,
 			Stamp: store.Stamp{At: content.Capped(cp.SentAt, storedAt), Change: cp.ID}}, body, cp.Body)
 	}
 	return tx.Err()

@@ -17,8 +17,8 @@ type Ref struct {
 	ID     ident.MessageID
 }
 
-// Said is who changed something, where and when.
-type Said struct {
+// Origin is who changed something, where and when.
+type Origin struct {
 	By           ident.AccountID
 	Conversation string
 	Stamp        store.Stamp
@@ -26,7 +26,7 @@ type Said struct {
 	Moderates    bool // who says it may change what others wrote
 }
 
-func (c *Rows) reaction(tx *store.Tx, fx *core.Effects, s Said, r *bodyv1.Reaction) {
+func (c *Conversations) reaction(tx *store.Tx, fx *core.Effects, s Origin, r *bodyv1.Reaction) {
 	ref := Ref{ident.AccountID(r.GetAuthor()), ident.MessageID(r.GetMessageId())}
 	if !tx.React(store.Reaction{Message: ref.ID, Author: ref.Author, Sender: s.By, Emoji: r.GetEmoji(),
 		Conversation: s.Conversation,
@@ -39,11 +39,11 @@ func (c *Rows) reaction(tx *store.Tx, fx *core.Effects, s Said, r *bodyv1.Reacti
 }
 
 // edit takes in what replaces the text of a message of the same author. raw is the whole body.
-func (c *Rows) edit(tx *store.Tx, fx *core.Effects, s Said, e *bodyv1.Edit, raw []byte) {
+func (c *Conversations) edit(tx *store.Tx, fx *core.Effects, s Origin, e *bodyv1.Edit, raw []byte) {
 	c.change(tx, fx, s, store.ChangeEdit, Ref{s.By, ident.MessageID(e.GetMessageId())}, raw)
 }
 
-func (c *Rows) deletion(tx *store.Tx, fx *core.Effects, s Said, d *bodyv1.Deletion) {
+func (c *Conversations) deletion(tx *store.Tx, fx *core.Effects, s Origin, d *bodyv1.Deletion) {
 	for _, id := range d.GetMessageIds() {
 		c.change(tx, fx, s, store.ChangeDelete, Ref{s.By, ident.MessageID(id)}, nil)
 	}
@@ -55,7 +55,7 @@ func (c *Rows) deletion(tx *store.Tx, fx *core.Effects, s Said, d *bodyv1.Deleti
 }
 
 // removal takes in what this account removed for itself alone.
-func (c *Rows) removal(tx *store.Tx, fx *core.Effects, s Said, r *bodyv1.Removal) {
+func (c *Conversations) removal(tx *store.Tx, fx *core.Effects, s Origin, r *bodyv1.Removal) {
 	for _, m := range r.GetMessages() {
 		c.change(tx, fx, s, store.ChangeRemoval, Ref{ident.AccountID(m.GetAuthor()),
 			ident.MessageID(m.GetMessageId())}, nil)
@@ -63,7 +63,7 @@ func (c *Rows) removal(tx *store.Tx, fx *core.Effects, s Said, r *bodyv1.Removal
 }
 
 // played takes in that the account has heard voice messages. They are not heard again for the first time.
-func (c *Rows) played(tx *store.Tx, fx *core.Effects, s Said, p *bodyv1.Played) {
+func (c *Conversations) played(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.Played) {
 	for _, r := range p.GetMessages() {
 		ref := Ref{ident.AccountID(r.GetAuthor()), ident.MessageID(r.GetMessageId())}
 		if !c.addChange(tx, fx, store.Change{Message: ref.ID, Author: ref.Author, Kind: store.ChangePlayed,
@@ -71,39 +71,40 @@ func (c *Rows) played(tx *store.Tx, fx *core.Effects, s Said, p *bodyv1.Played) 
 			continue
 		}
 		if m, ok := tx.MessageOf(ref.Author, ref.ID); ok {
-			c.Updated(tx, fx, m)
+			c.EmitUpdate(tx, fx, m)
 		}
 	}
 }
 
-func (c *Rows) change(tx *store.Tx, fx *core.Effects, s Said, kind store.ChangeKind, ref Ref, body []byte) {
+func (c *Conversations) change(tx *store.Tx, fx *core.Effects, s Origin, kind store.ChangeKind, ref Ref,
+	body []byte) {
 	ch := store.Change{Message: ref.ID, Author: ref.Author, Kind: kind, Conversation: s.Conversation,
 		Stamp: s.Stamp, Body: body}
 	if c.addChange(tx, fx, ch) {
-		c.Settle(tx, fx, ref)
+		c.Reconcile(tx, fx, ref)
 	}
 }
 
 // addChange keeps a change. What is said in another conversation than the message's does not count, nor take
 // the place of what does.
-func (c *Rows) addChange(tx *store.Tx, fx *core.Effects, ch store.Change) bool {
+func (c *Conversations) addChange(tx *store.Tx, fx *core.Effects, ch store.Change) bool {
 	if m, ok := tx.MessageOf(ch.Author, ch.Message); ok && m.Conversation != ch.Conversation {
 		return false
 	}
 	return tx.AddChange(ch, unixms.Of(fx.Now))
 }
 
-// Settle brings a message that is there in step with its changes.
-func (c *Rows) Settle(tx *store.Tx, fx *core.Effects, ref Ref) {
+// Reconcile brings a message that is there in step with its changes.
+func (c *Conversations) Reconcile(tx *store.Tx, fx *core.Effects, ref Ref) {
 	m, ok := tx.MessageOf(ref.Author, ref.ID)
 	if !ok {
 		return
 	}
 	was := m
-	if !c.Changed(tx, &m) {
+	if !c.ApplyStoredChanges(tx, &m) {
 		tx.RemoveMessage(&m)
 		m.Deleted, m.Text, m.Body = true, "", nil
-		c.Updated(tx, fx, m)
+		c.EmitUpdate(tx, fx, m)
 		return
 	}
 	if m.Deleted == was.Deleted && bytes.Equal(m.Body, was.Body) {
@@ -113,14 +114,14 @@ func (c *Rows) Settle(tx *store.Tx, fx *core.Effects, ref Ref) {
 	tx.SetText(m.Seq, m.Text, m.Body)
 	tx.SetMentioned(m.Seq, m.Mentioned)
 	if m.Deleted {
-		c.Updated(tx, fx, m)
+		c.EmitUpdate(tx, fx, m)
 		return
 	}
 	fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m, Contact: &m.Sender, Text: core.UpdateEdit})
 }
 
-// Changed applies to m what is known to change it. It returns false if the account removed m.
-func (c *Rows) Changed(tx *store.Tx, m *store.Message) bool {
+// ApplyStoredChanges applies to m what is known to change it. It returns false if the account removed m.
+func (c *Conversations) ApplyStoredChanges(tx *store.Tx, m *store.Message) bool {
 	for _, ch := range tx.Changes(m.ID, m.Sender) {
 		switch {
 		case ch.Conversation != m.Conversation:
@@ -128,7 +129,7 @@ func (c *Rows) Changed(tx *store.Tx, m *store.Message) bool {
 			return false
 		case ch.Kind == store.ChangeDelivered, ch.Kind == store.ChangeRead:
 			if m.Mine {
-				reach(m, ch.Kind, ch.At)
+				advanceState(m, ch.Kind, ch.At)
 			}
 		case ch.Kind == store.ChangeDelete:
 			m.Deleted, m.HandedOut, m.Text, m.Body = true, true, "", nil
@@ -144,8 +145,9 @@ func (c *Rows) Changed(tx *store.Tx, m *store.Message) bool {
 
 // AddMessage adds a row as its changes, the conversation's clearing and its timer want it. It returns false
 // if there is nothing to add.
-func (c *Rows) AddMessage(tx *store.Tx, fx *core.Effects, m *store.Message, expire *bodyv1.Timer) bool {
-	if c.IsCleared(m) || !c.SetExpiry(m, expire, unixms.Of(fx.Now)) || !c.Changed(tx, m) ||
+func (c *Conversations) AddMessage(tx *store.Tx, fx *core.Effects, m *store.Message,
+	expire *bodyv1.Timer) bool {
+	if c.IsCleared(m) || !c.SetExpiry(m, expire, unixms.Of(fx.Now)) || !c.ApplyStoredChanges(tx, m) ||
 		!tx.AddMessage(m) {
 		return false
 	}
@@ -165,7 +167,7 @@ func Refs(r Ref) []*bodyv1.MessageRef {
 
 // StampAfter is now, or just after the newest change of a message: what is done later counts, whatever the
 // clock says.
-func (c *Rows) StampAfter(tx *store.Tx, ref Ref) unixms.Time {
+func (c *Conversations) StampAfter(tx *store.Tx, ref Ref) unixms.Time {
 	at := c.core.NowMS()
 	for _, ch := range tx.Changes(ref.ID, ref.Author) {
 		at = max(at, ch.At+1)
@@ -173,8 +175,10 @@ func (c *Rows) StampAfter(tx *store.Tx, ref Ref) unixms.Time {
 	return max(at, tx.NewestReaction(ref.ID, ref.Author)+1)
 }
 
-// Said applies a body that changes something else than a conversation's rows; it reports whether body is one.
-func (c *Rows) Said(tx *store.Tx, fx *core.Effects, s Said, body *bodyv1.Body, raw []byte) bool {
+// ApplyChange applies a body that changes something else than a conversation's rows; it reports whether body
+// is one.
+func (c *Conversations) ApplyChange(tx *store.Tx, fx *core.Effects, s Origin, body *bodyv1.Body,
+	raw []byte) bool {
 	switch k := body.GetKind().(type) {
 	case *bodyv1.Body_Reaction:
 		c.reaction(tx, fx, s, k.Reaction)
@@ -203,7 +207,7 @@ func (c *Rows) Said(tx *store.Tx, fx *core.Effects, s Said, body *bodyv1.Body, r
 }
 
 // pin takes in that somebody pinned a message or let it go. Strangers pin nothing.
-func (c *Rows) pin(tx *store.Tx, fx *core.Effects, s Said, p *bodyv1.Pin) {
+func (c *Conversations) pin(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.Pin) {
 	if s.InGroup && !s.Moderates {
 		return
 	}
@@ -223,6 +227,6 @@ func (c *Rows) pin(tx *store.Tx, fx *core.Effects, s Said, p *bodyv1.Pin) {
 	}
 	c.ConversationChanged(fx, s.Conversation)
 	if m, ok := tx.MessageOf(ref.Author, ref.ID); ok && m.Conversation == s.Conversation {
-		c.Updated(tx, fx, m)
+		c.EmitUpdate(tx, fx, m)
 	}
 }

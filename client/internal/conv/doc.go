@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
-// Rows is the rows of an account's conversations on this device.
-type Rows struct {
+// Conversations is the rows of an account's conversations on this device.
+type Conversations struct {
 	core   *core.Core
 	people *people.People
 
@@ -23,11 +23,11 @@ type Rows struct {
 }
 
 // New makes Rows.
-func New(c *core.Core, p *people.People) *Rows {
-	r := &Rows{core: c, people: p}
+func New(c *core.Core, p *people.People) *Conversations {
+	r := &Conversations{core: c, people: p}
 	p.OnApproved(r.confirmRequests)
 	return r
 }
 
 // OnDeleted calls f after messages were deleted. Before run.
-func (c *Rows) OnDeleted(f func()) { c.onDeleted = f }
+func (c *Conversations) OnDeleted(f func()) { c.onDeleted = f }

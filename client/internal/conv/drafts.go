@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Draft takes in a draft of another own device.
-func (c *Rows) Draft(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
+// ApplyDraft takes in a draft of another own device.
+func (c *Conversations) ApplyDraft(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	body, ok := content.DecodeBody(b)
 	d := body.GetDraft()
 	if !ok || d == nil || len(d.GetText()) > content.MaxText {
@@ -26,7 +26,7 @@ func (c *Rows) Draft(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.T
 }
 
 // EndDraft forgets what was being written when something was sent.
-func (c *Rows) EndDraft(tx *store.Tx, conversation string, sentAt unixms.Time) {
+func (c *Conversations) EndDraft(tx *store.Tx, conversation string, sentAt unixms.Time) {
 	if text, at := tx.Draft(conversation); text != "" && at <= sentAt {
 		tx.SetDraft(conversation, "", max(sentAt, at+1)) // also if both were in one millisecond
 	}

@@ -66,7 +66,7 @@ func NoticeOf(n *bodyv1.Notice) *Notice {
 }
 
 // TextOf is what a message says, with names as they are called now.
-func (c *Rows) TextOf(tx *store.Tx, m *store.Message) string {
+func (c *Conversations) TextOf(tx *store.Tx, m *store.Message) string {
 	if !m.Notice || m.Deleted {
 		return m.Text
 	}
@@ -78,7 +78,7 @@ func (c *Rows) TextOf(tx *store.Tx, m *store.Message) string {
 }
 
 // NoticeText says a notice in words.
-func (c *Rows) NoticeText(tx *store.Tx, n *Notice) string {
+func (c *Conversations) NoticeText(tx *store.Tx, n *Notice) string {
 	return NoticeSentence(n, c.core.Me, func(id ident.AccountID) string {
 		if name := c.people.Name(tx, id); name != "" {
 			return name

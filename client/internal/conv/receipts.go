@@ -16,13 +16,14 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// together is how many messages of a stream one receipt names. It is written anew for each of them.
-const together = 100
+// maxReceiptBatch is how many messages of a stream one receipt names. It is written anew for each of them.
+const maxReceiptBatch = 100
 
 // QueueReceipts tells somebody that messages of theirs were delivered or read, after a random delay: a node
 // that hosts both mailboxes must not pair a message and its receipt by time. What comes until then goes
 // along.
-func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Receipt_Kind, ids []ident.MessageID,
+func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Receipt_Kind,
+	ids []ident.MessageID,
 	now unixms.Time) error {
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {
 		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
@@ -32,7 +33,8 @@ func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Recei
 		rand.Read(leg.Message[:])
 		for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt, now) {
 			b, _ := content.DecodeBody(l.Body)
-			if open := b.GetReceipt(); open.GetKind() == kind && len(open.GetMessageIds())+len(part) <= together {
+			if open := b.GetReceipt(); open.GetKind() == kind &&
+				len(open.GetMessageIds())+len(part) <= maxReceiptBatch {
 				leg, r.MessageIds = l, open.GetMessageIds()
 				break
 			}
@@ -54,7 +56,7 @@ func (c *Rows) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Recei
 }
 
 // confirmRequests sends the receipts that were withheld while an account's messages were requests.
-func (c *Rows) confirmRequests(tx *store.Tx, from ident.AccountID, now unixms.Time) error {
+func (c *Conversations) confirmRequests(tx *store.Tx, from ident.AccountID, now unixms.Time) error {
 	ids := tx.RequestIDs(from)
 	if len(ids) > 0 {
 		c.core.Kick(from)
@@ -62,9 +64,10 @@ func (c *Rows) confirmRequests(tx *store.Tx, from ident.AccountID, now unixms.Ti
 	return c.QueueReceipts(tx, from, bodyv1.Receipt_KIND_DELIVERED, ids, now)
 }
 
-// Receipt takes in that somebody got or read messages of ours, and returns those of them that went to who
-// says so. If another device sent a message, its copy may come later than the receipt, which waits for it.
-func (c *Rows) Receipt(tx *store.Tx, fx *core.Effects, from ident.AccountID,
+// ApplyReceipt takes in that somebody got or read messages of ours, and returns those of them that went to
+// who says so. If another device sent a message, its copy may come later than the receipt, which waits for
+// it.
+func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.AccountID,
 	r *bodyv1.Receipt) (known []ident.MessageID) {
 	now, reached := unixms.Of(fx.Now), store.ChangeDelivered
 	switch r.GetKind() {
@@ -84,16 +87,16 @@ func (c *Rows) Receipt(tx *store.Tx, fx *core.Effects, from ident.AccountID,
 			continue
 		case m.Conversation != from.String():
 			continue
-		case reach(&m, reached, now):
-			c.Moved(tx, fx, &m)
+		case advanceState(&m, reached, now):
+			c.SaveState(tx, fx, &m)
 		}
 		known = append(known, id)
 	}
 	return known
 }
 
-// reach moves a message of ours on. It returns false if it was as far.
-func reach(m *store.Message, kind store.ChangeKind, at unixms.Time) bool {
+// advanceState moves a message of ours on. It returns false if it was as far.
+func advanceState(m *store.Message, kind store.ChangeKind, at unixms.Time) bool {
 	if m.ReadAt != 0 || kind == store.ChangeDelivered && m.DeliveredAt != 0 {
 		return false
 	}

@@ -49,7 +49,7 @@ func (t Timer) Check() error {
 }
 
 // TimerOf returns the timer of the conversation with an account.
-func (c *Rows) TimerOf(peer ident.AccountID) Timer {
+func (c *Conversations) TimerOf(peer ident.AccountID) Timer {
 	t := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer, string(peer[:])))
 	return Timer{After: time.Duration(t.Seconds) * time.Second,
 		AfterRead: t.Mode == devicesync.TimerAfterRead}
@@ -57,7 +57,7 @@ func (c *Rows) TimerOf(peer ident.AccountID) Timer {
 
 // Timer takes in a timer that either side set. Every device sees the message that sets it, and the largest
 // number counts.
-func (c *Rows) Timer(tx *store.Tx, fx *core.Effects, s Said, t *bodyv1.Timer) {
+func (c *Conversations) Timer(tx *store.Tx, fx *core.Effects, s Origin, t *bodyv1.Timer) {
 	peer, err := ident.ParseAccountID(s.Conversation)
 	if err != nil {
 		return
@@ -89,7 +89,7 @@ func (c *Rows) Timer(tx *store.Tx, fx *core.Effects, s Said, t *bodyv1.Timer) {
 }
 
 // EndTimer switches the timer off for this account alone: the contact is removed.
-func (c *Rows) EndTimer(peer ident.AccountID, now unixms.Time) error {
+func (c *Conversations) EndTimer(peer ident.AccountID, now unixms.Time) error {
 	last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer, string(peer[:])))
 	if last.Mode == devicesync.TimerOff {
 		return nil
@@ -99,7 +99,7 @@ func (c *Rows) EndTimer(peer ident.AccountID, now unixms.Time) error {
 }
 
 // ExpireOf is the timer that a new message to an account carries.
-func (c *Rows) ExpireOf(peer ident.AccountID, own *Timer) *bodyv1.Timer {
+func (c *Conversations) ExpireOf(peer ident.AccountID, own *Timer) *bodyv1.Timer {
 	t := c.TimerOf(peer)
 	if own != nil {
 		t = *own
@@ -112,7 +112,7 @@ func (c *Rows) ExpireOf(peer ident.AccountID, own *Timer) *bodyv1.Timer {
 
 // SetExpiry says when m disappears. Its time runs from when the nodes had it, or from when it was read; while
 // a message of ours is queued it does not run. It returns false if the time is over.
-func (c *Rows) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.Time) bool {
+func (c *Conversations) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.Time) bool {
 	if t == nil || t.GetSeconds() == 0 || t.GetSeconds() > devicesync.MaxTimer {
 		return true
 	}
@@ -134,7 +134,7 @@ func (c *Rows) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.Time) boo
 
 // Read lets the time of messages run that disappear after they are read, and lets own devices know since
 // when.
-func (c *Rows) Read(tx *store.Tx, fx *core.Effects, conversation string, upTo envelope.Seq) error {
+func (c *Conversations) Read(tx *store.Tx, fx *core.Effects, conversation string, upTo envelope.Seq) error {
 	now := unixms.Of(fx.Now)
 	if !tx.StartTimers(conversation, upTo, now) {
 		return nil
@@ -145,13 +145,13 @@ func (c *Rows) Read(tx *store.Tx, fx *core.Effects, conversation string, upTo en
 		devicesync.PackReadMarks(marks))
 }
 
-func (c *Rows) readMarks(conversation string) []devicesync.ReadMark {
+func (c *Conversations) readMarks(conversation string) []devicesync.ReadMark {
 	b, _ := c.core.Docs.Get(devicesync.ConvReadMarks, SubjectOf(conversation))
 	return devicesync.UnpackReadMarks(b)
 }
 
 // readAt is when a message was read that is; now if no device has said.
-func (c *Rows) readAt(m *store.Message, now unixms.Time) unixms.Time {
+func (c *Conversations) readAt(m *store.Message, now unixms.Time) unixms.Time {
 	for _, mark := range c.readMarks(m.Conversation) {
 		if mark.UpTo >= m.MailboxSeq && m.StoredAt <= latest(mark.At) {
 			return min(mark.At, now)
@@ -161,7 +161,7 @@ func (c *Rows) readAt(m *store.Message, now unixms.Time) unixms.Time {
 }
 
 // startTimers lets the time of messages run that another device has read.
-func (c *Rows) startTimers(tx *store.Tx, fx *core.Effects, conversation string) {
+func (c *Conversations) startTimers(tx *store.Tx, fx *core.Effects, conversation string) {
 	now, started := unixms.Of(fx.Now), false
 	for _, mark := range c.readMarks(conversation) {
 		upTo := tx.Reached(conversation, mark.UpTo, latest(mark.At))
@@ -174,7 +174,7 @@ func (c *Rows) startTimers(tx *store.Tx, fx *core.Effects, conversation string) 
 }
 
 // ExpireLoop removes messages when their time is over.
-func (c *Rows) ExpireLoop(ctx context.Context) error {
+func (c *Conversations) ExpireLoop(ctx context.Context) error {
 	for {
 		changed := c.Timed.Watch()
 		next, err := c.removeExpired()
@@ -207,7 +207,7 @@ func (c *Rows) ExpireLoop(ctx context.Context) error {
 }
 
 // removeExpired removes what is over and returns when the next message disappears, 0 if none does.
-func (c *Rows) removeExpired() (next unixms.Time, err error) {
+func (c *Conversations) removeExpired() (next unixms.Time, err error) {
 	now := c.core.NowMS()
 	due := false
 	err = c.core.View(func(tx *store.Tx) error {
@@ -222,7 +222,7 @@ func (c *Rows) removeExpired() (next unixms.Time, err error) {
 		for _, m := range tx.Expired(now) {
 			tx.RemoveMessage(&m)
 			m.Deleted, m.Text, m.Body = true, "", nil
-			c.Updated(tx, fx, m)
+			c.EmitUpdate(tx, fx, m)
 		}
 		next = tx.NextExpiry()
 		return nil

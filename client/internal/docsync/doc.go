@@ -16,7 +16,7 @@ import (
 type Syncer struct {
 	core   *core.Core
 	people *people.People
-	rows   *conv.Rows
+	rows   *conv.Conversations
 	in     *inbox.Inbox
 	out    *outbox.Outbox
 	groups *closed.Groups
@@ -27,7 +27,8 @@ type Syncer struct {
 
 // New returns a Syncer. It calls wakeUpkeep when SnapshotIfDue or PublishAccess has work, and scheduleChanged
 // when another device has changed the scheduled messages.
-func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox, out *outbox.Outbox, g *closed.Groups,
+func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox,
+	g *closed.Groups,
 	wakeUpkeep, scheduleChanged func()) *Syncer {
 	d := &Syncer{core: c, people: p, rows: r, in: in, out: out, groups: g, wakeUpkeep: wakeUpkeep,
 		scheduleChanged: scheduleChanged}

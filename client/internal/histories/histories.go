@@ -35,7 +35,7 @@ const PurposeHistory = "history"
 type Histories struct {
 	core   *core.Core
 	people *people.People
-	rows   *conv.Rows
+	rows   *conv.Conversations
 	files  *attachments.Attachments
 
 	added      notify.Broadcast // a history was planned or offered
@@ -45,7 +45,7 @@ type Histories struct {
 }
 
 // New makes Histories.
-func New(c *core.Core, p *people.People, r *conv.Rows, f *attachments.Attachments,
+func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.Attachments,
 	in *inbox.Inbox) *Histories {
 	h := &Histories{core: c, people: p, rows: r, files: f}
 	h.LimitFiles(FilesLimit)

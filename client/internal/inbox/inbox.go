@@ -36,7 +36,7 @@ var ownNamespaces = []envelope.Namespace{envelope.Inbox, envelope.Sync, envelope
 type Inbox struct {
 	core     *core.Core
 	people   *people.People
-	rows     *conv.Rows
+	rows     *conv.Conversations
 	synced   func(context.Context) error
 	table    table
 	tail     *core.Confirmer // of what came
@@ -50,7 +50,7 @@ type Inbox struct {
 }
 
 // New makes an Inbox. synced is called by Sync once the head of the mailbox was reached.
-func New(c *core.Core, p *people.People, r *conv.Rows, synced func(context.Context) error) *Inbox {
+func New(c *core.Core, p *people.People, r *conv.Conversations, synced func(context.Context) error) *Inbox {
 	in := &Inbox{core: c, people: p, rows: r, synced: synced, looks: looks{over: map[ident.AccountID]bool{}},
 		table: table{mail: map[reflect.Type]MailHandler{},
 			unverified: map[reflect.Type]MailHandler{}, copies: map[account.CopyKind]CopyHandler{}}}
@@ -72,7 +72,7 @@ func New(c *core.Core, p *people.People, r *conv.Rows, synced func(context.Conte
 		in.OnMail(kind, ignore)
 	}
 	in.OnMail((*bodyv1.Body_Receipt)(nil), in.receipt)
-	in.OnCopy(account.CopyDraft, r.Draft)
+	in.OnCopy(account.CopyDraft, r.ApplyDraft)
 	in.OnCopy(account.CopyFence, c.ApplyFenceNotice)
 	in.OnCopy(account.CopyJournal, c.ApplyJournalCopy)
 	c.OnRestored(in.rewind)

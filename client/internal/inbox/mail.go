@@ -23,9 +23,9 @@ func ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
 // what only a later version can show.
 func (c *Inbox) talk(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	p, body, env := in.From, in.Body, in.Envelope
-	s := conv.Said{By: in.Sender, Conversation: in.Sender.String(),
+	s := conv.Origin{By: in.Sender, Conversation: in.Sender.String(),
 		Stamp: store.Stamp{At: content.Capped(in.SentAt, env.StoredAt), Change: in.ID}}
-	if c.rows.Said(tx, fx, s, body, in.Incoming.Body) {
+	if c.rows.ApplyChange(tx, fx, s, body, in.Incoming.Body) {
 		return tx.Err()
 	}
 	m := store.Message{ID: in.ID, Sender: in.Sender, Conversation: in.Sender.String(), Request: !p.Approved &&
@@ -40,9 +40,9 @@ func (c *Inbox) talk(tx *store.Tx, fx *core.Effects, in *Mail) error {
 		return tx.Err()
 	}
 	if quiet {
-		c.rows.Updated(tx, fx, m)
+		c.rows.EmitUpdate(tx, fx, m)
 	} else {
-		c.rows.Came(tx, fx, m)
+		c.rows.EmitMessage(tx, fx, m)
 	}
 	if p.Approved {
 		fx.Delivered(in.Sender, in.ID)
@@ -77,7 +77,7 @@ func (c *Inbox) receipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 		rest = c.hidden(tx, fx, m.Sender, rest)
 	}
 	r.MessageIds = append(shown, rest...)
-	for _, id := range c.rows.Receipt(tx, fx, m.Sender, r) {
+	for _, id := range c.rows.ApplyReceipt(tx, fx, m.Sender, r) {
 		tx.DropDelivered(id)
 	}
 	return tx.Err()

@@ -155,5 +155,5 @@ func (o *Outbox) unstored(tx *store.Tx, fx *core.Effects, l store.Delivery, why 
 	}
 	m.State, m.StoredAt, m.Replicas = store.StateQueued, 0, 0
 	m.Cause = causeText(fault.New(fault.Unavailable, "send message "+m.ID.Short(), "%s", why))
-	o.rows.Moved(tx, fx, &m)
+	o.rows.SaveState(tx, fx, &m)
 }

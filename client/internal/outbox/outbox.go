@@ -40,7 +40,7 @@ const (
 type Outbox struct {
 	core   *core.Core
 	people *people.People
-	rows   *conv.Rows
+	rows   *conv.Conversations
 	in     *inbox.Inbox
 	// stores a delta of the documents; false: nothing waits to be shared
 	push  func(context.Context) (bool, error)
@@ -64,7 +64,7 @@ type Outbox struct {
 
 // New makes an Outbox. push stores what waits to be shared of the documents, which leave from the account's
 // own worker.
-func New(c *core.Core, p *people.People, r *conv.Rows, in *inbox.Inbox,
+func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	push func(context.Context) (bool, error)) *Outbox {
 	o := &Outbox{core: c, people: p, rows: r, in: in, push: push, workers: map[ident.PeerKey]chan struct{}{},
 		failed: make(chan error, 1), synced: make(chan struct{}, 1),

@@ -59,7 +59,7 @@ func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Delivery, pat
 		if !note {
 			m.Path = path
 		}
-		c.rows.Moved(tx, fx, &m)
+		c.rows.SaveState(tx, fx, &m)
 	}
 	due := unixms.Of(fx.Now.Add(retry.Jitter(c.core.Tunables.CopyMin, c.core.Tunables.CopyMax)))
 	if leg.Kind == store.DeliveryMessage && tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, due) {
@@ -149,5 +149,5 @@ func (c *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery,
 		// it came back from the group's mailbox: only the acknowledgement was lost
 		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
 	}
-	c.rows.Moved(tx, fx, &m)
+	c.rows.SaveState(tx, fx, &m)
 }

@@ -141,7 +141,7 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 			}
 			m.State, m.Cause = store.StateFailed, causeText(fault.New(fault.Unavailable, "deliver message "+
 				m.ID.Short(), "it expired before the recipient confirmed it: resend it"))
-			o.rows.Moved(tx, fx, &m)
+			o.rows.SaveState(tx, fx, &m)
 			failed[ident.AccountID(u.Peer)]++
 		}
 		for peer, n := range failed {

@@ -16,8 +16,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Came tells of a new row. One that was deleted before it came is no news.
-func (c *Rows) Came(tx *store.Tx, fx *core.Effects, m store.Message) {
+// EmitMessage tells of a new row. One that was deleted before it came is no news.
+func (c *Conversations) EmitMessage(tx *store.Tx, fx *core.Effects, m store.Message) {
 	kind := core.EventMessage
 	if m.Deleted {
 		kind = core.EventUpdate
@@ -25,8 +25,8 @@ func (c *Rows) Came(tx *store.Tx, fx *core.Effects, m store.Message) {
 	fx.Emit(core.Event{Kind: kind, Row: &m})
 }
 
-// Updated tells that a message changed.
-func (c *Rows) Updated(tx *store.Tx, fx *core.Effects, m store.Message) {
+// EmitUpdate tells that a message changed.
+func (c *Conversations) EmitUpdate(tx *store.Tx, fx *core.Effects, m store.Message) {
 	f := core.Event{Kind: core.EventUpdate, Row: &m}
 	if m.Deleted {
 		f.Text = core.UpdateDeletion
@@ -37,8 +37,8 @@ func (c *Rows) Updated(tx *store.Tx, fx *core.Effects, m store.Message) {
 	fx.Emit(f)
 }
 
-// Moved writes how far a message of ours has come, and tells. Its timer runs from when the nodes had it.
-func (c *Rows) Moved(tx *store.Tx, fx *core.Effects, m *store.Message) {
+// SaveState writes how far a message of ours has come, and tells. Its timer runs from when the nodes had it.
+func (c *Conversations) SaveState(tx *store.Tx, fx *core.Effects, m *store.Message) {
 	switch {
 	case m.ExpireAfter == 0:
 	case m.StoredAt == 0:
@@ -52,13 +52,13 @@ func (c *Rows) Moved(tx *store.Tx, fx *core.Effects, m *store.Message) {
 }
 
 // ReadUpTo is the sequence number in the own mailbox up to which a conversation is read.
-func (c *Rows) ReadUpTo(tx *store.Tx, conversation string) envelope.Seq {
+func (c *Conversations) ReadUpTo(tx *store.Tx, conversation string) envelope.Seq {
 	upTo, at := c.read(conversation)
 	return tx.Reached(conversation, upTo, at)
 }
 
 // read returns up to which number a conversation was read, and when that can have been at the latest.
-func (c *Rows) read(conversation string) (upTo envelope.Seq, at unixms.Time) {
+func (c *Conversations) read(conversation string) (upTo envelope.Seq, at unixms.Time) {
 	subject := SubjectOf(conversation)
 	upTo, at = envelope.Seq(c.core.Docs.Number(devicesync.ConvReadUpTo, subject)), math.MaxInt64
 	if last := c.core.Docs.Number(devicesync.ConvReadAt, subject); last > 0 { // earlier versions did not say
@@ -86,21 +86,21 @@ func SubjectOf(conversation string) string {
 }
 
 // ApplyClearing removes what the document says was cleared in a conversation.
-func (c *Rows) ApplyClearing(tx *store.Tx, conversation string) {
+func (c *Conversations) ApplyClearing(tx *store.Tx, conversation string) {
 	if seq, at := c.cleared(conversation); seq > 0 || at > 0 {
 		tx.Clear(conversation, tx.Reached(conversation, seq, latest(at)), at)
 	}
 }
 
 // cleared returns up to where a conversation was cleared: what came in, and what own devices sent.
-func (c *Rows) cleared(conversation string) (seq envelope.Seq, sentAt unixms.Time) {
+func (c *Conversations) cleared(conversation string) (seq envelope.Seq, sentAt unixms.Time) {
 	subject := SubjectOf(conversation)
 	return envelope.Seq(c.core.Docs.Number(devicesync.ConvClearedSeq, subject)),
 		unixms.Time(c.core.Docs.Number(devicesync.ConvClearedAt, subject))
 }
 
 // IsCleared reports whether a message belongs to what was cleared in its conversation.
-func (c *Rows) IsCleared(m *store.Message) bool {
+func (c *Conversations) IsCleared(m *store.Message) bool {
 	seq, sentAt := c.cleared(m.Conversation)
 	if m.Mine {
 		return m.SentAt <= sentAt
@@ -109,14 +109,14 @@ func (c *Rows) IsCleared(m *store.Message) bool {
 }
 
 // ConversationMerged brings messages in step with what another device did to their conversation.
-func (c *Rows) ConversationMerged(tx *store.Tx, fx *core.Effects, conversation string) {
+func (c *Conversations) ConversationMerged(tx *store.Tx, fx *core.Effects, conversation string) {
 	c.ApplyClearing(tx, conversation)
 	c.startTimers(tx, fx, conversation)
 	c.ConversationChanged(fx, conversation)
 }
 
 // ConversationChanged tells that what is known of a conversation changed.
-func (c *Rows) ConversationChanged(fx *core.Effects, conversation string) {
+func (c *Conversations) ConversationChanged(fx *core.Effects, conversation string) {
 	fx.Emit(core.Event{Kind: core.EventConversation, Conversation: conversation})
 }
 
@@ -149,8 +149,8 @@ func Due(tx *store.Tx, id ident.MessageID) unixms.Time {
 	return 0
 }
 
-// Queued tells of a new message of ours.
-func (c *Rows) Queued(fx *core.Effects, row *store.Message) {
+// EmitQueued tells of a new message of ours.
+func (c *Conversations) EmitQueued(fx *core.Effects, row *store.Message) {
 	fx.Emit(core.Event{Kind: core.EventMessage, Row: row})
 	if row.ExpiresAt != 0 {
 		fx.Then(c.Timed.Fire)
@@ -158,7 +158,7 @@ func (c *Rows) Queued(fx *core.Effects, row *store.Message) {
 }
 
 // SentBefore says what became of a message of ours whose ID is known.
-func (c *Rows) SentBefore(tx *store.Tx, id ident.MessageID) (Sent, error) {
+func (c *Conversations) SentBefore(tx *store.Tx, id ident.MessageID) (Sent, error) {
 	old, _ := tx.MessageOf(c.core.Me, id)
 	return Sent{ID: id, Conversation: old.Conversation, QueuedAt: old.SentAt.Time(),
 		Existed: true}, tx.Err()
@@ -172,7 +172,7 @@ type Copy struct {
 
 // QueueCopy adds the leg of a copy. It waits for the leg to the recipient, if there is one, so that a node
 // that hosts both mailboxes cannot pair the two by time.
-func (c *Rows) QueueCopy(tx *store.Tx, cp Copy) {
+func (c *Conversations) QueueCopy(tx *store.Tx, cp Copy) {
 	due := store.Held
 	if cp.Alone && !tx.FilesWait(cp.ID) {
 		due = cp.SentAt
