@@ -225,7 +225,7 @@ func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store
 		return nil, people.ErrContested(peer)
 	}
 	if !own {
-		c.people.TellProfile(tx, &p, body)
+		c.people.AttachProfile(tx, &p, body)
 	}
 	raw, err := proto.Marshal(body)
 	if err != nil {

@@ -272,7 +272,7 @@ func (c *Client) settle(ctx context.Context, peer ident.Peer) {
 		c.groups.Settle(ctx, id)
 		return
 	}
-	c.in.Settle(ctx)
+	c.in.TryConfirm(ctx)
 }
 
 // unproven is how many numbers beyond what a second replica has confirmed are taken for true where none could
@@ -318,7 +318,7 @@ func (c *Client) clear(tx *store.Tx, peer ident.Peer, now unixms.Time) error {
 func (c *Client) tellAccepted(tx *store.Tx, p *people.Person, now unixms.Time) error {
 	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{
 		RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
-	c.people.TellProfile(tx, p, body)
+	c.people.AttachProfile(tx, p, body)
 	return c.queueQuiet(tx, p.Account, body, now.Time().Add(retry.Jitter(c.core.Tunables.ReceiptMin,
 		c.core.Tunables.ReceiptMax)))
 }

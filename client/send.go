@@ -229,7 +229,7 @@ func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte
 	}
 	b := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.rows.ExpireOf(p.Account,
 		(*conv.Timer)(m.Expire))}
-	c.people.TellProfile(tx, p, b)
+	c.people.AttachProfile(tx, p, b)
 	out, err := proto.Marshal(b)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "encode message", err)

@@ -99,7 +99,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	// One task that fails does not keep the others from theirs.
 	var failed error
 	for _, task := range []func(context.Context) error{
-		c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.LookAtAll,
+		c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
 		c.devices.CheckOwnContest,
 		c.docs.CatchUp, c.docs.PublishAccess, c.docs.SnapshotIfDue, c.devices.RotateIfDue,
 		c.devices.EraseSeeds, c.devices.CheckQuota,

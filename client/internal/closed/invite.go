@@ -46,7 +46,7 @@ func (c *Groups) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.Account
 	}
 	b := &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{GroupInvitation: &bodyv1.GroupInvitation{
 		GroupId: in.Group[:], Name: in.Name, Invitation: in.Encode()}}}
-	c.people.TellProfile(tx, &p, b)
+	c.people.AttachProfile(tx, &p, b)
 	body, err := proto.Marshal(b)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode invitation", err)

@@ -34,16 +34,16 @@ var ownNamespaces = []envelope.Namespace{envelope.Inbox, envelope.Sync, envelope
 
 // Inbox takes in what lies in the account's own mailbox.
 type Inbox struct {
-	core     *core.Core
-	people   *people.People
-	rows     *conv.Conversations
-	synced   func(context.Context) error
-	table    table
-	tail     *core.Confirmer // of what came
-	looks    looks
-	rewinds  atomic.Int32                                                       // calls of rewind
-	hidden   func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
-	accepted func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
+	core      *core.Core
+	people    *people.People
+	convs     *conv.Conversations
+	synced    func(context.Context) error
+	handlers  handlers
+	confirmer *core.Confirmer // of what came
+	lookups   lookups
+	rewinds   atomic.Int32                                                       // calls of rewind
+	hidden    func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
+	accepted  func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
 
 	ahead   func(context.Context) error // see OnAhead; nil: nothing
 	aheadAt time.Time                   // when it was called last
@@ -51,10 +51,12 @@ type Inbox struct {
 
 // New makes an Inbox. synced is called by Sync once the head of the mailbox was reached.
 func New(c *core.Core, p *people.People, r *conv.Conversations, synced func(context.Context) error) *Inbox {
-	in := &Inbox{core: c, people: p, rows: r, synced: synced, looks: looks{over: map[ident.AccountID]bool{}},
-		table: table{mail: map[reflect.Type]MailHandler{},
+	in := &Inbox{core: c, people: p, convs: r, synced: synced,
+		lookups: lookups{over: map[ident.AccountID]bool{}},
+		handlers: handlers{mail: map[reflect.Type]MailHandler{},
 			unverified: map[reflect.Type]MailHandler{}, copies: map[account.CopyKind]CopyHandler{}}}
-	in.tail = c.Confirmer(core.Followed{Mailbox: func() ident.MailboxID { return c.Mailbox }, Moved: &c.Moved,
+	in.confirmer = c.Confirmer(core.Followed{Mailbox: func() ident.MailboxID { return c.Mailbox },
+		Moved: &c.Moved,
 		Reader: func() (core.Reader, error) {
 			key, err := c.Keys.Authority()
 			return core.Reader{Mailbox: c.Mailbox, Namespaces: ownNamespaces, Key: key}, err
@@ -67,11 +69,11 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, synced func(cont
 			core.SetUnconfirmed(tx, t, cursor)
 			return tx.Err()
 		}})
-	in.table.rest = in.talk
+	in.handlers.rest = in.handleMessage
 	for _, kind := range ignored {
 		in.OnMail(kind, ignore)
 	}
-	in.OnMail((*bodyv1.Body_Receipt)(nil), in.receipt)
+	in.OnMail((*bodyv1.Body_Receipt)(nil), in.handleReceipt)
 	in.OnCopy(account.CopyDraft, r.ApplyDraft)
 	in.OnCopy(account.CopyFence, c.ApplyFenceNotice)
 	in.OnCopy(account.CopyJournal, c.ApplyJournalCopy)
@@ -93,14 +95,14 @@ func (c *Inbox) Run(ctx context.Context) error {
 	defer beside.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	beside.Go(func() { c.tail.Run(ctx) })
-	beside.Go(func() { c.keepVerifying(ctx) })
+	beside.Go(func() { c.confirmer.Run(ctx) })
+	beside.Go(func() { c.runVerifier(ctx) })
 	back := make(chan struct{}, 1)
 	beside.Go(func() { c.syncAfter(ctx, back) })
 	beside.Go(func() {
 		select {
 		case <-c.core.Displaced():
-			c.tail.Abort()
+			c.confirmer.Abort()
 		case <-ctx.Done():
 		}
 	})
@@ -167,7 +169,7 @@ func (c *Inbox) syncAfter(ctx context.Context, back <-chan struct{}) {
 // subscribeOnce holds one subscription until it ends. live: it got as far as subscribing.
 func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	var live atomic.Bool
-	ctx, stop := c.tail.Begin(ctx)
+	ctx, stop := c.confirmer.Begin(ctx)
 	defer stop(nil)
 	key, err := c.core.Keys.Authority()
 	if err != nil {
@@ -176,7 +178,7 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	queue := make(chan envelope.Envelope, core.MaxBatch)
 	done := make(chan error, 1)
 	go func() {
-		done <- c.takeIn(ctx, queue)
+		done <- c.applyQueue(ctx, queue)
 		stop(nil) // what could not be taken in is asked for again, even if nothing else comes
 	}()
 	build := func() []byte {
@@ -195,7 +197,7 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 			return err
 		}
 	}
-	err = c.core.Net.Subscribe(ctx, c.core.Mailbox, build, c.tail.Noting(core.SignWith(key)), handle)
+	err = c.core.Net.Subscribe(ctx, c.core.Mailbox, build, c.confirmer.Noting(core.SignWith(key)), handle)
 	close(queue)
 	if terr := <-done; terr != nil {
 		return live.Load(), terr
@@ -206,19 +208,19 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	return live.Load(), err
 }
 
-// takeIn takes in envelopes until queue is closed: all that wait make one transaction.
-func (c *Inbox) takeIn(ctx context.Context, queue <-chan envelope.Envelope) error {
-	return core.Drain(queue, func(batch []envelope.Envelope) error { return c.takeBatch(ctx, batch) })
+// applyQueue takes in envelopes until queue is closed: all that wait make one transaction.
+func (c *Inbox) applyQueue(ctx context.Context, queue <-chan envelope.Envelope) error {
+	return core.Drain(queue, func(batch []envelope.Envelope) error { return c.applyBatch(ctx, batch) })
 }
 
-// takeBatch takes in envelopes in order. A certificate ends a stretch: what follows it may be sealed to the
+// applyBatch takes in envelopes in order. A certificate ends a stretch: what follows it may be sealed to the
 // generation that it begins.
-func (c *Inbox) takeBatch(ctx context.Context, batch []envelope.Envelope) error {
-	return core.InSegments(ctx, batch, envelope.Certs, c.takeStretch, c.takeCert)
+func (c *Inbox) applyBatch(ctx context.Context, batch []envelope.Envelope) error {
+	return core.InSegments(ctx, batch, envelope.Certs, c.applySegment, c.applyCert)
 }
 
-// takeCert adopts the generation of a certificate that was pushed.
-func (c *Inbox) takeCert(ctx context.Context, e envelope.Envelope) error {
+// applyCert adopts the generation of a certificate that was pushed.
+func (c *Inbox) applyCert(ctx context.Context, e envelope.Envelope) error {
 	known := false
 	c.core.Keys.Read(func(s *account.State) { known = s.CertsHead() >= e.Seq })
 	if !known {
@@ -228,14 +230,14 @@ func (c *Inbox) takeCert(ctx context.Context, e envelope.Envelope) error {
 	}
 	return c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 		if !core.Aborted(ctx) {
-			c.took(tx, []envelope.Envelope{e})
+			c.advanceCursor(tx, []envelope.Envelope{e})
 		}
 		return tx.Err()
 	})
 }
 
-// takeStretch opens envelopes and applies them in one transaction, publishing what happened right after it.
-func (c *Inbox) takeStretch(ctx context.Context, envs []envelope.Envelope) error {
+// applySegment opens envelopes and applies them in one transaction, publishing what happened right after it.
+func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) error {
 	if len(envs) == 0 {
 		return nil
 	}
@@ -270,13 +272,13 @@ func (c *Inbox) takeStretch(ctx context.Context, envs []envelope.Envelope) error
 				break
 			}
 		}
-		c.took(tx, envs)
+		c.advanceCursor(tx, envs)
 		return c.queueReceipts(tx, fx)
 	})
 }
 
-// comesWithin is how long what a storage node has may take to come.
-const comesWithin = 10 * time.Second
+// pushTimeout is how long what a storage node has may take to come.
+const pushTimeout = 10 * time.Second
 
 // Sync is SyncToHeads for the account's own mailbox.
 func (c *Inbox) Sync(ctx context.Context) error {
@@ -300,10 +302,10 @@ func (c *Inbox) Sync(ctx context.Context) error {
 func (c *Inbox) rewind(tx *store.Tx, fx *core.Effects) error {
 	var first envelope.Seq
 	c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
-	c.tail.Abort()
+	c.confirmer.Abort()
 	core.SetUnconfirmed(tx, core.Unconfirmed{From: first}, first)
 	c.rewinds.Add(1)
-	fx.Then(c.tail.Abort) // a subscription may have begun at the old cursor meanwhile
+	fx.Then(c.confirmer.Abort) // a subscription may have begun at the old cursor meanwhile
 	return tx.Err()
 }
 
@@ -323,8 +325,8 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 		}
 		found := resp.Results[1].Envelopes
 		if len(found) > 0 {
-			within, stop := context.WithTimeout(ctx, comesWithin)
-			err := c.tail.WaitCursor(within, found[0].Seq)
+			within, stop := context.WithTimeout(ctx, pushTimeout)
+			err := c.confirmer.WaitCursor(within, found[0].Seq)
 			stop()
 			if err == nil {
 				continue
@@ -348,11 +350,11 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 	}
 }
 
-// took moves the cursor behind envelopes that were taken in.
-func (c *Inbox) took(tx *store.Tx, envs []envelope.Envelope) {
+// advanceCursor moves the cursor behind envelopes that were taken in.
+func (c *Inbox) advanceCursor(tx *store.Tx, envs []envelope.Envelope) {
 	t, cursor := core.UnconfirmedOf(tx)
 	for _, e := range envs {
-		c.tail.Advance(&t, &cursor, e)
+		c.confirmer.Advance(&t, &cursor, e)
 	}
 	core.SetUnconfirmed(tx, t, cursor)
 }
@@ -360,9 +362,9 @@ func (c *Inbox) took(tx *store.Tx, envs []envelope.Envelope) {
 // Confirm returns once a second replica has what was taken in, and nothing more. Errors: those of
 // core.Confirmer.
 func (c *Inbox) Confirm(ctx context.Context) error {
-	return c.core.WithNewest(ctx, func() error { return c.tail.Confirm(ctx) })
+	return c.core.WithNewest(ctx, func() error { return c.confirmer.Confirm(ctx) })
 }
 
-// Settle has a second replica confirm what came just now, if one answers soon. What goes into documents that
-// all devices share names no number beyond what is confirmed.
-func (c *Inbox) Settle(ctx context.Context) { c.tail.TryConfirm(ctx) }
+// TryConfirm has a second replica confirm what came just now, if one answers soon. What goes into documents
+// that all devices share names no number beyond what is confirmed.
+func (c *Inbox) TryConfirm(ctx context.Context) { c.confirmer.TryConfirm(ctx) }

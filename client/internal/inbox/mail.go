@@ -19,13 +19,13 @@ var ignored = []any{(*bodyv1.Body_RequestResponse)(nil), (*bodyv1.Body_Draft)(ni
 // ignore takes in a body that says nothing.
 func ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
 
-// talk takes in what belongs in the conversation with the sender: changes of other messages, text, voice, and
-// what only a later version can show.
-func (c *Inbox) talk(tx *store.Tx, fx *core.Effects, in *Mail) error {
+// handleMessage takes in what belongs in the conversation with the sender: changes of other messages, text,
+// voice, and what only a later version can show.
+func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	p, body, env := in.From, in.Body, in.Envelope
 	s := conv.Origin{By: in.Sender, Conversation: in.Sender.String(),
 		Stamp: store.Stamp{At: content.Capped(in.SentAt, env.StoredAt), Change: in.ID}}
-	if c.rows.ApplyChange(tx, fx, s, body, in.Incoming.Body) {
+	if c.convs.ApplyChange(tx, fx, s, body, in.Incoming.Body) {
 		return tx.Err()
 	}
 	m := store.Message{ID: in.ID, Sender: in.Sender, Conversation: in.Sender.String(), Request: !p.Approved &&
@@ -36,13 +36,13 @@ func (c *Inbox) talk(tx *store.Tx, fx *core.Effects, in *Mail) error {
 		Mentioned:  content.Mentions(body.GetText(), c.core.Me)}
 	quiet := m.Request && !c.core.Setting(devicesync.SettingRequests)
 	m.HandedOut = quiet
-	if !c.rows.AddMessage(tx, fx, &m, body.GetExpire()) {
+	if !c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
 		return tx.Err()
 	}
 	if quiet {
-		c.rows.EmitUpdate(tx, fx, m)
+		c.convs.EmitUpdate(tx, fx, m)
 	} else {
-		c.rows.EmitMessage(tx, fx, m)
+		c.convs.EmitMessage(tx, fx, m)
 	}
 	if p.Approved {
 		fx.Delivered(in.Sender, in.ID)
@@ -60,9 +60,9 @@ func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Effects, ident.AccountID, [][]
 // Call it before Run.
 func (c *Inbox) OnAccepted(f func(*store.Tx, *core.Effects, ident.PeerKey)) { c.accepted = f }
 
-// receipt takes in that the sender got or read messages of ours. What it has need not be kept for a second
-// try.
-func (c *Inbox) receipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
+// handleReceipt takes in that the sender got or read messages of ours. What it has need not be kept for a
+// second try.
+func (c *Inbox) handleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	r := m.Body.GetReceipt()
 	var shown, rest [][]byte
 	for _, b := range r.GetMessageIds() {
@@ -77,7 +77,7 @@ func (c *Inbox) receipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 		rest = c.hidden(tx, fx, m.Sender, rest)
 	}
 	r.MessageIds = append(shown, rest...)
-	for _, id := range c.rows.ApplyReceipt(tx, fx, m.Sender, r) {
+	for _, id := range c.convs.ApplyReceipt(tx, fx, m.Sender, r) {
 		tx.DropDelivered(id)
 	}
 	return tx.Err()

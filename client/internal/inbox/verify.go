@@ -21,24 +21,24 @@ import (
 )
 
 const (
-	// sideBySide is how many senders' certificates are read at once.
-	sideBySide = 4
-	// againAfter is the least time between two looks at a sender's certificates that proved nothing.
-	againAfter = 5 * time.Second
+	// maxLookups is how many senders' certificates are read at once.
+	maxLookups = 4
+	// retryAfter is the least time between two looks at a sender's certificates that proved nothing.
+	retryAfter = 5 * time.Second
 	// settled is how old a message is before certificates that do not bear it out prove that it is forged:
 	// replicas know a new one a moment after whoever made it.
 	settled = 10 * time.Second
 )
 
-// looks says at whose certificates the device looks, since mail in their name is kept.
-type looks struct {
+// lookups says at whose certificates the device looks, since mail in their name is kept.
+type lookups struct {
 	mu    sync.Mutex
 	over  map[ident.AccountID]bool // the first look is
 	moved notify.Broadcast         // something is to be looked at, or a first look is over
 }
 
 // begin reports whether nobody looks at an account's certificates yet; the caller does then, until end.
-func (l *looks) begin(id ident.AccountID) bool {
+func (l *lookups) begin(id ident.AccountID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, under := l.over[id]; under {
@@ -49,14 +49,14 @@ func (l *looks) begin(id ident.AccountID) bool {
 }
 
 // first notes that the first look at an account's certificates is over.
-func (l *looks) first(id ident.AccountID) {
+func (l *lookups) first(id ident.AccountID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.over[id] = true
 	l.moved.Fire()
 }
 
-func (l *looks) end(id ident.AccountID) {
+func (l *lookups) end(id ident.AccountID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.over, id)
@@ -64,7 +64,7 @@ func (l *looks) end(id ident.AccountID) {
 }
 
 // open reports whether the first look at an account's certificates is still to come, or under way.
-func (l *looks) open(id ident.AccountID) bool {
+func (l *lookups) open(id ident.AccountID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.over[id]
@@ -72,10 +72,10 @@ func (l *looks) open(id ident.AccountID) bool {
 
 // Verify looks again at what is kept in the name of people this account has to do with: somebody may be one
 // of them now.
-func (c *Inbox) Verify() { c.looks.moved.Fire() }
+func (c *Inbox) Verify() { c.lookups.moved.Fire() }
 
-// claimed returns the people in whose name something is kept that may yet be proven.
-func (c *Inbox) claimed() (out []ident.AccountID, err error) {
+// unverifiedSenders returns the people in whose name something is kept that may yet be proven.
+func (c *Inbox) unverifiedSenders() (out []ident.AccountID, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		out = tx.UnverifiedSenders()
 		return tx.Err()
@@ -83,19 +83,19 @@ func (c *Inbox) claimed() (out []ident.AccountID, err error) {
 	return out, err
 }
 
-// keepVerifying looks at the certificates of those in whose name mail is kept, until ctx ends.
-func (c *Inbox) keepVerifying(ctx context.Context) {
+// runVerifier looks at the certificates of those in whose name mail is kept, until ctx ends.
+func (c *Inbox) runVerifier(ctx context.Context) {
 	var senders sync.WaitGroup
 	defer senders.Wait()
-	room := make(chan struct{}, sideBySide)
+	room := make(chan struct{}, maxLookups)
 	for ctx.Err() == nil {
-		moved := c.looks.moved.Watch()
-		claimed, err := c.claimed()
+		moved := c.lookups.moved.Watch()
+		claimed, err := c.unverifiedSenders()
 		if err != nil {
 			c.core.Log.Debug("kept mail not read", "error", err)
 		}
 		for _, id := range claimed {
-			if c.looks.begin(id) {
+			if c.lookups.begin(id) {
 				senders.Go(func() { c.verify(ctx, id, room) })
 			}
 		}
@@ -109,32 +109,33 @@ func (c *Inbox) keepVerifying(ctx context.Context) {
 // verify looks at one account's certificates until nothing is kept in its name, less and less often. Whoever
 // writes in its name makes it no busier: the pause outlasts what is kept.
 func (c *Inbox) verify(ctx context.Context, id ident.AccountID, room chan struct{}) {
-	defer c.looks.end(id)
+	defer c.lookups.end(id)
 	for pause := time.Duration(0); ctx.Err() == nil; {
 		select {
 		case room <- struct{}{}:
 		case <-ctx.Done():
 			return
 		}
-		proven, left, err := c.look(ctx, id)
+		proven, left, err := c.fetchCerts(ctx, id)
 		<-room
-		c.looks.first(id)
+		c.lookups.first(id)
 		if err != nil {
 			c.core.Log.Debug("sender not verified", "error", err)
 		}
 		if proven && left == 0 {
 			return
 		}
-		pause = max(retry.NextDelay(pause, err), againAfter)
+		pause = max(retry.NextDelay(pause, err), retryAfter)
 		retry.Sleep(ctx, pause)
-		if claimed, err := c.claimed(); err == nil && !slices.Contains(claimed, id) {
+		if claimed, err := c.unverifiedSenders(); err == nil && !slices.Contains(claimed, id) {
 			return
 		}
 	}
 }
 
-// look reads an account's certificates, on the word of two replicas, and settles what is kept in its name.
-func (c *Inbox) look(ctx context.Context, id ident.AccountID) (proven bool, left int, err error) {
+// fetchCerts reads an account's certificates, on the word of two replicas, and settles what is kept in its
+// name.
+func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool, left int, err error) {
 	p, err := c.people.Lookup(id)
 	if err != nil {
 		return false, 0, err
@@ -147,7 +148,7 @@ func (c *Inbox) look(ctx context.Context, id ident.AccountID) (proven bool, left
 	}
 	before := unixms.Of(c.core.Net.Now().Add(-settled))
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		proven, left, err = c.settle(tx, fx, id, nil, before)
+		proven, left, err = c.applyVerified(tx, fx, id, nil, before)
 		if err != nil {
 			return err
 		}
@@ -156,10 +157,10 @@ func (c *Inbox) look(ctx context.Context, id ident.AccountID) (proven bool, left
 	return proven, left, err
 }
 
-// settle takes in what is kept in an account's name and proven by its certificates: those of chain, or if it
-// is nil those that are known. What these do not bear out is forged if it was stored before an instant. left
-// is how much is still open. An error is one of the store.
-func (c *Inbox) settle(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain *account.Chain,
+// applyVerified takes in what is kept in an account's name and proven by its certificates: those of chain, or
+// if it is nil those that are known. What these do not bear out is forged if it was stored before an instant.
+// left is how much is still open. An error is one of the store.
+func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain *account.Chain,
 	before unixms.Time) (proven bool, left int, err error) {
 	for _, claim := range tx.UnverifiedFrom(id) {
 		e, err := envelope.DecodeEnvelope(claim.Envelope)
@@ -181,7 +182,7 @@ func (c *Inbox) settle(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain
 				continue
 			}
 			proven = true
-			if err := c.incoming(tx, fx, &o); err != nil {
+			if err := c.applyMail(tx, fx, &o); err != nil {
 				return proven, left, err
 			}
 		}
@@ -189,11 +190,11 @@ func (c *Inbox) settle(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain
 	return proven, left, tx.Err()
 }
 
-// claim keeps mail whose sender is not proven, apart from all conversations.
-func (c *Inbox) claim(tx *store.Tx, fx *core.Effects, m *Mail) error {
+// holdUnverified keeps mail whose sender is not proven, apart from all conversations.
+func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	env := m.Envelope
 	text := m.Body.GetText().GetText()
-	if m.Sender == c.core.Me || c.rows.IsCleared(&store.Message{Conversation: m.Sender.String(),
+	if m.Sender == c.core.Me || c.convs.IsCleared(&store.Message{Conversation: m.Sender.String(),
 		MailboxSeq: env.Seq, StoredAt: env.StoredAt}) {
 		return tx.Err() // the account's own certificates lie before it, in the same mailbox
 	}
@@ -216,9 +217,9 @@ func (c *Inbox) awaitVerified(ctx context.Context) {
 	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
 	for ctx.Err() == nil {
-		moved := c.looks.moved.Watch()
-		claimed, err := c.claimed()
-		if err != nil || !slices.ContainsFunc(claimed, c.looks.open) {
+		moved := c.lookups.moved.Watch()
+		claimed, err := c.unverifiedSenders()
+		if err != nil || !slices.ContainsFunc(claimed, c.lookups.open) {
 			return
 		}
 		select {

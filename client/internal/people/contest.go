@@ -59,8 +59,8 @@ func (c *People) Contest(tx *store.Tx, fx *core.Effects, p *Person, k ContestFou
 	fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "contested"})
 }
 
-// LookAtAll reads the certificates of accounts of which something was heard that they do not bear out yet.
-func (c *People) LookAtAll(ctx context.Context) error {
+// RefreshCerts reads the certificates of accounts of which something was heard that they do not bear out yet.
+func (c *People) RefreshCerts(ctx context.Context) error {
 	var looks []store.CertRefresh
 	err := c.core.View(func(tx *store.Tx) error {
 		looks = tx.CertRefreshes()

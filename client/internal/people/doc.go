@@ -21,16 +21,16 @@ import (
 type People struct {
 	core *core.Core
 	// something was heard of an account that is to be looked into
-	heard    func()
-	approved func(*store.Tx, ident.AccountID, unixms.Time) error // see OnApproved
+	wakeUpkeep func()
+	approved   func(*store.Tx, ident.AccountID, unixms.Time) error // see OnApproved
 
 	mu    sync.Mutex
 	known map[ident.AccountID]Person
 }
 
-// New makes People. heard is called, perhaps inside a transaction, when LookAtAll has something to do.
+// New makes People. heard is called, perhaps inside a transaction, when RefreshCerts has something to do.
 func New(c *core.Core, heard func()) *People {
-	p := &People{core: c, heard: heard, known: map[ident.AccountID]Person{}}
+	p := &People{core: c, wakeUpkeep: heard, known: map[ident.AccountID]Person{}}
 	c.OnRollback(p.forget)
 	return p
 }

@@ -68,8 +68,8 @@ func (c *People) rememberName(tx *store.Tx, p *Person) {
 	}
 }
 
-// TellProfile adds to a body what the recipient does not know of our profile yet.
-func (c *People) TellProfile(tx *store.Tx, p *Person, b *bodyv1.Body) {
+// AttachProfile adds to a body what the recipient does not know of our profile yet.
+func (c *People) AttachProfile(tx *store.Tx, p *Person, b *bodyv1.Body) {
 	if p.Account != c.core.Me && c.AddProfile(tx, b, p.ToldAt) {
 		p.ToldAt = unixms.Time(b.Profile.ChangedAt)
 	}

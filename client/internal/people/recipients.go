@@ -283,7 +283,7 @@ func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes 
 		c.unverify(tx, p.Account)
 		p.Before = p.Chain // as it was when it was read
 		tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
-		c.heard()
+		c.wakeUpkeep()
 		id := p.Account
 		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "recovered"})
 	}

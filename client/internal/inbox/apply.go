@@ -20,19 +20,19 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 		c.unopened(tx, fx, o)
 		return tx.Err()
 	case o.in != nil && o.in.Link != nil:
-		c.table.link(tx, fx, o.in.Link)
+		c.handlers.link(tx, fx, o.in.Link)
 		return tx.Err()
 	case o.in != nil:
 		if o.in.Verified { // what it proves to be of the same sender came before
-			if _, _, err := c.settle(tx, fx, o.in.Sender, o.in.Chain, 0); err != nil {
+			if _, _, err := c.applyVerified(tx, fx, o.in.Sender, o.in.Chain, 0); err != nil {
 				return err
 			}
 		}
-		return c.incoming(tx, fx, o)
+		return c.applyMail(tx, fx, o)
 	case o.doc != nil:
-		return c.table.delta(tx, fx, o.doc, o.env)
+		return c.handlers.delta(tx, fx, o.doc, o.env)
 	}
-	if take := c.table.copies[o.kind]; take != nil {
+	if take := c.handlers.copies[o.kind]; take != nil {
 		return take(tx, fx, o.copy, o.env.StoredAt)
 	}
 	return nil // of another version
@@ -53,8 +53,8 @@ func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 	c.core.Log.Debug("envelope not opened", "namespace", int(o.env.Namespace), "error", o.err)
 }
 
-// incoming takes in a message of another account (or of the own one to itself).
-func (c *Inbox) incoming(tx *store.Tx, fx *core.Effects, o *opened) error {
+// applyMail takes in a message of another account (or of the own one to itself).
+func (c *Inbox) applyMail(tx *store.Tx, fx *core.Effects, o *opened) error {
 	in := o.in
 	p, err := c.people.Get(tx, in.Sender)
 	if err != nil {
@@ -81,20 +81,20 @@ func (c *Inbox) incoming(tx *store.Tx, fx *core.Effects, o *opened) error {
 		return tx.Err()
 	}
 	m := &Mail{Incoming: in, From: p, Body: body, Envelope: o.env}
-	if take := c.table.unverified[kindOf(body)]; take != nil {
+	if take := c.handlers.unverified[kindOf(body)]; take != nil {
 		return take(tx, fx, m)
 	}
 	if !in.Verified {
-		return c.claim(tx, fx, m)
+		return c.holdUnverified(tx, fx, m)
 	}
 	c.people.LearnProfile(tx, fx, &m.From, body.GetProfile())
 	if c.people.LearnAccess(tx, &m.From, body.GetAccess()) && c.accepted != nil {
 		defer c.accepted(tx, fx, in.Sender.Key()) // after the receipt that m may be
 	}
-	if take := c.table.mail[kindOf(body)]; take != nil {
+	if take := c.handlers.mail[kindOf(body)]; take != nil {
 		return take(tx, fx, m)
 	}
-	return c.table.rest(tx, fx, m)
+	return c.handlers.rest(tx, fx, m)
 }
 
 // queueReceipts acknowledges what came from approved contacts.
@@ -103,7 +103,7 @@ func (c *Inbox) queueReceipts(tx *store.Tx, fx *core.Effects) error {
 		if peer == c.core.Me {
 			continue
 		}
-		if err := c.rows.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_DELIVERED, ids,
+		if err := c.convs.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_DELIVERED, ids,
 			unixms.Of(fx.Now)); err != nil {
 			return err
 		}

@@ -34,8 +34,8 @@ type DeltaHandler func(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.
 // phrase.
 type LinkHandler func(*store.Tx, *core.Effects, *account.LinkRequest)
 
-// table says who takes in what. The rooms register themselves; a kind that nobody registered goes to rest.
-type table struct {
+// handlers says who takes in what. The rooms register themselves; a kind that nobody registered goes to rest.
+type handlers struct {
 	mail       map[reflect.Type]MailHandler
 	unverified map[reflect.Type]MailHandler
 	rest       MailHandler
@@ -48,18 +48,18 @@ func kindOf(body *bodyv1.Body) reflect.Type { return reflect.TypeOf(body.GetKind
 
 // OnMail registers who takes in messages whose body is of the kind of an example, such as
 // (*bodyv1.Body_Receipt)(nil), from senders that are verified. Register before Run.
-func (c *Inbox) OnMail(example any, f MailHandler) { c.table.mail[reflect.TypeOf(example)] = f }
+func (c *Inbox) OnMail(example any, f MailHandler) { c.handlers.mail[reflect.TypeOf(example)] = f }
 
 // OnUnverifiedMail is OnMail for bodies that prove by themselves who wrote them.
 func (c *Inbox) OnUnverifiedMail(example any, f MailHandler) {
-	c.table.unverified[reflect.TypeOf(example)] = f
+	c.handlers.unverified[reflect.TypeOf(example)] = f
 }
 
 // OnCopy registers who takes in copies of a kind from own devices.
-func (c *Inbox) OnCopy(kind account.CopyKind, f CopyHandler) { c.table.copies[kind] = f }
+func (c *Inbox) OnCopy(kind account.CopyKind, f CopyHandler) { c.handlers.copies[kind] = f }
 
 // OnDelta registers who takes in changes of the documents.
-func (c *Inbox) OnDelta(f DeltaHandler) { c.table.delta = f }
+func (c *Inbox) OnDelta(f DeltaHandler) { c.handlers.delta = f }
 
 // OnLink registers who takes in requests to join the account.
-func (c *Inbox) OnLink(f LinkHandler) { c.table.link = f }
+func (c *Inbox) OnLink(f LinkHandler) { c.handlers.link = f }
