@@ -15,7 +15,7 @@ func (c *Client) Idle(ctx context.Context) error {
 		}
 	}
 	for {
-		gone, moved := c.out.Gone.Watch(), c.groups.Moved.Watch()
+		gone, moved := c.out.Removed.Watch(), c.groups.Moved.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
 			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + tx.CountGroupChanges() + c.countDue(tx)

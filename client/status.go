@@ -79,7 +79,7 @@ func (c *Client) Flush(ctx context.Context) error {
 		return err
 	}
 	for {
-		gone, moved, changed := c.out.Gone.Watch(), c.groups.Moved.Watch(), c.core.Link.Changed.Watch()
+		gone, moved, changed := c.out.Removed.Watch(), c.groups.Moved.Watch(), c.core.Link.Changed.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
 			busy = tx.CountDeliveries(c.core.NowMS()) + c.core.Docs.Dirty() + tx.CountGroupChanges()

@@ -47,7 +47,7 @@ type Attachments struct {
 // New makes Attachments.
 func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1),
-		leaving: newLane(out.Talking), coming: newLane(func(time.Time) bool { return true }),
+		leaving: newLane(out.SentRecently), coming: newLane(func(time.Time) bool { return true }),
 		holders:  map[store.FileID]store.FileID{},
 		fetching: map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileProgress{}}
 	r.OnDeleted(func() { notify.Wake(a.woken) })

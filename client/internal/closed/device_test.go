@@ -236,7 +236,7 @@ func (d *device) until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	ctx := patient(t)
 	for {
-		gone, moved, told := d.outbox.Gone.Watch(), d.Moved.Watch(), d.facts.more.Watch()
+		gone, moved, told := d.outbox.Removed.Watch(), d.Moved.Watch(), d.facts.more.Watch()
 		if holds() {
 			return
 		}

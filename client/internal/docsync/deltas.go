@@ -72,7 +72,7 @@ func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 		}
 		return c.core.SaveDocuments(tx)
 	})
-	c.out.Gone.Fire()
+	c.out.Removed.Fire()
 	if err == nil {
 		retry.Sleep(ctx, c.core.Tunables.Coalesce)
 	}
@@ -83,7 +83,7 @@ func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 func (c *Syncer) Flush(ctx context.Context) error {
 	c.core.Kick(c.core.Me)
 	for {
-		gone := c.out.Gone.Watch()
+		gone := c.out.Removed.Watch()
 		dirty := 0
 		err := c.core.View(func(*store.Tx) error {
 			dirty = c.core.Docs.Dirty()

@@ -14,20 +14,20 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// askedAtOnce is how many acknowledged legs one pass looks at.
-const askedAtOnce = 256
+// confirmBatch is how many acknowledged legs one pass looks at.
+const confirmBatch = 256
 
-// keepConfirmed asks another replica for what one storage node acknowledged, until ctx ends. What left
+// runConfirmer asks another replica for what one storage node acknowledged, until ctx ends. What left
 // together is asked for together.
-func (o *Outbox) keepConfirmed(ctx context.Context) {
+func (o *Outbox) runConfirmer(ctx context.Context) {
 	for ctx.Err() == nil {
-		gone := o.Gone.Watch()
+		gone := o.Removed.Watch()
 		var legs []store.Delivery
 		var at unixms.Time
 		now := o.core.NowMS()
 		if err := o.core.View(func(tx *store.Tx) error {
 			// The oldest says when it is time, and younger ones come along.
-			legs, at = tx.AckedDeliveries(now.Add(-o.core.Tunables.Confirm/2), askedAtOnce)
+			legs, at = tx.AckedDeliveries(now.Add(-o.core.Tunables.Confirm/2), confirmBatch)
 			if len(legs) > 0 && legs[0].Due > now.Add(-o.core.Tunables.Confirm) {
 				legs, at = nil, legs[0].Due
 			}
@@ -42,7 +42,7 @@ func (o *Outbox) keepConfirmed(ctx context.Context) {
 		}
 		for len(legs) > 0 && ctx.Err() == nil {
 			var batch []store.Delivery
-			batch, legs = sameWay(legs)
+			batch, legs = sameRoute(legs)
 			err = errors.Join(err, o.confirm(ctx, batch)) // one swarm that does not answer holds up no other
 		}
 		var broken *core.StoreError
@@ -64,9 +64,9 @@ func (o *Outbox) keepConfirmed(ctx context.Context) {
 	}
 }
 
-// sameWay takes out of legs those that went to the mailbox of the first and were acknowledged by the same
+// sameRoute takes out of legs those that went to the mailbox of the first and were acknowledged by the same
 // node, as many as fit one request.
-func sameWay(legs []store.Delivery) (batch, rest []store.Delivery) {
+func sameRoute(legs []store.Delivery) (batch, rest []store.Delivery) {
 	first := legs[0]
 	for _, l := range legs {
 		if l.Peer == first.Peer && l.AckedBy == first.AckedBy && len(batch) < envelope.MaxOps {
@@ -97,7 +97,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	for len(missing) > 0 {
 		r := &envelope.Request{Mailbox: mailbox, Mode: envelope.Each}
 		for _, l := range missing {
-			ns := o.table[l.Kind].Namespace
+			ns := o.deliverers[l.Kind].Namespace
 			r.Ops = append(r.Ops, envelope.Has{Namespace: ns,
 				Hash: envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, l.Sealed)})
 		}
@@ -139,15 +139,15 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 		}
 		for _, l := range missing {
 			tx.ResendDelivery(l.ID, unixms.Of(fx.Now))
-			o.unstored(tx, fx, l, "a node said that it was stored, but no other has it: it is sent again")
+			o.markUnstored(tx, fx, l, "a node said that it was stored, but no other has it: it is sent again")
 			fx.Then(func() { o.Kick(l.Peer) })
 		}
 		return tx.Err()
 	})
 }
 
-// unstored takes back that a message is stored.
-func (o *Outbox) unstored(tx *store.Tx, fx *core.Effects, l store.Delivery, why string) {
+// markUnstored takes back that a message is stored.
+func (o *Outbox) markUnstored(tx *store.Tx, fx *core.Effects, l store.Delivery, why string) {
 	m, ok := tx.MessageOf(o.core.Me, l.Message)
 	if !ok || m.State != store.StateStored || l.Kind != store.DeliveryMessage &&
 		l.Kind != store.DeliveryGroup {
@@ -155,5 +155,5 @@ func (o *Outbox) unstored(tx *store.Tx, fx *core.Effects, l store.Delivery, why 
 	}
 	m.State, m.StoredAt, m.Replicas = store.StateQueued, 0, 0
 	m.Cause = causeText(fault.New(fault.Unavailable, "send message "+m.ID.Short(), "%s", why))
-	o.rows.SaveState(tx, fx, &m)
+	o.convs.SaveState(tx, fx, &m)
 }

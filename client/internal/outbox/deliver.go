@@ -18,42 +18,42 @@ import (
 )
 
 // deliver makes one attempt at a leg and records how it went.
-func (c *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
+func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
-	d, ok := c.table[leg.Kind]
+	d, ok := o.deliverers[leg.Kind]
 	if !ok {
-		return c.legFailed(leg, fault.New(fault.Invalid, "deliver leg", "kind %d is of another version",
+		return o.markFailed(leg, fault.New(fault.Invalid, "deliver leg", "kind %d is of another version",
 			leg.Kind))
 	}
-	if ok, err := c.pass(ctx, leg); err != nil || !ok {
+	if ok, err := o.checkSendable(ctx, leg); err != nil || !ok {
 		return err
 	}
 	var by ident.NodeID
 	path, err := d.Try(core.NoteStorage(ctx, &by), leg)
 	if by != (ident.NodeID{}) && err != nil && !errors.Is(err, fault.Unavailable) {
-		path, err = c.tryElsewhere(ctx, d, leg, &by, err)
+		path, err = o.retryAtOtherReplica(ctx, d, leg, &by, err)
 	}
 	switch {
 	case err == nil:
-		return c.legsDone(path, by, leg)
-	case errors.Is(err, fault.NotFound) && c.awaitsRestore(ctx, leg.Peer):
-		return c.legDelayed(leg, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
+		return o.markAllStored(path, by, leg)
+	case errors.Is(err, fault.NotFound) && o.awaitsRestore(ctx, leg.Peer):
+		return o.markDelayed(leg, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
 			"the cluster has lost the recipient's mailbox; the message stays queued until they come online"))
 	case d.refused(err):
 		// The attempt may have brought news of the peer: who is contested may be written to again.
-		if ok, perr := c.pass(ctx, leg); perr != nil || !ok {
+		if ok, perr := o.checkSendable(ctx, leg); perr != nil || !ok {
 			return perr
 		}
-		return c.legFailed(leg, err)
+		return o.markFailed(leg, err)
 	}
-	return c.legDelayed(leg, err)
+	return o.markDelayed(leg, err)
 }
 
 // awaitsRestore reports whether peer is a known account whose missing mailbox a restore explains.
-func (c *Outbox) awaitsRestore(ctx context.Context, peer ident.PeerKey) bool {
-	p, err := c.people.Lookup(ident.AccountID(peer))
-	return err == nil && p.Certs != nil && (c.core.CheckRestore(ctx) != nil || c.core.RecentlyRestored())
+func (o *Outbox) awaitsRestore(ctx context.Context, peer ident.PeerKey) bool {
+	p, err := o.people.Lookup(ident.AccountID(peer))
+	return err == nil && p.Certs != nil && (o.core.CheckRestore(ctx) != nil || o.core.RecentlyRestored())
 }
 
 // refused reports whether a leg can never be delivered.
@@ -62,17 +62,18 @@ func (d Deliverer) refused(err error) bool {
 		d.DeniedForGood && errors.Is(err, fault.Denied)
 }
 
-// tryElsewhere has another replica say what the storage node by refused: one node's refusal is not final.
-func (c *Outbox) tryElsewhere(ctx context.Context, d Deliverer, leg store.Delivery, by *ident.NodeID,
+// retryAtOtherReplica has another replica say what the storage node by refused: one node's refusal is not
+// final.
+func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store.Delivery, by *ident.NodeID,
 	refusal error) (path ident.Path, err error) {
-	mailbox, err := c.core.MailboxOf(leg.Peer)
+	mailbox, err := o.core.MailboxOf(leg.Peer)
 	if err != nil {
 		return path, refusal
 	}
 	first := *by
-	c.core.Net.Elsewhere(mailbox, first)
+	o.core.Net.Elsewhere(mailbox, first)
 	path, err = d.Try(core.NoteStorage(ctx, by), leg)
-	if dir := c.core.Net.Directory(); d.refused(err) && *by == first && dir != nil {
+	if dir := o.core.Net.Directory(); d.refused(err) && *by == first && dir != nil {
 		if swarm, _ := dir.SwarmOf(mailbox); len(swarm.Replicas) > 1 {
 			return path, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
 				"one node refuses it (%v), and no other answers", err)
@@ -83,28 +84,28 @@ func (c *Outbox) tryElsewhere(ctx context.Context, d Deliverer, leg store.Delive
 
 // deliverInbox stores a message in somebody's inbox. A store that meets a newer certificate than it was
 // sealed for is sealed again under the same message ID.
-func (c *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	minSeq := envelope.Seq(0)
-	if core.SealExpired(leg, c.core.Net.Now()) {
+	if core.SealExpired(leg, o.core.Net.Now()) {
 		leg.Sealed = nil
 	}
 	for range 4 {
 		if leg.Sealed == nil {
-			if err := c.sealLeg(ctx, &leg, minSeq); err != nil {
+			if err := o.sealMail(ctx, &leg, minSeq); err != nil {
 				return path, err
 			}
 		}
-		p, err := c.people.Lookup(ident.AccountID(leg.Peer))
+		p, err := o.people.Lookup(ident.AccountID(leg.Peer))
 		if err != nil {
 			return path, err
 		}
-		path, err = c.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), mailOf(leg))
+		path, err = o.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), mailOf(leg))
 		var f *fault.Error
 		if !errors.As(err, &f) || f.Kind != fault.Stale {
 			return path, err
 		}
 		leg.Sealed, minSeq = nil, envelope.Seq(f.Head)
-		if err := c.people.Fetch(ctx, ident.AccountID(leg.Peer), minSeq); err != nil {
+		if err := o.people.Fetch(ctx, ident.AccountID(leg.Peer), minSeq); err != nil {
 			return path, err
 		}
 	}
@@ -118,22 +119,22 @@ func mailOf(leg store.Delivery) envelope.Store {
 		Body: leg.Sealed}
 }
 
-// sealLeg seals a leg with the recipient's newest day key, which it fetches if need be, and keeps the bytes
+// sealMail seals a leg with the recipient's newest day key, which it fetches if need be, and keeps the bytes
 // for retries. With no valid day key the leg stays as it is.
-func (c *Outbox) sealLeg(ctx context.Context, leg *store.Delivery, minSeq envelope.Seq) error {
+func (o *Outbox) sealMail(ctx context.Context, leg *store.Delivery, minSeq envelope.Seq) error {
 	for fetched := false; ; fetched = true {
-		now := c.core.Net.Now()
-		p, err := c.people.Lookup(ident.AccountID(leg.Peer))
+		now := o.core.Net.Now()
+		p, err := o.people.Lookup(ident.AccountID(leg.Peer))
 		if err != nil {
 			return err
 		}
 		if fetched || p.Sealable(now) {
-			done, err := c.trySeal(leg, now)
+			done, err := o.trySeal(leg, now)
 			if done || err != nil || fetched {
 				return err
 			}
 		}
-		if err := c.people.Fetch(ctx, ident.AccountID(leg.Peer), minSeq); err != nil {
+		if err := o.people.Fetch(ctx, ident.AccountID(leg.Peer), minSeq); err != nil {
 			return err
 		}
 	}
@@ -141,13 +142,13 @@ func (c *Outbox) sealLeg(ctx context.Context, leg *store.Delivery, minSeq envelo
 
 // trySeal seals and keeps the bytes. done is false, without an error, if newer records should be fetched
 // first; a second failure is for good.
-func (c *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err error) {
-	err = c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		p, err := c.people.Get(tx, ident.AccountID(leg.Peer))
+func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err error) {
+	err = o.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		p, err := o.people.Get(tx, ident.AccountID(leg.Peer))
 		if err != nil {
 			return err
 		}
-		if c.people.Contested(&p.Peer) {
+		if o.people.Contested(&p.Peer) {
 			return people.ErrContested(ident.AccountID(leg.Peer))
 		}
 		if p.Certs == nil || p.DayKey == nil {
@@ -156,7 +157,7 @@ func (c *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err err
 		if body := tx.DeliveryBody(leg.ID); body != nil {
 			leg.Body = body // it was open until now
 		}
-		blob, err := c.people.SealFor(&p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
+		blob, err := o.people.SealFor(&p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
 			Body: leg.Body}, now)
 		if err != nil {
 			if errors.Is(err, fault.Stale) {
@@ -166,7 +167,7 @@ func (c *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err err
 		}
 		leg.Sealed, leg.Certs = blob, uint64(p.CertsHead)
 		tx.SealDelivery(leg.ID, blob, uint64(p.CertsHead))
-		c.people.Save(tx, p)
+		o.people.Save(tx, p)
 		return nil
 	})
 	return err == nil, err
@@ -179,24 +180,24 @@ func errNoDayKey(peer ident.AccountID) error {
 }
 
 // DeliverOwn stores a copy or an announcement in the account's own mailbox.
-func (c *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
-	if core.SealExpired(leg, c.core.Net.Now()) {
+func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+	if core.SealExpired(leg, o.core.Net.Now()) {
 		leg.Sealed = nil
 	}
 	for range 4 {
 		if leg.Sealed == nil {
-			if err := c.sealOwn(&leg); err != nil {
+			if err := o.sealOwn(&leg); err != nil {
 				return path, err
 			}
 		}
 		put := envelope.Store{Namespace: envelope.Sync, TTL: life(leg), Body: leg.Sealed}
-		_, path, err = c.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{put}})
+		_, path, err = o.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{put}})
 		if !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Denied) {
 			return path, err
 		}
 		// The account went on to another generation: its other devices may not read what was sealed under
 		// this one.
-		if err := c.core.CatchUpOwn(ctx, core.HeadOf(err)); err != nil {
+		if err := o.core.CatchUpOwn(ctx, core.HeadOf(err)); err != nil {
 			return path, err
 		}
 		leg.Sealed = nil
@@ -222,29 +223,29 @@ var copyKinds = map[store.DeliveryKind]account.CopyKind{store.DeliveryCopy: acco
 	store.DeliveryJournal: account.CopyJournal}
 
 // sealOwn seals a leg for own devices and keeps the bytes for retries.
-func (c *Outbox) sealOwn(leg *store.Delivery) error {
-	now := c.core.Net.Now()
+func (o *Outbox) sealOwn(leg *store.Delivery) error {
+	now := o.core.Net.Now()
 	var err error
 	switch leg.Kind {
 	case store.DeliveryFetched:
-		c.core.Keys.Read(func(s *account.State) {
+		o.core.Keys.Read(func(s *account.State) {
 			leg.Sealed, err = s.SealFetched(rand.Reader,
 				leg.SentAt, now)
 		})
 	case store.DeliveryAnnounce:
-		err = c.core.Keys.Change(func(s *account.State) (err error) {
+		err = o.core.Keys.Change(func(s *account.State) (err error) {
 			leg.Sealed, err = s.Announcement(rand.Reader, now)
 			return err
 		})
 	default:
-		c.core.Keys.Read(func(s *account.State) {
+		o.core.Keys.Read(func(s *account.State) {
 			leg.Sealed, err = s.SealCopy(rand.Reader, copyKinds[leg.Kind], leg.Body, now)
 		})
 	}
 	if err != nil {
 		return err
 	}
-	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+	return o.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SealDelivery(leg.ID, leg.Sealed, 0)
 		return nil
 	})

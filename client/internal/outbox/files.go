@@ -27,7 +27,7 @@ func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
 		tx.DropHeld(id)
 	case !tx.ReleaseDeliveries(id, store.DeliveryCopy, now) && m.State == store.StateQueued:
 		m.State, m.StoredAt, m.Cause = store.StateStored, now, ""
-		o.rows.SaveState(tx, fx, &m)
+		o.convs.SaveState(tx, fx, &m)
 	}
 }
 

@@ -40,11 +40,11 @@ const (
 type Outbox struct {
 	core   *core.Core
 	people *people.People
-	rows   *conv.Conversations
+	convs  *conv.Conversations
 	in     *inbox.Inbox
 	// stores a delta of the documents; false: nothing waits to be shared
-	push  func(context.Context) (bool, error)
-	table map[store.DeliveryKind]Deliverer
+	push       func(context.Context) (bool, error)
+	deliverers map[store.DeliveryKind]Deliverer
 
 	mu      sync.Mutex
 	ctx     context.Context                 // nil: not running
@@ -58,17 +58,17 @@ type Outbox struct {
 
 	tried atomic.Int64 // when a message last tried to leave, in nanoseconds
 
-	Gone   notify.Broadcast // a leg went
-	failed chan error       // a failure of the local store, which ends Run
+	Removed notify.Broadcast // a leg went
+	failed  chan error       // a failure of the local store, which ends Run
 }
 
 // New makes an Outbox. push stores what waits to be shared of the documents, which leave from the account's
 // own worker.
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	push func(context.Context) (bool, error)) *Outbox {
-	o := &Outbox{core: c, people: p, rows: r, in: in, push: push, workers: map[ident.PeerKey]chan struct{}{},
+	o := &Outbox{core: c, people: p, convs: r, in: in, push: push, workers: map[ident.PeerKey]chan struct{}{},
 		failed: make(chan error, 1), synced: make(chan struct{}, 1),
-		table: map[store.DeliveryKind]Deliverer{}}
+		deliverers: map[store.DeliveryKind]Deliverer{}}
 	for _, kind := range []store.DeliveryKind{store.DeliveryMessage, store.DeliveryReceipt} {
 		o.Register(kind, Deliverer{Try: o.deliverInbox, DeniedForGood: true, Namespace: envelope.Inbox})
 	}
@@ -99,7 +99,7 @@ type Deliverer struct {
 }
 
 // Register says how the legs of a kind are delivered, before run.
-func (o *Outbox) Register(kind store.DeliveryKind, d Deliverer) { o.table[kind] = d }
+func (o *Outbox) Register(kind store.DeliveryKind, d Deliverer) { o.deliverers[kind] = d }
 
 // OnLost calls f for a message that no conversation shows and that can never be delivered. Before run.
 func (o *Outbox) OnLost(f func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error) {
@@ -120,7 +120,7 @@ func (o *Outbox) Run(ctx context.Context) error {
 	if err := o.kickWaiting(); err != nil {
 		return err
 	}
-	o.wg.Go(func() { o.keepConfirmed(ctx) })
+	o.wg.Go(func() { o.runConfirmer(ctx) })
 	select {
 	case err := <-o.failed:
 		return err
@@ -141,14 +141,14 @@ func (o *Outbox) kickWaiting() error {
 	return err
 }
 
-// talk is how long after a message the next one is expected.
-const talk = 3 * time.Second
+// recentWindow is how long after a message the next one is expected.
+const recentWindow = 3 * time.Second
 
-// Talking reports whether somebody writes just now, and has since a file began to travel: what is large makes
-// room.
-func (o *Outbox) Talking(since time.Time) bool {
+// SentRecently reports whether somebody writes just now, and has since a file began to travel: what is large
+// makes room.
+func (o *Outbox) SentRecently(since time.Time) bool {
 	last := time.Unix(0, o.tried.Load())
-	return last.After(since) && time.Since(last) < talk
+	return last.After(since) && time.Since(last) < recentWindow
 }
 
 // Kick makes the worker of a mailbox look for legs now.
@@ -201,8 +201,8 @@ func (o *Outbox) fail(err error) {
 // work sends the legs of one mailbox until none is left.
 func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{}) {
 	delay := time.Duration(0)
-	var full *noRoom // what the mailbox refused since the last pause; nil: nothing
-	alone := 0       // legs that are tried one by one, since together they did not leave
+	var full *mailboxFull // what the mailbox refused since the last pause; nil: nothing
+	alone := 0            // legs that are tried one by one, since together they did not leave
 	for ctx.Err() == nil {
 		legs, at, err := o.next(peer, full == nil && alone == 0)
 		if err != nil {
@@ -215,15 +215,15 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 		}
 		switch {
 		case ok && full != nil && len(legs[0].Body) >= full.size:
-			err = o.legDelayed(legs[0], full.cause)
+			err = o.markDelayed(legs[0], full.cause)
 		case len(legs) > 1:
-			alone, err = o.deliverTogether(ctx, legs)
+			alone, err = o.deliverBatch(ctx, legs)
 		case ok:
 			err, alone = o.deliver(ctx, legs[0]), max(alone-1, 0)
 		case peer == o.core.Me.Key():
 			ok, err = o.push(ctx)
 		}
-		var refused *noRoom
+		var refused *mailboxFull
 		switch {
 		case errors.As(err, &refused):
 			if full == nil || refused.size < full.size {
@@ -258,8 +258,8 @@ func (o *Outbox) next(peer ident.PeerKey, more bool) (legs []store.Delivery, at 
 		if at = next; !ok {
 			return tx.Err()
 		}
-		if legs = append(legs, leg); more && joins(leg, now) {
-			legs = fitting(append(legs, tx.DeliveriesAfter(leg, unixms.Of(now), envelope.MaxOps-1)...), now)
+		if legs = append(legs, leg); more && batchable(leg, now) {
+			legs = fitBatch(append(legs, tx.DeliveriesAfter(leg, unixms.Of(now), envelope.MaxOps-1)...), now)
 		}
 		return tx.Err()
 	})

@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// legsDone is for legs to one mailbox that the storage node by acknowledged. Losing this in a power cut
+// markAllStored is for legs to one mailbox that the storage node by acknowledged. Losing this in a power cut
 // repeats the same bytes, which changes nothing.
-func (c *Outbox) legsDone(path ident.Path, by ident.NodeID, legs ...store.Delivery) error {
-	replicas := c.core.Majority(legs[0].Peer)
-	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		fx.Then(c.Gone.Fire)
+func (o *Outbox) markAllStored(path ident.Path, by ident.NodeID, legs ...store.Delivery) error {
+	replicas := o.core.Majority(legs[0].Peer)
+	return o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		fx.Then(o.Removed.Fire)
 		for _, leg := range legs {
-			if err := c.legDone(tx, fx, leg, path, by, replicas); err != nil {
+			if err := o.markStored(tx, fx, leg, path, by, replicas); err != nil {
 				return err
 			}
 		}
@@ -26,23 +26,24 @@ func (c *Outbox) legsDone(path ident.Path, by ident.NodeID, legs ...store.Delive
 	})
 }
 
-func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Delivery, path ident.Path, by ident.NodeID,
+func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, path ident.Path,
+	by ident.NodeID,
 	replicas int) error {
-	m, ok := tx.MessageOf(c.core.Me, leg.Message)
+	m, ok := tx.MessageOf(o.core.Me, leg.Message)
 	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.DeliveryMessage // the receipt was faster
 	if !delivered {
-		c.track(tx, leg, fx.Now)
+		o.track(tx, leg, fx.Now)
 	}
-	if delivered || c.table[leg.Kind].Namespace == 0 || by == (ident.NodeID{}) {
+	if delivered || o.deliverers[leg.Kind].Namespace == 0 || by == (ident.NodeID{}) {
 		tx.DropDelivery(leg.ID)
 	} else {
 		tx.AckDelivery(leg.ID, by, unixms.Of(fx.Now))
 	}
-	if done := c.table[leg.Kind].Done; done != nil {
+	if done := o.deliverers[leg.Kind].Done; done != nil {
 		done(tx, leg)
 	}
 	if !ok && isUnsent(leg) { // it was deleted in the meantime
-		if err := c.retract(tx, fx, leg); err != nil {
+		if err := o.retract(tx, fx, leg); err != nil {
 			return err
 		}
 	}
@@ -50,7 +51,7 @@ func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Delivery, pat
 		leg.Kind != store.DeliveryGroup {
 		return nil
 	}
-	note := leg.Kind == store.DeliveryCopy && ok && m.Conversation == c.core.Me.String()
+	note := leg.Kind == store.DeliveryCopy && ok && m.Conversation == o.core.Me.String()
 	if ok && (leg.Kind != store.DeliveryCopy || note) && m.Replicas == 0 {
 		// The recipient's receipt may have overtaken this.
 		if m.Replicas = replicas; m.State < store.StateStored {
@@ -59,27 +60,27 @@ func (c *Outbox) legDone(tx *store.Tx, fx *core.Effects, leg store.Delivery, pat
 		if !note {
 			m.Path = path
 		}
-		c.rows.SaveState(tx, fx, &m)
+		o.convs.SaveState(tx, fx, &m)
 	}
-	due := unixms.Of(fx.Now.Add(retry.Jitter(c.core.Tunables.CopyMin, c.core.Tunables.CopyMax)))
+	due := unixms.Of(fx.Now.Add(retry.Jitter(o.core.Tunables.CopyMin, o.core.Tunables.CopyMax)))
 	if leg.Kind == store.DeliveryMessage && tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, due) {
-		fx.Kick(c.core.Me)
+		fx.Kick(o.core.Me)
 	}
 	return nil
 }
 
-// legFailed gives up on a leg that can never be delivered.
-func (c *Outbox) legFailed(leg store.Delivery, cause error) error {
-	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+// markFailed gives up on a leg that can never be delivered.
+func (o *Outbox) markFailed(leg store.Delivery, cause error) error {
+	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DropDelivery(leg.ID)
-		fx.Then(c.Gone.Fire)
-		fx.Kick(c.core.Me)
-		if leg.Kind == store.DeliveryReceipt && c.lost != nil {
-			return c.lost(tx, fx, ident.AccountID(leg.Peer), leg.Message)
+		fx.Then(o.Removed.Fire)
+		fx.Kick(o.core.Me)
+		if leg.Kind == store.DeliveryReceipt && o.lost != nil {
+			return o.lost(tx, fx, ident.AccountID(leg.Peer), leg.Message)
 		}
 		if leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryGroup {
-			c.noteAttempt(tx, fx, leg, store.StateFailed, cause)
-			if _, isText := tx.MessageOf(c.core.Me, leg.Message); isText {
+			o.noteAttempt(tx, fx, leg, store.StateFailed, cause)
+			if _, isText := tx.MessageOf(o.core.Me, leg.Message); isText {
 				tx.DropHeld(leg.Message)
 			} else {
 				// What changed a message did so here: other devices follow.
@@ -90,45 +91,45 @@ func (c *Outbox) legFailed(leg store.Delivery, cause error) error {
 	})
 }
 
-// noRoom is the refusal of a mailbox that is full: what is shorter may still find room.
-type noRoom struct {
+// mailboxFull is the refusal of a mailbox that is full: what is shorter may still find room.
+type mailboxFull struct {
 	cause *fault.Error
 	size  int // of the body that was refused
 }
 
-func (e *noRoom) Error() string { return e.cause.Error() }
+func (e *mailboxFull) Error() string { return e.cause.Error() }
 
-func (e *noRoom) Unwrap() error { return e.cause }
+func (e *mailboxFull) Unwrap() error { return e.cause }
 
-// refusedRoom returns the refusal of a full mailbox in err. A node that is busy says Limited, too, but not
+// asMailboxFull returns the refusal of a full mailbox in err. A node that is busy says Limited, too, but not
 // when to come again.
-func refusedRoom(err error, leg store.Delivery) (*noRoom, bool) {
+func asMailboxFull(err error, leg store.Delivery) (*mailboxFull, bool) {
 	f, ok := errors.AsType[*fault.Error](err)
 	if !ok || f.Kind != fault.Limited || f.RetryAfter == 0 {
 		return nil, false
 	}
-	return &noRoom{f, len(leg.Body)}, true
+	return &mailboxFull{f, len(leg.Body)}, true
 }
 
-// legDelayed records why an attempt failed and returns the cause, for the worker's back-off. What finds no
-// room waits by itself, and the cause is a noRoom.
-func (c *Outbox) legDelayed(leg store.Delivery, cause error) error {
+// markDelayed records why an attempt failed and returns the cause, for the worker's back-off. What finds no
+// room waits by itself, and the cause is a mailboxFull.
+func (o *Outbox) markDelayed(leg store.Delivery, cause error) error {
 	due := leg.Due
-	full, isFull := refusedRoom(cause, leg)
+	full, isFull := asMailboxFull(cause, leg)
 	switch {
 	case isFull:
-		due, cause = unixms.Of(c.core.Net.Now().Add(retry.NextDelay(0, cause))), full
+		due, cause = unixms.Of(o.core.Net.Now().Add(retry.NextDelay(0, cause))), full
 	case errors.Is(cause, fault.Limited):
 		cause = fault.Wrap(fault.Unavailable, "", cause)
 	}
-	err := c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+	err := o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DelayDelivery(leg.ID, due)
 		if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryGroup {
 			return nil
 		}
-		c.noteAttempt(tx, fx, leg, store.StateQueued, cause)
+		o.noteAttempt(tx, fx, leg, store.StateQueued, cause)
 		if tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, unixms.Of(fx.Now.Add(copyPatience))) {
-			fx.Kick(c.core.Me)
+			fx.Kick(o.core.Me)
 		}
 		return nil
 	})
@@ -138,9 +139,9 @@ func (c *Outbox) legDelayed(leg store.Delivery, cause error) error {
 	return cause
 }
 
-func (c *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery, state store.State,
+func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery, state store.State,
 	cause error) {
-	m, ok := tx.MessageOf(c.core.Me, leg.Message)
+	m, ok := tx.MessageOf(o.core.Me, leg.Message)
 	if !ok || m.State >= store.StateStored {
 		return
 	}
@@ -149,5 +150,5 @@ func (c *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery,
 		// it came back from the group's mailbox: only the acknowledgement was lost
 		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
 	}
-	c.rows.SaveState(tx, fx, &m)
+	o.convs.SaveState(tx, fx, &m)
 }

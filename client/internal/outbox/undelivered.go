@@ -26,7 +26,7 @@ import (
 // track records a message that the cluster has acknowledged. Texts are not copied: a deleted or disappeared
 // message must leave nothing behind, so they are read from the conversation when needed.
 func (o *Outbox) track(tx *store.Tx, leg store.Delivery, now time.Time) {
-	ns := o.table[leg.Kind].Namespace
+	ns := o.deliverers[leg.Kind].Namespace
 	if ns != envelope.Inbox && ns != envelope.GroupMail {
 		return
 	}
@@ -74,7 +74,8 @@ func (o *Outbox) recheck(ctx context.Context, leg store.Delivery) (path ident.Pa
 		for i := range batch {
 			hashes[i] = batch[i].Hash
 		}
-		have, err := o.core.Have(ctx, core.PurposeSend, mailbox, o.table[batch[0].Kind].Namespace, hashes...)
+		have, err := o.core.Have(ctx, core.PurposeSend, mailbox, o.deliverers[batch[0].Kind].Namespace,
+			hashes...)
 		if err == nil {
 			err = o.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 				for i, u := range batch {
@@ -115,7 +116,7 @@ func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Delivery) {
 	leg.Due = conv.Due(tx, leg.Message)
 	tx.DropDelivered(leg.Message)
 	tx.AddDelivery(&leg)
-	o.unstored(tx, fx, leg, "the cluster no longer has it: it is sent again")
+	o.markUnstored(tx, fx, leg, "the cluster no longer has it: it is sent again")
 }
 
 // FailExpired marks the texts as failed that expired without a receipt, so that the user can resend them.
@@ -141,7 +142,7 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 			}
 			m.State, m.Cause = store.StateFailed, causeText(fault.New(fault.Unavailable, "deliver message "+
 				m.ID.Short(), "it expired before the recipient confirmed it: resend it"))
-			o.rows.SaveState(tx, fx, &m)
+			o.convs.SaveState(tx, fx, &m)
 			failed[ident.AccountID(u.Peer)]++
 		}
 		for peer, n := range failed {

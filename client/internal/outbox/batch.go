@@ -17,27 +17,28 @@ import (
 // Messages that wait for one mailbox, as after an hour without a network, leave in one request: the nodes
 // store all of them, in their order, or none. What stands out is left to deliver, which knows what to do.
 
-// joins reports whether a leg can leave with others: it is mail, sealed, and nothing went wrong with it yet.
-func joins(leg store.Delivery, now time.Time) bool {
+// batchable reports whether a leg can leave with others: it is mail, sealed, and nothing went wrong with it
+// yet.
+func batchable(leg store.Delivery, now time.Time) bool {
 	return (leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt) && leg.Sealed != nil &&
 		leg.Attempts == 0 && !core.SealExpired(leg, now)
 }
 
-// fitting returns the first of legs that can leave together: no more bytes than one message may have, which
+// fitBatch returns the first of legs that can leave together: no more bytes than one message may have, which
 // any link has to carry in time.
-func fitting(legs []store.Delivery, now time.Time) []store.Delivery {
+func fitBatch(legs []store.Delivery, now time.Time) []store.Delivery {
 	size := 0
 	for i, leg := range legs {
-		if size += len(leg.Sealed); i > 0 && (size > account.MaxBlob || !joins(leg, now)) {
+		if size += len(leg.Sealed); i > 0 && (size > account.MaxBlob || !batchable(leg, now)) {
 			return legs[:i]
 		}
 	}
 	return legs
 }
 
-// deliverTogether makes one attempt at several legs. If some of them may stand in the way of the others it
+// deliverBatch makes one attempt at several legs. If some of them may stand in the way of the others it
 // returns how many are to be tried alone.
-func (o *Outbox) deliverTogether(ctx context.Context, legs []store.Delivery) (alone int, err error) {
+func (o *Outbox) deliverBatch(ctx context.Context, legs []store.Delivery) (alone int, err error) {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
 	p, err := o.people.Lookup(ident.AccountID(legs[0].Peer))
@@ -47,7 +48,7 @@ func (o *Outbox) deliverTogether(ctx context.Context, legs []store.Delivery) (al
 	var passed []store.Delivery
 	var mail []envelope.Store
 	for _, leg := range legs {
-		ok, err := o.pass(ctx, leg)
+		ok, err := o.checkSendable(ctx, leg)
 		if err != nil {
 			return 0, err
 		}
@@ -60,12 +61,13 @@ func (o *Outbox) deliverTogether(ctx context.Context, legs []store.Delivery) (al
 		return 0, nil
 	}
 	var by ident.NodeID
-	path, err := o.core.Mail(core.NoteStorage(ctx, &by), core.PurposeSend, p.Mailbox(), p.AccessKey(), mail...)
+	path, err := o.core.Mail(core.NoteStorage(ctx, &by), core.PurposeSend, p.Mailbox(), p.AccessKey(),
+		mail...)
 	switch {
 	case err == nil:
-		return 0, o.legsDone(path, by, passed...)
+		return 0, o.markAllStored(path, by, passed...)
 	case errors.Is(err, fault.Unavailable):
-		return 0, o.legDelayed(passed[0], err)
+		return 0, o.markDelayed(passed[0], err)
 	}
 	return len(passed), nil
 }

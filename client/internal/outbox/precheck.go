@@ -30,16 +30,16 @@ const (
 	syncTries = 5
 )
 
-// pass reports whether a leg may leave. If not it has dealt with it.
-func (o *Outbox) pass(ctx context.Context, leg store.Delivery) (bool, error) {
+// checkSendable reports whether a leg may leave. If not it has dealt with it.
+func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, error) {
 	if err := o.core.EnsureExclusive(ctx); err != nil {
-		return false, o.legDelayed(leg, err)
+		return false, o.markDelayed(leg, err)
 	}
 	if leg.Peer == o.core.Me.Key() {
 		return true, nil
 	}
 	if err := o.catchUp(ctx, leg); err != nil {
-		return false, o.legDelayed(leg, err)
+		return false, o.markDelayed(leg, err)
 	}
 	blocked, contested, gone := false, false, false
 	err := o.core.View(func(tx *store.Tx) error {
@@ -59,10 +59,10 @@ func (o *Outbox) pass(ctx context.Context, leg store.Delivery) (bool, error) {
 	case gone:
 		return false, o.withdraw(leg)
 	case blocked:
-		return false, o.legFailed(leg, people.ErrBlocked("send message "+leg.Message.Short(),
+		return false, o.markFailed(leg, people.ErrBlocked("send message "+leg.Message.Short(),
 			ident.AccountID(leg.Peer)))
 	case contested:
-		return false, o.legDelayed(leg, people.ErrContested(ident.AccountID(leg.Peer)))
+		return false, o.markDelayed(leg, people.ErrContested(ident.AccountID(leg.Peer)))
 	}
 	return true, nil
 }
@@ -111,7 +111,7 @@ func (o *Outbox) withdraw(leg store.Delivery) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tried := leg.Attempts > 0
 		tx.DropDelivery(leg.ID)
-		fx.Then(o.Gone.Fire)
+		fx.Then(o.Removed.Fire)
 		for _, l := range tx.DeliveriesTo(leg.Peer, leg.Kind) {
 			body, _ := content.DecodeBody(l.Body)
 			if about(body, leg.Message) && (body.GetEdit() != nil || !tried) {
