@@ -32,7 +32,7 @@ func (n *Network) Ask(ctx context.Context, mailbox ident.MailboxID, request []by
 	}
 	for _, id := range others {
 		var resp *envelope.Response
-		var c *live
+		var c *openCircuit
 		resp, c, err = n.attempt(ctx, key{PurposeCheck, mailbox, id}, request, sign)
 		if err == nil {
 			err = n.answered(c, resp)
@@ -56,13 +56,13 @@ func (n *Network) others(mailbox ident.MailboxID, replicas, besides []ident.Node
 	defer n.mu.Unlock()
 	n.rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
 	slices.SortStableFunc(out, func(a, b ident.NodeID) int {
-		return n.standing(mailbox, b) - n.standing(mailbox, a)
+		return n.hasCheckCircuit(mailbox, b) - n.hasCheckCircuit(mailbox, a)
 	})
 	return out
 }
 
-// standing is 1 if a circuit for second opinions leads to the replica, else 0. The caller holds mu.
-func (n *Network) standing(mailbox ident.MailboxID, id ident.NodeID) int {
+// hasCheckCircuit is 1 if a circuit for second opinions leads to the replica, else 0. The caller holds mu.
+func (n *Network) hasCheckCircuit(mailbox ident.MailboxID, id ident.NodeID) int {
 	if s := n.pool[key{PurposeCheck, mailbox, id}]; s != nil && s.current() != nil {
 		return 1
 	}

@@ -93,7 +93,7 @@ func BenchmarkIdleCircuit(b *testing.B) {
 	}
 	for b.Loop() {
 		before, goroutines := measureMemory(), runtime.NumGoroutine()
-		var all []*live
+		var all []*openCircuit
 		for range count {
 			l, err := n.build(context.Background(), key{purpose: "bench", mailbox: m})
 			if err != nil {

@@ -19,22 +19,22 @@ const (
 	avoidStorage = 3 * time.Second  // a replica that did not serve a request
 	avoidAsked   = 30 * time.Second // a replica whose answer is to be compared with others
 	avoidDoubted = 5 * time.Minute  // a replica that said something that others may not, or do not, say
-	avoidMost    = 10 * time.Minute // a relay with which all circuits are lost
+	avoidMax     = 10 * time.Minute // a relay with which all circuits are lost
 )
 
-// post is a node in one of its two parts behind the guard: as a relay (RoleRelay) or as a storage node
+// nodeRole is a node in one of its two parts behind the guard: as a relay (RoleRelay) or as a storage node
 // (RoleStorage). How it does as the one says nothing about the other.
-type post struct {
+type nodeRole struct {
 	node ident.NodeID
 	role directory.Role
 }
 
-func asRelay(id ident.NodeID) post   { return post{id, directory.RoleRelay} }
-func asStorage(id ident.NodeID) post { return post{id, directory.RoleStorage} }
+func asRelay(id ident.NodeID) nodeRole   { return nodeRole{id, directory.RoleRelay} }
+func asStorage(id ident.NodeID) nodeRole { return nodeRole{id, directory.RoleStorage} }
 
-// behind returns the posts of a path behind its guard.
-func behind(p paths.Path) []post {
-	return []post{asRelay(p.Middle), asRelay(p.Exit), asStorage(p.Storage)}
+// rolesAfterGuard returns the posts of a path behind its guard.
+func rolesAfterGuard(p paths.Path) []nodeRole {
+	return []nodeRole{asRelay(p.Middle), asRelay(p.Exit), asStorage(p.Storage)}
 }
 
 // createFailed is the only place where a circuit that did not come to stand decides which nodes the next ones
@@ -84,16 +84,16 @@ func (n *Network) createFailed(p *plan, began time.Time, err error) {
 		n.strike(p.guard, p.path.Middle, began)
 	}
 	if missing == 3 {
-		n.accused(p.path.Exit, p.path.Middle)
+		n.reportedUnreachable(p.path.Exit, p.path.Middle)
 	} else {
 		n.blame(p.path, missing, avoidFailed)
 	}
 }
 
-// accused keeps an exit off new paths that a middle did not reach, by its own word. So is a middle that says
-// so of a second one meanwhile: it would have all nodes avoided but itself, and be on every path that is
-// left.
-func (n *Network) accused(exit, by ident.NodeID) {
+// reportedUnreachable keeps an exit off new paths that a middle did not reach, by its own word. So is a
+// middle that says so of a second one meanwhile: it would have all nodes avoided but itself, and be on every
+// path that is left.
+func (n *Network) reportedUnreachable(exit, by ident.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for p, s := range n.avoided {
@@ -123,7 +123,7 @@ func (n *Network) lost(purpose string, p paths.Path, hop int) {
 	case 3:
 		n.suspect(p.Middle, p.Exit)
 		n.suspect(p.Exit, p.Middle)
-		n.accused(p.Exit, p.Middle)
+		n.reportedUnreachable(p.Exit, p.Middle)
 	case onion.Hops:
 		n.suspect(p.Exit, p.Storage)
 		n.blame(p, onion.Hops, avoidFailed)
@@ -148,7 +148,7 @@ func (n *Network) suspect(relay, neighbour ident.NodeID) {
 	l.circuits++
 	l.beside[neighbour] = true
 	if len(l.beside) > 1 {
-		n.avoidLocked(asRelay(relay), min(avoidFailed<<min(l.circuits-2, 10), avoidMost), ident.NodeID{})
+		n.avoidLocked(asRelay(relay), min(avoidFailed<<min(l.circuits-2, 10), avoidMax), ident.NodeID{})
 	}
 }
 
@@ -156,24 +156,24 @@ func (n *Network) suspect(relay, neighbour ident.NodeID) {
 // createFailed.
 func (n *Network) blame(p paths.Path, hop int, d time.Duration) {
 	if hop >= 2 && hop <= onion.Hops {
-		n.avoid(behind(p)[hop-2], d)
+		n.avoid(rolesAfterGuard(p)[hop-2], d)
 	}
 }
 
 // avoid keeps a node off new paths for a while. Guards are not chosen by it.
-func (n *Network) avoid(p post, d time.Duration) {
+func (n *Network) avoid(p nodeRole, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.avoidLocked(p, d, ident.NodeID{})
 }
 
-func (n *Network) avoidLocked(p post, d time.Duration, by ident.NodeID) {
+func (n *Network) avoidLocked(p nodeRole, d time.Duration, by ident.NodeID) {
 	now := time.Now()
-	n.avoided[p] = span{from: now, until: later(n.avoided[p].until, now.Add(d)), by: by}
+	n.avoided[p] = avoidance{from: now, until: later(n.avoided[p].until, now.Add(d)), by: by}
 }
 
-// span is how long a post is kept off new paths.
-type span struct {
+// avoidance is how long a post is kept off new paths.
+type avoidance struct {
 	from  time.Time // when it was blamed last
 	until time.Time
 	by    ident.NodeID // the relay by whose word it is; zero: by none
@@ -187,9 +187,9 @@ func later(a, b time.Time) time.Time {
 }
 
 // avoidedNow returns what is kept off new paths, that first which was blamed longest ago.
-func (n *Network) avoidedNow() []post {
+func (n *Network) avoidedNow() []nodeRole {
 	now := time.Now()
-	maps.DeleteFunc(n.avoided, func(_ post, s span) bool { return now.After(s.until) })
+	maps.DeleteFunc(n.avoided, func(_ nodeRole, s avoidance) bool { return now.After(s.until) })
 	return slices.SortedFunc(maps.Keys(n.avoided),
-		func(a, b post) int { return n.avoided[a].from.Compare(n.avoided[b].from) })
+		func(a, b nodeRole) int { return n.avoided[a].from.Compare(n.avoided[b].from) })
 }

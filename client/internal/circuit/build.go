@@ -18,7 +18,7 @@ import (
 const (
 	createTimeout = 2 * time.Second
 	connectMore   = 3 * time.Second  // without a connection to the guard yet
-	createMost    = 16 * time.Second // on a link that is as slow
+	createMax     = 16 * time.Second // on a link that is as slow
 	lifetime      = 24 * time.Hour
 )
 
@@ -30,7 +30,7 @@ type plan struct {
 }
 
 // follow makes the circuit that is planned.
-func (n *Network) follow(ctx context.Context, k key, p *plan) (*live, error) {
+func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, error) {
 	var hops [onion.Hops]onion.HopKey
 	var err error
 	now := n.Now()
@@ -58,7 +58,7 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*live, error) {
 
 // plan waits for a directory with the mailbox's swarm and chooses a path, without the guard and the posts to
 // skip as far as there are others.
-func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...post) (*plan, error) {
+func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...nodeRole) (*plan, error) {
 	v, err := n.current(ctx)
 	if err != nil {
 		return nil, err
@@ -96,11 +96,11 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...p
 // node that failed than no path: those are given a chance first that failed longest ago, since in a small
 // cluster one of them may have been blamed for a neighbour's death, while the one that is dead fails again
 // and again.
-func (n *Network) choose(q paths.Query, skip []post) (path paths.Path, err error) {
+func (n *Network) choose(q paths.Query, skip []nodeRole) (path paths.Path, err error) {
 	avoided := append(n.avoidedNow(), skip...)
 	for {
 		q.Avoid = func(id ident.NodeID, as directory.Role) bool {
-			return slices.Contains(avoided, post{id, as})
+			return slices.Contains(avoided, nodeRole{id, as})
 		}
 		if path, err = paths.Choose(n.rng, q); err == nil || len(avoided) == 0 {
 			return path, err
@@ -111,7 +111,7 @@ func (n *Network) choose(q paths.Query, skip []post) (path paths.Path, err error
 
 // create sends the packet and waits for the answer.
 func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pending,
-	packet []byte) (*live, error) {
+	packet []byte) (*openCircuit, error) {
 	began := time.Now()
 	life, cancel := context.WithCancel(n.ctx) // of the circuit, not of the caller
 	patience := n.patience()
@@ -153,9 +153,9 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		return nil, err
 	}
 	n.clock.fromHops(answers)
-	n.hear(p.path, answers)
+	n.recordClocks(p.path, answers)
 	n.guardWorked(p.guard)
-	c, err := n.newLive(life, cancel, k, p.path, stream, circ)
+	c, err := n.newOpenCircuit(life, cancel, k, p.path, stream, circ)
 	if err == nil {
 		took := time.Since(began)
 		c.took.Store(int64(took))
@@ -172,7 +172,7 @@ func (n *Network) patience() time.Duration {
 	return max(createTimeout, time.Duration(n.createLimit.Load()))
 }
 
-func (n *Network) setPatience(d time.Duration) { n.createLimit.Store(int64(min(d, createMost))) }
+func (n *Network) setPatience(d time.Duration) { n.createLimit.Store(int64(min(d, createMax))) }
 
 // slowCreate gives the next circuits twice as long as one that got no answer: the link may be slow, and not
 // the nodes. Those that were made at the same time count once.

@@ -10,7 +10,11 @@ func TestUnreadableCachedDirectoryIsDroppedButItsVersionStillCounts(t *testing.T
 	cfg := Config{Cluster: &directory.ClusterFile{}, Dir: t.TempDir()}
 	s, err := openState(cfg.Dir, cfg.Cluster.ID)
 	if err == nil {
-		err = s.update(func(k *kept) bool { k.Version, k.Directory = 12, []byte("unknown format"); return true })
+		err = s.update(func(k *savedState) bool {
+			k.Version, k.Directory = 12,
+				[]byte("unknown format")
+			return true
+		})
 	}
 	if err != nil {
 		t.Fatal(err)

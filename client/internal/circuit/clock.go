@@ -38,9 +38,10 @@ type clock struct {
 	jumped bool          // the machine slept or its clock was set since takeJump
 	offset time.Duration
 	set    bool
-	failed time.Time              // since when no circuit has come to stand; zero: the last one did
-	doubts int                    // how many nodes may yet say whether the offset is right; 0: nobody doubts it
-	said   map[ident.NodeID]heard // what time they gave
+	failed time.Time // since when no circuit has come to stand; zero: the last one did
+	// how many nodes may yet say whether the offset is right; 0: nobody doubts it
+	doubts int
+	said   map[ident.NodeID]clockSample // what time they gave
 }
 
 // noAnswers is for how long no circuit may come to stand until the time is doubted: one silent relay can be
@@ -111,7 +112,7 @@ func (c *clock) doubt() {
 	defer c.mu.Unlock()
 	c.doubts = askedInDoubt
 	if c.said == nil {
-		c.said = make(map[ident.NodeID]heard)
+		c.said = make(map[ident.NodeID]clockSample)
 	}
 }
 
@@ -145,7 +146,7 @@ func (c *clock) confirmed(id ident.NodeID, t time.Time) bool {
 	for other, h := range c.said {
 		two = two || other != id && h.now().Sub(t).Abs() < skewWarning
 	}
-	c.said[id] = heard{time: t, at: time.Now()}
+	c.said[id] = clockSample{time: t, at: time.Now()}
 	if c.doubts--; two || c.doubts == 0 {
 		c.doubts, c.said = 0, nil
 	}

@@ -42,8 +42,8 @@ type guard struct {
 	lost map[string]map[ident.NodeID]bool
 }
 
-// passed is how long a guard that failed is passed over, whether it is connected to or not.
-type passed struct {
+// guardPenalty is how long a guard that failed is passed over, whether it is connected to or not.
+type guardPenalty struct {
 	until    time.Time
 	failures int    // in a row; decides how long
 	lost     string // the purpose whose circuits it built and then lost; none: it built none
@@ -57,7 +57,7 @@ func (g *guard) up() bool { return g.conn.GetState() == connectivity.Ready }
 func (n *Network) pickGuard(v *view, own []ident.NodeID, period uint32,
 	skip ...ident.NodeID) (*guard, error) {
 	var order []ident.NodeID
-	err := n.state.update(func(k *kept) bool {
+	err := n.state.update(func(k *savedState) bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		changed := k.Sample.Update(n.rng, v.dir, n.clock.now())
@@ -80,12 +80,12 @@ func (n *Network) pickGuard(v *view, own []ident.NodeID, period uint32,
 	defer n.mu.Unlock()
 	best := order[0]
 	for _, id := range order {
-		until := n.passed[id].until
+		until := n.penalties[id].until
 		if !time.Now().Before(until) {
 			best = id
 			break
 		}
-		if until.Before(n.passed[best].until) {
+		if until.Before(n.penalties[best].until) {
 			best = id
 		}
 	}
@@ -130,26 +130,26 @@ func (n *Network) strike(g *guard, middle ident.NodeID, began time.Time) {
 	over := !up || len(g.strikes) >= guardStrikes
 	d := avoidSilent
 	if over {
-		d = n.passOver(g, "")
+		d = n.penalizeGuard(g, "")
 	}
 	n.mu.Unlock()
 	if up {
 		n.avoid(asRelay(g.id), d)
 	}
 	if over {
-		n.keepPassed()
+		n.savePenalties()
 	}
 }
 
-// passOver keeps new circuits off a guard for a while, and returns how long. lost is as in passed. The caller
-// holds mu.
-func (n *Network) passOver(g *guard, lost string) time.Duration {
+// penalizeGuard keeps new circuits off a guard for a while, and returns how long. lost is as in passed. The
+// caller holds mu.
+func (n *Network) penalizeGuard(g *guard, lost string) time.Duration {
 	clear(g.strikes)
 	clear(g.lost)
 	g.known = time.Now()
-	p := n.passed[g.id]
+	p := n.penalties[g.id]
 	d := min(guardRetryMin<<min(p.failures, 10), guardRetryMax)
-	n.passed[g.id] = passed{until: time.Now().Add(d), failures: p.failures + 1, lost: lost}
+	n.penalties[g.id] = guardPenalty{until: time.Now().Add(d), failures: p.failures + 1, lost: lost}
 	return d
 }
 
@@ -165,21 +165,21 @@ func (n *Network) guardLost(purpose string, id, middle ident.NodeID) {
 		g.lost[purpose][middle] = true
 		if over = len(g.lost[purpose]) >= guardStrikes; over {
 			clear(n.losses) // they were its doing
-			n.avoidLocked(asRelay(id), n.passOver(g, purpose), ident.NodeID{})
+			n.avoidLocked(asRelay(id), n.penalizeGuard(g, purpose), ident.NodeID{})
 		}
 	}
 	n.mu.Unlock()
 	if over {
-		n.keepPassed()
+		n.savePenalties()
 	}
 }
 
 // served records an answer to a request on a circuit.
-func (n *Network) served(c *live) {
+func (n *Network) served(c *openCircuit) {
 	n.mu.Lock()
-	p, failed := n.passed[c.path.Guard]
+	p, failed := n.penalties[c.path.Guard]
 	if failed = failed && p.lost == c.purpose; failed {
-		delete(n.passed, c.path.Guard)
+		delete(n.penalties, c.path.Guard)
 	}
 	if g := n.guards[c.path.Guard]; g != nil {
 		delete(g.lost, c.purpose)
@@ -188,7 +188,7 @@ func (n *Network) served(c *live) {
 	delete(n.losses, c.path.Exit)
 	n.mu.Unlock()
 	if failed {
-		n.keepPassed()
+		n.savePenalties()
 	}
 }
 
@@ -197,13 +197,13 @@ func (n *Network) guardWorked(g *guard) {
 	n.mu.Lock()
 	clear(g.strikes)
 	g.known = time.Now()
-	p, failed := n.passed[g.id]
+	p, failed := n.penalties[g.id]
 	if failed = failed && p.lost == ""; failed {
-		delete(n.passed, g.id)
+		delete(n.penalties, g.id)
 	}
 	n.mu.Unlock()
 	if failed {
-		n.keepPassed()
+		n.savePenalties()
 	}
 }
 
@@ -221,7 +221,7 @@ func (n *Network) dropGuards(keep ident.NodeID, d *directory.Directory) {
 	for id, g := range n.guards {
 		node, listed := d.Node(id)
 		gone := !listed || node.State == directory.Dead || node.State == directory.Removed
-		if gone || !used[id] && time.Now().After(n.passed[id].until) && time.Since(g.used) > guardIdle {
+		if gone || !used[id] && time.Now().After(n.penalties[id].until) && time.Since(g.used) > guardIdle {
 			_ = g.conn.Close()
 			delete(n.guards, id)
 		}

@@ -15,14 +15,14 @@ import (
 const hedgeEvery = 400 * time.Millisecond
 
 type attempt struct {
-	c   *live
+	c   *openCircuit
 	err error
 }
 
 // build makes one circuit to the mailbox's swarm. If it is slow, others are begun, and the first that stands
 // is taken; the rest are watched to their ends, so that their guards get what they deserve. Errors but those
 // of the disk and of the clock are Unavailable.
-func (n *Network) build(ctx context.Context, k key) (*live, error) {
+func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 	first, err := n.plan(ctx, k, ident.NodeID{})
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (n *Network) build(ctx context.Context, k key) (*live, error) {
 			var err error
 			if sameGuard {
 				sameGuard = false
-				p, err = n.plan(ctx, k, ident.NodeID{}, behind(first.path)...)
+				p, err = n.plan(ctx, k, ident.NodeID{}, rolesAfterGuard(first.path)...)
 			} else {
 				slow.Stop()
 				g := first.guard.id

@@ -202,9 +202,9 @@ func (c *testCluster) underLie(net *memnet.Network, among []*testNode, tell func
 	err = circuits.Wait()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if err == nil && (len(n.guards) != 1 || len(n.passed) != 0) {
+	if err == nil && (len(n.guards) != 1 || len(n.penalties) != 0) {
 		err = fmt.Errorf("connected to %d guards, passing over %d, want 1 and 0", len(n.guards),
-			len(n.passed))
+			len(n.penalties))
 	}
 	return err
 }
@@ -285,10 +285,11 @@ func (n *Network) retireAll() {
 
 // TestOneStorageNodeTouchesNoRelay loses circuits at one replica, then at another.
 func TestOneStorageNodeTouchesNoRelay(t *testing.T) {
-	n := &Network{avoided: map[post]span{}, losses: map[ident.NodeID]*losses{}}
+	n := &Network{avoided: map[nodeRole]avoidance{}, losses: map[ident.NodeID]*losses{}}
 	p := paths.Path{Guard: ident.NodeID{1}, Middle: ident.NodeID{2}, Exit: ident.NodeID{3}, Storage: ident.NodeID{4}}
-	relays := func() (out []post) {
-		return slices.DeleteFunc(n.avoidedNow(), func(p post) bool { return p.role == directory.RoleStorage })
+	relays := func() (out []nodeRole) {
+		return slices.DeleteFunc(n.avoidedNow(),
+			func(p nodeRole) bool { return p.role == directory.RoleStorage })
 	}
 	for range 20 {
 		n.lost("send", p, onion.Hops)
@@ -298,7 +299,7 @@ func TestOneStorageNodeTouchesNoRelay(t *testing.T) {
 	}
 	p.Storage = ident.NodeID{5}
 	n.lost("send", p, onion.Hops)
-	if got := relays(); !slices.Equal(got, []post{asRelay(p.Exit)}) {
+	if got := relays(); !slices.Equal(got, []nodeRole{asRelay(p.Exit)}) {
 		t.Errorf("got %v, want the exit that two storage nodes seem to answer nothing", got)
 	}
 }

@@ -53,7 +53,7 @@ type direction struct {
 // A transfer is one large request, or one that expects a chunk as its answer.
 type transfer struct {
 	dir      *direction
-	circuit  *live
+	circuit  *openCircuit
 	size     int
 	admitted chan struct{}
 	began    time.Time
@@ -130,7 +130,7 @@ func (l *line) noteArrival() {
 // begin accounts for a request of size bytes on c. On a circuit for files it first waits for room, which does
 // not count against the timeouts of ctx. It returns nil for a small request. Errors: Unavailable (ctx or the
 // circuit ended).
-func (l *line) begin(ctx context.Context, c *live, size int) (*transfer, error) {
+func (l *line) begin(ctx context.Context, c *openCircuit, size int) (*transfer, error) {
 	bulk := c.circ.Class == onion.Bulk
 	t := &transfer{dir: &l.up, circuit: c, size: size, admitted: make(chan struct{})}
 	if size < largeBytes {
@@ -149,7 +149,7 @@ func (l *line) begin(ctx context.Context, c *live, size int) (*transfer, error) 
 	}
 	l.mu.Unlock()
 	// The transfers in front of this one have timeouts of their own.
-	wait := excuse{ctx: ctx, since: time.Now()}
+	wait := timeoutExtension{ctx: ctx, since: time.Now()}
 	wait.set(24 * time.Hour)
 	defer wait.end()
 	var err error
@@ -221,18 +221,18 @@ func (l *line) end(t *transfer, answer int, answered bool) {
 	}
 }
 
-// excuse extends the timeouts of a context for the time that a wait is the line's fault.
-type excuse struct {
+// timeoutExtension extends the timeouts of a context for the time that a wait is the line's fault.
+type timeoutExtension struct {
 	ctx     context.Context
 	since   time.Time
 	granted time.Duration
 }
 
 // set changes the extension to d in total.
-func (e *excuse) set(d time.Duration) {
+func (e *timeoutExtension) set(d time.Duration) {
 	stall.Extend(e.ctx, d-e.granted)
 	e.granted = d
 }
 
 // end takes back the part of the extension that was not used.
-func (e *excuse) end() { e.set(min(e.granted, time.Since(e.since))) }
+func (e *timeoutExtension) end() { e.set(min(e.granted, time.Since(e.since))) }

@@ -100,18 +100,18 @@ type Network struct {
 	fresh  chan struct{} // closed and replaced with every new view and every failed fetch
 	missed error         // of the newest fetch; nil: it worked
 	// the current directory, if it is over and holds on
-	witnessed witnessed
-	wake      chan struct{} // asks the directory loop to fetch now
-	unbuilt   atomic.Uint32 // circuits that failed since one was built
-	guards    map[ident.NodeID]*guard
-	passed    map[ident.NodeID]passed  // guards that failed
-	avoided   map[post]span            // what is kept off new paths
-	losses    map[ident.NodeID]*losses // of relays
-	heard     map[ident.NodeID]heard   // the nodes' clocks
-	pool      map[key]*slot
-	making    int   // circuits that do not stand yet
-	recent    []key // destinations of the last sending circuits, newest first
-	trouble   error // what the last attempt met; nil after a success
+	witnessed    witnessed
+	wake         chan struct{} // asks the directory loop to fetch now
+	unbuilt      atomic.Uint32 // circuits that failed since one was built
+	guards       map[ident.NodeID]*guard
+	penalties    map[ident.NodeID]guardPenalty // guards that failed
+	avoided      map[nodeRole]avoidance        // what is kept off new paths
+	losses       map[ident.NodeID]*losses      // of relays
+	clockSamples map[ident.NodeID]clockSample  // the nodes' clocks
+	pool         map[key]*slot
+	making       int   // circuits that do not stand yet
+	recent       []key // destinations of the last sending circuits, newest first
+	trouble      error // what the last attempt met; nil after a success
 }
 
 // New loads the profile's state. It starts nothing. Errors: Denied (the state is of another cluster),
@@ -128,18 +128,18 @@ func New(cfg Config) (*Network, error) {
 	n := &Network{
 		cfg: cfg, log: cfg.Logger, clock: newClock(cfg.Clock),
 		started: make(chan struct{}), fresh: make(chan struct{}), wake: make(chan struct{}, 1),
-		rng:     rand.New(rand.NewChaCha8(seed)),
-		guards:  map[ident.NodeID]*guard{},
-		avoided: map[post]span{},
-		losses:  map[ident.NodeID]*losses{},
-		heard:   map[ident.NodeID]heard{},
-		pool:    map[key]*slot{},
+		rng:          rand.New(rand.NewChaCha8(seed)),
+		guards:       map[ident.NodeID]*guard{},
+		avoided:      map[nodeRole]avoidance{},
+		losses:       map[ident.NodeID]*losses{},
+		clockSamples: map[ident.NodeID]clockSample{},
+		pool:         map[key]*slot{},
 	}
 	var err error
 	if n.state, err = openState(cfg.Dir, cfg.Cluster.ID); err != nil {
 		return nil, err
 	}
-	n.passed = recall(n.state.k.Passed, n.clock.local())
+	n.penalties = loadPenalties(n.state.k.Passed, n.clock.local())
 	if s := n.state.signed(); s != nil {
 		if n.view, err = n.verify(s); err != nil {
 			n.log.Debug("cached directory is unusable, and is fetched again", "error", err)
@@ -158,7 +158,7 @@ func (n *Network) Run(ctx context.Context) error {
 	close(n.started)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.followDirectory(ctx) })
-	g.Go(func() error { return n.tend(ctx) })
+	g.Go(func() error { return n.maintainPool(ctx) })
 	err := g.Wait()
 	cancel()
 	n.closeAll()
@@ -227,7 +227,7 @@ func (n *Network) Do(ctx context.Context, purpose string, mailbox ident.MailboxI
 // leaves only those, and for longer. Subscriptions go on where they are.
 func (n *Network) Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID) {
 	n.mu.Lock()
-	var asked []*live
+	var asked []*openCircuit
 	for k, s := range n.pool {
 		if k.mailbox == mailbox && s.current() != nil && (slices.Contains(doubted, s.c.path.Storage) ||
 			len(doubted) == 0 && k.purpose != PurposeCheck) {
@@ -245,8 +245,8 @@ func (n *Network) Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID) {
 }
 
 func (n *Network) attempt(ctx context.Context, k key, request []byte,
-	sign SignFunc) (*envelope.Response, *live, error) {
-	queued := excuse{ctx: ctx, since: time.Now()}
+	sign SignFunc) (*envelope.Response, *openCircuit, error) {
+	queued := timeoutExtension{ctx: ctx, since: time.Now()}
 	queued.set(n.line.delay()) // a create packet queues like any cell
 	c, err := n.circuit(ctx, k)
 	queued.end()
@@ -278,13 +278,13 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 }
 
 // leave makes new requests end at another replica than the circuit's, which did not serve one.
-func (n *Network) leave(c *live) {
+func (n *Network) leave(c *openCircuit) {
 	n.blame(c.path, onion.Hops, avoidStorage)
 	c.retire()
 }
 
 // answered looks for the errors of a response that concern the way and not the operations: they are returned.
-func (n *Network) answered(c *live, resp *envelope.Response) error {
+func (n *Network) answered(c *openCircuit, resp *envelope.Response) error {
 	for i := range resp.Results {
 		e := resp.Results[i].Err
 		if e == nil {

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	sendLife   = 10 * time.Minute // a sending circuit takes new requests for so long
-	inboxMin   = 6 * time.Hour    // an inbox circuit at random between these; a subscription on it goes on
-	inboxMax   = 18 * time.Hour
-	keepReady  = 2                // destinations whose circuits are rebuilt before they are asked for
-	readyFor   = 30 * time.Minute // how long after the last request
-	maxPool    = 48               // circuits at once, below what a guard allows
-	tendEvery  = 5 * time.Second
-	warmBudget = 5 * time.Second
+	sendLife      = 10 * time.Minute // a sending circuit takes new requests for so long
+	inboxMin      = 6 * time.Hour    // an inbox circuit at random between these; a subscription on it goes on
+	inboxMax      = 18 * time.Hour
+	keepReady     = 2                // destinations whose circuits are rebuilt before they are asked for
+	readyFor      = 30 * time.Minute // how long after the last request
+	maxPool       = 48               // circuits at once, below what a guard allows
+	maintainEvery = 5 * time.Second
+	warmBudget    = 5 * time.Second
 )
 
 // key says what circuits may be shared: the same purpose and the same destination.
@@ -42,12 +42,12 @@ func (k key) class() onion.Class {
 // slot is the place of one circuit in the pool. Whoever holds lock builds it; others wait.
 type slot struct {
 	lock chan struct{}
-	c    *live // Network.mu
+	c    *openCircuit // Network.mu
 	used time.Time
 }
 
 // current returns the circuit if it takes new requests.
-func (s *slot) current() *live {
+func (s *slot) current() *openCircuit {
 	if s.c != nil && s.c.usable() {
 		return s.c
 	}
@@ -55,7 +55,7 @@ func (s *slot) current() *live {
 }
 
 // circuit returns the circuit for k, building it if there is none.
-func (n *Network) circuit(ctx context.Context, k key) (*live, error) {
+func (n *Network) circuit(ctx context.Context, k key) (*openCircuit, error) {
 	select {
 	case <-n.started:
 	case <-ctx.Done():
@@ -114,12 +114,12 @@ func (n *Network) remember(k key) {
 	n.recent = n.recent[:min(len(n.recent), keepReady)]
 }
 
-// tend closes circuits that are not needed any more and keeps those ready that will be.
-func (n *Network) tend(ctx context.Context) error {
-	for sleep(ctx, tendEvery) {
+// maintainPool closes circuits that are not needed any more and keeps those ready that will be.
+func (n *Network) maintainPool(ctx context.Context) error {
+	for sleep(ctx, maintainEvery) {
 		n.recoverFromJump()
 		var ready []key
-		var retired []*live
+		var retired []*openCircuit
 		n.mu.Lock()
 		for _, k := range n.recent {
 			if s := n.pool[k]; s != nil && s.current() == nil && time.Since(s.used) < readyFor {
@@ -175,7 +175,7 @@ func (n *Network) made() {
 
 // surplus takes the idle circuits that were unused for longest out of the pool, once there are too many with
 // those that are being made. A guard that has to refuse one looks as if it had failed.
-func (n *Network) surplus() (out []*live) {
+func (n *Network) surplus() (out []*openCircuit) {
 	var idle []*slot
 	all := n.making
 	for _, s := range n.pool {
@@ -200,7 +200,7 @@ func (n *Network) primary(d *directory.Directory) (id ident.NodeID) {
 	if s, ok := d.SwarmOf(n.cfg.Mailbox); ok {
 		own = s.Replicas
 	}
-	_ = n.state.update(func(k *kept) bool {
+	_ = n.state.update(func(k *savedState) bool {
 		if order := k.Sample.Guarded(d, own, directory.Period(n.Now())); len(order) > 0 {
 			id = order[0]
 		}

@@ -10,9 +10,9 @@ import (
 // TestRoomIsMadeByIdleCircuits retires those that were unused for longest, never one with a stream.
 func TestRoomIsMadeByIdleCircuits(t *testing.T) {
 	n, now := &Network{pool: map[key]*slot{}}, time.Now()
-	var all []*live
+	var all []*openCircuit
 	for i := range maxPool + 2 {
-		c := &live{done: make(chan struct{}), calls: map[uint16]*call{}, cancel: func() {},
+		c := &openCircuit{done: make(chan struct{}), calls: map[uint16]*call{}, cancel: func() {},
 			life: time.Hour, born: now}
 		if i%2 == 0 {
 			c.calls[1] = new(call)

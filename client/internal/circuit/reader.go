@@ -13,7 +13,7 @@ import (
 )
 
 // read handles every cell that comes back, until the circuit ends.
-func (c *live) read() {
+func (c *openCircuit) read() {
 	defer c.cancel()
 	asm := onion.Reassembler{Class: c.circ.Class}
 	for {
@@ -31,12 +31,12 @@ func (c *live) read() {
 	}
 }
 
-func (c *live) handle(cell []byte, asm *onion.Reassembler) error {
+func (c *openCircuit) handle(cell []byte, asm *onion.Reassembler) error {
 	hop, b, err := c.circ.Open(cell)
 	if err != nil {
 		c.n.lost(c.purpose, c.path, hop)
 	} else {
-		err = c.heed(hop, b, asm)
+		err = c.handleControl(hop, b, asm)
 	}
 	if err != nil && hop == onion.Hops { // a storage node that does not keep to the protocol
 		c.n.blame(c.path, hop, avoidFailed)
@@ -44,8 +44,8 @@ func (c *live) handle(cell []byte, asm *onion.Reassembler) error {
 	return err
 }
 
-// heed does what a hop says.
-func (c *live) heed(hop int, b []byte, asm *onion.Reassembler) error {
+// handleControl does what a hop says.
+func (c *openCircuit) handleControl(hop int, b []byte, asm *onion.Reassembler) error {
 	p, err := onion.DecodePayload(b)
 	if err != nil {
 		return err
@@ -78,21 +78,21 @@ func (c *live) heed(hop int, b []byte, asm *onion.Reassembler) error {
 	return fault.New(fault.Invalid, "read circuit", "%v from hop %d", p.Command, hop)
 }
 
-// A circuit is given up for a better one once slowPings in a row took slowLeast, and slower times as long as
+// A circuit is given up for a better one once slowPings in a row took slowMin, and slower times as long as
 // its best one: a relay on it has become slow, and an inbox circuit would bear that for hours.
 const (
 	slowPings = 2
-	slowLeast = 1500 * time.Millisecond
+	slowMin   = 1500 * time.Millisecond
 	slower    = 4
 )
 
 // measured notes how long a PING took. Only read calls it.
-func (c *live) measured(rtt time.Duration) {
+func (c *openCircuit) measured(rtt time.Duration) {
 	c.rtt.Store(int64(rtt))
 	if c.best == 0 || rtt < c.best {
 		c.best = rtt
 	}
-	if c.slow++; rtt < max(slowLeast, slower*c.best)+c.n.line.delay() {
+	if c.slow++; rtt < max(slowMin, slower*c.best)+c.n.line.delay() {
 		c.slow = 0
 	}
 	switch {
@@ -105,7 +105,7 @@ func (c *live) measured(rtt time.Duration) {
 }
 
 // stored handles what the storage node says on a stream.
-func (c *live) stored(p onion.Payload, asm *onion.Reassembler) error {
+func (c *openCircuit) stored(p onion.Payload, asm *onion.Reassembler) error {
 	if p.Command == onion.End {
 		c.finish(p.Stream, result{err: endOf(p.Data)})
 		return nil
@@ -153,7 +153,7 @@ func (c *live) stored(p onion.Payload, asm *onion.Reassembler) error {
 
 // noteProgress counts a cell of an answer or a push for cl, which may be nil. Circuits for files are left out:
 // the line knows beforehand how large their answers are.
-func (c *live) noteProgress(cl *call, complete bool) {
+func (c *openCircuit) noteProgress(cl *call, complete bool) {
 	if c.circ.Class == onion.Bulk {
 		return
 	}
@@ -184,14 +184,14 @@ func endOf(data []byte) error {
 
 // Times between two signs of life on a circuit, drawn anew each time.
 const (
-	pingMin    = 20 * time.Second
-	pingMax    = 60 * time.Second
-	missedMost = 2
+	pingMin   = 20 * time.Second
+	pingMax   = 60 * time.Second
+	missedMax = 2
 )
 
-// keep sends credit when it is due and a PING now and then. Two in a row without any cell coming back end the
-// circuit.
-func (c *live) keep(ctx context.Context) {
+// runKeepalive sends credit when it is due and a PING now and then. Two in a row without any cell coming back
+// end the circuit.
+func (c *openCircuit) runKeepalive(ctx context.Context) {
 	c.ping() // the first round trip, for Status
 	missed, heard := 0, int64(0)
 	timer := time.NewTimer(pingMin + rand.N(pingMax-pingMin))
@@ -212,7 +212,7 @@ func (c *live) keep(ctx context.Context) {
 		case <-timer.C:
 			if now := c.heard.Load(); now != heard {
 				missed, heard = 0, now
-			} else if missed++; missed >= missedMost {
+			} else if missed++; missed >= missedMax {
 				c.end(fault.New(fault.Unavailable, "use circuit", "%d PINGs without an answer", missed))
 				return
 			}

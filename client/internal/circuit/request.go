@@ -17,12 +17,12 @@ const (
 // do carries one request and returns its answer. When ctx ends the request is withdrawn; its outcome is
 // unknown. The time that the line needs for it and for the client's other transfers extends the timeouts of
 // ctx (package stall).
-func (c *live) do(ctx context.Context, body []byte) ([]byte, error) {
-	queued := excuse{ctx: ctx, since: time.Now()}
+func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
+	queued := timeoutExtension{ctx: ctx, since: time.Now()}
 	defer queued.end()
 	delay := c.n.line.delaySince(queued.since, c.circ.Class)
 	queued.set(delay)
-	if err := c.take(ctx); err != nil {
+	if err := c.acquireStream(ctx); err != nil {
 		return nil, err
 	}
 	cl := &call{result: make(chan result, 1)}
@@ -79,11 +79,11 @@ func (c *live) do(ctx context.Context, body []byte) ([]byte, error) {
 }
 
 // pongWait is how long the answer to a PING may take on an idle line.
-func (c *live) pongWait() time.Duration {
+func (c *openCircuit) pongWait() time.Duration {
 	return max(probeWait, slowness*time.Duration(max(c.rtt.Load(), c.took.Load())))
 }
 
-func (c *live) ping() {
+func (c *openCircuit) ping() {
 	at := int64(time.Since(c.born))
 	c.pingAt.Store(at)
 	if err := c.cell(onion.Hops, onion.U64(onion.Ping, 0, uint64(at))); err != nil {
@@ -92,7 +92,7 @@ func (c *live) ping() {
 }
 
 // pingRelays has the relays show that they still carry cells.
-func (c *live) pingRelays() {
+func (c *openCircuit) pingRelays() {
 	c.relays.Store(0)
 	for hop := 2; hop < onion.Hops; hop++ {
 		if err := c.cell(hop, onion.U64(onion.Ping, 0, 0)); err != nil {
@@ -102,7 +102,7 @@ func (c *live) pingRelays() {
 }
 
 // fellSilent ends the circuit; what lies behind the last relay that answered is to blame.
-func (c *live) fellSilent() {
+func (c *openCircuit) fellSilent() {
 	switch heard := c.relays.Load(); {
 	case heard&(1<<3) != 0:
 		c.n.suspect(c.path.Exit, c.path.Storage)

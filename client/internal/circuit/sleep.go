@@ -47,8 +47,8 @@ func (n *Network) recoverFromJump() {
 	}
 	n.clock.doubt()
 	n.mu.Lock()
-	clear(n.heard)
-	var all []*live
+	clear(n.clockSamples)
+	var all []*openCircuit
 	for _, s := range n.pool {
 		if s.c != nil {
 			all = append(all, s.c)

@@ -24,15 +24,15 @@ const (
 	stateVersion = 1
 )
 
-// kept is the content of the state file.
-type kept struct {
+// savedState is the content of the state file.
+type savedState struct {
 	V       int             `json:"v"`
 	Cluster ident.ClusterID `json:"cluster"`
 	// the newest directory seen: nothing older is accepted
-	Version   uint64       `json:"version"`
-	Directory []byte       `json:"directory"`        // that directory, signed
-	Sample    paths.Sample `json:"sample"`           // guards and middles
-	Passed    []keptPassed `json:"passed,omitempty"` // guards that failed lately
+	Version   uint64         `json:"version"`
+	Directory []byte         `json:"directory"`        // that directory, signed
+	Sample    paths.Sample   `json:"sample"`           // guards and middles
+	Passed    []savedPenalty `json:"passed,omitempty"` // guards that failed lately
 }
 
 // stateFile is what a profile keeps of the network.
@@ -40,7 +40,7 @@ type stateFile struct {
 	path string
 
 	mu sync.Mutex
-	k  kept
+	k  savedState
 }
 
 func openState(dir string, cluster ident.ClusterID) (*stateFile, error) {
@@ -48,7 +48,7 @@ func openState(dir string, cluster ident.ClusterID) (*stateFile, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(fault.Internal, op, err)
 	}
-	s := &stateFile{path: filepath.Join(dir, stateName), k: kept{V: stateVersion, Cluster: cluster}}
+	s := &stateFile{path: filepath.Join(dir, stateName), k: savedState{V: stateVersion, Cluster: cluster}}
 	b, err := os.ReadFile(s.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -56,7 +56,7 @@ func openState(dir string, cluster ident.ClusterID) (*stateFile, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, op, err)
 	}
-	k, ok := decodeKept(b)
+	k, ok := decodeState(b)
 	if !ok {
 		return s, nil // it is damaged: the network is learned anew
 	}
@@ -71,7 +71,7 @@ func openState(dir string, cluster ident.ClusterID) (*stateFile, error) {
 // neither.
 const sumSize = 16
 
-func (k *kept) encode() ([]byte, error) {
+func (k *savedState) encode() ([]byte, error) {
 	b, err := json.Marshal(k)
 	return fmt.Appendf(b, "\n%s", sumOf(b)), err
 }
@@ -81,8 +81,8 @@ func sumOf(b []byte) string {
 	return hex.EncodeToString(sum[:])[:sumSize]
 }
 
-// decodeKept reads a state file. ok is false for one that is damaged, or of another version.
-func decodeKept(b []byte) (k kept, ok bool) {
+// decodeState reads a state file. ok is false for one that is damaged, or of another version.
+func decodeState(b []byte) (k savedState, ok bool) {
 	text, sum, summed := bytes.Cut(b, []byte("\n"))
 	if summed && sumOf(text) != string(sum) {
 		return k, false
@@ -121,7 +121,7 @@ func (s *stateFile) middles() []ident.NodeID {
 }
 
 // update changes the state and, if change says so, writes it before it returns.
-func (s *stateFile) update(change func(*kept) bool) error {
+func (s *stateFile) update(change func(*savedState) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !change(&s.k) {

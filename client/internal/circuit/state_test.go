@@ -16,7 +16,7 @@ func TestDamagedStateIsLearnedAnew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.update(func(k *kept) bool { k.Version = 12; return true }); err != nil {
+	if err := s.update(func(k *savedState) bool { k.Version = 12; return true }); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, stateName)
@@ -43,7 +43,7 @@ func TestDamagedStateIsLearnedAnew(t *testing.T) {
 }
 
 func FuzzDecodeKept(f *testing.F) {
-	b, _ := (&kept{V: stateVersion, Version: 3}).encode()
+	b, _ := (&savedState{V: stateVersion, Version: 3}).encode()
 	f.Add(b)
-	f.Fuzz(func(_ *testing.T, b []byte) { decodeKept(b) })
+	f.Fuzz(func(_ *testing.T, b []byte) { decodeState(b) })
 }

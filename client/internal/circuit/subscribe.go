@@ -23,7 +23,7 @@ func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build 
 		n.note(err)
 		return err
 	}
-	if err := c.take(ctx); err != nil {
+	if err := c.acquireStream(ctx); err != nil {
 		return err
 	}
 	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.Now()), envelope.LabelSubscribe, build())
@@ -53,7 +53,7 @@ func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build 
 const ackEvery = pushWindow / 4
 
 // consume hands pushes on until the subscription is over.
-func (c *live) consume(ctx context.Context, stream uint16, cl *call,
+func (c *openCircuit) consume(ctx context.Context, stream uint16, cl *call,
 	handle func(envelope.Envelope) error) error {
 	owed := 0 // pushes without an ACK
 	take := func(m onion.Received) error {
@@ -116,7 +116,7 @@ func push(m onion.Received, handle func(envelope.Envelope) error) (seq envelope.
 // giveUp tells the storage node that nobody listens on the stream any more, unless it is over anyway. What
 // still comes is dropped; the slot comes free when the storage node confirms, or with the answer that crossed
 // this.
-func (c *live) giveUp(stream uint16, cl *call) {
+func (c *openCircuit) giveUp(stream uint16, cl *call) {
 	cl.gone.Store(true)
 	c.mu.Lock()
 	_, open := c.calls[stream]

@@ -10,31 +10,31 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/paths"
 )
 
-// heardFor is how long what a node said about its clock is good for.
-const heardFor = time.Hour
+// clockSampleLife is how long what a node said about its clock is good for.
+const clockSampleLife = time.Hour
 
-// heard is what a node's clock showed.
-type heard struct {
+// clockSample is what a node's clock showed.
+type clockSample struct {
 	time time.Time
 	at   time.Time // when that was, with its monotonic reading
 }
 
 // now returns what it shows by now.
-func (h heard) now() time.Time { return h.time.Add(time.Since(h.at)) }
+func (h clockSample) now() time.Time { return h.time.Add(time.Since(h.at)) }
 
-// hear keeps the times that the hops of a new circuit sealed for this client.
-func (n *Network) hear(p paths.Path, answers []onion.Answer) {
+// recordClocks keeps the times that the hops of a new circuit sealed for this client.
+func (n *Network) recordClocks(p paths.Path, answers []onion.Answer) {
 	now := time.Now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for i, id := range p.Hops() {
 		if i < len(answers) && answers[i].TimeMS > 0 && answers[i].TimeMS < 1<<52 {
-			n.heard[id] = heard{time: answers[i].TimeMS.Time(), at: now}
+			n.clockSamples[id] = clockSample{time: answers[i].TimeMS.Time(), at: now}
 		}
 	}
-	for id, h := range n.heard {
-		if now.Sub(h.at) > heardFor {
-			delete(n.heard, id)
+	for id, h := range n.clockSamples {
+		if now.Sub(h.at) > clockSampleLife {
+			delete(n.clockSamples, id)
 		}
 	}
 }
@@ -76,8 +76,8 @@ func (n *Network) times(since time.Time, besides map[ident.NodeID]time.Time) map
 	out := map[ident.NodeID]time.Time{}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for id, h := range n.heard {
-		if _, known := besides[id]; !known && time.Since(h.at) <= heardFor && !h.at.Before(since) {
+	for id, h := range n.clockSamples {
+		if _, known := besides[id]; !known && time.Since(h.at) <= clockSampleLife && !h.at.Before(since) {
 			out[id] = h.now()
 		}
 	}

@@ -56,7 +56,7 @@ func TestTimesComeFromNodesAndFurtherOnesFromOthers(t *testing.T) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		for id := range again {
-			if n.heard[id].at.Before(before) {
+			if n.clockSamples[id].at.Before(before) {
 				t.Errorf("node %s was not asked anew", id)
 			}
 		}
@@ -65,21 +65,21 @@ func TestTimesComeFromNodesAndFurtherOnesFromOthers(t *testing.T) {
 
 func TestWhatANodeSaidGetsOld(t *testing.T) {
 	n := &Network{clock: newClock(nil),
-		heard: map[ident.NodeID]heard{{9}: {at: time.Now().Add(-2 * heardFor)}}}
+		clockSamples: map[ident.NodeID]clockSample{{9}: {at: time.Now().Add(-2 * clockSampleLife)}}}
 	if got := n.times(time.Time{}, nil); len(got) != 0 {
 		t.Errorf("got %v, want nothing of what is two hours old", got)
 	}
 	p := paths.Path{Guard: ident.NodeID{1}, Middle: ident.NodeID{2}, Exit: ident.NodeID{3},
 		Storage: ident.NodeID{4}}
 	now := time.Now()
-	n.hear(p, []onion.Answer{{TimeMS: unixms.Of(now)}, {TimeMS: unixms.Of(now.Add(time.Hour))},
+	n.recordClocks(p, []onion.Answer{{TimeMS: unixms.Of(now)}, {TimeMS: unixms.Of(now.Add(time.Hour))},
 		{TimeMS: -1}, {TimeMS: 1 << 62}})
 	got := n.times(time.Time{}, map[ident.NodeID]time.Time{{1}: {}})
 	if d := got[ident.NodeID{2}].Sub(now); len(got) != 1 || d < time.Hour-time.Second ||
 		d > time.Hour+time.Minute {
 		t.Errorf("got %v, want node 2 alone, an hour ahead of %s", got, now)
 	}
-	if len(n.heard) != 2 {
-		t.Errorf("%d nodes are remembered, want the two that gave a time", len(n.heard))
+	if len(n.clockSamples) != 2 {
+		t.Errorf("%d nodes are remembered, want the two that gave a time", len(n.clockSamples))
 	}
 }

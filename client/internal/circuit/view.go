@@ -78,7 +78,7 @@ func (v *view) hopKey(id ident.NodeID, period uint32) (onion.HopKey, error) {
 // first: a profile that was restarted must not fall back behind it.
 func (n *Network) accept(v *view) error {
 	restored := n.restored(v.dir)
-	err := n.state.update(func(k *kept) bool {
+	err := n.state.update(func(k *savedState) bool {
 		if v.dir.Version <= k.Version && len(k.Directory) > 0 && !restored {
 			return false
 		}
@@ -106,8 +106,8 @@ func (n *Network) announce(err error) {
 
 // Times of the directory loop.
 const (
-	fetchTimeout  = 5 * time.Second // while it fails it grows up to fetchMost: the link may be slow
-	fetchMost     = 30 * time.Second
+	fetchTimeout  = 5 * time.Second // while it fails it grows up to fetchMax: the link may be slow
+	fetchMax      = 30 * time.Second
 	fetchStagger  = 300 * time.Millisecond // between two nodes asked in one fetch
 	fetchRetryMin = 100 * time.Millisecond
 	fetchRetryMax = 5 * time.Second
@@ -136,11 +136,11 @@ func (n *Network) followDirectory(ctx context.Context) error {
 			n.mu.Unlock()
 			n.log.Debug("directory not fetched", "error", err)
 			next, gap, retry = retry/2+n.jitter(retry/2), min(retry, fetchGapMax), min(2*retry, fetchRetryMax)
-			within = min(2*within, fetchMost)
+			within = min(2*within, fetchMax)
 		} else {
 			took := time.Since(began)
-			retry, within = fetchRetryMin, min(max(fetchTimeout, slowness*took), fetchMost)
-			n.createLimit.CompareAndSwap(0, int64(min(slowness*took, createMost)))
+			retry, within = fetchRetryMin, min(max(fetchTimeout, slowness*took), fetchMax)
+			n.createLimit.CompareAndSwap(0, int64(min(slowness*took, createMax)))
 			if n.clock.inDoubt() {
 				n.refetch()
 			}
@@ -213,7 +213,7 @@ func (n *Network) sourceRank(s source) int {
 func (n *Network) fetch(ctx context.Context, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	if err := n.askAround(ctx, "fetch directory", n.fetchFrom); err != nil {
+	if err := n.fetchFromAny(ctx, "fetch directory", n.fetchFrom); err != nil {
 		return err
 	}
 	return n.confirm(ctx)
@@ -234,7 +234,7 @@ func (n *Network) Probe(ctx context.Context) error {
 		have = 0 // only a directory shows the node's version
 	}
 	n.mu.Unlock()
-	return n.askAround(ctx, "reach cluster", func(ctx context.Context, s source) error {
+	return n.fetchFromAny(ctx, "reach cluster", func(ctx context.Context, s source) error {
 		conn, done, err := n.borrow(s)
 		if err != nil {
 			return err
@@ -250,8 +250,9 @@ func (n *Network) Probe(ctx context.Context) error {
 	})
 }
 
-// askAround puts a question to nodes, one more whenever one failed or is slow, until one has answered it.
-func (n *Network) askAround(ctx context.Context, op string, ask func(context.Context, source) error) error {
+// fetchFromAny puts a question to nodes, one more whenever one failed or is slow, until one has answered it.
+func (n *Network) fetchFromAny(ctx context.Context, op string,
+	ask func(context.Context, source) error) error {
 	ctx, cancel := context.WithCancel(ctx) // the slow ones end with the first answer
 	defer cancel()
 	todo := n.sources()

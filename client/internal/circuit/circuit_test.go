@@ -80,7 +80,7 @@ func (w *wire) Recv() (cellstream.Frame, error) {
 }
 
 // newWire returns a live circuit over a wire. The network behind it only counts goroutines.
-func newWire(t *testing.T, reply func(onion.Payload) []onion.Payload) (*live, *wire) {
+func newWire(t *testing.T, reply func(onion.Payload) []onion.Payload) (*openCircuit, *wire) {
 	t.Helper()
 	w := &wire{back: make(chan cellstream.Frame, 100), reply: reply}
 	var p onion.Params
@@ -128,10 +128,11 @@ func newWire(t *testing.T, reply func(onion.Payload) []onion.Payload) (*live, *w
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	w.done = ctx.Done()
-	n := &Network{rng: rand.New(rand.NewPCG(1, 2)), avoided: map[post]span{}, losses: map[ident.NodeID]*losses{}}
+	n := &Network{rng: rand.New(rand.NewPCG(1, 2)), avoided: map[nodeRole]avoidance{},
+		losses: map[ident.NodeID]*losses{}}
 	path := paths.Path{Guard: p.Hops[0].Node, Middle: p.Hops[1].Node, Exit: p.Hops[2].Node,
 		Storage: p.Hops[3].Node}
-	c, err := n.newLive(ctx, cancel, key{purpose: "send"}, path, w, circ)
+	c, err := n.newOpenCircuit(ctx, cancel, key{purpose: "send"}, path, w, circ)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,12 +247,12 @@ func TestHopsMaySayOnlyWhatIsTheirs(t *testing.T) {
 			if c.usable() == row.ends {
 				t.Errorf("%s: circuit ended: %v, want %v (%v)", row.name, !c.usable(), row.ends, c.ended())
 			}
-			var want []post // a storage node that breaks the rules, and whom the hop before it lost
+			var want []nodeRole // a storage node that breaks the rules, and whom the hop before it lost
 			switch {
 			case row.hop == onion.Hops && row.ends:
-				want = []post{asStorage(c.path.Storage)}
+				want = []nodeRole{asStorage(c.path.Storage)}
 			case row.name == "EXTEND_FAIL of the middle":
-				want = []post{asRelay(c.path.Exit)}
+				want = []nodeRole{asRelay(c.path.Exit)}
 			}
 			if got := c.n.avoidedNow(); !slices.Equal(got, want) {
 				t.Errorf("%s: new paths avoid %v, want %v", row.name, got, want)

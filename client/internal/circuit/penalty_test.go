@@ -63,13 +63,13 @@ func TestWhatIsRememberedOfGuardsIsBounded(t *testing.T) {
 	now := time.Now()
 	a, b, c, d := ident.NodeID{1}, ident.NodeID{2}, ident.NodeID{3}, ident.NodeID{4}
 	at := func(d time.Duration) unixms.Time { return unixms.Of(now.Add(d)) }
-	got := recall([]keptPassed{{a, at(5 * time.Second), 1}, {b, at(9 * time.Minute), 9},
+	got := loadPenalties([]savedPenalty{{a, at(5 * time.Second), 1}, {b, at(9 * time.Minute), 9},
 		{c, at(-time.Second), 1}, {d, at(time.Hour), -1}}, now)
 	if left := time.Until(got[a].until); left <= 0 || left > 5*time.Second {
 		t.Errorf("guard that failed just now: passed over for %s, want at most 5 s", left)
 	}
-	if left := time.Until(got[b].until); left > rememberAtMost || got[b].failures != 9 {
-		t.Errorf("guard that failed often: got %+v, want at most %s", got[b], rememberAtMost)
+	if left := time.Until(got[b].until); left > maxRecent || got[b].failures != 9 {
+		t.Errorf("guard that failed often: got %+v, want at most %s", got[b], maxRecent)
 	}
 	for _, id := range []ident.NodeID{c, d} {
 		if p, ok := got[id]; ok {

@@ -22,10 +22,10 @@ const (
 	maxStream   = 1<<16 - 2*onion.MaxStreams
 )
 
-// live is a circuit that stands. Its reader goroutine opens cells and never blocks on anything but the
+// openCircuit is a circuit that stands. Its reader goroutine opens cells and never blocks on anything but the
 // stream; its keeper goroutine sends what the reader owes (credit) and keeps the circuit alive. Requests send
 // from their callers' goroutines.
-type live struct {
+type openCircuit struct {
 	n       *Network
 	purpose string
 	path    paths.Path
@@ -82,9 +82,9 @@ func (r result) answer() ([]byte, error) {
 	return r.body, nil
 }
 
-func (n *Network) newLive(ctx context.Context, cancel context.CancelFunc, k key, p paths.Path,
-	s cellstream.Stream, circ *onion.Circuit) (*live, error) {
-	c := &live{
+func (n *Network) newOpenCircuit(ctx context.Context, cancel context.CancelFunc, k key, p paths.Path,
+	s cellstream.Stream, circ *onion.Circuit) (*openCircuit, error) {
+	c := &openCircuit{
 		n: n, purpose: k.purpose, path: p, born: time.Now(), stream: s, cancel: cancel, circ: circ,
 		slots: make(chan struct{}, onion.MaxStreams), done: make(chan struct{}), owed: make(chan struct{}, 1),
 		calls: map[uint16]*call{}, life: sendLife, send: cellstream.NewLock(),
@@ -96,15 +96,15 @@ func (n *Network) newLive(ctx context.Context, cancel context.CancelFunc, k key,
 		cancel()
 		return nil, errClosed
 	}
-	n.spawn(func() { c.keep(ctx) })
+	n.spawn(func() { c.runKeepalive(ctx) })
 	return c, nil
 }
 
-func (c *live) hops() ident.Path {
+func (c *openCircuit) hops() ident.Path {
 	return ident.Path{c.path.Guard, c.path.Middle, c.path.Exit}
 }
 
-func (c *live) info(purpose string) Info {
+func (c *openCircuit) info(purpose string) Info {
 	return Info{
 		Purpose: purpose, Path: c.hops(), Storage: c.path.Storage, Age: time.Since(c.born),
 		RTT: time.Duration(c.rtt.Load()), Relaxed: c.path.Broken.Words(),
@@ -112,7 +112,7 @@ func (c *live) info(purpose string) Info {
 }
 
 // usable reports whether the circuit takes new streams.
-func (c *live) usable() bool {
+func (c *openCircuit) usable() bool {
 	select {
 	case <-c.done:
 		return false
@@ -124,14 +124,14 @@ func (c *live) usable() bool {
 }
 
 // idle reports whether no stream is open.
-func (c *live) idle() bool {
+func (c *openCircuit) idle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.calls) == 0
 }
 
 // retire ends the circuit once its streams have ended; it takes no new ones from now on.
-func (c *live) retire() {
+func (c *openCircuit) retire() {
 	c.mu.Lock()
 	c.retired = true
 	idle := len(c.calls) == 0
@@ -142,7 +142,7 @@ func (c *live) retire() {
 }
 
 // end ends the circuit; every stream gets the cause.
-func (c *live) end(cause error) {
+func (c *openCircuit) end(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	select {
@@ -158,14 +158,14 @@ func (c *live) end(cause error) {
 	c.cancel()
 }
 
-func (c *live) ended() error {
+func (c *openCircuit) ended() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cause
 }
 
 // cell sends one payload to a hop.
-func (c *live) cell(hop int, p onion.Payload) error {
+func (c *openCircuit) cell(hop int, p onion.Payload) error {
 	c.send.Lock()
 	defer c.send.Unlock()
 	f := cellstream.Get(c.circ.Class.CellSize())
@@ -173,7 +173,7 @@ func (c *live) cell(hop int, p onion.Payload) error {
 	return c.sendLocked(f, hop)
 }
 
-func (c *live) sendLocked(f cellstream.Frame, hop int) error {
+func (c *openCircuit) sendLocked(f cellstream.Frame, hop int) error {
 	c.circ.Seal(*f, hop)
 	if err := c.stream.Send(f); err != nil {
 		return fault.Wrap(fault.Unavailable, "use circuit", err)
@@ -182,7 +182,7 @@ func (c *live) sendLocked(f cellstream.Frame, hop int) error {
 }
 
 // open starts a stream with a message. The caller must have taken a slot.
-func (c *live) open(cmd onion.Command, body []byte, cl *call) (stream uint16, err error) {
+func (c *openCircuit) open(cmd onion.Command, body []byte, cl *call) (stream uint16, err error) {
 	m, err := onion.NewMessage(c.circ.Class, cmd, 0, body)
 	if err != nil {
 		return 0, err
@@ -211,7 +211,7 @@ func (c *live) open(cmd onion.Command, body []byte, cl *call) (stream uint16, er
 }
 
 // register gives the call a stream number. send is locked.
-func (c *live) register(cl *call) (uint16, error) {
+func (c *openCircuit) register(cl *call) (uint16, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cause != nil {
@@ -229,8 +229,8 @@ func (c *live) register(cl *call) (uint16, error) {
 	return stream, nil
 }
 
-// take waits for one of the streams that may be open.
-func (c *live) take(ctx context.Context) error {
+// acquireStream waits for one of the streams that may be open.
+func (c *openCircuit) acquireStream(ctx context.Context) error {
 	select {
 	case c.slots <- struct{}{}:
 		return nil
@@ -242,7 +242,7 @@ func (c *live) take(ctx context.Context) error {
 }
 
 // finish gives a stream its result and frees its slot. Streams that were given up are not known any more.
-func (c *live) finish(stream uint16, r result) {
+func (c *openCircuit) finish(stream uint16, r result) {
 	c.mu.Lock()
 	cl, ok := c.calls[stream]
 	delete(c.calls, stream)
@@ -259,7 +259,7 @@ func (c *live) finish(stream uint16, r result) {
 }
 
 // creditCell returns the CREDIT that is due; false if none is.
-func (c *live) creditCell() (onion.Payload, bool) {
+func (c *openCircuit) creditCell() (onion.Payload, bool) {
 	n := c.credit.Swap(0)
 	if n == 0 {
 		return onion.Payload{}, false
