@@ -103,17 +103,19 @@ func (c *Client) checkFiles(m *Outgoing) error {
 }
 
 // takeFiles seals the files of a message into the profile.
-func (c *Client) takeFiles(ctx context.Context, m *Outgoing) (taken []attachments.Taken, err error) {
+func (c *Client) takeFiles(ctx context.Context, m *Outgoing) (taken []attachments.SealedFile, err error) {
 	for _, f := range m.Files {
 		kind := f.Type
 		if kind == "" {
 			kind = mime.TypeByExtension(filepath.Ext(f.Name))
 		}
-		t, err := c.files.Take(ctx, f.Data, &bodyv1.Attachment{Name: content.SafeName(f.Name), MediaType: kind,
-			Width: uint32(f.Width), Height: uint32(f.Height), DurationMs: uint32(f.Duration.Milliseconds()),
-			Preview: f.Preview, Waveform: f.Waveform})
+		t, err := c.files.Seal(ctx, f.Data, &bodyv1.Attachment{Name: content.SafeName(f.Name),
+			MediaType: kind,
+			Width:     uint32(f.Width), Height: uint32(f.Height),
+			DurationMs: uint32(f.Duration.Milliseconds()),
+			Preview:    f.Preview, Waveform: f.Waveform})
 		if err == nil {
-			t.Keep(m.Keep)
+			t.SetLife(m.Keep)
 			taken = append(taken, t)
 			if f.Size != 0 && t.File.GetSize() != uint64(f.Size) {
 				err = fault.New(fault.Invalid, "send file", "%q changed while it was read: it had %d bytes, then %d",

@@ -27,7 +27,7 @@ type HistoryTransfer struct {
 
 // KeepHistory says that devices which this one lets in get no history from it on their own;
 // DeviceHandle.SendHistory still works. It holds until the client is closed.
-func (c *Client) KeepHistory(keep bool) { c.histories.Keep(keep) }
+func (c *Client) KeepHistory(keep bool) { c.histories.Withhold(keep) }
 
 // HistoryFiles is how many bytes of files go along with a history if LimitHistoryFiles does not say
 // otherwise.

@@ -71,7 +71,8 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 }
 
 // retakeFiles prepares the files of an expired message for a new upload: theirs have expired with it.
-func (c *Client) retakeFiles(ctx context.Context, op string, ref Ref) (taken []attachments.Taken, err error) {
+func (c *Client) retakeFiles(ctx context.Context, op string, ref Ref) (taken []attachments.SealedFile,
+	err error) {
 	var out Outgoing
 	err = c.core.View(func(tx *store.Tx) error {
 		m, _, err := c.unsent(tx, op, ref)
@@ -90,7 +91,7 @@ func (c *Client) retakeFiles(ctx context.Context, op string, ref Ref) (taken []a
 		}
 		fresh := proto.CloneOf(f)
 		fresh.Mailboxes = nil
-		t, err := c.files.Take(ctx, r, fresh)
+		t, err := c.files.Seal(ctx, r, fresh)
 		r.Close()
 		if err != nil {
 			return taken, err

@@ -33,8 +33,8 @@ type Attachments struct {
 	core *core.Core
 	out  *outbox.Outbox
 
-	leaving, coming *lane
-	woken           chan struct{}
+	uploads, downloads *lane
+	woken              chan struct{}
 
 	naming sync.Mutex // held while a file gets its final name; taken before mu
 
@@ -47,7 +47,7 @@ type Attachments struct {
 // New makes Attachments.
 func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1),
-		leaving: newLane(out.SentRecently), coming: newLane(func(time.Time) bool { return true }),
+		uploads: newLane(out.SentRecently), downloads: newLane(func(time.Time) bool { return true }),
 		holders:  map[store.FileID]store.FileID{},
 		fetching: map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileProgress{}}
 	r.OnDeleted(func() { notify.Wake(a.woken) })

@@ -12,16 +12,16 @@ import (
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
-// word is what another replica is asked to confirm: that a node stored chunks in a mailbox.
-type word struct {
+// ack is what another replica is asked to confirm: that a node stored chunks in a mailbox.
+type ack struct {
 	mailbox int
 	by      ident.NodeID // zero: it was in an earlier attempt
 }
 
 // doubt notes that nobody but by has said yet that a chunk is stored, and returns all that by alone has said
 // so of. u.mu is held.
-func (u *uploading) doubt(i int, by ident.NodeID) (word, []int) {
-	w := word{sealedfile.MailboxOf(u.file.Size, i, len(u.boxes)), by}
+func (u *uploading) doubt(i int, by ident.NodeID) (ack, []int) {
+	w := ack{sealedfile.MailboxOf(u.file.Size, i, len(u.boxes)), by}
 	u.unsure[w] = append(u.unsure[w], i)
 	return w, u.unsure[w]
 }
@@ -41,7 +41,7 @@ func (u *uploading) confirmRest(ctx context.Context) error {
 // confirm returns once another replica than the one whose word it is has the chunks. What no other has counts
 // as not stored: it leaves again, elsewhere. Errors: Unavailable (there was such a chunk, or nobody answers),
 // ctx's, those of the disk.
-func (u *uploading) confirm(ctx context.Context, w word, chunks []int) error {
+func (u *uploading) confirm(ctx context.Context, w ack, chunks []int) error {
 	mailbox := u.boxes[w.mailbox].Mailbox
 	hashes := make([]envelope.Hash, len(chunks))
 	buf := make([]byte, sealedfile.SealedSize)

@@ -22,7 +22,7 @@ const triesWithoutNews = 3
 // run fetches the file until all of it is here, or nobody reads it any more.
 func (d *fetching) run(ctx context.Context) {
 	defer d.stop()
-	err := d.settle(ctx)
+	err := d.finish(ctx)
 	if err == nil {
 		if err = d.part.Sync(); err == nil {
 			_, err = d.c.complete(d.c.partPath(d.id), d.file)
@@ -36,7 +36,7 @@ func (d *fetching) run(ctx context.Context) {
 	close(d.ended)
 }
 
-func (d *fetching) settle(ctx context.Context) error {
+func (d *fetching) finish(ctx context.Context) error {
 	for delay, idle := time.Duration(0), 0; ; {
 		before := d.news()
 		err := d.attempt(ctx)
@@ -66,7 +66,7 @@ func (d *fetching) news() int {
 func (d *fetching) attempt(ctx context.Context) error {
 	size, buf := d.file.GetSize(), make([]byte, sealedfile.SealedSize)
 	g, first := errgroup.WithContext(ctx)
-	g.SetLimit(2 * mostWindow) // on a slow line the lane lets more in than arrive
+	g.SetLimit(2 * maxWindow) // on a slow line the lane lets more in than arrive
 	for i := range d.here {
 		if first.Err() != nil {
 			break
@@ -77,11 +77,11 @@ func (d *fetching) attempt(ctx context.Context) error {
 		b := buf[:sealedfile.Length(size, i)]
 		if _, err := d.part.ReadAt(b, int64(i)*sealedfile.SealedSize); err == nil {
 			if _, err := sealedfile.Open(d.key, size, i, b); err == nil {
-				d.came(i, false)
+				d.chunkStored(i, false)
 				continue
 			}
 		}
-		leave, err := d.c.coming.enter(first, time.Time{})
+		leave, err := d.c.downloads.enter(first, time.Time{})
 		if err != nil {
 			break
 		}
@@ -101,8 +101,8 @@ func (d *fetching) attempt(ctx context.Context) error {
 	return nil
 }
 
-// came notes that chunk i is on the disk, and tells who waits for it.
-func (d *fetching) came(i int, fresh bool) {
+// chunkStored notes that chunk i is on the disk, and tells who waits for it.
+func (d *fetching) chunkStored(i int, fresh bool) {
 	d.c.mu.Lock()
 	d.here[i] = true
 	d.count++
@@ -128,12 +128,12 @@ func (d *fetching) chunk(ctx context.Context, i int) error {
 		return err
 	}
 	if len(sealed) == sealedfile.SealedSize {
-		d.c.coming.took(time.Since(began), &d.ways[box])
+		d.c.downloads.observe(time.Since(began), &d.ways[box])
 	}
 	if _, err := d.part.WriteAt(sealed, int64(i)*sealedfile.SealedSize); err != nil {
 		return err
 	}
-	d.came(i, true)
+	d.chunkStored(i, true)
 	return nil
 }
 

@@ -42,7 +42,7 @@ func (c *Attachments) Open(ctx context.Context, message ident.MessageID,
 		d.leave()
 		return nil, err
 	}
-	return reader(&arriving{ctx: ctx, of: d}), nil
+	return reader(&streamReader{ctx: ctx, of: d}), nil
 }
 
 // await returns once all of a file is in the profile. Errors: those of Open.
@@ -78,7 +78,7 @@ type fetching struct {
 	ended chan struct{} // closed when nothing more comes
 	err   error         // after ended: why it is not all here
 	more  notify.Broadcast
-	ways  []way // to the mailboxes
+	ways  []minChunkTime // to the mailboxes
 
 	// These are under Attachments.mu.
 	readers int
@@ -108,7 +108,7 @@ func (c *Attachments) fetch(ctx context.Context, message ident.MessageID, key pr
 			}
 			d = &fetching{c: c, id: id, key: key, file: f, message: message, part: part,
 				ended: make(chan struct{}), here: make([]bool, sealedfile.Chunks(f.GetSize())),
-				ways: make([]way, len(f.GetMailboxes()))}
+				ways: make([]minChunkTime, len(f.GetMailboxes()))}
 			c.fetching[id] = d
 			var run context.Context
 			run, d.stop = context.WithCancel(context.WithoutCancel(ctx)) // another reader may stay longer
@@ -168,14 +168,14 @@ func (d *fetching) has(i int) bool {
 	return d.here[i]
 }
 
-// arriving reads the sealed chunks of a file in order, each as soon as it is here.
-type arriving struct {
+// streamReader reads the sealed chunks of a file in order, each as soon as it is here.
+type streamReader struct {
 	ctx context.Context
 	of  *fetching
 	at  int64
 }
 
-func (a *arriving) Read(p []byte) (int, error) {
+func (a *streamReader) Read(p []byte) (int, error) {
 	if err := a.of.wait(a.ctx, int(a.at/sealedfile.SealedSize)); err != nil {
 		return 0, err
 	}
@@ -187,7 +187,7 @@ func (a *arriving) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (a *arriving) Close() error {
+func (a *streamReader) Close() error {
 	a.of.leave()
 	return nil
 }

@@ -19,15 +19,15 @@ import (
 // not ask the nodes for it in time.
 const goneWithin = content.MailTTL / 2 * time.Second
 
-// Kept is a file that lies sealed in the profile.
-type Kept struct {
+// LocalFile is a file that lies sealed in the profile.
+type LocalFile struct {
 	ID   store.FileID
 	Size int64 // bytes, sealed
 }
 
-// Leaving returns the files of messages that this device has and that the nodes do not keep for much longer,
+// Expiring returns the files of messages that this device has and that the nodes do not keep for much longer,
 // or do not have any more: the smallest first, and the newest of equal ones. Errors: those of the store.
-func (c *Attachments) Leaving() (out []Kept, err error) {
+func (c *Attachments) Expiring() (out []LocalFile, err error) {
 	limit := c.core.NowMS().Time().Add(goneWithin - content.MailTTL*time.Second)
 	seen := map[store.FileID]bool{}
 	err = c.core.View(func(tx *store.Tx) error {
@@ -39,7 +39,7 @@ func (c *Attachments) Leaving() (out []Kept, err error) {
 			for _, f := range content.Attachments(body) {
 				for _, id := range namesOf(f) {
 					if size := sealedSize(f); !seen[id] && c.has(id, size) {
-						out = append(out, Kept{id, size})
+						out = append(out, LocalFile{id, size})
 						seen[id] = true
 					}
 				}
@@ -48,7 +48,7 @@ func (c *Attachments) Leaving() (out []Kept, err error) {
 		}})
 		return tx.Err()
 	})
-	slices.SortStableFunc(out, func(a, b Kept) int { return cmp.Compare(a.Size, b.Size) })
+	slices.SortStableFunc(out, func(a, b LocalFile) int { return cmp.Compare(a.Size, b.Size) })
 	return out, err
 }
 

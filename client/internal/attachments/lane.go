@@ -22,9 +22,9 @@ func newLane(waits func(since time.Time) bool) *lane {
 	return &lane{waits: waits, window: window{size: firstWindow}}
 }
 
-// holdUp is how long a chunk keeps others waiting: what takes longer is on its way to nodes that do not
+// maxChunkWait is how long a chunk keeps others waiting: what takes longer is on its way to nodes that do not
 // answer, and files that lie on others must not wait for those.
-const holdUp = 5 * time.Second
+const maxChunkWait = 5 * time.Second
 
 // enter waits until another chunk may go of a file that began to travel then. Whoever carries it calls leave
 // once. Errors: ctx's.
@@ -33,7 +33,7 @@ func (l *lane) enter(ctx context.Context, began time.Time) (leave func(), err er
 		freed := l.freed.Watch()
 		if l.tryEnter(began) {
 			free := sync.OnceFunc(l.free)
-			slow := time.AfterFunc(holdUp, free)
+			slow := time.AfterFunc(maxChunkWait, free)
 			return func() { slow.Stop(); free() }, nil
 		}
 		select {
@@ -48,7 +48,7 @@ func (l *lane) tryEnter(began time.Time) bool {
 	waits := l.waits(began)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.busy >= mostWindow || waits && l.busy >= int(l.window.size) {
+	if l.busy >= maxWindow || waits && l.busy >= int(l.window.size) {
 		return false
 	}
 	l.busy++
@@ -62,15 +62,16 @@ func (l *lane) free() {
 	l.freed.Fire()
 }
 
-// way is the shortest time that a whole chunk took to or from one mailbox; 0: none did. Lane.mu guards it.
-type way time.Duration
+// minChunkTime is the shortest time that a whole chunk took to or from one mailbox; 0: none did. Lane.mu
+// guards it.
+type minChunkTime time.Duration
 
-// took tells the lane how long a whole chunk took.
-func (l *lane) took(d time.Duration, quickest *way) {
+// observe tells the lane how long a whole chunk took.
+func (l *lane) observe(d time.Duration, quickest *minChunkTime) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if *quickest == 0 || way(d) < *quickest {
-		*quickest = way(d)
+	if *quickest == 0 || minChunkTime(d) < *quickest {
+		*quickest = minChunkTime(d)
 	}
 	l.window.note(d, time.Duration(*quickest))
 }

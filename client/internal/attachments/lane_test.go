@@ -70,7 +70,7 @@ func TestFileAloneHasTheWholeLane(t *testing.T) {
 		waits := false
 		l := newLane(func(time.Time) bool { return waits })
 		var leave []func()
-		for range mostWindow {
+		for range maxWindow {
 			f, err := l.enter(t.Context(), time.Now())
 			if err != nil {
 				t.Fatal(err)

@@ -43,7 +43,8 @@ func (c *Attachments) sweep() error {
 	}
 	for _, f := range all {
 		info, err := f.Info()
-		if err == nil && !used[strings.TrimPrefix(f.Name(), partly)] && time.Since(info.ModTime()) > sweepAfter {
+		if err == nil && !used[strings.TrimPrefix(f.Name(), partPrefix)] &&
+			time.Since(info.ModTime()) > sweepAfter {
 			os.Remove(filepath.Join(c.dir(), f.Name()))
 		}
 	}

@@ -57,7 +57,7 @@ func (c *Attachments) Run(ctx context.Context) error {
 						mu.Unlock()
 						notify.Wake(c.woken)
 					}()
-					return c.settle(ctx, f.ID)
+					return c.processFile(ctx, f.ID)
 				})
 			}
 		}
@@ -92,16 +92,16 @@ func (c *Attachments) over(f store.SentFile) bool {
 }
 
 // What becomes of a file on the nodes.
-type fate int
+type fileStatus int
 
 const (
-	wanted  fate = iota // somebody may fetch it
-	unsent              // its message was taken back before it left
-	deleted             // its message was deleted for everyone
+	wanted  fileStatus = iota // somebody may fetch it
+	unsent                    // its message was taken back before it left
+	deleted                   // its message was deleted for everyone
 )
 
 // wanted looks at the messages that have a file. One that was removed here alone is still with its readers.
-func (c *Attachments) wanted(tx *store.Tx, f store.SentFile) fate {
+func (c *Attachments) wanted(tx *store.Tx, f store.SentFile) fileStatus {
 	out := deleted
 	for _, id := range tx.SentFileUses(f.ID) {
 		forAll := false
@@ -120,8 +120,8 @@ func (c *Attachments) wanted(tx *store.Tx, f store.SentFile) fate {
 	return out
 }
 
-// settle does what is to be done about a file, again and again until it is done.
-func (c *Attachments) settle(ctx context.Context, id store.FileID) error {
+// processFile does what is to be done about a file, again and again until it is done.
+func (c *Attachments) processFile(ctx context.Context, id store.FileID) error {
 	defer c.stopped(id)
 	for delay := time.Duration(0); ctx.Err() == nil; {
 		before, err := c.attempt(ctx, id)
@@ -144,7 +144,7 @@ func (c *Attachments) settle(ctx context.Context, id store.FileID) error {
 	return ctx.Err()
 }
 
-func (c *Attachments) find(id store.FileID) (f store.SentFile, ok bool, what fate) {
+func (c *Attachments) find(id store.FileID) (f store.SentFile, ok bool, what fileStatus) {
 	c.core.View(func(tx *store.Tx) error {
 		if f, ok = tx.SentFile(id); ok {
 			what = c.wanted(tx, f)
@@ -245,7 +245,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 		f.BegunAt, f.Stored = now, 0 // what was stored so long ago is stored again, to last as long as the rest
 	}
 	chunks := sealedfile.Chunks(f.Size)
-	up := &uploading{c: c, in: in, file: f, have: make([]bool, chunks), unsure: map[word][]int{}}
+	up := &uploading{c: c, in: in, file: f, have: make([]bool, chunks), unsure: map[ack][]int{}}
 	for i := range f.Mailboxes {
 		up.boxes = append(up.boxes, box{Box: boxOf(f, i)})
 	}
@@ -262,7 +262,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	up.tell()
 	began := time.Now()
 	g, first := errgroup.WithContext(ctx)
-	g.SetLimit(2 * mostWindow) // on a slow line the lane lets more in than leave; each holds a chunk in memory
+	g.SetLimit(2 * maxWindow) // on a slow line the lane lets more in than leave; each holds a chunk in memory
 	for i := f.Stored; i < len(up.have); i++ {
 		to := sealedfile.MailboxOf(f.Size, i, f.Mailboxes)
 		if !up.boxes[to].opened {
@@ -271,7 +271,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 			}
 		}
 		var leave func()
-		if leave, err = c.leaving.enter(first, began); err != nil {
+		if leave, err = c.uploads.enter(first, began); err != nil {
 			break
 		}
 		g.Go(func() error {

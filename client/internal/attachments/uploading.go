@@ -29,13 +29,13 @@ type uploading struct {
 	mu      sync.Mutex
 	file    store.SentFile // Stored is written down
 	have    []bool
-	unsure  map[word][]int // chunks that one node says it stored, and no other yet
+	unsure  map[ack][]int // chunks that one node says it stored, and no other yet
 }
 
 // box is a mailbox that chunks go to.
 type box struct {
 	onetime.Box
-	way    way
+	way    minChunkTime
 	opened bool
 }
 
@@ -62,7 +62,7 @@ func (u *uploading) chunk(ctx context.Context, i int, to *box) (by ident.NodeID,
 		return by, err
 	}
 	if len(sealed) == sealedfile.SealedSize {
-		u.c.leaving.took(time.Since(began), &to.way)
+		u.c.uploads.observe(time.Since(began), &to.way)
 	}
 	return by, nil
 }

@@ -13,7 +13,7 @@ type window struct {
 
 const (
 	firstWindow = 2
-	mostWindow  = 16
+	maxWindow   = 16
 	maxWaited   = 0.5 // where size stays as it is
 )
 
@@ -26,5 +26,5 @@ func (w *window) note(took, quickest time.Duration) {
 	} else {
 		step /= 2 // half as many again
 	}
-	w.size = min(max(w.size+step, 1), mostWindow)
+	w.size = min(max(w.size+step, 1), maxWindow)
 }

@@ -41,7 +41,7 @@ func TestWindowFillsThePathAndNoQueue(t *testing.T) {
 		{"everything waits for one processor", 0, 10 * ms, 1, 1.7},
 		{"slow link nearby", 10 * ms, 100 * ms, 1, 2},
 		{"slow link far away", 100 * ms, 50 * ms, 3, 5},
-		{"fast link far away", 200 * ms, ms, mostWindow - 1, mostWindow},
+		{"fast link far away", 200 * ms, ms, maxWindow - 1, maxWindow},
 	} {
 		w := &window{size: firstWindow}
 		if got := carry(w, 1000, c.delay, c.service); got < c.least || got > c.most {
@@ -64,8 +64,8 @@ func TestWindowShrinksWhenOthersFillTheQueue(t *testing.T) {
 	for range 100 {
 		w.note(quickest, quickest)
 	}
-	if w.size != mostWindow {
-		t.Errorf("without a queue %.1f chunks may be under way, want %d", w.size, mostWindow)
+	if w.size != maxWindow {
+		t.Errorf("without a queue %.1f chunks may be under way, want %d", w.size, maxWindow)
 	}
 	for range 200 {
 		w.note(5*quickest, quickest)
@@ -76,7 +76,7 @@ func TestWindowShrinksWhenOthersFillTheQueue(t *testing.T) {
 	for range 500 {
 		w.note(quickest, quickest)
 	}
-	if w.size != mostWindow {
-		t.Errorf("when the queue is gone %.1f chunks may be under way, want %d", w.size, mostWindow)
+	if w.size != maxWindow {
+		t.Errorf("when the queue is gone %.1f chunks may be under way, want %d", w.size, maxWindow)
 	}
 }

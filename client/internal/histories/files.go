@@ -118,8 +118,8 @@ func (s *sending) bundle(ctx context.Context, n int) (size int64, record []byte,
 	return int64(told.Size), p.Bytes(), nil
 }
 
-// toldOf returns the record of a chunk that tells of files; nil: there is none.
-func toldOf(records []byte) (told *history.Files) {
+// filesRecordOf returns the record of a chunk that tells of files; nil: there is none.
+func filesRecordOf(records []byte) (told *history.Files) {
 	history.Read(records, func(rec history.Record) { // what is malformed is found when the rest is taken in
 		if f, ok := rec.(*history.Files); ok {
 			told = f
@@ -128,9 +128,9 @@ func toldOf(records []byte) (told *history.Files) {
 	return told
 }
 
-// takeFiles brings the files that chunk i tells of to the disk. Those that are gone from the nodes hold up no
-// others. Errors: Unavailable, those of the disk, ctx's.
-func (r *receiving) takeFiles(ctx context.Context, i uint32, told *history.Files) (err error) {
+// fetchFiles brings the files that chunk i tells of to the disk. Those that are gone from the nodes hold up
+// no others. Errors: Unavailable, those of the disk, ctx's.
+func (r *receiving) fetchFiles(ctx context.Context, i uint32, told *history.Files) (err error) {
 	delay := time.Duration(0)
 	for range triesForFiles {
 		err = r.bundle(ctx, r.m.Files(i), told.Chunks)

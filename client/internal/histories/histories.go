@@ -35,11 +35,11 @@ const PurposeHistory = "history"
 type Histories struct {
 	core   *core.Core
 	people *people.People
-	rows   *conv.Conversations
+	convs  *conv.Conversations
 	files  *attachments.Attachments
 
 	added      notify.Broadcast // a history was planned or offered
-	keep       atomic.Bool      // devices that this one lets in get no history on their own
+	withhold   atomic.Bool      // devices that this one lets in get no history on their own
 	filesLimit atomic.Int64     // bytes of files that go along
 	moved      notify.Broadcast // one of them moved on
 }
@@ -47,9 +47,9 @@ type Histories struct {
 // New makes Histories.
 func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.Attachments,
 	in *inbox.Inbox) *Histories {
-	h := &Histories{core: c, people: p, rows: r, files: f}
+	h := &Histories{core: c, people: p, convs: r, files: f}
 	h.LimitFiles(FilesLimit)
-	in.OnCopy(account.CopyHistory, h.takeOffer)
+	in.OnCopy(account.CopyHistory, h.applyOffer)
 	return h
 }
 
@@ -68,9 +68,9 @@ const (
 	Outgoing Direction = true  // that this device sends
 )
 
-// Keep says that devices which this one lets in get no history from it on their own; SendHistory still works.
-// It holds until the client is closed.
-func (c *Histories) Keep(keep bool) { c.keep.Store(keep) }
+// Withhold says that devices which this one lets in get no history from it on their own; SendHistory still
+// works. It holds until the client is closed.
+func (c *Histories) Withhold(keep bool) { c.withhold.Store(keep) }
 
 // List returns the histories that are on their way from or to this device, and those that have arrived.
 func (c *Histories) List(ctx context.Context) (out []core.Transfer, err error) {
@@ -158,7 +158,7 @@ func (c *Histories) otherDevice(op string, id ident.DeviceID) (d account.Device,
 	return d, nil
 }
 
-// NoteLost remembers that the device came by the phrase alone, for TellRecovered.
+// NoteLost remembers that the device came by the phrase alone, for EmitRecovered.
 func (c *Histories) NoteLost() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetNumber(store.MetaTellRecovered, 1)
@@ -166,8 +166,8 @@ func (c *Histories) NoteLost() error {
 	})
 }
 
-// TellRecovered says once, plainly, what a device that came by the phrase alone cannot have.
-func (c *Histories) TellRecovered() error {
+// EmitRecovered says once, plainly, what a device that came by the phrase alone cannot have.
+func (c *Histories) EmitRecovered() error {
 	var tell bool
 	err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		if tell = tx.Number(store.MetaTellRecovered) == 1; tell {

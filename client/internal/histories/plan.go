@@ -13,7 +13,7 @@ import (
 )
 
 func (c *Histories) planHistory(tx *store.Tx, to ident.DeviceID,
-	files []attachments.Kept) (*core.Transfer, error) {
+	files []attachments.LocalFile) (*core.Transfer, error) {
 	refs, messages, conversations, top := tx.PlanHistory()
 	if err := tx.Err(); err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (c *Histories) planHistory(tx *store.Tx, to ident.DeviceID,
 }
 
 // planFiles returns the chunks that tell of files, and notes in m how much comes along and what does not.
-func (c *Histories) planFiles(m *history.Manifest, files []attachments.Kept) (chunks [][]store.Ref) {
+func (c *Histories) planFiles(m *history.Manifest, files []attachments.LocalFile) (chunks [][]store.Ref) {
 	limit, share := uint64(c.filesLimit.Load()), int64(min(bundleSize, c.files.Share()))
 	room := int64(0)
 	for i, f := range files {

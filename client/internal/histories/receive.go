@@ -34,11 +34,11 @@ const (
 // the missing ones. The wait doubles each time, because the sender may simply be offline.
 const (
 	firstPatience = 5 * time.Second
-	mostPatience  = 5 * time.Minute
+	maxPatience   = 5 * time.Minute
 )
 
-// takeOffer takes in the manifest of a history. Those for other devices are none of ours.
-func (c *Histories) takeOffer(tx *store.Tx, fx *core.Effects, body []byte, _ unixms.Time) error {
+// applyOffer takes in the manifest of a history. Those for other devices are none of ours.
+func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, _ unixms.Time) error {
 	m, err := history.DecodeManifest(body)
 	if err != nil || m.To != c.core.Keys.Device() {
 		return nil
@@ -106,7 +106,7 @@ func (r *receiving) run(ctx context.Context, w *worker) error {
 		return err
 	case r.replaced: // the newer history has the rest
 		r.h.Stage = stageTaken
-		defer r.tell()
+		defer r.emitProgress()
 		return r.save()
 	}
 	// The cursor came from one replica. Starting over also brings back chunks whose deletion was dropped, and
@@ -146,18 +146,18 @@ func (r *receiving) follow(ctx context.Context) error {
 		select {
 		case e := <-chunks:
 			have := r.h.Have
-			if err = r.take(ctx, e); !bytes.Equal(have, r.h.Have) {
+			if err = r.applyChunk(ctx, e); !bytes.Equal(have, r.h.Have) {
 				stalled.Reset(r.patience)
 				latest = time.Now()
 			}
 		case <-idle:
 			err = r.deleteStale(ctx)
 		case <-stalled.C:
-			if r.c.core.Net.Status().Receiving && time.Since(latest) < mostPatience { // a slow line
+			if r.c.core.Net.Status().Receiving && time.Since(latest) < maxPatience { // a slow line
 				stalled.Reset(firstPatience)
 				continue
 			}
-			r.patience = min(2*r.patience, mostPatience)
+			r.patience = min(2*r.patience, maxPatience)
 			return nil
 		case <-added: // perhaps the history that replaces this one
 			return nil
@@ -184,7 +184,7 @@ func (r *receiving) fetchMissing(ctx context.Context) error {
 			return err
 		})
 		if err == nil {
-			err = r.take(ctx, e)
+			err = r.applyChunk(ctx, e)
 		}
 		if err != nil {
 			return err
@@ -201,7 +201,7 @@ func (r *receiving) giveUp() error {
 	r.c.core.Announce(core.Event{Kind: core.EventNotice,
 		Text: "the history that another device sent is not there any more:" +
 			" ask for it again with \"device history-send\" on that device"})
-	r.tell()
+	r.emitProgress()
 	return nil
 }
 
@@ -212,7 +212,7 @@ func (r *receiving) save() error {
 	}))
 }
 
-func (r *receiving) tell() { r.c.historyMoved(inTransfer(r.m, &r.h)) }
+func (r *receiving) emitProgress() { r.c.historyMoved(inTransfer(r.m, &r.h)) }
 
 // finish empties the mailbox of a history that is all here.
 func (r *receiving) finish(ctx context.Context) error {
@@ -223,9 +223,9 @@ func (r *receiving) finish(ctx context.Context) error {
 	return r.save()
 }
 
-// take takes in one chunk: its records, and that it is here, in one transaction. The mailbox still has the
-// chunk, so a power cut may take the transaction back.
-func (r *receiving) take(ctx context.Context, e envelope.Envelope) error {
+// applyChunk takes in one chunk: its records, and that it is here, in one transaction. The mailbox still has
+// the chunk, so a power cut may take the transaction back.
+func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 	i, ok := history.ChunkIndex(e.Key)
 	if !ok {
 		return nil
@@ -242,9 +242,9 @@ func (r *receiving) take(ctx context.Context, e envelope.Envelope) error {
 	if last {
 		h.Chunks = int(i) + 1
 	}
-	known, told := mark(&h.Have, int(i)), toldOf(records)
+	known, told := mark(&h.Have, int(i)), filesRecordOf(records)
 	if told != nil && !known {
-		if err := r.takeFiles(ctx, i, told); err != nil {
+		if err := r.fetchFiles(ctx, i, told); err != nil {
 			return err
 		}
 	}
@@ -262,7 +262,7 @@ func (r *receiving) take(ctx context.Context, e envelope.Envelope) error {
 				h.Files += int64(told.Size)
 			}
 		}
-		if whole(&h) {
+		if complete(&h) {
 			h.Stage = stageTaken
 		}
 		tx.SaveHistoryIn(&h)
@@ -275,7 +275,7 @@ func (r *receiving) take(ctx context.Context, e envelope.Envelope) error {
 	if !known {
 		r.advanced.Store(true)
 		r.patience = firstPatience
-		r.tell()
+		r.emitProgress()
 	}
 	r.stale = append(r.stale, envelope.HashOf(r.m.Mailbox(), envelope.Blobs, e.Key, e.Body))
 	if told != nil {
@@ -325,8 +325,8 @@ func mark(bits *[]byte, i int) (was bool) {
 
 func isSet(bits []byte, i int) bool { return i/8 < len(bits) && bits[i/8]&(1<<(i%8)) != 0 }
 
-// whole reports whether every chunk is here.
-func whole(h *store.HistoryIn) bool {
+// complete reports whether every chunk is here.
+func complete(h *store.HistoryIn) bool {
 	if h.Chunks == 0 {
 		return false
 	}

@@ -36,7 +36,7 @@ func (c *Histories) historyChunk(tx *store.Tx, fx *core.Effects, h *store.Histor
 				Conversation: rec.Conversation,
 				Stamp:        store.Stamp{At: rec.At, Change: rec.ID}, Body: bytes.Clone(rec.Body)}
 			if tx.AddChange(ch, unixms.Of(fx.Now)) {
-				c.rows.Reconcile(tx, fx, conv.Ref{Author: rec.Author, ID: rec.Message})
+				c.convs.Reconcile(tx, fx, conv.Ref{Author: rec.Author, ID: rec.Message})
 			}
 		case *history.Reaction:
 			tx.React(store.Reaction{Message: rec.Message, Author: rec.Author, Sender: rec.From,
@@ -73,7 +73,7 @@ func (c *Histories) historyMessage(tx *store.Tx, fx *core.Effects, rec *history.
 		m.Text, m.Notice, m.Mentioned = shownText(body), body.GetNotice() != nil,
 			content.Mentions(shown(body), c.core.Me)
 	}
-	if c.rows.IsCleared(&m) || !c.rows.ApplyStoredChanges(tx, &m) {
+	if c.convs.IsCleared(&m) || !c.convs.ApplyStoredChanges(tx, &m) {
 		return
 	}
 	if _, taken := tx.MessageAt(m.Seq); taken { // by this message, or by one of another history that is arriving

@@ -40,7 +40,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	if _, err := c.otherDevice("send history", to); err != nil {
 		return err
 	}
-	files, err := c.files.Leaving()
+	files, err := c.files.Expiring()
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 // HandOver begins to send this device's history to devices that it has let in. That they are in does not
 // depend on it.
 func (c *Histories) HandOver(ctx context.Context, added []ident.DeviceID) {
-	if c.keep.Load() {
+	if c.withhold.Load() {
 		return
 	}
 	for _, d := range added {
@@ -104,7 +104,7 @@ type sending struct {
 
 func (s *sending) run(ctx context.Context, w *worker) error {
 	s.worker = w
-	if s.pointless() {
+	if s.obsolete() {
 		return s.drop(ctx)
 	}
 	// Every attempt opens the mailbox: the reader may have emptied it before the last chunk was noted as sent.
@@ -139,8 +139,8 @@ func (s *sending) run(ctx context.Context, w *worker) error {
 	}
 }
 
-// pointless reports whether nobody will read what is sent.
-func (s *sending) pointless() bool {
+// obsolete reports whether nobody will read what is sent.
+func (s *sending) obsolete() bool {
 	_, err := s.c.otherDevice("send history", s.m.To)
 	return err != nil || s.c.core.Keys.CheckActive("send history") != nil || s.c.overAge(s.m)
 }
@@ -229,7 +229,7 @@ func (s *sending) chunks(ctx context.Context, numbers []int, all int) error {
 
 // chunk seals and stores chunk n of all. The wait of a full mailbox is the reader's time to empty it.
 func (s *sending) chunk(ctx context.Context, n, all int) error {
-	if s.pointless() {
+	if s.obsolete() {
 		return fault.New(fault.Denied, "send history", "device %s is not in the account any more", s.m.To)
 	}
 	files, told, err := s.bundle(ctx, n)

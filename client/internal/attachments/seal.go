@@ -31,14 +31,14 @@ const (
 	usualMaxFile  = 100 << 20
 )
 
-// Taken is a file that lies sealed in the profile.
-type Taken struct {
+// SealedFile is a file that lies sealed in the profile.
+type SealedFile struct {
 	File *bodyv1.Attachment
 	row  store.SentFile
 }
 
-// Keep has the nodes keep the file for d instead of as long as its message, unless that disappears.
-func (t *Taken) Keep(d time.Duration) { t.row.TTL = uint32(d / time.Second) }
+// SetLife has the nodes keep the file for d instead of as long as its message, unless that disappears.
+func (t *SealedFile) SetLife(d time.Duration) { t.row.TTL = uint32(d / time.Second) }
 
 // MostDays returns for how many days nodes keep a file at most.
 func (c *Attachments) MostDays() int {
@@ -63,14 +63,16 @@ func (c *Attachments) params() (p directory.Params) {
 
 // TooLarge is the error of a file that has more bytes than Limit.
 func TooLarge(name string, limit int64) error {
-	return fault.New(fault.Invalid, "send file", "%q is larger than %d bytes (%.4g MB), the limit of this cluster",
+	return fault.New(fault.Invalid, "send file",
+		"%q is larger than %d bytes (%.4g MB), the limit of this cluster",
 		name, limit, float64(limit)/1e6)
 }
 
-// Take seals a file into the profile, where it is on disk when Take returns. to says everything of it but
+// Seal seals a file into the profile, where it is on disk when Take returns. to says everything of it but
 // where it lies, its key, its digest and its size. Errors: Invalid (it is too large), Limited (the disk is
 // full), those of r, ctx's.
-func (c *Attachments) Take(ctx context.Context, r io.Reader, to *bodyv1.Attachment) (t Taken, err error) {
+func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachment) (t SealedFile,
+	err error) {
 	const op = "send file"
 	key, err := private.Draw(rand.Reader)
 	if err != nil {
@@ -80,7 +82,7 @@ func (c *Attachments) Take(ctx context.Context, r io.Reader, to *bodyv1.Attachme
 	if err := os.MkdirAll(c.dir(), 0o700); err != nil {
 		return t, onDisk(op, err)
 	}
-	f, err := os.CreateTemp(c.dir(), partly)
+	f, err := os.CreateTemp(c.dir(), partPrefix)
 	if err != nil {
 		return t, onDisk(op, err)
 	}
@@ -154,7 +156,7 @@ func (r reader) Read(p []byte) (int, error) {
 
 // Attach makes a message of ours wait until the nodes have its files: those that were taken for it, and
 // others that were sent before.
-func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.MessageID, taken []Taken,
+func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.MessageID, taken []SealedFile,
 	files []*bodyv1.Attachment) {
 	for _, t := range taken {
 		tx.AddSentFile(t.row)
@@ -168,16 +170,16 @@ func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.Messa
 }
 
 // Forget removes files that no message has.
-func (c *Attachments) Forget(files []Taken) {
+func (c *Attachments) Forget(files []SealedFile) {
 	for _, t := range files {
 		os.Remove(c.path(t.row.ID))
 	}
 }
 
-// partly begins the names of files that are not whole.
-const partly = "part-"
+// partPrefix begins the names of files that are not whole.
+const partPrefix = "part-"
 
 // partPath is where a file gathers that is being fetched.
 func (c *Attachments) partPath(id store.FileID) string {
-	return filepath.Join(c.dir(), partly+hex.EncodeToString(id[:]))
+	return filepath.Join(c.dir(), partPrefix+hex.EncodeToString(id[:]))
 }
