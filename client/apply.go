@@ -10,9 +10,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// sentCopy takes in a message that another own device sent. Whether its recipient is approved, the contacts
-// document says: its delta leaves before the copy.
-func (c *Client) sentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
+// applySentCopy takes in a message that another own device sent. Whether its recipient is approved, the
+// contacts document says: its delta leaves before the copy.
+func (c *Client) applySentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	cp, err := account.DecodeSentCopy(b)
 	if err == nil && cp.To[0] == ident.GroupType {
 		return c.groups.TakeSentCopy(tx, fx, cp, storedAt)
@@ -42,16 +42,16 @@ func (c *Client) sentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedAt uni
 	sentAt := content.Capped(cp.SentAt, storedAt)
 	s := conv.Origin{By: c.core.Me, Conversation: peer.String(),
 		Stamp: store.Stamp{At: sentAt, Change: cp.ID}}
-	if c.rows.ApplyChange(tx, fx, s, body, cp.Body) {
+	if c.convs.ApplyChange(tx, fx, s, body, cp.Body) {
 		return tx.Err()
 	}
 	m := store.Message{ID: cp.ID, Sender: c.core.Me, Conversation: peer.String(), Mine: true,
 		Text: body.GetText().GetText(), Body: cp.Body,
 		SentAt: sentAt, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body), HandedOut: true,
 		State: store.StateStored, StoredAt: min(storedAt, unixms.Of(fx.Now))}
-	c.rows.EndDraft(tx, m.Conversation, sentAt)
-	if c.rows.AddMessage(tx, fx, &m, body.GetExpire()) {
-		c.rows.EmitMessage(tx, fx, m)
+	c.convs.EndDraft(tx, m.Conversation, sentAt)
+	if c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
+		c.convs.EmitMessage(tx, fx, m)
 	}
 	return tx.Err()
 }

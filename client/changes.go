@@ -168,7 +168,7 @@ func (h MessageHandle) change(ctx context.Context, op string,
 			return fault.New(fault.Invalid, op+" "+ref.ID.Short(), "not in a conversation of this version")
 		}
 		s := conv.Origin{By: c.core.Me, Conversation: m.Conversation,
-			Stamp: store.Stamp{At: c.rows.StampAfter(tx, conv.Ref(ref))}}
+			Stamp: store.Stamp{At: c.convs.StampAfter(tx, conv.Ref(ref))}}
 		id, inGroup := peer.(ident.GroupID)
 		if inGroup {
 			s.InGroup = true
@@ -189,7 +189,7 @@ func (h MessageHandle) change(ctx context.Context, op string,
 		if body.GetDeletion() != nil && s.Moderates {
 			c.groups.QueueErase(tx, id, &m)
 		}
-		c.rows.ApplyChange(tx, fx, s, body, raw)
+		c.convs.ApplyChange(tx, fx, s, body, raw)
 		out = c.message(tx, m)
 		if now, ok := tx.MessageOf(ref.Author, ref.ID); ok {
 			out = c.message(tx, now)
@@ -234,12 +234,12 @@ func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store
 	if !own {
 		leg := store.Delivery{Kind: store.DeliveryMessage, Peer: peer.Key(), Message: stamp.Change,
 			SentAt: stamp.At, Body: raw}
-		if err := c.queueFirstLeg(tx, &p, leg, c.core.Net.Now()); err != nil {
+		if err := c.queueMail(tx, &p, leg, c.core.Net.Now()); err != nil {
 			return nil, err
 		}
 	}
 	if c.core.Keys.ManyDevices() {
-		c.rows.QueueCopy(tx, conv.Copy{Alone: own, SentCopy: account.SentCopy{To: peer.Key(),
+		c.convs.QueueCopy(tx, conv.Copy{Alone: own, SentCopy: account.SentCopy{To: peer.Key(),
 			ID: stamp.Change, SentAt: stamp.At, Certs: p.Certs, Body: raw}})
 	}
 	if told != p.ToldAt || !own {

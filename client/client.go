@@ -74,9 +74,9 @@ type Config struct {
 
 	// network and wall replace the onion network and the clock in tests; pace shortens delays and thresholds
 	// there.
-	network func(core.NetworkConfig) (core.Network, error)
-	pace    *core.Tunables
-	wall    func() time.Time // Clock, but not the network's idea of it
+	network  func(core.NetworkConfig) (core.Network, error)
+	tunables *core.Tunables
+	wall     func() time.Time // Clock, but not the network's idea of it
 }
 
 // Account is who this profile is.
@@ -98,17 +98,17 @@ type Account struct {
 type Client struct {
 	core      *core.Core           // the door to the store, the keys, the documents, the line to the cluster
 	people    *people.People       // what is known of other accounts
-	rows      *conv.Conversations  // of conversations
+	convs     *conv.Conversations  // of conversations
 	in        *inbox.Inbox         // what comes
 	out       *outbox.Outbox       // what leaves
 	groups    *closed.Groups       // closed groups
 	docs      *docsync.Syncer      // documents shared between devices
 	devices   *devices.Manager     // devices and their keys
-	came      notify.Broadcast     // messages that the index of texts does not have
+	unindexed notify.Broadcast     // messages that the index of texts does not have
 	mail      atomic.Int64         // how many came since upkeep was last woken for them
 	histories *histories.Histories // messages for a device that joins
 	files     *attachments.Attachments
-	records   upkeep           // what time brings
+	upkeep    upkeep           // what time brings
 	bus       bus              // who listens
 	scheduled notify.Broadcast // what is to leave later has changed
 
@@ -170,35 +170,35 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	}
 	k, err := core.New(core.Config{Profile: p, Cluster: cluster, Account: id, Keys: keys,
 		Label: label, Logger: cfg.Logger,
-		Tunables: cfg.pace, Patience: cfg.Patience, Clock: cfg.Clock, Wall: cfg.wall, Dial: cfg.Dial,
+		Tunables: cfg.tunables, Patience: cfg.Patience, Clock: cfg.Clock, Wall: cfg.wall, Dial: cfg.Dial,
 		Network: cfg.network})
 	if err != nil {
 		return nil, err
 	}
 	c := &Client{core: k}
-	c.records.init()
-	c.people = people.New(k, c.records.wake)
-	c.rows = conv.New(k, c.people)
-	c.in = inbox.New(k, c.people, c.rows,
+	c.upkeep.init()
+	c.people = people.New(k, c.upkeep.wake)
+	c.convs = conv.New(k, c.people)
+	c.in = inbox.New(k, c.people, c.convs,
 		func(ctx context.Context) error { return c.docs.FetchSnapshot(ctx) })
-	c.out = outbox.New(k, c.people, c.rows, c.in, func(ctx context.Context) (bool,
+	c.out = outbox.New(k, c.people, c.convs, c.in, func(ctx context.Context) (bool,
 		error) {
 		return c.docs.Push(ctx)
 	})
-	c.groups = closed.New(k, c.people, c.rows, c.in, c.out)
-	c.files = attachments.New(k, c.rows, c.out)
-	c.histories = histories.New(k, c.people, c.rows, c.files, c.in)
-	c.docs = docsync.New(k, c.people, c.rows, c.in, c.out, c.groups, c.records.wake, c.scheduled.Fire)
-	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.docs, c.records.wake, c.SyncToHeads)
-	c.in.OnCopy(account.CopySent, c.sentCopy)
-	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.takeTyping)
+	c.groups = closed.New(k, c.people, c.convs, c.in, c.out)
+	c.files = attachments.New(k, c.convs, c.out)
+	c.histories = histories.New(k, c.people, c.convs, c.files, c.in)
+	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups, c.upkeep.wake, c.scheduled.Fire)
+	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.docs, c.upkeep.wake, c.SyncToHeads)
+	c.in.OnCopy(account.CopySent, c.applySentCopy)
+	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.handleTyping)
 	k.OnEvents(c.render)
-	k.OnOnline(c.records.wake)
+	k.OnOnline(c.upkeep.wake)
 	k.OnRestored(c.onRestored)
 	k.OnAdopted(func(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 		c.devices.RecordChanges(tx, fx, a)
 		c.docs.NoteRemoval(tx, a)
-		fx.Then(c.records.wake)
+		fx.Then(c.upkeep.wake)
 		return tx.Err()
 	})
 	return c, nil
@@ -259,7 +259,7 @@ func (c *Client) Run(ctx context.Context) error {
 	g.Go(func() error { return c.scheduleLoop(ctx) })
 	g.Go(func() error { return c.indexLoop(ctx) })
 	g.Go(func() error { return c.histories.Run(ctx) })
-	g.Go(func() error { return c.rows.ExpireLoop(ctx) })
+	g.Go(func() error { return c.convs.ExpireLoop(ctx) })
 	g.Go(func() error { return c.groups.Run(ctx) })
 	g.Go(func() error { return c.files.Run(ctx) })
 	err = g.Wait()

@@ -87,7 +87,7 @@ func (h ConversationHandle) Hide(ctx context.Context) error {
 		return err
 	}
 	var hidden devicesync.Hidden
-	h.c.settle(ctx, h.peer)
+	h.c.tryConfirm(ctx, h.peer)
 	err := h.c.core.View(func(tx *store.Tx) error {
 		_, sentAt := tx.NewestOf(h.peer.String())
 		hidden = devicesync.Hidden{At: max(h.c.core.NowMS(), sentAt), Seq: h.c.cursorOf(tx, h.peer)}
@@ -115,13 +115,13 @@ func (h ConversationHandle) set(ctx context.Context, f devicesync.Field, value [
 // approved and read receipts are on; in a group nobody is told. It returns how many messages were unread.
 func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 	c, peer := h.c, h.peer
-	c.settle(ctx, peer)
+	c.tryConfirm(ctx, peer)
 	err = c.changeDocuments(ctx, "mark as read", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
 		subject, conversation := conv.SubjectOfPeer(peer), peer.String()
 		upTo, _ := tx.NewestOf(conversation)
 		upTo = min(upTo, c.cursorOf(tx, peer))
-		ids := tx.UnreadIDs(conversation, c.rows.ReadUpTo(tx, conversation), upTo)
+		ids := tx.UnreadIDs(conversation, c.convs.ReadUpTo(tx, conversation), upTo)
 		n = len(ids)
 		if err := c.core.Docs.Raise(devicesync.ConvReadUpTo, subject, uint64(upTo)); err != nil {
 			return err
@@ -137,7 +137,7 @@ func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 				return err
 			}
 		}
-		if err := c.rows.Read(tx, fx, conversation, upTo); err != nil {
+		if err := c.convs.Read(tx, fx, conversation, upTo); err != nil {
 			return err
 		}
 		id, direct := peer.(ident.AccountID)
@@ -152,7 +152,7 @@ func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 		if n > 0 {
 			fx.Kick(id)
 		}
-		return c.rows.QueueReceipts(tx, id, bodyv1.Receipt_KIND_READ, ids, now)
+		return c.convs.QueueReceipts(tx, id, bodyv1.Receipt_KIND_READ, ids, now)
 	})
 	return n, err
 }
@@ -161,7 +161,7 @@ func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 // still queued does not leave.
 func (h ConversationHandle) Clear(ctx context.Context) error {
 	c, peer := h.c, h.peer
-	c.settle(ctx, peer)
+	c.tryConfirm(ctx, peer)
 	return c.changeDocuments(ctx, "clear conversation", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
 		fx.Kick(peer) // what waits ends
@@ -173,7 +173,7 @@ func (h ConversationHandle) Clear(ctx context.Context) error {
 // message.
 func (h ConversationHandle) Delete(ctx context.Context) error {
 	c, peer := h.c, h.peer
-	c.settle(ctx, peer)
+	c.tryConfirm(ctx, peer)
 	return c.changeDocuments(ctx, "delete conversation", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
 		fx.Kick(peer)

@@ -152,7 +152,7 @@ func (v *Conversation) lastAt() time.Time {
 // conversationOf is one row of the list of conversations; false: it is not in the list.
 func (c *Client) conversationOf(tx *store.Tx, peer ident.Peer) (Conversation, bool) {
 	id := peer.String()
-	row, ok := tx.Conversation(id, c.rows.ReadUpTo(tx, id))
+	row, ok := tx.Conversation(id, c.convs.ReadUpTo(tx, id))
 	switch peer := peer.(type) {
 	case ident.AccountID:
 		ok = ok || c.core.Docs.Has(devicesync.Conversations, conv.SubjectOfPeer(peer))
@@ -166,7 +166,7 @@ func (c *Client) conversationOf(tx *store.Tx, peer ident.Peer) (Conversation, bo
 func (c *Client) conversation(tx *store.Tx, r store.ConversationRow) Conversation {
 	subject := conv.SubjectOf(r.ID)
 	out := Conversation{ID: r.ID, Type: "direct", Unread: r.Unread, Mentions: r.Mentions,
-		LastAt: r.Last.Placed.Time(), LastText: c.rows.TextOf(tx, &r.Last), Request: r.Last.Request,
+		LastAt: r.Last.Placed.Time(), LastText: c.convs.TextOf(tx, &r.Last), Request: r.Last.Request,
 		Pinned: c.core.IsTrue(devicesync.ConvPinned,
 			subject), Archived: c.core.IsTrue(devicesync.ConvArchived, subject),
 		Marked: c.core.IsTrue(devicesync.ConvUnread,
@@ -188,7 +188,7 @@ func (c *Client) conversation(tx *store.Tx, r store.ConversationRow) Conversatio
 	if id == c.core.Me {
 		out.Type = "self"
 	}
-	out.Name, out.Timer = c.people.Name(tx, id), Timer(c.rows.TimerOf(id))
+	out.Name, out.Timer = c.people.Name(tx, id), Timer(c.convs.TimerOf(id))
 	return out
 }
 
@@ -227,7 +227,7 @@ func (c *Client) changeDocuments(ctx context.Context, op string, peer ident.Peer
 		if err := f(tx, fx, unixms.Of(fx.Now)); err != nil || c.core.Docs.Revision() == before {
 			return err
 		}
-		c.rows.ConversationChanged(fx, peer.String())
+		c.convs.ConversationChanged(fx, peer.String())
 		return c.core.SaveDocuments(tx)
 	})
 }
@@ -263,9 +263,9 @@ func (c *Client) mayWrite(op string, peer ident.Peer) error {
 	return nil
 }
 
-// settle has a second replica confirm what came in a conversation just now, if one answers soon. It comes
+// tryConfirm has a second replica confirm what came in a conversation just now, if one answers soon. It comes
 // before changes that put a number of the mailbox into documents (cursorOf).
-func (c *Client) settle(ctx context.Context, peer ident.Peer) {
+func (c *Client) tryConfirm(ctx context.Context, peer ident.Peer) {
 	ctx, stop := context.WithTimeout(ctx, time.Second) // somebody waits
 	defer stop()
 	if id, ok := peer.(ident.GroupID); ok {
@@ -310,12 +310,12 @@ func (c *Client) clear(tx *store.Tx, peer ident.Peer, now unixms.Time) error {
 		return err
 	}
 	tx.SetDraft(peer.String(), "", max(now, sentAt))
-	c.rows.ApplyClearing(tx, peer.String())
+	c.convs.ApplyClearing(tx, peer.String())
 	return tx.Err()
 }
 
-// tellAccepted lets somebody whose request was accepted know our profile.
-func (c *Client) tellAccepted(tx *store.Tx, p *people.Person, now unixms.Time) error {
+// sendAccepted lets somebody whose request was accepted know our profile.
+func (c *Client) sendAccepted(tx *store.Tx, p *people.Person, now unixms.Time) error {
 	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{
 		RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
 	c.people.AttachProfile(tx, p, body)

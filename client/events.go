@@ -82,7 +82,7 @@ func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 		}
 	}
 	if came > 0 {
-		c.came.Fire()
+		c.unindexed.Fire()
 		c.noteMail(came)
 	}
 	return func() { c.bus.publish(events...) }
@@ -184,7 +184,7 @@ func (s *Subscription) signal() {
 // Limited if so many events waited that some were dropped (what they told of is in the store).
 func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	for {
-		e, ok, err := s.take()
+		e, ok, err := s.dequeue()
 		if ok || err != nil {
 			return e, err
 		}
@@ -199,7 +199,7 @@ func (s *Subscription) Next(ctx context.Context) (Event, error) {
 // nextOf returns at the next event that is news, or when changed is closed.
 func (s *Subscription) nextOf(ctx context.Context, isNews func(Event) bool, changed <-chan struct{}) error {
 	for {
-		e, ok, err := s.take()
+		e, ok, err := s.dequeue()
 		switch {
 		case errors.Is(err, fault.Limited):
 			return nil // events were dropped: the store is read anew
@@ -220,7 +220,7 @@ func (s *Subscription) nextOf(ctx context.Context, isNews func(Event) bool, chan
 	}
 }
 
-func (s *Subscription) take() (Event, bool, error) {
+func (s *Subscription) dequeue() (Event, bool, error) {
 	s.bus.mu.Lock()
 	defer s.bus.mu.Unlock()
 	if len(s.queue) > 0 {

@@ -40,32 +40,34 @@ func (cfg *Config) Hurry() {
 	p.Coalesce = 10 * time.Millisecond
 	p.AdminDelay, p.RaceBackoff = 200*time.Millisecond, 20*time.Millisecond
 	p.MinGeneration, p.RevokeWait = 50*time.Millisecond, 2*time.Second
-	cfg.pace = &p
+	cfg.tunables = &p
 }
 
 // AtCommit makes cfg's clients call f around the store of a group's commit, at "staged" and "stored".
-func (cfg *Config) AtCommit(f func(ctx context.Context, point string)) { cfg.pace.CommitHook = f }
+func (cfg *Config) AtCommit(f func(ctx context.Context, point string)) { cfg.tunables.CommitHook = f }
 
 // SetWall gives cfg's clients another clock than this machine's.
 func (cfg *Config) SetWall(now func() time.Time) { cfg.wall = now }
 
 // Impatient makes cfg's clients give up on a silent cluster at once.
-func (cfg *Config) Impatient() { cfg.pace.Unreachable = 100 * time.Millisecond }
+func (cfg *Config) Impatient() { cfg.tunables.Unreachable = 100 * time.Millisecond }
 
 // Gather makes changes of cfg's clients' documents wait for each other so long.
-func (cfg *Config) Gather(d time.Duration) { cfg.pace.Coalesce = d }
+func (cfg *Config) Gather(d time.Duration) { cfg.tunables.Coalesce = d }
 
 // DelayReceipts makes receipts wait for d.
-func (cfg *Config) DelayReceipts(d time.Duration) { cfg.pace.ReceiptMin, cfg.pace.ReceiptMax = d, d+1 }
+func (cfg *Config) DelayReceipts(d time.Duration) {
+	cfg.tunables.ReceiptMin, cfg.tunables.ReceiptMax = d, d+1
+}
 
 // SnapshotEvery makes cfg's clients write a snapshot when there are n deltas.
-func (cfg *Config) SnapshotEvery(n int) { cfg.pace.SnapshotDeltas = n }
+func (cfg *Config) SnapshotEvery(n int) { cfg.tunables.SnapshotDeltas = n }
 
 // SetStoreHook is store.DB.SetHook.
 func (c *Client) SetStoreHook(f func(point string) error) { c.core.Profile.SetHook(f) }
 
 // Upkeep starts a round of upkeep now.
-func (c *Client) Upkeep() { c.records.wake() }
+func (c *Client) Upkeep() { c.upkeep.wake() }
 
 // Round does one round of upkeep.
 func (c *Client) Round(ctx context.Context) error { return c.upkeepRound(ctx) }
@@ -182,7 +184,7 @@ func (c *Client) ChangeEarly(peer ident.AccountID, edited, deleted, removed Ref,
 				Stamp: store.Stamp{At: c.core.NowMS()}}
 			rand.Read(s.Stamp.Change[:])
 			raw, err := c.queueChange(tx, "tell", peer, s.Stamp, body)
-			c.rows.ApplyChange(tx, fx, s, body, raw)
+			c.convs.ApplyChange(tx, fx, s, body, raw)
 			return err
 		})
 		if err != nil {

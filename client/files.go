@@ -102,8 +102,8 @@ func (c *Client) checkFiles(m *Outgoing) error {
 	return nil
 }
 
-// takeFiles seals the files of a message into the profile.
-func (c *Client) takeFiles(ctx context.Context, m *Outgoing) (taken []attachments.SealedFile, err error) {
+// sealFiles seals the files of a message into the profile.
+func (c *Client) sealFiles(ctx context.Context, m *Outgoing) (taken []attachments.SealedFile, err error) {
 	for _, f := range m.Files {
 		kind := f.Type
 		if kind == "" {

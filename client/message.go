@@ -214,7 +214,7 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 	case *bodyv1.Body_Notice:
 		n := conv.NoticeOf(k.Notice)
 		m.Notice = &Notice{Kind: NoticeKind(n.Kind), By: n.By, Members: n.Members, Text: n.Text}
-		m.Text = c.rows.NoticeText(tx, n)
+		m.Text = c.convs.NoticeText(tx, n)
 	default:
 		m.Unsupported = true
 	}

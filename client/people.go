@@ -113,14 +113,14 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 	if id == c.core.Me {
 		return fault.New(fault.Invalid, "remove contact", "that is this account")
 	}
-	c.settle(ctx, id)
+	c.tryConfirm(ctx, id)
 	return h.change(ctx, "remove contact", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		fx.Kick(id) // what waits for them ends
 		block := c.people.Block(id)
 		if err := c.clear(tx, id, now); err != nil {
 			return err
 		}
-		if err := c.rows.EndTimer(id, now); err != nil {
+		if err := c.convs.EndTimer(id, now); err != nil {
 			return err
 		}
 		for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations} {
@@ -209,7 +209,7 @@ func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 		if _, err := c.people.Approve(tx, &p, now); err != nil {
 			return err
 		}
-		if err := c.tellAccepted(tx, &p, now); err != nil {
+		if err := c.sendAccepted(tx, &p, now); err != nil {
 			return err
 		}
 		c.people.Save(tx, p)
@@ -224,7 +224,7 @@ func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 // Decline removes what an unknown account wrote, or what claims to be of a contact; they are not told.
 // Errors: NotFound (there is no request).
 func (h ContactHandle) Decline(ctx context.Context) error {
-	h.c.settle(ctx, h.id)
+	h.c.tryConfirm(ctx, h.id)
 	return h.change(ctx, "decline request", func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
 		return h.c.decline(tx, h.id, now)
 	})
@@ -233,7 +233,7 @@ func (h ContactHandle) Decline(ctx context.Context) error {
 // DeclineAndBlock is Decline that also drops what they send from now on. Errors: NotFound (there is no
 // request).
 func (h ContactHandle) DeclineAndBlock(ctx context.Context) error {
-	h.c.settle(ctx, h.id)
+	h.c.tryConfirm(ctx, h.id)
 	return h.change(ctx, "decline request", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		if err := h.c.decline(tx, h.id, now); err != nil {
 			return err

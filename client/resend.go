@@ -28,7 +28,7 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 	if err := c.core.Keys.CheckActive(op); err != nil {
 		return sent, err
 	}
-	taken, err := c.retakeFiles(ctx, op, h.ref)
+	taken, err := c.resealFiles(ctx, op, h.ref)
 	defer func() {
 		if err != nil || sent.Existed {
 			c.files.Forget(taken)
@@ -70,8 +70,8 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 	return sent, err
 }
 
-// retakeFiles prepares the files of an expired message for a new upload: theirs have expired with it.
-func (c *Client) retakeFiles(ctx context.Context, op string, ref Ref) (taken []attachments.SealedFile,
+// resealFiles prepares the files of an expired message for a new upload: theirs have expired with it.
+func (c *Client) resealFiles(ctx context.Context, op string, ref Ref) (taken []attachments.SealedFile,
 	err error) {
 	var out Outgoing
 	err = c.core.View(func(tx *store.Tx) error {

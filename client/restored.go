@@ -28,7 +28,7 @@ func (c *Client) onRestored(tx *store.Tx, fx *core.Effects) error {
 	tx.SetNumber(store.MetaRestore, restoreAll)
 	tx.SetNumber(store.MetaRecordsUntil, 0)
 	tx.SetMeta(store.MetaAccess, nil)
-	fx.Then(c.records.wake)
+	fx.Then(c.upkeep.wake)
 	return tx.Err()
 }
 
@@ -39,8 +39,8 @@ func (c *Client) storeLostData(ctx context.Context) error {
 		return nil
 	}
 	select {
-	case c.records.restore <- struct{}{}:
-		defer func() { <-c.records.restore }()
+	case c.upkeep.restore <- struct{}{}:
+		defer func() { <-c.upkeep.restore }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

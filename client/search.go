@@ -95,14 +95,14 @@ const (
 // indexLoop puts texts into the index that Search asks.
 func (c *Client) indexLoop(ctx context.Context) error {
 	for least := indexMany; ctx.Err() == nil; {
-		came := c.came.Watch()
+		came := c.unindexed.Watch()
 		if err := c.index(ctx, least); err != nil {
 			return err
 		}
 		if least == 1 { // none is left
 			select {
 			case <-came:
-				came = c.came.Watch()
+				came = c.unindexed.Watch()
 			case <-ctx.Done():
 			}
 		}

@@ -86,7 +86,7 @@ func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, e
 	if err := c.checkOutgoing(peer, &m); err != nil {
 		return Sent{}, err
 	}
-	taken, err := c.takeFiles(ctx, &m)
+	taken, err := c.sealFiles(ctx, &m)
 	if err != nil {
 		return Sent{}, err
 	}
@@ -169,9 +169,9 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 		row.State, row.StoredAt = store.StateStored, ms // nobody else to tell: on this disk is all there is
 	}
 	sent = Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}
-	c.rows.SetExpiry(&row, c.rows.ExpireOf(peer, (*conv.Timer)(m.Expire)), ms)
+	c.convs.SetExpiry(&row, c.convs.ExpireOf(peer, (*conv.Timer)(m.Expire)), ms)
 	if !tx.AddMessage(&row) {
-		s, err := c.rows.SentBefore(tx, m.ID)
+		s, err := c.convs.SentBefore(tx, m.ID)
 		return Sent(s), err
 	}
 	if !self {
@@ -182,26 +182,26 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 		if dirty {
 			fx.Kick(c.core.Me)
 		}
-		if err := c.queueFirstLeg(tx, &p, store.Delivery{Kind: store.DeliveryMessage, Peer: peer.Key(),
+		if err := c.queueMail(tx, &p, store.Delivery{Kind: store.DeliveryMessage, Peer: peer.Key(),
 			Message: m.ID,
 			SentAt:  ms, Body: body, Due: conv.Due(tx, m.ID)}, fx.Now); err != nil {
 			return sent, err
 		}
 	}
-	c.rows.EndDraft(tx, row.Conversation, ms)
+	c.convs.EndDraft(tx, row.Conversation, ms)
 	if c.core.Keys.ManyDevices() {
-		c.rows.QueueCopy(tx, conv.Copy{Alone: self, SentCopy: account.SentCopy{To: peer.Key(), ID: m.ID,
+		c.convs.QueueCopy(tx, conv.Copy{Alone: self, SentCopy: account.SentCopy{To: peer.Key(), ID: m.ID,
 			SentAt: ms, Certs: p.Certs, Body: body}})
 		fx.Kick(c.core.Me)
 	}
 	c.people.Save(tx, p)
-	c.rows.EmitQueued(fx, &row)
+	c.convs.EmitQueued(fx, &row)
 	return sent, tx.Err()
 }
 
-// queueFirstLeg adds the leg to the recipient, sealed at once if everything needed is at hand: then the
+// queueMail adds the leg to the recipient, sealed at once if everything needed is at hand: then the
 // message leaves with the one commit that makes it durable.
-func (c *Client) queueFirstLeg(tx *store.Tx, p *people.Person, leg store.Delivery, now time.Time) error {
+func (c *Client) queueMail(tx *store.Tx, p *people.Person, leg store.Delivery, now time.Time) error {
 	if p.Sealable(now) && leg.Due != store.Held {
 		blob, err := c.people.SealFor(p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
 			Body: leg.Body}, now)
@@ -227,7 +227,7 @@ func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte
 		}
 		text.Quote = q
 	}
-	b := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.rows.ExpireOf(p.Account,
+	b := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.convs.ExpireOf(p.Account,
 		(*conv.Timer)(m.Expire))}
 	c.people.AttachProfile(tx, p, b)
 	out, err := proto.Marshal(b)

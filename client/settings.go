@@ -86,8 +86,8 @@ func (c *Client) Rename(ctx context.Context, name string) error {
 // typingFor is how long it counts that somebody types.
 const typingFor = time.Minute
 
-// takeTyping takes in that a contact types, or not any more.
-func (c *Client) takeTyping(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+// handleTyping takes in that a contact types, or not any more.
+func (c *Client) handleTyping(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	id, text := m.Sender, ""
 	if m.Body.GetTyping().GetStopped() {
 		text = "stopped"

@@ -48,7 +48,7 @@ func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 		if _, err := c.queueChange(tx, "set timer", peer, s.Stamp, body); err != nil {
 			return err
 		}
-		c.rows.Timer(tx, fx, s, body.GetTimer())
+		c.convs.Timer(tx, fx, s, body.GetTimer())
 		return c.core.SaveDocuments(tx)
 	})
 }

@@ -58,7 +58,7 @@ func (c *Client) upkeepLoop(ctx context.Context) error {
 		t := time.NewTimer(delay)
 		select {
 		case <-t.C:
-		case <-c.records.woken:
+		case <-c.upkeep.woken:
 		case <-ctx.Done():
 		}
 		t.Stop()
@@ -87,8 +87,8 @@ func (c *Client) awaitChange(ctx context.Context) bool {
 
 func (c *Client) upkeepRound(ctx context.Context) error {
 	select {
-	case c.records.round <- struct{}{}:
-		defer func() { <-c.records.round }()
+	case c.upkeep.round <- struct{}{}:
+		defer func() { <-c.upkeep.round }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -130,6 +130,6 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 func (c *Client) noteMail(n int) {
 	if c.mail.Add(int64(n)) >= devices.QuotaCheckMessages {
 		c.mail.Store(0)
-		c.records.wake()
+		c.upkeep.wake()
 	}
 }

@@ -82,8 +82,8 @@ func (c *Manager) recentPeers() (out []ident.AccountID, err error) {
 	return out, err
 }
 
-// tellContest stores the contest in a contact's inbox, authenticated by the generation that was replaced.
-func (c *Manager) tellContest(ctx context.Context, id ident.AccountID, k *account.Contest) error {
+// sendContest stores the contest in a contact's inbox, authenticated by the generation that was replaced.
+func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, k *account.Contest) error {
 	body, err := proto.Marshal(
 		&bodyv1.Body{Kind: &bodyv1.Body_Contest{Contest: &bodyv1.Contest{Entry: k.Bytes()}}})
 	if err != nil {
@@ -118,10 +118,10 @@ func (c *Manager) tellContest(ctx context.Context, id ident.AccountID, k *accoun
 	return fault.New(fault.Unavailable, "tell contact", "the recipient's keys keep changing")
 }
 
-// contest takes in what a message says about its sender's recovery. It verifies by itself, so it may come
-// unverified: who has heard of the recovery already holds the sender's new chain, and the message is of the
-// old one.
-func (c *Manager) contest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error {
+// handleContest takes in what a message says about its sender's recovery. It verifies by itself, so it may
+// come unverified: who has heard of the recovery already holds the sender's new chain, and the message is of
+// the old one.
+func (c *Manager) handleContest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error {
 	storedAt, body := in.Envelope.StoredAt, in.Body.GetContest()
 	k, err := account.DecodeContest(body.GetEntry())
 	if err != nil || k.Account != in.Sender {
@@ -187,7 +187,7 @@ func (c *Manager) Contest(ctx context.Context) (out ContestResult, err error) {
 		return out, err
 	}
 	for _, id := range peers {
-		if err := c.tellContest(ctx, id, k); err != nil {
+		if err := c.sendContest(ctx, id, k); err != nil {
 			c.core.Log.Debug("contact not told", "error", err)
 			out.Failed++
 			continue

@@ -16,15 +16,15 @@ import (
 )
 
 // probeTimeout is how long the cluster may take to answer at all when an account is made or restored, and
-// four times as long once more if its nodes took farEnough for a word: then it is the way to them that is
+// four times as long once more if its nodes took slowAnswer for a word: then it is the way to them that is
 // long.
 const (
 	probeTimeout = 8 * time.Second
-	farEnough    = time.Second
+	slowAnswer   = time.Second
 )
 
-// ready ends an init or restore: the profile opens from now on.
-func (c *Manager) ready() error {
+// markReady ends an init or restore: the profile opens from now on.
+func (c *Manager) markReady() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		var first envelope.Seq
 		c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
@@ -73,7 +73,7 @@ func (c *Manager) probe(ctx context.Context) error {
 		}
 		c.core.Log.Debug("the cluster does not answer", "error", err)
 		began, answers := time.Now(), false
-		if why, answers = c.core.Diagnose(ctx); !answers || time.Since(began) < farEnough {
+		if why, answers = c.core.Diagnose(ctx); !answers || time.Since(began) < slowAnswer {
 			break
 		}
 	}
@@ -156,5 +156,5 @@ func (c *Manager) Create(ctx context.Context, root *account.Root, name string) e
 	if err != nil {
 		return err
 	}
-	return c.ready()
+	return c.markReady()
 }

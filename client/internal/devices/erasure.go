@@ -156,8 +156,8 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	return nil
 }
 
-// fetched takes in how far another device has fetched.
-func (c *Manager) fetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
+// applyFetched takes in how far another device has fetched.
+func (c *Manager) applyFetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	var f account.Fetched
 	var refused error
 	if err := c.core.Keys.Change(func(s *account.State) error {

@@ -19,9 +19,9 @@ import (
 // it.
 const rendezvousTTL = 3_600
 
-// meet shows the invitation, waits for the answer and leaves the device's state on disk. of is whose profile
-// it is; zero: nobody's yet.
-func (c *Manager) meet(ctx context.Context, of ident.AccountID, o JoinOptions) error {
+// exchangeInvite shows the invitation, waits for the answer and leaves the device's state on disk. of is
+// whose profile it is; zero: nobody's yet.
+func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o JoinOptions) error {
 	j, err := c.newJoiner()
 	if err != nil {
 		return err
@@ -157,9 +157,9 @@ func (c *Manager) joinLog(ctx context.Context, j *account.Joiner, a *account.Ans
 	}
 }
 
-// settleJoined takes part in the account and reads what its devices share; then the rendezvous mailbox can
+// finishJoin takes part in the account and reads what its devices share; then the rendezvous mailbox can
 // go.
-func (c *Manager) settleJoined(ctx context.Context) error {
+func (c *Manager) finishJoin(ctx context.Context) error {
 	for delay := time.Duration(0); ; {
 		err := c.core.CatchUpOwn(ctx, 0)
 		if _, g, _ := c.core.Keys.Summary(); g > 0 {
@@ -171,7 +171,7 @@ func (c *Manager) settleJoined(ctx context.Context) error {
 		delay = min(retry.NextDelay(delay, err), 5*time.Second)
 		retry.Sleep(ctx, delay)
 	}
-	if err := c.settleIn(ctx, nil, ""); err != nil {
+	if err := c.loadAccountState(ctx, nil, ""); err != nil {
 		return err
 	}
 	if b, err := c.core.Profile.Joiner().Load(); err == nil {
@@ -208,16 +208,16 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 		if old != nil {
 			of = old.Account()
 		}
-		err = c.meet(ctx, of, o)
+		err = c.exchangeInvite(ctx, of, o)
 	} else { // an earlier call got the answer; what is left is to take part
 		c.core.Keys = old
 		err = c.core.SetAccount(old.Account())
 	}
 	if err == nil {
-		err = c.connected(ctx, c.settleJoined)
+		err = c.connected(ctx, c.finishJoin)
 	}
 	if err == nil {
-		err = c.ready()
+		err = c.markReady()
 	}
 	if err != nil {
 		return shown, err

@@ -83,8 +83,8 @@ func (c *Manager) RecordChanges(tx *store.Tx, fx *core.Effects, by *account.Adop
 	}
 }
 
-// askToLink keeps a request to join, unless the device is or was part of the account.
-func (c *Manager) askToLink(tx *store.Tx, fx *core.Effects, l *account.LinkRequest) {
+// handleLinkRequest keeps a request to join, unless the device is or was part of the account.
+func (c *Manager) handleLinkRequest(tx *store.Tx, fx *core.Effects, l *account.LinkRequest) {
 	known := false
 	c.core.Keys.Read(func(s *account.State) {
 		for _, d := range s.Devices() {

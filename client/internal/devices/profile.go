@@ -19,20 +19,20 @@ func ProfileForCreate(dir, password string) (*core.Profile, error) {
 	}
 	stage, err := p.Stage()
 	if err == nil && (stage == "" || stage == core.StageNew) {
-		if p, err = emptied(p, "create account"); err == nil {
+		if p, err = reset(p, "create account"); err == nil {
 			return p, nil
 		}
 		return nil, err
 	}
 	if err == nil {
-		err = occupied("create account", p, stage)
+		err = errOccupied("create account", p, stage)
 	}
 	return nil, errors.Join(err, p.Close())
 }
 
-// emptied returns the profile without what an unfinished account left in it, and closes it if somebody could
+// reset returns the profile without what an unfinished account left in it, and closes it if somebody could
 // miss that. Errors: Exists, Damage.
-func emptied(p *core.Profile, op string) (*core.Profile, error) {
+func reset(p *core.Profile, op string) (*core.Profile, error) {
 	stage, err := p.Stage()
 	vacant := false
 	if err == nil {
@@ -42,7 +42,7 @@ func emptied(p *core.Profile, op string) (*core.Profile, error) {
 	case err != nil:
 		return nil, errors.Join(err, p.Close())
 	case !vacant:
-		return nil, errors.Join(occupied(op, p, stage), p.Close())
+		return nil, errors.Join(errOccupied(op, p, stage), p.Close())
 	case stage == "":
 		return p, nil
 	}
@@ -52,8 +52,8 @@ func emptied(p *core.Profile, op string) (*core.Profile, error) {
 	return core.MakeProfile(p.Dir, "")
 }
 
-// occupied is the error of a profile that is to get an account and holds something already.
-func occupied(op string, p *core.Profile, stage string) error {
+// errOccupied is the error of a profile that is to get an account and holds something already.
+func errOccupied(op string, p *core.Profile, stage string) error {
 	switch stage {
 	case core.StageReady:
 		return fault.New(fault.Exists, op, "%q holds an account already", p.Dir)
@@ -86,7 +86,7 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile,
 	keys, err := p.Keyring()
 	switch {
 	case err == nil && keys.Account() == id &&
-		(stage == core.StageRestore || stage == core.StageReady && isOut(keys)):
+		(stage == core.StageRestore || stage == core.StageReady && inactive(keys)):
 		return p, nil
 	case errors.Is(err, fault.NotFound) && stage == core.StageReady:
 		if of := p.Account(); of != id && of != (ident.AccountID{}) {
@@ -95,11 +95,11 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile,
 		}
 		return p, nil
 	}
-	return emptied(p, "restore account")
+	return reset(p, "restore account")
 }
 
-// isOut reports whether the keys of a finished profile are of no use any more, or not yet.
-func isOut(k *core.Keyring) bool {
+// inactive reports whether the keys of a finished profile are of no use any more, or not yet.
+func inactive(k *core.Keyring) bool {
 	_, g, _ := k.Summary()
 	return g == 0 || k.CheckActive("") != nil
 }
@@ -116,7 +116,7 @@ func ProfileForJoin(dir, password string) (p *core.Profile, old *core.Keyring, e
 		return nil, nil, errors.Join(err, p.Close())
 	}
 	if stage == core.StageNew || stage == core.StageRestore {
-		p, err = emptied(p, "join account")
+		p, err = reset(p, "join account")
 		return p, nil, err
 	}
 	old, err = p.Keyring()
@@ -126,8 +126,8 @@ func ProfileForJoin(dir, password string) (p *core.Profile, old *core.Keyring, e
 	case err != nil:
 		return nil, nil, errors.Join(err, p.Close())
 	case stage == core.StageReady:
-		if !isOut(old) {
-			return nil, nil, errors.Join(occupied("join account", p, stage), p.Close())
+		if !inactive(old) {
+			return nil, nil, errors.Join(errOccupied("join account", p, stage), p.Close())
 		}
 	}
 	return p, old, nil

@@ -15,7 +15,7 @@ import (
 // The own mailbox is looked at now and then, and again after so much mail: somebody may write a thousand
 // messages in minutes.
 const (
-	roomEvery          = 6 * time.Hour
+	quotaCheckEvery    = 6 * time.Hour
 	QuotaCheckMessages = 1_000
 )
 
@@ -26,9 +26,9 @@ const crowded = 50
 // clockSkew is by how much the times at which devices fetched may differ from the nodes'.
 const clockSkew = 5 * time.Minute
 
-// spent returns the instant before which the inbox holds nothing that is of use to any device: all of them
-// have fetched it, and its keys are gone.
-func (c *Manager) spent() (unixms.Time, error) {
+// erasableBefore returns the instant before which the inbox holds nothing that is of use to any device: all
+// of them have fetched it, and its keys are gone.
+func (c *Manager) erasableBefore() (unixms.Time, error) {
 	acked, err := c.ackedTime()
 	if err != nil || acked.IsZero() {
 		return 0, err
@@ -65,9 +65,9 @@ func (c *Manager) fetchedByAll(ctx context.Context) (at unixms.Time, err error) 
 	return at, err
 }
 
-// empty deletes what the inbox held before an instant, unless that was done, and returns what a node says of
-// the mailbox then; nil: nothing.
-func (c *Manager) empty(ctx context.Context, before unixms.Time) (*envelope.MailboxInfo, error) {
+// emptyInbox deletes what the inbox held before an instant, unless that was done, and returns what a node
+// says of the mailbox then; nil: nothing.
+func (c *Manager) emptyInbox(ctx context.Context, before unixms.Time) (*envelope.MailboxInfo, error) {
 	emptied := unixms.Time(0)
 	if err := c.core.View(func(tx *store.Tx) error {
 		emptied = unixms.Time(tx.Number(store.MetaSpent))
@@ -94,21 +94,21 @@ func (c *Manager) empty(ctx context.Context, before unixms.Time) (*envelope.Mail
 func (c *Manager) CheckQuota(ctx context.Context) error {
 	now, due, cursor := c.core.NowMS(), false, uint64(c.core.Cursor())
 	err := c.core.View(func(tx *store.Tx) error {
-		due = now.Sub(unixms.Time(tx.Number(store.MetaRoomAt))) >= roomEvery ||
+		due = now.Sub(unixms.Time(tx.Number(store.MetaRoomAt))) >= quotaCheckEvery ||
 			cursor >= tx.Number(store.MetaRoomSeq)+QuotaCheckMessages
 		return tx.Err()
 	})
 	if err != nil || !due {
 		return err
 	}
-	before, err := c.spent()
+	before, err := c.erasableBefore()
 	if err != nil {
 		return err
 	}
-	info, err := c.empty(ctx, before)
+	info, err := c.emptyInbox(ctx, before)
 	if err == nil && info != nil && info.Filled >= crowded {
 		if before, err = c.fetchedByAll(ctx); err == nil {
-			info, err = c.empty(ctx, before)
+			info, err = c.emptyInbox(ctx, before)
 		}
 	}
 	if err != nil {

@@ -66,7 +66,7 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 			return false, err
 		}
 	}
-	return c.core.Keys.WasRecovered(), c.settleIn(ctx, root, o.Name)
+	return c.core.Keys.WasRecovered(), c.loadAccountState(ctx, root, o.Name)
 }
 
 // beginRestore makes the device's keys, or finds those of an earlier call.
@@ -240,8 +240,9 @@ func (c *Manager) joinFrom(ctx context.Context, news <-chan envelope.Seq,
 	}
 }
 
-// settleIn reads what the account's devices share and counts the mail that came too early for this device.
-func (c *Manager) settleIn(ctx context.Context, root *account.Root, name string) error {
+// loadAccountState reads what the account's devices share and counts the mail that came too early for this
+// device.
+func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name string) error {
 	if err := c.docs.Load(ctx, root); err != nil {
 		return err
 	}
@@ -299,5 +300,5 @@ func (c *Manager) Restore(ctx context.Context, root *account.Root, o RestoreOpti
 	if err != nil {
 		return false, err
 	}
-	return recovered, c.ready()
+	return recovered, c.markReady()
 }

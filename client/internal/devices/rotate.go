@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// supply gives devices that were let in what they need besides: the keys of groups, and the history.
-func (c *Manager) supply(ctx context.Context, r account.Rotation) {
+// provision gives devices that were let in what they need besides: the keys of groups, and the history.
+func (c *Manager) provision(ctx context.Context, r account.Rotation) {
 	var added []ident.DeviceID
 	for _, l := range r.Add {
 		added = append(added, l.Device)
@@ -38,7 +38,7 @@ func (c *Manager) Rotate(ctx context.Context, r account.Rotation, done func(*acc
 	for range 8 {
 		change, err := c.tryRotate(ctx, r)
 		if err == nil {
-			c.supply(ctx, r)
+			c.provision(ctx, r)
 		}
 		if err == nil || !core.Superseded(err) && !errors.Is(err, fault.Exists) {
 			return err

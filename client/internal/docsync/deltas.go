@@ -151,7 +151,7 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 		case t.Doc == devicesync.Settings:
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Conversations && len(t.Subject) == len(ident.AccountID{}):
-			c.rows.ConversationMerged(tx, fx, hex.EncodeToString([]byte(t.Subject)))
+			c.convs.ConversationMerged(tx, fx, hex.EncodeToString([]byte(t.Subject)))
 		case t.Doc == devicesync.Groups && len(t.Subject) == len(ident.GroupID{}):
 			c.groups.Merged(tx, fx, ident.GroupID([]byte(t.Subject)))
 		case t.Doc == devicesync.Contacts && len(t.Subject) == len(ident.AccountID{}):
@@ -174,7 +174,7 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 				fx.Kick(id) // what waits for them ends
 			}
 			if b := c.people.Block(id); b.Cuts() && tx.ForgetSince(id, b.From, b.Until) > 0 {
-				c.rows.ConversationChanged(fx, id.String())
+				c.convs.ConversationChanged(fx, id.String())
 			}
 			fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 		}

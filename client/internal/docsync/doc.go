@@ -16,7 +16,7 @@ import (
 type Syncer struct {
 	core   *core.Core
 	people *people.People
-	rows   *conv.Conversations
+	convs  *conv.Conversations
 	in     *inbox.Inbox
 	out    *outbox.Outbox
 	groups *closed.Groups
@@ -30,7 +30,7 @@ type Syncer struct {
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox,
 	g *closed.Groups,
 	wakeUpkeep, scheduleChanged func()) *Syncer {
-	d := &Syncer{core: c, people: p, rows: r, in: in, out: out, groups: g, wakeUpkeep: wakeUpkeep,
+	d := &Syncer{core: c, people: p, convs: r, in: in, out: out, groups: g, wakeUpkeep: wakeUpkeep,
 		scheduleChanged: scheduleChanged}
 	in.OnDelta(d.ApplyDelta)
 	in.OnAhead(d.ReadAhead)

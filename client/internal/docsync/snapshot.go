@@ -269,12 +269,12 @@ func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root) (oldest 
 		case errors.Is(err, fault.Stale): // replaced while it was read, or its parts are not there
 			last = m
 		case unreadable(err) && !c.lacksShared():
-			return math.MaxUint32, c.passSnapshot(m, err)
+			return math.MaxUint32, c.skipSnapshot(m, err)
 		default:
 			return oldest, err
 		}
 	}
-	return math.MaxUint32, c.passSnapshot(last, err)
+	return math.MaxUint32, c.skipSnapshot(last, err)
 }
 
 // hasSnapshot reports whether the snapshot that m names was taken in.

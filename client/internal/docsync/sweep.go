@@ -153,8 +153,8 @@ func unreadable(err error) bool {
 	return errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt)
 }
 
-// passSnapshot takes note of a snapshot that nobody can read: the next one takes its place.
-func (c *Syncer) passSnapshot(m *devicesync.Manifest, why error) error {
+// skipSnapshot takes note of a snapshot that nobody can read: the next one takes its place.
+func (c *Syncer) skipSnapshot(m *devicesync.Manifest, why error) error {
 	c.core.Log.Debug("snapshot passed over", "error", why)
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetMeta(store.MetaSnapshot, m.ID[:])
