@@ -10,12 +10,12 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// applySentCopy takes in a message that another own device sent. Whether its recipient is approved, the
+// applySentCopy applies a message that another own device sent. Whether its recipient is approved, the
 // contacts document says: its delta leaves before the copy.
 func (c *Client) applySentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	cp, err := account.DecodeSentCopy(b)
 	if err == nil && cp.To[0] == ident.GroupType {
-		return c.groups.TakeSentCopy(tx, fx, cp, storedAt)
+		return c.groups.ApplySentCopy(tx, fx, cp, storedAt)
 	}
 	if err != nil || cp.To[0] != ident.AccountType {
 		return nil

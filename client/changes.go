@@ -204,8 +204,8 @@ func (h MessageHandle) change(ctx context.Context, op string,
 	return out, nil
 }
 
-// queueChange writes the legs of a body that is no row of a conversation, and returns its bytes. A removal
-// stays among own devices. Errors: Denied (somebody blocked or contested, or a group without us).
+// queueChange writes the deliveries of a body that is no row of a conversation, and returns its bytes. A
+// removal stays among own devices. Errors: Denied (somebody blocked or contested, or a group without us).
 func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store.Stamp,
 	body *bodyv1.Body) ([]byte, error) {
 	if id, ok := to.(ident.GroupID); ok {
@@ -248,7 +248,7 @@ func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store
 	return raw, nil
 }
 
-// queueQuiet writes a leg to a peer that own devices need no copy of: what it says is in the documents.
+// queueQuiet writes a delivery to a peer that own devices need no copy of: what it says is in the documents.
 func (c *Client) queueQuiet(tx *store.Tx, peer ident.AccountID, body *bodyv1.Body, due time.Time) error {
 	raw, err := proto.Marshal(body)
 	if err != nil {

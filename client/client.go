@@ -37,11 +37,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/attachments"
-	"github.com/starling-swarm/starling/client/internal/closed"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/docsync"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/outbox"
@@ -101,7 +101,7 @@ type Client struct {
 	convs     *conv.Conversations  // of conversations
 	in        *inbox.Inbox         // what comes
 	out       *outbox.Outbox       // what leaves
-	groups    *closed.Groups       // closed groups
+	groups    *groupchat.Groups    // closed groups
 	docs      *docsync.Syncer      // documents shared between devices
 	devices   *devices.Manager     // devices and their keys
 	unindexed notify.Broadcast     // messages that the index of texts does not have
@@ -157,7 +157,7 @@ func assemble(cfg Config, p *core.Profile) (*Client, error) {
 	return makeClient(cfg, p, keys.Account(), keys)
 }
 
-// makeClient puts the rooms together. keys is nil for a device that has none yet: enough to
+// makeClient puts other packages together. keys is nil for a device that has none yet: enough to
 // send unsigned requests. id is zero for one that does not know its account: see core.Core.Become.
 func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyring) (*Client, error) {
 	cluster, err := p.Cluster(cfg.Cluster, keys)
@@ -185,7 +185,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 		error) {
 		return c.docs.Push(ctx)
 	})
-	c.groups = closed.New(k, c.people, c.convs, c.in, c.out)
+	c.groups = groupchat.New(k, c.people, c.convs, c.in, c.out)
 	c.files = attachments.New(k, c.convs, c.out)
 	c.histories = histories.New(k, c.people, c.convs, c.files, c.in)
 	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups, c.upkeep.wake, c.scheduled.Fire)

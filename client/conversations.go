@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/closed"
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
@@ -203,7 +203,7 @@ func (c *Client) inGroup(tx *store.Tx, v *Conversation) {
 	if err != nil {
 		return
 	}
-	v.Name, v.Status, v.Request, v.Timer = h.Name, GroupStatus(h.Status), h.Status == closed.Invited,
+	v.Name, v.Status, v.Request, v.Timer = h.Name, GroupStatus(h.Status), h.Status == groupchat.Invited,
 		Timer(h.Timer)
 	if v.StartedAt.IsZero() {
 		v.StartedAt = h.Since
@@ -269,7 +269,7 @@ func (c *Client) tryConfirm(ctx context.Context, peer ident.Peer) {
 	ctx, stop := context.WithTimeout(ctx, time.Second) // somebody waits
 	defer stop()
 	if id, ok := peer.(ident.GroupID); ok {
-		c.groups.Settle(ctx, id)
+		c.groups.TryConfirm(ctx, id)
 		return
 	}
 	c.in.TryConfirm(ctx)

@@ -72,7 +72,7 @@ type Event struct {
 	Conversation string
 }
 
-// render makes events of facts. publish hands them to the subscribers.
+// render makes events of events. publish hands them to the subscribers.
 func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 	events, came := make([]Event, len(facts)), 0
 	for i, f := range facts {

@@ -110,7 +110,7 @@ func (c *Client) CountDeltas() (n int) {
 	return n
 }
 
-// HasSnapshot reports whether the device wrote or took in a snapshot.
+// HasSnapshot reports whether the device wrote or applied a snapshot.
 func (c *Client) HasSnapshot() (has bool) {
 	c.core.View(func(tx *store.Tx) error {
 		has = len(tx.Meta("snapshot")) > 0

@@ -10,14 +10,14 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-// wakes makes a device look at its errands, and waits until a group is as f wants.
+// wakes makes a device look at its tasks, and waits until a group is as f wants.
 func (d *device) wakes(t testing.TB, id ident.GroupID, what string, f func(client.Group) bool) client.Group {
 	t.Helper()
 	d.LookAfterGroups()
 	return d.in(t, id, what, f)
 }
 
-// later reports whether an errand is not due for a while.
+// later reports whether a task is not due for a while.
 func (d *device) later(id ident.GroupID, kind string, least time.Duration) func(client.Group) bool {
 	return func(client.Group) bool {
 		due, ok := d.ErrandDue(id, kind)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/closed"
 	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -16,15 +16,15 @@ type GroupStatus string
 
 // What the own account can be to a group.
 const (
-	GroupInvited GroupStatus = GroupStatus(closed.Invited) // an invitation waits for an answer
+	GroupInvited GroupStatus = GroupStatus(groupchat.Invited) // an invitation waits for an answer
 	// asked to join, and not in yet: GroupPending says if no admin has to answer
-	GroupWaiting GroupStatus = GroupStatus(closed.Waiting)
-	GroupJoined  GroupStatus = GroupStatus(closed.Joined) // a member, with keys
+	GroupWaiting GroupStatus = GroupStatus(groupchat.Waiting)
+	GroupJoined  GroupStatus = GroupStatus(groupchat.Joined) // a member, with keys
 	// a member whose keys this device does not have (yet)
-	GroupReturning GroupStatus = GroupStatus(closed.Returning)
-	GroupLeft      GroupStatus = GroupStatus(closed.Left)
-	GroupRemoved   GroupStatus = GroupStatus(closed.Removed)
-	GroupDisbanded GroupStatus = GroupStatus(closed.Disbanded)
+	GroupReturning GroupStatus = GroupStatus(groupchat.Returning)
+	GroupLeft      GroupStatus = GroupStatus(groupchat.Left)
+	GroupRemoved   GroupStatus = GroupStatus(groupchat.Removed)
+	GroupDisbanded GroupStatus = GroupStatus(groupchat.Disbanded)
 )
 
 // GroupForm says with whose keys members store messages, and how somebody comes in. It never changes.
@@ -33,12 +33,12 @@ type GroupForm string
 // The forms of groups.
 const (
 	// with one key that all share: nodes do not tell members apart
-	GroupShared GroupForm = GroupForm(closed.Shared)
+	GroupShared GroupForm = GroupForm(groupchat.Shared)
 	// each with a key of its own: nodes shut out at once who was removed, and see how many write, and how
 	// much
-	GroupOwnKeys GroupForm = GroupForm(closed.OwnKeys)
+	GroupOwnKeys GroupForm = GroupForm(groupchat.OwnKeys)
 	// likewise, and whoever has a link comes in without an admin
-	GroupPublic GroupForm = GroupForm(closed.Public)
+	GroupPublic GroupForm = GroupForm(groupchat.Public)
 )
 
 // GroupRole is what a member may do: "member", "moderator" (deletes what others wrote, pins) or "admin"
@@ -47,9 +47,9 @@ type GroupRole string
 
 // The roles, each with the rights of those before it.
 const (
-	RoleMember    GroupRole = GroupRole(closed.RoleMember)
-	RoleModerator GroupRole = GroupRole(closed.RoleModerator)
-	RoleAdmin     GroupRole = GroupRole(closed.RoleAdmin)
+	RoleMember    GroupRole = GroupRole(groupchat.RoleMember)
+	RoleModerator GroupRole = GroupRole(groupchat.RoleModerator)
+	RoleAdmin     GroupRole = GroupRole(groupchat.RoleAdmin)
 )
 
 // Group is a closed group as this device knows it.
@@ -64,7 +64,7 @@ type Group struct {
 	Timer       Timer
 	Role        GroupRole // of the own account; "" if it is no member
 	Generation  ident.GroupGeneration
-	Commits     uint64 // length of the log that was taken in
+	Commits     uint64 // length of the log that was applied
 	Members     []GroupMember
 	Links       []GroupLink    // open invitations by link
 	Pending     []GroupPending // what waits: changes of this device, requests that an admin must answer
@@ -126,13 +126,13 @@ type GroupInfo struct {
 	Timer       *Timer  // off or after send
 }
 
-func (i GroupInfo) room() closed.Info {
-	return closed.Info{Name: i.Name, Description: i.Description, Picture: i.Picture,
+func (i GroupInfo) room() groupchat.Info {
+	return groupchat.Info{Name: i.Name, Description: i.Description, Picture: i.Picture,
 		Timer: (*conv.Timer)(i.Timer)}
 }
 
 // groupOf is a group in this package's words.
-func groupOf(v closed.View) Group {
+func groupOf(v groupchat.View) Group {
 	g := Group{ID: v.ID, Status: GroupStatus(v.Status), Form: GroupForm(v.Form), Name: v.Name, Known: v.Known,
 		Description: v.Description, Picture: v.Picture,
 		Timer: Timer(v.Timer), Role: GroupRole(v.Role), Generation: v.Generation, Commits: v.Commits,
@@ -156,7 +156,7 @@ func groupOf(v closed.View) Group {
 // when the group is on disk on a majority. It needs Run. Errors: Invalid (limits of GroupInfo, the form),
 // Denied (this device was revoked), Unavailable.
 func (c *Client) CreateGroup(ctx context.Context, info GroupInfo, form GroupForm) (Group, error) {
-	v, err := c.groups.Create(ctx, info.room(), closed.Form(form))
+	v, err := c.groups.Create(ctx, info.room(), groupchat.Form(form))
 	return groupOf(v), err
 }
 
@@ -211,18 +211,18 @@ func (g GroupHandle) Add(ctx context.Context, history int, accounts ...ident.Acc
 // link can come back as another account: see RevokeLink. It needs Run. Errors: Denied (no admin; an admin is
 // removed by another one), NotFound (none of them is in the group).
 func (g GroupHandle) Remove(ctx context.Context, accounts ...ident.AccountID) error {
-	return g.c.groups.Remove(ctx, g.id, closed.Remove, accounts...)
+	return g.c.groups.Remove(ctx, g.id, groupchat.Remove, accounts...)
 }
 
 // Ban is Remove that also keeps the accounts from coming back until they are added again.
 func (g GroupHandle) Ban(ctx context.Context, accounts ...ident.AccountID) error {
-	return g.c.groups.Remove(ctx, g.id, closed.Ban, accounts...)
+	return g.c.groups.Remove(ctx, g.id, groupchat.Ban, accounts...)
 }
 
 // SetRole promotes or demotes a member. Nobody lowers their own role; an admin asks another one. It needs
 // Run. Errors: Denied, NotFound (no member), Invalid.
 func (g GroupHandle) SetRole(ctx context.Context, account ident.AccountID, role GroupRole) error {
-	return g.c.groups.SetRole(ctx, g.id, account, closed.Role(role))
+	return g.c.groups.SetRole(ctx, g.id, account, groupchat.Role(role))
 }
 
 // SetInfo renames, describes, illustrates, or sets the timer. It needs Run. Errors: Denied (no admin),

@@ -12,12 +12,12 @@ import (
 type HistoryTransfer struct {
 	Device   ident.DeviceID // the other one
 	Outgoing bool
-	Messages int // that are stored, or taken in
+	Messages int // that are stored, or applied
 	Total    int
 
 	// Files that the nodes do not have any more, or drop soon, follow the messages: see
 	// Client.LimitHistoryFiles.
-	Files      int64 // bytes of them that are stored, or taken in
+	Files      int64 // bytes of them that are stored, or applied
 	FilesTotal int64
 	FilesLeft  int // how many do not come along, as they would be too much
 
@@ -46,7 +46,7 @@ func (c *Client) Histories(ctx context.Context) (out []HistoryTransfer, err erro
 	return out, err
 }
 
-// WaitHistories returns once every history that is on its way to this device now has been taken in. It needs
+// WaitHistories returns once every history that is on its way to this device now has been applied. It needs
 // Run; progress comes as events of kind EventHistory. Errors: ctx's.
 func (c *Client) WaitHistories(ctx context.Context) error {
 	return c.histories.Wait(ctx, histories.Incoming)

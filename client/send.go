@@ -141,7 +141,7 @@ func (c *Client) checkOutgoing(peer ident.Peer, m *Outgoing) error {
 	return nil
 }
 
-// queue writes a message and its legs.
+// queue writes a message and its deliveries.
 func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing) (sent Sent, err error) {
 	if id, ok := to.(ident.GroupID); ok {
 		s, err := c.groups.Queue(tx, fx, id, conv.Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo,
@@ -199,7 +199,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 	return sent, tx.Err()
 }
 
-// queueMail adds the leg to the recipient, sealed at once if everything needed is at hand: then the
+// queueMail adds the delivery to the recipient, sealed at once if everything needed is at hand: then the
 // message leaves with the one commit that makes it durable.
 func (c *Client) queueMail(tx *store.Tx, p *people.Person, leg store.Delivery, now time.Time) error {
 	if p.Sealable(now) && leg.Due != store.Held {

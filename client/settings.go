@@ -86,7 +86,7 @@ func (c *Client) Rename(ctx context.Context, name string) error {
 // typingFor is how long it counts that somebody types.
 const typingFor = time.Minute
 
-// handleTyping takes in that a contact types, or not any more.
+// handleTyping applies that a contact types, or not any more.
 func (c *Client) handleTyping(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	id, text := m.Sender, ""
 	if m.Body.GetTyping().GetStopped() {

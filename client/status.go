@@ -27,7 +27,7 @@ type DocumentStatus struct {
 	MergedAt time.Time
 }
 
-// DeviceStatus is how many changes a device has not taken in yet.
+// DeviceStatus is how many changes a device has not applied yet.
 type DeviceStatus struct {
 	ID     ident.DeviceID
 	This   bool
@@ -52,7 +52,7 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 		for _, d := range all {
 			s := DeviceStatus{ID: d.ID, This: d.ID == me}
 			if s.This {
-				s.Known = true // what it has not taken in it does not know of
+				s.Known = true // what it has not applied it does not know of
 			} else if at := unixms.Time(tx.Number(devices.FetchedKey(d.ID))); at > 0 {
 				s.Known, s.Behind = true, tx.CountDeltasSince(at)
 			}

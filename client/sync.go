@@ -5,7 +5,7 @@ import (
 )
 
 // SyncToHeads returns once everything that lay in the account's mailbox, and in those of its groups, when it
-// was called is fetched, opened and taken in. It needs Run.
+// was called is fetched, opened and applied. It needs Run.
 func (c *Client) SyncToHeads(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
@@ -19,6 +19,6 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 	if err := c.out.FailExpired(ctx, func(context.Context) error { return nil }); err != nil {
 		return err
 	}
-	c.groups.TakeHandovers(ctx)
+	c.groups.ApplyHandovers(ctx)
 	return c.groups.CatchUpAll(ctx)
 }

@@ -5,9 +5,9 @@ import (
 	"crypto/rand"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/closed"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -33,7 +33,7 @@ func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 		return err
 	}
 	if id, ok := to.(ident.GroupID); ok {
-		return c.groups.SetInfo(ctx, id, closed.Info{Timer: &t})
+		return c.groups.SetInfo(ctx, id, groupchat.Info{Timer: &t})
 	}
 	peer := ident.AccountID(to.Key())
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {

@@ -95,7 +95,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	if c.core.Keys.CheckActive("") != nil {
 		return nil
 	}
-	c.groups.WakeKeeper() // time may have moved on more than its timers did
+	c.groups.WakeScheduler() // time may have moved on more than its timers did
 	// One task that fails does not keep the others from theirs.
 	var failed error
 	for _, task := range []func(context.Context) error{

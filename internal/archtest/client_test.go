@@ -28,15 +28,15 @@ var clientRooms = []part{
 		"it hands on what comes to those who registered, and names none of them"},
 	{"outbox", []string{"core", "store", "people", "conv", "content", "inbox"},
 		"it delivers what the deliverers take that registered, and names none of them"},
-	{"closed", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "outbox"},
+	{"groupchat", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "outbox"},
 		"closed groups know no other use of the account"},
-	{"docsync", []string{"core", "store", "people", "conv", "inbox", "outbox", "closed"},
+	{"docsync", []string{"core", "store", "people", "conv", "inbox", "outbox", "groupchat"},
 		"documents are merged in the same way however a device joined"},
 	{"attachments", []string{"core", "store", "conv", "content", "onetime", "outbox"},
 		"a file is the same whoever it is for"},
 	{"histories", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "attachments"},
 		"a history is handed over whatever the account is used for"},
-	{"devices", []string{"core", "store", "people", "content", "onetime", "inbox", "closed", "histories",
+	{"devices", []string{"core", "store", "people", "content", "onetime", "inbox", "groupchat", "histories",
 		"docsync"},
 		"a new device needs everything else, and nothing else needs to know how it joined"},
 }
@@ -79,7 +79,7 @@ func TestTablesNameNobody(t *testing.T) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if strings.HasPrefix(imp, module+"/"+rooms+"/closed") ||
+			if strings.HasPrefix(imp, module+"/"+rooms+"/groupchat") ||
 				strings.HasPrefix(imp, module+"/"+rooms+"/attachments") ||
 				strings.HasPrefix(imp, module+"/"+rooms+"/histories") {
 				t.Errorf("%s imports %s: whoever handles a kind registers for it", p.rel(), imp)

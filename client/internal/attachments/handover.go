@@ -77,9 +77,9 @@ func (c *Attachments) ReadSealed(id store.FileID, p []byte, at int64) error {
 	return onDisk("read file", err)
 }
 
-// WriteSealed takes in what lies in a sealed file from at on. Whoever opens the file finds it, as if an earlier
-// attempt to fetch it had left it. It is on disk after SyncSealed. Errors: Limited (the disk is full), others of
-// the file system.
+// WriteSealed applies what lies in a sealed file from at on. Whoever opens the file finds it, as if an
+// earlier attempt to fetch it had left it. It is on disk after SyncSealed. Errors: Limited (the disk is
+// full), others of the file system.
 func (c *Attachments) WriteSealed(id store.FileID, p []byte, at int64) error {
 	return c.withPart(id, func(part *os.File) error {
 		_, err := part.WriteAt(p, at)

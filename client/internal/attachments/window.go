@@ -17,7 +17,7 @@ const (
 	maxWaited   = 0.5 // where size stays as it is
 )
 
-// note takes in how long a chunk took, and how long the quickest did that went to the same place.
+// note applies how long a chunk took, and how long the quickest did that went to the same place.
 func (w *window) note(took, quickest time.Duration) {
 	w.waited += (float64(took-quickest)/float64(max(quickest, 1)) - w.waited) / 4
 	step := max(1-w.waited/maxWaited, -1)

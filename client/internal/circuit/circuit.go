@@ -46,7 +46,7 @@ type openCircuit struct {
 	cause   error // why it ended
 
 	credit  atomic.Int32  // RESP cells to give back
-	owed    chan struct{} // wakes the keeper
+	owed    chan struct{} // wakes the scheduler
 	heard   atomic.Int64  // cells of the storage node that came in
 	relays  atomic.Uint32 // a bit for each hop before it that was heard of
 	pingAt  atomic.Int64  // when the newest PING went out, nanoseconds since born

@@ -38,7 +38,7 @@ func (c *Conversations) reaction(tx *store.Tx, fx *core.Effects, s Origin, r *bo
 	}
 }
 
-// edit takes in what replaces the text of a message of the same author. raw is the whole body.
+// edit applies what replaces the text of a message of the same author. raw is the whole body.
 func (c *Conversations) edit(tx *store.Tx, fx *core.Effects, s Origin, e *bodyv1.Edit, raw []byte) {
 	c.change(tx, fx, s, store.ChangeEdit, Ref{s.By, ident.MessageID(e.GetMessageId())}, raw)
 }
@@ -54,7 +54,7 @@ func (c *Conversations) deletion(tx *store.Tx, fx *core.Effects, s Origin, d *bo
 	}
 }
 
-// removal takes in what this account removed for itself alone.
+// removal applies what this account removed for itself alone.
 func (c *Conversations) removal(tx *store.Tx, fx *core.Effects, s Origin, r *bodyv1.Removal) {
 	for _, m := range r.GetMessages() {
 		c.change(tx, fx, s, store.ChangeRemoval, Ref{ident.AccountID(m.GetAuthor()),
@@ -62,7 +62,7 @@ func (c *Conversations) removal(tx *store.Tx, fx *core.Effects, s Origin, r *bod
 	}
 }
 
-// played takes in that the account has heard voice messages. They are not heard again for the first time.
+// played applies that the account has heard voice messages. They are not heard again for the first time.
 func (c *Conversations) played(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.Played) {
 	for _, r := range p.GetMessages() {
 		ref := Ref{ident.AccountID(r.GetAuthor()), ident.MessageID(r.GetMessageId())}
@@ -206,7 +206,7 @@ func (c *Conversations) ApplyChange(tx *store.Tx, fx *core.Effects, s Origin, bo
 	return true
 }
 
-// pin takes in that somebody pinned a message or let it go. Strangers pin nothing.
+// pin applies that somebody pinned a message or let it go. Strangers pin nothing.
 func (c *Conversations) pin(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.Pin) {
 	if s.InGroup && !s.Moderates {
 		return

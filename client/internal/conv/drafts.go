@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// ApplyDraft takes in a draft of another own device.
+// ApplyDraft applies a draft of another own device.
 func (c *Conversations) ApplyDraft(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	body, ok := content.DecodeBody(b)
 	d := body.GetDraft()

@@ -141,7 +141,7 @@ type Sent struct {
 	Existed      bool // the ID was sent before; nothing was queued
 }
 
-// Due is when the first leg of a new message of ours leaves: at once, or when its files are stored.
+// Due is when the first delivery of a new message of ours leaves: at once, or when its files are stored.
 func Due(tx *store.Tx, id ident.MessageID) unixms.Time {
 	if tx.FilesWait(id) {
 		return store.Held
@@ -170,8 +170,8 @@ type Copy struct {
 	Alone bool // a note to self, or a removal: nobody else is told
 }
 
-// QueueCopy adds the leg of a copy. It waits for the leg to the recipient, if there is one, so that a node
-// that hosts both mailboxes cannot pair the two by time.
+// QueueCopy adds the delivery of a copy. It waits for the delivery to the recipient, if there is one, so that
+// a node that hosts both mailboxes cannot pair the two by time.
 func (c *Conversations) QueueCopy(tx *store.Tx, cp Copy) {
 	due := store.Held
 	if cp.Alone && !tx.FilesWait(cp.ID) {

@@ -64,7 +64,7 @@ func (c *Conversations) confirmRequests(tx *store.Tx, from ident.AccountID, now 
 	return c.QueueReceipts(tx, from, bodyv1.Receipt_KIND_DELIVERED, ids, now)
 }
 
-// ApplyReceipt takes in that somebody got or read messages of ours, and returns those of them that went to
+// ApplyReceipt applies that somebody got or read messages of ours, and returns those of them that went to
 // who says so. If another device sent a message, its copy may come later than the receipt, which waits for
 // it.
 func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.AccountID,

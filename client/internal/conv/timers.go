@@ -55,7 +55,7 @@ func (c *Conversations) TimerOf(peer ident.AccountID) Timer {
 		AfterRead: t.Mode == devicesync.TimerAfterRead}
 }
 
-// Timer takes in a timer that either side set. Every device sees the message that sets it, and the largest
+// Timer applies a timer that either side set. Every device sees the message that sets it, and the largest
 // number counts.
 func (c *Conversations) Timer(tx *store.Tx, fx *core.Effects, s Origin, t *bodyv1.Timer) {
 	peer, err := ident.ParseAccountID(s.Conversation)

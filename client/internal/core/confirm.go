@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Followed is a mailbox that subscriptions bring in. Its owner keeps the cursor and the Tail, and moves them
-// in the transactions in which it takes envelopes in.
+// Followed is a mailbox that subscriptions bring in. Its owner keeps the cursor and the Unconfirmed, and
+// moves them in the transactions in which it takes envelopes in.
 type Followed struct {
 	Mailbox func() ident.MailboxID // a device that is being linked learns later whose it is
 	// Reader says which namespaces are followed, and with which key; none: nothing is for now.
@@ -52,7 +52,7 @@ func (c *Core) Confirmer(f Followed) *Confirmer {
 // ErrReread ends a subscription whose replica gave something else than the others have.
 var ErrReread = errors.New("read again at another replica")
 
-// Aborted reports whether what the subscription of ctx gave is to be read again: none of it may be taken in
+// Aborted reports whether what the subscription of ctx gave is to be read again: none of it may be applied
 // any more.
 func Aborted(ctx context.Context) bool { return context.Cause(ctx) == ErrReread }
 
@@ -67,7 +67,7 @@ func (f *Confirmer) Begin(ctx context.Context) (context.Context, context.CancelC
 	return ctx, stop
 }
 
-// Abort ends the subscription under way, of which nothing is taken in any more. Before the cursor moves
+// Abort ends the subscription under way, of which nothing is applied any more. Before the cursor moves
 // elsewhere it is called in the transaction that moves it.
 func (f *Confirmer) Abort() {
 	f.mu.Lock()
@@ -149,7 +149,7 @@ func (f *Confirmer) unconfirmed() (n envelope.Seq) {
 	return n
 }
 
-// Confirm returns once another replica than the one that is followed has what was taken in, and nothing more.
+// Confirm returns once another replica than the one that is followed has what was applied, and nothing more.
 // Where they differ, what was not confirmed is read again from another replica; what is known already changes
 // nothing.
 //
@@ -192,7 +192,7 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 		"comparisons can follow", rounds)
 }
 
-// compare asks other replicas for their word on what was taken in up to the cursor.
+// compare asks other replicas for their word on what was applied up to the cursor.
 func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq, err error) {
 	r, err := f.of.Reader()
 	if err != nil || len(r.Namespaces) == 0 {

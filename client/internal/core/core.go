@@ -119,7 +119,7 @@ type Core struct {
 	quorums   sync.Map // ident.MailboxID to the quorum of its last store, if that was reduced
 }
 
-// hooks are what other rooms do at certain moments. They are registered before Run, by those who make the
+// hooks are what other packages do at certain moments. They are registered before Run, by those who make the
 // rooms.
 type hooks struct {
 	rollback []func()
@@ -201,14 +201,14 @@ func (c *Core) OnAdopted(f func(*store.Tx, *Effects, *account.Adoption) error) {
 	c.hooks.adopted = append(c.hooks.adopted, f)
 }
 
-// OnKick registers what looks for legs to an account or a group.
+// OnKick registers what looks for deliveries to an account or a group.
 func (c *Core) OnKick(f func(peer ident.PeerKey)) { c.hooks.kick = f }
 
-// OnEvents registers what makes events of facts, inside of the transaction that they are of; publish runs
+// OnEvents registers what makes events of events, inside of the transaction that they are of; publish runs
 // after it.
 func (c *Core) OnEvents(render func(*store.Tx, []Event) (publish func())) { c.hooks.render = render }
 
-// Kick makes the outbox look for legs to an account or a group.
+// Kick makes the outbox look for deliveries to an account or a group.
 func (c *Core) Kick(peer ident.Peer) { c.hooks.kick(peer.Key()) }
 
 // View runs f in a transaction that only reads. It serialises with Update. Errors: those of f; Corrupt and
@@ -268,7 +268,7 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 	return nil
 }
 
-// Announce publishes facts that are of no transaction.
+// Announce publishes events that are of no transaction.
 func (c *Core) Announce(facts ...Event) {
 	fx := Effects{Now: c.Net.Now()}
 	fx.Emit(facts...)

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Event is something that a transaction did, or that happened beside one, in the terms of the store. Rooms
-// tell facts; package client makes events of them.
+// Event is something that a transaction did, or that happened beside one, in the terms of the store. Packages
+// tell events; package client makes events of them.
 type Event struct {
 	Seq          int64 // in the log of events; 0: it is not there
 	Kind         EventKind
@@ -26,7 +26,7 @@ type Event struct {
 	Cause        error
 }
 
-// EventKind says what a fact is about. The kinds are those of the events that package client makes of them,
+// EventKind says what an event is about. The kinds are those of the events that package client makes of them,
 // and described there.
 type EventKind string
 
@@ -89,7 +89,7 @@ type Effects struct {
 	Receipts map[ident.AccountID][]ident.MessageID // messages whose senders are told that they were delivered
 }
 
-// Emit adds facts, which are published after the transaction in this order. at is the batch's time.
+// Emit adds events, which are published after the transaction in this order. at is the batch's time.
 func (fx *Effects) Emit(facts ...Event) {
 	for _, f := range facts {
 		f.At = fx.Now
@@ -105,7 +105,7 @@ func (fx *Effects) Emitted(group ident.GroupID) bool {
 	})
 }
 
-// Kick makes the outbox look for legs to these accounts or groups after the transaction.
+// Kick makes the outbox look for deliveries to these accounts or groups after the transaction.
 func (fx *Effects) Kick(peers ...ident.Peer) {
 	for _, p := range peers {
 		if key := p.Key(); !slices.Contains(fx.kicks, key) {
@@ -122,5 +122,5 @@ func (fx *Effects) Delivered(from ident.AccountID, id ident.MessageID) {
 	fx.Receipts[from] = append(fx.Receipts[from], id)
 }
 
-// Then runs f after the transaction, before its facts are published.
+// Then runs f after the transaction, before its events are published.
 func (fx *Effects) Then(f func()) { fx.after = append(fx.after, f) }

@@ -362,7 +362,7 @@ func (c *Core) markDisplaced(op string) error {
 	return c.Keys.CheckActive(op)
 }
 
-// ApplyFenceNotice takes in that a process with this device's keys has renewed the token.
+// ApplyFenceNotice applies that a process with this device's keys has renewed the token.
 func (c *Core) ApplyFenceNotice(tx *store.Tx, fx *Effects, notice []byte, _ unixms.Time) error {
 	var t token
 	var replaced envelope.Seq

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// durable reports whether a fact belongs into the log: those that tell of a moment, such as how far a file
+// durable reports whether an event belongs into the log: those that tell of a moment, such as how far a file
 // has come, are for who listens now.
 func (f *Event) durable() bool {
 	switch f.Kind {
@@ -50,7 +50,7 @@ func logEvents(tx *store.Tx, fx *Effects) (logged bool) {
 	return logged
 }
 
-// LoadEvent makes the fact of an event again. ok is false if what it tells of is gone.
+// LoadEvent makes the Event of an event again. ok is false if what it tells of is gone.
 func LoadEvent(tx *store.Tx, e store.Event) (f Event, ok bool) {
 	f = Event{Seq: e.Seq, Kind: EventKind(e.Kind), At: e.At.Time(), Text: e.Text}
 	if e.Message != 0 {

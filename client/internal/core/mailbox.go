@@ -11,11 +11,11 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// CursorKey is the sequence number up to which the own mailbox has been taken in. It lies in the same
+// CursorKey is the sequence number up to which the own mailbox has been applied. It lies in the same
 // transaction as what it counts, and is the only truth about what was received.
 const CursorKey = "cursor"
 
-// UnconfirmedKey is what of that no other replica has confirmed yet: a Tail, in the same transaction.
+// UnconfirmedKey is what of that no other replica has confirmed yet: an Unconfirmed, in the same transaction.
 const UnconfirmedKey = "tail"
 
 // UnconfirmedOf returns what of the own mailbox is not confirmed, and the cursor.
@@ -30,7 +30,7 @@ func SetUnconfirmed(tx *store.Tx, t Unconfirmed, cursor envelope.Seq) {
 	tx.SetNumber(CursorKey, uint64(cursor))
 }
 
-// Cursor is the sequence number up to which the own mailbox has been taken in.
+// Cursor is the sequence number up to which the own mailbox has been applied.
 func (c *Core) Cursor() (n envelope.Seq) {
 	c.View(func(tx *store.Tx) error {
 		n = envelope.Seq(tx.Number(CursorKey))

@@ -299,7 +299,7 @@ func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error
 // certificate, and stores the same bytes elsewhere if they do not. Dying at any point costs nothing: the
 // device finds the generation in the log.
 //
-// Errors: Stale (another change came first, which is taken in), those of Request by two replicas' word.
+// Errors: Stale (another change came first, which is applied), those of Request by two replicas' word.
 func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Signer) error {
 	if mailboxKey, ok := key.(*account.MailboxKey); ok {
 		c.mailboxKey.Store(mailboxKey)

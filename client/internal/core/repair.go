@@ -166,7 +166,7 @@ func (r *repair) newestStore() string {
 	return slices.Max(found)
 }
 
-// scheduleRefetch has a store that lost rows take in anew what the cluster still has.
+// scheduleRefetch has a store that lost rows apply anew what the cluster still has.
 func scheduleRefetch(tx *store.Tx, keys *Keyring) error {
 	tx.DropOrphans()
 	var first envelope.Seq

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// MaxBatch bounds how many envelopes one transaction takes in.
+// MaxBatch bounds how many envelopes one transaction applies.
 const MaxBatch = 128
 
 // Drain hands on what comes through queue until it is closed, all that waits at once.
@@ -83,8 +83,8 @@ func Short(id ident.AccountID) string { return id.String()[:10] }
 // IsGone reports whether an account or a mailbox does not exist: asking again does not help.
 func IsGone(err error) bool { return fault.KindOf(err) == fault.NotFound }
 
-// SealExpired reports whether the bytes of a leg may be sealed to the key of a day that is over: nobody could
-// open them any more. They are sealed again then, under the same message ID.
+// SealExpired reports whether the bytes of a delivery may be sealed to the key of a day that is over: nobody
+// could open them any more. They are sealed again then, under the same message ID.
 func SealExpired(leg store.Delivery, now time.Time) bool {
 	return leg.Sealed != nil && account.Day(now) > leg.SentAt.Day()
 }

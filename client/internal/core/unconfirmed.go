@@ -16,12 +16,12 @@ import (
 )
 
 // Unconfirmed is the end of a mailbox as one replica gave it, which no other replica has confirmed yet. What
-// a storage node pushes is taken in at once, but a node that lies could leave something out, invent a number,
-// or date an envelope. So a Tail travels in the transactions that take envelopes in, Compare holds it against
-// another replica, and where the two differ the reader goes back to From and reads again elsewhere: nothing
-// that one node says counts for good.
+// a storage node pushes is applied at once, but a node that lies could leave something out, invent a number,
+// or date an envelope. So an Unconfirmed travels in the transactions that take envelopes in, Compare holds it
+// against another replica, and where the two differ the reader goes back to From and reads again elsewhere:
+// nothing that one node says counts for good.
 type Unconfirmed struct {
-	From envelope.Seq   // up to here another replica has confirmed what was taken in
+	From envelope.Seq   // up to here another replica has confirmed what was applied
 	sum  [32]byte       // of what came since
 	by   []ident.NodeID // who gave it
 
@@ -35,7 +35,7 @@ type Unconfirmed struct {
 // not yet from another.
 const minComparedLife = 15 * time.Minute
 
-// maxSources bounds whom a Tail remembers.
+// maxSources bounds whom an Unconfirmed remembers.
 const maxSources = 16
 
 // DecodeUnconfirmed reads what Encode wrote. Without any, the tail begins at the cursor.
@@ -107,7 +107,7 @@ func (t *Unconfirmed) Confirm(seq envelope.Seq) bool {
 	return true
 }
 
-// Verdict is what other replicas say of a Tail.
+// Verdict is what other replicas say of an Unconfirmed.
 type Verdict uint8
 
 const (

@@ -118,7 +118,7 @@ func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, k *accoun
 	return fault.New(fault.Unavailable, "tell contact", "the recipient's keys keep changing")
 }
 
-// handleContest takes in what a message says about its sender's recovery. It verifies by itself, so it may
+// handleContest applies what a message says about its sender's recovery. It verifies by itself, so it may
 // come unverified: who has heard of the recovery already holds the sender's new chain, and the message is of
 // the old one.
 func (c *Manager) handleContest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error {

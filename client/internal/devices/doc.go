@@ -6,9 +6,9 @@ package devices
 import (
 	"context"
 
-	"github.com/starling-swarm/starling/client/internal/closed"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/docsync"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -21,7 +21,7 @@ type Manager struct {
 	core      *core.Core
 	people    *people.People
 	in        *inbox.Inbox
-	groups    *closed.Groups
+	groups    *groupchat.Groups
 	histories *histories.Histories
 	docs      *docsync.Syncer
 
@@ -31,7 +31,7 @@ type Manager struct {
 
 // New returns a Manager. It calls wakeUpkeep when one of its periodic jobs has work, and syncAll to apply
 // everything that waits in the mailboxes of the account and its groups.
-func New(c *core.Core, p *people.People, in *inbox.Inbox, g *closed.Groups, h *histories.Histories,
+func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h *histories.Histories,
 	docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
 	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, docs: docs, wakeUpkeep: wakeUpkeep,
 		syncAll: syncAll}

@@ -156,7 +156,7 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	return nil
 }
 
-// applyFetched takes in how far another device has fetched.
+// applyFetched applies how far another device has fetched.
 func (c *Manager) applyFetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	var f account.Fetched
 	var refused error

@@ -76,9 +76,9 @@ func (c *Manager) RecordChanges(tx *store.Tx, fx *core.Effects, by *account.Adop
 		switch me := c.core.Keys.Device(); {
 		case t.ID == me:
 		case t.By == me || by != nil && by.By == me:
-			c.groups.ShutOut(tx)
+			c.groups.DeviceRevoked(tx)
 		default:
-			c.groups.ShutOutElsewhere(tx)
+			c.groups.DeviceRevokedElsewhere(tx)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (c *Manager) emptyInbox(ctx context.Context, before unixms.Time) (*envelope
 }
 
 // CheckQuota deletes what is of no use in the account's mailbox, and tells the user when it fills up all the
-// same: once it is full it takes in nothing more from contacts, and only they see that.
+// same: once it is full it applies nothing more from contacts, and only they see that.
 func (c *Manager) CheckQuota(ctx context.Context) error {
 	now, due, cursor := c.core.NowMS(), false, uint64(c.core.Cursor())
 	err := c.core.View(func(tx *store.Tx) error {

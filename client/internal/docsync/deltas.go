@@ -105,7 +105,7 @@ func (c *Syncer) deltaOf(seq envelope.Seq, body []byte, storedAt unixms.Time) st
 		[envelope.KeySize]byte{}, body), Size: len(body)}
 }
 
-// ApplyDelta takes in another device's changes.
+// ApplyDelta applies another device's changes.
 func (c *Syncer) ApplyDelta(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error {
 	touched, err := c.core.Docs.MergeDelta(delta, e.StoredAt)
 	if err != nil {

@@ -4,9 +4,9 @@
 package docsync
 
 import (
-	"github.com/starling-swarm/starling/client/internal/closed"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -19,7 +19,7 @@ type Syncer struct {
 	convs  *conv.Conversations
 	in     *inbox.Inbox
 	out    *outbox.Outbox
-	groups *closed.Groups
+	groups *groupchat.Groups
 
 	wakeUpkeep      func()
 	scheduleChanged func()
@@ -28,7 +28,7 @@ type Syncer struct {
 // New returns a Syncer. It calls wakeUpkeep when SnapshotIfDue or PublishAccess has work, and scheduleChanged
 // when another device has changed the scheduled messages.
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox,
-	g *closed.Groups,
+	g *groupchat.Groups,
 	wakeUpkeep, scheduleChanged func()) *Syncer {
 	d := &Syncer{core: c, people: p, convs: r, in: in, out: out, groups: g, wakeUpkeep: wakeUpkeep,
 		scheduleChanged: scheduleChanged}

@@ -20,7 +20,7 @@ import (
 // snapshot before. Manifest.Parts holds the envelope hashes of the parts, which verify them and are what a
 // delete names.
 
-// CatchUp takes in a snapshot that another device wrote while this one was away.
+// CatchUp applies a snapshot that another device wrote while this one was away.
 func (c *Syncer) CatchUp(ctx context.Context) error {
 	if !c.core.Keys.ManyDevices() {
 		return nil
@@ -239,14 +239,14 @@ func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 	})
 }
 
-// FetchSnapshot takes in the newest snapshot: it may contain deltas that were deleted while this device was
+// FetchSnapshot applies the newest snapshot: it may contain deltas that were deleted while this device was
 // away.
 func (c *Syncer) FetchSnapshot(ctx context.Context) error {
 	_, err := c.mergeSnapshot(ctx, nil)
 	return err
 }
 
-// mergeSnapshot takes in the newest snapshot unless it was taken in before: it may contain deltas that were
+// mergeSnapshot applies the newest snapshot unless it was applied before: it may contain deltas that were
 // deleted while this device was away. It returns the generation of the oldest data key that a part lies
 // under.
 func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root) (oldest ident.Generation, err error) {
@@ -277,7 +277,7 @@ func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root) (oldest 
 	return math.MaxUint32, c.skipSnapshot(last, err)
 }
 
-// hasSnapshot reports whether the snapshot that m names was taken in.
+// hasSnapshot reports whether the snapshot that m names was applied.
 func (c *Syncer) hasSnapshot(m *devicesync.Manifest) (has bool) {
 	c.core.View(func(tx *store.Tx) error {
 		has = string(tx.Meta(store.MetaSnapshot)) == string(m.ID[:])
@@ -353,7 +353,7 @@ func (c *Syncer) loadDeltas(ctx context.Context, root *account.Root,
 	return oldest, err
 }
 
-// mergeDeltas takes in the deltas among envelopes of the mailbox.
+// mergeDeltas applies the deltas among envelopes of the mailbox.
 func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []envelope.Envelope) error {
 	for _, e := range page {
 		if e.Expiry != 0 {
@@ -375,7 +375,7 @@ func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []env
 	return nil
 }
 
-// ReadAhead takes in what the account's other devices changed after the place that this one has reached in
+// ReadAhead applies what the account's other devices changed after the place that this one has reached in
 // the mailbox.
 func (c *Syncer) ReadAhead(ctx context.Context) error {
 	if err := c.FetchSnapshot(ctx); err != nil {

@@ -120,7 +120,7 @@ func (s *sending) bundle(ctx context.Context, n int) (size int64, record []byte,
 
 // filesRecordOf returns the record of a chunk that tells of files; nil: there is none.
 func filesRecordOf(records []byte) (told *history.Files) {
-	history.Read(records, func(rec history.Record) { // what is malformed is found when the rest is taken in
+	history.Read(records, func(rec history.Record) { // what is malformed is found when the rest is applied
 		if f, ok := rec.(*history.Files); ok {
 			told = f
 		}

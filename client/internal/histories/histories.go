@@ -31,7 +31,7 @@ import (
 // PurposeHistory is the purpose of circuits to the one-time mailboxes of histories.
 const PurposeHistory = "history"
 
-// Histories sends and takes in the histories of devices.
+// Histories sends and applies the histories of devices.
 type Histories struct {
 	core   *core.Core
 	people *people.People

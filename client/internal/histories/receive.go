@@ -37,7 +37,7 @@ const (
 	maxPatience   = 5 * time.Minute
 )
 
-// applyOffer takes in the manifest of a history. Those for other devices are none of ours.
+// applyOffer applies the manifest of a history. Those for other devices are none of ours.
 func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, _ unixms.Time) error {
 	m, err := history.DecodeManifest(body)
 	if err != nil || m.To != c.core.Keys.Device() {
@@ -115,7 +115,7 @@ func (r *receiving) run(ctx context.Context, w *worker) error {
 	return errors.Join(r.deleteStale(ctx), r.save(), err)
 }
 
-// follow takes in pushed chunks until the history is whole (errHistoryWhole), the subscription ends, or it is
+// follow applies pushed chunks until the history is whole (errHistoryWhole), the subscription ends, or it is
 // time to look for missing chunks (nil).
 func (r *receiving) follow(ctx context.Context) error {
 	watch, stop := context.WithCancel(ctx)
@@ -223,7 +223,7 @@ func (r *receiving) finish(ctx context.Context) error {
 	return r.save()
 }
 
-// applyChunk takes in one chunk: its records, and that it is here, in one transaction. The mailbox still has
+// applyChunk applies one chunk: its records, and that it is here, in one transaction. The mailbox still has
 // the chunk, so a power cut may take the transaction back.
 func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 	i, ok := history.ChunkIndex(e.Key)

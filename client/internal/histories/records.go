@@ -92,7 +92,7 @@ func shown(body *bodyv1.Body) *bodyv1.Text {
 
 func shownText(body *bodyv1.Body) string { return shown(body).GetText() }
 
-// historyPerson takes in what another device knows of somebody. What this one has learned itself stays.
+// historyPerson applies what another device knows of somebody. What this one has learned itself stays.
 func (c *Histories) historyPerson(tx *store.Tx, fx *core.Effects, rec *history.Person) error {
 	p, err := c.people.Get(tx, rec.Account)
 	if err != nil {

@@ -15,11 +15,11 @@ const (
 	aheadTimeout = 10 * time.Second // the mail waits
 )
 
-// OnAhead registers what takes in the documents as they are now, ahead of the mail that came before they
+// OnAhead registers what applies the documents as they are now, ahead of the mail that came before they
 // changed. Register before Run.
 func (c *Inbox) OnAhead(f func(context.Context) error) { c.ahead = f }
 
-// lookAhead has the documents taken in if something in a batch may have been read on another device and have
+// lookAhead has the documents applied if something in a batch may have been read on another device and have
 // disappeared there: in the order of the mailbox it would be news until the change comes that says so.
 func (c *Inbox) lookAhead(ctx context.Context, batch []opened) {
 	now := c.core.Net.Now()

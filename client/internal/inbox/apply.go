@@ -53,7 +53,7 @@ func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 	c.core.Log.Debug("envelope not opened", "namespace", int(o.env.Namespace), "error", o.err)
 }
 
-// applyMail takes in a message of another account (or of the own one to itself).
+// applyMail applies a message of another account (or of the own one to itself).
 func (c *Inbox) applyMail(tx *store.Tx, fx *core.Effects, o *opened) error {
 	in := o.in
 	p, err := c.people.Get(tx, in.Sender)

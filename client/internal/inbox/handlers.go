@@ -20,21 +20,21 @@ type Mail struct {
 	Envelope envelope.Envelope
 }
 
-// A MailHandler takes in a message. An error is one of the store.
+// A MailHandler applies a message. An error is one of the store.
 type MailHandler func(*store.Tx, *core.Effects, *Mail) error
 
-// A CopyHandler takes in what another own device told the others, stored at an instant.
+// A CopyHandler applies what another own device told the others, stored at an instant.
 // An error is one of the store.
 type CopyHandler func(tx *store.Tx, fx *core.Effects, copy []byte, storedAt unixms.Time) error
 
-// A DeltaHandler takes in another device's change of the documents. An error is one of the store.
+// A DeltaHandler applies another device's change of the documents. An error is one of the store.
 type DeltaHandler func(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error
 
-// A LinkHandler takes in a request of a device to join the account, which is proven to know the recovery
+// A LinkHandler applies a request of a device to join the account, which is proven to know the recovery
 // phrase.
 type LinkHandler func(*store.Tx, *core.Effects, *account.LinkRequest)
 
-// handlers says who takes in what. The rooms register themselves; a kind that nobody registered goes to rest.
+// handlers says who applies what. The rooms register themselves; a kind that nobody registered goes to rest.
 type handlers struct {
 	mail       map[reflect.Type]MailHandler
 	unverified map[reflect.Type]MailHandler
@@ -46,7 +46,7 @@ type handlers struct {
 
 func kindOf(body *bodyv1.Body) reflect.Type { return reflect.TypeOf(body.GetKind()) }
 
-// OnMail registers who takes in messages whose body is of the kind of an example, such as
+// OnMail registers who applies messages whose body is of the kind of an example, such as
 // (*bodyv1.Body_Receipt)(nil), from senders that are verified. Register before Run.
 func (c *Inbox) OnMail(example any, f MailHandler) { c.handlers.mail[reflect.TypeOf(example)] = f }
 
@@ -55,11 +55,11 @@ func (c *Inbox) OnUnverifiedMail(example any, f MailHandler) {
 	c.handlers.unverified[reflect.TypeOf(example)] = f
 }
 
-// OnCopy registers who takes in copies of a kind from own devices.
+// OnCopy registers who applies copies of a kind from own devices.
 func (c *Inbox) OnCopy(kind account.CopyKind, f CopyHandler) { c.handlers.copies[kind] = f }
 
-// OnDelta registers who takes in changes of the documents.
+// OnDelta registers who applies changes of the documents.
 func (c *Inbox) OnDelta(f DeltaHandler) { c.handlers.delta = f }
 
-// OnLink registers who takes in requests to join the account.
+// OnLink registers who applies requests to join the account.
 func (c *Inbox) OnLink(f LinkHandler) { c.handlers.link = f }

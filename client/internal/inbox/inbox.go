@@ -32,7 +32,7 @@ import (
 
 var ownNamespaces = []envelope.Namespace{envelope.Inbox, envelope.Sync, envelope.Certs}
 
-// Inbox takes in what lies in the account's own mailbox.
+// Inbox applies what lies in the account's own mailbox.
 type Inbox struct {
 	core      *core.Core
 	people    *people.People
@@ -179,7 +179,7 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	done := make(chan error, 1)
 	go func() {
 		done <- c.applyQueue(ctx, queue)
-		stop(nil) // what could not be taken in is asked for again, even if nothing else comes
+		stop(nil) // what could not be applied is asked for again, even if nothing else comes
 	}()
 	build := func() []byte {
 		live.Store(true)
@@ -208,12 +208,12 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	return live.Load(), err
 }
 
-// applyQueue takes in envelopes until queue is closed: all that wait make one transaction.
+// applyQueue applies envelopes until queue is closed: all that wait make one transaction.
 func (c *Inbox) applyQueue(ctx context.Context, queue <-chan envelope.Envelope) error {
 	return core.Drain(queue, func(batch []envelope.Envelope) error { return c.applyBatch(ctx, batch) })
 }
 
-// applyBatch takes in envelopes in order. A certificate ends a stretch: what follows it may be sealed to the
+// applyBatch applies envelopes in order. A certificate ends a stretch: what follows it may be sealed to the
 // generation that it begins.
 func (c *Inbox) applyBatch(ctx context.Context, batch []envelope.Envelope) error {
 	return core.InSegments(ctx, batch, envelope.Certs, c.applySegment, c.applyCert)
@@ -311,7 +311,7 @@ func (c *Inbox) rewind(tx *store.Tx, fx *core.Effects) error {
 
 func (c *Inbox) syncOnce(ctx context.Context) error {
 	for {
-		// One envelope after the cursor tells whether the head is reached; it must be taken in before asking
+		// One envelope after the cursor tells whether the head is reached; it must be applied before asking
 		// again. The delete removes nothing, but as a write it goes through the swarm's leader: a lagging
 		// replica does not know the head.
 		resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
@@ -350,7 +350,7 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 	}
 }
 
-// advanceCursor moves the cursor behind envelopes that were taken in.
+// advanceCursor moves the cursor behind envelopes that were applied.
 func (c *Inbox) advanceCursor(tx *store.Tx, envs []envelope.Envelope) {
 	t, cursor := core.UnconfirmedOf(tx)
 	for _, e := range envs {
@@ -359,7 +359,7 @@ func (c *Inbox) advanceCursor(tx *store.Tx, envs []envelope.Envelope) {
 	core.SetUnconfirmed(tx, t, cursor)
 }
 
-// Confirm returns once a second replica has what was taken in, and nothing more. Errors: those of
+// Confirm returns once a second replica has what was applied, and nothing more. Errors: those of
 // core.Confirmer.
 func (c *Inbox) Confirm(ctx context.Context) error {
 	return c.core.WithNewest(ctx, func() error { return c.confirmer.Confirm(ctx) })

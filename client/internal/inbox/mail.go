@@ -16,10 +16,10 @@ import (
 var ignored = []any{(*bodyv1.Body_RequestResponse)(nil), (*bodyv1.Body_Draft)(nil),
 	(*bodyv1.Body_Notice)(nil)}
 
-// ignore takes in a body that says nothing.
+// ignore applies a body that says nothing.
 func ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
 
-// handleMessage takes in what belongs in the conversation with the sender: changes of other messages, text,
+// handleMessage applies what belongs in the conversation with the sender: changes of other messages, text,
 // voice, and what only a later version can show.
 func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	p, body, env := in.From, in.Body, in.Envelope
@@ -60,7 +60,7 @@ func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Effects, ident.AccountID, [][]
 // Call it before Run.
 func (c *Inbox) OnAccepted(f func(*store.Tx, *core.Effects, ident.PeerKey)) { c.accepted = f }
 
-// handleReceipt takes in that the sender got or read messages of ours. What it has need not be kept for a
+// handleReceipt applies that the sender got or read messages of ours. What it has need not be kept for a
 // second try.
 func (c *Inbox) handleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	r := m.Body.GetReceipt()

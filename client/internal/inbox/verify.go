@@ -157,7 +157,7 @@ func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool
 	return proven, left, err
 }
 
-// applyVerified takes in what is kept in an account's name and proven by its certificates: those of chain, or
+// applyVerified applies what is kept in an account's name and proven by its certificates: those of chain, or
 // if it is nil those that are known. What these do not bear out is forged if it was stored before an instant.
 // left is how much is still open. An error is one of the store.
 func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain *account.Chain,

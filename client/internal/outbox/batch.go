@@ -17,15 +17,15 @@ import (
 // Messages that wait for one mailbox, as after an hour without a network, leave in one request: the nodes
 // store all of them, in their order, or none. What stands out is left to deliver, which knows what to do.
 
-// batchable reports whether a leg can leave with others: it is mail, sealed, and nothing went wrong with it
-// yet.
+// batchable reports whether a delivery can leave with others: it is mail, sealed, and nothing went wrong with
+// it yet.
 func batchable(leg store.Delivery, now time.Time) bool {
 	return (leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt) && leg.Sealed != nil &&
 		leg.Attempts == 0 && !core.SealExpired(leg, now)
 }
 
-// fitBatch returns the first of legs that can leave together: no more bytes than one message may have, which
-// any link has to carry in time.
+// fitBatch returns the first of deliveries that can leave together: no more bytes than one message may have,
+// which any link has to carry in time.
 func fitBatch(legs []store.Delivery, now time.Time) []store.Delivery {
 	size := 0
 	for i, leg := range legs {
@@ -36,7 +36,7 @@ func fitBatch(legs []store.Delivery, now time.Time) []store.Delivery {
 	return legs
 }
 
-// deliverBatch makes one attempt at several legs. If some of them may stand in the way of the others it
+// deliverBatch makes one attempt at several deliveries. If some of them may stand in the way of the others it
 // returns how many are to be tried alone.
 func (o *Outbox) deliverBatch(ctx context.Context, legs []store.Delivery) (alone int, err error) {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// confirmBatch is how many acknowledged legs one pass looks at.
+// confirmBatch is how many acknowledged deliveries one pass looks at.
 const confirmBatch = 256
 
 // runConfirmer asks another replica for what one storage node acknowledged, until ctx ends. What left
@@ -64,8 +64,8 @@ func (o *Outbox) runConfirmer(ctx context.Context) {
 	}
 }
 
-// sameRoute takes out of legs those that went to the mailbox of the first and were acknowledged by the same
-// node, as many as fit one request.
+// sameRoute takes out of deliveries those that went to the mailbox of the first and were acknowledged by the
+// same node, as many as fit one request.
 func sameRoute(legs []store.Delivery) (batch, rest []store.Delivery) {
 	first := legs[0]
 	for _, l := range legs {
@@ -78,7 +78,7 @@ func sameRoute(legs []store.Delivery) (batch, rest []store.Delivery) {
 	return batch, rest
 }
 
-// confirm lets go of the legs that another replica has. What no other has is sent again, elsewhere.
+// confirm lets go of the deliveries that another replica has. What no other has is sent again, elsewhere.
 func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	mailbox, err := o.core.MailboxOf(legs[0].Peer)
 	if err != nil {

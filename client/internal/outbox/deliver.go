@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// deliver makes one attempt at a leg and records how it went.
+// deliver makes one attempt at a delivery and records how it went.
 func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
@@ -56,7 +56,7 @@ func (o *Outbox) awaitsRestore(ctx context.Context, peer ident.PeerKey) bool {
 	return err == nil && p.Certs != nil && (o.core.CheckRestore(ctx) != nil || o.core.RecentlyRestored())
 }
 
-// refused reports whether a leg can never be delivered.
+// refused reports whether a delivery can never be delivered.
 func (d Deliverer) refused(err error) bool {
 	return errors.Is(err, fault.Invalid) || errors.Is(err, fault.NotFound) ||
 		d.DeniedForGood && errors.Is(err, fault.Denied)
@@ -113,14 +113,14 @@ func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ide
 		"the recipient's keys keep changing")
 }
 
-// mailOf is what a sealed leg stores in somebody's inbox.
+// mailOf is what a sealed delivery stores in somebody's inbox.
 func mailOf(leg store.Delivery) envelope.Store {
 	return envelope.Store{Namespace: envelope.Inbox, TTL: life(leg), IfCerts: (*envelope.Seq)(&leg.Certs),
 		Body: leg.Sealed}
 }
 
-// sealMail seals a leg with the recipient's newest day key, which it fetches if need be, and keeps the bytes
-// for retries. With no valid day key the leg stays as it is.
+// sealMail seals a delivery with the recipient's newest day key, which it fetches if need be, and keeps the
+// bytes for retries. With no valid day key the delivery stays as it is.
 func (o *Outbox) sealMail(ctx context.Context, leg *store.Delivery, minSeq envelope.Seq) error {
 	for fetched := false; ; fetched = true {
 		now := o.core.Net.Now()
@@ -205,7 +205,7 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 	return path, err
 }
 
-// life is how long nodes keep what a leg stores, in seconds.
+// life is how long nodes keep what a delivery stores, in seconds.
 func life(leg store.Delivery) uint32 {
 	switch leg.Kind {
 	case store.DeliveryMessage, store.DeliveryReceipt:
@@ -222,7 +222,7 @@ var copyKinds = map[store.DeliveryKind]account.CopyKind{store.DeliveryCopy: acco
 	store.DeliveryDraft: account.CopyDraft, store.DeliveryGroupCopy: account.CopyGroup,
 	store.DeliveryJournal: account.CopyJournal}
 
-// sealOwn seals a leg for own devices and keeps the bytes for retries.
+// sealOwn seals a delivery for own devices and keeps the bytes for retries.
 func (o *Outbox) sealOwn(leg *store.Delivery) error {
 	now := o.core.Net.Now()
 	var err error

@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A message with files is queued with all its legs held: it leaves once the nodes have the files, and keeps
-// nothing waiting that was written after it.
+// A message with files is queued with all its deliveries held: it leaves once the nodes have the files, and
+// keeps nothing waiting that was written after it.
 
 // Release lets a message go unless some of its files are still on their way.
 func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {

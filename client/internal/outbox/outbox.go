@@ -1,10 +1,10 @@
-// Package outbox is what leaves this device: one durable leg for every envelope that is to be stored
+// Package outbox is what leaves this device: one durable delivery for every envelope that is to be stored
 // somewhere, delivered until a majority of the mailbox's swarm has it on disk or it is clear that it never
 // will.
 //
-// Legs to one mailbox leave first in, first out, one request in flight, which takes several messages if they
-// wait. What a leg carries is delivered by the Deliverer of its kind; the rooms register theirs. The package
-// owns the rows of legs, and how far messages of ours have come.
+// Deliveries to one mailbox leave first in, first out, one request in flight, which takes several messages if
+// they wait. What a delivery carries is delivered by the Deliverer of its kind; other packages register
+// theirs. The package owns the rows of deliveries, and how far messages of ours have come.
 package outbox
 
 import (
@@ -31,11 +31,11 @@ const (
 	copyTTL = 30 * 24 * 3600
 
 	// A copy that waits for its message leaves anyway when the message has been failing for this long:
-	// neither leg may get lost behind the other.
+	// neither delivery may get lost behind the other.
 	copyPatience = 30 * time.Second
 )
 
-// Outbox runs one worker for every mailbox that legs go to. A worker ends when nothing is left for its
+// Outbox runs one worker for every mailbox that deliveries go to. A worker ends when nothing is left for its
 // mailbox.
 type Outbox struct {
 	core   *core.Core
@@ -58,7 +58,7 @@ type Outbox struct {
 
 	tried atomic.Int64 // when a message last tried to leave, in nanoseconds
 
-	Removed notify.Broadcast // a leg went
+	Removed notify.Broadcast // a delivery went
 	failed  chan error       // a failure of the local store, which ends Run
 }
 
@@ -85,20 +85,20 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	return o
 }
 
-// Deliverer makes attempts at the legs of a kind.
+// Deliverer makes attempts at the deliveries of a kind.
 type Deliverer struct {
 	// one attempt; it returns the path of the acknowledged store
 	Try func(context.Context, store.Delivery) (ident.Path, error)
-	// in the transaction that drops an acknowledged leg; nil: nothing
+	// in the transaction that drops an acknowledged delivery; nil: nothing
 	Done func(*store.Tx, store.Delivery)
-	// Denied does not change: the leg has failed
+	// Denied does not change: the delivery has failed
 	DeniedForGood bool
-	// where the leg's sealed bytes lie once they are stored: another replica is asked whether it has them; 0:
-	// one node's word is enough
+	// where the delivery's sealed bytes lie once they are stored: another replica is asked whether it has
+	// them; 0: one node's word is enough
 	Namespace envelope.Namespace
 }
 
-// Register says how the legs of a kind are delivered, before run.
+// Register says how the deliveries of a kind are delivered, before run.
 func (o *Outbox) Register(kind store.DeliveryKind, d Deliverer) { o.deliverers[kind] = d }
 
 // OnLost calls f for a message that no conversation shows and that can never be delivered. Before run.
@@ -151,7 +151,7 @@ func (o *Outbox) SentRecently(since time.Time) bool {
 	return last.After(since) && time.Since(last) < recentWindow
 }
 
-// Kick makes the worker of a mailbox look for legs now.
+// Kick makes the worker of a mailbox look for deliveries now.
 func (o *Outbox) Kick(peer ident.PeerKey) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -198,11 +198,11 @@ func (o *Outbox) fail(err error) {
 	}
 }
 
-// work sends the legs of one mailbox until none is left.
+// work sends the deliveries of one mailbox until none is left.
 func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{}) {
 	delay := time.Duration(0)
 	var full *mailboxFull // what the mailbox refused since the last pause; nil: nothing
-	alone := 0            // legs that are tried one by one, since together they did not leave
+	alone := 0            // deliveries that are tried one by one, since together they did not leave
 	for ctx.Err() == nil {
 		legs, at, err := o.next(peer, full == nil && alone == 0)
 		if err != nil {
@@ -249,8 +249,8 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 	}
 }
 
-// next returns the oldest leg that is due and, if wanted, those behind it that can leave with it. If there is
-// none, at is when the next one will be.
+// next returns the oldest delivery that is due and, if wanted, those behind it that can leave with it. If
+// there is none, at is when the next one will be.
 func (o *Outbox) next(peer ident.PeerKey, more bool) (legs []store.Delivery, at unixms.Time, err error) {
 	now := o.core.Net.Now()
 	err = o.core.View(func(tx *store.Tx) error {

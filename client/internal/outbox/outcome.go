@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// markAllStored is for legs to one mailbox that the storage node by acknowledged. Losing this in a power cut
-// repeats the same bytes, which changes nothing.
+// markAllStored is for deliveries to one mailbox that the storage node by acknowledged. Losing this in a
+// power cut repeats the same bytes, which changes nothing.
 func (o *Outbox) markAllStored(path ident.Path, by ident.NodeID, legs ...store.Delivery) error {
 	replicas := o.core.Majority(legs[0].Peer)
 	return o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
@@ -69,7 +69,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 	return nil
 }
 
-// markFailed gives up on a leg that can never be delivered.
+// markFailed gives up on a delivery that can never be delivered.
 func (o *Outbox) markFailed(leg store.Delivery, cause error) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DropDelivery(leg.ID)

@@ -18,19 +18,19 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Every attempt at a leg to somebody else passes this door. What the user has done since the leg was queued,
-// on this device or another, may be why it must not leave: blocked the peer, deleted the message, cleared the
-// conversation. Whoever is contested is not written to until they are verified.
+// Every attempt at a delivery to somebody else passes this door. What the user has done since the delivery
+// was queued, on this device or another, may be why it must not leave: blocked the peer, deleted the message,
+// cleared the conversation. Whoever is contested is not written to until they are verified.
 
 const (
-	// longWait is how old a leg is before the other devices are asked what happened since.
+	// longWait is how old a delivery is before the other devices are asked what happened since.
 	longWait = 10 * time.Second
-	// syncTries is how often a leg waits for that: if the own mailbox stays out of reach, those of others may
-	// not be.
+	// syncTries is how often a delivery waits for that: if the own mailbox stays out of reach, those of
+	// others may not be.
 	syncTries = 5
 )
 
-// checkSendable reports whether a leg may leave. If not it has dealt with it.
+// checkSendable reports whether a delivery may leave. If not it has dealt with it.
 func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, error) {
 	if err := o.core.EnsureExclusive(ctx); err != nil {
 		return false, o.markDelayed(leg, err)
@@ -67,8 +67,8 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	return true, nil
 }
 
-// catchUp takes in what the account's other devices did while a leg has waited long, as behind a network that
-// was away.
+// catchUp applies what the account's other devices did while a delivery has waited long, as behind a network
+// that was away.
 func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 	now := o.core.Net.Now()
 	if now.Sub(leg.SentAt.Time()) < longWait || !o.core.Keys.ManyDevices() {
@@ -94,8 +94,8 @@ func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 	return nil
 }
 
-// isUnsent reports whether a leg carries a row of a conversation, not what changes one or is in none, that no
-// node has acknowledged yet. Once one did, the row may be gone because its time is over.
+// isUnsent reports whether a delivery carries a row of a conversation, not what changes one or is in none,
+// that no node has acknowledged yet. Once one did, the row may be gone because its time is over.
 func isUnsent(leg store.Delivery) bool {
 	if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryGroup ||
 		leg.AckedBy != (ident.NodeID{}) {
@@ -105,8 +105,8 @@ func isUnsent(leg store.Delivery) bool {
 	return body.GetText() != nil
 }
 
-// withdraw drops the leg of a message that was deleted before it was stored, with what is queued about it. If
-// it may have been stored all the same, the readers are told to delete it.
+// withdraw drops the delivery of a message that was deleted before it was stored, with what is queued about
+// it. If it may have been stored all the same, the readers are told to delete it.
 func (o *Outbox) withdraw(leg store.Delivery) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tried := leg.Attempts > 0

@@ -32,7 +32,7 @@ func (c *People) LearnSender(tx *store.Tx, fx *core.Effects, p *Person, in *acco
 	}
 }
 
-// LearnProfile takes in what an account says of itself.
+// LearnProfile applies what an account says of itself.
 func (c *People) LearnProfile(tx *store.Tx, fx *core.Effects, p *Person, pr *bodyv1.Profile) {
 	if pr == nil || p.Account == c.core.Me {
 		return

@@ -214,7 +214,7 @@ func (c *People) FetchPublic(ctx context.Context, purpose string, mailbox ident.
 	return out, nil
 }
 
-// learnPerson takes in what was read of an account.
+// learnPerson applies what was read of an account.
 func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID, pub public) error {
 	p, err := c.Get(tx, id)
 	if err != nil {

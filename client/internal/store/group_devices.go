@@ -8,7 +8,7 @@ import (
 )
 
 // GroupTask is something that this device has to do for a group when its time has come. Kinds are those of
-// package client; a group has one errand of each kind at most.
+// package client; a group has one task of each kind at most.
 type GroupTask struct {
 	Group ident.GroupID
 	Kind  string
@@ -16,7 +16,7 @@ type GroupTask struct {
 	Note  []byte
 }
 
-// SetGroupTask puts an errand in the place of the one of its kind.
+// SetGroupTask puts a task in the place of the one of its kind.
 func (tx *Tx) SetGroupTask(e GroupTask) {
 	if e.Note == nil {
 		e.Note = []byte{}
@@ -26,7 +26,7 @@ func (tx *Tx) SetGroupTask(e GroupTask) {
 		e.Group[:], e.Kind, e.Due, e.Note)
 }
 
-// GroupTasks returns all errands, the one that is due first before the others.
+// GroupTasks returns all tasks, the one that is due first before the others.
 func (tx *Tx) GroupTasks() (out []GroupTask) {
 	tx.Query("SELECT grp, kind, due, note FROM group_errands ORDER BY due, grp, kind", nil,
 		func(s *sqlite3.Stmt) bool {
@@ -38,7 +38,7 @@ func (tx *Tx) GroupTasks() (out []GroupTask) {
 	return out
 }
 
-// GroupTask returns one errand.
+// GroupTask returns one task.
 func (tx *Tx) GroupTask(id ident.GroupID, kind string) (e GroupTask, ok bool) {
 	tx.Query("SELECT due, note FROM group_errands WHERE grp = ? AND kind = ?", []any{id[:], kind},
 		func(s *sqlite3.Stmt) bool {
@@ -48,7 +48,7 @@ func (tx *Tx) GroupTask(id ident.GroupID, kind string) (e GroupTask, ok bool) {
 	return e, ok
 }
 
-// DropGroupTasks forgets errands of a group, all of them if no kind is named.
+// DropGroupTasks forgets tasks of a group, all of them if no kind is named.
 func (tx *Tx) DropGroupTasks(id ident.GroupID, kinds ...string) {
 	if len(kinds) == 0 {
 		tx.Exec("DELETE FROM group_errands WHERE grp = ?", id[:])

@@ -16,10 +16,10 @@ type Group struct {
 	Since  unixms.Time // when it came to this device
 	Name   string      // as last known
 
-	// sequence number in the group's mailbox up to which log, messages and notices were taken in
+	// sequence number in the group's mailbox up to which log, messages and notices were applied
 	Cursor      envelope.Seq
-	Tail        []byte       // what of that no second replica has confirmed: core.Tail
-	HeadSeq     envelope.Seq // sequence number of the newest commit that was taken in; 0: not known
+	Tail        []byte       // what of that no second replica has confirmed: core.Unconfirmed
+	HeadSeq     envelope.Seq // sequence number of the newest commit that was applied; 0: not known
 	AdminCursor envelope.Seq // as Cursor, for leaves and requests
 
 	Invitation []byte // groups.Invitation that waits, or by which the account asks to join

@@ -274,7 +274,7 @@ type HistoryIn struct {
 	Transfer [16]byte
 	Manifest []byte
 	Stage    int
-	Cursor   envelope.Seq // sequence number in the one-time mailbox up to which chunks are taken in
+	Cursor   envelope.Seq // sequence number in the one-time mailbox up to which chunks are applied
 	Floor    int64        // the seq that the sender's largest becomes; 0: not begun
 	Messages int          // that came
 	Have     []byte       // one bit for each chunk, the lowest of a byte first

@@ -164,7 +164,7 @@ func (tx *Tx) SetMailboxPosition(m *Message) {
 		null(m.Envelope), m.ExpiresAt, m.Seq)
 }
 
-// CorrectPosition takes in where and when a message was stored that came before, and when it was sent: a
+// CorrectPosition applies where and when a message was stored that came before, and when it was sent: a
 // storage node may have said otherwise. The first place and the latest time count, in whatever order they
 // come.
 func (tx *Tx) CorrectPosition(sender ident.AccountID, id ident.MessageID, mailboxSeq envelope.Seq,

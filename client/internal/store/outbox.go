@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// DeliveryKind says what a leg carries and where it goes.
+// DeliveryKind says what a delivery carries and where it goes.
 type DeliveryKind uint8
 
 // The kinds; their numbers are on disk. 5 and 7 stand for nothing.
@@ -29,15 +29,15 @@ const (
 	DeliveryJournal DeliveryKind = 13 // Body is a journal entry for own devices
 )
 
-// Held is the due time of a leg that waits for another one.
+// Held is the due time of a delivery that waits for another one.
 const Held unixms.Time = 1 << 62
 
-// acked is the due time of legs that a storage node acknowledged, with the instant of that added. They stay
-// until another one has what they carry, and are passed over by everything else here.
+// acked is the due time of deliveries that a storage node acknowledged, with the instant of that added. They
+// stay until another one has what they carry, and are passed over by everything else here.
 const acked = Held + 1
 
-// unacked holds for legs that no storage node has acknowledged: due is at most Held. SQLite uses an index of
-// some rows only for a query that has the index's own words.
+// unacked holds for deliveries that no storage node has acknowledged: due is at most Held. SQLite uses an
+// index of some rows only for a query that has the index's own words.
 const unacked = "due <= 4611686018427387904"
 
 // Delivery is one row of the outbox.
@@ -85,8 +85,8 @@ func scanDelivery(s *sqlite3.Stmt) (l Delivery) {
 	return l
 }
 
-// NextDelivery returns the oldest leg to peer that is due at now. If none is, at is when the next one will be
-// (0: never).
+// NextDelivery returns the oldest delivery to peer that is due at now. If none is, at is when the next one
+// will be (0: never).
 func (tx *Tx) NextDelivery(peer ident.PeerKey, now unixms.Time) (l Delivery, ok bool, at unixms.Time) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND "+unacked+" AND due <= ? "+
 		"ORDER BY leg LIMIT 1", []any{peer[:], now}, func(s *sqlite3.Stmt) bool {
@@ -104,7 +104,8 @@ func (tx *Tx) NextDelivery(peer ident.PeerKey, now unixms.Time) (l Delivery, ok 
 	return l, false, at
 }
 
-// DeliveriesAfter returns the legs behind l to the same mailbox that are due at now, oldest first, at most n.
+// DeliveriesAfter returns the deliveries behind l to the same mailbox that are due at now, oldest first, at
+// most n.
 func (tx *Tx) DeliveriesAfter(l Delivery, now unixms.Time, n int) (out []Delivery) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND leg > ? AND "+unacked+" AND due <= ? "+
 		"ORDER BY leg LIMIT ?", []any{l.Peer[:], l.ID, now, n}, func(s *sqlite3.Stmt) bool {
@@ -114,7 +115,7 @@ func (tx *Tx) DeliveriesAfter(l Delivery, now unixms.Time, n int) (out []Deliver
 	return out
 }
 
-// DeliveryPeers returns the accounts and groups that legs go to.
+// DeliveryPeers returns the accounts and groups that deliveries go to.
 func (tx *Tx) DeliveryPeers() (out []ident.PeerKey) {
 	tx.Query("SELECT DISTINCT peer FROM outbox WHERE "+unacked, nil, func(s *sqlite3.Stmt) bool {
 		out = append(out, ident.PeerKey(s.ColumnRawBlob(0)))
@@ -123,7 +124,7 @@ func (tx *Tx) DeliveryPeers() (out []ident.PeerKey) {
 	return out
 }
 
-// HasDelivery reports whether leg id still waits.
+// HasDelivery reports whether delivery id still waits.
 func (tx *Tx) HasDelivery(id int64) (ok bool) {
 	tx.Query("SELECT 1 FROM outbox WHERE leg = ? AND "+unacked, []any{id}, func(*sqlite3.Stmt) bool {
 		ok = true
@@ -142,7 +143,7 @@ func (tx *Tx) DeliveryPending(peer ident.PeerKey, message ident.MessageID) (wait
 	return waits
 }
 
-// SealDelivery keeps the bytes that every retry of a leg sends. nil: seal it anew.
+// SealDelivery keeps the bytes that every retry of a delivery sends. nil: seal it anew.
 func (tx *Tx) SealDelivery(id int64, sealed []byte, certs uint64) {
 	var b any
 	if sealed != nil {
@@ -151,28 +152,28 @@ func (tx *Tx) SealDelivery(id int64, sealed []byte, certs uint64) {
 	tx.Exec("UPDATE outbox SET sealed = ?, certs = ? WHERE leg = ?", b, certs, id)
 }
 
-// DelayDelivery makes a leg due at an instant and counts an attempt.
+// DelayDelivery makes a delivery due at an instant and counts an attempt.
 func (tx *Tx) DelayDelivery(id int64, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ?, attempts = attempts + 1 WHERE leg = ?", due, id)
 }
 
-// HurryDeliveries makes the legs that a message waits for due at an instant, if they wait for longer.
+// HurryDeliveries makes the deliveries that a message waits for due at an instant, if they wait for longer.
 func (tx *Tx) HurryDeliveries(message ident.MessageID, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ? WHERE message = ? AND due > ? AND due < ?", due, message[:], due, Held)
 }
 
-// ReleaseDeliveries gives the held legs of kind that belong to message a due time.
+// ReleaseDeliveries gives the held deliveries of kind that belong to message a due time.
 func (tx *Tx) ReleaseDeliveries(message ident.MessageID, kind DeliveryKind, due unixms.Time) (released bool) {
 	return tx.Exec("UPDATE outbox SET due = ? WHERE message = ? AND kind = ? AND due = ?", due, message[:],
 		int(kind), Held) > 0
 }
 
-// DropHeld removes the held legs that belong to message, and reports whether there were any.
+// DropHeld removes the held deliveries that belong to message, and reports whether there were any.
 func (tx *Tx) DropHeld(message ident.MessageID) bool {
 	return tx.Exec("DELETE FROM outbox WHERE message = ? AND due = ?", message[:], Held) > 0
 }
 
-// DeliveriesTo returns the legs of a kind to peer that wait, oldest first.
+// DeliveriesTo returns the deliveries of a kind to peer that wait, oldest first.
 func (tx *Tx) DeliveriesTo(peer ident.PeerKey, kind DeliveryKind) (out []Delivery) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND kind = ? AND "+unacked+" AND due < ? "+
 		"ORDER BY leg", []any{peer[:], int(kind), Held}, func(s *sqlite3.Stmt) bool {
@@ -182,8 +183,8 @@ func (tx *Tx) DeliveriesTo(peer ident.PeerKey, kind DeliveryKind) (out []Deliver
 	return out
 }
 
-// OpenDeliveries returns the newest legs of a kind to peer that are due after now and were not sealed yet:
-// their bodies may still change.
+// OpenDeliveries returns the newest deliveries of a kind to peer that are due after now and were not sealed
+// yet: their bodies may still change.
 func (tx *Tx) OpenDeliveries(peer ident.PeerKey, kind DeliveryKind, now unixms.Time) (out []Delivery) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND "+unacked+" AND due > ? AND due < ? "+
 		"AND kind = ? AND sealed IS NULL ORDER BY leg DESC LIMIT 4", []any{peer[:], now, Held, int(kind)},
@@ -194,12 +195,12 @@ func (tx *Tx) OpenDeliveries(peer ident.PeerKey, kind DeliveryKind, now unixms.T
 	return out
 }
 
-// SetDeliveryBody changes what an open leg carries.
+// SetDeliveryBody changes what an open delivery carries.
 func (tx *Tx) SetDeliveryBody(id int64, body []byte) {
 	tx.Exec("UPDATE outbox SET body = ? WHERE leg = ?", body, id)
 }
 
-// DeliveryBody returns what a leg carries; nil: it is gone.
+// DeliveryBody returns what a delivery carries; nil: it is gone.
 func (tx *Tx) DeliveryBody(id int64) (body []byte) {
 	tx.Query("SELECT body FROM outbox WHERE leg = ?", []any{id}, func(s *sqlite3.Stmt) bool {
 		body = s.ColumnBlob(0, nil)
@@ -208,7 +209,7 @@ func (tx *Tx) DeliveryBody(id int64) (body []byte) {
 	return body
 }
 
-// DeliverySealed returns the bytes that a leg sent last.
+// DeliverySealed returns the bytes that a delivery sent last.
 func (tx *Tx) DeliverySealed(id int64) (sealed []byte) {
 	tx.Query("SELECT sealed FROM outbox WHERE leg = ?", []any{id}, func(s *sqlite3.Stmt) bool {
 		sealed = s.ColumnBlob(0, nil)
@@ -217,13 +218,13 @@ func (tx *Tx) DeliverySealed(id int64) (sealed []byte) {
 	return sealed
 }
 
-// AckDelivery keeps a leg that the storage node by acknowledged at an instant.
+// AckDelivery keeps a delivery that the storage node by acknowledged at an instant.
 func (tx *Tx) AckDelivery(id int64, by ident.NodeID, at unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ?, acked_by = ? WHERE leg = ?", acked+at, by[:], id)
 }
 
-// AckedDeliveries returns the oldest legs that were acknowledged up to an instant, at most n. at is when the
-// first of those was that remain; 0: none do.
+// AckedDeliveries returns the oldest deliveries that were acknowledged up to an instant, at most n. at is
+// when the first of those was that remain; 0: none do.
 func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (legs []Delivery, at unixms.Time) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE due >= ? ORDER BY due LIMIT ?",
 		[]any{acked, n + 1},
@@ -239,21 +240,21 @@ func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (legs []Delivery, at unix
 	return legs, at
 }
 
-// ResendDelivery makes an acknowledged leg due again. It keeps who acknowledged it.
+// ResendDelivery makes an acknowledged delivery due again. It keeps who acknowledged it.
 func (tx *Tx) ResendDelivery(id int64, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ? WHERE leg = ?", due, id)
 }
 
-// DropDelivered removes the acknowledged leg of a message that its recipient has.
+// DropDelivered removes the acknowledged delivery of a message that its recipient has.
 func (tx *Tx) DropDelivered(message ident.MessageID) {
 	tx.Exec("DELETE FROM outbox WHERE message = ? AND kind = ? AND due >= ?", message[:],
 		int(DeliveryMessage), acked)
 }
 
-// DropDelivery removes a leg.
+// DropDelivery removes a delivery.
 func (tx *Tx) DropDelivery(id int64) { tx.Exec("DELETE FROM outbox WHERE leg = ?", id) }
 
-// CountDeliveries returns how many legs are due before an instant.
+// CountDeliveries returns how many deliveries are due before an instant.
 func (tx *Tx) CountDeliveries(due unixms.Time) (n int) {
 	tx.Query("SELECT count(*) FROM outbox WHERE "+unacked+" AND due <= ?", []any{due},
 		func(s *sqlite3.Stmt) bool {

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// TestLegsAreFoundWithoutReadingAll: a leg holds a whole message, and after a busy minute there are thousands
-// that only wait for a second node's word.
+// TestLegsAreFoundWithoutReadingAll: a delivery holds a whole message, and after a busy minute there are
+// thousands that only wait for a second node's word.
 func TestLegsAreFoundWithoutReadingAll(t *testing.T) {
 	db := fresh(t)
 	peer, id := ident.PeerKey{ident.AccountType, 1}, ident.MessageID{1}

@@ -283,7 +283,7 @@ ALTER TABLE history_chunks ADD COLUMN files INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE history_in ADD COLUMN files INTEGER NOT NULL DEFAULT 0;
 `
 
-// schema18 finds legs without reading all of them: they are as large as messages, and those that were
+// schema18 finds deliveries without reading all of them: they are as large as messages, and those that were
 // acknowledged stay for a while.
 const schema18 = `
 CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE ` + unacked + `;

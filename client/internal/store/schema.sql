@@ -102,7 +102,7 @@ CREATE TABLE claims (
 );
 CREATE INDEX claims_by_sender ON claims (sender, seq);
 
--- What has to reach a mailbox. A leg goes some time after it is acknowledged.
+-- What has to reach a mailbox. A delivery goes some time after it is acknowledged.
 CREATE TABLE outbox (
   leg       INTEGER PRIMARY KEY AUTOINCREMENT,
   kind      INTEGER NOT NULL,
@@ -116,7 +116,7 @@ CREATE TABLE outbox (
   attempts  INTEGER NOT NULL DEFAULT 0,
   acked_by  BLOB                 -- the storage node that acknowledged it
 );
--- Legs are as large as messages.
+-- Deliveries are as large as messages.
 CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE due <= 4611686018427387904; -- toLeave
 CREATE INDEX outbox_of_message ON outbox (message);
 
@@ -204,7 +204,7 @@ CREATE TABLE closed_groups (
   since        INTEGER NOT NULL,
   name         TEXT NOT NULL,
   cursor       INTEGER NOT NULL,           -- of log, messages and notices in the group's mailbox
-  head_seq     INTEGER NOT NULL,           -- of the newest commit that was taken in
+  head_seq     INTEGER NOT NULL,           -- of the newest commit that was applied
   admin_cursor INTEGER NOT NULL,           -- of leaves and requests
   invitation   BLOB,
   keys         BLOB,                       -- of a join under way

@@ -1,0 +1,335 @@
+package groupchat
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
+)
+
+var (
+	cryptoRand      = rand.Reader
+	adminNamespaces = []envelope.Namespace{envelope.GroupLeaves, envelope.GroupAsk}
+)
+
+// administer applies what members and those who want to be tell the admins, while the account is one of
+// them. A push only says that there is something: it is read as two replicas have it.
+func (w *worker) administer(ctx context.Context) error {
+	return w.subscribe(ctx, w.adminSubscription, func(ctx context.Context, _ subscription,
+		batch []envelope.Envelope) error {
+		return w.readAsks(ctx, batch[len(batch)-1].Seq)
+	}, func(context.Context, envelope.Seq) error {
+		// The follow loop finds the next keys.
+		return fault.New(fault.Unavailable, "follow group", "the admin key is superseded")
+	})
+}
+
+func (w *worker) adminSubscription(tx *store.Tx) (p subscription, err error) {
+	g, err := w.c.get(tx, w.id)
+	if err != nil || !g.admin() {
+		return p, err
+	}
+	key, _ := g.state.AdminKey()
+	return subscription{adminNamespaces, key, g.AdminCursor}, nil
+}
+
+// asksEvery is how often an admin's device looks for what no push told it of.
+const asksEvery = time.Hour
+
+// runAskReader finds what a storage node kept back, until ctx ends.
+func (w *worker) runAskReader(ctx context.Context) {
+	for ctx.Err() == nil {
+		retry.Sleep(ctx, retry.Jitter(asksEvery/2, asksEvery))
+		if err := w.readAsks(ctx, 1); err != nil && ctx.Err() == nil {
+			w.c.core.Log.Debug("what is asked of the admins not read", "error", err)
+		}
+	}
+}
+
+// readAsks applies what came for the admins since the last time; reached is a number of the mailbox that
+// somebody named; 1: nobody named any.
+func (w *worker) readAsks(ctx context.Context, reached envelope.Seq) error {
+	w.asks.Lock()
+	defer w.asks.Unlock()
+	p, err := w.subscription(w.adminSubscription)
+	switch {
+	case err != nil:
+		return core.WrapStoreError(err)
+	case len(p.namespaces) == 0, reached > 1 && reached <= p.cursor:
+		return nil
+	}
+	_, err = w.c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: w.mailbox,
+		Namespaces: p.namespaces, After: p.cursor, Key: seedKey{p.key}, MinSeq: reached},
+		func(page []envelope.Envelope) error { return w.applyAsks(ctx, page) })
+	return err
+}
+
+// applyAsks keeps what is asked until it is answered, in one transaction with the cursor.
+func (w *worker) applyAsks(ctx context.Context, batch []envelope.Envelope) error {
+	for checked := envelope.Seq(0); len(batch) > 0; {
+		n := 0
+		err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+			g, err := w.c.get(tx, w.id)
+			if err != nil || !g.admin() {
+				n = len(batch)
+				return err
+			}
+			for ; n < len(batch); n++ {
+				e := batch[n]
+				if e.Seq <= g.AdminCursor {
+					continue
+				}
+				if e.Namespace == envelope.GroupAsk {
+					tx.AddGroupAsk(&store.GroupAsk{Group: w.id, Kind: askRequest, Body: e.Body,
+						At: e.StoredAt})
+				} else if err := w.c.applyAdminNote(tx, fx, g, e); err != nil && e.Seq != checked {
+					break // its sender may have joined just now
+				} else if err != nil {
+					w.c.core.Log.Debug("word to the admins not opened", "error", err)
+				}
+				g.AdminCursor = e.Seq
+			}
+			w.c.save(tx, g)
+			w.c.changed(fx, w.id)
+			return tx.Err()
+		})
+		if err != nil {
+			return err
+		}
+		if batch = batch[n:]; len(batch) > 0 {
+			if err := w.waitLog(ctx, batch[0].Seq); err != nil {
+				return err
+			}
+			checked = batch[0].Seq
+		}
+	}
+	return nil
+}
+
+// waitLog returns once the follow loop has applied the commits that lie before a number in the mailbox.
+func (w *worker) waitLog(ctx context.Context, before envelope.Seq) error {
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	var log []envelope.Envelope
+	for read := false; ; read = true {
+		moved := w.c.Moved.Watch()
+		var head envelope.Seq
+		var key seedKey
+		if err := w.c.core.View(func(tx *store.Tx) error {
+			g, err := w.c.get(tx, w.id)
+			if err == nil && g.state != nil {
+				head, key = g.HeadSeq, seedKey{g.state.ReadKey()}
+			}
+			return err
+		}); err != nil {
+			return core.WrapStoreError(err)
+		}
+		if !read {
+			var err error
+			if log, err = w.fetchLog(ctx, key, head, before); err != nil {
+				return err
+			}
+		}
+		if !slices.ContainsFunc(log, func(e envelope.Envelope) bool {
+			return e.Seq > head &&
+				e.Seq < before
+		}) {
+			return nil
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return fault.New(fault.Unavailable, "follow group", "the group's log does not come")
+		}
+	}
+}
+
+// applyAdminNote keeps what a member said to the admins. An error means that it does not open: it is noise,
+// or its sender joined by a commit that was not applied yet.
+func (c *Groups) applyAdminNote(tx *store.Tx, fx *core.Effects, g *group, e envelope.Envelope) error {
+	word, err := g.state.ReadToAdmins(e.Body)
+	switch {
+	case err != nil:
+		return err
+	case word.Urgent:
+		c.applyUrgentLeaf(tx, fx, g, word, e.StoredAt)
+	case word.Leaf != nil:
+		c.saveLeaf(tx, &store.GroupAsk{Group: g.ID, Kind: askLeaf, Account: word.Account,
+			Body: word.Leaf.Encode(), At: e.StoredAt})
+	case word.Leave != nil:
+		tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: askLeave, Account: word.Account,
+			Body: word.Leave.Encode(), At: e.StoredAt})
+	}
+	return nil
+}
+
+// answer makes one attempt at what is asked: everybody who leaves goes with one commit, everybody who may
+// come in comes with another.
+func (w *worker) answer(ctx context.Context) error {
+	var t *attempt
+	rest := false
+	var a *answers
+	err := w.c.core.Update(func(tx *store.Tx, fx *core.Effects) (err error) {
+		a = &answers{Effects: fx, w: w, who: map[ident.AccountID]bool{}}
+		defer func() { rest = waiting(tx.GroupAsks(w.id)) }()
+		g, err := w.c.get(tx, w.id)
+		if err != nil || !g.admin() {
+			return err
+		}
+		if err := a.returns(tx, g); err != nil {
+			return err
+		}
+		for _, next := range []func(*store.Tx, *group) (*groups.Change, error){a.leavers, a.newcomers} {
+			ch, err := next(tx, g)
+			if err != nil {
+				return err
+			}
+			if ch == nil {
+				continue
+			}
+			if err := w.addLeaves(tx, g, ch); err != nil {
+				return err
+			}
+			if t, err = w.c.propose(tx, g, *ch); err == nil {
+				return nil
+			}
+			if errors.Is(err, fault.Internal) {
+				return err
+			}
+			w.c.core.Log.Debug("requests not granted", "error", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	switch {
+	case t != nil:
+		return w.granted(ctx, a.asked, w.commitAndWait(ctx, t))
+	case len(a.who) > 0:
+		return w.learn(ctx, a.who)
+	case rest:
+		return fault.New(fault.Unavailable, "answer requests", "they cannot be granted now")
+	}
+	return nil
+}
+
+// leavers is the removal of those who said that they leave.
+func (a *answers) leavers(tx *store.Tx, g *group) (*groups.Change, error) {
+	out := groups.Change{Kind: groups.KindRemove, Left: true}
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != askLeave {
+			continue
+		}
+		ch, err := groups.DecodeChange(ask.Body)
+		if err != nil {
+			return nil, err
+		}
+		m := g.state.Member(ask.Account)
+		if len(ch.Targets) != 1 || m == nil || m.Joined != ch.Targets[0].Joined ||
+			ask.Account == a.w.c.core.Me {
+			// Gone already. Nobody removes the own account: another admin does.
+			if ask.Account != a.w.c.core.Me {
+				tx.DropGroupAsk(ask.N)
+			} else {
+				ask.Held = true
+				tx.SaveGroupAsk(&ask)
+			}
+			continue
+		}
+		out.Targets = append(out.Targets, ch.Targets...)
+	}
+	if len(out.Targets) == 0 {
+		return nil, tx.Err()
+	}
+	return &out, tx.Err()
+}
+
+// newcomers is the addition of those whose requests count. What never will is answered with that.
+func (a *answers) newcomers(tx *store.Tx, g *group) (*groups.Change, error) {
+	var all []groups.Change
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != askRequest || ask.Held {
+			continue
+		}
+		ch, err := g.state.OpenRequest(ask.Body)
+		if err == nil {
+			err = g.state.CheckAdd(ch, a.Now)
+		}
+		if err == nil {
+			m := ch.Adds[0].Member
+			if ask.Account != m.Account {
+				ask.Account = m.Account
+				tx.SaveGroupAsk(&ask)
+			}
+			err = a.w.c.checkGroupCredential(tx, g.ID, m)
+			if errors.Is(err, fault.NotFound) {
+				if a.hopeless(tx, &ask) {
+					a.w.c.answered(tx, a.Effects, &ask)
+				} else {
+					a.who[m.Account] = true
+				}
+				continue
+			}
+		}
+		switch {
+		case err == nil:
+			all, a.asked = append(all, ch), append(a.asked, ask)
+		case errors.Is(err, fault.Limited):
+			ask.Held = true // until somebody makes room
+			tx.SaveGroupAsk(&ask)
+		default:
+			a.w.c.core.Log.Debug("request to join not granted", "error", err)
+			a.w.c.answered(tx, a.Effects, &ask)
+		}
+	}
+	if len(all) == 0 {
+		return nil, tx.Err()
+	}
+	all = a.certain(all)
+	if a.w.grant > 0 {
+		all = all[:min(len(all), a.w.grant)]
+	}
+	out, _ := groups.JoinAdds(g.state.MaxAdds(), all...) // the rest comes in with the next
+	a.asked = a.asked[:len(out.Adds)]
+	return &out, tx.Err()
+}
+
+// returns turns the wish of members who lost their keys to come back into changes: first out, then in.
+func (a *answers) returns(tx *store.Tx, g *group) error {
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != askReturn || ask.Held {
+			continue
+		}
+		remove, add, err := g.state.OpenReturn(ask.Account, ask.Body)
+		if err == nil {
+			err = a.w.c.checkGroupCredential(tx, g.ID, add.Adds[0].Member)
+			if errors.Is(err, fault.NotFound) {
+				a.who[ask.Account] = true
+				continue
+			}
+		}
+		tx.DropGroupAsk(ask.N)
+		a.w.c.changed(a.Effects, g.ID)
+		if err != nil {
+			a.w.c.core.Log.Debug("return not granted", "error", err)
+			continue
+		}
+		for _, ch := range []groups.Change{remove, add} {
+			if _, err := a.w.c.queuePending(tx, g.ID, wantChange(ch)); err != nil {
+				return err
+			}
+		}
+	}
+	return tx.Err()
+}

@@ -1,0 +1,118 @@
+package groupchat
+
+import (
+	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+var errBehind = fault.New(fault.Unavailable, "fetch group",
+	"the cluster does not know the group's current keys, probably because it was restored from a backup: "+
+		"messages stay queued until the members who last changed the group come online")
+
+// catchUp returns once a group has applied all that the leader of its swarm had in its log when catchUp was
+// called, or once the account is no member any more. It needs Run.
+func (c *Groups) catchUp(ctx context.Context, id ident.GroupID) error {
+	c.kick(id)
+	w := c.worker(id)
+	if w == nil {
+		return fault.New(fault.Unavailable, "fetch group", "the client does not run")
+	}
+	if err := w.reachHead(ctx, w.memberSubscription, len(memberNamespaces)); err != nil {
+		return err
+	}
+	w.confirmer.TryConfirm(ctx)
+	return nil
+}
+
+// TryConfirm has a second replica confirm what came from a group just now, if one answers soon.
+func (c *Groups) TryConfirm(ctx context.Context, id ident.GroupID) {
+	if w := c.worker(id); w != nil {
+		w.confirmer.TryConfirm(ctx)
+	}
+}
+
+// catchUpAsks returns once what was asked of a group's admins when it was called is applied, if the account
+// is one of them.
+func (c *Groups) catchUpAsks(ctx context.Context, id ident.GroupID) error {
+	w := c.worker(id)
+	if w == nil {
+		return fault.New(fault.Unavailable, "fetch group", "the client does not run")
+	}
+	return w.reachHead(ctx, w.adminSubscription, len(adminNamespaces))
+}
+
+// reachHead returns once the course that plan wants has come to where the leader of the swarm is, or if plan
+// wants fewer than so many namespaces.
+func (w *worker) reachHead(ctx context.Context, plan func(*store.Tx) (subscription, error),
+	namespaces int) error {
+	for unknown := 0; ; {
+		moved := w.c.Moved.Watch()
+		p, err := w.subscription(plan)
+		if err != nil || len(p.namespaces) < namespaces {
+			return err
+		}
+		res, err := w.readLinearizable(ctx, p, p.namespaces, 1)
+		switch {
+		case err == nil && len(res.Envelopes) == 0:
+			return nil
+		case err == nil && p.cursor >= res.Envelopes[0].Seq:
+			continue
+		case errors.Is(err, fault.Denied), errors.Is(err, fault.NotFound): // one replica could lie
+			if unknown++; unknown == logWitnesses {
+				return errors.Join(errBehind, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
+					w.c.warn(tx, fx, g, errBehind.Detail)
+				}))
+			}
+			w.c.core.Net.Elsewhere(w.mailbox)
+			continue
+		case err != nil && !errors.Is(err, fault.Stale):
+			return err
+		}
+		// The follow loops apply what was found, or look for the next key.
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// CatchUpAll is catchUp and catchUpAsks for all groups at once.
+func (c *Groups) CatchUpAll(ctx context.Context) error {
+	var ids []ident.GroupID
+	err := c.core.View(func(tx *store.Tx) error {
+		for _, id := range tx.GroupIDs() {
+			if g, err := c.get(tx, id); err == nil && g.lives() {
+				ids = append(ids, id)
+			}
+		}
+		return tx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(catchUpAtOnce)
+	for _, id := range ids {
+		g.Go(func() error {
+			err := c.catchUp(ctx, id)
+			if err == nil {
+				err = c.catchUpAsks(ctx, id)
+			}
+			if errors.Is(err, errBehind) {
+				return nil // the group carries a warning; other conversations must not wait for it
+			}
+			return err
+		})
+	}
+	return g.Wait()
+}
+
+const catchUpAtOnce = 4 // groups

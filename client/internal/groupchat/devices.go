@@ -1,0 +1,286 @@
+package groupchat
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/naming"
+)
+
+// All devices of an account are the same member of a group, each with a state of its own. Which groups there
+// are, the groups document says; the keys travel in copies from device to device. A device that has none asks
+// the others.
+
+// entered tells the other devices of a group that this one made or joined, and begins its schedules.
+func (c *Groups) entered(tx *store.Tx, g *group) error {
+	if err := c.recordKeysPresent(tx, g); err != nil {
+		return err
+	}
+	if c.core.Keys.ManyDevices() {
+		c.addHandover(tx, g)
+	}
+	return tx.Err()
+}
+
+// recordKeysPresent writes down that this device has the keys of a group.
+func (c *Groups) recordKeysPresent(tx *store.Tx, g *group) error {
+	me := g.state.Member(c.core.Me)
+	if me == nil {
+		return tx.Err() // the follow loop is about to find that out
+	}
+	tx.DropGroupTasks(g.ID)
+	tx.DropGroupHandovers(g.ID)
+	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskStay, Due: store.Held,
+		Note: binary.BigEndian.AppendUint64(nil, me.Joined)})
+	c.scheduleGroup(tx, g)
+	if err := c.recordMembership(tx, g, devicesync.GroupJoined, me.Joined); err != nil {
+		return err
+	}
+	if err := c.writeGroup(g); err != nil {
+		return err
+	}
+	return c.core.SaveDocuments(tx)
+}
+
+// recordMembership puts what the account is to a group into the document, unless it is there.
+func (c *Groups) recordMembership(tx *store.Tx, g *group, status devicesync.GroupStatus,
+	joined uint64) error {
+	subject := string(g.ID[:])
+	want := devicesync.Standing{Status: status, Joined: joined}
+	if old, ok := c.membership(g.ID); ok && old == want {
+		return nil
+	}
+	now := c.core.NowMS()
+	if err := c.core.Docs.Set(now, devicesync.GroupStanding, subject, want.Pack()); err != nil {
+		return err
+	}
+	if status == devicesync.GroupJoined {
+		if err := c.core.Docs.Set(now, devicesync.GroupJoinedAt, subject,
+			devicesync.Uint(uint64(now))); err != nil {
+			return err
+		}
+		if err := c.recordName(g.ID, g.state.Info().Name); err != nil {
+			return err
+		}
+	}
+	return tx.Err()
+}
+
+// recordName keeps under which name the user joined a group, or the one that they gave it.
+func (c *Groups) recordName(id ident.GroupID, name string) error {
+	return c.core.Docs.Set(c.core.NowMS(), devicesync.GroupKnown, string(id[:]), devicesync.Text(name))
+}
+
+func (c *Groups) membership(id ident.GroupID) (s devicesync.Standing, ok bool) {
+	b, _ := c.core.Docs.Get(devicesync.GroupStanding, string(id[:]))
+	return devicesync.UnpackStanding(b)
+}
+
+// writeGroup puts name, admins and spare keys into the document, as far as they are not there: they are what
+// a device knows of the group that has no keys, whom it asks for them, and what it has if there is nobody to
+// ask.
+func (c *Groups) writeGroup(g *group) error {
+	if err := c.writeSpare(g.ID, g.state.Generation(), g.state.Spare()); err != nil {
+		return err
+	}
+	subject := string(g.ID[:])
+	if b, _ := c.core.Docs.Get(devicesync.GroupName, subject); string(b) != g.state.Info().Name {
+		if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupName, subject,
+			devicesync.Text(g.state.Info().Name)); err != nil {
+			return err
+		}
+	}
+	var admins []string
+	for _, m := range g.state.Members() {
+		if m.Role == groups.Admin && m.Account != c.core.Me && len(admins) < devicesync.MaxGroupAdmins {
+			admins = append(admins, string(m.Account[:]))
+		}
+	}
+	var known []string
+	for _, b := range c.core.Docs.Elements(devicesync.GroupAdmins, subject) {
+		known = append(known, string(b))
+		if !slices.Contains(admins, string(b)) {
+			if err := c.core.Docs.Discard(devicesync.GroupAdmins, subject, b); err != nil {
+				return err
+			}
+		}
+	}
+	for _, id := range admins {
+		if !slices.Contains(known, id) {
+			err := c.core.Docs.Add(devicesync.GroupAdmins, subject, []byte(id))
+			// full of made-up devices: there are other admins
+			if err != nil && !errors.Is(err, fault.Limited) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// recordDeparture tells the other devices that the account is no member any more, or does not want to be one,
+// and forgets what only a member needs.
+func (c *Groups) recordDeparture(tx *store.Tx, g *group) error {
+	stay, had := c.stay(tx, g.ID)
+	c.forgetKeys(tx, g.ID)
+	old, ok := c.membership(g.ID)
+	var err error
+	switch joined := ok && old.Status == devicesync.GroupJoined; {
+	case g.Status == Declined && !joined:
+		serial := uint64(0)
+		if in, err := groups.DecodeInvitation(g.Invitation); err == nil {
+			serial = in.Serial
+		}
+		err = c.recordMembership(tx, g, devicesync.GroupDeclined, serial)
+	case had && joined && old.Joined <= stay && Status(g.Status) == Left:
+		err = c.recordMembership(tx, g, devicesync.GroupLeft, stay)
+	case had && joined && old.Joined <= stay && Status(g.Status) == Disbanded:
+		err = c.recordMembership(tx, g, devicesync.GroupDisbanded, stay)
+	case had && joined && old.Joined <= stay:
+		err = c.recordMembership(tx, g, devicesync.GroupRemoved, stay)
+	}
+	if err != nil {
+		return err
+	}
+	if now, ok := c.membership(g.ID); !ok || now.Status != devicesync.GroupJoined {
+		if err := c.writeSpare(g.ID, math.MaxUint32, nil); err != nil {
+			return err
+		}
+	}
+	return c.core.SaveDocuments(tx)
+}
+
+func (c *Groups) stay(tx *store.Tx, id ident.GroupID) (joined uint64, ok bool) {
+	e, ok := tx.GroupTask(id, taskStay)
+	return devicesync.AsUint(e.Note), ok
+}
+
+// forgetKeys erases all that could open a group, but its state, which leave erases.
+func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
+	tx.DropGroupTasks(id, taskAsk, taskAnswer, taskSpare, taskReturn, taskJudge, taskLeaf,
+		taskUrgent, taskRekey, taskRest, taskErase)
+	tx.DropGroupHandovers(id)
+	for _, l := range tx.GroupLinks(id) {
+		tx.DropGroupLink(id, l.Serial)
+	}
+}
+
+// committed keeps documents and schedules in step with a commit that was applied.
+func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) error {
+	if b.Generation != g.state.Generation() {
+		c.countLate(tx, fx, g)
+		c.scheduleRekey(tx, g)
+	}
+	if me := g.state.Member(c.core.Me); me != nil {
+		c.leafTaken(tx, g.ID, b.leafNumber(c.core.Me), me.LeafNumber)
+	}
+	if err := c.welcomeBack(tx, g, b); err != nil {
+		return err
+	}
+	if err := c.writeGroup(g); err != nil {
+		return err
+	}
+	return c.core.SaveDocuments(tx)
+}
+
+// Merged brings a group in step with what another device wrote into the document.
+func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
+	if err := c.applyMembership(tx, id); err != nil {
+		c.core.Log.Error("group not brought in step", "error", err)
+	}
+	c.changed(fx, id)
+	c.WakeScheduler()
+}
+
+// applyMembership brings a group in step with the document.
+func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
+	s, ok := c.membership(id)
+	if !ok {
+		return nil
+	}
+	g, err := c.get(tx, id)
+	if errors.Is(err, fault.NotFound) {
+		name, _ := c.core.Docs.Get(devicesync.GroupName, string(id[:]))
+		g, err = &group{Group: store.Group{ID: id, Since: c.core.NowMS(),
+			Name: naming.Clean(string(name))}}, nil
+	}
+	if err != nil {
+		return err
+	}
+	if g.state != nil {
+		return c.applyMembershipWithKeys(tx, g, s)
+	}
+	if Status(g.Status) == Disbanded {
+		return nil // nothing follows that
+	}
+	if Status(g.Status) == Invited || Status(g.Status) == Waiting {
+		if in, err := groups.DecodeInvitation(g.Invitation); err == nil && follows(in, s) &&
+			s.Status != devicesync.GroupJoined {
+			return nil // the invitation came after what ended
+		}
+	}
+	switch s.Status {
+	case devicesync.GroupJoined:
+		if Status(g.Status) != Waiting { // a request of this device may be answered as well
+			g.Status = string(Returning)
+		}
+		c.save(tx, g)
+		_, returning := tx.GroupTask(id, taskReturn)
+		if _, trying := tx.GroupTask(id, taskSpare); !returning && !trying {
+			c.addTask(tx, id, taskAsk, c.core.Tunables.GroupAsk)
+		}
+		return tx.Err()
+	case devicesync.GroupLeft:
+		g.Status = string(Left)
+	case devicesync.GroupRemoved:
+		if stay, ok := c.stay(tx, id); ok && stay == s.Joined && Status(g.Status) == Left {
+			// another device saw how an admin finished it
+			return c.recordMembership(tx, g, devicesync.GroupLeft, stay)
+		}
+		g.Status = string(Removed)
+	case devicesync.GroupDisbanded:
+		g.Status, g.Invitation = string(Disbanded), nil // nobody comes back to it
+	case devicesync.GroupDeclined:
+		if Status(g.Status) != Invited && g.Status != "" {
+			return nil
+		}
+		g.Status = Declined
+	}
+	g.Keys, g.Request, g.Asked = nil, nil, false
+	c.forgetKeys(tx, id)
+	c.save(tx, g)
+	return tx.Err()
+}
+
+// applyMembershipWithKeys is stands for a group whose keys this device has: they go if the stay that they are
+// of has ended.
+func (c *Groups) applyMembershipWithKeys(tx *store.Tx, g *group, s devicesync.Standing) error {
+	stay, ok := c.stay(tx, g.ID)
+	if ok && g.Leaving && s.Status == devicesync.GroupRemoved && s.Joined == stay {
+		// as in stands; this device has not seen yet how it was finished
+		return c.recordMembership(tx, g, devicesync.GroupLeft, stay)
+	}
+	if !ok || s.Status == devicesync.GroupJoined || g.Leaving || Status(g.Status) != Joined {
+		return nil
+	}
+	if s.Status == devicesync.GroupDeclined || s.Joined < stay { // old news
+		return c.recordMembership(tx, g, devicesync.GroupJoined, stay)
+	}
+	how := Removed
+	switch s.Status {
+	case devicesync.GroupLeft:
+		how = Left
+	case devicesync.GroupDisbanded:
+		how, g.Invitation = Disbanded, nil
+	}
+	c.leave(tx, g, how)
+	c.forgetKeys(tx, g.ID)
+	return tx.Err()
+}

@@ -1,0 +1,117 @@
+package groupchat
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/starling-swarm/starling/cluster/clustertest"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// TestImpostorIsRemoved: who comes in with a link under another account's ID does not stay, and the account
+// itself is not kept out.
+func TestImpostorIsRemoved(t *testing.T) {
+	for name, later := range map[string]uint32{"of the account's generation": 0, "of one to come": 3} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+				alice := create(t, m)
+				bob := create(t, m)
+				carol := create(t, m)
+				mallory := create(t, m)
+				id, link := alice.open(t, "open evening", 5)
+				bob.walkIn(t, link)
+				alice.in(t, id, "Bob is in", members(2))
+				alice.stop() // what she finds out has to survive that
+				mallory.joinAs(patient(t), t, link.Link, carol.id(), later)
+				bob.in(t, id, "the impostor is in", members(3))
+				alice = alice.reopen(t)
+				for _, d := range []*device{alice, bob} {
+					g := d.in(t, id, "the impostor is out", func(g View) bool {
+						return members(2)(g) &&
+							g.Generation > 1
+					})
+					if len(g.Banned) > 0 {
+						t.Errorf("%v are banned, want nobody", g.Banned)
+					}
+				}
+				bob.say(t, id, "after it")
+				alice.message(t, "after it")
+				for _, m := range alice.messages(t, id) {
+					if m.Sender == carol.id() && m.Text == "it is me" {
+						t.Errorf("%q is shown as Carol's", m.Text)
+					}
+				}
+				again, err := alice.MakeLink(patient(t), id, link.Expires, 1, 0)
+				ok(t, "link", err)
+				carol.walkIn(t, again)
+				alice.in(t, id, "Carol herself is in", members(3))
+			})
+		})
+	}
+}
+
+// joinAs comes in with a link under the ID of another account, with a credential that is forged, and writes a
+// message.
+func (d *device) joinAs(ctx context.Context, t testing.TB, text string, as ident.AccountID,
+	generation uint32) {
+	t.Helper()
+	invitation, err := d.linkInvitation(ctx, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, k, keys := d.knockAs(t, invitation, as)
+	s, err := w.joinAs(ctx, k, as, keys, generation)
+	ok(t, "join as somebody else", err)
+	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Text{Text: &bodyv1.Text{Text: "it is me"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	blob, err := s.SealSent(rand.Reader, d.core.Net.Now(), d.core.NowMS(), ident.MessageID{9}, body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := s.Generation()
+	_, _, err = d.request(ctx, k.in.Group, seedKey{s.WriteKey()},
+		envelope.Store{Namespace: envelope.GroupMail, TTL: 600, IfGeneration: &g, Body: blob})
+	if err != nil && !errors.Is(err, fault.Stale) { // removed already
+		t.Fatal(err)
+	}
+}
+
+func (w *worker) joinAs(ctx context.Context, k *joinAttempt, as ident.AccountID, keys *groups.Keys,
+	generation uint32) (*groups.State, error) {
+	if err := w.readJoinLog(ctx, k); err != nil {
+		return nil, err
+	}
+	left := k.slots()
+	slot, _, err := w.nextJoinSlot(ctx, k, &left)
+	if err != nil {
+		return nil, err
+	}
+	credential, err := w.c.groupCredential(w.id, keys.SignPublic())
+	if err != nil {
+		return nil, err
+	}
+	credential[4] += byte(generation) // of the account's generation that it names
+	p, write, err := k.shared.Join(rand.Reader, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
+		credential, bodies(k.log), slot)
+	if err != nil {
+		return nil, err
+	}
+	head := k.log[len(k.log)-1].Seq
+	put := envelope.Store{Namespace: envelope.GroupLog, IfHead: &head, Body: p.Commit}
+	if _, _, err := w.c.request(ctx, w.id, seedKey{write}, append([]envelope.Op{put},
+		p.Ops...)...); err != nil {
+		return nil, err
+	}
+	return groups.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
+		append(bodies(k.log), p.Commit), slot)
+}

@@ -1,0 +1,155 @@
+package groupchat
+
+import (
+	"context"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
+)
+
+// applyMessages applies messages and notices between two commits, in one transaction. A message whose sender
+// has another log than this device, or a longer one, stops it: the nodes give commits before what was written
+// after them, so something is wrong.
+func (w *worker) applyMessages(ctx context.Context, batch []envelope.Envelope) error {
+	for checked := envelope.Seq(0); len(batch) > 0; {
+		n, odd := 0, (*groups.Message)(nil)
+		err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) (err error) {
+			if core.Aborted(ctx) {
+				n = len(batch)
+				return nil
+			}
+			n, odd, err = w.c.applyGroupMail(tx, fx, w, batch, checked)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		w.c.Moved.Fire()
+		if batch = batch[n:]; len(batch) == 0 {
+			break
+		}
+		explained, err := w.checkFork(ctx, batch[0], odd)
+		if err != nil {
+			return err
+		}
+		if !explained {
+			checked = batch[0].Seq
+		}
+	}
+	return nil
+}
+
+// applyGroupMail applies envelopes until one names a commit that this device has not, or another than it
+// has: that is odd, without a sender if its keys have not come. The one with the number checked is let pass.
+func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch []envelope.Envelope,
+	checked envelope.Seq) (n int, odd *groups.Message, err error) {
+	g, err := c.get(tx, w.id)
+	if err != nil {
+		return 0, nil, err
+	}
+	for ; n < len(batch); n++ {
+		e := batch[n]
+		if e.Seq <= g.Cursor {
+			continue // a resumed subscription may repeat what was under way
+		}
+		if e.Namespace == envelope.GroupMail && g.state != nil && Status(g.Status) == Joined {
+			m, err := g.state.Open(e.Body)
+			switch {
+			case errors.Is(err, fault.Stale) && e.Seq != checked: // its sender has another log
+				return n, m, c.saveCursor(tx, fx, g)
+			case err != nil && groups.GenerationOf(e.Body) > g.state.Generation() && e.Seq != checked:
+				return n, new(groups.Message), c.saveCursor(tx, fx, g)
+			case err != nil:
+				c.core.Log.Debug("group message not opened", "error", err)
+			case m.Generation != g.state.Generation() && e.Seq > g.HeadSeq:
+				// No node takes a message of a generation that is over: whoever was left out must not speak
+				// through one that lies.
+				c.core.Log.Debug("group message of a generation that is over")
+			case m.Behind && e.Seq != checked:
+				return n, m, c.saveCursor(tx, fx, g)
+			default:
+				if err := c.groupMessage(tx, fx, g, m, e); err != nil {
+					return n, nil, err
+				}
+			}
+		}
+		w.advanceCursor(g, e)
+	}
+	return n, nil, c.saveCursor(tx, fx, g)
+}
+
+// followed says how far the follow loop is, and that a second replica has to confirm it.
+func (w *worker) followed() core.Followed {
+	return core.Followed{Mailbox: func() ident.MailboxID { return w.mailbox }, Moved: &w.c.Moved,
+		Unproven: true,
+		Reader: func() (core.Reader, error) {
+			p, err := w.subscription(w.memberSubscription)
+			if err != nil || len(p.namespaces) < len(memberNamespaces) {
+				return core.Reader{}, err
+			}
+			return core.Reader{Mailbox: w.mailbox, Namespaces: p.namespaces, Key: seedKey{p.key}}, nil
+		},
+		Load: func(tx *store.Tx) (t core.Unconfirmed, cursor envelope.Seq, err error) {
+			g, err := w.c.get(tx, w.id)
+			if err != nil {
+				return t, 0, err
+			}
+			return core.DecodeUnconfirmed(g.Tail, g.Cursor), g.Cursor, nil
+		},
+		Save: func(tx *store.Tx, t core.Unconfirmed, cursor envelope.Seq) error {
+			g, err := w.c.get(tx, w.id)
+			if err != nil {
+				return err
+			}
+			g.Tail, g.Cursor = t.Encode(), cursor
+			w.c.save(tx, g)
+			return tx.Err()
+		}}
+}
+
+// advanceCursor moves the cursor behind an envelope that was applied.
+func (w *worker) advanceCursor(g *group, e envelope.Envelope) {
+	t := core.DecodeUnconfirmed(g.Tail, g.Cursor)
+	w.confirmer.Advance(&t, &g.Cursor, e)
+	g.Tail = t.Encode()
+}
+
+func (c *Groups) saveCursor(tx *store.Tx, fx *core.Effects, g *group) error {
+	c.save(tx, g)
+	return tx.Err()
+}
+
+// readLinearizable reads what follows the cursor, most envelopes of it at most (0: as many as fit), from the
+// swarm's leader.
+func (w *worker) readLinearizable(ctx context.Context, p subscription, ns []envelope.Namespace,
+	most uint16) (envelope.Result, error) {
+	res, _, err := w.throughLeader(ctx, seedKey{p.key}, envelope.Retrieve{Namespaces: ns, After: p.cursor,
+		MaxCount: most})
+	return res, err
+}
+
+// throughLeader reads in the order of writes, and returns the head of the group's log at that point. The
+// delete is refused, but as a write it goes through the swarm's log: a replica that lags, or leads no more,
+// cannot answer.
+func (w *worker) throughLeader(ctx context.Context, key account.Signer,
+	read envelope.Op) (res envelope.Result, head envelope.Seq, err error) {
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	r := &envelope.Request{Mailbox: w.mailbox, Mode: envelope.Each,
+		Ops: []envelope.Op{envelope.DeleteBefore{Namespace: envelope.GroupNotice}, read}}
+	resp, _, err := w.c.core.Request(ctx, core.PurposeInbox, r, key)
+	if err != nil {
+		return res, 0, err
+	}
+	if res = resp.Results[1]; res.Err != nil {
+		return res, resp.CertsHead, res.Err
+	}
+	return res, resp.CertsHead, nil
+}

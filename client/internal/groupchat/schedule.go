@@ -1,0 +1,253 @@
+package groupchat
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
+)
+
+const (
+	groupDay = 24 * time.Hour
+	// leafLife is how old a leaf key gets; each device draws its own time within the day before, and whoever
+	// is first has done it for all of them.
+	leafLife = 7 * groupDay
+	// generationLife is how old a generation gets. The admins take it up one after the other, a turn apart.
+	generationLife = 7 * groupDay
+	rekeyTurn      = 6 * time.Hour
+	// groupKeyDays is for how many days messages can be opened: longer than any of them waits for a device.
+	groupKeyDays = 16
+	// leafTTL is how long an admin that is away may take to find a leaf key, in seconds.
+	leafTTL = 30 * 24 * 3600
+)
+
+// scheduleGroup makes sure that the group's tasks of the clock are there.
+func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {
+	c.addTask(tx, g.ID, taskLeaf, nextLeaf())
+	c.addTask(tx, g.ID, taskErase, groupDay)
+	if _, ok := tx.GroupTask(g.ID, taskRekey); !ok {
+		c.scheduleRekey(tx, g)
+	}
+}
+
+func nextLeaf() time.Duration { return retry.Jitter(leafLife-groupDay, leafLife-2*time.Hour) }
+
+// scheduleRekey puts the next generation off: one has just begun.
+func (c *Groups) scheduleRekey(tx *store.Tx, g *group) {
+	if g.admin() {
+		c.setTask(tx, g.ID, taskRest, c.core.Tunables.MinGeneration, nil)
+	}
+	c.postponeRekey(tx, g)
+	c.hurryRekey(tx, g) // for a key that came too late for the one that began
+}
+
+func (c *Groups) postponeRekey(tx *store.Tx, g *group) {
+	after := generationLife + time.Duration(rank(g.state))*rekeyTurn + retry.Jitter(0, rekeyTurn/2)
+	c.setTask(tx, g.ID, taskRekey, after, nil)
+}
+
+// rekeyGroup begins a generation that nothing else began for a week.
+func (c *Groups) rekeyGroup(e store.GroupTask) error {
+	return c.task(e, func(tx *store.Tx, g *group) error {
+		if g.state == nil {
+			tx.DropGroupTasks(e.Group, taskRekey)
+			return tx.Err()
+		}
+		c.postponeRekey(tx, g)
+		if !g.admin() {
+			return tx.Err()
+		}
+		w := wantChange(groups.Change{Kind: groups.KindRekey})
+		w.Generation = g.state.Generation()
+		_, err := c.queuePending(tx, e.Group, w)
+		return err
+	})
+}
+
+// leafTaken notes that a commit applied a leaf key of the own account.
+func (c *Groups) leafTaken(tx *store.Tx, id ident.GroupID, was, number uint32) {
+	e, ok := tx.GroupTask(id, taskLeaf)
+	if ok && was != number && (len(e.Note) == 0 || leafNumber(e.Note) <= number) {
+		c.setTask(tx, id, taskLeaf, nextLeaf(), nil)
+	}
+}
+
+// leafHeard notes that another device handed over what may be a new leaf key: this one need not make one.
+func (c *Groups) leafHeard(tx *store.Tx, id ident.GroupID) {
+	if e, ok := tx.GroupTask(id, taskLeaf); ok && len(e.Note) == 0 {
+		c.setTask(tx, id, taskLeaf, nextLeaf(), nil)
+	}
+}
+
+// The note of taskLeaf and taskUrgent, once the key is made: the delivery of its handover (0: there are no
+// other devices) and the update.
+func leafNote(leg int64, u *groups.LeafUpdate) []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(leg)), u.Encode()...)
+}
+
+func leafOfNote(note []byte) (leg int64, u *groups.LeafUpdate, err error) {
+	if len(note) < 8 {
+		return 0, nil, fault.New(fault.Corrupt, "read errand", "has %d bytes, want 8 at least", len(note))
+	}
+	u, err = groups.DecodeLeafUpdate(note[8:])
+	return int64(binary.BigEndian.Uint64(note)), u, err
+}
+
+func leafNumber(note []byte) uint32 {
+	if _, u, err := leafOfNote(note); err == nil {
+		return u.Number
+	}
+	return 0
+}
+
+// changeLeaf gives the account a new leaf key: first every own device has it, then the admins hear of it.
+func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
+	if len(e.Note) < 8 {
+		return c.makeLeaf(e)
+	}
+	leg, u, err := leafOfNote(e.Note)
+	if err != nil {
+		return c.task(e, func(tx *store.Tx, _ *group) error {
+			tx.DropGroupTasks(e.Group, e.Kind)
+			c.addTask(tx, e.Group, taskLeaf, nextLeaf())
+			return tx.Err()
+		})
+	}
+	var word []byte
+	var key seedKey
+	var generation ident.GroupGeneration
+	waits := false
+	err = c.core.View(func(tx *store.Tx) error {
+		g, err := c.get(tx, e.Group)
+		if err != nil || g.state == nil {
+			return orNoGroup(err)
+		}
+		if waits = leg != 0 && tx.HasDelivery(leg); waits {
+			return nil
+		}
+		key, generation = seedKey{g.state.WriteKey()}, g.state.Generation()
+		seal := g.state.SealLeaf
+		if e.Kind == taskUrgent {
+			seal = g.state.SealUrgentLeaf
+		}
+		word, err = seal(rand.Reader, u)
+		return err
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	if waits { // handoverStored ends that
+		return c.task(e, func(tx *store.Tx, _ *group) error {
+			c.setTask(tx, e.Group, e.Kind, time.Minute, e.Note)
+			return tx.Err()
+		})
+	}
+	if word != nil {
+		put := envelope.Store{Namespace: envelope.GroupLeaves, TTL: leafTTL, IfGeneration: &generation,
+			Body: word}
+		if _, _, err := c.request(ctx, e.Group, key, put); err != nil {
+			return err
+		}
+	}
+	return c.task(e, func(tx *store.Tx, g *group) error {
+		tx.DropGroupTasks(e.Group, e.Kind)
+		c.setTask(tx, e.Group, taskLeaf, nextLeaf(), nil)
+		if e.Kind == taskUrgent && g.admin() {
+			tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: askUrgent, Account: c.core.Me, Body: u.Encode(),
+				At: c.core.NowMS()})
+			c.setTask(tx, g.ID, taskRekey, 0, nil)
+			c.WakeScheduler()
+		}
+		return tx.Err()
+	})
+}
+
+// handoverStored lets a leaf key go to the admins whose handover is in the account's mailbox.
+func (c *Groups) handoverStored(tx *store.Tx, leg store.Delivery) {
+	for _, e := range tx.GroupTasks() {
+		if e.Kind != taskLeaf && e.Kind != taskUrgent || len(e.Note) < 8 {
+			continue
+		}
+		if of, _, err := leafOfNote(e.Note); err == nil && of == leg.ID {
+			c.setTask(tx, e.Group, e.Kind, 0, e.Note)
+			c.WakeScheduler()
+		}
+	}
+}
+
+// makeLeaf draws a leaf key and hands it over to the other devices.
+func (c *Groups) makeLeaf(e store.GroupTask) error {
+	return c.task(e, func(tx *store.Tx, g *group) error {
+		if g.state == nil {
+			tx.DropGroupTasks(e.Group, e.Kind)
+			return tx.Err()
+		}
+		if known, ok := knownLeaf(e.Note); ok && e.Kind == taskUrgent && g.state.NewestLeaf() > known {
+			if m := g.state.Member(c.core.Me); m == nil || m.LeafNumber > known {
+				tx.DropGroupTasks(e.Group, e.Kind)
+				return tx.Err()
+			}
+			// Another device made one and may have ended before it told the admins, or none was there: they
+			// hear of the same one twice.
+			c.setTask(tx, e.Group, e.Kind, 0, leafNote(0, g.state.LeafUpdate()))
+			c.WakeScheduler()
+			return tx.Err()
+		}
+		u, err := g.state.NewLeaf(rand.Reader)
+		if err != nil {
+			return err
+		}
+		c.saveState(tx, g)
+		leg := int64(0)
+		if c.core.Keys.ManyDevices() {
+			leg = c.addHandover(tx, g)
+		}
+		c.setTask(tx, e.Group, e.Kind, 0, leafNote(leg, u))
+		c.WakeScheduler()
+		return tx.Err()
+	})
+}
+
+// eraseGroup erases keys of days that are over, and leaf keys that were superseded long ago. First everything
+// sealed to them is fetched.
+func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
+	t, err := c.core.VerifiedTime(ctx)
+	if err != nil {
+		return err
+	}
+	fctx, stop := stall.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	if err := c.catchUp(fctx, e.Group); err != nil {
+		return errors.Join(err, ctx.Err())
+	}
+	return c.task(e, func(tx *store.Tx, g *group) error {
+		if g.state == nil {
+			tx.DropGroupTasks(e.Group, taskErase)
+			return tx.Err()
+		}
+		g.state.Erase(groups.Day(t)-groupKeyDays, t)
+		c.saveState(tx, g)
+		c.setTask(tx, e.Group, taskErase, groupDay, nil)
+		return c.tidyGroup(tx, g)
+	})
+}
+
+// leafNumber is the number of a member's leaf key before the commit.
+func (b *before) leafNumber(id ident.AccountID) uint32 {
+	for _, m := range b.Members {
+		if m.Account == id {
+			return m.LeafNumber
+		}
+	}
+	return 0
+}

@@ -1,0 +1,197 @@
+package groupchat
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/stall"
+)
+
+// storeJoin stores the commit that lets the account in and the capability of its key, if the log's head is
+// still the one that it was made upon. Many may come at once: each that loses the race reads on and tries
+// again.
+func (w *worker) storeJoin(ctx context.Context, k *joinAttempt, p *groups.Proposal, write private.Key,
+	slot []byte) error {
+	head := k.log[len(k.log)-1].Seq
+	commit := envelope.Store{Namespace: envelope.GroupLog, IfHead: &head, Body: p.Commit}
+	ops := append([]envelope.Op{commit}, p.Ops...)
+	resp, _, err := w.c.request(ctx, w.id, seedKey{write}, ops...)
+	var f *fault.Error
+	switch {
+	case core.Superseded(err):
+		if k.head = max(k.head, core.HeadOf(err)); core.HeadOf(err) == 0 {
+			w.c.core.Net.Elsewhere(w.mailbox)
+		}
+		w.jitter(ctx)
+		return nil
+	case errors.Is(err, fault.Invalid), errors.As(err, &f) && f.Kind == fault.Limited && f.RetryAfter == 0:
+		return w.joinRefused(k, fault.Wrap(fault.Unavailable, "join group", err))
+	case err != nil:
+		return err
+	}
+	w.lost = 0
+	w.commitHook(ctx, "stored")
+	if err := w.journal(uint64(len(k.log))+1, write, ops); err != nil {
+		return err
+	}
+	log := append(slices.Clip(k.log), envelope.Envelope{Namespace: envelope.GroupLog,
+		Seq: resp.Results[0].Seq, StoredAt: resp.Clock, Body: p.Commit})
+	s, err := k.shared.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in, bodies(log), slot)
+	if err != nil {
+		return err
+	}
+	return w.finishSelfJoin(ctx, k, s, log)
+}
+
+func (w *worker) finishSelfJoin(ctx context.Context, k *joinAttempt, s *groups.State,
+	log []envelope.Envelope) error {
+	if err := w.fetchHistoryKeys(ctx, seedKey{k.in.ReadKey()}, k.ticket, s, log); err != nil {
+		return err
+	}
+	w.selfJoin = nil
+	s.Share(nil)
+	return w.entered(s, log)
+}
+
+// joinLogMissing notes that the nodes show no log to who has the link: they have no such group, or know
+// nothing of its keys. One of them could lie, or lag.
+func (w *worker) joinLogMissing(k *joinAttempt, cause error) error {
+	if k.denied++; k.denied < slotWitnesses {
+		w.c.core.Net.Elsewhere(w.mailbox)
+		return cause
+	}
+	w.selfJoin = nil
+	if k.canceled {
+		return w.finishCanceledJoin()
+	}
+	return w.endJoin("the cluster has no such group, or no log for who has this invitation: " +
+		reasonOf(cause))
+}
+
+// joinRefused ends the attempts: the account is in already, has to ask an admin, or cannot come in at all.
+func (w *worker) joinRefused(k *joinAttempt, why error) error {
+	if k.canceled {
+		return w.finishCanceledJoin()
+	}
+	switch fault.KindOf(why) {
+	case fault.Denied: // one node could say so by giving something else than the slot
+		if k.denied++; k.denied < slotWitnesses {
+			w.c.core.Net.Elsewhere(w.mailbox)
+			return nil
+		}
+	case fault.Exists, fault.Limited, fault.Unavailable:
+	case fault.Stale: // a replica that lags
+		return fault.Wrap(fault.Unavailable, "join group", why)
+	default:
+		w.selfJoin = nil
+		w.c.core.Net.Elsewhere(w.mailbox)
+		return w.refuse(why)
+	}
+	w.selfJoin = nil
+	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		g, err := w.c.get(tx, w.id)
+		if err != nil || !g.selfJoining() || !g.by(k.in) {
+			return err
+		}
+		switch fault.KindOf(why) {
+		case fault.Exists:
+			return w.c.awaitKeys(tx, fx, g)
+		case fault.Denied:
+			return w.c.joinEnded(tx, fx, g, reasonOf(why))
+		}
+		if k.in.Generation < g.Past { // no admin lets the account in by that
+			return w.c.joinEnded(tx, fx, g, errOldLink.Detail)
+		}
+		g.Cause = reasonOf(why)
+		if errors.Is(why, fault.Invalid) {
+			// the nodes may know the key from a stay that this device never heard of
+			keys, err := groups.NewKeys(cryptoRand)
+			if err != nil {
+				return err
+			}
+			g.Keys = keys.Marshal()
+		}
+		if err := w.c.makeRequest(g); err != nil {
+			return err
+		}
+		w.c.save(tx, g)
+		w.c.changed(fx, g.ID)
+		return tx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	w.c.WakeScheduler()
+	return nil
+}
+
+// finishCanceledJoin notes that no commit went in of a join that was declined.
+func (w *worker) finishCanceledJoin() error {
+	w.selfJoin = nil
+	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
+		if g.cancelsJoin() {
+			g.Keys = nil
+			w.c.save(tx, g)
+		}
+	})
+}
+
+// awaitKeys waits for the keys: the account is a member, and not by this device.
+func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group) error {
+	g.Status, g.Invitation, g.Keys, g.Cause = string(Returning), nil, nil, ""
+	g.Warning = "the account is in the group already, with keys that this device waits for: if no other " +
+		"device of the account has them, an admin has to remove the account first"
+	c.save(tx, g)
+	c.addTask(tx, g.ID, taskAsk, c.core.Tunables.GroupAsk)
+	c.changed(fx, g.ID)
+	return tx.Err()
+}
+
+// reasonOf is what an error says to people, without what was done.
+func reasonOf(err error) string {
+	var f *fault.Error
+	for errors.As(err, &f) && f.Detail == "" && f.Cause != nil {
+		err = f.Cause
+	}
+	if f != nil && f.Detail != "" {
+		return f.Detail
+	}
+	return err.Error()
+}
+
+// voidJoin notes that somebody let itself in who may not come in: the nodes applied the capability of its key
+// before any member could look, and are told to forget it.
+func (c *Groups) voidJoin(tx *store.Tx, g *group, commit []byte) error {
+	if !g.admin() || g.state.Form() == groups.FormShared {
+		return nil
+	}
+	d, err := g.state.Describe(commit)
+	if err != nil || !d.Void || d.Kind != groups.KindJoin {
+		return nil
+	}
+	_, err = c.queuePending(tx, g.ID, pendingChange{Revoke: envelope.Serial(d.Index, 0)})
+	return err
+}
+
+// each carries operations that stand alone. What is not there needs nothing done to it.
+func (w *worker) each(ctx context.Context, r *envelope.Request, key seedKey) error {
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	resp, _, err := w.c.core.Request(ctx, core.PurposeInbox, r, key)
+	if err != nil {
+		return err
+	}
+	for _, res := range resp.Results {
+		if res.Err != nil && res.Err.Kind != fault.NotFound {
+			return res.Err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package groupchat
+
+import (
+	"math"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+const (
+	// maxWaiting is how many invitations of approved contacts wait for an answer at the same time, and how
+	// many of others. The oldest goes: anybody can make up groups.
+	maxWaiting = 64
+	// maxDrawn is how many groups an approved contact may put this account into within drawnFor without a
+	// word of its user. Further invitations wait.
+	maxDrawn = 16
+	drawnFor = 7 * groupDay
+)
+
+// mayAutoJoin reports whether an approved contact may put this account into a group at once, and notes that
+// it did.
+func (c *Groups) mayAutoJoin(tx *store.Tx, from ident.AccountID, id ident.GroupID) bool {
+	kind, drawn := taskDrawn+from.String(), 0
+	for _, e := range tx.GroupTasks() {
+		if e.Kind == kind && e.Group != id {
+			drawn++
+		}
+	}
+	if drawn >= maxDrawn {
+		return false
+	}
+	c.setTask(tx, id, kind, drawnFor, nil)
+	return true
+}
+
+// byContact reports whether an invitation is of an approved contact.
+func (c *Groups) byContact(tx *store.Tx, raw []byte) bool {
+	in, err := groups.DecodeInvitation(raw)
+	if err != nil {
+		return false
+	}
+	p, err := c.people.Get(tx, in.Inviter)
+	return err == nil && p.Approved
+}
+
+// boundWaiting forgets the oldest invitations beyond maxWaiting, but not the one that just came: those of
+// contacts if it is a contact's, else those of strangers.
+func (c *Groups) boundWaiting(tx *store.Tx, fx *core.Effects, came *group) error {
+	held, ofContact := 1, c.byContact(tx, came.Invitation)
+	for _, id := range tx.GroupIDs() { // newest first
+		g, err := c.get(tx, id)
+		if err != nil {
+			return err
+		}
+		if id == came.ID || Status(g.Status) != Invited || c.byContact(tx, g.Invitation) != ofContact {
+			continue
+		}
+		if held++; held > maxWaiting {
+			if err := c.forgetInvitation(tx, fx, g); err != nil {
+				return err
+			}
+		}
+	}
+	return tx.Err()
+}
+
+// forgetInvitation forgets a group that this account never had anything to do with but the invitation, and
+// its conversation if nobody wrote there. Of a group that it was in, the invitation alone.
+func (c *Groups) forgetInvitation(tx *store.Tx, fx *core.Effects, g *group) error {
+	c.changed(fx, g.ID)
+	if g.Past > 0 {
+		g.Status, g.Invitation = string(Removed), nil
+		c.save(tx, g)
+		return tx.Err()
+	}
+	rows, err := tx.Messages(store.Query{Conversation: g.ID.String(), Newest: true, Limit: 100})
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(rows, func(m store.Message) bool { return !m.Notice }) {
+		tx.Clear(g.ID.String(), math.MaxInt64, math.MaxInt64)
+		c.convs.ConversationChanged(fx, g.ID.String())
+	}
+	tx.DropGroup(g.ID)
+	delete(c.known, g.ID)
+	return tx.Err()
+}

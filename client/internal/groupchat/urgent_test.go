@@ -1,0 +1,83 @@
+package groupchat
+
+import (
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/cluster/clustertest"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+// TestUrgentKeysOfAMemberCountLessAndLess has a member say every ten minutes that a device of its was shut
+// out.
+func TestUrgentKeysOfAMemberCountLessAndLess(t *testing.T) {
+	testenv.Slow(t)
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 3)
+		alice, bob, carol := all[0], all[1], all[2]
+		urge := func(d *device) {
+			t.Helper()
+			ok(t, "urge", d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+				d.DeviceRevoked(tx)
+				return tx.Err()
+			}))
+			time.Sleep(10 * time.Minute)
+		}
+		generation := func() int {
+			t.Helper()
+			g, err := alice.View(t.Context(), id)
+			ok(t, "look", err)
+			return int(g.Generation)
+		}
+		before := generation()
+		for range wantedAtOnce {
+			urge(bob)
+		}
+		if n := generation() - before; n != wantedAtOnce {
+			t.Errorf("%d urgent keys began %d generations, want as many", wantedAtOnce, n)
+		}
+		before = generation()
+		for range 24 * 6 {
+			urge(bob)
+		}
+		alice.isTold(t, "change keys again and again")
+		if n := generation() - before; n < 3 || n > 5 {
+			t.Errorf("urgent keys all day long began %d generations, want one after 1, 2, 4, 8 hours", n)
+		}
+		before = generation()
+		urge(carol)
+		if n := generation() - before; n != 1 {
+			t.Errorf("another member's urgent key began %d generations, want one", n)
+		}
+	})
+}
+
+// TestReturnsOfAMemberCountLessAndLess has a member ask every ten minutes to be let in again with new keys.
+func TestReturnsOfAMemberCountLessAndLess(t *testing.T) {
+	testenv.Slow(t)
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		before, err := alice.View(t.Context(), id)
+		ok(t, "look", err)
+		for range 24 * 6 {
+			ok(t, "ask", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+				keys, err := groups.NewKeys(cryptoRand)
+				if err != nil {
+					return err
+				}
+				return bob.askAdmin(tx, alice.id(), id, keys)
+			}))
+			time.Sleep(10 * time.Minute)
+		}
+		alice.isTold(t, "change keys again and again")
+		after, err := alice.View(t.Context(), id)
+		ok(t, "look", err)
+		if n := after.Generation - before.Generation; n < 3 || n > 20 {
+			t.Errorf("%d returns in a day began %d generations, want 20 at most", 24*6, n)
+		}
+	})
+}
