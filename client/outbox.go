@@ -9,10 +9,8 @@ import (
 // Idle returns once nothing is due within the next seconds: every delivery is acknowledged, no document waits
 // to be shared, and nothing is wanted of a group. It needs Run.
 func (c *Client) Idle(ctx context.Context) error {
-	if c.core.Number(store.MetaRestore) == restoreAll {
-		if err := c.storeLostDataNow(ctx); err != nil {
-			return err
-		}
+	if err := c.storeLostDataNow(ctx); err != nil {
+		return err
 	}
 	for {
 		gone, moved := c.out.Removed.Watch(), c.groups.Moved.Watch()

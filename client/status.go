@@ -78,6 +78,9 @@ func (c *Client) Flush(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}
+	if err := c.storeLostDataNow(ctx); err != nil {
+		return err
+	}
 	for {
 		gone, moved, changed := c.out.Removed.Watch(), c.groups.Moved.Watch(), c.core.Link.Changed.Watch()
 		busy := 0

@@ -67,3 +67,21 @@ func (s *State) VaultWrap() (envelope.Store, error) {
 	wrap, err := wrapVaultKey(s.account, s.vaultPK, &s.vault[0])
 	return envelope.Store{Namespace: envelope.Vault, Key: WrapKey(s.vault[0].gen), Body: wrap}, err
 }
+
+// Rebase adapts a recover to a mailbox that has lost certificates: head is the sequence number of its newest
+// one, and exists is false if the whole mailbox is lost.
+func (c *Change) Rebase(head envelope.Seq, exists bool) {
+	for i, op := range c.Request.Ops {
+		switch op := op.(type) {
+		case envelope.Store:
+			if op.IfHead != nil {
+				*op.IfHead = head
+			}
+		case envelope.SetAuthority:
+			if !exists {
+				op.Change = envelope.Genesis
+				c.Request.Ops[i] = op
+			}
+		}
+	}
+}

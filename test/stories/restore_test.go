@@ -314,3 +314,32 @@ func TestGroupsComeBackAfterARestore(t *testing.T) {
 		})
 	}
 }
+
+func TestPhraseReinstatesAnAccountThatCannotReplay(t *testing.T) {
+	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
+		bob := create(t, w, "bob")
+		restore := w.Backup(t)
+		alice := create(t, w, "alice")
+		a := alice.id()
+		alice.writes(t, bob.id(), "before")
+		bob.gets(t, "before")
+		quit(t, alice, bob)
+		w.Off(t, 46*24*time.Hour) // longer than devices keep their journal
+		alice.reopen(t)
+		quit(t, alice)
+		restore()
+
+		if _, err := alice.pull(t); err == nil || !strings.Contains(err.Error(), "recovery phrase") {
+			t.Fatalf("pull: got %v, want the advice to use the recovery phrase", err)
+		}
+		c, _, err := client.Restore(patient(t), alice.cfg, alice.words, client.RestoreOptions{NoWait: true})
+		must(t, "restore", err)
+		must(t, "close", c.Close())
+		pullAll(t, alice)
+		alice.reopen(t)
+		bob.reopen(t)
+		bob.writes(t, a, "after")
+		alice.gets(t, "after")
+		alice.wantTexts(t, bob.id(), "before", "after")
+	})
+}

@@ -141,7 +141,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			fx.Emit(Event{Kind: EventNotice, Text: restoreNotice})
 		}
 		return tx.Err()
-	}); err != nil || !c.Restoring() {
+	}); err != nil || !c.Profile.Restoring() {
 		return err
 	}
 	if found == lostKeys {
@@ -173,7 +173,13 @@ func (c *Core) checkRestore(ctx context.Context) error {
 }
 
 // Restoring reports whether a restore was detected and the mailbox does not accept this device yet.
-func (c *Core) Restoring() bool { return c.Number(store.MetaRestoring) != 0 }
+func (p *Profile) Restoring() (is bool) {
+	p.db.View(func(tx *store.Tx) error {
+		is = tx.Number(store.MetaRestoring) != 0
+		return nil
+	})
+	return is
+}
 
 // RecentlyRestored reports whether a restore was detected within RestoreWindow.
 func (c *Core) RecentlyRestored() bool {
@@ -244,7 +250,9 @@ func (c *Core) lossQuery() (r *envelope.Request, confirmed envelope.Seq) {
 
 func lossOf(r *envelope.Request, resp *envelope.Response, confirmed envelope.Seq) (found loss) {
 	info := resp.Results[0].Info
-	if info == nil {
+	if err := resp.Results[0].Err; err != nil && err.Kind == fault.NotFound {
+		return lostKeys
+	} else if info == nil {
 		return lostNothing
 	}
 	// Only the current authority learns NextSeq. The delete tells a superseded key from an unknown one.

@@ -86,7 +86,7 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile,
 	keys, err := p.Keyring()
 	switch {
 	case err == nil && keys.Account() == id &&
-		(stage == core.StageRestore || stage == core.StageReady && inactive(keys)):
+		(stage == core.StageRestore || stage == core.StageReady && (inactive(keys) || p.Restoring())):
 		return p, nil
 	case errors.Is(err, fault.NotFound) && stage == core.StageReady:
 		if of := p.Account(); of != id && of != (ident.AccountID{}) {

@@ -20,6 +20,9 @@ import (
 
 func (c *Manager) restore(ctx context.Context, root *account.Root,
 	o RestoreOptions) (recovered bool, err error) {
+	if c.core.Profile.Restoring() && c.core.Resume() == nil && !inactive(c.core.Keys) {
+		return true, c.reinstate(ctx, root, o.NoWait)
+	}
 	certs, err := c.core.ReadCerts(ctx, 0, 0)
 	if err != nil {
 		return false, err

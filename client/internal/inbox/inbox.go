@@ -142,7 +142,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 				break
 			}
 		}
-		if c.core.Restoring() {
+		if c.core.Profile.Restoring() {
 			delay = 2 * time.Second // another device may have to come online first
 		}
 		delay = min(retry.NextDelay(delay, err), 10*time.Second)

@@ -1,0 +1,41 @@
+package devices
+
+import (
+	"context"
+	"crypto/rand"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// reinstate recovers the account with its current devices on a restored cluster, when no device can replay
+// the lost generations. It continues this device's chain and not the cluster's, because contacts refuse a
+// generation that is not above the one that they know.
+func (c *Manager) reinstate(ctx context.Context, root *account.Root, noWait bool) error {
+	if !noWait {
+		return fault.New(fault.Stale, "restore account", "the cluster has lost this device's keys, so no "+
+			"device can approve it: recover the account instead (--no-wait)")
+	}
+	resp, _, err := c.core.Request(ctx, core.PurposeInbox, &envelope.Request{Mailbox: c.core.Mailbox,
+		Ops: []envelope.Op{envelope.Info{}}}, nil)
+	if err != nil {
+		return err
+	}
+	var change *account.Change
+	var key *account.MailboxKey
+	c.core.Keys.Read(func(s *account.State) {
+		change, key, err = s.Expel(rand.Reader, root, nil,
+			c.core.Net.Now())
+	})
+	if err != nil {
+		return err
+	}
+	info := resp.Results[0].Info
+	change.Rebase(resp.CertsHead, info != nil && info.Exists)
+	if err := c.storeChange(ctx, change, key); err != nil {
+		return err
+	}
+	return c.noteRecovery()
+}
