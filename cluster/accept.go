@@ -128,7 +128,7 @@ func (n *Node) refound(id ident.SwarmID) error {
 	if err != nil {
 		return err
 	}
-	err = consensus.Refound(consensus.Config{Group: id, Self: n.serverOf(id), Dir: n.raftDir(id),
+	err = consensus.ForceNewGroup(consensus.Config{Group: id, Self: n.serverOf(id), Dir: n.raftDir(id),
 		FSM: newSwarmFSM(store, n.now), Mux: n.mux, WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger})
 	if err := errors.Join(err, store.Close()); err != nil {
 		return err

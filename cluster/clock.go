@@ -261,7 +261,7 @@ func (n *Node) handOver(ctx context.Context, g *consensus.Group) bool {
 	}
 	for _, s := range servers {
 		if !s.NonVoter && s.ID.Node != n.id && slices.Contains(right, s.ID.Node) &&
-			g.HandOver(ctx, s.ID.Node) == nil {
+			g.TransferLeadershipTo(ctx, s.ID.Node) == nil {
 			return true
 		}
 	}

@@ -40,7 +40,7 @@ func (n *Node) compare(ctx context.Context, group ident.SwarmID, g *consensus.Gr
 				others = append(others, consensus.Sum(*s.State))
 			}
 		}
-		if consensus.Odd(own, others, len(members)) {
+		if consensus.Diverged(own, others, len(members)) {
 			return &fault.Error{Kind: fault.Corrupt, Op: "compare replica of swarm " + group.String(), Cause: errOdd}
 		}
 	}

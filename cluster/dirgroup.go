@@ -45,10 +45,10 @@ func (n *Node) openDirectory(ctx context.Context, set *directory.SignerSet) (*di
 	g := &dirGroup{n: n, founding: set.Group, fsm: newDirFSM(n.cfg.ClusterFile), damage: make(chan error, 1)}
 	self := n.serverOf(id)
 	g.group, err = consensus.Open(consensus.Config{
-		Group: id, Self: self, Dir: n.raftDir(id), FSM: g.fsm, Mux: n.mux, Judge: g,
+		Group: id, Self: self, Dir: n.raftDir(id), FSM: g.fsm, Mux: n.mux, Validator: g,
 		WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: g.fail, Disk: n.disk,
-		TallyAge: n.cfg.tallyAge,
-		Wrote:    k.wrote, OnWrite: func() error { return n.wrote(id) },
+		CheckInterval: n.cfg.tallyAge,
+		Wrote:         k.wrote, OnWrite: func() error { return n.wrote(id) },
 		Required: n.requiredAtOpen(ctx, k),
 	})
 	if err != nil {
@@ -235,7 +235,7 @@ func (g *dirGroup) duties(ctx context.Context, changes <-chan struct{}) {
 		if err != nil {
 			g.n.cfg.Logger.Warn("members of the directory are not changed", "err", err)
 		}
-		if err := g.group.Tally(ctx); err != nil {
+		if err := g.group.CheckConsistency(ctx); err != nil {
 			g.n.cfg.Logger.Warn("replicas of the directory are not compared", "err", err)
 		}
 		diskChanges := g.n.disk.Changes()

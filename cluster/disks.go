@@ -95,13 +95,13 @@ func (r *replica) watchRoom(ctx context.Context) {
 		heir, any, full, tight := r.lookForRoom(ctx, w.Replicas)
 		r.tight.Store(tight)
 		if any || r.n.disk.Room().Level >= disk.Low {
-			r.group.Shorten()
+			r.group.Compact()
 		}
 		if was := r.crowded.Swap(full); was != full && ctx.Err() == nil {
 			r.n.cfg.Logger.Warn("room in the swarm has changed", "swarm", r.id, "full", full)
 		}
 		if !heir.IsZero() {
-			if err := r.group.HandOver(ctx, heir); err != nil && ctx.Err() == nil {
+			if err := r.group.TransferLeadershipTo(ctx, heir); err != nil && ctx.Err() == nil {
 				r.n.cfg.Logger.Warn("node with a full or slow disk still leads", "swarm", r.id, "err", err)
 			}
 		}
@@ -139,7 +139,7 @@ func (r *replica) lookForRoom(ctx context.Context, replicas []ident.NodeID) (hei
 			any = true
 		default:
 			roomy++
-			took := r.group.Took(node)
+			took := r.group.AppendLatency(node)
 			if (own || took > 0 && took < slow/4) && a.Groups[i].Applied >= furthest {
 				heir, furthest = node, a.Groups[i].Applied
 			}

@@ -211,7 +211,7 @@ func (r *replica) handOver(ctx context.Context) bool {
 	if heir.IsZero() {
 		return false
 	}
-	err := r.group.HandOver(limited, heir)
+	err := r.group.TransferLeadershipTo(limited, heir)
 	n.cfg.Logger.Info("leads more swarms than others, hands one over", "swarm", r.id,
 		"to", heir.Short(), "err", err)
 	return err == nil

@@ -78,9 +78,9 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 	self := n.serverOf(id)
 	r.group, err = consensus.Open(consensus.Config{
 		Group: id, Self: self, Dir: n.raftDir(id), FSM: r.fsm,
-		Judge: &swarmJudge{n: n, id: id, store: r.store, signatures: r.signatures}, RetainBytes: n.cfg.retainBytes,
-		TallyAge: n.cfg.tallyAge,
-		Mux:      n.mux, WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: r.fail,
+		Validator: &swarmJudge{n: n, id: id, store: r.store, signatures: r.signatures}, RetainBytes: n.cfg.retainBytes,
+		CheckInterval: n.cfg.tallyAge,
+		Mux:           n.mux, WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: r.fail,
 		Disk:  n.disk,
 		Wrote: k.wrote, OnWrite: func() error { return n.wrote(id) },
 		Required: n.requiredAtOpen(ctx, k),
@@ -374,7 +374,7 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 				r.n.cfg.Logger.Warn("expired mail is not removed", "swarm", r.id, "err", err)
 			}
 		}
-		if err := r.group.Tally(ctx); err != nil && ctx.Err() == nil {
+		if err := r.group.CheckConsistency(ctx); err != nil && ctx.Err() == nil {
 			r.n.cfg.Logger.Warn("replicas are not compared", "swarm", r.id, "err", err)
 		}
 		more, err := r.changeMembers(ctx)

@@ -312,7 +312,7 @@ func TestLeadSpreadsOverTheNodes(t *testing.T) {
 		for _, id := range []ident.SwarmID{1, 2} {
 			for _, n := range c.nodes[1:] {
 				if r := n.node.replica(id); r.group.IsLeader() {
-					if err := r.group.HandOver(t.Context(), burdened.ID()); err != nil {
+					if err := r.group.TransferLeadershipTo(t.Context(), burdened.ID()); err != nil {
 						t.Fatal(err)
 					}
 				}

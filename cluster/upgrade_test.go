@@ -105,7 +105,7 @@ func states(t *testing.T, dir string) map[string]string {
 			t.Fatal(err)
 		}
 		defer store.Close()
-		err = consensus.Refound(consensus.Config{Self: consensus.ServerID{Node: ident.NodeID{1}}, Dir: raft,
+		err = consensus.ForceNewGroup(consensus.Config{Self: consensus.ServerID{Node: ident.NodeID{1}}, Dir: raft,
 			FSM: newSwarmFSM(store, time.Now), Mux: new(consensus.Mux), WALSegmentBytes: 1 << 20})
 		if err != nil {
 			t.Fatal(err)

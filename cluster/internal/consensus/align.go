@@ -21,7 +21,7 @@ import (
 const pointOnly raft.LogType = 255
 
 // maxPoints bounds the snapshots that the log answers for: those that are kept, and one that was just reaped.
-const maxPoints = keepSnapshots + 1
+const maxPoints = retainedSnapshots + 1
 
 // addPoint makes the log answer for the last entry of a snapshot. The first entry of all is left out: a
 // leader that sends the log from its beginning does not ask for the entry before, and must find that it has

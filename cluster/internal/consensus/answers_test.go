@@ -26,11 +26,11 @@ type falseAnswer struct {
 // answerFalsely replaces a replica by a peer that stores nothing, and answers every call as answer says.
 func (m *member) answerFalsely(t *testing.T, answer func(term uint64) falseAnswer) {
 	m.group.Crash()
-	stream, err := m.mux.open(testGroup, m.id, func(ServerID, beat) bool { return false })
+	stream, err := m.mux.open(testGroup, m.id, func(ServerID, heartbeat) bool { return false })
 	if err != nil {
 		t.Fatal(err)
 	}
-	trans := startTransport(stream, hclog.NewNullLogger(), filters{calls: &founding{
+	trans := startTransport(stream, hclog.NewNullLogger(), filters{bootstrap: &bootstrapCalls{
 		ready: make(map[raft.ServerID]bool)}})
 	var serving sync.WaitGroup
 	t.Cleanup(func() { _ = trans.Close(); serving.Wait() })

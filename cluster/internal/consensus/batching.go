@@ -10,20 +10,20 @@ const (
 	// Config.InFlight entries are under way.
 	maxDelay  = 30 * time.Millisecond
 	maxBehind = 12 * time.Millisecond
-	// minCrowd is how many commands must have been there at a time for the next ones to wait for each other.
-	minCrowd = 3
+	// minConcurrency is how many commands must have been there at a time for the next ones to wait for each other.
+	minConcurrency = 3
 	// enoughBytes of commands cost more than their entry, and wait for nothing.
 	enoughBytes = 128 << 10
 )
 
 // batching decides when the commands that wait become an entry. It reads no clock.
 type batching struct {
-	queue   []*proposal
-	queued  int // bytes in queue
-	flights int // entries under way
+	queue    []*proposal
+	queued   int // bytes in queue
+	inFlight int // entries under way
 
-	crowd int       // commands that were there when the last entry was applied, its own included
-	until time.Time // as many are waited for
+	concurrency int       // commands that were there when the last entry was applied, its own included
+	until       time.Time // as many are waited for
 }
 
 // delay returns how much longer the queue, which is not empty, should wait; 0: no longer.
@@ -32,16 +32,16 @@ func (b *batching) delay(now time.Time) time.Duration {
 	switch {
 	case b.queued >= enoughBytes || len(b.queue) >= MaxCommands:
 		return 0
-	case b.flights > 0:
+	case b.inFlight > 0:
 		return max(maxBehind-waited, 0)
-	case b.crowd < minCrowd || len(b.queue) >= b.crowd:
+	case b.concurrency < minConcurrency || len(b.queue) >= b.concurrency:
 		return 0
 	}
 	return max(min(maxDelay-waited, b.until.Sub(now)), 0)
 }
 
-// take removes from the queue what fits into one entry.
-func (b *batching) take() []*proposal {
+// nextBatch removes from the queue what fits into one entry.
+func (b *batching) nextBatch() []*proposal {
 	n, size := 0, entryOverhead
 	for n < len(b.queue) && n < MaxCommands {
 		if size += commandOverhead + len(b.queue[n].command); size > MaxEntry {
@@ -54,13 +54,13 @@ func (b *batching) take() []*proposal {
 	if b.queue = b.queue[n:]; len(b.queue) == 0 {
 		b.queue = nil
 	}
-	b.flights++
+	b.inFlight++
 	return batch
 }
 
-// landed notes the end of an entry of so many commands. The longer it took, the busier are processors and
+// entryDone notes the end of an entry of so many commands. The longer it took, the busier are processors and
 // disks, and the more is gained by waiting.
-func (b *batching) landed(commands int, began, now time.Time) {
-	b.flights--
-	b.crowd, b.until = commands+len(b.queue), now.Add(6*now.Sub(began))
+func (b *batching) entryDone(commands int, began, now time.Time) {
+	b.inFlight--
+	b.concurrency, b.until = commands+len(b.queue), now.Add(6*now.Sub(began))
 }

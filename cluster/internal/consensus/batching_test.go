@@ -25,8 +25,8 @@ func TestCommandsWaitOnlyWhereOthersAreLikely(t *testing.T) {
 		"chunks of a file":         {flights: 1, commands: 2, size: enoughBytes / 2},
 		"all that an entry can be": {flights: 1, commands: MaxCommands},
 	} {
-		now, b := time.Unix(100, 0), batching{flights: c.flights + 1}
-		b.landed(c.before, now.Add(-c.ago-c.took), now.Add(-c.ago))
+		now, b := time.Unix(100, 0), batching{inFlight: c.flights + 1}
+		b.entryDone(c.before, now.Add(-c.ago-c.took), now.Add(-c.ago))
 		for range c.commands {
 			b.queue, b.queued = append(b.queue, &proposal{since: now.Add(-c.waited)}), b.queued+c.size
 		}
@@ -38,13 +38,13 @@ func TestCommandsWaitOnlyWhereOthersAreLikely(t *testing.T) {
 
 func TestLargeStateWaitsForAsMuchLog(t *testing.T) {
 	log, _ := openTestLog(t, nil)
-	g := &Group{log: log, snaps: &snapshotStore{sum: Sum{Size: 15_000}}, crowded: make(chan struct{}, 1)}
+	g := &Group{log: log, snaps: &snapshotStore{sum: Sum{Size: 15_000}}, snapshotDue: make(chan struct{}, 1)}
 	for i := range 2 {
 		if err := log.StoreLog(logEntry(uint64(i+1), 10_000)); err != nil {
 			t.Fatal(err)
 		}
-		if g.grew(); len(g.crowded) != i {
-			t.Errorf("after %d entries: got %d snapshots asked for, want %d", i+1, len(g.crowded), i)
+		if g.onLogGrowth(); len(g.snapshotDue) != i {
+			t.Errorf("after %d entries: got %d snapshots asked for, want %d", i+1, len(g.snapshotDue), i)
 		}
 	}
 }

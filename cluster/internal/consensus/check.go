@@ -51,7 +51,7 @@ func CheckLog(dir string, read func(bytes int) error) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return inspect(dir, new(table), false, read)
+	return inspect(dir, new(walMeta), false, read)
 }
 
 // CheckSnapshots reads the replica's snapshots while it runs. A damaged one is set aside, and the leader
@@ -105,13 +105,13 @@ func checkSnapshot(path string, read func(bytes int) error) error {
 	return err
 }
 
-// paced tells what is read.
-type paced struct {
+// meteredReader tells what is read.
+type meteredReader struct {
 	io.Reader
 	read func(bytes int) error // nil: nobody wants to know
 }
 
-func (p paced) Read(b []byte) (int, error) {
+func (p meteredReader) Read(b []byte) (int, error) {
 	n, err := p.Reader.Read(b)
 	if err == nil && p.read != nil {
 		err = p.read(n)

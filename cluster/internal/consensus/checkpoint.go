@@ -128,14 +128,14 @@ func (g *Group) captured(taken chan error) {
 
 // confirm asks whether a snapshot that the leader offers is what others have.
 func (g *Group) confirm(c *raft.InstallSnapshotRequest) error {
-	if g.cfg.Judge == nil {
+	if g.cfg.Validator == nil {
 		return nil
 	}
 	if own := g.snaps.newest(); own.Index == c.LastLogIndex && own.Term == c.LastLogTerm {
 		g.snaps.expect(&own) // the answer to an earlier call was lost, or somebody copied it by hand
 		return nil
 	}
-	want, err := g.cfg.Judge.Snapshot(nodeOf(raft.ServerID(c.ID)), c.LastLogIndex, c.LastLogTerm)
+	want, err := g.cfg.Validator.Snapshot(nodeOf(raft.ServerID(c.ID)), c.LastLogIndex, c.LastLogTerm)
 	if err == nil && want != nil && want.Size != uint64(c.Size) {
 		err = fault.New(fault.Unavailable, "", "has %d bytes, want %d", c.Size, want.Size)
 	}
@@ -148,8 +148,8 @@ func (g *Group) confirm(c *raft.InstallSnapshotRequest) error {
 	return err
 }
 
-// unsent is why a follower did not take the snapshot that it needs.
-type unsent struct {
+// snapshotFailure is why a follower did not take the snapshot that it needs.
+type snapshotFailure struct {
 	term uint64 // in which this replica led
 	err  error
 }
@@ -158,9 +158,9 @@ type unsent struct {
 // with the last.
 func (g *Group) sentSnapshot(to raft.ServerID, err error) {
 	g.mu.Lock()
-	delete(g.unsent, to)
+	delete(g.snapshotFailures, to)
 	if err != nil {
-		g.unsent[to] = unsent{g.raft.CurrentTerm(), err}
+		g.snapshotFailures[to] = snapshotFailure{g.raft.CurrentTerm(), err}
 	}
 	g.mu.Unlock()
 	if err == nil || !strings.Contains(err.Error(), unconfirmed) {
@@ -177,10 +177,10 @@ func (g *Group) sentSnapshot(to raft.ServerID, err error) {
 	}
 }
 
-// unsentLocked says which members of the group, which this replica leads, do not take a snapshot.
-func (g *Group) unsentLocked() (out []error) {
+// snapshotFailuresLocked says which members of the group, which this replica leads, do not take a snapshot.
+func (g *Group) snapshotFailuresLocked() (out []error) {
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
-		if u, ok := g.unsent[s.ID]; ok && u.term == g.raft.CurrentTerm() {
+		if u, ok := g.snapshotFailures[s.ID]; ok && u.term == g.raft.CurrentTerm() {
 			out = append(out, fmt.Errorf("node %s stays behind, it does not take a snapshot: %w", nodeOf(s.ID).Short(),
 				u.err))
 		}

@@ -124,7 +124,7 @@ func TestCopiedSnapshotEndsTheDoubt(t *testing.T) {
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		judge := doubter{make(chan struct{}, 1)}
-		c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.RetainBytes, cfg.Judge = 1, judge })
+		c := startCluster(t, 3, func(cfg *Config) { never(cfg); cfg.RetainBytes, cfg.Validator = 1, judge })
 		lead := c.leader()
 		lost, lag := others(c, lead)[0], others(c, lead)[1]
 		lag.crash()

@@ -8,10 +8,10 @@
 //
 // The package wraps hashicorp/raft and closes the gaps that a mailbox store would fall into: a follower that
 // commits entries of its own divergent tail (see clamp.go), one that is sent the same snapshot for ever
-// (align.go), a fresh group that waits out an election timeout (founding.go), a leader whose disk hangs and
-// who leads on (hung.go), logs and snapshots counted in entries instead of bytes (logstore.go, retention.go),
+// (align.go), a fresh group that waits out an election timeout (bootstrap.go), a leader whose disk hangs and
+// who leads on (diskwatch.go), logs and snapshots counted in entries instead of bytes (logstore.go, retention.go),
 // a log that is written to after a failed fsync (logstore.go), and groups that keep a node busy while
-// nothing happens (rest.go). Terms and indexes do not leave this package and the FSM.
+// nothing happens (quiescence.go). Terms and indexes do not leave this package and the FSM.
 //
 // Failures are fault errors: Unavailable with ErrNotLeader when nothing was proposed, Unavailable with
 // ErrOutcomeUnknown when the command may still be committed. Both are safe to retry if commands are
@@ -133,11 +133,11 @@ type Config struct {
 	Group ident.SwarmID // which group; ident.DirectoryGroup is the directory's
 	Self  ServerID      // this replica's name, required
 	// required, created if absent; holds the log, votes and snapshots of this replica alone
-	Dir    string
-	FSM    FSM          // required
-	Mux    *Mux         // required: how this replica hears its peers, and dials them
-	Judge  Judge        // nil takes what has the right form
-	Logger *slog.Logger // nil discards
+	Dir       string
+	FSM       FSM          // required
+	Mux       *Mux         // required: how this replica hears its peers, and dials them
+	Validator Validator    // nil takes what has the right form
+	Logger    *slog.Logger // nil discards
 	// OnFatal is called once, in a goroutine of its own, when a write to the log or to the votes fails, or
 	// when an entry is damaged (Corrupt). The replica has fallen silent by then and writes no more. After a
 	// failed write the process should exit, or Crash and reopen the group; a damaged replica is closed and
@@ -165,7 +165,7 @@ type Config struct {
 	RetainBytes   int64
 	SnapshotBytes int64         // take a snapshot when the log has grown by this (64 MiB); see Group.grew
 	SnapshotAge   time.Duration // or when it has grown at all and the last snapshot is this old (1 h)
-	TallyAge      time.Duration // between two tallies (1 min); see Group.Tally
+	CheckInterval time.Duration // between two tallies (1 min); see Group.Tally
 
 	unclamped bool     // tests only: leave the hazard of clamp.go open
 	hooks     logHooks // tests only: stall or fail the log
@@ -201,7 +201,7 @@ func (c Config) withDefaults() (Config, error) {
 	or(&c.RetainBytes, 32<<20)
 	or(&c.SnapshotBytes, 64<<20)
 	or(&c.SnapshotAge, time.Hour)
-	or(&c.TallyAge, time.Minute)
+	or(&c.CheckInterval, time.Minute)
 	return c, nil
 }
 

@@ -221,7 +221,7 @@ func TestLastReplicaFoundsItsGroupAnew(t *testing.T) {
 			m.fsm = newListFSM()
 		},
 		"without its table": func(t *testing.T, m *member) {
-			if err := os.Remove(filepath.Join(m.dir, "log", tableName)); err != nil {
+			if err := os.Remove(filepath.Join(m.dir, "log", walMetaFile)); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -244,7 +244,7 @@ func TestLastReplicaFoundsItsGroupAnew(t *testing.T) {
 				}
 				harm(t, last)
 				last.id.Incarnation++
-				if err := Refound(Config{Group: testGroup, Self: last.id, Dir: last.dir, FSM: last.fsm,
+				if err := ForceNewGroup(Config{Group: testGroup, Self: last.id, Dir: last.dir, FSM: last.fsm,
 					Mux: last.mux}); err != nil {
 					t.Fatal(err)
 				}
@@ -262,14 +262,14 @@ func TestLastReplicaFoundsItsGroupAnew(t *testing.T) {
 }
 
 func FuzzTable(f *testing.F) {
-	b, err := encodeTable(tableContent{Votes: map[string][]byte{"CurrentTerm": {1}}, Made: 3})
+	b, err := encodeWALMeta(walMetaContent{Votes: map[string][]byte{"CurrentTerm": {1}}, Made: 3})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if c, err := decodeTable(b); err == nil {
-			if _, err := encodeTable(c); err != nil {
+		if c, err := decodeWALMeta(b); err == nil {
+			if _, err := encodeWALMeta(c); err != nil {
 				t.Errorf("what was read does not encode: %v", err)
 			}
 		}

@@ -17,12 +17,12 @@ type adapter struct {
 	fsm FSM
 	// restored is called after the state was replaced by that of a snapshot, with the last entry in it.
 	restored func(index, term uint64) error
-	// passed is called with a committed entry that does not decode.
-	passed func(index uint64, err error)
+	// onUndecodable is called with a committed entry that does not decode.
+	onUndecodable func(index uint64, err error)
 	// halted reports whether what Raft has read may be damaged: then nothing is applied any more.
 	halted func() bool
-	// tally is called after a tally was applied.
-	tally func(*raft.Log)
+	// onCheck is called after a tally was applied.
+	onCheck func(*raft.Log)
 	// captured is called when held was set; the channel wants to know when it is written.
 	captured func(taken chan error)
 	// committed, if not nil, is called with the last index of each batch before it is applied.
@@ -67,18 +67,18 @@ func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 			continue
 		}
 		b := Batch{Index: l.Index, Term: l.Term}
-		added := l.Type == raft.LogCommand && isTally(l.Data)
-		if l.Type == raft.LogCommand && !added {
+		isCheck := l.Type == raft.LogCommand && isConsistencyCheck(l.Data)
+		if l.Type == raft.LogCommand && !isCheck {
 			commands, err := decodeEntry(l.Data)
 			if err != nil {
-				a.passed(l.Index, err)
+				a.onUndecodable(l.Index, err)
 			}
 			b.Commands = commands
 		}
 		batches = append(batches, b)
-		if added {
+		if isCheck {
 			apply(i + 1)
-			a.tally(l)
+			a.onCheck(l)
 		}
 		if isCheckpoint(l) {
 			apply(i + 1)

@@ -18,44 +18,44 @@ import (
 
 // Group is this node's replica of one Raft group. All methods may be called from any goroutine.
 type Group struct {
-	cfg    Config
-	stream *stream
-	trans  *transport
-	calls  *founding
-	log    *logStore
-	snaps  *snapshotStore
-	state  *adapter
-	raft   *raft.Raft
+	cfg       Config
+	stream    *stream
+	trans     *transport
+	bootstrap *bootstrapCalls
+	log       *logStore
+	snaps     *snapshotStore
+	state     *adapter
+	raft      *raft.Raft
 
-	opened     chan struct{}   // closed when Raft runs
-	ctx        context.Context // ends when the group closes
-	cancel     context.CancelFunc
-	background sync.WaitGroup
-	futures    sync.WaitGroup        // of Raft, that somebody asked for
-	wake       chan raft.Observation // from Raft: leader or state changed
-	crowded    chan struct{}         // from the log: time for a snapshot
+	opened      chan struct{}   // closed when Raft runs
+	ctx         context.Context // ends when the group closes
+	cancel      context.CancelFunc
+	background  sync.WaitGroup
+	futures     sync.WaitGroup        // of Raft, that somebody asked for
+	wake        chan raft.Observation // from Raft: leader or state changed
+	snapshotDue chan struct{}         // from the log: time for a snapshot
 
-	mu        sync.Mutex
-	batching  batching
-	due       *time.Timer   // calls launch
-	submitted chan struct{} // closed when Raft has the newest entry; see fly
-	closing   bool
-	changed   chan struct{} // closed and replaced at every change of leader
-	fatal     error
-	unread    error                    // the last committed entry that did not decode
-	unsent    map[raft.ServerID]unsent // whom this replica could not send a snapshot
-	renewed   time.Time                // the last snapshot because others had none to compare
-	gone      raft.ServerID            // the leader that was found dead, last; see succession.go
-	led       raft.ServerID            // the last leader that this replica has known
-	// who led, and what was refused of it; see screen.go
-	watchman watchman
-	leap     refusal // the last answer whose term was too high; see terms.go
+	mu               sync.Mutex
+	batching         batching
+	due              *time.Timer   // calls launch
+	submitted        chan struct{} // closed when Raft has the newest entry; see fly
+	closing          bool
+	changed          chan struct{} // closed and replaced at every change of leader
+	fatal            error
+	undecodable      error                             // the last committed entry that did not decode
+	snapshotFailures map[raft.ServerID]snapshotFailure // whom this replica could not send a snapshot
+	renewed          time.Time                         // the last snapshot because others had none to compare
+	deadLeader       raft.ServerID                     // the leader that was found dead, last; see failover.go
+	lastLeader       raft.ServerID                     // the last leader that this replica has known
+	// who led, and what was refused of it; see validate.go
+	leader    leaderRecord
+	badAnswer refusal // the last answer whose term was too high; see terms.go
 
-	sum     Sum           // after the newest tally; see tally.go
-	summed  chan struct{} // closed and replaced at every tally
-	tallied time.Time     // when this replica asked for the last
+	sum       Sum           // after the newest tally; see consistency.go
+	checked   chan struct{} // closed and replaced at every tally
+	lastCheck time.Time     // when this replica asked for the last
 
-	rest rest
+	quiescence quiescence
 
 	commits  commitFile
 	required atomic.Pointer[Position] // see RequireEntry
@@ -77,12 +77,12 @@ func Open(cfg Config) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &Group{cfg: cfg, calls: &founding{ready: make(map[raft.ServerID]bool)},
-		wake:    make(chan raft.Observation, 1),
-		crowded: make(chan struct{}, 1), changed: make(chan struct{}), summed: make(chan struct{}),
-		opened: make(chan struct{}), unsent: make(map[raft.ServerID]unsent)}
+	g := &Group{cfg: cfg, bootstrap: &bootstrapCalls{ready: make(map[raft.ServerID]bool)},
+		wake:        make(chan raft.Observation, 1),
+		snapshotDue: make(chan struct{}, 1), changed: make(chan struct{}), checked: make(chan struct{}),
+		opened: make(chan struct{}), snapshotFailures: make(map[raft.ServerID]snapshotFailure)}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	g.due, g.submitted = time.AfterFunc(time.Hour, g.launch), g.opened
+	g.due, g.submitted = time.AfterFunc(time.Hour, g.flushQueue), g.opened
 	g.due.Stop()
 	g.RequireEntry(cfg.Required)
 	if err := g.open(); err != nil {
@@ -98,7 +98,7 @@ func Open(cfg Config) (*Group, error) {
 
 func (g *Group) open() (err error) {
 	hlog := newLogger(g.cfg.Logger)
-	if g.log, err = openLog(g.cfg, hlog, g.onFatal, g.grew); err != nil {
+	if g.log, err = openLog(g.cfg, hlog, g.onFatal, g.onLogGrowth); err != nil {
 		return err
 	}
 	defer func() {
@@ -112,7 +112,7 @@ func (g *Group) open() (err error) {
 	}
 	g.snaps.added, g.snaps.lost = g.log.addPoint, g.lostSnapshot
 	if applied, _ := g.cfg.FSM.Applied(); applied == 0 { // its state comes from a snapshot
-		if err := g.snaps.findWhole(); err != nil {
+		if err := g.snaps.findIntact(); err != nil {
 			return err
 		}
 	}
@@ -145,15 +145,15 @@ func (g *Group) open() (err error) {
 		return err
 	}
 	g.commits = openCommitFile(g.cfg.Dir, last)
-	if g.stream, err = g.cfg.Mux.open(g.cfg.Group, g.cfg.Self, g.takeBeat); err != nil {
+	if g.stream, err = g.cfg.Mux.open(g.cfg.Group, g.cfg.Self, g.handleHeartbeat); err != nil {
 		return err
 	}
 	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 10 * g.cfg.CommitTimeout,
-		committed: g.committedIn, busy: g.busy, calls: g.calls, heir: g.answerHeir, screen: g.screen,
-		sent: g.sentSnapshot, leapt: g.noteLeap, resting: g.resting, sendHeartbeat: g.sendHeartbeat,
+		committed: g.committedIn, busy: g.busy, bootstrap: g.bootstrap, preVote: g.answerPreVote, validate: g.validate,
+		sent: g.sentSnapshot, onBadAnswer: g.recordBadAnswer, quiesced: g.quiesced, sendHeartbeat: g.sendHeartbeat,
 		checkOwnLog: g.checkCandidateLog})
-	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, passed: g.passed, captured: g.captured,
-		halted: g.log.isDamaged, tally: g.addUp, committed: g.commits.record}
+	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, onUndecodable: g.skipUndecodable, captured: g.captured,
+		halted: g.log.isDamaged, onCheck: g.hashState, committed: g.commits.record}
 	g.log.early = g.sendEarly
 	g.raft, err = raft.NewRaft(conf, g.state, g.log, g.log, g.snaps, g.trans)
 	if err != nil {
@@ -169,11 +169,11 @@ func (g *Group) open() (err error) {
 		return false
 	}))
 	close(g.opened)
-	g.calls.opened(g)
+	g.bootstrap.opened(g)
 	g.background.Go(g.watch)
 	g.background.Go(g.watchLeader)
 	g.background.Go(g.watchDisk)
-	g.background.Go(g.keepRest)
+	g.background.Go(g.runQuiescence)
 	g.background.Go(func() {
 		if err := g.snaps.read(); err != nil {
 			g.cfg.Logger.Warn("newest snapshot is not readable", "err", err)
@@ -218,7 +218,7 @@ func (g *Group) sendEarly(entries []*raft.Log, own *writing) {
 	select {
 	case <-g.opened:
 		if g.raft.State() == raft.Leader {
-			g.stir()
+			g.unquiesce()
 			g.trans.sendEarly(entries, own)
 		}
 	default:
@@ -228,12 +228,12 @@ func (g *Group) sendEarly(entries []*raft.Log, own *writing) {
 // restored fits the log to a snapshot that was just installed.
 func (g *Group) restored(index, term uint64) error { return g.log.align(index, term) }
 
-// passed notes a committed entry that does not decode.
-func (g *Group) passed(index uint64, err error) {
+// skipUndecodable notes a committed entry that does not decode.
+func (g *Group) skipUndecodable(index uint64, err error) {
 	g.cfg.Logger.Error("committed entry has no effect", "index", index, "err", err)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.unread = fault.Wrap(fault.Corrupt, fmt.Sprintf("apply entry %d of group %d", index, g.cfg.Group), err)
+	g.undecodable = fault.Wrap(fault.Corrupt, fmt.Sprintf("apply entry %d of group %d", index, g.cfg.Group), err)
 }
 
 func (g *Group) raftConfig() *raft.Config {
@@ -306,10 +306,10 @@ func (g *Group) Bootstrap(servers []Server) error {
 		return fault.Wrap(fault.Invalid, op, err)
 	}
 	if first == g.cfg.Self {
-		g.calls.founded(voters/2 + 1)
+		g.bootstrap.bootstrapped(voters/2 + 1)
 		return nil
 	}
-	g.spawn(func() { g.call(first) })
+	g.spawn(func() { g.reportReady(first) })
 	return nil
 }
 
@@ -355,19 +355,19 @@ func (g *Group) Fatal() error {
 func (g *Group) Problems() (out []error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if r := g.watchman.refused; time.Now().Before(r.until) {
+	if r := g.leader.refused; time.Now().Before(r.until) {
 		out = append(out, fmt.Errorf("what node %s sent as the leader is refused: %w", nodeOf(r.leader).Short(),
 			r.err))
 	}
-	if time.Now().Before(g.leap.until) {
-		out = append(out, g.leap.err)
+	if time.Now().Before(g.badAnswer.until) {
+		out = append(out, g.badAnswer.err)
 	}
-	for _, err := range []error{g.fatal, g.unread} {
+	for _, err := range []error{g.fatal, g.undecodable} {
 		if err != nil {
 			out = append(out, err)
 		}
 	}
-	return append(out, g.unsentLocked()...)
+	return append(out, g.snapshotFailuresLocked()...)
 }
 
 // onFatal falls silent and reports. It runs inside the failed write, before Raft learns of it.
@@ -397,9 +397,9 @@ func (g *Group) TransferLeadership(ctx context.Context) error {
 	return g.await(ctx, "transfer leadership of", g.raft.LeadershipTransfer())
 }
 
-// HandOver hands leadership to the replica of a node. Errors: Unavailable.
-func (g *Group) HandOver(ctx context.Context, to ident.NodeID) error {
-	for _, id := range g.others() {
+// TransferLeadershipTo hands leadership to the replica of a node. Errors: Unavailable.
+func (g *Group) TransferLeadershipTo(ctx context.Context, to ident.NodeID) error {
+	for _, id := range g.otherVoters() {
 		if nodeOf(id) == to {
 			return g.await(ctx, "transfer leadership of",
 				g.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)))
@@ -430,31 +430,31 @@ func (g *Group) await(ctx context.Context, verb string, f raft.Future) error {
 	}
 }
 
-// Shorten makes all replicas take a snapshot, if this one leads and a log segment or more can go then: for
+// Compact makes all replicas take a snapshot, if this one leads and a log segment or more can go then: for
 // disks that fill up.
-func (g *Group) Shorten() {
+func (g *Group) Compact() {
 	if g.log.grown() >= int64(g.cfg.WALSegmentBytes) {
-		signal(g.crowded)
+		signal(g.snapshotDue)
 	}
 }
 
-// grew asks for a snapshot once the log has grown by as much as the last one has, too: a snapshot writes the
+// onLogGrowth asks for a snapshot once the log has grown by as much as the last one has, too: a snapshot writes the
 // whole state, and at fixed distances a large one would be all that the disk does (D. Ongaro, "Consensus:
 // Bridging Theory and Practice", 5.1.2).
-func (g *Group) grew() {
+func (g *Group) onLogGrowth() {
 	if uint64(g.log.grown()) >= g.snaps.newest().Size {
-		signal(g.crowded)
+		signal(g.snapshotDue)
 	}
 }
 
 // roleChanged wakes those who wait on LeaderChanges.
 func (g *Group) roleChanged() {
-	g.stir()
+	g.unquiesce()
 	_, leader := g.raft.LeaderWithID()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if leader != "" {
-		g.led = leader
+		g.lastLeader = leader
 	}
 	close(g.changed)
 	g.changed = make(chan struct{})
@@ -471,7 +471,7 @@ func (g *Group) watch() {
 		case <-g.wake:
 			g.roleChanged()
 			continue
-		case <-g.crowded:
+		case <-g.snapshotDue:
 		case <-age.C:
 		}
 		if g.log.grown() == 0 || !g.IsLeader() {

@@ -66,7 +66,7 @@ func stageDivergence(t *testing.T, unclamped bool) (leader, follower []string) {
 	for _, m := range c.members {
 		m.start()
 	}
-	a.group.stand()
+	a.group.startElection()
 	c.leader(a, b)
 	for i := range tailEntries + 1 { // the last one lies behind the tail, so that even a diverged C gets it
 		c.propose(fmt.Sprintf("new %d", i), a, b)
@@ -186,7 +186,7 @@ func TestClampOnReceipt(t *testing.T) {
 			t.Fatal(err)
 		}
 		sender := startTransport(s, newLogger(discard),
-			filters{calls: &founding{ready: map[raft.ServerID]bool{}}})
+			filters{bootstrap: &bootstrapCalls{ready: map[raft.ServerID]bool{}}})
 		defer sender.Close()
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.self.String()),
 			Addr: []byte(s.self.String())}

@@ -36,7 +36,7 @@ func (g *Group) MissingEntry() (_ Position, missing bool) {
 		return p, false
 	}
 	<-g.opened
-	index, term, _ := g.end() // an unreadable entry counts as term 0
+	index, term, _ := g.lastEntry() // an unreadable entry counts as term 0
 	return p, Position{term, index}.Before(p)
 }
 

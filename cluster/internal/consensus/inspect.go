@@ -38,7 +38,7 @@ const (
 
 // inspect checks all segments of a log. With mend it removes the remains of a torn last write, otherwise it
 // changes nothing. read is called with the bytes of each segment. Errors: Corrupt, and those of read.
-func inspect(dir string, t *table, mend bool, read func(bytes int) error) error {
+func inspect(dir string, t *walMeta, repair bool, read func(bytes int) error) error {
 	state, err := t.Load(dir)
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func inspect(dir string, t *table, mend bool, read func(bytes int) error) error 
 		if info.SealTime.IsZero() && i < len(state.Segments)-1 {
 			return fault.New(fault.Corrupt, "read log", "a segment is open that is not the newest")
 		}
-		if err := inspectSegment(dir, info, t.now.Made, mend); err != nil {
+		if err := inspectSegment(dir, info, t.now.Made, repair); err != nil {
 			return err
 		}
 		if err := read(int(info.SizeLimit)); err != nil {
@@ -57,7 +57,7 @@ func inspect(dir string, t *table, mend bool, read func(bytes int) error) error 
 	return nil
 }
 
-func inspectSegment(dir string, info types.SegmentInfo, made uint64, mend bool) error {
+func inspectSegment(dir string, info types.SegmentInfo, made uint64, repair bool) error {
 	name := segment.FileName(info)
 	damaged := func(format string, args ...any) error {
 		return fault.New(fault.Corrupt, "read log segment "+name, format, args...)
@@ -66,7 +66,7 @@ func inspectSegment(dir string, info types.SegmentInfo, made uint64, mend bool) 
 	path := filepath.Join(dir, name)
 	if open && info.ID >= made {
 		// The crash came before anything was written to it; raft-wal makes the file anew.
-		if !mend {
+		if !repair {
 			return nil
 		}
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -75,7 +75,7 @@ func inspectSegment(dir string, info types.SegmentInfo, made uint64, mend bool) 
 		return nil
 	}
 	access := os.O_RDONLY
-	if mend {
+	if repair {
 		access = os.O_RDWR
 	}
 	f, err := os.OpenFile(path, access, 0)
@@ -110,7 +110,7 @@ func inspectSegment(dir string, info types.SegmentInfo, made uint64, mend bool) 
 	if why := notTorn(rest, s.end, info.BaseIndex+s.entries); why != "" {
 		return damaged("behind entry %d %s", info.BaseIndex+s.entries-1, why)
 	}
-	if !mend {
+	if !repair {
 		return nil
 	}
 	if _, err := f.WriteAt(make([]byte, len(rest)), s.end); err != nil {
@@ -237,7 +237,7 @@ func notTorn(rest []byte, offset int64, next uint64) string {
 func laterWrite(rest []byte, next uint64) bool {
 	for at := 0; at+frameHeader < len(rest); at += frameHeader {
 		if l, _ := entryAt(rest[at:]); l != nil {
-			if first, err := unseal(l); err == nil && first != next {
+			if first, err := verifyChecksum(l); err == nil && first != next {
 				return true
 			}
 		}
@@ -256,7 +256,7 @@ func entryAt(b []byte) (l *raft.Log, size int) {
 		return nil, 0
 	}
 	probe := *l
-	if _, err := unseal(&probe); err != nil {
+	if _, err := verifyChecksum(&probe); err != nil {
 		return nil, 0
 	}
 	return l, frameHeader + int(length+7)&^7
@@ -264,12 +264,12 @@ func entryAt(b []byte) (l *raft.Log, size int) {
 
 // decodeLog reads an entry as raft-wal wrote it, which panics on some damaged ones.
 func decodeLog(b []byte, l *raft.Log) (err error) {
-	defer contain(&err)
+	defer recoverCorruption(&err)
 	return new(wal.BinaryCodec).Decode(b, l)
 }
 
-// contain makes a panic of raft-wal, which is how it may meet damage, an error.
-func contain(err *error) {
+// recoverCorruption makes a panic of raft-wal, which is how it may meet damage, an error.
+func recoverCorruption(err *error) {
 	if p := recover(); p != nil {
 		*err = fault.New(fault.Corrupt, "read log", "%v", p)
 	}

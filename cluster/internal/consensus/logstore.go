@@ -39,15 +39,15 @@ type logHooks struct {
 // success for bytes that are lost. So the first failure is the last write; the replica falls silent and the
 // process exits.
 type logStore struct {
-	disk    durable
-	watched *disk.Disk // what the files lie on
-	retain  int64      // bytes that stay behind a snapshot
-	segment int64      // bytes that stay if the disk fills up
-	hooks   logHooks
-	onFatal func(error)                 // called once, before the failed write returns
-	early   func([]*raft.Log, *writing) // called before entries are written
-	crowded func()                      // called when the log has grown enough for a snapshot
-	onWrite func() error                // called after the first write; nil: it was
+	disk          durable
+	watched       *disk.Disk // what the files lie on
+	retain        int64      // bytes that stay behind a snapshot
+	segment       int64      // bytes that stay if the disk fills up
+	hooks         logHooks
+	onFatal       func(error)                 // called once, before the failed write returns
+	early         func([]*raft.Log, *writing) // called before entries are written
+	onSnapshotDue func()                      // called when the log has grown enough for a snapshot
+	onWrite       func() error                // called after the first write; nil: it was
 
 	mu      sync.Mutex
 	stopped bool
@@ -68,7 +68,7 @@ func openLog(cfg Config, log hclog.Logger, onFatal func(error), crowded func()) 
 	return &logStore{
 		early: func([]*raft.Log, *writing) {},
 		disk:  w, watched: cfg.Disk, retain: cfg.RetainBytes, segment: int64(cfg.WALSegmentBytes),
-		hooks: cfg.hooks, onFatal: onFatal, crowded: crowded, reading: true,
+		hooks: cfg.hooks, onFatal: onFatal, onSnapshotDue: crowded, reading: true,
 		points: make(map[uint64]uint64),
 		cache:  logCache{limit: cfg.CacheBytes},
 		ledger: ledger{retain: cfg.RetainBytes, limit: cfg.SnapshotBytes}, onWrite: cfg.OnWrite,
@@ -170,7 +170,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	crowded := s.ledger.grown >= s.ledger.limit
 	s.mu.Unlock()
 	if crowded {
-		s.crowded()
+		s.onSnapshotDue()
 	}
 	return nil
 }

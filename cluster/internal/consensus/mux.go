@@ -37,14 +37,14 @@ type MuxConfig struct {
 // Mux shares one listener among the groups of a node: a connection opens with the number of the group that it
 // is for. Run accepts; groups register themselves when they open.
 type Mux struct {
-	cfg  MuxConfig
-	born time.Time // resting groups count their beats from it
+	cfg     MuxConfig
+	created time.Time // resting groups count their beats from it
 
-	mu      sync.Mutex
-	running context.Context // of Run; nil before and after
-	groups  map[ident.SwarmID]*stream
-	beats   map[ident.NodeID]chan beatCall // what waits for each node
-	wait    sync.WaitGroup
+	mu         sync.Mutex
+	running    context.Context // of Run; nil before and after
+	groups     map[ident.SwarmID]*stream
+	heartbeats map[ident.NodeID]chan heartbeatCall // what waits for each node
+	wait       sync.WaitGroup
 }
 
 // NewMux returns a Mux; it accepts nothing before Run.
@@ -52,8 +52,8 @@ func NewMux(cfg MuxConfig) *Mux {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Mux{cfg: cfg, born: time.Now(), groups: make(map[ident.SwarmID]*stream),
-		beats: make(map[ident.NodeID]chan beatCall)}
+	return &Mux{cfg: cfg, created: time.Now(), groups: make(map[ident.SwarmID]*stream),
+		heartbeats: make(map[ident.NodeID]chan heartbeatCall)}
 }
 
 // Run accepts connections and hands them to their groups until ctx ends or the listener fails. It closes the
@@ -78,7 +78,7 @@ func (m *Mux) Run(ctx context.Context) error {
 			_ = m.cfg.Listener.Close()
 			return fault.Wrap(fault.Unavailable, "accept raft connection", err)
 		}
-		m.wait.Go(func() { m.greet(ctx, c) })
+		m.wait.Go(func() { m.route(ctx, c) })
 	}
 }
 
@@ -89,12 +89,12 @@ func (m *Mux) stopped() {
 	m.running = nil
 }
 
-// greet reads the preamble of an accepted connection and passes it on.
-func (m *Mux) greet(ctx context.Context, c net.Conn) {
+// route reads the preamble of an accepted connection and passes it on.
+func (m *Mux) route(ctx context.Context, c net.Conn) {
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	group, incarnation, err := readPreamble(c)
-	if err == nil && group == beatsGroup {
-		err = m.answerBeats(c)
+	if err == nil && group == heartbeatGroup {
+		err = m.serveHeartbeats(c)
 	}
 	if !stop() {
 		return // ctx ended, c is closed
@@ -135,7 +135,7 @@ func peerOf(c net.Conn) (id ident.NodeID) {
 }
 
 // open registers a group and returns its stream layer.
-func (m *Mux) open(group ident.SwarmID, self ServerID, takeBeat func(ServerID, beat) bool) (*stream, error) {
+func (m *Mux) open(group ident.SwarmID, self ServerID, onHeartbeat func(ServerID, heartbeat) bool) (*stream, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.groups[group] != nil {
@@ -143,7 +143,7 @@ func (m *Mux) open(group ident.SwarmID, self ServerID, takeBeat func(ServerID, b
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &stream{mux: m, group: group, self: self, in: make(chan net.Conn), ctx: ctx, cancel: cancel,
-		conns: make(map[*tracked]struct{}), lost: make(chan struct{}, 1), takeBeat: takeBeat}
+		conns: make(map[*tracked]struct{}), lost: make(chan struct{}, 1), onHeartbeat: onHeartbeat}
 	m.groups[group] = s
 	return s, nil
 }
@@ -158,7 +158,7 @@ type stream struct {
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
 
-	takeBeat func(from ServerID, b beat) (agreed bool)
+	onHeartbeat func(from ServerID, b heartbeat) (agreed bool)
 
 	mu    sync.Mutex
 	conns map[*tracked]struct{}
@@ -253,8 +253,8 @@ func (s *stream) pause(on bool) {
 	}
 }
 
-// audible reports whether the group hears others, and is heard.
-func (s *stream) audible() bool {
+// connected reports whether the group hears others, and is heard.
+func (s *stream) connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !s.quiet && !s.paused

@@ -32,7 +32,7 @@ type pipeline struct {
 
 	sending chan struct{}             // has room for whoever sends, and has the rest
 	last    raft.AppendEntriesRequest // what was sent last, as a message without entries that comes after it
-	told    told                      // by it
+	sent    followerState             // by it
 	at      time.Time                 // when
 }
 
@@ -54,36 +54,36 @@ const announceAfter = 2 * time.Millisecond
 
 // follower is what a pipeline asks and tells about the follower at its end.
 type follower struct {
-	clamp bool
-	knows func(since time.Time) bool                    // whether it still knows what it was told
-	noted func(f raft.AppendFuture, took time.Duration) // called with each answer
+	clamp    bool
+	knows    func(since time.Time) bool                    // whether it still knows what it was told
+	onAnswer func(f raft.AppendFuture, took time.Duration) // called with each answer
 	// the last entry that is committed, as the leader of a term knows; false if this replica leads it no
 	// longer
 	committed func(term uint64) (uint64, bool)
 	busy      func() bool            // whether further entries follow soon
-	resting   func() <-chan struct{} // see rest.go; nil: the group never does
-	gone      func(*pipeline)        // called when it closes
+	quiesced  func() <-chan struct{} // see quiescence.go; nil: the group never does
+	onClose   func(*pipeline)        // called when it closes
 }
 
-// told is what a follower knows from a message.
-type told struct{ last, committed uint64 }
+// followerState is what a follower knows from a message.
+type followerState struct{ last, committed uint64 }
 
 func newPipeline(under raft.AppendPipeline, f follower) *pipeline {
 	p := &pipeline{AppendPipeline: under, follower: f,
 		answers: make(chan raft.AppendFuture), closed: make(chan struct{}), sending: make(chan struct{}, 1)}
-	p.tasks.Go(p.pass)
+	p.tasks.Go(p.forwardAnswers)
 	return p
 }
 
-// pass hands answers to raft, up to the first refusal.
-func (p *pipeline) pass() {
+// forwardAnswers hands answers to raft, up to the first refusal.
+func (p *pipeline) forwardAnswers() {
 	announce, pause := time.NewTimer(math.MaxInt64), announceAfter
 	defer announce.Stop()
 	for refused := false; ; {
 		select {
 		case <-announce.C:
 			if !p.busy() {
-				p.tasks.Go(p.tellCommitted)
+				p.tasks.Go(p.announceCommit)
 				pause = min(10*pause, time.Minute) // again, for it may not be committed yet
 				announce.Reset(pause)
 			}
@@ -91,7 +91,7 @@ func (p *pipeline) pass() {
 			if refused {
 				continue
 			}
-			p.noted(f, time.Since(f.Start())) // at once: if this disk hangs, who has most is to lead
+			p.onAnswer(f, time.Since(f.Start())) // at once: if this disk hangs, who has most is to lead
 			if e := p.early.Load(); e != nil && e.req == f.Request() {
 				select {
 				case <-e.own.done:
@@ -126,7 +126,7 @@ func (p *pipeline) pass() {
 // AppendEntries sends a message; for one that is left out there is no future, which raft does not look at.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if over := p.restsUntil(req); over != nil {
+	if over := p.quiescedUntil(req); over != nil {
 		select { // Raft sets no timer while it waits here
 		case <-over:
 		case <-p.closed:
@@ -138,18 +138,18 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	return p.send(req, resp)
 }
 
-// restsUntil returns what is closed when the group's rest ends, if it rests and req has no entries.
-func (p *pipeline) restsUntil(req *raft.AppendEntriesRequest) <-chan struct{} {
-	if p.resting == nil || len(req.Entries) > 0 {
+// quiescedUntil returns what is closed when the group's rest ends, if it rests and req has no entries.
+func (p *pipeline) quiescedUntil(req *raft.AppendEntriesRequest) <-chan struct{} {
+	if p.quiesced == nil || len(req.Entries) > 0 {
 		return nil
 	}
-	return p.resting()
+	return p.quiesced()
 }
 
 // send leaves out what the follower was sent or told before.
 func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture,
 	error) {
-	if sent := p.told.last; req.PrevLogEntry < sent {
+	if sent := p.sent.last; req.PrevLogEntry < sent {
 		n := min(int(sent-req.PrevLogEntry), len(req.Entries))
 		if n > 0 && n == len(req.Entries) {
 			return nil, nil
@@ -161,11 +161,11 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntries
 	if p.clamp {
 		clampCommit(req)
 	}
-	now := told{covered(req), req.LeaderCommitIndex}
-	if len(req.Entries) == 0 && now == p.told && now.last <= p.has.Load() && p.knows(p.at) {
+	now := followerState{covered(req), req.LeaderCommitIndex}
+	if len(req.Entries) == 0 && now == p.sent && now.last <= p.has.Load() && p.knows(p.at) {
 		return nil, nil
 	}
-	p.told, p.at, p.last = now, time.Now(), *req
+	p.sent, p.at, p.last = now, time.Now(), *req
 	if n := len(req.Entries); n > 0 {
 		p.last.PrevLogEntry, p.last.PrevLogTerm, p.last.Entries = now.last, req.Entries[n-1].Term, nil
 	}
@@ -185,7 +185,7 @@ func (p *pipeline) sendEarly(entries []*raft.Log, own *writing) {
 		return
 	}
 	defer func() { <-p.sending }()
-	if entries[0].Term != p.last.Term || entries[0].Index != p.told.last+1 || p.has.Load() < p.told.last {
+	if entries[0].Term != p.last.Term || entries[0].Index != p.sent.last+1 || p.has.Load() < p.sent.last {
 		return
 	}
 	req := p.last
@@ -197,9 +197,9 @@ func (p *pipeline) sendEarly(entries []*raft.Log, own *writing) {
 	_, _ = p.send(&req, new(raft.AppendEntriesResponse)) // raft's next message fails, too
 }
 
-// tellCommitted sends a message of its own, for which raft has no use, if the follower has all and does not
+// announceCommit sends a message of its own, for which raft has no use, if the follower has all and does not
 // know that it is committed. What raft sends meanwhile is answered, and then it is this one's turn again.
-func (p *pipeline) tellCommitted() {
+func (p *pipeline) announceCommit() {
 	select {
 	case p.sending <- struct{}{}:
 	default:
@@ -208,7 +208,7 @@ func (p *pipeline) tellCommitted() {
 	defer func() { <-p.sending }()
 	req := p.last
 	index, leads := p.committed(req.Term)
-	if !leads || p.has.Load() < p.told.last || min(index, p.told.last) == p.told.committed {
+	if !leads || p.has.Load() < p.sent.last || min(index, p.sent.last) == p.sent.committed {
 		return
 	}
 	req.LeaderCommitIndex = index
@@ -218,7 +218,7 @@ func (p *pipeline) tellCommitted() {
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
 
 func (p *pipeline) Close() error {
-	p.once.Do(func() { close(p.closed); p.gone(p) })
+	p.once.Do(func() { close(p.closed); p.onClose(p) })
 	err := p.AppendPipeline.Close() // whoever sends fails now
 	p.tasks.Wait()
 	return err

@@ -91,7 +91,7 @@ func awaitRest(t *testing.T, g *Group) {
 		rest := 0
 		for _, p := range open {
 			p.sending <- struct{}{}
-			if p.has.Load() == last && p.told == (told{last, last}) {
+			if p.has.Load() == last && p.sent == (followerState{last, last}) {
 				rest++
 			}
 			<-p.sending
@@ -109,10 +109,10 @@ func TestPipelineRepeatsWhatIsNotAnswered(t *testing.T) {
 	under := &countingPipeline{answers: make(chan raft.AppendFuture)}
 	p := newPipeline(under, follower{
 		knows:     func(time.Time) bool { return true },
-		noted:     func(raft.AppendFuture, time.Duration) {},
+		onAnswer:  func(raft.AppendFuture, time.Duration) {},
 		committed: func(uint64) (uint64, bool) { return 0, false },
 		busy:      func() bool { return false },
-		gone:      func(*pipeline) {},
+		onClose:   func(*pipeline) {},
 	})
 	defer p.Close()
 	send := func(want int, entries ...*raft.Log) *raft.AppendEntriesRequest {

@@ -79,35 +79,35 @@ func (g *Group) enqueue(command []byte) (*proposal, error) {
 		return nil, fault.New(fault.Limited, op, "%d bytes are waiting, limit is %d", b.queued, g.cfg.QueueBytes)
 	}
 	b.queue, b.queued = append(b.queue, p), b.queued+len(command)
-	g.launchLocked()
+	g.flushQueueLocked()
 	return p, nil
 }
 
-// launchLocked makes entries of what has waited enough, and sets the timer for the rest.
-func (g *Group) launchLocked() {
+// flushQueueLocked makes entries of what has waited enough, and sets the timer for the rest.
+func (g *Group) flushQueueLocked() {
 	b := &g.batching
-	for len(b.queue) > 0 && b.flights < g.cfg.InFlight {
+	for len(b.queue) > 0 && b.inFlight < g.cfg.InFlight {
 		if delay := b.delay(time.Now()); delay > 0 && !g.closing {
 			g.due.Reset(delay)
 			return
 		}
-		batch, before, submitted := b.take(), g.submitted, make(chan struct{})
+		batch, before, submitted := b.nextBatch(), g.submitted, make(chan struct{})
 		g.submitted = submitted
-		g.background.Go(func() { g.fly(batch, before, submitted) })
+		g.background.Go(func() { g.proposeBatch(batch, before, submitted) })
 	}
 	g.due.Stop()
 }
 
-// launch is what the timer does.
-func (g *Group) launch() {
+// flushQueue is what the timer does.
+func (g *Group) flushQueue() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.launchLocked()
+	g.flushQueueLocked()
 }
 
-// fly proposes commands as one entry and hands out their results. Raft gets it once before is closed, and
+// proposeBatch proposes commands as one entry and hands out their results. Raft gets it once before is closed, and
 // then submitted is: so entries have the order of the queue.
-func (g *Group) fly(batch []*proposal, before <-chan struct{}, submitted chan<- struct{}) {
+func (g *Group) proposeBatch(batch []*proposal, before <-chan struct{}, submitted chan<- struct{}) {
 	began := time.Now()
 	commands := make([][]byte, len(batch))
 	for i, p := range batch {
@@ -125,8 +125,8 @@ func (g *Group) fly(batch []*proposal, before <-chan struct{}, submitted chan<- 
 		results, err = g.resultsOf(future, len(batch))
 	}
 	g.mu.Lock()
-	g.batching.landed(len(batch), began, time.Now())
-	g.launchLocked()
+	g.batching.entryDone(len(batch), began, time.Now())
+	g.flushQueueLocked()
 	g.mu.Unlock()
 	for i, p := range batch {
 		if err != nil {

@@ -32,7 +32,7 @@ const (
 	damagedSnapshot   = "damaged" // the last one that was set aside
 	temporarySuffix   = ".tmp"
 	maxSnapshotHeader = 64 << 10
-	keepSnapshots     = 2
+	retainedSnapshots = 2
 	roomCheck         = 4 << 20 // bytes of a snapshot between two looks at the disk
 )
 
@@ -110,13 +110,13 @@ func (s *snapshotStore) read() error {
 	if _, err := io.Copy(state, r); err != nil {
 		return err
 	}
-	s.note(Sum{Index: m.Index, Term: m.Term, Size: uint64(m.Size), Digest: [32]byte(state.Sum(nil))})
+	s.recordSum(Sum{Index: m.Index, Term: m.Term, Size: uint64(m.Size), Digest: [32]byte(state.Sum(nil))})
 	return nil
 }
 
-// findWhole reads the snapshots until one is whole; those before it are set aside. The log may reach back to
+// findIntact reads the snapshots until one is whole; those before it are set aside. The log may reach back to
 // it.
-func (s *snapshotStore) findWhole() error {
+func (s *snapshotStore) findIntact() error {
 	metas, err := s.List()
 	for _, m := range metas {
 		_, r, err := s.Open(m.ID)
@@ -130,7 +130,7 @@ func (s *snapshotStore) findWhole() error {
 	return err
 }
 
-func (s *snapshotStore) note(sum Sum) {
+func (s *snapshotStore) recordSum(sum Sum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sum.Index >= s.sum.Index {
@@ -368,11 +368,11 @@ func (k *sink) Close() error {
 	if err := safefile.Rename(k.file.Name(), filepath.Join(k.store.dir, k.ID()+snapshotSuffix)); err != nil {
 		return err
 	}
-	k.store.note(sum)
+	k.store.recordSum(sum)
 	if k.store.added != nil {
 		k.store.added(sum.Index, sum.Term)
 	}
-	return k.store.reap(keepSnapshots)
+	return k.store.reap(retainedSnapshots)
 }
 
 // Cancel drops the snapshot.
@@ -395,7 +395,7 @@ func verifySnapshot(f *os.File, n int64, read func(bytes int) error) error {
 		return err
 	}
 	sum := sha256.New()
-	if _, err := io.CopyN(sum, paced{f, read}, n); err != nil {
+	if _, err := io.CopyN(sum, meteredReader{f, read}, n); err != nil {
 		return err
 	}
 	digest, err := io.ReadAll(io.LimitReader(f, sha256.Size+1))

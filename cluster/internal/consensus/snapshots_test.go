@@ -88,7 +88,7 @@ func TestOldSnapshotsAreReaped(t *testing.T) {
 	for _, m := range metas {
 		got = append(got, m.Index)
 	}
-	if len(got) != keepSnapshots || got[0] != 100 || got[1] != 20 {
+	if len(got) != retainedSnapshots || got[0] != 100 || got[1] != 20 {
 		t.Errorf("got snapshots at %v, want at 100 and 20", got)
 	}
 }

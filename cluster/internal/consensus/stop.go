@@ -14,7 +14,7 @@ import (
 // Close hands leadership over if this replica has it, stops the replica and closes its files.
 func (g *Group) Close() error {
 	g.stopOnce.Do(func() {
-		g.refuse()
+		g.stopAccepting()
 		if g.raft.State() == raft.Leader && g.Fatal() == nil {
 			ctx, cancel := context.WithTimeout(g.ctx, g.cfg.ElectionTimeout)
 			_ = g.TransferLeadership(ctx) // nobody may be there to take it
@@ -30,17 +30,17 @@ func (g *Group) Close() error {
 func (g *Group) Crash() {
 	g.stopOnce.Do(func() {
 		g.stream.silence()
-		g.refuse()
+		g.stopAccepting()
 		g.stopErr = g.halt()
 	})
 }
 
-// refuse lets no new work in.
-func (g *Group) refuse() {
+// stopAccepting lets no new work in.
+func (g *Group) stopAccepting() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closing = true
-	g.launchLocked()
+	g.flushQueueLocked()
 }
 
 // halt stops everything and waits for it. Nothing may be written any more, and no peer is heard.

@@ -9,25 +9,25 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// maxAnswerLeap is how far one answer to a vote request may raise this replica's term. Raft adopts the term
+// maxAnswerJump is how far one answer to a vote request may raise this replica's term. Raft adopts the term
 // of such an answer, and after the highest term no leader can be elected. The answer is lowered and not
-// refused, and the bound is far above maxTermLeap, because a replica that refuses another's requests as too
+// refused, and the bound is far above maxTermJump, because a replica that refuses another's requests as too
 // far ahead can catch up only through these answers. Answers to other calls never change the term.
-const maxAnswerLeap = 1 << 30
+const maxAnswerJump = 1 << 30
 
-// leaps reports whether term is more than limit above base.
-func leaps(base, term, limit uint64) bool { return term > base && term-base > limit }
+// exceeds reports whether term is more than limit above base.
+func exceeds(base, term, limit uint64) bool { return term > base && term-base > limit }
 
 // limitAnswer lowers the term of a peer's answer to a vote request in the term asked, if it is too high.
 func (t *transport) limitAnswer(peer raft.ServerID, asked uint64, term *uint64, granted *bool) {
-	if !leaps(asked, *term, maxAnswerLeap) {
+	if !exceeds(asked, *term, maxAnswerJump) {
 		return
 	}
-	if t.leapt != nil {
-		t.leapt(fault.New(fault.Denied, "request vote of node "+nodeOf(peer).Short(),
+	if t.onBadAnswer != nil {
+		t.onBadAnswer(fault.New(fault.Denied, "request vote of node "+nodeOf(peer).Short(),
 			"it answered term %d with term %d: the node is faulty", asked, *term))
 	}
-	*term, *granted = asked+maxAnswerLeap, false
+	*term, *granted = asked+maxAnswerJump, false
 }
 
 // Any answer with a higher term ends a leadership or a candidacy, so a peer that always gave one would keep
@@ -52,8 +52,8 @@ func (t *transport) checkAnswerTerm(peer raft.ServerID, asked, term uint64, spen
 	}
 	err := fault.New(fault.Denied, "call node "+nodeOf(peer).Short(),
 		"it keeps answering with higher terms, which are ignored: the node may be faulty")
-	if t.leapt != nil {
-		t.leapt(err)
+	if t.onBadAnswer != nil {
+		t.onBadAnswer(err)
 	}
 	return err
 }
@@ -71,15 +71,15 @@ func (b *termBudgets) allow(peer raft.ServerID, spend bool) bool {
 	return true
 }
 
-// leapShownFor is how long Problems reports such an answer.
-const leapShownFor = time.Hour
+// badAnswerShownFor is how long Problems reports such an answer.
+const badAnswerShownFor = time.Hour
 
-func (g *Group) noteLeap(err error) {
+func (g *Group) recordBadAnswer(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if time.Until(g.leap.until) > leapShownFor-termRefill {
+	if time.Until(g.badAnswer.until) > badAnswerShownFor-termRefill {
 		return // it was reported just now
 	}
 	g.cfg.Logger.Error("a peer answers with an implausible term", "err", err)
-	g.leap = refusal{until: time.Now().Add(leapShownFor), err: err}
+	g.badAnswer = refusal{until: time.Now().Add(badAnswerShownFor), err: err}
 }

@@ -21,11 +21,11 @@ func TestVoteAnsweredWithTheHighestTermLeavesTheGroupALeader(t *testing.T) {
 			honest := others(c, faulty)
 			honest[1].crash() // so that the other one has only the faulty node to ask
 			faulty.group.Crash()
-			stream, err := faulty.mux.open(testGroup, faulty.id, func(ServerID, beat) bool { return false })
+			stream, err := faulty.mux.open(testGroup, faulty.id, func(ServerID, heartbeat) bool { return false })
 			if err != nil {
 				t.Fatal(err)
 			}
-			answers := startTransport(stream, hclog.NewNullLogger(), filters{calls: &founding{
+			answers := startTransport(stream, hclog.NewNullLogger(), filters{bootstrap: &bootstrapCalls{
 				ready: make(map[raft.ServerID]bool)}})
 			for lies := 0; lies < 3; {
 				call := <-answers.Consumer()

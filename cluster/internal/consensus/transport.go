@@ -22,8 +22,8 @@ const rpcTimeout = 4 * time.Second
 const maxPool = 2
 
 // transport carries one group's calls. It is raft's own transport, with every message passing filters on its
-// way out and in: the clamp (clamp.go), the founding call (founding.go), the pre-vote after a leader's death
-// (succession.go), and what a replica takes from a leader that may lie (screen.go).
+// way out and in: the clamp (clamp.go), the founding call (bootstrap.go), the pre-vote after a leader's death
+// (failover.go), and what a replica takes from a leader that may lie (validate.go).
 type transport struct {
 	*raft.NetworkTransport // for calls to peers
 	filters
@@ -33,35 +33,35 @@ type transport struct {
 	closed chan struct{}
 	tasks  sync.WaitGroup
 
-	paces   paces
+	stats   followerStats
 	budgets termBudgets
 
 	mu        sync.Mutex
 	pipelines map[*pipeline]bool // that are open
-	callers   map[ident.NodeID]*caller
+	readers   map[ident.NodeID]*peerReader
 	heartbeat func(raft.RPC)
 }
 
 // filters say what becomes of a message on its way.
 type filters struct {
-	clamp bool
-	quiet time.Duration // how long a follower that is there is told nothing new; see pipeline.go
-	calls *founding
+	clamp     bool
+	quiet     time.Duration // how long a follower that is there is told nothing new; see pipeline.go
+	bootstrap *bootstrapCalls
 	// the last committed entry, as the leader of a term knows; false if this replica leads it no longer
 	committed func(term uint64) (uint64, bool)
 	busy      func() bool // whether further entries follow soon
 	// nil, or an answer of nil: Raft answers
-	heir func(*raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse
+	preVote func(*raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse
 	// why a call is refused; nil: everything is taken
-	screen func(call any) error
+	validate func(call any) error
 	// called after a snapshot was sent, or was not taken, if not nil
 	sent func(to raft.ServerID, err error)
 	// called when an answer's term was lowered, if not nil; see terms.go
-	leapt func(error)
+	onBadAnswer func(error)
 	// why this replica may not stand with the given log, if not nil; see history.go
 	checkOwnLog func(last Position) error
-	// see rest.go; nil: the group never rests
-	resting       func() <-chan struct{}
+	// see quiescence.go; nil: the group never rests
+	quiesced      func() <-chan struct{}
 	sendHeartbeat func(to raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 		alone func() error) error
 }
@@ -75,7 +75,7 @@ func startTransport(s *stream, logger hclog.Logger, f filters) *transport {
 		filters:          f,
 		rpcs:             make(chan raft.RPC),
 		closed:           make(chan struct{}),
-		callers:          make(map[ident.NodeID]*caller),
+		readers:          make(map[ident.NodeID]*peerReader),
 		pipelines:        make(map[*pipeline]bool),
 		budgets:          termBudgets{full: make(map[raft.ServerID]time.Time)},
 	}
@@ -96,7 +96,7 @@ func (t *transport) accept() {
 		if err != nil {
 			return
 		}
-		from := t.callerOf(c.(*tracked).peer)
+		from := t.readerOf(c.(*tracked).peer)
 		select {
 		case from.in <- c:
 		case <-t.closed:
@@ -106,26 +106,26 @@ func (t *transport) accept() {
 	}
 }
 
-// callerOf returns what reads the calls of a peer.
-func (t *transport) callerOf(peer ident.NodeID) *caller {
+// readerOf returns what reads the calls of a peer.
+func (t *transport) readerOf(peer ident.NodeID) *peerReader {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := t.callers[peer]
+	c := t.readers[peer]
 	if c == nil {
-		c = newCaller(t.stream, peer, t.logger)
+		c = newPeerReader(t.stream, peer, t.logger)
 		c.SetHeartbeatHandler(func(rpc raft.RPC) {
-			if !t.refuses(c, rpc) {
-				t.takeHeartbeat(rpc)
+			if !t.reject(c, rpc) {
+				t.deliverHeartbeat(rpc)
 			}
 		})
-		t.callers[peer] = c
+		t.readers[peer] = c
 		t.tasks.Go(func() { t.receive(c) })
 	}
 	return c
 }
 
 // receive passes what a peer asks through the filters.
-func (t *transport) receive(from *caller) {
+func (t *transport) receive(from *peerReader) {
 	for {
 		var rpc raft.RPC
 		select {
@@ -133,7 +133,7 @@ func (t *transport) receive(from *caller) {
 		case <-t.closed:
 			return
 		}
-		if t.refuses(from, rpc) {
+		if t.reject(from, rpc) {
 			continue
 		}
 		switch req := rpc.Command.(type) {
@@ -142,15 +142,15 @@ func (t *transport) receive(from *caller) {
 				clampCommit(req)
 			}
 		case *raft.TimeoutNowRequest:
-			if t.calls.intercept(req) {
+			if t.bootstrap.intercept(req) {
 				rpc.Respond(&raft.TimeoutNowResponse{}, nil)
 				continue
 			}
 		case *raft.RequestPreVoteRequest:
-			if t.heir == nil {
+			if t.preVote == nil {
 				break
 			}
-			if resp := t.heir(req); resp != nil {
+			if resp := t.preVote(req); resp != nil {
 				rpc.Respond(resp, nil)
 				continue
 			}
@@ -161,11 +161,11 @@ func (t *transport) receive(from *caller) {
 	}
 }
 
-// refuses answers a call that is not taken.
-func (t *transport) refuses(from *caller, rpc raft.RPC) bool {
-	err := from.named(rpc.Command)
-	if err == nil && t.screen != nil {
-		err = t.screen(rpc.Command)
+// reject answers a call that is not taken.
+func (t *transport) reject(from *peerReader, rpc raft.RPC) bool {
+	err := from.checkSender(rpc.Command)
+	if err == nil && t.validate != nil {
+		err = t.validate(rpc.Command)
 	}
 	if err == nil {
 		return false
@@ -177,8 +177,8 @@ func (t *transport) refuses(from *caller, rpc raft.RPC) bool {
 	return true
 }
 
-// takeHeartbeat passes a heartbeat to Raft, beside the calls that are under way.
-func (t *transport) takeHeartbeat(rpc raft.RPC) {
+// deliverHeartbeat passes a heartbeat to Raft, beside the calls that are under way.
+func (t *transport) deliverHeartbeat(rpc raft.RPC) {
 	t.mu.Lock()
 	heartbeat := t.heartbeat
 	t.mu.Unlock()
@@ -190,10 +190,10 @@ func (t *transport) takeHeartbeat(rpc raft.RPC) {
 }
 
 // SetHeartbeatHandler sets what takes heartbeats.
-func (t *transport) SetHeartbeatHandler(take func(raft.RPC)) {
+func (t *transport) SetHeartbeatHandler(handler func(raft.RPC)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.heartbeat = take
+	t.heartbeat = handler
 }
 
 // deliver hands an RPC to Raft; false if the transport closes first.
@@ -225,9 +225,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 	if err == nil {
 		err = t.checkAnswerTerm(id, req.Term, resp.Term, covered(req) > 0)
 	}
-	t.paces.answered(id, err == nil)
+	t.stats.recordContact(id, err == nil)
 	if err == nil {
-		t.paces.note(id, req, resp, time.Since(began))
+		t.stats.recordAppend(id, req, resp, time.Since(began))
 		if resp.Success && req.PrevLogEntry > 0 && t.sent != nil { // it has caught up otherwise
 			t.sent(id, nil)
 		}
@@ -273,13 +273,13 @@ func (t *transport) askForVote(last Position, call func() error) error {
 			return err
 		}
 	}
-	return again(call)
+	return retryOnStaleConn(call)
 }
 
-// again repeats a call as often as there may be idle connections that the peer has closed since: a peer that
+// retryOnStaleConn repeats a call as often as there may be idle connections that the peer has closed since: a peer that
 // was restarted lately would count as one that does not vote, and with two votes needed of two, the election
 // would be lost for a timeout. Votes may be asked for twice.
-func again(call func() error) (err error) {
+func retryOnStaleConn(call func() error) (err error) {
 	for range maxPool + 1 {
 		var timeout interface{ Timeout() bool }
 		if err = call(); err == nil || errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, &timeout) &&
@@ -300,19 +300,19 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID,
 	out := newPipeline(p, follower{
 		clamp: t.clamp,
 		knows: func(since time.Time) bool {
-			return time.Since(since) < t.quiet && t.paces.steady(id, since, t.quiet/4)
+			return time.Since(since) < t.quiet && t.stats.steady(id, since, t.quiet/4)
 		},
-		noted: func(f raft.AppendFuture, took time.Duration) {
+		onAnswer: func(f raft.AppendFuture, took time.Duration) {
 			// Raft gives up a pipeline on a refusal, and AppendEntries then sees the term again.
 			if req, resp := f.Request(), f.Response(); resp.Term > req.Term {
 				resp.Term, resp.Success = req.Term, false
 			}
-			t.paces.note(id, f.Request(), f.Response(), took)
+			t.stats.recordAppend(id, f.Request(), f.Response(), took)
 		},
 		committed: t.committed,
 		busy:      t.busy,
-		resting:   t.resting,
-		gone: func(p *pipeline) {
+		quiesced:  t.quiesced,
+		onClose: func(p *pipeline) {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			delete(t.pipelines, p)
@@ -342,7 +342,7 @@ func (t *transport) Close() error {
 	}
 	err := t.NetworkTransport.Close()
 	t.tasks.Wait() // no caller comes after it
-	for _, c := range t.callers {
+	for _, c := range t.readers {
 		_ = c.Close() // never fails
 	}
 	return err

@@ -23,7 +23,7 @@ const upgradeBatch = 1 << 20
 // entries have no checksums.
 func IsLegacy(dir string) bool {
 	const magicAt, magic = 16, 0xed0cdaed // of each of bbolt's two meta pages
-	f, err := os.Open(filepath.Join(dir, "log", tableName))
+	f, err := os.Open(filepath.Join(dir, "log", walMetaFile))
 	if err != nil {
 		return false
 	}
@@ -38,8 +38,8 @@ func IsLegacy(dir string) bool {
 // CheckFormat refuses a replica in dir whose log or snapshots a newer release wrote. It changes nothing, and
 // leaves damage for Open to find. Errors: Invalid (fault.ErrNewer).
 func CheckFormat(dir string) error {
-	if b, err := os.ReadFile(filepath.Join(dir, "log", tableName)); err == nil {
-		if _, err := decodeTable(b); errors.Is(err, fault.ErrNewer) {
+	if b, err := os.ReadFile(filepath.Join(dir, "log", walMetaFile)); err == nil {
+		if _, err := decodeWALMeta(b); errors.Is(err, fault.ErrNewer) {
 			return err
 		}
 	}
@@ -65,7 +65,7 @@ func CheckFormat(dir string) error {
 //
 // Errors: Corrupt, and those of the disk.
 func Upgrade(from, to string, segmentBytes int, emptyState func(index, term uint64) []byte) (err error) {
-	defer contain(&err)
+	defer recoverCorruption(&err)
 	// Opening a log or listing snapshots may repair them, so both are read from a copy.
 	scratch := filepath.Join(to, "legacy")
 	if err := os.MkdirAll(scratch, 0o700); err != nil {
@@ -173,7 +173,7 @@ func upgradeSnapshots(from, to string, emptyState func(index, term uint64) []byt
 	}
 	store, err := openSnapshots(filepath.Join(to, "snapshots"), nil)
 	if err == nil {
-		err = old.findWhole()
+		err = old.findIntact()
 	}
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ import (
 // walFiles is a raft-wal whose entries carry a checksum of ours, which it checks at every read.
 type walFiles struct {
 	*wal.WAL
-	table *table
+	meta *walMeta
 }
 
 // openWAL opens the log in dir, which it makes if need be. vfs: where segments lie, nil for the file system;
@@ -31,19 +31,19 @@ type walFiles struct {
 // gone).
 func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 	d *disk.Disk) (_ *walFiles, err error) {
-	defer contain(&err)
+	defer recoverCorruption(&err)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	if vfs == nil {
 		vfs = fs.New()
 	}
-	meta := &table{disk: d}
-	vfs = ownersFiles{vfs, meta}
+	meta := &walMeta{disk: d}
+	vfs = privateFiles{vfs, meta}
 	if err := inspect(dir, meta, true, func(int) error { return nil }); err != nil {
 		return nil, err
 	}
-	if err := mendTail(dir, meta, vfs); err != nil {
+	if err := repairTail(dir, meta, vfs); err != nil {
 		return nil, fmt.Errorf("mend the newest log segment: %w", err)
 	}
 	w, err := wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentFiler(segment.NewFiler(dir, vfs)),
@@ -65,12 +65,12 @@ func (w *walFiles) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{
 func (w *walFiles) StoreLogs(logs []*raft.Log) error {
 	sealed := make([]*raft.Log, len(logs))
 	for i, l := range logs {
-		sealed[i] = seal(l, logs[0].Index)
+		sealed[i] = addChecksum(l, logs[0].Index)
 	}
 	err := w.WAL.StoreLogs(sealed)
 	// raft-wal begins the next segment in the background. If that fails, it says only that the last one is
 	// sealed, and a full disk would pass for a broken one.
-	if cause := w.table.failed.Load(); cause != nil && errors.Is(err, types.ErrSealed) {
+	if cause := w.meta.failed.Load(); cause != nil && errors.Is(err, types.ErrSealed) {
 		return fmt.Errorf("begin the next segment: %w", *cause)
 	}
 	return err
@@ -78,7 +78,7 @@ func (w *walFiles) StoreLogs(logs []*raft.Log) error {
 
 // GetLog reads an entry. Errors: raft.ErrLogNotFound, Corrupt (it is damaged, or the disk cannot read it).
 func (w *walFiles) GetLog(index uint64, l *raft.Log) (err error) {
-	defer contain(&err)
+	defer recoverCorruption(&err)
 	err = w.WAL.GetLog(index, l)
 	if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, types.ErrClosed) {
 		return err
@@ -89,24 +89,24 @@ func (w *walFiles) GetLog(index uint64, l *raft.Log) (err error) {
 	if l.Index != index {
 		return fault.New(fault.Corrupt, fmt.Sprintf("read entry %d", index), "it is entry %d", l.Index)
 	}
-	_, err = unseal(l)
+	_, err = verifyChecksum(l)
 	return err
 }
 
-// ownersFiles makes files that only their owner can read, and tells the table of them. They are made in the
+// privateFiles makes files that only their owner can read, and tells the table of them. They are made in the
 // room that the disk keeps back if there is no other: a log that cannot grow is lost.
-type ownersFiles struct {
+type privateFiles struct {
 	types.VFS
-	table *table
+	meta *walMeta
 }
 
-func (v ownersFiles) Create(dir, name string, size uint64) (f types.WritableFile, err error) {
-	defer func() { v.table.noteFailure(err) }()
+func (v privateFiles) Create(dir, name string, size uint64) (f types.WritableFile, err error) {
+	defer func() { v.meta.noteFailure(err) }()
 	var base, id uint64
 	if _, err := fmt.Sscanf(name, "%020d-%016x.wal", &base, &id); err != nil {
 		return nil, fmt.Errorf("make log segment %q: %w", name, err)
 	}
-	err = v.table.disk.Create(func() error {
+	err = v.meta.disk.Create(func() error {
 		if f, err = v.VFS.Create(dir, name, size); errors.Is(err, syscall.ENOSPC) {
 			_ = os.Remove(filepath.Join(dir, name)) // it leaves a part
 		}
@@ -120,7 +120,7 @@ func (v ownersFiles) Create(dir, name string, size uint64) (f types.WritableFile
 		err = safefile.SyncDir(dir)
 	}
 	if err == nil {
-		err = v.table.made(id)
+		err = v.meta.made(id)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -128,12 +128,12 @@ func (v ownersFiles) Create(dir, name string, size uint64) (f types.WritableFile
 	return f, nil
 }
 
-// mendTail makes a log writable again that ended, by a crash or just by being closed, between the sealing of
+// repairTail makes a log writable again that ended, by a crash or just by being closed, between the sealing of
 // its newest segment and the table's taking note of that. raft-wal opens such a log without complaint and
 // then refuses every write, for good. It cannot be told from outside whether the seal is whole or torn. So
 // what was written goes into a new segment, which is sealed and entered into the table, with an empty one
 // after it. The old file is in no table then, and raft-wal deletes it when it opens.
-func mendTail(dir string, meta *table, vfs types.VFS) error {
+func repairTail(dir string, meta *walMeta, vfs types.VFS) error {
 	state, err := meta.Load(dir)
 	if err != nil || len(state.Segments) == 0 {
 		return err

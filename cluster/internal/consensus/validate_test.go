@@ -26,7 +26,7 @@ func (m *member) lie() *liar.Liar {
 // lastTerm returns the term of a member's last entry.
 func (m *member) lastTerm() uint64 {
 	m.t.Helper()
-	_, term, err := m.group.end()
+	_, term, err := m.group.lastEntry()
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -13,23 +13,23 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// caller reads what one peer asks. Raft's messages name their sender, and only the connection proves it; so
+// peerReader reads what one peer asks. Raft's messages name their sender, and only the connection proves it; so
 // each peer has a reader of its own, and nobody can speak for the leader but the leader.
-type caller struct {
+type peerReader struct {
 	*raft.NetworkTransport
 	prefix string // of the server IDs that the peer may use
 	in     chan net.Conn
 }
 
-func newCaller(s *stream, peer ident.NodeID, logger hclog.Logger) *caller {
-	c := &caller{prefix: peer.String() + ".", in: make(chan net.Conn)}
+func newPeerReader(s *stream, peer ident.NodeID, logger hclog.Logger) *peerReader {
+	c := &peerReader{prefix: peer.String() + ".", in: make(chan net.Conn)}
 	c.NetworkTransport = newNetworkTransport(&accepting{stream: s, in: c.in, closed: make(chan struct{})},
 		logger)
 	return c
 }
 
-// named refuses a call in the name of another node.
-func (c *caller) named(call any) error {
+// checkSender refuses a call in the name of another node.
+func (c *peerReader) checkSender(call any) error {
 	m, ok := call.(raft.WithRPCHeader)
 	if !ok {
 		return nil

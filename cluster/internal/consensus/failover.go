@@ -23,7 +23,7 @@ import (
 //   - with a majority, and nobody against it, the follower stands for election as if leadership were handed
 //     to it.
 //
-// A leader that sends what it should not (screen.go) is replaced in the same way by those who refused it.
+// A leader that sends what it should not (validate.go) is replaced in the same way by those who refused it.
 // Here a majority is enough: others may not have been sent the like.
 //
 // Whatever else happens (a host that vanishes, a cut cable, survivors that disagree) is left to Raft and its
@@ -31,12 +31,12 @@ import (
 
 const (
 	// Between two looks at a leader whose connection closed; it doubles.
-	lookPause    = 10 * time.Millisecond
-	maxLookPause = 100 * time.Millisecond
+	probeDelay    = 10 * time.Millisecond
+	maxProbeDelay = 100 * time.Millisecond
 	// Between two attempts to replace a leader that others may trust, at most.
-	maxDeposePause = 2 * time.Second
+	maxDeposeDelay = 2 * time.Second
 	// A voter that has not answered by then is counted as absent.
-	answerWait = 250 * time.Millisecond
+	preVoteTimeout = 250 * time.Millisecond
 )
 
 // watchLeader looks at the leader whenever a connection from a peer closes.
@@ -44,35 +44,35 @@ func (g *Group) watchLeader() {
 	for {
 		select {
 		case <-g.stream.lost:
-			g.lookAtLeader()
+			g.probeLeader()
 		case <-g.ctx.Done():
 			return
 		}
 	}
 }
 
-// lookAtLeader returns when the leader has spoken, or there is another, or when it is for Raft to decide.
+// probeLeader returns when the leader has spoken, or there is another, or when it is for Raft to decide.
 // That there is none is no end: what the dead leader sent last may be stored after the voters were asked, and
 // then the election is lost to the longer log, whose replica has to stand in turn.
-func (g *Group) lookAtLeader() {
+func (g *Group) probeLeader() {
 	_, leader := g.raft.LeaderWithID()
-	lost, terms := time.Now(), terms{now: g.raft.CurrentTerm()}
+	lost, terms := time.Now(), termWatch{now: g.raft.CurrentTerm()}
 	if leader == "" { // another survivor has stood before the connection closed here
 		g.mu.Lock()
-		leader, terms.since = g.led, lost
+		leader, terms.since = g.lastLeader, lost
 		g.mu.Unlock()
 	}
-	defer g.setGone("")
-	for pause := lookPause; leader != "" && leader != g.id() &&
-		time.Since(lost) < g.cfg.HeartbeatTimeout; pause = min(2*pause, maxLookPause) {
+	defer g.setDeadLeader("")
+	for pause := probeDelay; leader != "" && leader != g.id() &&
+		time.Since(lost) < g.cfg.HeartbeatTimeout; pause = min(2*pause, maxProbeDelay) {
 		changes := g.LeaderChanges()
 		if _, now := g.raft.LeaderWithID(); now != leader && now != "" ||
 			now == leader && g.raft.LastContact().After(lost) {
 			return
 		}
-		if terms.rest(g.raft.CurrentTerm()) && g.refuses(leader) {
-			g.setGone(leader)
-			g.succeed(leader, terms.now, true)
+		if terms.stable(g.raft.CurrentTerm()) && g.refusesConnections(leader) {
+			g.setDeadLeader(leader)
+			g.campaign(leader, terms.now, true)
 		}
 		select {
 		case <-changes:
@@ -85,14 +85,14 @@ func (g *Group) lookAtLeader() {
 
 // depose returns when another replica leads than one that was refused, or when that is long ago.
 func (g *Group) depose(leader raft.ServerID) {
-	terms := terms{now: g.raft.CurrentTerm()}
-	for pause := lookPause; g.distrusts(leader); pause = min(2*pause, maxDeposePause) {
+	terms := termWatch{now: g.raft.CurrentTerm()}
+	for pause := probeDelay; g.distrusts(leader); pause = min(2*pause, maxDeposeDelay) {
 		changes := g.LeaderChanges()
 		if _, now := g.raft.LeaderWithID(); now != leader && now != "" {
 			return
 		}
-		if terms.rest(g.raft.CurrentTerm()) {
-			g.succeed(leader, terms.now, false)
+		if terms.stable(g.raft.CurrentTerm()) {
+			g.campaign(leader, terms.now, false)
 		}
 		select {
 		case <-changes:
@@ -103,26 +103,26 @@ func (g *Group) depose(leader raft.ServerID) {
 	}
 }
 
-// terms notes when the term changed. Then somebody stands, and to stand as well would end what it may have
+// termWatch notes when the term changed. Then somebody stands, and to stand as well would end what it may have
 // won.
-type terms struct {
+type termWatch struct {
 	now   uint64
 	since time.Time // zero: it has not changed
 }
 
-// rest reports whether no election is under way.
-func (t *terms) rest(now uint64) bool {
+// stable reports whether no election is under way.
+func (t *termWatch) stable(now uint64) bool {
 	if now != t.now {
 		t.now, t.since = now, time.Now()
 	}
-	return time.Since(t.since) > answerWait
+	return time.Since(t.since) > preVoteTimeout
 }
 
 func (g *Group) id() raft.ServerID { return raft.ServerID(g.cfg.Self.String()) }
 
-// refuses reports whether nobody listens at a replica's address. That a connection is not made for another
+// refusesConnections reports whether nobody listens at a replica's address. That a connection is not made for another
 // reason, or not in time, says nothing.
-func (g *Group) refuses(id raft.ServerID) bool {
+func (g *Group) refusesConnections(id raft.ServerID) bool {
 	c, err := g.stream.Dial(raft.ServerAddress(id), g.cfg.HeartbeatTimeout)
 	if err == nil {
 		_ = c.Close()
@@ -130,28 +130,28 @@ func (g *Group) refuses(id raft.ServerID) bool {
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
-func (g *Group) setGone(leader raft.ServerID) {
+func (g *Group) setDeadLeader(leader raft.ServerID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.gone = leader
+	g.deadLeader = leader
 }
 
-// succeed stands for election in place of a leader that is gone, or was refused, if the other voters agree
+// campaign stands for election in place of a leader that is gone, or was refused, if the other voters agree
 // and nobody stood since the given term.
-func (g *Group) succeed(leader raft.ServerID, term uint64, unopposed bool) {
-	if !g.chosen(leader, term, unopposed) {
+func (g *Group) campaign(leader raft.ServerID, term uint64, unopposed bool) {
+	if !g.winsPreVote(leader, term, unopposed) {
 		return
 	}
 	if _, now := g.raft.LeaderWithID(); (now == leader || now == "") && g.raft.CurrentTerm() == term {
 		g.cfg.Logger.Info("leader is gone or refused, standing for election")
-		g.stand()
+		g.startElection()
 	}
 }
 
-// stand makes Raft start an election now. A candidate that has lost one would wait for its timeout first.
-func (g *Group) stand() {
+// startElection makes Raft start an election now. A candidate that has lost one would wait for its timeout first.
+func (g *Group) startElection() {
 	if g.raft.State() == raft.Candidate {
-		g.leave(g.raft.CurrentTerm())
+		g.advanceTerm(g.raft.CurrentTerm())
 	}
 	g.trans.deliver(raft.RPC{
 		Command: &raft.TimeoutNowRequest{
@@ -160,16 +160,16 @@ func (g *Group) stand() {
 	})
 }
 
-// chosen asks the voters besides the leader: a majority must be for this replica and, if it wants to be
+// winsPreVote asks the voters besides the leader: a majority must be for this replica and, if it wants to be
 // unopposed, nobody against it.
-func (g *Group) chosen(leader raft.ServerID, term uint64, unopposed bool) bool {
+func (g *Group) winsPreVote(leader raft.ServerID, term uint64, unopposed bool) bool {
 	req := &raft.RequestPreVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.id()),
 			Addr: []byte(g.id())},
 		Term: term + 1,
 	}
 	var err error
-	if req.LastLogIndex, req.LastLogTerm, err = g.end(); err != nil {
+	if req.LastLogIndex, req.LastLogTerm, err = g.lastEntry(); err != nil {
 		return false
 	}
 	servers := g.raft.GetConfiguration().Configuration().Servers
@@ -198,7 +198,7 @@ func (g *Group) chosen(leader raft.ServerID, term uint64, unopposed bool) bool {
 	if !mayVote {
 		return false
 	}
-	late := time.NewTimer(answerWait)
+	late := time.NewTimer(preVoteTimeout)
 	defer late.Stop()
 	for ; asked > 0; asked-- {
 		select {
@@ -219,8 +219,8 @@ func (g *Group) chosen(leader raft.ServerID, term uint64, unopposed bool) bool {
 	return votes > voters/2
 }
 
-// end returns the index and term of the log's last entry.
-func (g *Group) end() (index, term uint64, err error) {
+// lastEntry returns the index and term of the log's last entry.
+func (g *Group) lastEntry() (index, term uint64, err error) {
 	var last raft.Log
 	if index = g.raft.LastIndex(); index > 0 {
 		err = g.log.GetLog(index, &last)
@@ -228,12 +228,12 @@ func (g *Group) end() (index, term uint64, err error) {
 	return index, last.Term, err
 }
 
-// answerHeir answers a pre-vote if this replica knows that its leader is gone, or refused it; nil leaves it
+// answerPreVote answers a pre-vote if this replica knows that its leader is gone, or refused it; nil leaves it
 // to Raft.
-func (g *Group) answerHeir(req *raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse {
+func (g *Group) answerPreVote(req *raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse {
 	g.mu.Lock()
-	gone := g.gone
-	if r := g.watchman.refused; gone == "" && time.Now().Before(r.until) {
+	gone := g.deadLeader
+	if r := g.leader.refused; gone == "" && time.Now().Before(r.until) {
 		gone = r.leader
 	}
 	g.mu.Unlock()
@@ -251,7 +251,7 @@ func (g *Group) answerHeir(req *raft.RequestPreVoteRequest) *raft.RequestPreVote
 	if _, leader := g.raft.LeaderWithID(); leader != gone && leader != "" {
 		return nil
 	}
-	index, term, err := g.end()
+	index, term, err := g.lastEntry()
 	if err != nil {
 		return nil
 	}

@@ -89,7 +89,7 @@ func TestLostElectionIsFollowedByAnother(t *testing.T) {
 		lead.crash()
 		behind.sw.Cut(false)
 		changes := ahead.group.LeaderChanges()
-		behind.group.stand()
+		behind.group.startElection()
 		<-changes
 		setRefuse(nil)
 		if got := c.leader(rest...); got != ahead {
@@ -108,11 +108,11 @@ func TestLivingLeaderIsNotSucceeded(t *testing.T) {
 		term := lead.group.Stats().Term
 		id := raft.ServerID(lead.id.String())
 		for _, m := range others(c, lead) {
-			m.group.setGone(id)
-			if m.group.chosen(id, term, true) {
+			m.group.setDeadLeader(id)
+			if m.group.winsPreVote(id, term, true) {
 				t.Errorf("replica %s was chosen in place of a leader that the other one hears", m.id)
 			}
-			m.group.setGone("")
+			m.group.setDeadLeader("")
 		}
 		c.propose("more")
 		if got := lead.group.Stats(); got.Term != term || got.Role != "leader" {
@@ -130,9 +130,9 @@ func TestSurvivorsChooseOneHeir(t *testing.T) {
 		rest := others(c, lead)
 		id := raft.ServerID(lead.id.String())
 		for _, m := range rest {
-			m.group.setGone(id)
+			m.group.setDeadLeader(id)
 		}
-		index, term, err := rest[0].group.end()
+		index, term, err := rest[0].group.lastEntry()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -155,11 +155,11 @@ func TestSurvivorsChooseOneHeir(t *testing.T) {
 		for _, test := range tests {
 			req := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte(test.id)},
 				Term: test.term, LastLogTerm: test.last, LastLogIndex: test.index}
-			if got := rest[0].group.answerHeir(req); got == nil || got.Granted != test.want {
+			if got := rest[0].group.answerPreVote(req); got == nil || got.Granted != test.want {
 				t.Errorf("%s: got %+v, want granted %t", test.name, got, test.want)
 			}
 		}
-		if a, b := rest[0].group.chosen(id, now, true), rest[1].group.chosen(id, now, true); a == b {
+		if a, b := rest[0].group.winsPreVote(id, now, true), rest[1].group.winsPreVote(id, now, true); a == b {
 			t.Errorf("got both chosen %t, want exactly one", a)
 		}
 	})

@@ -37,8 +37,8 @@ func (c *testCluster) atRest(t *testing.T) (leader *member) {
 	var since time.Time
 	until(t, "the group rests", func() bool {
 		leader = c.leader()
-		if now := leader.group.resting(); now != rest || now == nil {
-			rest, since = now, time.Now().Add(leader.group.cfg.beatEvery())
+		if now := leader.group.quiesced(); now != rest || now == nil {
+			rest, since = now, time.Now().Add(leader.group.cfg.quiescedInterval())
 		}
 		return !slices.ContainsFunc(others(c, leader),
 			func(m *member) bool { return m.group.raft.LastContact().Before(since) })
@@ -50,7 +50,7 @@ func TestCommandEndsTheRestOfAGroup(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
 		c := restful(t)
 		leader := c.atRest(t)
-		rest := leader.group.resting()
+		rest := leader.group.quiesced()
 		c.propose("second")
 		if rest != nil {
 			<-rest
@@ -97,17 +97,17 @@ func TestFollowerAgreesOnlyToTheBeatOfItsLeader(t *testing.T) {
 		c := restful(t)
 		leader := c.atRest(t)
 		rest := others(c, leader)
-		right := beat{term: leader.group.raft.CurrentTerm(), committed: leader.group.raft.CommitIndex()}
+		right := heartbeat{term: leader.group.raft.CurrentTerm(), committed: leader.group.raft.CommitIndex()}
 		for name, wrong := range map[string]struct {
 			from ServerID
-			beat
+			heartbeat
 		}{
 			"another node":        {rest[1].id, right},
 			"another incarnation": {ServerID{leader.id.Node, 9}, right},
-			"a later term":        {leader.id, beat{term: right.term + 100, committed: right.committed}},
-			"more is committed":   {leader.id, beat{term: right.term, committed: right.committed + 100}},
+			"a later term":        {leader.id, heartbeat{term: right.term + 100, committed: right.committed}},
+			"more is committed":   {leader.id, heartbeat{term: right.term, committed: right.committed + 100}},
 		} {
-			if rest[0].group.takeBeat(wrong.from, wrong.beat) {
+			if rest[0].group.handleHeartbeat(wrong.from, wrong.heartbeat) {
 				t.Errorf("%s: the follower agrees", name)
 			}
 		}
@@ -121,7 +121,7 @@ func TestHeartbeatThatCannotTravelWithOthersGoesAlone(t *testing.T) {
 		leader := c.atRest(t)
 		to := others(c, leader)[0].id
 		to.Node[0]++ // no such node is reached
-		if leader.mux.sendBeat(to.Node, beat{group: testGroup}, time.Millisecond) {
+		if leader.mux.sendHeartbeat(to.Node, heartbeat{group: testGroup}, time.Millisecond) {
 			t.Error("a node that is not reached has agreed")
 		}
 		alone := errors.New("sent alone")
@@ -135,17 +135,17 @@ func TestHeartbeatThatCannotTravelWithOthersGoesAlone(t *testing.T) {
 
 func TestLayoutOfBeatsIsFrozen(t *testing.T) {
 	const want = "0001" + "00000001" + "00000002" + "00000003" + "0000000000000004" + "0000000000000005"
-	if got := hex.EncodeToString(appendBeats(nil, []beat{{1, 2, 3, 4, 5}})); got != want {
+	if got := hex.EncodeToString(appendHeartbeats(nil, []heartbeat{{1, 2, 3, 4, 5}})); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
 func FuzzReadBeats(f *testing.F) {
-	f.Add(appendBeats(nil, []beat{{1, 2, 3, 4, 5}, {6, 7, 8, 9, 10}}))
+	f.Add(appendHeartbeats(nil, []heartbeat{{1, 2, 3, 4, 5}, {6, 7, 8, 9, 10}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		beats, err := readBeats(bytes.NewReader(b))
-		if err == nil && !bytes.HasPrefix(b, appendBeats(nil, beats)) {
-			t.Errorf("%x was read as %v", b, beats)
+		batch, err := readHeartbeats(bytes.NewReader(b))
+		if err == nil && !bytes.HasPrefix(b, appendHeartbeats(nil, batch)) {
+			t.Errorf("%x was read as %v", b, batch)
 		}
 	})
 }

@@ -19,19 +19,19 @@ const (
 	maxCallBackoff = 100 * time.Millisecond
 )
 
-// founding collects the calls that reach the first server of a fresh group.
-type founding struct {
+// bootstrapCalls collects the calls that reach the first server of a fresh group.
+type bootstrapCalls struct {
 	mu    sync.Mutex
 	group *Group
 	ready map[raft.ServerID]bool // who has called
 	// how many must be ready; 0 until this replica is founded, or is not the first
-	quorum int
-	stood  bool
+	quorum  int
+	elected bool
 }
 
 // intercept decides about a TimeoutNow. One from the known leader is a transfer of leadership and goes to
 // Raft; any other is a founding call, which a group that is not fresh ignores.
-func (f *founding) intercept(req *raft.TimeoutNowRequest) bool {
+func (f *bootstrapCalls) intercept(req *raft.TimeoutNowRequest) bool {
 	from := raft.ServerID(req.ID)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -44,43 +44,43 @@ func (f *founding) intercept(req *raft.TimeoutNowRequest) bool {
 	}
 	if f.group.raft.LastIndex() <= 1 {
 		f.ready[from] = true
-		f.standLocked()
+		f.electLocked()
 	}
 	return true
 }
 
 // opened ties the calls to the group once Raft runs.
-func (f *founding) opened(g *Group) {
+func (f *bootstrapCalls) opened(g *Group) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.group = g
 }
 
-// founded says that this replica is the first server, has the configuration, and needs quorum replicas to be
+// bootstrapped says that this replica is the first server, has the configuration, and needs quorum replicas to be
 // ready.
-func (f *founding) founded(quorum int) {
+func (f *bootstrapCalls) bootstrapped(quorum int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.quorum = quorum
 	f.ready[raft.ServerID(f.group.cfg.Self.String())] = true
-	f.standLocked()
+	f.electLocked()
 }
 
-// standLocked makes this replica stand for election, once, when enough are ready and nothing happened yet.
-func (f *founding) standLocked() {
-	if f.stood || f.quorum == 0 || len(f.ready) < f.quorum || f.group.raft.State() != raft.Follower {
+// electLocked makes this replica stand for election, once, when enough are ready and nothing happened yet.
+func (f *bootstrapCalls) electLocked() {
+	if f.elected || f.quorum == 0 || len(f.ready) < f.quorum || f.group.raft.State() != raft.Follower {
 		return
 	}
 	if leader, _ := f.group.raft.LeaderWithID(); leader != "" {
 		return
 	}
-	f.stood = true
-	f.group.spawn(f.group.stand)
+	f.elected = true
+	f.group.spawn(f.group.startElection)
 }
 
-// call tells the first server that this replica is ready, until it has heard or there is a leader. After two
+// reportReady tells the first server that this replica is ready, until it has heard or there is a leader. After two
 // election timeouts Raft's own elections are under way and the call is pointless.
-func (g *Group) call(first ServerID) {
+func (g *Group) reportReady(first ServerID) {
 	ctx, cancel := context.WithTimeout(g.ctx, 2*g.cfg.ElectionTimeout)
 	defer cancel()
 	id := first.String()

@@ -14,38 +14,38 @@ import (
 // version u8 | index of the first entry of its write u64 | CRC-32C u32 of both, index, term, type and data.
 // The log checks it at every read, so that nothing damaged is applied or sent to a follower.
 const (
-	sealVersion = 1
-	sealSize    = 1 + 8 + 4
+	checksumVersion = 1
+	checksumSize    = 1 + 8 + 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// seal returns a copy of an entry with its checksum; first is the first entry written together with it.
-func seal(l *raft.Log, first uint64) *raft.Log {
+// addChecksum returns a copy of an entry with its checksum; first is the first entry written together with it.
+func addChecksum(l *raft.Log, first uint64) *raft.Log {
 	sealed := *l
-	sealed.Extensions = appendSeal(l, first)
+	sealed.Extensions = appendChecksum(l, first)
 	return &sealed
 }
 
-func appendSeal(l *raft.Log, first uint64) []byte {
-	b := make([]byte, 0, sealSize+17)
-	b = binary.BigEndian.AppendUint64(append(b, sealVersion), first)
+func appendChecksum(l *raft.Log, first uint64) []byte {
+	b := make([]byte, 0, checksumSize+17)
+	b = binary.BigEndian.AppendUint64(append(b, checksumVersion), first)
 	head := binary.BigEndian.AppendUint64(b, l.Index)
 	head = append(binary.BigEndian.AppendUint64(head, l.Term), uint8(l.Type))
 	sum := crc32.Update(checksum(head), castagnoli, l.Data)
 	return binary.BigEndian.AppendUint32(b, sum)
 }
 
-// unseal checks an entry that was read and takes the checksum off it. It returns the first entry that was
+// verifyChecksum checks an entry that was read and takes the checksum off it. It returns the first entry that was
 // written together with it. Errors: Corrupt.
-func unseal(l *raft.Log) (first uint64, err error) {
-	if len(l.Extensions) != sealSize || l.Extensions[0] != sealVersion {
+func verifyChecksum(l *raft.Log) (first uint64, err error) {
+	if len(l.Extensions) != checksumSize || l.Extensions[0] != checksumVersion {
 		return 0, fault.New(fault.Corrupt, fmt.Sprintf("read entry %d", l.Index), "it has no checksum")
 	}
 	first = binary.BigEndian.Uint64(l.Extensions[1:9])
-	if string(appendSeal(l, first)) != string(l.Extensions) {
+	if string(appendChecksum(l, first)) != string(l.Extensions) {
 		return 0, fault.New(fault.Corrupt, fmt.Sprintf("read entry %d", l.Index), "its checksum is wrong")
 	}
 	l.Extensions = nil

@@ -12,34 +12,34 @@ import (
 // tally into the log every minute in which something was applied: an entry without commands, after which
 // every replica adds up its state. Their owners compare the sums.
 
-// tallyVersion is the only byte of a tally, where other entries have their version.
-const tallyVersion = 2
+// checkVersion is the only byte of a tally, where other entries have their version.
+const checkVersion = 2
 
-// Adder is an FSM that can add up its state: equal states have equal digests.
-type Adder interface {
+// Hasher is an FSM that can add up its state: equal states have equal digests.
+type Hasher interface {
 	// Digest is called as ApplyBatch is. It should take milliseconds.
 	Digest() ([32]byte, error)
 }
 
-func isTally(data []byte) bool { return len(data) == 1 && data[0] == tallyVersion }
+func isConsistencyCheck(data []byte) bool { return len(data) == 1 && data[0] == checkVersion }
 
-// Tally makes every replica add up its state, if the last time is long enough ago and something was applied
+// CheckConsistency makes every replica add up its state, if the last time is long enough ago and something was applied
 // since. This replica must lead.
-func (g *Group) Tally(ctx context.Context) error {
-	if _, ok := g.cfg.FSM.(Adder); !ok {
+func (g *Group) CheckConsistency(ctx context.Context) error {
+	if _, ok := g.cfg.FSM.(Hasher); !ok {
 		return nil
 	}
 	applied, _ := g.cfg.FSM.Applied()
 	g.mu.Lock()
-	due := time.Since(g.tallied) >= g.cfg.TallyAge && applied > g.sum.Index
+	due := time.Since(g.lastCheck) >= g.cfg.CheckInterval && applied > g.sum.Index
 	if due {
-		g.tallied = time.Now()
+		g.lastCheck = time.Now()
 	}
 	g.mu.Unlock()
 	if !due {
 		return nil
 	}
-	return g.await(ctx, "add up", g.raft.Apply([]byte{tallyVersion}, timeoutOf(ctx)))
+	return g.await(ctx, "add up", g.raft.Apply([]byte{checkVersion}, timeoutOf(ctx)))
 }
 
 // State returns what the state added up to after the newest tally that this replica has applied, with Size 0,
@@ -47,12 +47,12 @@ func (g *Group) Tally(ctx context.Context) error {
 func (g *Group) State() (Sum, <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.sum, g.summed
+	return g.sum, g.checked
 }
 
-// addUp notes what the state adds up to after a tally. It runs on the state machine's goroutine.
-func (g *Group) addUp(l *raft.Log) {
-	fsm, ok := g.cfg.FSM.(Adder)
+// hashState notes what the state adds up to after a tally. It runs on the state machine's goroutine.
+func (g *Group) hashState(l *raft.Log) {
+	fsm, ok := g.cfg.FSM.(Hasher)
 	if !ok {
 		return
 	}
@@ -64,13 +64,13 @@ func (g *Group) addUp(l *raft.Log) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sum = Sum{Index: l.Index, Term: l.Term, Digest: digest}
-	close(g.summed)
-	g.summed = make(chan struct{})
+	close(g.checked)
+	g.checked = make(chan struct{})
 }
 
-// Odd reports whether a replica's state differs from what most of a group have after the same entry. others
+// Diverged reports whether a replica's state differs from what most of a group have after the same entry. others
 // has the sums of those that answered; members is how many replicas there are.
-func Odd(own Sum, others []Sum, members int) bool {
+func Diverged(own Sum, others []Sum, members int) bool {
 	count := make(map[Sum]int)
 	for _, s := range others {
 		if s.Index == own.Index && s != own {

@@ -19,7 +19,7 @@ func (f *listFSM) Digest() ([32]byte, error) {
 
 func TestReplicasAddUpTheSameState(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) { cfg.TallyAge = time.Nanosecond })
+		c := startCluster(t, 3, func(cfg *Config) { cfg.CheckInterval = time.Nanosecond })
 		c.propose("a")
 		c.converge("a")
 		odd := c.members[2]
@@ -31,7 +31,7 @@ func TestReplicasAddUpTheSameState(t *testing.T) {
 			_, summed := m.group.State()
 			next = append(next, summed)
 		}
-		if err := c.leader().group.Tally(t.Context()); err != nil {
+		if err := c.leader().group.CheckConsistency(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		var sums []Sum
@@ -42,7 +42,7 @@ func TestReplicasAddUpTheSameState(t *testing.T) {
 		}
 		for i, own := range sums {
 			others := slices.Delete(slices.Clone(sums), i, i+1)
-			if got, want := Odd(own, others, 3), i == 2; got != want {
+			if got, want := Diverged(own, others, 3), i == 2; got != want {
 				t.Errorf("replica %d: odd is %v, want %v: %v", i, got, want, sums)
 			}
 		}

@@ -16,15 +16,15 @@ import (
 // Raft trusts whoever leads. Our replicas belong to several people, and one of them may lie: so a follower
 // looks at what it is sent before it appends and acknowledges it, and what it refuses no majority can commit
 // without it. The form of messages is checked here; what entries say is for the Judge. A leader that was
-// refused is replaced as soon as a majority has refused it (succession.go).
+// refused is replaced as soon as a majority has refused it (failover.go).
 //
 // What remains: a leader that sends different followers different entries, each of them valid, makes replicas
 // differ. Who reads compares replicas for that reason.
 
-// Judge says what a replica takes from a leader that may lie. Its methods may be called side by side. An
+// Validator says what a replica takes from a leader that may lie. Its methods may be called side by side. An
 // error of kind Unavailable says that the replica cannot tell yet: the leader tries again, and is blamed only
 // if that goes on.
-type Judge interface {
+type Validator interface {
 	// Commands looks at the commands of one entry.
 	Commands(o Offer, commands [][]byte) error
 	// Members looks at a change of the group's members; had is empty on a new replica.
@@ -59,27 +59,27 @@ func (g *Group) EntryDigest(index uint64) *[32]byte {
 func digestOf(l *raft.Log) [32]byte { return sha256.Sum256(append([]byte{byte(l.Type)}, l.Data...)) }
 
 const (
-	// maxTermLeap is how far a call may be ahead of this replica's term. A term is never lowered, and behind
+	// maxTermJump is how far a call may be ahead of this replica's term. A term is never lowered, and behind
 	// the highest there is none to elect a leader in.
-	maxTermLeap = 1 << 20
+	maxTermJump = 1 << 20
 	// distrustFor is how long a leader that was refused gets no vote, and may not lead in a later term.
 	distrustFor = time.Minute
-	// doubtLimit is how long a leader may send what this replica cannot judge.
-	doubtLimit = 10 * time.Second
+	// undecidedLimit is how long a leader may send what this replica cannot judge.
+	undecidedLimit = 10 * time.Second
 	// A replica that has heard its leader for catchUpLimit, without a pause longer than pauseLimit, has had
 	// the time to get what it missed.
 	catchUpLimit = 5 * time.Minute
 	pauseLimit   = 10 * time.Second
 )
 
-// watchman is what a replica remembers of those who led it; Group.mu guards it.
-type watchman struct {
+// leaderRecord is what a replica remembers of those who led it; Group.mu guards it.
+type leaderRecord struct {
 	term        uint64 // the newest in which somebody led
 	leader      raft.ServerID
 	heard       time.Time // any word of the leader
 	wrote       bool      // this replica took entries of it
 	since, last time.Time // it spoke of its log without a pause
-	doubt       time.Time // since when it sends what this replica cannot judge; zero: it does not
+	undecided   time.Time // since when it sends what this replica cannot judge; zero: it does not
 	refused     refusal   // the last
 }
 
@@ -91,8 +91,8 @@ type refusal struct {
 	err    error
 }
 
-// screen returns why this replica does not take a call of a peer; nil: Raft answers it.
-func (g *Group) screen(call any) error {
+// validate returns why this replica does not take a call of a peer; nil: Raft answers it.
+func (g *Group) validate(call any) error {
 	switch call.(type) {
 	case *raft.TimeoutNowRequest:
 		return nil
@@ -107,74 +107,74 @@ func (g *Group) screen(call any) error {
 		if c.Term < g.raft.CurrentTerm() {
 			return nil // Raft tells it
 		}
-		if err := g.screenLeader(raft.ServerID(c.ID), c.Term); err != nil {
+		if err := g.validateLeader(raft.ServerID(c.ID), c.Term); err != nil {
 			return err
 		}
 		if len(c.Entries) == 0 {
-			g.recent(c)
+			g.isRecent(c)
 			return nil
 		}
 		if g.cfg.Disk.Room().Level == disk.Out {
 			return disk.NoRoom(g.op("append entries to")) // before Raft touches the log
 		}
-		good, err := g.screenEntries(c)
+		good, err := g.validateEntries(c)
 		if fault.KindOf(err) == fault.Unavailable {
-			g.takeFirst(c, good)
+			g.appendPrefix(c, good)
 		} else if err == nil {
-			g.wrote(raft.ServerID(c.ID))
+			g.recordAppend(raft.ServerID(c.ID))
 		}
-		return g.blame(raft.ServerID(c.ID), c.Term, err)
+		return g.recordVerdict(raft.ServerID(c.ID), c.Term, err)
 	case *raft.InstallSnapshotRequest:
 		if c.Term < g.raft.CurrentTerm() {
 			return nil
 		}
-		if err := g.screenLeader(raft.ServerID(c.ID), c.Term); err != nil {
+		if err := g.validateLeader(raft.ServerID(c.ID), c.Term); err != nil {
 			return err
 		}
 		if !g.cfg.Disk.Spares(2 * uint64(c.Size)) { // the snapshot, and the state made of it
 			return disk.NoRoom(g.op("install snapshot in"))
 		}
-		err := g.screenSnapshot(c)
+		err := g.validateSnapshot(c)
 		if fault.KindOf(err) == fault.Unavailable {
 			return err // the others are asked again
 		}
-		return g.blame(raft.ServerID(c.ID), c.Term, err)
+		return g.recordVerdict(raft.ServerID(c.ID), c.Term, err)
 	case *raft.RequestVoteRequest:
-		return g.screenCandidate(raft.ServerID(c.ID), c.Term, Position{c.LastLogTerm, c.LastLogIndex})
+		return g.validateCandidate(raft.ServerID(c.ID), c.Term, Position{c.LastLogTerm, c.LastLogIndex})
 	case *raft.RequestPreVoteRequest:
-		return g.screenCandidate(raft.ServerID(c.ID), c.Term, Position{c.LastLogTerm, c.LastLogIndex})
+		return g.validateCandidate(raft.ServerID(c.ID), c.Term, Position{c.LastLogTerm, c.LastLogIndex})
 	}
 	return nil
 }
 
-func (g *Group) screenTerm(term uint64) error {
-	if now := g.raft.CurrentTerm(); leaps(now, term, maxTermLeap) {
+func (g *Group) validateTerm(term uint64) error {
+	if now := g.raft.CurrentTerm(); exceeds(now, term, maxTermJump) {
 		return fault.New(fault.Denied, g.op("take message in"), "of term %d, want at most %d", term,
-			now+maxTermLeap)
+			now+maxTermJump)
 	}
 	return nil
 }
 
-func (g *Group) screenCandidate(id raft.ServerID, term uint64, last Position) error {
+func (g *Group) validateCandidate(id raft.ServerID, term uint64, last Position) error {
 	if g.distrusts(id) {
 		return fault.New(fault.Denied, g.op("vote in"), "what the candidate sent as a leader was refused")
 	}
-	return cmp.Or(g.screenTerm(term), g.checkCandidateLog(last))
+	return cmp.Or(g.validateTerm(term), g.checkCandidateLog(last))
 }
 
-// screenLeader lets one replica lead in each term, and none that was refused in an earlier one.
+// validateLeader lets one replica lead in each term, and none that was refused in an earlier one.
 //
 // Whoever says first that it leads may be the one that lies. When it has fallen silent, the other takes its
 // place. If this replica has entries of it, of the same index and term as the other's may be, then only a new
 // term tells them apart.
-func (g *Group) screenLeader(id raft.ServerID, term uint64) error {
-	if err := g.screenTerm(term); err != nil {
+func (g *Group) validateLeader(id raft.ServerID, term uint64) error {
+	if err := g.validateTerm(term); err != nil {
 		return err
 	}
 	now := g.raft.CurrentTerm()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	w, op := &g.watchman, g.op("follow leader of")
+	w, op := &g.leader, g.op("follow leader of")
 	silent := time.Since(w.heard) > g.cfg.HeartbeatTimeout
 	switch {
 	case term == now && g.raft.State() == raft.Leader:
@@ -184,19 +184,19 @@ func (g *Group) screenLeader(id raft.ServerID, term uint64) error {
 	case term == w.term && id != w.leader && (!silent || w.wrote):
 		if silent && !g.closing {
 			w.heard = time.Now() // for one election
-			g.background.Go(func() { g.leave(term) })
+			g.background.Go(func() { g.advanceTerm(term) })
 		}
 		return fault.New(fault.Denied, op, "another replica leads in term %d", term)
 	case term > w.term || term == w.term && id != w.leader:
-		*w = watchman{term: term, leader: id, refused: w.refused}
+		*w = leaderRecord{term: term, leader: id, refused: w.refused}
 	}
 	w.heard = time.Now()
 	return nil
 }
 
-// leave makes Raft go on to a new term, in which whoever leads in this one has to be elected again. It does
+// advanceTerm makes Raft go on to a new term, in which whoever leads in this one has to be elected again. It does
 // so when it is asked for its vote; this call gets none, for a log that is empty.
-func (g *Group) leave(term uint64) {
+func (g *Group) advanceTerm(term uint64) {
 	g.trans.deliver(raft.RPC{
 		Command: &raft.RequestVoteRequest{Term: term + 1, LeadershipTransfer: true,
 			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.id()),
@@ -205,29 +205,29 @@ func (g *Group) leave(term uint64) {
 	})
 }
 
-// wrote notes that this replica takes entries of a leader.
-func (g *Group) wrote(leader raft.ServerID) {
+// recordAppend notes that this replica takes entries of a leader.
+func (g *Group) recordAppend(leader raft.ServerID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if w := &g.watchman; w.leader == leader {
+	if w := &g.leader; w.leader == leader {
 		w.wrote = true
 	}
 }
 
-// recent notes that the leader speaks of its log, and reports whether this replica has heard it for so long
+// isRecent notes that the leader speaks of its log, and reports whether this replica has heard it for so long
 // that it has all that is old.
-func (g *Group) recent(c *raft.AppendEntriesRequest) bool {
+func (g *Group) isRecent(c *raft.AppendEntriesRequest) bool {
 	if c.PrevLogEntry == 0 && len(c.Entries) == 0 {
 		return false // a heartbeat, which comes even when the log does not
 	}
-	return g.heardOfLog()
+	return g.recordLogContact()
 }
 
-func (g *Group) heardOfLog() (recent bool) {
+func (g *Group) recordLogContact() (recent bool) {
 	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	w := &g.watchman
+	w := &g.leader
 	if now.Sub(w.last) > pauseLimit {
 		w.since = now
 	}
@@ -235,22 +235,22 @@ func (g *Group) heardOfLog() (recent bool) {
 	return now.Sub(w.since) > catchUpLimit
 }
 
-// takeFirst takes the first n entries of a message, and what it says is committed. It is refused as a whole,
+// appendPrefix takes the first n entries of a message, and what it says is committed. It is refused as a whole,
 // so that the leader counts nothing of it, but what this replica cannot judge yet may follow from them.
-func (g *Group) takeFirst(c *raft.AppendEntriesRequest, n int) {
+func (g *Group) appendPrefix(c *raft.AppendEntriesRequest, n int) {
 	first := *c
 	first.Entries = c.Entries[:n]
-	g.wrote(raft.ServerID(c.ID))
+	g.recordAppend(raft.ServerID(c.ID))
 	clampCommit(&first)
 	g.trans.deliver(raft.RPC{Command: &first, RespChan: make(chan raft.RPCResponse, 1)})
 }
 
-// screenEntries looks at the entries that this replica does not have yet. It returns how many come before the
+// validateEntries looks at the entries that this replica does not have yet. It returns how many come before the
 // one that it refuses.
-func (g *Group) screenEntries(c *raft.AppendEntriesRequest) (good int, err error) {
+func (g *Group) validateEntries(c *raft.AppendEntriesRequest) (good int, err error) {
 	op := g.op("append entries to")
 	refuse := func(format string, args ...any) error { return fault.New(fault.Denied, op, format, args...) }
-	last, committed, recent := g.raft.LastIndex(), g.Committed(), g.recent(c)
+	last, committed, recent := g.raft.LastIndex(), g.Committed(), g.isRecent(c)
 	var members []Server
 	prev, term, has := c.PrevLogEntry, c.PrevLogTerm, true
 	for i, l := range c.Entries {
@@ -276,9 +276,9 @@ func (g *Group) screenEntries(c *raft.AppendEntriesRequest) (good int, err error
 				err = refuse("has %d bytes, want none", len(l.Data))
 			}
 		case raft.LogCommand:
-			err = g.screenCommands(offer, l.Data)
+			err = g.validateCommands(offer, l.Data)
 		case raft.LogConfiguration:
-			members, err = g.screenMembers(offer, members, l.Data)
+			members, err = g.validateMembers(offer, members, l.Data)
 		default:
 			err = refuse("has type %d", l.Type)
 		}
@@ -290,8 +290,8 @@ func (g *Group) screenEntries(c *raft.AppendEntriesRequest) (good int, err error
 	return len(c.Entries), nil
 }
 
-// screenSnapshot looks at what is said of a snapshot.
-func (g *Group) screenSnapshot(c *raft.InstallSnapshotRequest) error {
+// validateSnapshot looks at what is said of a snapshot.
+func (g *Group) validateSnapshot(c *raft.InstallSnapshotRequest) error {
 	op := g.op("install snapshot in")
 	if c.SnapshotVersion != raft.SnapshotVersionMax {
 		return fault.New(fault.Denied, op, "has version %d, want %d", c.SnapshotVersion,
@@ -300,31 +300,31 @@ func (g *Group) screenSnapshot(c *raft.InstallSnapshotRequest) error {
 	if now := g.Committed(); c.LastLogIndex < now {
 		return fault.New(fault.Unavailable, op, "ends at entry %d, this replica has %d", c.LastLogIndex, now)
 	}
-	if _, err := g.screenMembers(Offer{Leader: nodeOf(raft.ServerID(c.ID)), Index: c.LastLogIndex}, nil,
+	if _, err := g.validateMembers(Offer{Leader: nodeOf(raft.ServerID(c.ID)), Index: c.LastLogIndex}, nil,
 		c.Configuration); err != nil {
 		return err
 	}
 	return g.confirm(c)
 }
 
-func (g *Group) screenCommands(o Offer, data []byte) error {
+func (g *Group) validateCommands(o Offer, data []byte) error {
 	if len(data) > MaxEntry {
 		return fault.New(fault.Denied, "", "has %d bytes, want at most %d", len(data), MaxEntry)
 	}
-	if isTally(data) {
+	if isConsistencyCheck(data) {
 		return nil
 	}
 	commands, err := decodeEntry(data)
-	if err != nil || g.cfg.Judge == nil {
+	if err != nil || g.cfg.Validator == nil {
 		return err
 	}
-	return g.cfg.Judge.Commands(o, commands)
+	return g.cfg.Validator.Commands(o, commands)
 }
 
-// screenMembers returns the list of members in an entry; had is the one before it, nil for the one in force.
-func (g *Group) screenMembers(o Offer, had []Server, data []byte) ([]Server, error) {
+// validateMembers returns the list of members in an entry; had is the one before it, nil for the one in force.
+func (g *Group) validateMembers(o Offer, had []Server, data []byte) ([]Server, error) {
 	want, err := decodeMembers(data)
-	if err != nil || g.cfg.Judge == nil {
+	if err != nil || g.cfg.Validator == nil {
 		return want, err
 	}
 	if had == nil {
@@ -332,7 +332,7 @@ func (g *Group) screenMembers(o Offer, had []Server, data []byte) ([]Server, err
 			return nil, err
 		}
 	}
-	return want, g.cfg.Judge.Members(o, had, want)
+	return want, g.cfg.Validator.Members(o, had, want)
 }
 
 // decodeMembers reads a list of members that a peer sent.
@@ -356,18 +356,18 @@ func decodeMembers(data []byte) (servers []Server, err error) {
 	return servers, nil
 }
 
-// blame remembers that a leader sent what it should not have, and has it replaced.
-func (g *Group) blame(leader raft.ServerID, term uint64, err error) error {
+// recordVerdict remembers that a leader sent what it should not have, and has it replaced.
+func (g *Group) recordVerdict(leader raft.ServerID, term uint64, err error) error {
 	now := time.Now()
 	g.mu.Lock()
-	w := &g.watchman
+	w := &g.leader
 	switch {
 	case err == nil:
-		w.doubt = time.Time{}
-	case w.doubt.IsZero():
-		w.doubt = now
+		w.undecided = time.Time{}
+	case w.undecided.IsZero():
+		w.undecided = now
 	}
-	if err == nil || fault.KindOf(err) == fault.Unavailable && now.Sub(w.doubt) < doubtLimit {
+	if err == nil || fault.KindOf(err) == fault.Unavailable && now.Sub(w.undecided) < undecidedLimit {
 		g.mu.Unlock()
 		return err
 	}
@@ -385,7 +385,7 @@ func (g *Group) blame(leader raft.ServerID, term uint64, err error) error {
 func (g *Group) distrusts(id raft.ServerID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return id != "" && g.watchman.refused.leader == id && time.Now().Before(g.watchman.refused.until)
+	return id != "" && g.leader.refused.leader == id && time.Now().Before(g.leader.refused.until)
 }
 
 func nodeOf(id raft.ServerID) ident.NodeID {

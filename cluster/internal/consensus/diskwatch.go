@@ -13,8 +13,8 @@ import (
 // that is furthest to stand for election, and nobody hears it any more until the disk answers. What it was
 // writing counts only if that follower has it.
 
-// heirWait is how long a follower may take to say that it stands.
-const heirWait = 500 * time.Millisecond
+// transferTimeout is how long a follower may take to say that it stands.
+const transferTimeout = 500 * time.Millisecond
 
 // watchDisk keeps the replica silent while its disk hangs, and its log short while the disk is full.
 func (g *Group) watchDisk() {
@@ -23,7 +23,7 @@ func (g *Group) watchDisk() {
 		if now := g.cfg.Disk.Hung() != nil; now != hung {
 			hung = now
 			if hung && g.raft.State() == raft.Leader {
-				g.bequeath()
+				g.forceLeadershipTransfer()
 			}
 			g.stream.pause(hung)
 			g.roleChanged()
@@ -41,10 +41,10 @@ func (g *Group) watchDisk() {
 	}
 }
 
-// bequeath asks one follower after the other to stand for election, until one says that it does. Raft's own
+// forceLeadershipTransfer asks one follower after the other to stand for election, until one says that it does. Raft's own
 // transfer of leadership would wait for the disk.
-func (g *Group) bequeath() {
-	for _, id := range g.trans.paces.furthest(g.others()) {
+func (g *Group) forceLeadershipTransfer() {
+	for _, id := range g.trans.stats.furthest(g.otherVoters()) {
 		answer := make(chan error, 1)
 		g.spawn(func() {
 			req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax,
@@ -56,15 +56,15 @@ func (g *Group) bequeath() {
 			if err == nil {
 				return
 			}
-		case <-time.After(heirWait):
+		case <-time.After(transferTimeout):
 		case <-g.ctx.Done():
 			return
 		}
 	}
 }
 
-// others are the voters besides this replica.
-func (g *Group) others() (out []raft.ServerID) {
+// otherVoters are the voters besides this replica.
+func (g *Group) otherVoters() (out []raft.ServerID) {
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter && s.ID != g.id() {
 			out = append(out, s.ID)

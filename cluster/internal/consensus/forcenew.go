@@ -11,22 +11,22 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// refoundTerms is how far the term of a group that is founded anew is ahead of all that its members may have
+// newGroupTermJump is how far the term of a group that is founded anew is ahead of all that its members may have
 // seen.
-const refoundTerms = 1 << 16
+const newGroupTermJump = 1 << 16
 
-// Refound makes a replica the only member of its group, under the name cfg.Self, because most others have
+// ForceNewGroup makes a replica the only member of its group, under the name cfg.Self, because most others have
 // lost what they had. Its state is what cfg.FSM has, and after that what can be read of its snapshots and its
 // log; entries that no majority had may be among them. Then Open it as usual.
 //
 // Errors: Corrupt (there is no state to go on from), Internal.
-func Refound(cfg Config) error {
+func ForceNewGroup(cfg Config) error {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return err
 	}
 	g := &Group{cfg: cfg}
-	if err := g.refound(); err != nil {
+	if err := g.forceNewGroup(); err != nil {
 		return fault.Wrap(fault.KindOf(err), g.op("found anew"), err)
 	}
 	return nil
@@ -56,15 +56,15 @@ func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err erro
 	if g.snaps, err = openSnapshots(filepath.Join(g.cfg.Dir, "snapshots"), g.cfg.Disk); err != nil {
 		return nil, err
 	}
-	a := &adapter{fsm: g.cfg.FSM, restored: func(uint64, uint64) error { return nil }, passed: g.passed,
-		halted: func() bool { return false }, tally: func(*raft.Log) {},
+	a := &adapter{fsm: g.cfg.FSM, restored: func(uint64, uint64) error { return nil }, onUndecodable: g.skipUndecodable,
+		halted: func() bool { return false }, onCheck: func(*raft.Log) {},
 		captured: func(chan error) {}}
 	if applied, _ := a.fsm.Applied(); applied == 0 {
 		if err := g.restoreNewest(a); err != nil {
 			return nil, err
 		}
 	}
-	if readable, err = salvage(filepath.Join(g.cfg.Dir, "log")); err != nil {
+	if readable, err = readIntactEntries(filepath.Join(g.cfg.Dir, "log")); err != nil {
 		return nil, err
 	}
 	applied, _ := a.fsm.Applied()
@@ -77,7 +77,7 @@ func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err erro
 	return readable, nil
 }
 
-func (g *Group) refound() (err error) {
+func (g *Group) forceNewGroup() (err error) {
 	dirs := []string{filepath.Join(g.cfg.Dir, "snapshots"), filepath.Join(g.cfg.Dir, "log"),
 		filepath.Join(g.cfg.Dir, commitFileName)}
 	if _, err := g.replayLog(math.MaxUint64); err != nil {
@@ -111,12 +111,12 @@ func (g *Group) refound() (err error) {
 		return err
 	}
 	defer w.Close()
-	return w.SetUint64([]byte("CurrentTerm"), term+refoundTerms)
+	return w.SetUint64([]byte("CurrentTerm"), term+newGroupTermJump)
 }
 
 // restoreNewest takes the state from the newest snapshot that is whole, if there is one.
 func (g *Group) restoreNewest(a *adapter) error {
-	if err := g.snaps.findWhole(); err != nil {
+	if err := g.snaps.findIntact(); err != nil {
 		return err
 	}
 	metas, err := g.snaps.List()
@@ -153,8 +153,8 @@ func (g *Group) snapshotAlone(index, term uint64) error {
 	return file.Close()
 }
 
-// salvage reads every entry of a log that carries a right checksum, whatever else is damaged.
-func salvage(dir string) (map[uint64]*raft.Log, error) {
+// readIntactEntries reads every entry of a log that carries a right checksum, whatever else is damaged.
+func readIntactEntries(dir string) (map[uint64]*raft.Log, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.wal"))
 	if err != nil {
 		return nil, err

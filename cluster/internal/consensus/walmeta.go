@@ -20,38 +20,38 @@ import (
 )
 
 const (
-	tableName    = "wal-meta.db"
-	tableVersion = 1
-	maxTable     = 16 << 20
+	walMetaFile    = "wal-meta.db"
+	walMetaVersion = 1
+	maxWALMetaSize = 16 << 20
 )
 
-// table is what a log must know beside its segments: which there are, and the replica's term and vote. It is
+// walMeta is what a log must know beside its segments: which there are, and the replica's term and vote. It is
 // one small file with a checksum, replaced as a whole: a replica that misreads its vote could vote twice. It
 // implements types.MetaStore. Layout: docs/formats.md, section 8.
-type table struct {
+type walMeta struct {
 	disk *disk.Disk // what keeps room for the file; nil: nothing does
 
 	failed atomic.Pointer[error] // why a segment could not be made or entered; nil: all could
 
 	mu   sync.Mutex
 	path string
-	now  tableContent
+	now  walMetaContent
 }
 
-type tableContent struct {
+type walMetaContent struct {
 	State types.PersistentState `json:"state"`
 	Votes map[string][]byte     `json:"votes"` // what Raft keeps, by its own names
 	Made  uint64                `json:"made"`  // the segments below this number have had their files made
 }
 
 // Load reads the table in dir; without a file it is empty. Errors: Corrupt.
-func (t *table) Load(dir string) (types.PersistentState, error) {
+func (t *walMeta) Load(dir string) (types.PersistentState, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.path != "" {
 		return t.state(), nil
 	}
-	path := filepath.Join(dir, tableName)
+	path := filepath.Join(dir, walMetaFile)
 	left, err := filepath.Glob(path + ".new*")
 	if err != nil {
 		return types.PersistentState{}, err
@@ -71,7 +71,7 @@ func (t *table) Load(dir string) (types.PersistentState, error) {
 	case err != nil:
 		return types.PersistentState{}, err
 	default:
-		if t.now, err = decodeTable(b); err != nil {
+		if t.now, err = decodeWALMeta(b); err != nil {
 			return types.PersistentState{}, err
 		}
 	}
@@ -80,14 +80,14 @@ func (t *table) Load(dir string) (types.PersistentState, error) {
 }
 
 // state returns the segments as the caller may change them.
-func (t *table) state() types.PersistentState {
+func (t *walMeta) state() types.PersistentState {
 	s := t.now.State
 	s.Segments = slices.Clone(s.Segments)
 	return s
 }
 
 // change makes a change durable.
-func (t *table) change(f func(*tableContent)) error {
+func (t *walMeta) change(f func(*walMetaContent)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next := t.now
@@ -96,7 +96,7 @@ func (t *table) change(f func(*tableContent)) error {
 		next.Votes[k] = v
 	}
 	f(&next)
-	b, err := encodeTable(next)
+	b, err := encodeWALMeta(next)
 	if err == nil {
 		err = t.disk.Create(func() error { return safefile.Replace(t.path, b) })
 	}
@@ -121,21 +121,21 @@ func overwrite(path string, b []byte) error {
 }
 
 // CommitState replaces the list of segments.
-func (t *table) CommitState(s types.PersistentState) error {
-	err := t.change(func(c *tableContent) { c.State = s })
+func (t *walMeta) CommitState(s types.PersistentState) error {
+	err := t.change(func(c *walMetaContent) { c.State = s })
 	t.noteFailure(err)
 	return err
 }
 
-func (t *table) noteFailure(err error) {
+func (t *walMeta) noteFailure(err error) {
 	if err != nil {
 		t.failed.Store(&err)
 	}
 }
 
 // SetStable stores a value of Raft's; nil deletes it.
-func (t *table) SetStable(key, value []byte) error {
-	return t.change(func(c *tableContent) {
+func (t *walMeta) SetStable(key, value []byte) error {
+	return t.change(func(c *walMetaContent) {
 		if delete(c.Votes, string(key)); value != nil {
 			c.Votes[string(key)] = slices.Clone(value)
 		}
@@ -143,43 +143,43 @@ func (t *table) SetStable(key, value []byte) error {
 }
 
 // GetStable returns a value of Raft's; nil: there is none.
-func (t *table) GetStable(key []byte) ([]byte, error) {
+func (t *walMeta) GetStable(key []byte) ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.now.Votes[string(key)]), nil
 }
 
 // made notes that the file of a segment is there: from now on it can only be lost.
-func (t *table) made(segment uint64) error {
-	return t.change(func(c *tableContent) { c.Made = segment + 1 })
+func (t *walMeta) made(segment uint64) error {
+	return t.change(func(c *walMetaContent) { c.Made = segment + 1 })
 }
 
 // Close implements io.Closer; the file is not held open.
-func (t *table) Close() error { return nil }
+func (t *walMeta) Close() error { return nil }
 
-func encodeTable(c tableContent) ([]byte, error) {
+func encodeWALMeta(c walMetaContent) ([]byte, error) {
 	body, err := json.Marshal(c)
 	if err != nil {
 		return nil, err
 	}
-	b := append([]byte{tableVersion}, body...)
+	b := append([]byte{walMetaVersion}, body...)
 	return binary.BigEndian.AppendUint32(b, checksum(b)), nil
 }
 
-func decodeTable(b []byte) (c tableContent, err error) {
+func decodeWALMeta(b []byte) (c walMetaContent, err error) {
 	const op = "read log table"
-	if len(b) < 5 || len(b) > maxTable {
+	if len(b) < 5 || len(b) > maxWALMetaSize {
 		return c, fault.New(fault.Corrupt, op, "has %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if got := checksum(body); got != sum {
 		return c, fault.New(fault.Corrupt, op, "checksum is %08x, want %08x", got, sum)
 	}
-	if body[0] > tableVersion {
-		return c, fault.Newer(op, int(body[0]), tableVersion)
+	if body[0] > walMetaVersion {
+		return c, fault.Newer(op, int(body[0]), walMetaVersion)
 	}
-	if body[0] != tableVersion {
-		return c, fault.New(fault.Corrupt, op, "version %d, want %d", body[0], tableVersion)
+	if body[0] != walMetaVersion {
+		return c, fault.New(fault.Corrupt, op, "version %d, want %d", body[0], walMetaVersion)
 	}
 	if err := json.Unmarshal(body[1:], &c); err != nil {
 		return c, fault.Wrap(fault.Corrupt, op, err)

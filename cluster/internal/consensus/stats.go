@@ -11,34 +11,34 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// paces is what a leader knows of its followers from their answers.
-type paces struct {
+// followerStats is what a leader knows of its followers from their answers.
+type followerStats struct {
 	mu sync.Mutex
-	of map[raft.ServerID]*pace
+	of map[raft.ServerID]*followerStat
 }
 
-// pace is how a follower keeps up.
-type pace struct {
-	last uint64        // entry in its log
-	took time.Duration // to store entries and say so, on average of the last ones
+// followerStat is how a follower keeps up.
+type followerStat struct {
+	last    uint64        // entry in its log
+	latency time.Duration // to store entries and say so, on average of the last ones
 	// when it last answered a message that was sent alone, as heartbeats are, and when it last did not
 	heard, missed time.Time
 }
 
-func (p *paces) followerLocked(id raft.ServerID) *pace {
+func (p *followerStats) followerLocked(id raft.ServerID) *followerStat {
 	if p.of == nil {
-		p.of = make(map[raft.ServerID]*pace)
+		p.of = make(map[raft.ServerID]*followerStat)
 	}
 	f := p.of[id]
 	if f == nil {
-		f = new(pace)
+		f = new(followerStat)
 		p.of[id] = f
 	}
 	return f
 }
 
-// answered notes whether a follower answered a message that was sent alone.
-func (p *paces) answered(id raft.ServerID, ok bool) {
+// recordContact notes whether a follower answered a message that was sent alone.
+func (p *followerStats) recordContact(id raft.ServerID, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if f := p.followerLocked(id); ok {
@@ -49,15 +49,15 @@ func (p *paces) answered(id raft.ServerID, ok bool) {
 }
 
 // steady reports whether a follower has answered every heartbeat since a time, the last one within the limit.
-func (p *paces) steady(id raft.ServerID, since time.Time, limit time.Duration) bool {
+func (p *followerStats) steady(id raft.ServerID, since time.Time, limit time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f := p.followerLocked(id)
 	return f.missed.Before(since) && time.Since(f.heard) < limit
 }
 
-// note takes an answer to entries that were sent.
-func (p *paces) note(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+// recordAppend takes an answer to entries that were sent.
+func (p *followerStats) recordAppend(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 	took time.Duration) {
 	if !resp.Success {
 		return
@@ -67,12 +67,12 @@ func (p *paces) note(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raf
 	f := p.followerLocked(id)
 	f.last = max(f.last, req.PrevLogEntry+uint64(len(req.Entries)))
 	if len(req.Entries) > 0 {
-		f.took += (took - f.took) / 8
+		f.latency += (took - f.latency) / 8
 	}
 }
 
 // furthest orders followers by how much of the log they have.
-func (p *paces) furthest(ids []raft.ServerID) []raft.ServerID {
+func (p *followerStats) furthest(ids []raft.ServerID) []raft.ServerID {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := func(id raft.ServerID) uint64 {
@@ -85,15 +85,15 @@ func (p *paces) furthest(ids []raft.ServerID) []raft.ServerID {
 	return ids
 }
 
-// Took returns how long the replica of a node takes to store what this one sends it, the way included; 0: it
+// AppendLatency returns how long the replica of a node takes to store what this one sends it, the way included; 0: it
 // is not known.
-func (g *Group) Took(node ident.NodeID) time.Duration {
-	p := &g.trans.paces
+func (g *Group) AppendLatency(node ident.NodeID) time.Duration {
+	p := &g.trans.stats
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, f := range p.of {
 		if nodeOf(id) == node {
-			return f.took
+			return f.latency
 		}
 	}
 	return 0
