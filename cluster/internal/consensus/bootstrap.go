@@ -2,10 +2,13 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/starling-swarm/starling/internal/fault"
 )
 
 // A fresh group would wait out a heartbeat timeout, seconds, before its first election. Instead every
@@ -103,4 +106,44 @@ func (g *Group) reportReady(first ServerID) {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// Bootstrap founds the group with the given servers. Every voter of a new group calls it with the same list;
+// the first server becomes the leader within milliseconds of a majority having called. On a replica that
+// belongs to a group already it does nothing.
+func (g *Group) Bootstrap(servers []Server) error {
+	op := g.op("bootstrap")
+	var conf raft.Configuration
+	self, voters := false, 0
+	var first ServerID
+	for _, s := range servers {
+		rs := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(s.ID.String()),
+			Address: raft.ServerAddress(s.ID.String())}
+		if s.NonVoter {
+			rs.Suffrage = raft.Nonvoter
+		} else {
+			if voters == 0 {
+				first = s.ID
+			}
+			voters++
+			self = self || s.ID == g.cfg.Self
+		}
+		conf.Servers = append(conf.Servers, rs)
+	}
+	if !self {
+		return fault.New(fault.Invalid, op, "replica %s is not among its voters", g.cfg.Self)
+	}
+	err := g.raft.BootstrapCluster(conf).Error()
+	switch {
+	case errors.Is(err, raft.ErrCantBootstrap):
+		return nil
+	case err != nil:
+		return fault.Wrap(fault.Invalid, op, err)
+	}
+	if first == g.cfg.Self {
+		g.bootstrap.bootstrapped(voters/2 + 1)
+		return nil
+	}
+	g.spawn(func() { g.reportReady(first) })
+	return nil
 }

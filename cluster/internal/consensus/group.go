@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Group is this node's replica of one Raft group. All methods may be called from any goroutine.
@@ -273,46 +272,6 @@ func (g *Group) fsmIsAhead() (bool, error) {
 	return applied >= inSnapshot, nil
 }
 
-// Bootstrap founds the group with the given servers. Every voter of a new group calls it with the same list;
-// the first server becomes the leader within milliseconds of a majority having called. On a replica that
-// belongs to a group already it does nothing.
-func (g *Group) Bootstrap(servers []Server) error {
-	op := g.op("bootstrap")
-	var conf raft.Configuration
-	self, voters := false, 0
-	var first ServerID
-	for _, s := range servers {
-		rs := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(s.ID.String()),
-			Address: raft.ServerAddress(s.ID.String())}
-		if s.NonVoter {
-			rs.Suffrage = raft.Nonvoter
-		} else {
-			if voters == 0 {
-				first = s.ID
-			}
-			voters++
-			self = self || s.ID == g.cfg.Self
-		}
-		conf.Servers = append(conf.Servers, rs)
-	}
-	if !self {
-		return fault.New(fault.Invalid, op, "replica %s is not among its voters", g.cfg.Self)
-	}
-	err := g.raft.BootstrapCluster(conf).Error()
-	switch {
-	case errors.Is(err, raft.ErrCantBootstrap):
-		return nil
-	case err != nil:
-		return fault.Wrap(fault.Invalid, op, err)
-	}
-	if first == g.cfg.Self {
-		g.bootstrap.bootstrapped(voters/2 + 1)
-		return nil
-	}
-	g.spawn(func() { g.reportReady(first) })
-	return nil
-}
-
 // spawn runs f in the background unless the group is closing.
 func (g *Group) spawn(f func()) {
 	g.mu.Lock()
@@ -320,54 +279,6 @@ func (g *Group) spawn(f func()) {
 	if !g.closing {
 		g.background.Go(f)
 	}
-}
-
-// IsLeader reports whether this replica leads. A new leader may not have applied yet what its predecessor
-// committed: call Barrier before serving from its state.
-func (g *Group) IsLeader() bool {
-	return g.raft.State() == raft.Leader && g.Fatal() == nil && g.cfg.Disk.Hung() == nil
-}
-
-// Leader returns the node that leads, as far as this replica knows.
-func (g *Group) Leader() (ident.NodeID, bool) {
-	_, text := g.raft.LeaderWithID()
-	id, err := ParseServerID(string(text))
-	return id.Node, err == nil
-}
-
-// LeaderChanges returns a channel that is closed when the leader, or this replica's role, next changes. Take
-// the channel first, then read Leader or IsLeader, then wait.
-func (g *Group) LeaderChanges() <-chan struct{} {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.changed
-}
-
-// Fatal returns the failed write that stopped this replica, or nil.
-func (g *Group) Fatal() error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.fatal
-}
-
-// Problems returns what is wrong with this replica, as far as it knows: a write that failed, a leader that it
-// refused lately, a committed entry that did not decode, a follower that it leads and cannot send a snapshot.
-func (g *Group) Problems() (out []error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if r := g.leader.refused; time.Now().Before(r.until) {
-		out = append(out, fmt.Errorf("what node %s sent as the leader is refused: %w", nodeOf(r.leader).Short(),
-			r.err))
-	}
-	if time.Now().Before(g.badAnswer.until) {
-		out = append(out, g.badAnswer.err)
-	}
-	for _, err := range []error{g.fatal, g.undecodable} {
-		if err != nil {
-			out = append(out, err)
-		}
-	}
-	return append(out, g.snapshotFailuresLocked()...)
 }
 
 // onFatal falls silent and reports. It runs inside the failed write, before Raft learns of it.
@@ -385,27 +296,6 @@ func (g *Group) onFatal(err error) {
 	g.mu.Unlock()
 	g.cfg.Logger.Error("raft log failed, replica stopped", "err", err)
 	go g.cfg.OnFatal(err)
-}
-
-// Barrier returns once this replica, which must lead, has applied everything committed before the call.
-func (g *Group) Barrier(ctx context.Context) error {
-	return g.await(ctx, "wait for barrier in", g.raft.Barrier(0))
-}
-
-// TransferLeadership hands leadership to the most up-to-date follower.
-func (g *Group) TransferLeadership(ctx context.Context) error {
-	return g.await(ctx, "transfer leadership of", g.raft.LeadershipTransfer())
-}
-
-// TransferLeadershipTo hands leadership to the replica of a node. Errors: Unavailable.
-func (g *Group) TransferLeadershipTo(ctx context.Context, to ident.NodeID) error {
-	for _, id := range g.otherVoters() {
-		if nodeOf(id) == to {
-			return g.await(ctx, "transfer leadership of",
-				g.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)))
-		}
-	}
-	return fault.New(fault.Unavailable, g.op("transfer leadership of"), "node %s has no vote", to.Short())
 }
 
 // await waits for a future of Raft, or for ctx.
@@ -447,19 +337,6 @@ func (g *Group) onLogGrowth() {
 	}
 }
 
-// roleChanged wakes those who wait on LeaderChanges.
-func (g *Group) roleChanged() {
-	g.unquiesce()
-	_, leader := g.raft.LeaderWithID()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if leader != "" {
-		g.lastLeader = leader
-	}
-	close(g.changed)
-	g.changed = make(chan struct{})
-}
-
 // watch turns Raft's observations into LeaderChanges and takes snapshots when the log has grown.
 func (g *Group) watch() {
 	age := time.NewTicker(g.cfg.SnapshotAge)
@@ -488,37 +365,6 @@ func (g *Group) snapshot() {
 	}
 	defer g.snapshotting.Store(false)
 	_ = g.TakeSnapshot(g.ctx) // what fails is in the log, or another replica leads
-}
-
-// Stats describes a replica at one moment. The indexes are for operators and tests.
-type Stats struct {
-	Role                                  string // follower, candidate, leader, shutdown
-	Leader                                ident.NodeID
-	Term, LastIndex, CommitIndex, Applied uint64
-	FirstIndex                            uint64
-	Queued                                int    // bytes of commands that wait
-	Commands, Entries                     uint64 // committed by this replica as leader
-	Servers                               []Server
-}
-
-// Stats returns the replica's figures.
-func (g *Group) Stats() Stats {
-	s := Stats{
-		Role: roleNames[g.raft.State()], Term: g.raft.CurrentTerm(), LastIndex: g.raft.LastIndex(),
-		CommitIndex: g.raft.CommitIndex(), Commands: g.commands.Load(), Entries: g.entries.Load(),
-	}
-	s.Leader, _ = g.Leader()
-	s.Applied, _ = g.cfg.FSM.Applied()
-	s.FirstIndex, _ = g.log.FirstIndex()
-	g.mu.Lock()
-	s.Queued = g.batching.queued
-	g.mu.Unlock()
-	s.Servers, _, _ = g.Servers()
-	return s
-}
-
-var roleNames = map[raft.RaftState]string{
-	raft.Follower: "follower", raft.Candidate: "candidate", raft.Leader: "leader", raft.Shutdown: "shutdown",
 }
 
 func signal(c chan struct{}) {

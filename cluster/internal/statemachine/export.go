@@ -1,0 +1,198 @@
+package statemachine
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Portion is a part of the rows of a move.
+type Portion struct {
+	Rows   []byte
+	Cursor []byte // where the next one begins
+	Last   bool   // there is nothing more now
+	Frozen uint64 // nor will there be, in this step of the move; 0: there may be
+}
+
+const (
+	portionBytes = 192 << 10 // of a portion's rows, but for the last one
+	portionRows  = 1000
+)
+
+// A cursor is scanning | key in TableOwn u8 | index in movedTables u8 | key, or changing | number u64.
+const (
+	scanning byte = 0
+	changing byte = 1
+)
+
+// Export returns the rows of the slots that leave with a move, from a cursor on; none: from the beginning.
+// Errors: Unavailable (this replica does not know of the move), Invalid.
+func (v *View) Export(move uint64, cursor []byte) (Portion, *fault.Error) {
+	m := &v.config.Move
+	if m.ID != move || !m.Out {
+		return Portion{}, fault.New(fault.Unavailable, "export slots", "this replica has not come to move %d", move)
+	}
+	if len(cursor) == 0 || cursor[0] == scanning {
+		rows, next, err := v.Scan(cursor)
+		if next == nil {
+			next = append([]byte{changing}, 0, 0, 0, 0, 0, 0, 0, 0)
+		}
+		return Portion{Rows: rows, Cursor: next}, err
+	}
+	if len(cursor) != 9 {
+		return Portion{}, errCursor()
+	}
+	p := v.changes(binary.BigEndian.Uint64(cursor[1:]))
+	if v.config.resting() {
+		p.Frozen = m.Number
+	}
+	return p, nil
+}
+
+func errCursor() *fault.Error {
+	return fault.New(fault.Invalid, "export slots", "the cursor is malformed")
+}
+
+// Scan returns rows of the slots that move, in order, from a cursor on, and the next cursor; nil: that was
+// all. Swarms with the same rows return the same bytes in all.
+func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
+	own, table, key := slotKey(v.config.Move.First), 0, []byte(nil)
+	if len(cursor) > 0 {
+		s := cryptobyte.String(cursor[1:])
+		var k cryptobyte.String
+		var t uint8
+		if !s.ReadUint8LengthPrefixed(&k) || !s.ReadUint8(&t) || int(t) >= len(movedTables) {
+			return nil, nil, errCursor()
+		}
+		own, table, key = slices.Clone(k), int(t), slices.Clone(s)
+	}
+	var o owner // 0: not looked up yet
+	for count := 0; ; count++ {
+		if len(rows) >= portionBytes || count >= portionRows {
+			next = append(append([]byte{scanning, byte(len(own))}, own...), byte(table))
+			return rows, append(next, key...), nil
+		}
+		if table == 0 {
+			k, value := v.r.Next(TableOwn, own)
+			if len(k) != 34 || !v.config.Move.Has(ident.Slot(binary.BigEndian.Uint16(k))) {
+				return rows, nil, nil
+			}
+			own, o, table = slices.Clone(k), ownerOf(value), 1
+			r := movedRow{box: ident.MailboxID(own[2:]), table: TableOwn, value: value[ownerSize:]}
+			rows = r.append(rows)
+			continue
+		}
+		if o == 0 { // the portion begins within a mailbox
+			value := v.r.Get(TableOwn, own)
+			// If it is gone, that was noted. A cursor may also name a mailbox that does not move.
+			if value == nil || !v.config.Move.Has(ident.Slot(binary.BigEndian.Uint16(own))) {
+				own, table, key = append(own, 0), 0, nil
+				continue
+			}
+			o = ownerOf(value)
+		}
+		k, value := v.r.Next(movedTables[table], append(o.key(), key...))
+		switch {
+		case hasPrefix(k, o):
+			r := movedRow{box: ident.MailboxID(own[2:]), table: movedTables[table], key: k[ownerSize:], value: value}
+			rows = r.append(rows)
+			key = append(slices.Clone(k[ownerSize:]), 0)
+		case table+1 < len(movedTables):
+			table, key = table+1, nil
+		default:
+			own, table, key = append(own, 0), 0, nil
+		}
+	}
+}
+
+// changes returns what the rows that changed after a number are now, each mailbox with its own row first.
+func (v *View) changes(after uint64) (p Portion) {
+	seen := make(map[string]bool)
+	for count := 0; ; count++ {
+		k, change := v.r.Next(TableChange, binary.BigEndian.AppendUint64(nil, after+1))
+		if len(k) != 8 || len(change) < 33 {
+			p.Last = true
+			break
+		}
+		if len(p.Rows) >= portionBytes || count >= portionRows {
+			break
+		}
+		after = binary.BigEndian.Uint64(k)
+		r := movedRow{box: ident.MailboxID(change[:32]), table: Table(change[32]), key: slices.Clone(change[33:])}
+		if seen[string(change)] || !v.config.Move.Has(r.box.Slot()) { // or of an earlier move
+			continue
+		}
+		seen[string(change)] = true
+		own := v.r.Get(TableOwn, OwnKey(r.box))
+		head := movedRow{box: r.box, table: TableOwn}
+		if id := string(r.box[:]) + string(byte(TableOwn)); !seen[id] || r.table == TableOwn {
+			seen[id] = true
+			if own != nil {
+				head.value = own[ownerSize:]
+			}
+			p.Rows = head.append(p.Rows)
+		}
+		if own == nil || r.table == TableOwn {
+			continue
+		}
+		r.value = v.r.Get(r.table, append(ownerOf(own).key(), r.key...))
+		p.Rows = r.append(p.Rows)
+	}
+	p.Cursor = binary.BigEndian.AppendUint64([]byte{changing}, after)
+	return p
+}
+
+// leaver notes what changes in the slots that leave.
+type leaver struct {
+	owner owner // whose row changed last
+	box   ident.MailboxID
+	in    bool   // its slot leaves
+	last  uint64 // number of the last change
+}
+
+// watchLeaving notes changes from now on if slots leave.
+func (m *Machine) watchLeaving() {
+	m.tx.note, m.leaver = nil, leaver{}
+	if !m.config.Move.Out {
+		return
+	}
+	if p := m.r.Get(TableState, keyChange); len(p) == 8 {
+		m.leaver.last = binary.BigEndian.Uint64(p)
+	}
+	m.tx.note = m.noteChange
+}
+
+func (m *Machine) noteChange(t Table, key []byte) {
+	l := &m.leaver
+	switch {
+	case !slices.Contains(movedTables[:], t):
+		return
+	case t == TableOwn:
+		l.owner, l.box, key = 0, ident.MailboxID(key[2:]), nil
+		l.in = m.config.Move.Has(l.box.Slot())
+	case ownerOf(key) != l.owner:
+		id := m.r.Get(TableName, key[:ownerSize])
+		if len(id) != 32 {
+			return
+		}
+		l.owner, l.box = ownerOf(key), ident.MailboxID(id)
+		l.in = m.config.Move.Has(l.box.Slot())
+		key = key[ownerSize:]
+	default:
+		key = key[ownerSize:]
+	}
+	if !l.in {
+		return
+	}
+	l.last++
+	number := binary.BigEndian.AppendUint64(nil, l.last)
+	m.tx.Tx.Put(TableChange, number, append(append(l.box[:], byte(t)), key...))
+	m.tx.Tx.Put(TableState, keyChange, number)
+}
+
+// Scanned reports whether a cursor of Export lies behind the rows in order: only changes come after it.
+func Scanned(cursor []byte) bool { return len(cursor) > 0 && cursor[0] == changing }
