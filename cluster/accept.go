@@ -77,7 +77,7 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 // aside.
 func (n *Node) copyOf(r *replica) (*Copy, error) {
 	store, c := r.store, &Copy{Swarm: r.id, Entry: r.group.Stats().LastIndex}
-	if k, _ := n.marks.get(r.id); k.rebuilt() {
+	if k, _ := n.replicaMeta.get(r.id); k.rebuilt() {
 		aside := n.asideOf(r.id)
 		if aside == "" {
 			return nil, fault.New(fault.Corrupt, "accept copy of swarm "+r.id.String(), "this node has nothing of it")
@@ -107,12 +107,12 @@ func (n *Node) asideOf(id ident.SwarmID) string {
 	return slices.MaxFunc(found, cmp.Compare[string])
 }
 
-// refound founds a swarm anew from this node's copy, whose replica is closed. The replica that is opened next
+// forceNewSwarm founds a swarm anew from this node's copy, whose replica is closed. The replica that is opened next
 // is its only member, and takes in the others.
-func (n *Node) refound(id ident.SwarmID) error {
+func (n *Node) forceNewSwarm(id ident.SwarmID) error {
 	op := "accept copy of swarm " + id.String()
 	dir := n.replicaDir(id)
-	k, _ := n.marks.get(id)
+	k, _ := n.replicaMeta.get(id)
 	if aside := n.asideOf(id); k.rebuilt() && aside != "" {
 		if err := os.RemoveAll(dir); err != nil {
 			return fault.Wrap(fault.Internal, op, err)
@@ -121,7 +121,7 @@ func (n *Node) refound(id ident.SwarmID) error {
 			return fault.Wrap(fault.Internal, op, err)
 		}
 	}
-	if err := n.marks.put(mark{group: id, times: k.times + 1, voter: true}); err != nil {
+	if err := n.replicaMeta.put(replicaRecord{group: id, times: k.times + 1, voter: true}); err != nil {
 		return err
 	}
 	store, err := n.openStore(id, mailstore.Options{})
@@ -134,6 +134,6 @@ func (n *Node) refound(id ident.SwarmID) error {
 		return err
 	}
 	n.cfg.Logger.Warn("the operator accepted this node's copy of a swarm", "swarm", id)
-	n.registration.again()
-	return n.wrote(id)
+	n.registration.refresh()
+	return n.recordWrite(id)
 }

@@ -38,7 +38,7 @@ func (n *Node) Signers() (now *directory.SignerSet, proposed []directory.SignerS
 // the directory), Unavailable (no directory).
 func (n *Node) NextSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
 	if c.Recover {
-		n.learnAll()
+		n.fetchFromAll()
 	}
 	keys, err := n.keysAfter(c)
 	if err != nil {
@@ -141,15 +141,15 @@ func (g *dirGroup) vote(s *dirstate.State, signer uint8, keys []directory.HexKey
 	return &set, nil
 }
 
-// succeed votes for others in place of signers that are dead or drained, as every signer does by itself.
-func (g *dirGroup) succeed(ctx context.Context) {
+// replaceLostSigners votes for others in place of signers that are dead or drained, as every signer does by itself.
+func (g *dirGroup) replaceLostSigners(ctx context.Context) {
 	for ctx.Err() == nil {
 		var set *directory.SignerSet
 		var err error
 		changed := g.fsm.with(func(s *dirstate.State) {
 			signer, listed := s.Signers().Index(g.n.id)
-			if heirs := s.Heirs(); listed && heirs != nil && !s.HasVoted(signer, heirs) {
-				set, err = g.vote(s, signer, heirs)
+			if successors := s.Heirs(); listed && successors != nil && !s.HasVoted(signer, successors) {
+				set, err = g.vote(s, signer, successors)
 			}
 		})
 		if set != nil {
@@ -214,8 +214,8 @@ const signerList = "swarmd signer list"
 // fewChanges is how many changes by the signers' own votes are left when an operator hears of it.
 const fewChanges = 10
 
-// adminDue says when the admin key has to sign the signers again: they can replace each other only so often.
-func adminDue(set *directory.SignerSet) []Problem {
+// signerRenewalProblems says when the admin key has to sign the signers again: they can replace each other only so often.
+func signerRenewalProblems(set *directory.SignerSet) []Problem {
 	left := directory.AdminSets - 1 - set.Number%directory.AdminSets
 	if left > fewChanges {
 		return nil
@@ -228,8 +228,8 @@ func adminDue(set *directory.SignerSet) []Problem {
 	return []Problem{{What: what, Try: "swarmd signer renew --admin-key admin.key"}}
 }
 
-// signersLost says what signers that do not answer mean, before it is too late and after.
-func signersLost(set *directory.SignerSet, d *directory.Directory, led bool, away []string) []Problem {
+// signerProblems says what signers that do not answer mean, before it is too late and after.
+func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, away []string) []Problem {
 	start, until := "; start "+strings.Join(away, " or "), d.ValidUntil.Time().Add(directory.Grace)
 	late := ": nodes cannot come, go or move, and after " + until.UTC().Format("2006-01-02 15:04") +
 		" UTC clients need answers of more than half of them"

@@ -108,13 +108,13 @@ func partsOf(dir string) ([]part, error) {
 
 // CheckDisk reads everything that the running node has on disk, and tells of each part when it is read, and
 // every second meanwhile. What is damaged is healed from the other replicas. Errors: that of ctx.
-func (n *Node) CheckDisk(ctx context.Context, tell func(Checked)) error {
-	return checkParts(ctx, n.parts(), tell)
+func (n *Node) CheckDisk(ctx context.Context, report func(Checked)) error {
+	return checkParts(ctx, n.parts(), report)
 }
 
 // CheckDir does the same with the data directory of a node that does not run, and changes nothing. Errors:
 // that of ctx, Invalid (fault.ErrVersion: the data is of another release), Internal.
-func CheckDir(ctx context.Context, dir string, tell func(Checked)) error {
+func CheckDir(ctx context.Context, dir string, report func(Checked)) error {
 	if isLegacy(dir) {
 		return errLegacy("check " + dir)
 	}
@@ -125,17 +125,17 @@ func CheckDir(ctx context.Context, dir string, tell func(Checked)) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, "check "+dir, err)
 	}
-	return checkParts(ctx, parts, tell)
+	return checkParts(ctx, parts, report)
 }
 
-func checkParts(ctx context.Context, parts []part, tell func(Checked)) error {
+func checkParts(ctx context.Context, parts []part, report func(Checked)) error {
 	for _, p := range parts {
 		c := Checked{Part: p.name}
 		told := time.Now()
 		err := p.check(func(bytes int) error {
 			c.Bytes += uint64(bytes)
 			if time.Since(told) > time.Second {
-				tell(c)
+				report(c)
 				told = time.Now()
 			}
 			return ctx.Err()
@@ -150,7 +150,7 @@ func checkParts(ctx context.Context, parts []part, tell func(Checked)) error {
 		case err != nil:
 			c.Damage = err.Error()
 		}
-		tell(c)
+		report(c)
 	}
 	return nil
 }

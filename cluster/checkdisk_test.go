@@ -51,7 +51,7 @@ func TestCheckOfADiskFindsAndHealsDamage(t *testing.T) {
 		w, _ := d.SwarmOf(m.id)
 		mail := filepath.Join("swarms", w.ID.String(), "mail")
 		file := filepath.Join(hurt.cfg.Dir, mail, "mailboxes.db")
-		check := func(f func(tell func(Checked)) error, damaged string) {
+		check := func(f func(report func(Checked)) error, damaged string) {
 			t.Helper()
 			parts := 0
 			err := f(func(c Checked) {
@@ -67,8 +67,8 @@ func TestCheckOfADiskFindsAndHealsDamage(t *testing.T) {
 					err)
 			}
 		}
-		stopped := func(tell func(Checked)) error { return CheckDir(t.Context(), hurt.cfg.Dir, tell) }
-		running := func(tell func(Checked)) error { return hurt.node.CheckDisk(t.Context(), tell) }
+		stopped := func(report func(Checked)) error { return CheckDir(t.Context(), hurt.cfg.Dir, report) }
+		running := func(report func(Checked)) error { return hurt.node.CheckDisk(t.Context(), report) }
 		check(stopped, "")
 		sound, err := os.ReadFile(file)
 		if err != nil {

@@ -34,7 +34,7 @@ type clock struct {
 	ahead    time.Duration  // of this machine's clock then
 	leapt    time.Time      // when the majority's clocks were set, last
 	leap     time.Duration  // by how much
-	right    []ident.NodeID // whose clocks agreed
+	agreeing []ident.NodeID // whose clocks agreed
 	differ   error          // why the last comparison came to nothing; nil: it did not
 	all      bool           // those that answered agreed
 	begun    int            // the number of the comparison under way, or of the last one
@@ -62,8 +62,8 @@ func (c *clock) nowLocked() time.Time {
 	return c.time.Add(time.Since(c.at))
 }
 
-// off returns how far the machine's clock is ahead of a majority's; known: there was one.
-func (c *clock) off() (ahead time.Duration, known bool) {
+// offset returns how far the machine's clock is ahead of a majority's; known: there was one.
+func (c *clock) offset() (ahead time.Duration, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.wall().Sub(c.nowLocked()), !c.time.IsZero()
@@ -81,9 +81,9 @@ func (c *clock) times() []unixms.Time {
 	return []unixms.Time{unixms.Of(now)}
 }
 
-// wrong reports whether the machine's clock is too far off for the node to lead.
-func (c *clock) wrong() bool {
-	ahead, _ := c.off()
+// isWrong reports whether the machine's clock is too far off for the node to lead.
+func (c *clock) isWrong() bool {
+	ahead, _ := c.offset()
 	return ahead.Abs() > clockAgree
 }
 
@@ -111,9 +111,9 @@ func (c *clock) wait(ctx context.Context, majority bool) error {
 	}
 }
 
-// again waits for a comparison of clocks that begins from now on, at the earliest rest after the last one:
+// recompare waits for a comparison of clocks that begins from now on, at the earliest rest after the last one:
 // somebody has another time than this node, and any clock may just have been set.
-func (c *clock) again(ctx context.Context, rest time.Duration) {
+func (c *clock) recompare(ctx context.Context, rest time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, rest+2*statusTimeout)
 	defer cancel()
 	c.mu.Lock()
@@ -138,9 +138,9 @@ func (c *clock) again(ctx context.Context, rest time.Duration) {
 	}
 }
 
-// take notes how far the clocks of nodes are ahead of this machine's, which showed wall at an instant. It
+// update notes how far the clocks of nodes are ahead of this machine's, which showed wall at an instant. It
 // reports whether all agree.
-func (c *clock) take(ahead map[ident.NodeID]time.Duration, nodes int, at, wall time.Time) bool {
+func (c *clock) update(ahead map[ident.NodeID]time.Duration, nodes int, at, wall time.Time) bool {
 	var sorted []time.Duration
 	for _, d := range ahead {
 		sorted = append(sorted, d)
@@ -160,7 +160,7 @@ func (c *clock) take(ahead map[ident.NodeID]time.Duration, nodes int, at, wall t
 		if leap := wall.Add(median).Sub(c.nowLocked()) + time.Since(at); !c.time.IsZero() && leap.Abs() > clockAgree {
 			c.leapt, c.leap = time.Now(), leap
 		}
-		c.at, c.time, c.ahead, c.right = at, wall.Add(median), -median, right
+		c.at, c.time, c.ahead, c.agreeing = at, wall.Add(median), -median, right
 	} else {
 		c.differ = fault.New(fault.Unavailable, "compare clocks", "%d of %d nodes agree within %s, want %d",
 			len(right), nodes, clockAgree, nodes/2+1)
@@ -183,7 +183,7 @@ func (n *Node) watchClock(ctx context.Context) error {
 	for ctx.Err() == nil {
 		viewed := n.view.changes()
 		if n.compareClocks(ctx) {
-			n.clock.rest(ctx)
+			n.clock.waitNextRound(ctx)
 			continue
 		}
 		select {
@@ -197,8 +197,8 @@ func (n *Node) watchClock(ctx context.Context) error {
 	return nil
 }
 
-// rest returns when it is time for another comparison, after one in which all clocks agreed.
-func (c *clock) rest(ctx context.Context) {
+// waitNextRound returns when it is time for another comparison, after one in which all clocks agreed.
+func (c *clock) waitNextRound(ctx context.Context) {
 	for began := time.Now(); time.Since(began) < clockLater && !c.wasSet(); {
 		select {
 		case <-c.wanted:
@@ -240,20 +240,20 @@ func (n *Node) compareClocks(ctx context.Context) bool {
 	for id, a := range answers {
 		ahead[id] = a.Now.Sub(wall)
 	}
-	return n.clock.take(ahead, len(nodes), at, wall) && complete
+	return n.clock.update(ahead, len(nodes), at, wall) && complete
 }
 
-// handOver gives a group that this node leads to a replica whose clock is right, if this node's is not. Where
+// yieldIfClockWrong gives a group that this node leads to a replica whose clock is right, if this node's is not. Where
 // there is none the node goes on: it stamps the majority's time. It reports whether another leads.
-func (n *Node) handOver(ctx context.Context, g *consensus.Group) bool {
-	if n.clock.wrong() {
-		n.clock.again(ctx, 0) // it may just have been set right, or the others'
+func (n *Node) yieldIfClockWrong(ctx context.Context, g *consensus.Group) bool {
+	if n.clock.isWrong() {
+		n.clock.recompare(ctx, 0) // it may just have been set right, or the others'
 	}
-	if !n.clock.wrong() {
+	if !n.clock.isWrong() {
 		return false
 	}
 	n.clock.mu.Lock()
-	right := n.clock.right
+	right := n.clock.agreeing
 	n.clock.mu.Unlock()
 	servers, _, err := g.Servers()
 	if err != nil {
@@ -274,7 +274,7 @@ func (n *Node) clockProblems(led []*replica) (out []string) {
 	n.clock.mu.Lock()
 	differ, all := n.clock.differ, n.clock.all
 	n.clock.mu.Unlock()
-	if ahead, _ := n.clock.off(); ahead.Abs() > clockAgree {
+	if ahead, _ := n.clock.offset(); ahead.Abs() > clockAgree {
 		say("its clock is %s the other nodes': set it (timedatectl set-ntp true); until then it goes by theirs "+
 			"and leads nothing", aheadOf(ahead))
 	} else if differ != nil && !all {

@@ -104,7 +104,7 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 	for range 5 {
 		for _, n := range c.nodes {
 			if len(wrong) > 1 { // clients go by the nodes' time
-				n.node.clock.again(t.Context(), 0)
+				n.node.clock.recompare(t.Context(), 0)
 				m.ahead = time.Until(n.node.now())
 			}
 			send(n)
@@ -123,13 +123,13 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 		if !has(n) {
 			t.Errorf("%s: a message that lives for %s is gone after %s", name, life, time.Since(begin))
 		}
-		said := strings.Join(n.clockProblems(t), "\n")
+		reported := strings.Join(n.clockProblems(t), "\n")
 		want := aheadOf(off) + " the other" // where most clocks are wrong nobody can tell, but that they leapt
 		if len(wrong) > 1 {
 			want = "no such time has passed"
 		}
-		if (len(wrong) == 1 || off > time.Minute) && !strings.Contains(said, want) {
-			t.Errorf("%s: status says %q, want %q", name, said, want)
+		if (len(wrong) == 1 || off > time.Minute) && !strings.Contains(reported, want) {
+			t.Errorf("%s: status says %q, want %q", name, reported, want)
 		}
 	}
 
@@ -148,8 +148,8 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 			t.Errorf("%s, and right again: a message that lives for %s is there after %s", name, life,
 				time.Since(begin))
 		}
-		if said := n.clockProblems(t); len(said) > 0 {
-			t.Errorf("%s, and right again: status says %q", name, said)
+		if reported := n.clockProblems(t); len(reported) > 0 {
+			t.Errorf("%s, and right again: status says %q", name, reported)
 		}
 		if ahead := time.Until(n.node.replica(1).store.Clock().Time()); ahead > 2*paceSlack {
 			t.Errorf("%s: the swarm's clock is %s ahead", name, ahead)
@@ -192,16 +192,16 @@ func TestClocksThatWereWrongFromTheStart(t *testing.T) {
 				for i := range c.nodes {
 					m.send(t, c.nodes[i].node, 10+i)
 				}
-				var said []string
+				var reported []string
 				for _, n := range c.nodes {
 					ahead := time.Until(n.node.replica(1).store.Clock().Time())
 					if (ahead - tc.ahead).Abs() > 2*time.Minute {
 						t.Errorf("the swarm's clock is %s ahead, want %s", ahead, tc.ahead)
 					}
-					said = n.clockProblems(t)
+					reported = n.clockProblems(t)
 				}
-				if len(said) > 1 || !strings.Contains(strings.Join(said, ""), tc.says) || tc.says == "" && len(said) > 0 {
-					t.Errorf("status says %q, want %q", said, tc.says)
+				if len(reported) > 1 || !strings.Contains(strings.Join(reported, ""), tc.says) || tc.says == "" && len(reported) > 0 {
+					t.Errorf("status says %q, want %q", reported, tc.says)
 				}
 
 				// Time in which no node ran counts, too.
@@ -218,8 +218,8 @@ func TestClocksThatWereWrongFromTheStart(t *testing.T) {
 					if got := m.fetch(t, n.node, last); tc.ahead <= 0 && len(got) != 1 {
 						t.Errorf("%d messages that live for an hour are there after three, want the last", len(got))
 					}
-					if said := n.clockProblems(t); len(said) > 0 {
-						t.Errorf("later: status says %q", said)
+					if reported := n.clockProblems(t); len(reported) > 0 {
+						t.Errorf("later: status says %q", reported)
 					}
 				}
 			})
@@ -240,11 +240,11 @@ func TestPaceOfASwarmsClock(t *testing.T) {
 		if got := p.limit(now(0), true); got != now(0) {
 			t.Errorf("after downtime: got %d, want the time, %d", got, now(0))
 		}
-		p.note(now(0), now(0))
+		p.observe(now(0), now(0))
 		for range 1000 { // commands, of as many leaders
 			time.Sleep(time.Second)
 			clock = p.limit(now(2*time.Hour), true)
-			p.note(clock, now(2*time.Hour))
+			p.observe(clock, now(2*time.Hour))
 		}
 		if ahead := clock.Sub(now(0)); ahead > paceSlack {
 			t.Errorf("with clocks two hours ahead: got %s ahead, want at most %s", ahead, paceSlack)

@@ -41,18 +41,18 @@ import (
 // Node is one node of a cluster. Its methods may be called from any goroutine; those that need the cluster
 // answer Unavailable before Run has joined it and after it ended.
 type Node struct {
-	cfg      Config
-	id       ident.NodeID
-	identity *rpc.Identity
-	health   *health.Server
-	view     *view
-	disk     *disk.Disk // below Config.Dir
-	marks    *marks
-	clock    *clock
+	cfg         Config
+	id          ident.NodeID
+	identity    *rpc.Identity
+	health      *health.Server
+	view        *view
+	disk        *disk.Disk // below Config.Dir
+	replicaMeta *replicaMeta
+	clock       *clock
 
 	neighbours   neighbours
-	contacts     contacts
-	handing      sync.Mutex // held while this node gives a lead to another
+	detector     failureDetector
+	transferring sync.Mutex // held while this node gives a lead to another
 	registration registration
 	peers        *peerConns
 	lastSigner   atomic.Int64             // index of the signer that took our last command
@@ -78,7 +78,7 @@ type Node struct {
 	abort     context.CancelCauseFunc
 	listener  *rpc.PeerListener
 	replicas  map[ident.SwarmID]*replica
-	troubles  map[ident.SwarmID]trouble // of replicas that are not whole
+	degraded  map[ident.SwarmID]condition // of replicas that are not whole
 	histories map[ident.SwarmID]historyState
 	changed   chan struct{} // closed and replaced when something that Ready looks at changes
 
@@ -109,18 +109,18 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := openMarks(cfg.Dir)
+	m, err := openReplicaMeta(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
 	m.disk = below
 	n := &Node{
-		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, marks: m, disk: below,
+		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, replicaMeta: m, disk: below,
 		memtables:    mailstore.Budget{Bytes: 24 << 20},
 		clock:        newClock(cfg.wallClock),
 		registration: registration{want: 1, changed: make(chan struct{})},
 		ended:        make(chan struct{}), crash: make(chan struct{}),
-		replicas: make(map[ident.SwarmID]*replica), troubles: make(map[ident.SwarmID]trouble),
+		replicas: make(map[ident.SwarmID]*replica), degraded: make(map[ident.SwarmID]condition),
 		changed: make(chan struct{}), histories: make(map[ident.SwarmID]historyState),
 		peerCache: openPeerCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
 		retired: make(chan struct{}, 1),
@@ -154,7 +154,7 @@ func (n *Node) WatchDirectory(ctx context.Context,
 // Unavailable, says what is missing.
 func (n *Node) Ready() error {
 	const op = "node is not ready"
-	if err := n.answers(op); err != nil {
+	if err := n.errIfDiskHung(op); err != nil {
 		return err
 	}
 	n.mu.Lock()
@@ -184,7 +184,7 @@ func (n *Node) Ready() error {
 		if r == nil {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is not open yet", w.ID)
 		}
-		if n.troubled(w.ID) {
+		if n.isDegraded(w.ID) {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is being rebuilt", w.ID)
 		}
 		if _, _, known, _ := r.role(); !known {
@@ -220,8 +220,8 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-// noteChange wakes those who wait for the node to become ready.
-func (n *Node) noteChange() {
+// notifyChange wakes those who wait for the node to become ready.
+func (n *Node) notifyChange() {
 	n.mu.Lock()
 	close(n.changed)
 	n.changed = make(chan struct{})

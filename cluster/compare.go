@@ -16,8 +16,8 @@ import (
 // later or earlier.
 const compareAfter = 3 * time.Second
 
-// errOdd is in the chain of the damage of a replica whose state is not what the others have.
-var errOdd = errors.New("its state differs from that of most replicas")
+// errDiverged is in the chain of the damage of a replica whose state is not what the others have.
+var errDiverged = errors.New("its state differs from that of most replicas")
 
 // compare holds the state of the node's replica against the others' after every tally, until it is the odd
 // one out or ctx ends. It returns the damage.
@@ -35,13 +35,13 @@ func (n *Node) compare(ctx context.Context, group ident.SwarmID, g *consensus.Gr
 		}
 		members := votersOf(g)
 		var others []consensus.Sum
-		for _, s := range n.others(group, members, n.id, wire.Peer.BriefStatus) {
+		for _, s := range n.groupStatuses(group, members, n.id, wire.Peer.BriefStatus) {
 			if s.State != nil {
 				others = append(others, consensus.Sum(*s.State))
 			}
 		}
 		if consensus.Diverged(own, others, len(members)) {
-			return &fault.Error{Kind: fault.Corrupt, Op: "compare replica of swarm " + group.String(), Cause: errOdd}
+			return &fault.Error{Kind: fault.Corrupt, Op: "compare replica of swarm " + group.String(), Cause: errDiverged}
 		}
 	}
 }

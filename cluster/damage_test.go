@@ -85,7 +85,7 @@ func TestReplicasThatAreGoneAreRebuilt(t *testing.T) {
 		"one log":       {"swarms/2/raft"},
 		"one store":     {"swarms/2/mail"},
 		"the directory": {"directory"},
-		"all but whose": {"swarms", "directory", "directory.bin", marksFile},
+		"all but whose": {"swarms", "directory", "directory.bin", metaFile},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -249,7 +249,7 @@ func TestReplicaWithAnotherStateIsRebuilt(t *testing.T) {
 		}
 		c.hurt.start()
 		for rebuilt := false; !rebuilt; wait(t.Context(), nil, 10*time.Millisecond) {
-			k, _ := c.hurt.node.marks.get(1)
+			k, _ := c.hurt.node.replicaMeta.get(1)
 			rebuilt = k.times > 0
 		}
 		c.hurt.crash()

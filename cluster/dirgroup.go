@@ -28,27 +28,27 @@ const signAgain = 2 * time.Second
 
 // dirGroup is this node's part in the directory's Raft group. Only signers have one.
 type dirGroup struct {
-	n        *Node
-	founding uint32 // the set of signers that founded the group
-	fsm      *dirFSM
-	group    *consensus.Group
-	damage   chan error // holds what the replica met in its own files
+	n           *Node
+	foundingSet uint32 // the set of signers that founded the group
+	fsm         *dirFSM
+	group       *consensus.Group
+	damage      chan error // holds what the replica met in its own files
 }
 
 // openDirectory starts this node's replica of the directory, and founds the group on a new cluster.
 func (n *Node) openDirectory(ctx context.Context, set *directory.SignerSet) (*dirGroup, error) {
 	id := raftGroup(set.Group)
-	k, err := n.begin(id)
+	k, err := n.prepareOpen(id)
 	if err != nil {
 		return nil, err
 	}
-	g := &dirGroup{n: n, founding: set.Group, fsm: newDirFSM(n.cfg.ClusterFile), damage: make(chan error, 1)}
+	g := &dirGroup{n: n, foundingSet: set.Group, fsm: newDirFSM(n.cfg.ClusterFile), damage: make(chan error, 1)}
 	self := n.serverOf(id)
 	g.group, err = consensus.Open(consensus.Config{
 		Group: id, Self: self, Dir: n.raftDir(id), FSM: g.fsm, Mux: n.mux, Validator: g,
 		WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: g.fail, Disk: n.disk,
 		CheckInterval: n.cfg.tallyAge,
-		Wrote:         k.wrote, OnWrite: func() error { return n.wrote(id) },
+		Wrote:         k.wrote, OnWrite: func() error { return n.recordWrite(id) },
 		Required: n.requiredAtOpen(ctx, k),
 	})
 	if err != nil {
@@ -86,7 +86,7 @@ func (g *dirGroup) crash() {
 
 // fail takes an error that the replica's log met. A failed write ends the node.
 func (g *dirGroup) fail(err error) {
-	if concernsNode(err) {
+	if isFatal(err) {
 		g.n.fail(err)
 		return
 	}
@@ -103,7 +103,7 @@ func (g *dirGroup) work(ctx context.Context) {
 	wg.Go(func() { g.signLoop(ctx) })
 	wg.Go(func() { g.lead(ctx) })
 	wg.Go(func() { g.watchNodes(ctx) })
-	wg.Go(func() { g.succeed(ctx) })
+	wg.Go(func() { g.replaceLostSigners(ctx) })
 	wg.Go(func() { g.watchFrozen(ctx) })
 	wg.Wait()
 }
@@ -192,8 +192,8 @@ func (g *dirGroup) lead(ctx context.Context) {
 		changes := g.group.LeaderChanges()
 		if g.group.IsLeader() {
 			// Others may have been appointed while a majority of the old signers was away.
-			wg.Go(g.n.learnAll)
-			g.duties(ctx, changes)
+			wg.Go(g.n.fetchFromAll)
+			g.leadTerm(ctx, changes)
 		}
 		select {
 		case <-changes:
@@ -203,18 +203,18 @@ func (g *dirGroup) lead(ctx context.Context) {
 	}
 }
 
-// duties runs until leadership changes.
-func (g *dirGroup) duties(ctx context.Context, changes <-chan struct{}) {
+// leadTerm runs until leadership changes.
+func (g *dirGroup) leadTerm(ctx context.Context, changes <-chan struct{}) {
 	if err := g.group.Barrier(ctx); err != nil {
 		return
 	}
 	founded := false
 	g.fsm.with(func(s *dirstate.State) { _, founded = s.Founded() })
-	if err := g.n.clock.wait(ctx, !founded && g.founding == 0); err != nil {
+	if err := g.n.clock.wait(ctx, !founded && g.foundingSet == 0); err != nil {
 		return
 	}
 	if !founded {
-		if err := g.found(ctx); err != nil {
+		if err := g.bootstrap(ctx); err != nil {
 			g.n.cfg.Logger.Warn("cluster is not founded", "err", err)
 			return
 		}
@@ -269,7 +269,7 @@ func (g *dirGroup) duties(ctx context.Context, changes <-chan struct{}) {
 		timer := time.NewTimer(pause)
 		select {
 		case <-timer.C:
-			if g.n.handOver(ctx, g.group) {
+			if g.n.yieldIfClockWrong(ctx, g.group) {
 				return
 			}
 		case <-changed:
@@ -283,17 +283,17 @@ func (g *dirGroup) duties(ctx context.Context, changes <-chan struct{}) {
 	}
 }
 
-// found makes the first state of the group.
-func (g *dirGroup) found(ctx context.Context) error {
-	if _, signed := g.n.view.current(); g.founding > 0 || signed.Legacy() {
+// bootstrap makes the first state of the group.
+func (g *dirGroup) bootstrap(ctx context.Context) error {
+	if _, signed := g.n.view.current(); g.foundingSet > 0 || signed.Legacy() {
 		return g.recovery(ctx)
 	}
-	_, err := g.propose(ctx, g.foundation(unixms.Of(g.n.now())))
+	_, err := g.propose(ctx, g.bootstrapCommand(unixms.Of(g.n.now())))
 	return err
 }
 
-// foundation is how this node would found the cluster.
-func (g *dirGroup) foundation(now unixms.Time) *dirstate.Found {
+// bootstrapCommand is how this node would found the cluster.
+func (g *dirGroup) bootstrapCommand(now unixms.Time) *dirstate.Found {
 	return &dirstate.Found{
 		Now: now, Expect: uint16(g.n.cfg.BootstrapExpect), Swarms: uint16(g.n.swarmCount()),
 		Replication: uint8(g.n.cfg.Replication), Params: g.n.cfg.Params,
@@ -310,7 +310,7 @@ func (g *dirGroup) members(s *dirstate.State) (out []consensus.ServerID) {
 	for _, node := range set.Nodes() {
 		id := consensus.ServerID{Node: node}
 		if e, ok := s.Node(id.Node); ok {
-			id.Incarnation = e.ReplicaIncarnation(raftGroup(g.founding))
+			id.Incarnation = e.ReplicaIncarnation(raftGroup(g.foundingSet))
 		}
 		out = append(out, id)
 	}

@@ -34,12 +34,12 @@ func (n *Node) watchDisk(ctx context.Context) error {
 			}
 			n.mu.Unlock()
 			for _, r := range replicas {
-				r.setReign(nil)
+				r.setLeadership(nil)
 			}
 			// The log may lie on the same disk.
 			go n.cfg.Logger.Error("the disk hangs, other nodes take over", "err", err)
 		}
-		n.noteChange()
+		n.notifyChange()
 		select {
 		case <-changes:
 		case <-ctx.Done():
@@ -48,8 +48,8 @@ func (n *Node) watchDisk(ctx context.Context) error {
 	}
 }
 
-// answers returns Unavailable while the disk hangs: another replica knows as much, and answers.
-func (n *Node) answers(op string) error {
+// errIfDiskHung returns Unavailable while the disk hangs: another replica knows as much, and answers.
+func (n *Node) errIfDiskHung(op string) error {
 	if err := n.disk.Hung(); err != nil {
 		return fault.New(fault.Unavailable, op, "the disk of this node hangs")
 	}
@@ -79,12 +79,12 @@ func (n *Node) measureDisk(ctx context.Context) error {
 // full reports whether this replica should not get more to store.
 func (r *replica) full() bool { return r.n.disk.Room().Level >= disk.Full }
 
-// watchRoom decides, on the leader, whether the swarm takes more to store: a majority of its replicas must
+// watchCapacity decides, on the leader, whether the swarm takes more to store: a majority of its replicas must
 // have room, because what only a minority could keep would never be acknowledged. A leader that is full or
 // slow itself hands over to a replica that is not.
-func (r *replica) watchRoom(ctx context.Context) {
-	r.crowded.Store(false) // what was so in an earlier reign
-	r.tight.Store(false)
+func (r *replica) watchCapacity(ctx context.Context) {
+	r.swarmFull.Store(false) // what was so in an earlier reign
+	r.filesFull.Store(false)
 	for ctx.Err() == nil {
 		changes := r.n.disk.Changes()
 		d, _ := r.n.view.current()
@@ -92,16 +92,16 @@ func (r *replica) watchRoom(ctx context.Context) {
 		if !ok {
 			return // it was merged into another, and ends
 		}
-		heir, any, full, tight := r.lookForRoom(ctx, w.Replicas)
-		r.tight.Store(tight)
+		successor, any, full, tight := r.pollCapacity(ctx, w.Replicas)
+		r.filesFull.Store(tight)
 		if any || r.n.disk.Room().Level >= disk.Low {
 			r.group.Compact()
 		}
-		if was := r.crowded.Swap(full); was != full && ctx.Err() == nil {
+		if was := r.swarmFull.Swap(full); was != full && ctx.Err() == nil {
 			r.n.cfg.Logger.Warn("room in the swarm has changed", "swarm", r.id, "full", full)
 		}
-		if !heir.IsZero() {
-			if err := r.group.TransferLeadershipTo(ctx, heir); err != nil && ctx.Err() == nil {
+		if !successor.IsZero() {
+			if err := r.group.TransferLeadershipTo(ctx, successor); err != nil && ctx.Err() == nil {
 				r.n.cfg.Logger.Warn("node with a full or slow disk still leads", "swarm", r.id, "err", err)
 			}
 		}
@@ -109,10 +109,10 @@ func (r *replica) watchRoom(ctx context.Context) {
 	}
 }
 
-// lookForRoom asks the other replicas. heir should lead instead of this one, which has no room or takes four
+// pollCapacity asks the other replicas. heir should lead instead of this one, which has no room or takes four
 // times as long to write; zero: this one is right. any: a replica is full; full: so many are that the swarm
 // is. A replica that does not answer counts as full once another is. tight is full for files.
-func (r *replica) lookForRoom(ctx context.Context, replicas []ident.NodeID) (heir ident.NodeID, any,
+func (r *replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (successor ident.NodeID, any,
 	full, tight bool) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -141,11 +141,11 @@ func (r *replica) lookForRoom(ctx context.Context, replicas []ident.NodeID) (hei
 			roomy++
 			took := r.group.AppendLatency(node)
 			if (own || took > 0 && took < slow/4) && a.Groups[i].Applied >= furthest {
-				heir, furthest = node, a.Groups[i].Applied
+				successor, furthest = node, a.Groups[i].Applied
 			}
 		}
 	}
-	return heir, any, any && roomy <= len(replicas)/2, tight && wide <= len(replicas)/2
+	return successor, any, any && roomy <= len(replicas)/2, tight && wide <= len(replicas)/2
 }
 
 // untilNext returns how long it is until the next multiple of every. What all swarms of a node do now and
@@ -161,11 +161,11 @@ func (n *Node) sharedStatus(p wire.Peer, ctx context.Context) (*wire.NodeStatus,
 	return s.(*wire.NodeStatus), err
 }
 
-// outOfRoom reports whether most replicas have no room left: then nobody can lead either.
-func (r *replica) outOfRoom(ctx context.Context) bool {
+// majorityFull reports whether most replicas have no room left: then nobody can lead either.
+func (r *replica) majorityFull(ctx context.Context) bool {
 	d, _ := r.n.view.current()
 	w, _ := d.Swarm(r.id)
-	_, _, full, _ := r.lookForRoom(ctx, w.Replicas)
+	_, _, full, _ := r.pollCapacity(ctx, w.Replicas)
 	return full
 }
 
@@ -173,10 +173,10 @@ func (r *replica) outOfRoom(ctx context.Context) bool {
 // to a group.
 const smallBlob = 16 << 10
 
-// takes refuses what would store more where there is no room, and files before messages. What deletes is
+// checkCapacity refuses what would store more where there is no room, and files before messages. What deletes is
 // always taken.
-func (r *replica) takes(req *envelope.Request) error {
-	full, tight := r.crowded.Load() || r.n.disk.Room().Level >= disk.Spent, r.tight.Load()
+func (r *replica) checkCapacity(req *envelope.Request) error {
+	full, tight := r.swarmFull.Load() || r.n.disk.Room().Level >= disk.Spent, r.filesFull.Load()
 	if !full && !tight {
 		return nil
 	}

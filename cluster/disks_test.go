@@ -167,7 +167,7 @@ func TestLeaderServesAgainAfterAShortHang(t *testing.T) {
 		m.genesis(t, leader)
 		d, _ := leader.Directory()
 		w, _ := d.SwarmOf(m.id)
-		leader.replica(w.ID).setReign(nil) // as watchDisk does
+		leader.replica(w.ID).setLeadership(nil) // as watchDisk does
 		m.send(t, leader, 1)
 	})
 }

@@ -48,14 +48,14 @@ func (n *Node) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
 
 // refusal is the response to a request that was not carried out.
 func (n *Node) refusal(err error) *envelope.Response {
-	resp := envelope.Refuse(n.told("do", err))
+	resp := envelope.Refuse(n.publicError("do", err))
 	resp.Clock = unixms.Of(n.now())
 	return resp
 }
 
-// told is what others are told of err: its classified error. The text of an unclassified one stays in this
+// publicError is what others are told of err: its classified error. The text of an unclassified one stays in this
 // node's log.
-func (n *Node) told(method string, err error) *fault.Error {
+func (n *Node) publicError(method string, err error) *fault.Error {
 	if e := asFault(err); e != nil {
 		return e
 	}
@@ -90,16 +90,16 @@ func asFault(err error) *fault.Error {
 	return e
 }
 
-// heed looks at the clocks once more if a request has another time than this node: either may be wrong.
-func (n *Node) heed(ctx context.Context, at unixms.Time) {
+// recompareClocksIfSkewed looks at the clocks once more if a request has another time than this node: either may be wrong.
+func (n *Node) recompareClocksIfSkewed(ctx context.Context, at unixms.Time) {
 	if n.now().Sub(at.Time()).Abs() > clockTolerance {
-		n.clock.again(ctx, clockStep)
+		n.clock.recompare(ctx, clockStep)
 	}
 }
 
 // checkTime refuses what was signed too long ago, or in the future, by this node's clock.
 func (n *Node) checkTime(ctx context.Context, op string, at unixms.Time) error {
-	n.heed(ctx, at)
+	n.recompareClocksIfSkewed(ctx, at)
 	if off := n.now().Sub(at.Time()); off.Abs() > clockTolerance {
 		return fault.New(fault.Unauthenticated, op,
 			"signed at a time %d s off this node's clock, want at most %d", int64(off.Seconds()),
@@ -108,9 +108,9 @@ func (n *Node) checkTime(ctx context.Context, op string, at unixms.Time) error {
 	return nil
 }
 
-// hosted returns this node's replica of the swarm that stores a mailbox.
-func (n *Node) hosted(op string, m ident.MailboxID) (*replica, error) {
-	if err := n.answers(op); err != nil {
+// replicaFor returns this node's replica of the swarm that stores a mailbox.
+func (n *Node) replicaFor(op string, m ident.MailboxID) (*replica, error) {
+	if err := n.errIfDiskHung(op); err != nil {
 		return nil, err
 	}
 	d, _ := n.view.current()
@@ -148,7 +148,7 @@ func (n *Node) do(ctx context.Context, tag [32]byte, raw []byte) ([]byte, error)
 	ctx, cancel := context.WithTimeout(ctx, doTimeout)
 	defer cancel()
 	for {
-		r, err := n.hosted(op, req.Mailbox)
+		r, err := n.replicaFor(op, req.Mailbox)
 		if err != nil {
 			return nil, err
 		}
@@ -158,14 +158,14 @@ func (n *Node) do(ctx context.Context, tag [32]byte, raw []byte) ([]byte, error)
 			}
 		}
 		resp, err := r.toLeader(ctx, &in, raw, req)
-		if err == nil || ctx.Err() != nil || r.has(req.Mailbox) {
+		if err == nil || ctx.Err() != nil || r.serves(req.Mailbox) {
 			return resp, err
 		}
 	}
 }
 
-// has reports whether the directory still has a mailbox in this swarm, and this node among its replicas.
-func (r *replica) has(m ident.MailboxID) bool {
+// serves reports whether the directory still has a mailbox in this swarm, and this node among its replicas.
+func (r *replica) serves(m ident.MailboxID) bool {
 	d, _ := r.n.view.current()
 	w, ok := d.SwarmOf(m)
 	return ok && w.ID == r.id && slices.Contains(w.Replicas, r.n.id)
@@ -181,7 +181,7 @@ func errElsewhere(slot ident.Slot) error {
 // read answers from this replica's own state; nil if the leader may know better: it lags or is rebuilt, or it
 // is a follower and would refuse. Where its own word is asked for, nobody knows better.
 func (r *replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
-	if r.n.troubled(r.id) {
+	if r.n.isDegraded(r.id) {
 		if req.OwnWord() {
 			return r.n.refusal(errRebuilt(r.id)).Encode()
 		}
@@ -191,7 +191,7 @@ func (r *replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
 	if errors.Is(resp.Err(), fault.WrongSwarm) && !req.OwnWord() {
 		return nil
 	}
-	if reign, _, _, _ := r.role(); reign != nil || req.OwnWord() {
+	if leadership, _, _, _ := r.role(); leadership != nil || req.OwnWord() {
 		return resp.Encode()
 	}
 	if behind || mayBeOutdated(resp) {
@@ -224,12 +224,12 @@ func errRebuilt(id ident.SwarmID) error {
 func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []byte,
 	req *envelope.Request) ([]byte, error) {
 	for began := time.Now(); ; {
-		reign, leader, known, changed := r.role()
+		leadership, leader, known, changed := r.role()
 		var resp []byte
 		var err error
 		retry := true
 		switch {
-		case reign != nil:
+		case leadership != nil:
 			resp, err = r.handle(ctx, in, req)
 			retry = errors.Is(err, consensus.ErrNotLeader)
 		case known:
@@ -240,7 +240,7 @@ func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 			retry = retry || req.ReadOnly()
 		default:
 			err = fault.New(fault.Unavailable, "handle request", "swarm %s has no leader", r.id)
-			if time.Since(began) > leaderless && r.outOfRoom(ctx) {
+			if time.Since(began) > leaderless && r.majorityFull(ctx) {
 				return nil, disk.ErrFull("handle request")
 			}
 		}
@@ -248,10 +248,10 @@ func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 			return resp, err
 		}
 		wait(ctx, changed, retryPause)
-		if ctx.Err() != nil || !r.has(req.Mailbox) {
+		if ctx.Err() != nil || !r.serves(req.Mailbox) {
 			return nil, err
 		}
-		if err := r.n.answers("handle request"); err != nil {
+		if err := r.n.errIfDiskHung("handle request"); err != nil {
 			return nil, err
 		}
 	}
@@ -270,7 +270,7 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 		}
 		return resp.Encode(), nil
 	}
-	if err := r.takes(req); err != nil {
+	if err := r.checkCapacity(req); err != nil {
 		return nil, err
 	}
 	if d, _ := r.n.view.current(); req.HasPermit() && d.Require("use a permit", 3) != nil {
@@ -280,7 +280,7 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 		return nil, errElsewhere(req.Mailbox.Slot())
 	}
 	if !in.Replay {
-		r.n.heed(ctx, in.Signed.TimeMS)
+		r.n.recompareClocksIfSkewed(ctx, in.Signed.TimeMS)
 	}
 	quorum := int(r.quorum.Load())
 	res, err := r.propose(ctx, func(s statemachine.Stamp) statemachine.Command {
@@ -305,7 +305,7 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 }
 
 func (n *Node) refuseForwarded(id uint64, err error) *wire.Answer {
-	return &wire.Answer{ID: id, Fault: n.told("forward", err),
+	return &wire.Answer{ID: id, Fault: n.publicError("forward", err),
 		NotLeader: errors.Is(err, consensus.ErrNotLeader)}
 }
 
@@ -319,7 +319,7 @@ func (n *Node) handleForwarded(ctx context.Context, from ident.NodeID, q *wire.R
 	if r == nil {
 		return notLeader("swarm " + q.Swarm.String() + " is not here")
 	}
-	if reign, _, _, _ := r.role(); reign == nil {
+	if leadership, _, _, _ := r.role(); leadership == nil {
 		return notLeader("another node leads swarm " + q.Swarm.String())
 	}
 	replay := !q.ReplayIngress.IsZero() // needs no privilege, and may come from a former replica

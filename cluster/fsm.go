@@ -40,13 +40,13 @@ func (f *swarmFSM) ApplyBatch(batches []consensus.Batch) [][]any {
 	}
 	out := f.store.ApplyBatch(entries)
 	if commands > 0 {
-		f.pace.note(f.store.Clock(), unixms.Of(f.now()))
+		f.pace.observe(f.store.Clock(), unixms.Of(f.now()))
 	}
 	for _, results := range out {
 		for _, r := range results {
 			if res, ok := r.(statemachine.Result); ok {
 				if res.Moved {
-					f.noteMove()
+					f.notifyMove()
 				}
 				for i := range res.Events {
 					f.hub.notify(res.Events[i].Mailbox)
@@ -59,12 +59,12 @@ func (f *swarmFSM) ApplyBatch(batches []consensus.Batch) [][]any {
 
 func (f *swarmFSM) Applied() (index, term uint64) { return f.store.Applied() }
 func (f *swarmFSM) Restore(r io.Reader) error {
-	defer f.noteMove()
+	defer f.notifyMove()
 	return f.store.Restore(r)
 }
 
-// noteMove wakes who waits for a move of slots, and all subscriptions: their mailboxes may be elsewhere now.
-func (f *swarmFSM) noteMove() {
+// notifyMove wakes who waits for a move of slots, and all subscriptions: their mailboxes may be elsewhere now.
+func (f *swarmFSM) notifyMove() {
 	f.mu.Lock()
 	close(f.moved)
 	f.moved = make(chan struct{})

@@ -65,7 +65,7 @@ func (s clientServer) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.
 	// Only a client of protocol 1 keeps a directory from before the upgrade.
 	if have := q.GetNewerThan(); have > 0 && have < directory.UpgradeGap &&
 		d.Version > directory.UpgradeGap && d.Version < directory.VersionsPerSet {
-		return nil, spelled(fault.Mismatch("fetch directory", "this client is too old for the cluster: upgrade it"))
+		return nil, withDetail(fault.Mismatch("fetch directory", "this client is too old for the cluster: upgrade it"))
 	}
 	resp.Version = d.Version
 	if d.Version > q.GetNewerThan() {
@@ -80,9 +80,9 @@ func (s clientServer) ClusterFile(context.Context, *pb.ClusterFileRequest) (*pb.
 }
 
 func (s clientServer) Join(ctx context.Context, q *pb.JoinRequest) (*pb.JoinResponse, error) {
-	secret, err := s.n.letIn(ctx, q.GetRegister())
+	secret, err := s.n.admitJoiner(ctx, q.GetRegister())
 	if err != nil {
-		return nil, spelled(err)
+		return nil, withDetail(err)
 	}
 	b := secret.Reveal()
 	return &pb.JoinResponse{Secret: b[:]}, nil
@@ -95,18 +95,18 @@ type directoryServer struct {
 
 func (s directoryServer) Submit(ctx context.Context, q *pb.SubmitRequest) (*pb.SubmitResponse, error) {
 	from, _ := rpc.PeerOf(ctx)
-	ctx, cancel, err := s.n.working(ctx)
+	ctx, cancel, err := s.n.callContext(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer cancel()
-	v, err := s.n.accept(ctx, submission{from: from, command: q.GetCommand(),
+	v, err := s.n.handleSubmission(ctx, submission{from: from, command: q.GetCommand(),
 		expect: int(q.GetBootstrapExpect()), forwarded: q.GetForwarded()})
-	return &pb.SubmitResponse{Version: v}, spelled(err)
+	return &pb.SubmitResponse{Version: v}, withDetail(err)
 }
 
 func (s directoryServer) Watch(q *pb.WatchRequest, out grpc.ServerStreamingServer[pb.WatchResponse]) error {
-	ctx, cancel, err := s.n.working(out.Context())
+	ctx, cancel, err := s.n.callContext(out.Context())
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ const maxForwards = 1024
 // Forward answers the requests of one peer as they are done.
 func (s swarmServer) Forward(stream grpc.BidiStreamingServer[pb.ForwardRequest, pb.ForwardResponse]) error {
 	from, _ := rpc.PeerOf(stream.Context())
-	ctx, cancel, err := s.n.working(stream.Context())
+	ctx, cancel, err := s.n.callContext(stream.Context())
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (s swarmServer) Export(ctx context.Context, q *pb.ExportRequest) (*pb.Expor
 	}
 	out, err := s.n.export(from, e)
 	if err != nil {
-		return nil, spelled(err)
+		return nil, withDetail(err)
 	}
 	return wire.ExportedProto(out), nil
 }
@@ -221,11 +221,11 @@ const maxFollows = 100_000
 // Follow serves the subscriptions of one peer.
 func (s swarmServer) Follow(stream grpc.BidiStreamingServer[pb.FollowRequest, pb.FollowResponse]) error {
 	from, _ := rpc.PeerOf(stream.Context())
-	ctx, cancel, err := s.n.working(stream.Context())
+	ctx, cancel, err := s.n.callContext(stream.Context())
 	if err != nil {
 		return err
 	}
-	f := &followed{n: s.n, from: from, stream: stream, subs: make(map[uint64]*forwardedSub)}
+	f := &followStream{n: s.n, from: from, stream: stream, subs: make(map[uint64]*forwardedSub)}
 	defer f.group.Wait()
 	defer cancel()
 	for {
@@ -237,14 +237,14 @@ func (s swarmServer) Follow(stream grpc.BidiStreamingServer[pb.FollowRequest, pb
 		if err != nil {
 			return err
 		}
-		if err := f.take(ctx, q); err != nil {
+		if err := f.handle(ctx, q); err != nil {
 			return err
 		}
 	}
 }
 
-// followed is the leader's end of a Follow stream.
-type followed struct {
+// followStream is the leader's end of a Follow stream.
+type followStream struct {
 	n      *Node
 	from   ident.NodeID
 	stream grpc.BidiStreamingServer[pb.FollowRequest, pb.FollowResponse]
@@ -255,8 +255,8 @@ type followed struct {
 	subs map[uint64]*forwardedSub
 }
 
-// take does what one message of the follower asks for.
-func (f *followed) take(ctx context.Context, q *wire.Follow) error {
+// handle does what one message of the follower asks for.
+func (f *followStream) handle(ctx context.Context, q *wire.Follow) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	sub := f.subs[q.ID]
@@ -282,7 +282,7 @@ func (f *followed) take(ctx context.Context, q *wire.Follow) error {
 }
 
 // serve runs one subscription within the follower's credit, and says why it ended.
-func (f *followed) serve(ctx context.Context, id uint64, sub *forwardedSub, w *wire.Subscription) {
+func (f *followStream) serve(ctx context.Context, id uint64, sub *forwardedSub, w *wire.Subscription) {
 	defer sub.cancel()
 	left := uint32(window)
 	s := &subscription{in: statemachine.Ingress{Node: f.from, Tag: w.Tag},
@@ -317,11 +317,11 @@ func (f *followed) serve(ctx context.Context, id uint64, sub *forwardedSub, w *w
 }
 
 // end tells the follower why a subscription ended.
-func (f *followed) end(id uint64, err error) {
-	_ = f.push(&wire.Push{ID: id, End: f.n.told("follow", err)})
+func (f *followStream) end(id uint64, err error) {
+	_ = f.push(&wire.Push{ID: id, End: f.n.publicError("follow", err)})
 }
 
-func (f *followed) push(m *wire.Push) error {
+func (f *followStream) push(m *wire.Push) error {
 	f.send.Lock()
 	defer f.send.Unlock()
 	return f.stream.Send(wire.PushProto(m))
@@ -335,8 +335,8 @@ func ended(err error) error {
 	return err
 }
 
-// spelled returns err with its causes in Detail, which is what travels.
-func spelled(err error) error {
+// withDetail returns err with its causes in Detail, which is what travels.
+func withDetail(err error) error {
 	if e := asFault(err); e != nil {
 		return e
 	}

@@ -85,7 +85,7 @@ func (n *Node) acknowledged(ctx context.Context, group ident.SwarmID) (highest c
 }
 
 // requiredAtOpen is acknowledged for a replica that is about to be opened.
-func (n *Node) requiredAtOpen(ctx context.Context, k mark) consensus.Position {
+func (n *Node) requiredAtOpen(ctx context.Context, k replicaRecord) consensus.Position {
 	n.setHistory(k.group, historyState{})
 	if !k.wrote {
 		return consensus.Position{} // watchHistory asks once it is open
@@ -153,7 +153,7 @@ func (n *Node) compareHistory(group ident.SwarmID, g *consensus.Group, entry uin
 	committed, voters, id := g.Committed(), votersOf(g), statusGroup(group)
 	differ, lack := 0, 0
 	c.verified = committed == 0
-	for node, s := range n.others(id, voters, n.id, wire.Peer.BriefStatus) {
+	for node, s := range n.groupStatuses(id, voters, n.id, wire.Peer.BriefStatus) {
 		c.caughtUp = c.caughtUp || s.Leads && s.Last <= g.Stats().LastIndex
 		// A peer without a receipt is empty or knows that it was rolled back: it cannot form a majority.
 		if s.Last < entry && s.Last > 0 && s.Receipt != nil {
@@ -164,7 +164,7 @@ func (n *Node) compareHistory(group ident.SwarmID, g *consensus.Group, entry uin
 		if digest == nil {
 			continue
 		}
-		theirs := n.others(id, []ident.NodeID{node}, n.id,
+		theirs := n.groupStatuses(id, []ident.NodeID{node}, n.id,
 			func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
 				return p.StatusOfEntry(ctx, id, index)
 			})[node]

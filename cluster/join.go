@@ -35,15 +35,15 @@ func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secre
 	if secret, err = rpc.Join(ctx, conn, dirstate.Encode(command)); err != nil {
 		return secret, err
 	}
-	m, err := openMarks(cfg.Dir)
+	m, err := openReplicaMeta(cfg.Dir)
 	if err != nil {
 		return secret, err
 	}
-	return secret, m.settle(false) // the directory lists the node, though it has had no replica
+	return secret, m.setLost(false) // the directory lists the node, though it has had no replica
 }
 
-// letIn registers a node that shows a join token, and returns the cluster secret.
-func (n *Node) letIn(ctx context.Context, command []byte) (secret private.Key, err error) {
+// admitJoiner registers a node that shows a join token, and returns the cluster secret.
+func (n *Node) admitJoiner(ctx context.Context, command []byte) (secret private.Key, err error) {
 	const op = "let node in"
 	current, _ := n.view.current()
 	if current == nil || len(current.Swarms) == 0 { // founders need no token
@@ -65,7 +65,7 @@ func (n *Node) letIn(ctx context.Context, command []byte) (secret private.Key, e
 		return secret, fault.Mismatch(op, "it runs protocol %d, the cluster %d: upgrade its swarmd", has, want)
 	}
 	r.Proof = proofOf(n.cfg.Secret, n.cfg.ClusterFile.ID, d.Node.Key) // which it can make itself in a moment
-	ctx, cancel, err := n.working(ctx)
+	ctx, cancel, err := n.callContext(ctx)
 	if err != nil {
 		return secret, err
 	}

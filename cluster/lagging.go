@@ -13,22 +13,22 @@ import (
 // lagTime is how long a replica or a directory that is behind may take to get what others had.
 const lagTime = 500 * time.Millisecond
 
-// late is a part of a node that was behind when it was first asked.
-type late struct {
+// laggard is a part of a node that was behind when it was first asked.
+type laggard struct {
 	node  ident.NodeID
 	group ident.SwarmID // 0: the node's directory
 	want  uint64        // the version, or the entry, that others had
 }
 
-// lagging says what is behind on nodes that answer, and stays so: it asks them once more.
-func (n *Node) lagging(ctx context.Context, s *Status) (out []Problem) {
+// lagProblems says what is behind on nodes that answer, and stays so: it asks them once more.
+func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 	newest := s.DirectoryVersion
 	for _, e := range s.Nodes {
 		newest = max(newest, e.Version)
 	}
-	var found []late
+	var found []laggard
 	var nodes []ident.NodeID
-	add := func(l late) {
+	add := func(l laggard) {
 		found = append(found, l)
 		if !slices.Contains(nodes, l.node) {
 			nodes = append(nodes, l.node)
@@ -37,7 +37,7 @@ func (n *Node) lagging(ctx context.Context, s *Status) (out []Problem) {
 	answers := make(map[ident.NodeID]bool)
 	for _, e := range s.Nodes {
 		if answers[e.ID] = e.Reachable; e.Reachable && e.Version < newest {
-			add(late{node: e.ID, want: newest})
+			add(laggard{node: e.ID, want: newest})
 		}
 	}
 	for _, w := range s.Swarms {
@@ -47,7 +47,7 @@ func (n *Node) lagging(ctx context.Context, s *Status) (out []Problem) {
 		for _, r := range w.Replicas {
 			empty := r.Known && r.Last == 0 // it is being rebuilt, which its node says
 			if r.Node != w.Joining && answers[r.Node] && !empty && (!r.Known || r.Lag > caughtUpLag) {
-				add(late{r.Node, w.ID, r.Applied + r.Lag})
+				add(laggard{r.Node, w.ID, r.Applied + r.Lag})
 			}
 		}
 	}

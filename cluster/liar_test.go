@@ -366,7 +366,7 @@ func TestDirectoryLeaderAloneChangesNothing(t *testing.T) {
 		for honest[0].node.dirGroup.Load() == nil {
 			wait(t.Context(), nil, 10*time.Millisecond)
 		}
-		small := *honest[0].node.dirGroup.Load().foundation(unixms.Of(time.Now()))
+		small := *honest[0].node.dirGroup.Load().bootstrapCommand(unixms.Of(time.Now()))
 		small.Params.QuotaBytes = 1
 		lie(honest[0], dirstate.Encode(&small), "configuration is not this node's")
 

@@ -92,7 +92,7 @@ func (n *neighbours) get(id ident.NodeID) (neighbour, bool) {
 // update takes over a list of members. It drops what carries no proof, and returns a node that expects
 // another number of founders than want, if there is one.
 func (n *neighbours) update(members []gossip.Member, secret private.Key, cluster ident.ClusterID,
-	want int) (odd ident.NodeID, expects int) {
+	want int) (diverged ident.NodeID, expects int) {
 	m := make(map[ident.NodeID]neighbour, len(members))
 	for _, g := range members {
 		d, err := decodeMeta(g.Meta)
@@ -104,11 +104,11 @@ func (n *neighbours) update(members []gossip.Member, secret private.Key, cluster
 		}
 		m[g.Node] = neighbour{meta: *d, alive: g.State == gossip.Alive, since: g.Since}
 		if int(d.expect) != want && d.expect != 0 && want != 0 {
-			odd, expects = g.Node, int(d.expect)
+			diverged, expects = g.Node, int(d.expect)
 		}
 	}
 	n.mu.Lock()
 	n.m = m
 	n.mu.Unlock()
-	return odd, expects
+	return diverged, expects
 }

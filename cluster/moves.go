@@ -60,20 +60,20 @@ func (n *Node) reachable(ctx context.Context, id ident.NodeID) bool {
 	return id == n.id || n.ask(ctx, []ident.NodeID{id}, wire.Peer.BriefStatus)[id] != nil
 }
 
-// informed reports whether every member of a group that answers knows the directory that this node has.
+// membersHaveDirectory reports whether every member of a group that answers knows the directory that this node has.
 // Otherwise it would not understand a change of members, and hold up what follows it.
-func (n *Node) informed(ctx context.Context, members []consensus.Server) bool {
+func (n *Node) membersHaveDirectory(ctx context.Context, members []consensus.Server) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var nodes []ident.NodeID
 	for _, s := range members {
 		nodes = append(nodes, s.ID.Node)
 	}
-	return n.know(ctx, nodes, n.view.version())
+	return n.allHaveVersion(ctx, nodes, n.view.version())
 }
 
-// know reports whether all nodes that answer know a version of the directory.
-func (n *Node) know(ctx context.Context, nodes []ident.NodeID, version uint64) bool {
+// allHaveVersion reports whether all nodes that answer know a version of the directory.
+func (n *Node) allHaveVersion(ctx context.Context, nodes []ident.NodeID, version uint64) bool {
 	for _, a := range n.ask(ctx, nodes, wire.Peer.BriefStatus) {
 		if a.DirectoryVersion < version {
 			return false
@@ -85,14 +85,14 @@ func (n *Node) know(ctx context.Context, nodes []ident.NodeID, version uint64) b
 // dropReplicas closes the replicas that the directory no longer gives this node, and deletes what they had,
 // also what was left by an earlier run. By then their groups have gone on without them, and the directory has
 // given their successors another name. kept holds what ends the keeping of each replica.
-func (n *Node) dropReplicas(d *directory.Directory, kept map[ident.SwarmID]func()) error {
+func (n *Node) dropReplicas(d *directory.Directory, cancels map[ident.SwarmID]func()) error {
 	e, listed := d.Node(n.id)
 	if !listed {
 		return nil
 	}
 	for i := range d.Swarms {
 		w := &d.Swarms[i]
-		k, _ := n.marks.get(w.ID)
+		k, _ := n.replicaMeta.get(w.ID)
 		times := k.times
 		if e.Incarnation == n.cfg.Incarnation {
 			times = max(times, uint16(e.ReplicaIncarnation(w.ID)))
@@ -101,7 +101,7 @@ func (n *Node) dropReplicas(d *directory.Directory, kept map[ident.SwarmID]func(
 		if times == k.times && (err != nil || slices.Contains(w.Members(), n.id)) {
 			continue
 		}
-		if err := n.dropReplica(w.ID, times, kept); err != nil {
+		if err := n.dropReplica(w.ID, times, cancels); err != nil {
 			return err
 		}
 	}
@@ -112,8 +112,8 @@ func (n *Node) dropReplicas(d *directory.Directory, kept map[ident.SwarmID]func(
 		if _, err := os.Stat(n.replicaDir(id)); err != nil {
 			continue
 		}
-		k, _ := n.marks.get(id)
-		if err := n.dropReplica(id, k.times, kept); err != nil {
+		k, _ := n.replicaMeta.get(id)
+		if err := n.dropReplica(id, k.times, cancels); err != nil {
 			return err
 		}
 	}
@@ -121,10 +121,10 @@ func (n *Node) dropReplicas(d *directory.Directory, kept map[ident.SwarmID]func(
 }
 
 // dropReplica closes a replica and deletes what it had. times says what its successor is called.
-func (n *Node) dropReplica(id ident.SwarmID, times uint16, kept map[ident.SwarmID]func()) error {
-	if end := kept[id]; end != nil {
+func (n *Node) dropReplica(id ident.SwarmID, times uint16, cancels map[ident.SwarmID]func()) error {
+	if end := cancels[id]; end != nil {
 		end()
-		delete(kept, id)
+		delete(cancels, id)
 	}
 	if r := n.replica(id); r != nil {
 		r.crash()
@@ -137,17 +137,17 @@ func (n *Node) dropReplica(id ident.SwarmID, times uint16, kept map[ident.SwarmI
 	if err := os.RemoveAll(n.replicaDir(id)); err != nil {
 		return fault.Wrap(fault.Internal, "delete replica of swarm "+id.String(), err)
 	}
-	if err := n.marks.put(mark{group: id, times: times}); err != nil {
+	if err := n.replicaMeta.put(replicaRecord{group: id, times: times}); err != nil {
 		return err
 	}
-	n.clearTrouble(id)
+	n.clearDegraded(id)
 	n.cfg.Logger.Info("replica has moved away", "swarm", id)
-	n.noteChange()
+	n.notifyChange()
 	return nil
 }
 
-// stuck says which replicas have to leave their node and cannot, because no other can take them.
-func stuck(d *directory.Directory) (out []Problem) {
+// blockedMoves says which replicas have to leave their node and cannot, because no other can take them.
+func blockedMoves(d *directory.Directory) (out []Problem) {
 	replicas := make(map[ident.NodeID]int)
 	for _, m := range dirstate.Waiting(d) {
 		replicas[m.From]++
@@ -171,7 +171,7 @@ func (n *Node) repairOf(e *directory.Node) string {
 	if e.State == directory.Dead {
 		return ": it is dead, its replicas move to others"
 	}
-	if away, ok := n.contacts.down(e.ID); ok && e.State == directory.Alive {
+	if away, ok := n.detector.downFor(e.ID); ok && e.State == directory.Alive {
 		return fmt.Sprintf(" for %s; after %s its replicas move to others", away.Round(time.Second), deadAfter)
 	}
 	return ""
@@ -187,14 +187,14 @@ func (n *Node) joins(id ident.SwarmID) bool {
 	return ok && w.Joining == n.id
 }
 
-// handOver gives the lead of the swarm to the replica whose node leads the fewest swarms, if this node leads
+// yieldIfClockWrong gives the lead of the swarm to the replica whose node leads the fewest swarms, if this node leads
 // at least two more, and reports whether it did. One swarm of a node goes at a time.
-func (r *replica) handOver(ctx context.Context) bool {
+func (r *replica) balanceLeadership(ctx context.Context) bool {
 	n := r.n
-	if !n.handing.TryLock() {
+	if !n.transferring.TryLock() {
 		return false
 	}
-	defer n.handing.Unlock()
+	defer n.transferring.Unlock()
 	d, _ := n.view.current()
 	w, ok := d.Swarm(r.id)
 	if !ok || !w.Joining.IsZero() || !w.Leaving.IsZero() {
@@ -202,18 +202,18 @@ func (r *replica) handOver(ctx context.Context) bool {
 	}
 	limited, cancel := context.WithTimeout(ctx, changeLimit)
 	defer cancel()
-	fewest, heir := leads(n.briefStatus())-1, ident.NodeID{}
+	fewest, successor := leads(n.briefStatus())-1, ident.NodeID{}
 	for id, a := range n.ask(limited, w.Replicas, wire.Peer.BriefStatus) {
 		if leads(a) < fewest && len(a.Problems) == 0 { // a full or slow disk, for one
-			fewest, heir = leads(a), id
+			fewest, successor = leads(a), id
 		}
 	}
-	if heir.IsZero() {
+	if successor.IsZero() {
 		return false
 	}
-	err := r.group.TransferLeadershipTo(limited, heir)
+	err := r.group.TransferLeadershipTo(limited, successor)
 	n.cfg.Logger.Info("leads more swarms than others, hands one over", "swarm", r.id,
-		"to", heir.Short(), "err", err)
+		"to", successor.Short(), "err", err)
 	return err == nil
 }
 

@@ -66,7 +66,7 @@ func atRest(d *directory.Directory) bool {
 			return false
 		}
 	}
-	return len(stuck(d)) == 0
+	return len(blockedMoves(d)) == 0
 }
 
 func hosts(d *directory.Directory, id ident.NodeID) (n int) {
@@ -233,7 +233,7 @@ func TestSecretIsForNodesThatWereLetIn(t *testing.T) {
 			d.Node.ID = ident.NodeIDOf(d.Node.Key[:])
 			r := dirstate.NewRegister(signingKeyOf(node), [32]byte{}, d)
 			r.UseTicket(ticket.Signing())
-			secret, err := at.letIn(t.Context(), dirstate.Encode(r))
+			secret, err := at.admitJoiner(t.Context(), dirstate.Encode(r))
 			if (err == nil) != secret.Equal(private.KeyOf(c.secret)) {
 				t.Errorf("%s: got %v and the secret, or neither", node, err)
 			}

@@ -58,7 +58,7 @@ func (n *Node) Operate(ctx context.Context, order []byte) error {
 	if _, ok := c.(*dirstate.Operate); !ok {
 		return fault.New(fault.Invalid, op, "is a %T, want an order", c)
 	}
-	ctx, cancel, err := n.working(ctx)
+	ctx, cancel, err := n.callContext(ctx)
 	if err != nil {
 		return err
 	}

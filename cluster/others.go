@@ -9,9 +9,9 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// others returns what the replicas of a group say of it, this one and the leader aside. status is the call to
+// groupStatuses returns what the replicas of a group say of it, this one and the leader aside. status is the call to
 // make.
-func (n *Node) others(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID,
+func (n *Node) groupStatuses(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID,
 	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) map[ident.NodeID]wire.GroupStatus {
 	out := make(map[ident.NodeID]wire.GroupStatus)
 	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
@@ -26,13 +26,13 @@ func (n *Node) others(id ident.SwarmID, replicas []ident.NodeID, leader ident.No
 	return out
 }
 
-// otherSnapshots returns what other replicas than the leader have of the snapshot that ends with an entry, as
+// confirmSnapshot returns what other replicas than the leader have of the snapshot that ends with an entry, as
 // consensus.Confirm does.
-func (n *Node) otherSnapshots(id ident.SwarmID, own *consensus.Group, replicas []ident.NodeID,
+func (n *Node) confirmSnapshot(id ident.SwarmID, own *consensus.Group, replicas []ident.NodeID,
 	leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
 	var sums []*consensus.Sum
 	members := len(replicas)
-	answers := n.others(id, replicas, leader, wire.Peer.BriefStatus)
+	answers := n.groupStatuses(id, replicas, leader, wire.Peer.BriefStatus)
 	if d, _ := n.view.current(); d != nil && id != ident.DirectoryGroup {
 		// Replicas that are gone confirm nothing. This node counts, also while it joins.
 		left := slices.DeleteFunc(slices.Clone(replicas), func(r ident.NodeID) bool {

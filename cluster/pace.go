@@ -27,8 +27,8 @@ type pace struct {
 
 func newPace(clock unixms.Time) *pace { return &pace{clock: clock, at: time.Now()} }
 
-// note takes the swarm's clock after a command.
-func (p *pace) note(clock, now unixms.Time) {
+// observe takes the swarm's clock after a command.
+func (p *pace) observe(clock, now unixms.Time) {
 	if clock.Sub(now).Abs() > paceSlack {
 		return
 	}

@@ -108,8 +108,8 @@ func (p *peerConns) raft(ctx context.Context, id ident.NodeID) (net.Conn, error)
 	return p.dialer.Raft(ctx, addr, id)
 }
 
-// keep drops the connections of nodes that are no members any more.
-func (p *peerConns) keep(member func(ident.NodeID) bool) {
+// retain drops the connections of nodes that are no members any more.
+func (p *peerConns) retain(member func(ident.NodeID) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, c := range p.conns {

@@ -33,7 +33,7 @@ func (r *replica) checkBeforeSnapshot() error {
 	if !c.verified {
 		missing, err := r.newestMailIsMissing()
 		if missing { // no proof of a fork: a request in the log may have been refused
-			err = errOdd
+			err = errDiverged
 			r.closeFor(err)
 		}
 		if err != nil {

@@ -32,7 +32,7 @@ func (n *Node) reconfigure(ctx context.Context, id ident.SwarmID, g *consensus.G
 	for _, w := range want {
 		i := slices.IndexFunc(have, func(s consensus.Server) bool { return s.ID == w })
 		switch {
-		case (i < 0 || have[i].NonVoter) && !n.informed(ctx, have):
+		case (i < 0 || have[i].NonVoter) && !n.membersHaveDirectory(ctx, have):
 			return true, nil
 		case i < 0:
 			return true, g.AddServer(ctx, consensus.Server{ID: w, NonVoter: true}, version)
@@ -48,7 +48,7 @@ func (n *Node) reconfigure(ctx context.Context, id ident.SwarmID, g *consensus.G
 	for _, s := range have {
 		switch {
 		case slices.Contains(want, s.ID):
-		case !n.informed(ctx, have):
+		case !n.membersHaveDirectory(ctx, have):
 			return true, nil
 		case s.ID.Node == n.id:
 			return true, g.TransferLeadership(ctx) // the next leader removes this node: nobody waits for an election

@@ -67,8 +67,8 @@ func (n *Node) PublishOnionKeys(ctx context.Context, keys []directory.OnionKey) 
 	return nil
 }
 
-// again makes the node register once more: its entry has changed.
-func (r *registration) again() {
+// refresh makes the node register once more: its entry has changed.
+func (r *registration) refresh() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.want++
@@ -78,7 +78,7 @@ func (r *registration) again() {
 // entry is this node's directory entry.
 func (n *Node) entry(keys []directory.OnionKey) directory.Node {
 	e := n.cfg.entry()
-	e.OnionKeys, e.Rebuilt = keys, n.marks.rebuilt()
+	e.OnionKeys, e.Rebuilt = keys, n.replicaMeta.rebuilt()
 	e.Announce(directory.CurrentProtocol)
 	return e
 }

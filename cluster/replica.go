@@ -25,10 +25,10 @@ import (
 const (
 	expireEvery = 5 * time.Second // how often a leader looks for what is due
 	expireBatch = 1000            // rows that one Expire command removes
-	// tellLimit is how long a leader waits for those who answer to know a directory before it goes by it, and
-	// tellTimeout for an answer.
-	tellLimit   = 2 * time.Second
-	tellTimeout = 200 * time.Millisecond
+	// propagationLimit is how long a leader waits for those who answer to know a directory before it goes by it, and
+	// propagationTimeout for an answer.
+	propagationLimit   = 2 * time.Second
+	propagationTimeout = 200 * time.Millisecond
 	// membersPause is between two steps of a change of members.
 	membersPause = 500 * time.Millisecond
 )
@@ -43,19 +43,19 @@ type replica struct {
 	// of requests on their way through the log
 	signatures *mailstore.Signatures
 
-	mu      sync.Mutex
-	reign   chan struct{} // not nil while this replica leads and may serve; closed when it no longer does
-	changed chan struct{} // closed and replaced when reign or the leader changes
-	watches map[*leaderWatch]struct{}
-	done    chan struct{}           // closed when work ends
-	damage  chan error              // holds what the replica met in its own files
-	crowded atomic.Bool             // as the leader: too few replicas have room for more
-	tight   atomic.Bool             // as the leader: too few have room for more files
-	fresh   atomic.Bool             // it has caught up since it was opened
-	probed  atomic.Uint64           // the commit index at which checkBeforeSnapshot passed
-	quorum  atomic.Int32            // as the leader: a majority of the voters
-	untidy  time.Time               // as the leader: since when it has rows that moved away; zero: it has none
-	stalled atomic.Pointer[trouble] // as the leader: why slots do not come; nil: they do, or none shall
+	mu            sync.Mutex
+	leadership    chan struct{} // not nil while this replica leads and may serve; closed when it no longer does
+	changed       chan struct{} // closed and replaced when reign or the leader changes
+	watches       map[*leaderWatch]struct{}
+	done          chan struct{}             // closed when work ends
+	damage        chan error                // holds what the replica met in its own files
+	swarmFull     atomic.Bool               // as the leader: too few replicas have room for more
+	filesFull     atomic.Bool               // as the leader: too few have room for more files
+	caughtUp      atomic.Bool               // it has caught up since it was opened
+	probed        atomic.Uint64             // the commit index at which checkBeforeSnapshot passed
+	quorum        atomic.Int32              // as the leader: a majority of the voters
+	leftoverSince time.Time                 // as the leader: since when it has rows that moved away; zero: it has none
+	stalled       atomic.Pointer[condition] // as the leader: why slots do not come; nil: they do, or none shall
 }
 
 // openReplica starts the node's replica of a swarm, and founds the swarm if it is a new one.
@@ -65,7 +65,7 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 	if !ok {
 		return nil, fault.New(fault.Unavailable, "open replica of swarm "+id.String(), "it is not listed")
 	}
-	k, err := n.begin(id)
+	k, err := n.prepareOpen(id)
 	if err != nil {
 		return nil, err
 	}
@@ -78,11 +78,11 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 	self := n.serverOf(id)
 	r.group, err = consensus.Open(consensus.Config{
 		Group: id, Self: self, Dir: n.raftDir(id), FSM: r.fsm,
-		Validator: &swarmJudge{n: n, id: id, store: r.store, signatures: r.signatures}, RetainBytes: n.cfg.retainBytes,
+		Validator: &validator{n: n, id: id, store: r.store, signatures: r.signatures}, RetainBytes: n.cfg.retainBytes,
 		CheckInterval: n.cfg.tallyAge,
 		Mux:           n.mux, WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: r.fail,
 		Disk:  n.disk,
-		Wrote: k.wrote, OnWrite: func() error { return n.wrote(id) },
+		Wrote: k.wrote, OnWrite: func() error { return n.recordWrite(id) },
 		Required: n.requiredAtOpen(ctx, k),
 	})
 	if err == nil && w.Config == 1 && self.Incarnation == 0 {
@@ -107,7 +107,7 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 		r.crash()
 		return nil, errStopping("open replica of swarm " + id.String())
 	}
-	n.noteChange()
+	n.notifyChange()
 	return r, nil
 }
 
@@ -124,22 +124,22 @@ func (n *Node) openStore(id ident.SwarmID, o mailstore.Options) (*mailstore.Stor
 		return store, err
 	}
 	n.cfg.Logger.Error("mailboxes are damaged, and are made anew from the log", "swarm", id, "err", err)
-	n.setTrouble(id, "its mailboxes here were damaged and are made anew from its log: "+err.Error())
+	n.setDegraded(id, "its mailboxes here were damaged and are made anew from its log: "+err.Error())
 	if err := mailstore.Discard(dir); err != nil {
 		return nil, err
 	}
 	return mailstore.Open(dir, o)
 }
 
-// concernsNode reports whether an error that a replica met on its disk ends the node. Damage is the replica's
+// isFatal reports whether an error that a replica met on its disk ends the node. Damage is the replica's
 // own, and one that found no room is opened again: what it could not write is in the logs.
-func concernsNode(err error) bool {
+func isFatal(err error) bool {
 	return !errors.Is(err, fault.Corrupt) && !errors.Is(err, syscall.ENOSPC)
 }
 
 // fail takes an error that the replica's log or store met. A failed write ends the node.
 func (r *replica) fail(err error) {
-	if concernsNode(err) {
+	if isFatal(err) {
 		r.n.fail(err)
 		return
 	}
@@ -155,7 +155,7 @@ func (r *replica) closeFor(err error) {
 }
 
 func (r *replica) raft() *consensus.Group { return r.group }
-func (r *replica) current() bool          { return r.fresh.Load() }
+func (r *replica) current() bool          { return r.caughtUp.Load() }
 func (r *replica) broken() <-chan error   { return r.damage }
 
 // founders lists the servers of a new swarm, its first leader first: leaders are dealt out so that no node
@@ -193,18 +193,18 @@ func founders(d *directory.Directory, w *directory.Swarm) []consensus.Server {
 // work does the leader's duties whenever this replica leads. It ends with ctx.
 func (r *replica) work(ctx context.Context) {
 	defer close(r.done)
-	defer r.setReign(nil)
+	defer r.setLeadership(nil)
 	var others sync.WaitGroup
 	defer others.Wait()
 	others.Go(func() { r.catchUp(ctx) })
-	others.Go(func() { r.vouch(ctx) })
+	others.Go(func() { r.reportDigests(ctx) })
 	for ctx.Err() == nil {
 		changes, diskChanges := r.group.LeaderChanges(), r.n.disk.Changes()
 		if r.group.IsLeader() {
 			r.lead(ctx, changes)
-			r.setReign(nil)
+			r.setLeadership(nil)
 		} else {
-			r.setReign(nil) // wakes those who wait to learn who leads
+			r.setLeadership(nil) // wakes those who wait to learn who leads
 		}
 		select {
 		case <-changes:
@@ -230,8 +230,8 @@ func (r *replica) catchUp(ctx context.Context) {
 	var target uint64
 	var by ident.NodeID // who said so
 	for ctx.Err() == nil {
-		reign, leader, known, changed := r.role()
-		if known && reign == nil && leader != by {
+		leadership, leader, known, changed := r.role()
+		if known && leadership == nil && leader != by {
 			limited, cancel := context.WithTimeout(ctx, statusTimeout)
 			a := r.n.ask(limited, []ident.NodeID{leader}, wire.Peer.BriefStatus)[leader]
 			cancel()
@@ -239,9 +239,9 @@ func (r *replica) catchUp(ctx context.Context) {
 				target, by = applied, leader
 			}
 		}
-		if applied, _ := r.store.Applied(); reign != nil || known && leader == by && applied >= target {
-			r.fresh.Store(true)
-			r.n.noteChange()
+		if applied, _ := r.store.Applied(); leadership != nil || known && leader == by && applied >= target {
+			r.caughtUp.Store(true)
+			r.n.notifyChange()
 			return
 		}
 		wait(ctx, changed, retryPause)
@@ -260,15 +260,15 @@ func appliedIn(a *wire.NodeStatus, id ident.SwarmID) (applied uint64, known bool
 	return a.Groups[i].Applied, true
 }
 
-// setReign records whether this replica serves as leader, and tells everyone who waits.
-func (r *replica) setReign(reign chan struct{}) {
-	defer r.n.noteChange()
+// setLeadership records whether this replica serves as leader, and tells everyone who waits.
+func (r *replica) setLeadership(leadership chan struct{}) {
+	defer r.n.notifyChange()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.reign != nil && r.reign != reign {
-		close(r.reign)
+	if r.leadership != nil && r.leadership != leadership {
+		close(r.leadership)
 	}
-	r.reign = reign
+	r.leadership = leadership
 	close(r.changed)
 	r.changed = make(chan struct{})
 	leader, known := r.group.Leader()
@@ -282,15 +282,15 @@ func (r *replica) setReign(reign chan struct{}) {
 
 // role returns who serves as leader: this replica (reign is not nil, and closed when it ends), or another
 // node. changed is closed when the answer may be different.
-func (r *replica) role() (reign <-chan struct{}, leader ident.NodeID, known bool, changed <-chan struct{}) {
+func (r *replica) role() (leadership <-chan struct{}, leader ident.NodeID, known bool, changed <-chan struct{}) {
 	r.mu.Lock()
 	changed = r.changed
-	if r.reign != nil {
-		reign = r.reign
+	if r.leadership != nil {
+		leadership = r.leadership
 	}
 	r.mu.Unlock()
-	if reign != nil {
-		return reign, r.n.id, true, changed
+	if leadership != nil {
+		return leadership, r.n.id, true, changed
 	}
 	leader, known = r.group.Leader()
 	return nil, leader, known && leader != r.n.id, changed
@@ -353,18 +353,18 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 	if _, err := r.expire(ctx); err != nil && ctx.Err() == nil { // its clock stood still since the last command
 		r.n.cfg.Logger.Warn("expired mail is not removed", "swarm", r.id, "err", err)
 	}
-	reign := make(chan struct{})
-	r.setReign(reign)
+	leadership := make(chan struct{})
+	r.setLeadership(leadership)
 	var room sync.WaitGroup
 	defer room.Wait()
 	defer cancel()
-	room.Go(func() { r.watchRoom(ctx) })
-	room.Go(func() { r.keepConfigured(ctx) })
-	room.Go(func() { r.takeSlots(ctx) })
+	room.Go(func() { r.watchCapacity(ctx) })
+	room.Go(func() { r.followDirectory(ctx) })
+	room.Go(func() { r.importSlots(ctx) })
 	tick := time.NewTicker(expireEvery)
 	defer tick.Stop()
 	for ticks := 1; ; ticks++ {
-		if ticks%balanceEvery == 0 && r.handOver(ctx) {
+		if ticks%balanceEvery == 0 && r.balanceLeadership(ctx) {
 			return
 		}
 		viewed := r.n.view.changes()
@@ -392,11 +392,11 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 		select {
 		case <-viewed:
 		case <-tick.C:
-			if r.n.handOver(ctx, r.group) {
+			if r.n.yieldIfClockWrong(ctx, r.group) {
 				return
 			}
 		case <-soon:
-		case <-reign: // the disk hung, see watchDisk
+		case <-leadership: // the disk hung, see watchDisk
 			return
 		case <-ctx.Done():
 			return
@@ -407,8 +407,8 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 // countQuorum updates r.quorum. After AcceptCopy a swarm has fewer voters than the directory lists replicas.
 func (r *replica) countQuorum() { r.quorum.Store(int32(len(votersOf(r.group))/2 + 1)) }
 
-// keepConfigured follows the directory beside all other duties: slots that move wait for it.
-func (r *replica) keepConfigured(ctx context.Context) {
+// followDirectory follows the directory beside all other duties: slots that move wait for it.
+func (r *replica) followDirectory(ctx context.Context) {
 	for ctx.Err() == nil {
 		viewed := r.n.view.changes()
 		pause := untilNext(expireEvery)
@@ -437,9 +437,9 @@ func (r *replica) configure(ctx context.Context) error {
 		return nil
 	}
 	// Who does not know the directory would refuse what follows from it, and hold up the swarm.
-	for began := time.Now(); time.Since(began) < tellLimit && ctx.Err() == nil; wait(ctx, nil, copyPause) {
-		asked, cancel := context.WithTimeout(ctx, tellTimeout)
-		all := r.n.know(asked, w.Members(), d.Version)
+	for began := time.Now(); time.Since(began) < propagationLimit && ctx.Err() == nil; wait(ctx, nil, copyPause) {
+		asked, cancel := context.WithTimeout(ctx, propagationTimeout)
+		all := r.n.allHaveVersion(asked, w.Members(), d.Version)
 		cancel()
 		if all {
 			break
@@ -465,7 +465,7 @@ func (r *replica) expire(ctx context.Context) (more bool, err error) {
 // stamp is what this replica puts on a command that it proposes.
 func (r *replica) stamp() statemachine.Stamp {
 	now := unixms.Of(r.n.now())
-	_, known := r.n.clock.off()
+	_, known := r.n.clock.offset()
 	return statemachine.Stamp{Time: now, Clock: r.fsm.pace.limit(now, known)}
 }
 

@@ -216,7 +216,7 @@ func TestRolledBackReplicaElectsNoLeaderThatLags(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
-		r := newRollback(t, 5, func(*rollback) { time.Sleep(2 * (lookEvery + peerCacheInterval)) })
+		r := newRollback(t, 5, func(*rollback) { time.Sleep(2 * (probeInterval + peerCacheInterval)) })
 		for _, n := range r.nodes {
 			if n != r.intact {
 				n.start()

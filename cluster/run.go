@@ -52,7 +52,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	defer abort(nil)
 	defer n.peers.close()
 
-	talk, err := gossip.New(gossip.Config{
+	gossiper, err := gossip.New(gossip.Config{
 		Node: n.id, Bind: n.cfg.GossipBind, Advertise: n.cfg.GossipAdvertise, Secret: n.cfg.Secret,
 		Meta: n.meta(),
 		Join: n.cfg.Join, Switch: n.cfg.Faults, Logger: n.cfg.Logger,
@@ -72,7 +72,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 		}
 	})
 	background.begin(func() {
-		if err := talk.Run(base); err != nil {
+		if err := gossiper.Run(base); err != nil {
 			abort(err)
 		}
 	})
@@ -81,9 +81,9 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	n.mu.Lock()
 	n.running, n.abort, n.listener = loops, abort, peer
 	n.mu.Unlock()
-	n.noteChange() // a node without replicas has no other
+	n.notifyChange() // a node without replicas has no other
 	done := make(chan error, 1)
-	go func() { done <- n.loops(loops, talk) }()
+	go func() { done <- n.loops(loops, gossiper) }()
 
 	var runErr error
 	select {
@@ -99,7 +99,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	}
 	hard := base.Err() != nil || runErr != nil
 	if hard {
-		talk.Crash()
+		gossiper.Crash()
 	}
 	n.stopServing(stop)
 	n.closeGroups(hard)
@@ -116,7 +116,7 @@ func (n *Node) stopServing(stop context.CancelFunc) {
 	n.running = nil
 	n.mu.Unlock()
 	stop()
-	n.noteChange()
+	n.notifyChange()
 }
 
 // closeGroups closes every replica: gracefully with leadership handed over, or as a kill would.
@@ -148,11 +148,11 @@ func (n *Node) closeGroups(hard bool) {
 }
 
 // loops runs everything that follows the cluster, until ctx ends or one part fails for good.
-func (n *Node) loops(ctx context.Context, talk *gossip.Gossip) error {
+func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.listen(ctx, talk) })
+	g.Go(func() error { return n.watchGossip(ctx, gossiper) })
 	g.Go(func() error {
-		if err := n.recall(ctx); err != nil {
+		if err := n.detectDataLoss(ctx); err != nil {
 			return err
 		}
 		if err := n.checkMovedClone(ctx); err != nil { // an empty node has only now fetched the directory
@@ -160,8 +160,8 @@ func (n *Node) loops(ctx context.Context, talk *gossip.Gossip) error {
 		}
 		g.Go(func() error { return n.watchClone(ctx) })
 		g.Go(func() error { return n.register(ctx) })
-		g.Go(func() error { return n.host(ctx) })
-		return n.takePart(ctx)
+		g.Go(func() error { return n.hostReplicas(ctx) })
+		return n.runDirectoryGroup(ctx)
 	})
 	g.Go(func() error { return n.watchClock(ctx) })
 	g.Go(func() error { return n.watchHealth(ctx) })
@@ -208,8 +208,8 @@ func (n *Node) fail(err error) {
 	go n.cfg.OnFatal(err)
 }
 
-// working returns a context for a call that others make on this node: it ends with the call and with Run.
-func (n *Node) working(ctx context.Context) (context.Context, context.CancelFunc, error) {
+// callContext returns a context for a call that others make on this node: it ends with the call and with Run.
+func (n *Node) callContext(ctx context.Context) (context.Context, context.CancelFunc, error) {
 	n.mu.Lock()
 	running := n.running
 	n.mu.Unlock()
@@ -232,14 +232,14 @@ func (n *Node) meta() []byte {
 	return m.encode()
 }
 
-// listen keeps the neighbours as gossip tells them.
-func (n *Node) listen(ctx context.Context, talk *gossip.Gossip) error {
+// watchGossip keeps the neighbours as gossip tells them.
+func (n *Node) watchGossip(ctx context.Context, gossiper *gossip.Gossip) error {
 	for {
-		changed := talk.Changes()
-		odd, expects := n.neighbours.update(talk.Members(), n.cfg.Secret, n.cfg.ClusterFile.ID,
+		changed := gossiper.Changes()
+		diverged, expects := n.neighbours.update(gossiper.Members(), n.cfg.Secret, n.cfg.ClusterFile.ID,
 			n.cfg.BootstrapExpect)
 		if expects != 0 && n.view.version() == 0 {
-			return disagree(odd, expects, n.id, n.cfg.BootstrapExpect)
+			return disagree(diverged, expects, n.id, n.cfg.BootstrapExpect)
 		}
 		select {
 		case <-changed:
@@ -249,11 +249,11 @@ func (n *Node) listen(ctx context.Context, talk *gossip.Gossip) error {
 	}
 }
 
-// host keeps the replicas that the directory gives this node, and its connections in step with the
+// hostReplicas keeps the replicas that the directory gives this node, and its connections in step with the
 // membership.
-func (n *Node) host(ctx context.Context) error {
-	keepers, ctx := errgroup.WithContext(ctx)
-	kept := make(map[ident.SwarmID]func()) // what ends the keeping of a replica
+func (n *Node) hostReplicas(ctx context.Context) error {
+	supervisors, ctx := errgroup.WithContext(ctx)
+	cancels := make(map[ident.SwarmID]func()) // what ends the keeping of a replica
 	for ctx.Err() == nil {
 		viewed := n.view.changes()
 		if d, _ := n.view.current(); d != nil {
@@ -261,7 +261,7 @@ func (n *Node) host(ctx context.Context) error {
 			listener := n.listener
 			n.mu.Unlock()
 			listener.Recheck()
-			n.peers.keep(func(id ident.NodeID) bool {
+			n.peers.retain(func(id ident.NodeID) bool {
 				e, listed := d.Node(id)
 				return n.Trust(id) != rpc.Stranger && !(listed && e.State == directory.Removed)
 			})
@@ -270,21 +270,21 @@ func (n *Node) host(ctx context.Context) error {
 				return fault.New(fault.Unauthenticated, "run node", "it was removed from the cluster: this machine "+
 					"can join again with a new directory, a new key and a token")
 			}
-			if err := n.dropReplicas(d, kept); err != nil {
+			if err := n.dropReplicas(d, cancels); err != nil {
 				return err
 			}
 			for i := range d.Swarms {
 				id := d.Swarms[i].ID
-				if !slices.Contains(d.Swarms[i].Members(), n.id) || kept[id] != nil {
+				if !slices.Contains(d.Swarms[i].Members(), n.id) || cancels[id] != nil {
 					continue
 				}
 				own, cancel := context.WithCancel(ctx)
 				done := make(chan struct{})
-				kept[id] = func() { cancel(); <-done }
-				keepers.Go(func() error {
+				cancels[id] = func() { cancel(); <-done }
+				supervisors.Go(func() error {
 					defer cancel()
 					defer close(done)
-					return n.keep(own, id, func() (hosted, error) { return n.openReplica(own, id) })
+					return n.supervise(own, id, func() (hosted, error) { return n.openReplica(own, id) })
 				})
 			}
 		}
@@ -293,7 +293,7 @@ func (n *Node) host(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	return keepers.Wait()
+	return supervisors.Wait()
 }
 
 // watchHealth keeps the health services in step with Ready.

@@ -55,11 +55,11 @@ func (n *Node) signers() []ident.NodeID { return n.signerSet().Nodes() }
 
 func (n *Node) isSigner(id ident.NodeID) bool { return slices.Contains(n.signers(), id) }
 
-// takePart keeps this node's part in the directory's group in step with the newest signers: it joins when
+// runDirectoryGroup keeps this node's part in the directory's group in step with the newest signers: it joins when
 // they list it, and ends with a group that it has left or that was founded anew.
-func (n *Node) takePart(ctx context.Context) error {
+func (n *Node) runDirectoryGroup(ctx context.Context) error {
 	parts, ctx := errgroup.WithContext(ctx)
-	var part *directoryPart
+	var part *directoryMembership
 	for first := true; ; first = false {
 		viewed := n.view.changes()
 		set := n.signerSet()
@@ -71,10 +71,10 @@ func (n *Node) takePart(ctx context.Context) error {
 		// A node that is no signer any more may still be a member of the group.
 		if part == nil && (n.isSigner(n.id) || first && exists(n.directoryDir(set.Group))) {
 			mine, cancel := context.WithCancel(ctx)
-			p := &directoryPart{n: n, founding: set.Group, cancel: cancel, ended: make(chan struct{})}
+			p := &directoryMembership{n: n, founding: set.Group, cancel: cancel, ended: make(chan struct{})}
 			parts.Go(func() error {
 				defer close(p.ended)
-				return n.keep(mine, raftGroup(p.founding), func() (hosted, error) { return n.openDirectory(mine, set) })
+				return n.supervise(mine, raftGroup(p.founding), func() (hosted, error) { return n.openDirectory(mine, set) })
 			})
 			part = p
 		}
@@ -89,8 +89,8 @@ func (n *Node) takePart(ctx context.Context) error {
 	}
 }
 
-// directoryPart is a node's part in one group of the directory, from joining to leaving.
-type directoryPart struct {
+// directoryMembership is a node's part in one group of the directory, from joining to leaving.
+type directoryMembership struct {
 	n        *Node
 	founding uint32
 	cancel   context.CancelFunc
@@ -98,7 +98,7 @@ type directoryPart struct {
 }
 
 // end closes the replica; whoever goes on does so without it.
-func (p *directoryPart) end() {
+func (p *directoryMembership) end() {
 	p.cancel()
 	<-p.ended
 	if g := p.n.dirGroup.Load(); g != nil {
@@ -135,11 +135,11 @@ func (g *dirGroup) has(id ident.NodeID) bool {
 // Who leaves may speak until who comes has signed, because it may be the one that lets the others in.
 func (n *Node) admitDirectory(id ident.NodeID, group ident.SwarmID) bool {
 	g := n.dirGroup.Load()
-	if g != nil && raftGroup(g.founding) == group {
+	if g != nil && raftGroup(g.foundingSet) == group {
 		return n.isSigner(id) || g.has(id) || slices.Contains(n.signedBy(), id)
 	}
 	if group >= raftGroup(n.signerSet().Group) {
-		n.learn(id)
+		n.fetchDirectory(id)
 	}
 	return false
 }
@@ -163,16 +163,16 @@ func (g *dirGroup) Members(o consensus.Offer, had, want []consensus.Server) erro
 		return nil
 	}
 	// It may be from the time of earlier signers.
-	doubt := g.agreed(o)
+	doubt := g.confirmEntry(o)
 	if applied, _ := g.fsm.Applied(); doubt != nil && err != nil && applied+1 >= o.Index {
 		return err // nothing comes before it that could say why
 	}
 	return doubt
 }
 
-// agreed wants a majority of the signers, of the newest or of those before, to have an entry that this
+// confirmEntry wants a majority of the signers, of the newest or of those before, to have an entry that this
 // replica cannot judge by itself. Errors: Unavailable.
-func (g *dirGroup) agreed(o consensus.Offer) (err error) {
+func (g *dirGroup) confirmEntry(o consensus.Offer) (err error) {
 	for _, signers := range [][]ident.NodeID{g.n.signers(), g.n.signedBy()} {
 		if slices.Contains(signers, o.Leader) {
 			if err = g.n.committedElsewhere(ident.DirectoryGroup, signers, o); err == nil {
@@ -186,11 +186,11 @@ func (g *dirGroup) agreed(o consensus.Offer) (err error) {
 	return err
 }
 
-var errLearned = errors.New("that is enough")
+var errFetched = errors.New("that is enough")
 
-// learn takes over the newest directory of one node.
-func (n *Node) learn(id ident.NodeID) {
-	ctx, cancel, err := n.working(context.Background())
+// fetchDirectory takes over the newest directory of one node.
+func (n *Node) fetchDirectory(id ident.NodeID) {
+	ctx, cancel, err := n.callContext(context.Background())
 	if err != nil {
 		return
 	}
@@ -214,7 +214,7 @@ func (n *Node) fetchNewer(ctx context.Context, answers map[ident.NodeID]*wire.No
 func (n *Node) fetchFrom(ctx context.Context, id ident.NodeID) {
 	if p, err := n.peer(id); err == nil {
 		_ = p.Watch(ctx, n.view.version(), func(s *directory.Signed) error {
-			return errors.Join(n.view.adopt(s), errLearned)
+			return errors.Join(n.view.adopt(s), errFetched)
 		})
 	}
 }
@@ -245,8 +245,8 @@ func exists(dir string) bool {
 	return err == nil
 }
 
-// learnAll takes over the newest directory that any node has.
-func (n *Node) learnAll() {
+// fetchFromAll takes over the newest directory that any node has.
+func (n *Node) fetchFromAll() {
 	d, _ := n.view.current()
 	if d == nil {
 		return
@@ -254,7 +254,7 @@ func (n *Node) learnAll() {
 	var all sync.WaitGroup
 	for i := range d.Nodes {
 		if id := d.Nodes[i].ID; id != n.id && d.Nodes[i].State != directory.Removed {
-			all.Go(func() { n.learn(id) })
+			all.Go(func() { n.fetchDirectory(id) })
 		}
 	}
 	all.Wait()

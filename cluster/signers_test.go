@@ -106,7 +106,7 @@ func TestDirectoryGroupGrowsAndShrinks(t *testing.T) {
 func TestStatusSaysWhenTheAdminKeyIsNeeded(t *testing.T) {
 	for number, want := range map[uint32]string{0: "", 50: "", 92: "7 more times", 99: "until the admin key has signed",
 		100: "", 199: "until the admin key has signed"} {
-		got := adminDue(&directory.SignerSet{Number: number})
+		got := signerRenewalProblems(&directory.SignerSet{Number: number})
 		if (len(got) > 0) != (want != "") || len(got) > 0 && !strings.Contains(got[0].What, want) {
 			t.Errorf("set %d: got %v, want %q", number, got, want)
 		}

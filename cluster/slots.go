@@ -20,7 +20,7 @@ import (
 // over from a leader goes on where it was:
 //
 //   - both swarms configure themselves: the one that has the slots notes what changes in them;
-//   - the leader of the other one copies (takeSlots), and reports to the directory when it has nearly all;
+//   - the leader of the other one copies (importSlots), and reports to the directory when it has nearly all;
 //   - the directory freezes the slots: their swarm takes nothing for them once that is in its log, and
 //     requests wait where they came in;
 //   - the rest is copied, and each replica of both swarms vouches for what it has;
@@ -41,15 +41,15 @@ const (
 	attemptLimit = time.Minute
 )
 
-// takeSlots copies the slots that come to this swarm, while this replica leads it.
-func (r *replica) takeSlots(ctx context.Context) {
-	var c copying
+// importSlots copies the slots that come to this swarm, while this replica leads it.
+func (r *replica) importSlots(ctx context.Context) {
+	var c importState
 	for ctx.Err() == nil {
 		viewed, moved := r.n.view.changes(), r.fsm.moves()
 		pause, err := r.copySlots(ctx, &c)
 		if err == nil {
 			r.stalled.Store(nil)
-		} else if r.stalled.CompareAndSwap(nil, &trouble{err.Error(), time.Now()}) && ctx.Err() == nil {
+		} else if r.stalled.CompareAndSwap(nil, &condition{err.Error(), time.Now()}) && ctx.Err() == nil {
 			r.n.cfg.Logger.Debug("slots are not copied yet", "swarm", r.id, "err", err)
 		}
 		if pause == 0 && err == nil {
@@ -66,14 +66,14 @@ func (r *replica) takeSlots(ctx context.Context) {
 	}
 }
 
-// copying is what the leader of the swarm that gets slots remembers of it.
-type copying struct {
-	move   uint64 // its ID
-	number uint64 // of the step
-	since  time.Time
-	wait   time.Duration // from since until the slots may be frozen again
-	said   bool          // that the slots can be frozen
-	source int           // index of the replica that answered last
+// importState is what the leader of the swarm that gets slots remembers of it.
+type importState struct {
+	move     uint64 // its ID
+	number   uint64 // of the step
+	since    time.Time
+	wait     time.Duration // from since until the slots may be frozen again
+	reported bool          // that the slots can be frozen
+	source   int           // index of the replica that answered last
 
 	// Any replica may export false rows, or a cursor that leads nowhere. Then the digests differ, and the
 	// directory begins the step again. Each further attempt copies from a single replica, each in turn.
@@ -84,20 +84,20 @@ type copying struct {
 }
 
 // overdue reports whether the attempt has taken too long.
-func (c *copying) overdue() bool {
+func (c *importState) overdue() bool {
 	return !c.began.IsZero() && time.Since(c.began) > attemptLimit<<min(c.failures, 8)
 }
 
 // tryNextSource moves on to the next replica, unless the attempt is bound to one.
-func (c *copying) tryNextSource() {
+func (c *importState) tryNextSource() {
 	if c.failures == 0 {
 		c.source++
 	}
 }
 
 // step begins a step of m. Slots that could not be moved while they were frozen wait longer each time.
-func (c *copying) step(m *directory.SlotMove, now time.Time) {
-	next := copying{move: m.ID, number: m.Number, since: now, source: c.source, from: m.From, first: m.First}
+func (c *importState) step(m *directory.SlotMove, now time.Time) {
+	next := importState{move: m.ID, number: m.Number, since: now, source: c.source, from: m.From, first: m.First}
 	switch {
 	case c.move == m.ID:
 		next.wait, next.failures, next.began = c.wait, c.failures, c.began
@@ -112,11 +112,11 @@ func (c *copying) step(m *directory.SlotMove, now time.Time) {
 }
 
 // copySlots makes one step, and returns how long the next one may wait.
-func (r *replica) copySlots(ctx context.Context, c *copying) (pause time.Duration, err error) {
+func (r *replica) copySlots(ctx context.Context, c *importState) (pause time.Duration, err error) {
 	d, _ := r.n.view.current()
 	m := d.Moving
 	if m == nil || m.To != r.id {
-		*c = copying{source: c.source}
+		*c = importState{source: c.source}
 	}
 	if m == nil || m.To != r.id || r.store.Config().Move.Number != m.Number {
 		return untilNext(expireEvery), nil
@@ -132,7 +132,7 @@ func (r *replica) copySlots(ctx context.Context, c *copying) (pause time.Duratio
 		return expireEvery, nil
 	case have.Move != m.ID:
 		have = statemachine.Imported{}
-		if err := r.makeRoom(ctx, m); err != nil {
+		if err := r.prepareImport(ctx, m); err != nil {
 			return expireEvery, err
 		}
 	}
@@ -169,23 +169,23 @@ func (r *replica) copySlots(ctx context.Context, c *copying) (pause time.Duratio
 		return retryPause, fault.New(fault.Unavailable, "copy slots",
 			"the copy differed from the source in %d attempts", c.failures)
 	}
-	if m.Frozen || c.said || time.Since(c.since) < c.wait {
+	if m.Frozen || c.reported || time.Since(c.since) < c.wait {
 		return copyPause, nil
 	}
 	report := dirstate.NewSlotReport(r.n.cfg.Identity, d.Cluster, m.Number, r.id, [32]byte{}, 0)
 	_, err = r.n.submit(ctx, dirstate.Encode(report))
-	c.said = err == nil
+	c.reported = err == nil
 	return copyPause, err
 }
 
-// makeRoom prepares the swarm for slots: nothing may be left of them from earlier, and what is due goes now,
+// prepareImport prepares the swarm for slots: nothing may be left of them from earlier, and what is due goes now,
 // because nothing ends while they come. Their mail must not end early by a clock that is ahead.
-func (r *replica) makeRoom(ctx context.Context, m *directory.SlotMove) error {
+func (r *replica) prepareImport(ctx context.Context, m *directory.SlotMove) error {
 	if ahead := r.store.Clock().Sub(unixms.Of(r.n.now())); ahead > clockSlack {
 		return fault.New(fault.Unavailable, "take slots",
 			"the swarm's clock is %s ahead: they wait until it is right", ahead.Round(time.Second))
 	}
-	if r.crowded.Load() {
+	if r.swarmFull.Load() {
 		return fault.New(fault.Unavailable, "take slots", "the disks of its replicas are full")
 	}
 	for more := true; more; {
@@ -214,7 +214,7 @@ func (r *replica) remove(ctx context.Context, first, last ident.Slot) error {
 
 // fetch asks the replicas of the other swarm for the next rows, first the one that answered last.
 func (r *replica) fetch(ctx context.Context, d *directory.Directory, have statemachine.Imported,
-	c *copying) (p *wire.Exported, err error) {
+	c *importState) (p *wire.Exported, err error) {
 	w, _ := d.Swarm(d.Moving.From) // the directory lists it
 	for range w.Replicas {
 		id := w.Replicas[c.source%len(w.Replicas)]
@@ -244,19 +244,19 @@ func (n *Node) export(from ident.NodeID, q *wire.Export) (*wire.Exported, error)
 	d, _ := n.view.current()
 	r := n.replica(q.Swarm)
 	switch {
-	case d == nil || d.Moving == nil || d.Moving.ID != q.Move || r == nil || n.troubled(q.Swarm):
+	case d == nil || d.Moving == nil || d.Moving.ID != q.Move || r == nil || n.isDegraded(q.Swarm):
 		return nil, fault.New(fault.Unavailable, op, "this node has no replica that knows of it")
 	case !n.isReplica(d.Moving.To, from):
 		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(), d.Moving.To)
 	}
 	// Followers hear of changes later: once all has been copied the leader is asked.
-	reign, _, _, _ := r.role()
-	if reign == nil && !q.AnyReplica && statemachine.Scanned(q.Cursor) {
+	leadership, _, _, _ := r.role()
+	if leadership == nil && !q.AnyReplica && statemachine.Scanned(q.Cursor) {
 		return nil, fault.New(fault.Unavailable, op, "this replica does not lead")
 	}
 	p, index, err := r.store.Export(q.Move, q.Cursor)
 	// The leader cannot lag behind: an index above its own was made up by the replica that answered last.
-	if err == nil && index < q.MinIndex && reign == nil {
+	if err == nil && index < q.MinIndex && leadership == nil {
 		err = fault.New(fault.Unavailable, op, "this replica lags behind")
 	}
 	if err != nil {
@@ -265,13 +265,13 @@ func (n *Node) export(from ident.NodeID, q *wire.Export) (*wire.Exported, error)
 	return &wire.Exported{Rows: p.Rows, Cursor: p.Cursor, Last: p.Last, Frozen: p.Frozen, Index: index}, nil
 }
 
-// vouch tells the directory what this replica has of slots that are frozen.
-func (r *replica) vouch(ctx context.Context) {
-	said := uint64(0) // the last step that it did so for
+// reportDigests tells the directory what this replica has of slots that are frozen.
+func (r *replica) reportDigests(ctx context.Context) {
+	reported := uint64(0) // the last step that it did so for
 	for ctx.Err() == nil {
 		viewed, moved := r.n.view.changes(), r.fsm.moves()
 		again := (<-chan time.Time)(nil)
-		if d, _ := r.n.view.current(); d != nil && r.complete(d) && said != d.Moving.Number {
+		if d, _ := r.n.view.current(); d != nil && r.hasFrozenSlots(d) && reported != d.Moving.Number {
 			digest, size, err := r.store.MoveDigest(d.Moving.Number)
 			if err == nil {
 				report := dirstate.NewSlotReport(r.n.cfg.Identity, d.Cluster, d.Moving.Number, r.id, digest,
@@ -279,7 +279,7 @@ func (r *replica) vouch(ctx context.Context) {
 				_, err = r.n.submit(ctx, dirstate.Encode(report))
 			}
 			if err == nil {
-				said = d.Moving.Number
+				reported = d.Moving.Number
 				continue
 			}
 			again = time.After(retryPause)
@@ -293,10 +293,10 @@ func (r *replica) vouch(ctx context.Context) {
 	}
 }
 
-// complete reports whether slots are frozen and this replica has all of them, as one of either swarm.
-func (r *replica) complete(d *directory.Directory) bool {
+// hasFrozenSlots reports whether slots are frozen and this replica has all of them, as one of either swarm.
+func (r *replica) hasFrozenSlots(d *directory.Directory) bool {
 	m := d.Moving
-	if m == nil || !m.Frozen || m.From != r.id && m.To != r.id || r.n.troubled(r.id) ||
+	if m == nil || !m.Frozen || m.From != r.id && m.To != r.id || r.n.isDegraded(r.id) ||
 		r.store.Config().Move.Number != m.Number {
 		return false
 	}
@@ -311,7 +311,7 @@ func (r *replica) complete(d *directory.Directory) bool {
 func (r *replica) tidy(ctx context.Context) error {
 	d, _ := r.n.view.current()
 	if !r.store.Untidy(0, ident.SlotCount-1) {
-		r.untidy = time.Time{}
+		r.leftoverSince = time.Time{}
 		w, ok := d.Swarm(r.id)
 		if !ok || slices.ContainsFunc(d.Slots, func(s directory.SlotRange) bool { return s.Swarm == r.id }) ||
 			d.Moving != nil {
@@ -320,10 +320,10 @@ func (r *replica) tidy(ctx context.Context) error {
 		_, err := r.n.submit(ctx, dirstate.Encode(dirstate.NewReport(r.n.cfg.Identity, d.Cluster, w)))
 		return err
 	}
-	if r.untidy.IsZero() {
-		r.untidy = time.Now()
+	if r.leftoverSince.IsZero() {
+		r.leftoverSince = time.Now()
 	}
-	if time.Since(r.untidy) < r.n.cfg.tidyAfter {
+	if time.Since(r.leftoverSince) < r.n.cfg.tidyAfter {
 		return nil
 	}
 	return r.remove(ctx, 0, ident.SlotCount-1)

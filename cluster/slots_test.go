@@ -151,7 +151,7 @@ func (c *testCluster) splitAndKill(t *testing.T, reached func(*directory.Directo
 				for _, id := range []ident.SwarmID{1, 2} {
 					if r := n.(*Node).replica(id); r != nil {
 						config := r.store.Config()
-						if reign, _, _, _ := r.role(); reign != nil && config.Slots.Has(m.id.Slot()) {
+						if leadership, _, _, _ := r.role(); leadership != nil && config.Slots.Has(m.id.Slot()) {
 							takers[id] = true
 						}
 					}
@@ -230,9 +230,9 @@ func TestSlotsStandStillAndGoOn(t *testing.T) {
 		goesOn()
 		orders(Order{Verb: MoveSlots, Slots: Transfer{To: 2}}, func(d *directory.Directory) bool { return d.Moving != nil })
 		time.Sleep(2 * stalledAfter)
-		said := fmt.Sprint(first.Status(t.Context()).Problems)
-		if !strings.Contains(said, "slots have not come") || !strings.Contains(said, "swarm halt") {
-			t.Errorf("slots stand still, and the status says %s", said)
+		reported := fmt.Sprint(first.Status(t.Context()).Problems)
+		if !strings.Contains(reported, "slots have not come") || !strings.Contains(reported, "swarm halt") {
+			t.Errorf("slots stand still, and the status says %s", reported)
 		}
 		orders(Order{Verb: Halt}, halves)
 		goesOn()
@@ -299,7 +299,7 @@ func TestLeadSpreadsOverTheNodes(t *testing.T) {
 			for _, n := range c.nodes {
 				count := 0
 				for _, id := range []ident.SwarmID{1, 2} {
-					if reign, _, _, _ := n.node.replica(id).role(); reign != nil {
+					if leadership, _, _, _ := n.node.replica(id).role(); leadership != nil {
 						count++
 					}
 				}
@@ -331,7 +331,7 @@ func TestLeadSpreadsOverTheNodes(t *testing.T) {
 
 // TestSlotsThatDoNotMoveWaitLongerEachTime freezes them again and again, each time in vain.
 func TestSlotsThatDoNotMoveWaitLongerEachTime(t *testing.T) {
-	var c copying
+	var c importState
 	m := directory.SlotMove{ID: 7, Number: 7}
 	for _, want := range []time.Duration{0, thawedFor, 2 * thawedFor, 4 * thawedFor} {
 		if c.step(&m, time.Now()); c.wait != want {

@@ -129,19 +129,19 @@ func (n *Node) Status(ctx context.Context) Status {
 		s.Swarms = append(s.Swarms, w)
 	}
 	for _, w := range s.Swarms {
-		s.Problems = append(s.Problems, w.losses(d, n.signerSet())...)
+		s.Problems = append(s.Problems, w.problems(d, n.signerSet())...)
 		if w.Differ {
 			s.Problems = append(s.Problems, Problem{What: "replicas of swarm " + w.ID.String() +
 				" have different states: one lied or is damaged, or runs another version",
 				Try: "swarmd swarm show " + w.ID.String()})
 		}
 	}
-	s.Problems = append(s.Problems, n.lagging(ctx, &s)...)
-	s.Problems = append(s.Problems, stuck(d)...)
+	s.Problems = append(s.Problems, n.lagProblems(ctx, &s)...)
+	s.Problems = append(s.Problems, blockedMoves(d)...)
 	if err := d.Require("features of this release", directory.CurrentProtocol); err != nil {
 		s.Problems = append(s.Problems, Problem{What: err.Error(), Try: "swarmd version   # on those nodes"})
 	}
-	s.Problems = append(s.Problems, adminDue(n.signerSet())...)
+	s.Problems = append(s.Problems, signerRenewalProblems(n.signerSet())...)
 	if _, err := d.CheckTime(n.now()); err != nil || n.now().After(s.ValidUntil) {
 		s.Problems = append(s.Problems,
 			Problem{What: "the directory is past its validity: the signers have no quorum, or a clock is " +
@@ -160,8 +160,8 @@ func activeNodes(d *directory.Directory) (out []ident.NodeID) {
 	return out
 }
 
-// losses says what a swarm lacks.
-func (w *SwarmStatus) losses(d *directory.Directory, signers *directory.SignerSet) (out []Problem) {
+// problems says what a swarm lacks.
+func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.SignerSet) (out []Problem) {
 	var away []string
 	for _, r := range w.Replicas {
 		if r.Known {
@@ -174,7 +174,7 @@ func (w *SwarmStatus) losses(d *directory.Directory, signers *directory.SignerSe
 		away = append(away, where)
 	}
 	if w.ID == ident.DirectoryGroup {
-		return signersLost(signers, d, !w.Leader.IsZero(), away)
+		return signerProblems(signers, d, !w.Leader.IsZero(), away)
 	}
 	show := "swarmd swarm show " + w.ID.String()
 	if lost, ok := w.majorityLost(d); ok {
@@ -321,7 +321,7 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 		s.Groups = append(s.Groups, wire.GroupStatus{Leads: g.group.IsLeader(), Leader: st.Leader,
 			Applied: st.Applied, Committed: st.CommitIndex, Last: st.LastIndex,
 			Snapshot: snapshotStatus(g.group), State: stateStatus(g.group),
-			Receipt: n.issueReceipt(raftGroup(g.founding), g.fsm)})
+			Receipt: n.issueReceipt(raftGroup(g.foundingSet), g.fsm)})
 		if p, ok := rollbackProblem(g.group); ok {
 			s.Problems = append(s.Problems, "directory: "+p)
 		}
@@ -332,8 +332,8 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 	var led []*replica
 	for _, r := range replicas {
 		st := r.group.Stats()
-		reign, leader, known, _ := r.role()
-		g := wire.GroupStatus{Group: r.id, Leads: reign != nil, Applied: st.Applied,
+		leadership, leader, known, _ := r.role()
+		g := wire.GroupStatus{Group: r.id, Leads: leadership != nil, Applied: st.Applied,
 			Committed: st.CommitIndex, Last: st.LastIndex, Snapshot: snapshotStatus(r.group),
 			State: stateStatus(r.group), Receipt: n.issueReceipt(r.id, r.fsm),
 			Full: r.full(), Tight: r.n.disk.Room().Tight}

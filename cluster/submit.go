@@ -16,7 +16,7 @@ func (n *Node) submit(ctx context.Context, command []byte) (uint64, error) {
 	signers := n.signers()
 	last := error(fault.New(fault.Unavailable, "submit directory command", "no other node has the directory"))
 	if g := n.dirGroup.Load(); g != nil && slices.Contains(signers, n.id) {
-		v, err := n.accept(ctx, submission{from: n.id, command: command, expect: n.cfg.BootstrapExpect})
+		v, err := n.handleSubmission(ctx, submission{from: n.id, command: command, expect: n.cfg.BootstrapExpect})
 		if _, led := g.group.Leader(); led || fault.KindOf(err) != fault.Unavailable {
 			return v, err
 		}
@@ -50,8 +50,8 @@ type submission struct {
 	forwarded bool
 }
 
-// accept takes a directory command from a node. The leader proposes it; another member sends it on, once.
-func (n *Node) accept(ctx context.Context, q submission) (uint64, error) {
+// handleSubmission takes a directory command from a node. The leader proposes it; another member sends it on, once.
+func (n *Node) handleSubmission(ctx context.Context, q submission) (uint64, error) {
 	g := n.dirGroup.Load()
 	if g == nil {
 		return 0, fault.New(fault.Unavailable, "submit directory command", "this node has no directory")
@@ -66,7 +66,7 @@ func (n *Node) accept(ctx context.Context, q submission) (uint64, error) {
 			return 0, fault.New(fault.Unavailable, "submit directory command",
 				"the directory has no leader here")
 		}
-		if err := n.mayCarry(q.from, c); err != nil {
+		if err := n.checkSubmitter(q.from, c); err != nil {
 			return 0, err
 		}
 		p, err := n.peer(leader)
@@ -80,7 +80,7 @@ func (n *Node) accept(ctx context.Context, q submission) (uint64, error) {
 			return 0, fault.New(fault.Denied, "submit directory command", "node %s may not forward",
 				q.from.Short())
 		}
-	} else if err := n.mayCarry(q.from, c); err != nil {
+	} else if err := n.checkSubmitter(q.from, c); err != nil {
 		return 0, err
 	}
 	switch c := c.(type) {
@@ -95,15 +95,15 @@ func (n *Node) accept(ctx context.Context, q submission) (uint64, error) {
 	return g.propose(ctx, c)
 }
 
-// mayCarry says whether a node may submit a command: its own registration, and what proves itself.
-func (n *Node) mayCarry(from ident.NodeID, c dirstate.Command) error {
+// checkSubmitter says whether a node may submit a command: its own registration, and what proves itself.
+func (n *Node) checkSubmitter(from ident.NodeID, c dirstate.Command) error {
 	switch c := c.(type) {
 	case *dirstate.Register:
 		d, err := dirstate.DecodeDescriptor(c.Descriptor)
 		if err != nil {
 			return err
 		}
-		if d.Node.ID != from && c.Ticket == nil { // a new node has others carry it: see letIn
+		if d.Node.ID != from && c.Ticket == nil { // a new node has others carry it: see admitJoiner
 			return fault.New(fault.Denied, "submit directory command", "node %s may not register node %s",
 				from.Short(), d.Node.ID.Short())
 		}

@@ -67,7 +67,7 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	}
 	s.cursor = s.sub.Cursor
 	for {
-		r, err := n.hosted(op, s.sub.Mailbox)
+		r, err := n.replicaFor(op, s.sub.Mailbox)
 		if err != nil {
 			return err
 		}
@@ -82,9 +82,9 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 			wait(ctx, n.view.changes(), retryPause)
 			continue
 		case fault.KindOf(err) != fault.Unavailable:
-			return n.told("subscribe", err)
+			return n.publicError("subscribe", err)
 		}
-		if err := n.answers(op); err != nil {
+		if err := n.errIfDiskHung(op); err != nil {
 			return err
 		}
 		select {
@@ -98,24 +98,24 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 // attach serves a subscription through whoever leads the swarm now. It returns Unavailable when that is over;
 // then it has waited for a reason to try again.
 func (r *replica) attach(ctx context.Context, s *subscription) error {
-	reign, leader, known, changed := r.role()
+	leadership, leader, known, changed := r.role()
 	var err error
 	switch {
-	case reign != nil:
-		err = r.serve(ctx, s, reign)
+	case leadership != nil:
+		err = r.serve(ctx, s, leadership)
 	case known:
 		err = r.n.followers.subscribe(ctx, leader, r, s)
 	default:
 		err = fault.New(fault.Unavailable, "subscribe", "swarm %s has no leader", r.id)
 	}
-	if fault.KindOf(err) == fault.Unavailable && reign == nil {
+	if fault.KindOf(err) == fault.Unavailable && leadership == nil {
 		wait(ctx, changed, retryPause)
 	}
 	return err
 }
 
 // serve gives a subscription, on the leader, what its own state machine applies, until the reign ends.
-func (r *replica) serve(ctx context.Context, s *subscription, reign <-chan struct{}) error {
+func (r *replica) serve(ctx context.Context, s *subscription, leadership <-chan struct{}) error {
 	wake, detach := r.fsm.hub.attach(s.sub.Mailbox) // before the first look, so that nothing falls between
 	defer detach()
 	if err := r.store.VerifySubscribe(s.in, s.sub); err != nil {
@@ -141,7 +141,7 @@ func (r *replica) serve(ctx context.Context, s *subscription, reign <-chan struc
 		}
 		select {
 		case <-wake:
-		case <-reign:
+		case <-leadership:
 			return fault.New(fault.Unavailable, "subscribe", "swarm %s changes its leader", r.id)
 		case <-ctx.Done():
 			return ctx.Err()
@@ -173,9 +173,9 @@ func (n *Node) serveForwarded(ctx context.Context, s *subscription, w *wire.Subs
 	if r == nil {
 		return fault.New(fault.Unavailable, op, "swarm %s is not here", w.Swarm)
 	}
-	reign, _, _, _ := r.role()
-	if reign == nil {
+	leadership, _, _, _ := r.role()
+	if leadership == nil {
 		return fault.New(fault.Unavailable, op, "another node leads swarm %s", w.Swarm)
 	}
-	return r.serve(ctx, s, reign)
+	return r.serve(ctx, s, leadership)
 }

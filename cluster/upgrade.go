@@ -73,7 +73,7 @@ func checkFormats(dir string) error {
 	if _, err := readView(filepath.Join(dir, viewFile)); errors.Is(err, fault.ErrNewer) {
 		return err
 	}
-	_, err := openMarks(dir)
+	_, err := openReplicaMeta(dir)
 	return err
 }
 
@@ -142,7 +142,7 @@ func (u *upgrade) run(ctx context.Context, commit func() error) error {
 
 // stage writes the converted files to stagedDir. d is the directory in signed, or nil.
 func (u *upgrade) stage(signed *directory.Signed, d *directory.Directory) error {
-	m := &marks{path: u.path(stagedDir, marksFile)}
+	m := &replicaMeta{path: u.path(stagedDir, metaFile)}
 	steps := []func() error{
 		func() error { return os.RemoveAll(u.path(stagedDir)) },
 		func() error { return os.MkdirAll(u.path(stagedDir, "swarms"), 0o700) },
@@ -151,7 +151,7 @@ func (u *upgrade) stage(signed *directory.Signed, d *directory.Directory) error 
 	}
 	// A replica that the node should have and lacks gets a mark too, and is rebuilt under a new name.
 	had := func(id ident.SwarmID) func() error {
-		return func() error { return m.put(mark{group: id, wrote: true, voter: true}) }
+		return func() error { return m.put(replicaRecord{group: id, wrote: true, voter: true}) }
 	}
 	if consensus.IsLegacy(u.path("directory")) {
 		steps = append(steps, had(ident.DirectoryGroup), u.stageDirectory)
@@ -259,7 +259,7 @@ func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory)
 				return err
 			}
 			defer conn.Close()
-			err = wire.Peer{Conn: conn}.Watch(ctx, 0, func(*directory.Signed) error { return errLearned })
+			err = wire.Peer{Conn: conn}.Watch(ctx, 0, func(*directory.Signed) error { return errFetched })
 			if !errors.Is(err, fault.ErrVersion) || errors.Is(err, fault.ErrNewer) {
 				return nil
 			}
@@ -273,15 +273,15 @@ func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory)
 // finishUpgrade deletes the files of the first layout once the node is ready. Until the signers have issued
 // a directory in the current format, it ends the node if another one runs protocol 1.
 func (n *Node) finishUpgrade(ctx context.Context) error {
-	kept := filepath.Join(n.cfg.Dir, keptDir)
-	for ; exists(kept) && ctx.Err() == nil; wait(ctx, nil, time.Second) {
+	cancels := filepath.Join(n.cfg.Dir, keptDir)
+	for ; exists(cancels) && ctx.Err() == nil; wait(ctx, nil, time.Second) {
 		if d, signed := n.view.current(); signed.Legacy() {
 			if err := refuseLegacyPeers(ctx, &n.cfg, d); err != nil {
 				return err
 			}
 		} else if n.Ready() == nil {
-			err := os.RemoveAll(kept)
-			n.cfg.Logger.Info("upgrade is complete, and the old files are deleted", "dir", kept, "err", err)
+			err := os.RemoveAll(cancels)
+			n.cfg.Logger.Info("upgrade is complete, and the old files are deleted", "dir", cancels, "err", err)
 			break
 		}
 	}

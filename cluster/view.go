@@ -36,9 +36,9 @@ type view struct {
 	past    []*directory.Directory // the last ones, without their nodes
 }
 
-// keepPast is how many directories a node remembers: what leaders say may follow from one that is not the
+// historySize is how many directories a node remembers: what leaders say may follow from one that is not the
 // newest.
-const keepPast = 16
+const historySize = 16
 
 // openView loads the directory that the node knew last, if there is one. A damaged copy counts as none: the
 // signers have it. Errors: Denied (the data directory is of another cluster).
@@ -152,7 +152,7 @@ func (v *view) adopt(signed *directory.Signed) error {
 	v.now.Store(&snapshotView{d, signed})
 	light := *d
 	light.Nodes = nil
-	v.past = append(v.past[max(0, len(v.past)+1-keepPast):], &light)
+	v.past = append(v.past[max(0, len(v.past)+1-historySize):], &light)
 	close(v.changed)
 	v.changed = make(chan struct{})
 	return nil

@@ -162,7 +162,7 @@ func TestMembersRefuseCommandsOfOthers(t *testing.T) {
 			if name == "a stranger's own" {
 				caller, want = ident.NodeIDOf(keyBytes(7)), fault.Unauthenticated // it has no join token
 			}
-			_, err := n.accept(t.Context(),
+			_, err := n.handleSubmission(t.Context(),
 				submission{from: caller, command: dirstate.Encode(cmd), expect: 3})
 			if !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", name, err, want)

@@ -28,8 +28,8 @@ const (
 	// Between two attempts to open a replica.
 	minOpenPause = 50 * time.Millisecond
 	maxOpenPause = 10 * time.Second
-	// wholeEvery is how often a replica without a vote looks whether it has got one.
-	wholeEvery = time.Second
+	// voteCheckInterval is how often a replica without a vote looks whether it has got one.
+	voteCheckInterval = time.Second
 	// asideTime ends the name of a directory that was set aside.
 	asideTime = "20060102-150405.000"
 )
@@ -46,25 +46,25 @@ type hosted interface {
 	crash()
 }
 
-// trouble is what a status says of a replica that is not whole.
-type trouble struct {
+// condition is what a status says of a replica that is not whole.
+type condition struct {
 	what  string
 	since time.Time
 }
 
-// keep has the node's replica of a group open until ctx ends. It returns an error only if the node must not
+// supervise has the node's replica of a group open until ctx ends. It returns an error only if the node must not
 // go on.
-func (n *Node) keep(ctx context.Context, group ident.SwarmID, open func() (hosted, error)) error {
+func (n *Node) supervise(ctx context.Context, group ident.SwarmID, open func() (hosted, error)) error {
 	for pause := minOpenPause; ctx.Err() == nil; pause = min(2*pause, maxOpenPause) {
 		began := time.Now()
 		r, err := open()
 		damaged := errors.Is(err, fault.Corrupt)
 		if err == nil {
-			if err = n.attend(ctx, group, r); err == nil {
+			if err = n.runReplica(ctx, group, r); err == nil {
 				return nil
 			}
 			// What is damaged on disk shows when it is opened again; a state that is merely wrong does not.
-			damaged = errors.Is(err, errOdd) || errors.Is(err, errForked)
+			damaged = errors.Is(err, errDiverged) || errors.Is(err, errForked)
 		}
 		if time.Since(began) > time.Minute {
 			pause = minOpenPause
@@ -73,44 +73,44 @@ func (n *Node) keep(ctx context.Context, group ident.SwarmID, open func() (hoste
 		case errors.Is(err, fault.ErrNewer):
 			return err
 		case errors.Is(err, errAccepted):
-			err = n.refound(group)
+			err = n.forceNewSwarm(group)
 		case damaged:
 			err = n.rebuild(group, err)
 		}
 		if err != nil && ctx.Err() == nil {
 			n.cfg.Logger.Error("replica is not open", "swarm", group, "err", err)
-			n.setTrouble(group, "its replica here is not open, and is tried again: "+err.Error())
+			n.setDegraded(group, "its replica here is not open, and is tried again: "+err.Error())
 		}
 		wait(ctx, nil, pause)
 	}
 	return nil
 }
 
-// attend runs an open replica until ctx ends or the replica meets damage, which it returns.
-func (n *Node) attend(ctx context.Context, group ident.SwarmID, r hosted) error {
+// runReplica runs an open replica until ctx ends or the replica meets damage, which it returns.
+func (n *Node) runReplica(ctx context.Context, group ident.SwarmID, r hosted) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { r.work(ctx) })
-	odd := make(chan error, 2)
+	diverged := make(chan error, 2)
 	for _, watch := range []func(context.Context, ident.SwarmID, *consensus.Group) error{
 		n.compare, n.watchHistory,
 	} {
 		running.Go(func() {
 			if err := watch(ctx, group, r.raft()); err != nil {
-				odd <- err
+				diverged <- err
 			}
 		})
 	}
-	look := time.NewTicker(wholeEvery)
+	look := time.NewTicker(voteCheckInterval)
 	defer look.Stop()
 	for whole := false; ; {
-		if !whole && n.noteVote(group, r.raft()) && r.current() {
+		if !whole && n.recordVote(group, r.raft()) && r.current() {
 			whole = true
 			look.Stop()
-			if n.clearTrouble(group) {
-				n.noteChange()
+			if n.clearDegraded(group) {
+				n.notifyChange()
 				n.cfg.Logger.Info("replica is whole again", "swarm", group)
 				if err := pruneAside(n.replicaDir(group)); err != nil {
 					n.cfg.Logger.Warn("damaged copies are not deleted", "swarm", group, "err", err)
@@ -122,7 +122,7 @@ func (n *Node) attend(ctx context.Context, group ident.SwarmID, r hosted) error 
 		case err := <-r.broken():
 			r.crash()
 			return err
-		case err := <-odd:
+		case err := <-diverged:
 			r.crash()
 			return err
 		case <-ctx.Done():
@@ -131,39 +131,39 @@ func (n *Node) attend(ctx context.Context, group ident.SwarmID, r hosted) error 
 	}
 }
 
-// noteVote reports whether the node's replica has its vote, and remembers that it had one.
-func (n *Node) noteVote(group ident.SwarmID, g *consensus.Group) bool {
+// recordVote reports whether the node's replica has its vote, and remembers that it had one.
+func (n *Node) recordVote(group ident.SwarmID, g *consensus.Group) bool {
 	servers, _, err := g.Servers()
 	self := consensus.Server{ID: n.serverOf(group)}
 	if err != nil || !slices.Contains(servers, self) {
 		return false
 	}
-	k, _ := n.marks.get(group)
+	k, _ := n.replicaMeta.get(group)
 	k.voter = true
-	return n.marks.put(k) == nil
+	return n.replicaMeta.put(k) == nil
 }
 
 // serverOf is the present name of the node's replica of a group.
 func (n *Node) serverOf(group ident.SwarmID) consensus.ServerID {
-	k, _ := n.marks.get(group)
+	k, _ := n.replicaMeta.get(group)
 	e := directory.Node{Incarnation: n.cfg.Incarnation,
 		Rebuilt: []directory.Rebuilt{{Group: group, Times: k.times}}}
 	return consensus.ServerID{Node: n.id, Incarnation: e.ReplicaIncarnation(group)}
 }
 
-// begin returns the mark of a replica that is about to be opened. One that the node may have had, of which it
+// prepareOpen returns the mark of a replica that is about to be opened. One that the node may have had, of which it
 // has lost the mark, has the name that the directory knows, or the next if nothing is left of it.
-func (n *Node) begin(group ident.SwarmID) (mark, error) {
-	k, ok := n.marks.get(group)
+func (n *Node) prepareOpen(group ident.SwarmID) (replicaRecord, error) {
+	k, ok := n.replicaMeta.get(group)
 	_, err := os.Stat(filepath.Join(n.raftDir(group), "log"))
 	there := err == nil
 	switch {
 	case k.wrote && !there:
 		return k, fault.New(fault.Corrupt, "open replica of swarm "+group.String(), "its log is gone")
-	case k.rebuilt() && !n.joins(group) && !n.troubled(group):
-		n.setTrouble(group, "its replica here was damaged and is rebuilt from the others")
+	case k.rebuilt() && !n.joins(group) && !n.isDegraded(group):
+		n.setDegraded(group, "its replica here was damaged and is rebuilt from the others")
 	}
-	if ok || !n.marks.lost {
+	if ok || !n.replicaMeta.lost {
 		return k, nil
 	}
 	if d, _ := n.view.current(); d != nil {
@@ -173,29 +173,29 @@ func (n *Node) begin(group ident.SwarmID) (mark, error) {
 	}
 	if k.wrote = there; !there {
 		k.times++
-		n.setTrouble(group, "its replica here was gone and is rebuilt from the others")
+		n.setDegraded(group, "its replica here was gone and is rebuilt from the others")
 	}
-	defer n.registration.again() // the directory may have been told otherwise meanwhile
-	return k, n.marks.put(k)
+	defer n.registration.refresh() // the directory may have been told otherwise meanwhile
+	return k, n.replicaMeta.put(k)
 }
 
-// wrote is called before the first write to a replica's log counts.
-func (n *Node) wrote(group ident.SwarmID) error {
-	k, _ := n.marks.get(group)
+// recordWrite is called before the first write to a replica's log counts.
+func (n *Node) recordWrite(group ident.SwarmID) error {
+	k, _ := n.replicaMeta.get(group)
 	k.wrote = true
-	return n.marks.put(k)
+	return n.replicaMeta.put(k)
 }
 
 // rebuild gives up a replica that is damaged, for the reason why, and makes room for its successor.
 func (n *Node) rebuild(group ident.SwarmID, why error) error {
-	k, _ := n.marks.get(group)
-	next := mark{group: group, times: k.times + 1}
+	k, _ := n.replicaMeta.get(group)
+	next := replicaRecord{group: group, times: k.times + 1}
 	if next.times == 0 {
 		return fault.New(fault.Internal, "rebuild replica of swarm "+group.String(),
 			"it was rebuilt %d times, and has no further name", k.times)
 	}
 	// First the name: whatever happens next, the old one does not vote again.
-	if err := n.marks.put(next); err != nil {
+	if err := n.replicaMeta.put(next); err != nil {
 		return err
 	}
 	var aside string
@@ -203,7 +203,7 @@ func (n *Node) rebuild(group ident.SwarmID, why error) error {
 	switch {
 	case errors.Is(why, errForked):
 		aside, err = n.retire(group, forkedInfix)
-	case errors.Is(why, errOdd): // a fork within one term shows only in the state
+	case errors.Is(why, errDiverged): // a fork within one term shows only in the state
 		aside, err = n.retire(group, suspectInfix)
 	default:
 		aside, err = setAside(n.replicaDir(group), k.rebuilt(), n.now())
@@ -217,9 +217,9 @@ func (n *Node) rebuild(group ident.SwarmID, why error) error {
 	}
 	n.cfg.Logger.Error("replica is damaged, and is rebuilt from the others", "swarm", group, "err", why,
 		"incarnation", n.serverOf(group).Incarnation, "aside", aside)
-	n.setTrouble(group, fmt.Sprintf("its replica here was damaged and is rebuilt from the others; %s: %v",
+	n.setDegraded(group, fmt.Sprintf("its replica here was damaged and is rebuilt from the others; %s: %v",
 		left, why))
-	n.registration.again()
+	n.registration.refresh()
 	return nil
 }
 
@@ -273,26 +273,26 @@ func (n *Node) raftDir(group ident.SwarmID) string {
 	return filepath.Join(n.replicaDir(group), "raft")
 }
 
-func (n *Node) setTrouble(group ident.SwarmID, what string) {
+func (n *Node) setDegraded(group ident.SwarmID, what string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.troubles[group] = trouble{what, n.now()}
+	n.degraded[group] = condition{what, n.now()}
 }
 
-// troubled reports whether the node's replica of a group is not whole.
-func (n *Node) troubled(group ident.SwarmID) bool {
+// isDegraded reports whether the node's replica of a group is not whole.
+func (n *Node) isDegraded(group ident.SwarmID) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	_, ok := n.troubles[group]
+	_, ok := n.degraded[group]
 	return ok
 }
 
-// clearTrouble reports whether there was any.
-func (n *Node) clearTrouble(group ident.SwarmID) bool {
+// clearDegraded reports whether there was any.
+func (n *Node) clearDegraded(group ident.SwarmID) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	_, had := n.troubles[group]
-	delete(n.troubles, group)
+	_, had := n.degraded[group]
+	delete(n.degraded, group)
 	return had
 }
 
@@ -300,7 +300,7 @@ func (n *Node) clearTrouble(group ident.SwarmID) bool {
 func (n *Node) replicaProblems() (out []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for group, t := range n.troubles {
+	for group, t := range n.degraded {
 		name := "swarm " + group.String()
 		if isDirectory(group) {
 			name = "directory"

@@ -16,19 +16,19 @@ import (
 // it says to the directory, signed; a node that enough of them miss is dead, and its replicas move to others.
 // When it is back they take their word back, and it gets replicas anew.
 const (
-	lookEvery = 10 * time.Second
-	downAfter = time.Minute      // it shows in the status, and replicas on their way to it go elsewhere
-	deadAfter = 10 * time.Minute // its replicas move
+	probeInterval = 10 * time.Second
+	downAfter     = time.Minute      // it shows in the status, and replicas on their way to it go elsewhere
+	deadAfter     = 10 * time.Minute // its replicas move
 )
 
-// contacts is when a signer last reached each node.
-type contacts struct {
+// failureDetector is when a signer last reached each node.
+type failureDetector struct {
 	mu   sync.Mutex
 	last map[ident.NodeID]time.Time
 }
 
-// look asks all nodes of the directory, and returns those that were away for long.
-func (c *contacts) look(ctx context.Context, n *Node, d *directory.Directory) (gone dirstate.Missed) {
+// probe asks all nodes of the directory, and returns those that were away for long.
+func (c *failureDetector) probe(ctx context.Context, n *Node, d *directory.Directory) (gone dirstate.Missed) {
 	nodes := activeNodes(d)
 	limited, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -55,8 +55,8 @@ func (c *contacts) look(ctx context.Context, n *Node, d *directory.Directory) (g
 	return gone
 }
 
-// down returns for how long a node has been away, if that is long enough to speak of.
-func (c *contacts) down(id ident.NodeID) (time.Duration, bool) {
+// downFor returns for how long a node has been away, if that is long enough to speak of.
+func (c *failureDetector) downFor(id ident.NodeID) (time.Duration, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at, ok := c.last[id]
@@ -66,7 +66,7 @@ func (c *contacts) down(id ident.NodeID) (time.Duration, bool) {
 
 // watchNodes says to the directory which nodes this signer misses.
 func (g *dirGroup) watchNodes(ctx context.Context) {
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -78,11 +78,11 @@ func (g *dirGroup) watchNodes(ctx context.Context) {
 		if d == nil {
 			continue
 		}
-		gone := g.n.contacts.look(ctx, g.n, d)
+		gone := g.n.detector.probe(ctx, g.n, d)
 		var serial uint64
-		var said dirstate.Missed
-		g.fsm.with(func(s *dirstate.State) { serial, said = s.Said(g.n.cfg.Identity.Public()) })
-		if slices.Equal(said.Dead, gone.Dead) && slices.Equal(said.Down, gone.Down) {
+		var reported dirstate.Missed
+		g.fsm.with(func(s *dirstate.State) { serial, reported = s.Said(g.n.cfg.Identity.Public()) })
+		if slices.Equal(reported.Dead, gone.Dead) && slices.Equal(reported.Down, gone.Down) {
 			continue
 		}
 		serial = max(serial+1, uint64(g.n.now().UnixMilli()))

@@ -25,12 +25,12 @@ import (
 // directories of all replicas remembers them. Layout: docs/formats.md, section 8.
 
 const (
-	marksFile    = "replicas.bin"
-	marksVersion = 1
+	metaFile        = "replicas.bin"
+	metaFileVersion = 1
 )
 
-// mark is what the node remembers of its replica of a group.
-type mark struct {
+// replicaRecord is what the node remembers of its replica of a group.
+type replicaRecord struct {
 	group ident.SwarmID
 	times uint16 // how often the replica was rebuilt; its names follow from it
 	wrote bool   // it has a log under its present name, which may hold votes
@@ -38,17 +38,17 @@ type mark struct {
 }
 
 // rebuilt reports whether the replica is made anew and does not have what its predecessor had.
-func (k mark) rebuilt() bool { return k.times > 0 && !k.voter }
+func (k replicaRecord) rebuilt() bool { return k.times > 0 && !k.voter }
 
-// marks is the file of marks. Its methods may be called from any goroutine.
-type marks struct {
+// replicaMeta is the file of marks. Its methods may be called from any goroutine.
+type replicaMeta struct {
 	path string
 	disk *disk.Disk // what keeps room for the file; nil: nothing does
 
 	mu     sync.Mutex
-	list   []mark // rising groups
-	lost   bool   // marks were lost once, so a replica without one may have existed
-	unsure bool   // whether that is so is not known yet: see recall
+	list   []replicaRecord // rising groups
+	lost   bool            // marks were lost once, so a replica without one may have existed
+	unsure bool            // whether that is so is not known yet: see recall
 
 	damaged []byte // the file's contents if they did not parse; write keeps a copy
 }
@@ -57,16 +57,16 @@ type marks struct {
 // elsewhere, or before; otherwise other nodes are asked. Whoever makes the directory calls it before anything
 // else is there: a used directory without marks has lost them. Errors: Internal.
 func Claim(dir string, ran bool) error {
-	m := marks{path: filepath.Join(dir, marksFile), lost: ran, unsure: !ran}
+	m := replicaMeta{path: filepath.Join(dir, metaFile), lost: ran, unsure: !ran}
 	if _, err := os.Stat(m.path); err == nil {
 		return nil
 	}
 	return m.write()
 }
 
-// openMarks reads the marks in dir. An empty or missing directory has none.
-func openMarks(dir string) (*marks, error) {
-	m := &marks{path: filepath.Join(dir, marksFile)}
+// openReplicaMeta reads the marks in dir. An empty or missing directory has none.
+func openReplicaMeta(dir string) (*replicaMeta, error) {
+	m := &replicaMeta{path: filepath.Join(dir, metaFile)}
 	b, err := os.ReadFile(m.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -95,21 +95,21 @@ func used(dir string) bool {
 }
 
 // get returns the mark of a group; ok is false if the node has had no replica of it.
-func (m *marks) get(group ident.SwarmID) (_ mark, ok bool) {
+func (m *replicaMeta) get(group ident.SwarmID) (_ replicaRecord, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if i, found := m.find(group); found {
 		return m.list[i], true
 	}
-	return mark{group: group}, false
+	return replicaRecord{group: group}, false
 }
 
-func (m *marks) find(group ident.SwarmID) (int, bool) {
-	return slices.BinarySearchFunc(m.list, group, func(a mark, g ident.SwarmID) int { return cmp.Compare(a.group, g) })
+func (m *replicaMeta) find(group ident.SwarmID) (int, bool) {
+	return slices.BinarySearchFunc(m.list, group, func(a replicaRecord, g ident.SwarmID) int { return cmp.Compare(a.group, g) })
 }
 
 // put changes a mark; it is on disk when put returns nil.
-func (m *marks) put(k mark) error {
+func (m *replicaMeta) put(k replicaRecord) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old := m.list
@@ -129,22 +129,22 @@ func (m *marks) put(k mark) error {
 	return nil
 }
 
-// doubts returns whether marks were lost, and whether that is not known.
-func (m *marks) doubts() (lost, unsure bool) {
+// lossState returns whether marks were lost, and whether that is not known.
+func (m *replicaMeta) lossState() (lost, unsure bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.lost, m.unsure
 }
 
-// settle notes whether the node had replicas before its directory was made.
-func (m *marks) settle(lost bool) error {
+// setLost notes whether the node had replicas before its directory was made.
+func (m *replicaMeta) setLost(lost bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lost, m.unsure = m.lost || lost, false
 	return m.write()
 }
 
-func (m *marks) write() error {
+func (m *replicaMeta) write() error {
 	if m.damaged != nil && safefile.Replace(m.path+".damaged", m.damaged) == nil {
 		m.damaged = nil
 	}
@@ -156,7 +156,7 @@ func (m *marks) write() error {
 }
 
 // rebuilt is what the node's directory entry says of its replicas.
-func (m *marks) rebuilt() (out []directory.Rebuilt) {
+func (m *replicaMeta) rebuilt() (out []directory.Rebuilt) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, k := range m.list {
@@ -176,9 +176,9 @@ func flag(set bool, bit uint8) uint8 {
 	return 0
 }
 
-func (m *marks) encode() []byte {
+func (m *replicaMeta) encode() []byte {
 	var b cryptobyte.Builder
-	b.AddUint8(marksVersion)
+	b.AddUint8(metaFileVersion)
 	b.AddUint8(flag(m.lost, 1) | flag(m.unsure, 2))
 	b.AddUint16(uint16(len(m.list)))
 	for _, k := range m.list {
@@ -190,7 +190,7 @@ func (m *marks) encode() []byte {
 	return binary.BigEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
 
-func (m *marks) decode(p []byte) error {
+func (m *replicaMeta) decode(p []byte) error {
 	damaged := fault.New(fault.Corrupt, "read marks of replicas", "the file is damaged")
 	if len(p) < 4 || crc32.Checksum(p[:len(p)-4], castagnoli) != binary.BigEndian.Uint32(p[len(p)-4:]) {
 		return damaged
@@ -198,16 +198,16 @@ func (m *marks) decode(p []byte) error {
 	s := cryptobyte.String(p[:len(p)-4])
 	var version, flags uint8
 	var count uint16
-	if s.ReadUint8(&version) && version > marksVersion {
-		return fault.Newer("read "+m.path, int(version), marksVersion)
+	if s.ReadUint8(&version) && version > metaFileVersion {
+		return fault.Newer("read "+m.path, int(version), metaFileVersion)
 	}
-	if version != marksVersion || !s.ReadUint8(&flags) || flags > 3 ||
+	if version != metaFileVersion || !s.ReadUint8(&flags) || flags > 3 ||
 		!s.ReadUint16(&count) {
 		return damaged
 	}
 	m.list, m.lost, m.unsure = nil, flags&1 != 0, flags&2 != 0
 	for i := range int(count) {
-		var k mark
+		var k replicaRecord
 		if !s.ReadUint32((*uint32)(&k.group)) || !s.ReadUint16(&k.times) || !s.ReadUint8(&flags) || flags > 3 ||
 			i > 0 && m.list[i-1].group >= k.group {
 			return damaged

@@ -15,23 +15,23 @@ import (
 // The other nodes do: the directory lists who has registered.
 
 const (
-	recallPause = 20 * time.Millisecond // between two rounds of questions; it doubles
-	maxRecall   = 2 * time.Second
-	// recallLong is when the log says that nobody knows.
-	recallLong = 10 * time.Second
+	minPollDelay = 20 * time.Millisecond // between two rounds of questions; it doubles
+	maxPollDelay = 2 * time.Second
+	// pollWarnAfter is when the log says that nobody knows.
+	pollWarnAfter = 10 * time.Second
 )
 
-// recall returns once the node knows whether it had replicas before, and under which names.
-func (n *Node) recall(ctx context.Context) error {
+// detectDataLoss returns once the node knows whether it had replicas before, and under which names.
+func (n *Node) detectDataLoss(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	defer cancel()
 	blank := make(chan int)
-	asking.Go(func() { n.askForPast(ctx, blank) })
+	asking.Go(func() { n.pollDirectories(ctx, blank) })
 	for ctx.Err() == nil {
 		viewed := n.view.changes()
-		lost, unsure := n.marks.doubts()
+		lost, unsure := n.replicaMeta.lossState()
 		d, _ := n.view.current()
 		switch {
 		case !unsure && (!lost || d != nil || n.hasLog()):
@@ -42,13 +42,13 @@ func (n *Node) recall(ctx context.Context) error {
 				n.cfg.Logger.Warn("the data directory was empty, though this node has run before: its replicas are " +
 					"rebuilt from the others")
 			}
-			return n.marks.settle(listed)
+			return n.replicaMeta.setLost(listed)
 		}
 		select {
 		case <-viewed:
 		case nodes := <-blank:
 			if !lost && n.cfg.BootstrapExpect > 0 && nodes > n.cfg.BootstrapExpect/2 {
-				return n.marks.settle(false) // the cluster is as new as this node
+				return n.replicaMeta.setLost(false) // the cluster is as new as this node
 			}
 		case <-ctx.Done():
 		}
@@ -56,18 +56,18 @@ func (n *Node) recall(ctx context.Context) error {
 	return nil
 }
 
-// askForPast takes over the directory of any node that has one, and says how many have none, this one
+// pollDirectories takes over the directory of any node that has one, and says how many have none, this one
 // included, until ctx ends.
-func (n *Node) askForPast(ctx context.Context, blank chan<- int) {
-	said := false
-	for began, pause := time.Now(), recallPause; ctx.Err() == nil; pause = min(2*pause, maxRecall) {
+func (n *Node) pollDirectories(ctx context.Context, blank chan<- int) {
+	reported := false
+	for began, pause := time.Now(), minPollDelay; ctx.Err() == nil; pause = min(2*pause, maxPollDelay) {
 		nodes, count := n.neighbours.ids(), 1
 		limited, cancel := context.WithTimeout(ctx, statusTimeout)
 		for id, a := range n.ask(limited, nodes, wire.Peer.BriefStatus) {
 			if a.DirectoryVersion == 0 {
 				count++
 			} else {
-				n.learn(id)
+				n.fetchDirectory(id)
 			}
 		}
 		cancel()
@@ -75,8 +75,8 @@ func (n *Node) askForPast(ctx context.Context, blank chan<- int) {
 		case blank <- count:
 		case <-ctx.Done():
 		}
-		if !said && time.Since(began) > recallLong {
-			said = true
+		if !reported && time.Since(began) > pollWarnAfter {
+			reported = true
 			n.cfg.Logger.Warn("the data directory is empty, and no node that answers knows the cluster: start the others",
 				"answer", count-1)
 		}

@@ -41,9 +41,9 @@ func TestUnclassifiedErrorsAreLoggedAndNotTold(t *testing.T) {
 			"forward": func(err error) string {
 				return fmt.Sprintf("%+v", n.refuseForwarded(1, err).Fault)
 			},
-			"subscribe": func(err error) string { return fmt.Sprintf("%+v", n.told("subscribe", err)) },
+			"subscribe": func(err error) string { return fmt.Sprintf("%+v", n.publicError("subscribe", err)) },
 			"follow": func(err error) string {
-				(&followed{n: n, stream: stream}).end(1, err)
+				(&followStream{n: n, stream: stream}).end(1, err)
 				return stream.last.String()
 			},
 		}

@@ -21,9 +21,9 @@ import (
 // maxSkew is how far a command of the directory's leader may be dated from a member's clock.
 const maxSkew = statemachine.MaxSkew * time.Millisecond
 
-// swarmJudge says what this node takes from the leader of a swarm, which may lie: commands that an honest one
+// validator says what this node takes from the leader of a swarm, which may lie: commands that an honest one
 // could have proposed, by this node's clock, the directory that it knows, and the signatures of clients.
-type swarmJudge struct {
+type validator struct {
 	n          *Node
 	id         ident.SwarmID
 	store      *mailstore.Store
@@ -33,14 +33,14 @@ type swarmJudge struct {
 }
 
 // Commands implements consensus.Judge.
-func (j *swarmJudge) Commands(o consensus.Offer, commands [][]byte) error {
+func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 	latest := cmp.Or(unixms.Time(j.latest.Load()), j.store.Clock())
 	for _, p := range commands {
 		c, err := j.signatures.Check(p)
 		if err != nil {
 			return err
 		}
-		excused, err := j.n.judgeTime(j.id, j.replicas(), o, func(now unixms.Time) error {
+		excused, err := j.n.validateTime(j.id, j.replicas(), o, func(now unixms.Time) error {
 			return statemachine.CheckTime(c, now, latest, o.Recent)
 		})
 		if err != nil {
@@ -68,7 +68,7 @@ func (j *swarmJudge) Commands(o consensus.Offer, commands [][]byte) error {
 }
 
 // configuration wants what the signed directory says.
-func (j *swarmJudge) configuration(o consensus.Offer, got *statemachine.Config) error {
+func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) error {
 	const op = "check configuration"
 	d, _ := j.n.view.current()
 	if d == nil || got.DirectoryVersion > d.Version {
@@ -87,7 +87,7 @@ func (j *swarmJudge) configuration(o consensus.Offer, got *statemachine.Config) 
 }
 
 // Members implements consensus.Judge.
-func (j *swarmJudge) Members(o consensus.Offer, had, want []consensus.Server) error {
+func (j *validator) Members(o consensus.Offer, had, want []consensus.Server) error {
 	unknown, err := checkMembers(j.n.membersOf(j.id), had, want)
 	switch {
 	case err != nil && j.n.outdated(o.Leader):
@@ -118,7 +118,7 @@ func (n *Node) outdated(leader ident.NodeID) bool {
 }
 
 // replicas are the nodes that the directory gives the swarm.
-func (j *swarmJudge) replicas() []ident.NodeID {
+func (j *validator) replicas() []ident.NodeID {
 	if d, _ := j.n.view.current(); d != nil {
 		if w, ok := d.Swarm(j.id); ok {
 			return w.Replicas
@@ -128,12 +128,12 @@ func (j *swarmJudge) replicas() []ident.NodeID {
 }
 
 // Snapshot implements consensus.Judge.
-func (j *swarmJudge) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
+func (j *validator) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
 	r := j.n.replica(j.id)
 	if r == nil {
 		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
 	}
-	sum, err := j.n.otherSnapshots(j.id, r.group, j.replicas(), leader, index, term)
+	sum, err := j.n.confirmSnapshot(j.id, r.group, j.replicas(), leader, index, term)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +205,7 @@ func checkMembers(listed []consensus.ServerID, had, want []consensus.Server) (un
 // more, that they were there has to do. Errors: Unavailable.
 func (n *Node) committedElsewhere(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer) error {
 	have, need := 0, len(replicas)/2
-	for _, g := range n.others(id, replicas, o.Leader,
+	for _, g := range n.groupStatuses(id, replicas, o.Leader,
 		func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
 			return p.StatusOfEntry(ctx, id, o.Index)
 		}) {
@@ -221,16 +221,16 @@ func (n *Node) committedElsewhere(id ident.SwarmID, replicas []ident.NodeID, o c
 	return nil
 }
 
-// judgeTime calls check with the time, which refuses a command for the time that a leader put on it. Before
+// validateTime calls check with the time, which refuses a command for the time that a leader put on it. Before
 // that counts clocks are compared: they may just have been set, here or elsewhere. And what other replicas
 // have is taken: then clocks were wrong when it was made. As long as this node cannot tell whether its own
 // clock is right, the error is Unavailable.
-func (n *Node) judgeTime(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer,
+func (n *Node) validateTime(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer,
 	check func(now unixms.Time) error) (excused bool, err error) {
 	if check(unixms.Of(n.now())) == nil {
 		return false, nil
 	}
-	n.clock.again(context.Background(), 0)
+	n.clock.recompare(context.Background(), 0)
 	for _, now := range n.clock.times() {
 		if err = check(now); err == nil {
 			return false, nil
@@ -239,7 +239,7 @@ func (n *Node) judgeTime(id ident.SwarmID, replicas []ident.NodeID, o consensus.
 	if n.committedElsewhere(id, replicas, o) == nil {
 		return true, nil
 	}
-	if _, known := n.clock.off(); !known {
+	if _, known := n.clock.offset(); !known {
 		err = fault.Wrap(fault.Unavailable, "compare clocks", err)
 	}
 	return false, err
@@ -253,7 +253,7 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 		if err != nil {
 			return err
 		}
-		if _, err := g.n.judgeTime(ident.DirectoryGroup, g.n.signers(), o, func(now unixms.Time) error {
+		if _, err := g.n.validateTime(ident.DirectoryGroup, g.n.signers(), o, func(now unixms.Time) error {
 			at := dirstate.MadeAt(c)
 			if ahead := at.Sub(now); at != 0 && (ahead > maxSkew || o.Recent && ahead < -maxSkew) {
 				return fault.New(fault.Denied, "check directory command", "is %s this node's clock, want at most %d",
@@ -267,7 +267,7 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 		_, signed := g.n.view.current()
 		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
 			return fault.New(fault.Denied, "found cluster", "it exists already")
-		} else if ok && *f != *g.foundation(f.Now) {
+		} else if ok && *f != *g.bootstrapCommand(f.Now) {
 			if err := g.n.committedElsewhere(ident.DirectoryGroup, g.n.signers(), o); err != nil {
 				return fault.New(fault.Unavailable, "found cluster",
 					"the leader's configuration is not this node's: %v", err)
@@ -282,5 +282,5 @@ func (g *dirGroup) Snapshot(leader ident.NodeID, index, term uint64) (*consensus
 	if g.n.dirGroup.Load() != g {
 		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
 	}
-	return g.n.otherSnapshots(ident.DirectoryGroup, g.group, g.n.signers(), leader, index, term)
+	return g.n.confirmSnapshot(ident.DirectoryGroup, g.group, g.n.signers(), leader, index, term)
 }
