@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -154,13 +155,13 @@ func (g *dirGroup) replaceLostSigners(ctx context.Context) {
 		})
 		if set != nil {
 			if err = g.n.AppointSigners(ctx, set); err == nil {
-				wait(ctx, changed, signAgain) // until this member has applied it
+				retry.Wait(ctx, changed, signAgain) // until this member has applied it
 				continue
 			}
 		}
 		if err != nil {
 			g.n.cfg.Logger.Warn("signers of the directory are not replaced", "err", err)
-			wait(ctx, changed, signAgain)
+			retry.Wait(ctx, changed, signAgain)
 			continue
 		}
 		select {

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
@@ -163,9 +164,7 @@ func (n *Node) scrub(ctx context.Context) error {
 		last = make(map[string]time.Time) // it only says what can wait
 	}
 	for ctx.Err() == nil {
-		n.mu.Lock()
-		changed := n.changed // a replica opens, say
-		n.mu.Unlock()
+		changed := n.changed.Watch() // a replica opens, say
 		for _, p := range n.parts() {
 			now := n.now()
 			at, known := last[p.name]
@@ -181,7 +180,7 @@ func (n *Node) scrub(ctx context.Context) error {
 				n.cfg.Logger.Warn("when the disk was checked is not noted", "file", path)
 			}
 		}
-		wait(ctx, changed, checkPause)
+		retry.Wait(ctx, changed, checkPause)
 	}
 	return nil
 }
@@ -204,7 +203,7 @@ func slowly(ctx context.Context) func(bytes int) error {
 	unpaid := 0
 	return func(bytes int) error {
 		if unpaid += bytes; unpaid > portion {
-			wait(ctx, nil, time.Second*time.Duration(unpaid)/checkRate)
+			retry.Wait(ctx, nil, time.Second*time.Duration(unpaid)/checkRate)
 			unpaid = 0
 		}
 		return ctx.Err()

@@ -11,6 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -29,23 +31,23 @@ type clock struct {
 	wall func() time.Time // the machine's
 
 	mu       sync.Mutex
-	at       time.Time      // of the last comparison in which a majority agreed, with its monotonic reading
-	time     time.Time      // of the majority then; zero: there was none
-	ahead    time.Duration  // of this machine's clock then
-	leapt    time.Time      // when the majority's clocks were set, last
-	leap     time.Duration  // by how much
-	agreeing []ident.NodeID // whose clocks agreed
-	differ   error          // why the last comparison came to nothing; nil: it did not
-	all      bool           // those that answered agreed
-	begun    int            // the number of the comparison under way, or of the last one
-	done     int            // and of the last one that ended; 0: none yet
-	last     time.Time      // when that was
-	compared chan struct{}  // closed and replaced then
-	wanted   chan struct{}  // asks for one
+	at       time.Time        // of the last comparison in which a majority agreed, with its monotonic reading
+	time     time.Time        // of the majority then; zero: there was none
+	ahead    time.Duration    // of this machine's clock then
+	leapt    time.Time        // when the majority's clocks were set, last
+	leap     time.Duration    // by how much
+	agreeing []ident.NodeID   // whose clocks agreed
+	differ   error            // why the last comparison came to nothing; nil: it did not
+	all      bool             // those that answered agreed
+	begun    int              // the number of the comparison under way, or of the last one
+	done     int              // and of the last one that ended; 0: none yet
+	last     time.Time        // when that was
+	compared notify.Broadcast // fired then
+	wanted   chan struct{}    // asks for one
 }
 
 func newClock(wall func() time.Time) *clock {
-	return &clock{wall: func() time.Time { return wall().Round(0) }, compared: make(chan struct{}),
+	return &clock{wall: func() time.Time { return wall().Round(0) },
 		wanted: make(chan struct{}, 1)}
 }
 
@@ -98,7 +100,7 @@ func (c *clock) wasSet() bool {
 func (c *clock) wait(ctx context.Context, majority bool) error {
 	for {
 		c.mu.Lock()
-		compared, done, err := c.compared, !c.time.IsZero() || !majority && c.done > 0, c.differ
+		compared, done, err := c.compared.Watch(), !c.time.IsZero() || !majority && c.done > 0, c.differ
 		c.mu.Unlock()
 		if done {
 			return nil
@@ -119,18 +121,15 @@ func (c *clock) recompare(ctx context.Context, rest time.Duration) {
 	c.mu.Lock()
 	begun, last := c.begun, c.last
 	c.mu.Unlock()
-	wait(ctx, nil, rest-time.Since(last))
+	retry.Wait(ctx, nil, rest-time.Since(last))
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		compared, done := c.compared, c.done > begun
+		compared, done := c.compared.Watch(), c.done > begun
 		c.mu.Unlock()
 		if done {
 			return
 		}
-		select {
-		case c.wanted <- struct{}{}:
-		default:
-		}
+		notify.Wake(c.wanted)
 		select {
 		case <-compared:
 		case <-ctx.Done():
@@ -166,8 +165,7 @@ func (c *clock) update(ahead map[ident.NodeID]time.Duration, nodes int, at, wall
 			len(right), nodes, clockAgree, nodes/2+1)
 	}
 	c.done, c.last = c.begun, time.Now()
-	close(c.compared)
-	c.compared = make(chan struct{})
+	c.compared.Fire()
 	return c.differ == nil && c.all
 }
 

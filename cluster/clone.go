@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -87,7 +88,7 @@ func (n *Node) watchClone(ctx context.Context) error {
 		if err := n.checkMovedClone(ctx); err != nil {
 			return err
 		}
-		wait(ctx, viewed, untilNext(cloneProbeInterval))
+		retry.Wait(ctx, viewed, retry.UntilNext(cloneProbeInterval))
 	}
 	return nil
 }

@@ -35,6 +35,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
@@ -68,6 +69,7 @@ type Node struct {
 	retired    chan struct{} // wakes runSalvage
 	lastLeader sync.Map      // ident.SwarmID to the ident.NodeID that answered the last replay
 
+	changed *notify.Broadcast // fired when something that Ready looks at changes
 	started atomic.Bool
 	ended   chan struct{} // closed when Run has returned
 	crash   chan struct{} // closed by Crash
@@ -80,7 +82,6 @@ type Node struct {
 	replicas  map[ident.SwarmID]*replica
 	degraded  map[ident.SwarmID]condition // of replicas that are not whole
 	histories map[ident.SwarmID]historyState
-	changed   chan struct{} // closed and replaced when something that Ready looks at changes
 
 	// Set once by Run before it serves.
 	mux        *consensus.Mux
@@ -118,10 +119,10 @@ func New(cfg Config) (*Node, error) {
 		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, replicaMeta: m, disk: below,
 		memtables:    mailstore.Budget{Bytes: 24 << 20},
 		clock:        newClock(cfg.wallClock),
-		registration: registration{want: 1, changed: make(chan struct{})},
+		registration: registration{want: 1},
 		ended:        make(chan struct{}), crash: make(chan struct{}),
 		replicas: make(map[ident.SwarmID]*replica), degraded: make(map[ident.SwarmID]condition),
-		changed: make(chan struct{}), histories: make(map[ident.SwarmID]historyState),
+		changed: new(notify.Broadcast), histories: make(map[ident.SwarmID]historyState),
 		peerCache: openPeerCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
 		retired: make(chan struct{}, 1),
 	}
@@ -201,9 +202,7 @@ func (n *Node) Ready() error {
 // stops.
 func (n *Node) WaitReady(ctx context.Context) error {
 	for {
-		n.mu.Lock()
-		changed := n.changed
-		n.mu.Unlock()
+		changed := n.changed.Watch()
 		viewed := n.view.changes()
 		err := n.Ready()
 		if err == nil {
@@ -218,14 +217,6 @@ func (n *Node) WaitReady(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// notifyChange wakes those who wait for the node to become ready.
-func (n *Node) notifyChange() {
-	n.mu.Lock()
-	close(n.changed)
-	n.changed = make(chan struct{})
-	n.mu.Unlock()
 }
 
 func (n *Node) replica(id ident.SwarmID) *replica {

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -29,7 +30,7 @@ func (n *Node) compare(ctx context.Context, group ident.SwarmID, g *consensus.Gr
 		case <-ctx.Done():
 			return nil
 		}
-		wait(ctx, nil, n.cfg.compareAfter)
+		retry.Wait(ctx, nil, n.cfg.compareAfter)
 		if own, _ = g.State(); ctx.Err() != nil || own.Index == 0 {
 			continue
 		}

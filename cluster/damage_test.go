@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -210,7 +211,7 @@ func (c *damagedCluster) sameState(t *testing.T, id ident.SwarmID) {
 			t.Fatalf("swarm %s: after entry %d replicas have digests %x and %x, %v, %v", id, afterA, digestA, digestB,
 				errA, errB)
 		}
-		wait(ctx, nil, 10*time.Millisecond)
+		retry.Wait(ctx, nil, 10*time.Millisecond)
 	}
 }
 
@@ -226,7 +227,7 @@ func (c *damagedCluster) lead(t *testing.T, id ident.SwarmID) {
 		if ctx.Err() != nil {
 			t.Fatalf("swarm %s: the node that was damaged never leads", id)
 		}
-		wait(ctx, nil, 10*time.Millisecond)
+		retry.Wait(ctx, nil, 10*time.Millisecond)
 	}
 }
 
@@ -248,7 +249,7 @@ func TestReplicaWithAnotherStateIsRebuilt(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.hurt.start()
-		for rebuilt := false; !rebuilt; wait(t.Context(), nil, 10*time.Millisecond) {
+		for rebuilt := false; !rebuilt; retry.Wait(t.Context(), nil, 10*time.Millisecond) {
 			k, _ := c.hurt.node.replicaMeta.get(1)
 			rebuilt = k.times > 0
 		}
@@ -325,6 +326,6 @@ func (c *damagedCluster) waitForProblem(t *testing.T, n *Node, want string) {
 		if ctx.Err() != nil {
 			t.Fatalf("got problems %q, want %q", problems, want)
 		}
-		wait(ctx, nil, 10*time.Millisecond)
+		retry.Wait(ctx, nil, 10*time.Millisecond)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -80,7 +81,7 @@ func (n *Node) pollDirectories(ctx context.Context, blank chan<- int) {
 			n.cfg.Logger.Warn("the data directory is empty, and no node that answers knows the cluster: start the others",
 				"answer", count-1)
 		}
-		wait(ctx, nil, pause)
+		retry.Wait(ctx, nil, pause)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // dirFSM adapts dirstate to consensus. Its state is in memory: a restart replays the snapshot and the log.
@@ -17,11 +18,11 @@ type dirFSM struct {
 	mu          sync.Mutex
 	state       *dirstate.State
 	index, term uint64
-	changed     chan struct{} // closed and replaced after every batch that did something
+	changed     notify.Broadcast // fired after every batch that did something
 }
 
 func newDirFSM(f *directory.ClusterFile) *dirFSM {
-	return &dirFSM{state: dirstate.New(f), changed: make(chan struct{})}
+	return &dirFSM{state: dirstate.New(f)}
 }
 
 func (f *dirFSM) ApplyBatch(batches []consensus.Batch) [][]any {
@@ -34,13 +35,8 @@ func (f *dirFSM) ApplyBatch(batches []consensus.Batch) [][]any {
 		}
 		f.index, f.term = b.Index, b.Term
 	}
-	f.broadcastLocked()
+	f.changed.Fire()
 	return out
-}
-
-func (f *dirFSM) broadcastLocked() {
-	close(f.changed)
-	f.changed = make(chan struct{})
 }
 
 func (f *dirFSM) Applied() (index, term uint64) {
@@ -56,6 +52,7 @@ func (s dirSnapshot) Persist(w io.Writer) error {
 	_, err := w.Write(s)
 	return err
 }
+
 func (dirSnapshot) Release() {}
 
 func (f *dirFSM) Snapshot() (consensus.Snapshot, error) {
@@ -86,7 +83,7 @@ func (f *dirFSM) Restore(r io.Reader) error {
 		return err
 	}
 	f.index, f.term = index, term
-	f.broadcastLocked()
+	f.changed.Fire()
 	return nil
 }
 
@@ -95,7 +92,7 @@ func (f *dirFSM) with(read func(*dirstate.State)) <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	read(f.state)
-	return f.changed
+	return f.changed.Watch()
 }
 
 // The directory's snapshot is its state and then, in 17 bytes, version u8 | index u64 | term u64 of the log.

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -75,8 +76,9 @@ func (n *Node) openDirectory(ctx context.Context, set *directory.SignerSet) (*di
 }
 
 func (g *dirGroup) raft() *consensus.Group { return g.group }
-func (g *dirGroup) current() bool          { return true } // the node serves nobody from it
-func (g *dirGroup) broken() <-chan error   { return g.damage }
+
+func (g *dirGroup) current() bool        { return true } // the node serves nobody from it
+func (g *dirGroup) broken() <-chan error { return g.damage }
 
 // crash stops the replica as a kill would.
 func (g *dirGroup) crash() {
@@ -155,12 +157,12 @@ func (g *dirGroup) signLoop(ctx context.Context) {
 					level = slog.LevelError
 				}
 				g.n.cfg.Logger.Log(ctx, level, "signature is not delivered", "version", number, "err", err)
-				pause = min(max(2*pause, 20*time.Millisecond), 2*time.Second)
-				wait(ctx, changed, pause)
+				pause = retry.Double(pause, 20*time.Millisecond, 2*time.Second)
+				retry.Wait(ctx, changed, pause)
 				continue
 			}
 			pause = 0
-			wait(ctx, changed, signAgain) // until this member has applied it
+			retry.Wait(ctx, changed, signAgain) // until this member has applied it
 			continue
 		}
 		select {
@@ -341,15 +343,4 @@ func (n *Node) swarmCount() int {
 		count = max(3, nodes)
 	}
 	return max(1, min(count, maxReplicasPerNode*nodes/min(n.cfg.Replication, nodes)))
-}
-
-// wait returns when changed closes, the pause is over, or ctx ends.
-func wait(ctx context.Context, changed <-chan struct{}, pause time.Duration) {
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-changed:
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

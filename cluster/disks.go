@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -39,7 +40,7 @@ func (n *Node) watchDisk(ctx context.Context) error {
 			// The log may lie on the same disk.
 			go n.cfg.Logger.Error("the disk hangs, other nodes take over", "err", err)
 		}
-		n.notifyChange()
+		n.changed.Fire()
 		select {
 		case <-changes:
 		case <-ctx.Done():
@@ -71,7 +72,7 @@ func (n *Node) measureDisk(ctx context.Context) error {
 		if i%touchEvery == 0 {
 			n.disk.Touch()
 		}
-		wait(ctx, nil, measureEvery)
+		retry.Wait(ctx, nil, measureEvery)
 	}
 	return nil
 }
@@ -105,7 +106,7 @@ func (r *replica) watchCapacity(ctx context.Context) {
 				r.n.cfg.Logger.Warn("node with a full or slow disk still leads", "swarm", r.id, "err", err)
 			}
 		}
-		wait(ctx, changes, untilNext(cmp.Or(r.n.cfg.roomEvery, roomEvery)))
+		retry.Wait(ctx, changes, retry.UntilNext(cmp.Or(r.n.cfg.roomEvery, roomEvery)))
 	}
 }
 
@@ -146,12 +147,6 @@ func (r *replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (su
 		}
 	}
 	return successor, any, any && roomy <= len(replicas)/2, tight && wide <= len(replicas)/2
-}
-
-// untilNext returns how long it is until the next multiple of every. What all swarms of a node do now and
-// then they do at the same instants: each time that a process wakes up costs more than most of it.
-func untilNext(every time.Duration) time.Duration {
-	return every - time.Duration(time.Now().UnixNano())%every
 }
 
 // sharedStatus is Peer.BriefStatus, asked once for all who want it at the same time. Nobody may change it.

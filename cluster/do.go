@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -227,27 +228,27 @@ func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 		leadership, leader, known, changed := r.role()
 		var resp []byte
 		var err error
-		retry := true
+		again := true
 		switch {
 		case leadership != nil:
 			resp, err = r.handle(ctx, in, req)
-			retry = errors.Is(err, consensus.ErrNotLeader)
+			again = errors.Is(err, consensus.ErrNotLeader)
 		case known:
 			moved, stop := r.whenMoved(leader)
-			resp, retry, err = r.n.forward(ctx, leader, &wire.Request{Swarm: r.id, Tag: in.Tag, Signed: raw},
+			resp, again, err = r.n.forward(ctx, leader, &wire.Request{Swarm: r.id, Tag: in.Tag, Signed: raw},
 				moved)
 			stop()
-			retry = retry || req.ReadOnly()
+			again = again || req.ReadOnly()
 		default:
 			err = fault.New(fault.Unavailable, "handle request", "swarm %s has no leader", r.id)
 			if time.Since(began) > leaderless && r.majorityFull(ctx) {
 				return nil, disk.ErrFull("handle request")
 			}
 		}
-		if err == nil || !retry {
+		if err == nil || !again {
 			return resp, err
 		}
-		wait(ctx, changed, retryPause)
+		retry.Wait(ctx, changed, retryPause)
 		if ctx.Err() != nil || !r.serves(req.Mailbox) {
 			return nil, err
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -249,7 +250,7 @@ func waitVoters(t *testing.T, n, other *Node) {
 			if ctx.Err() != nil {
 				t.Fatalf("swarm %s: got members %v, %v; want %v among three", id, servers, err, want.ID)
 			}
-			wait(ctx, nil, 10*time.Millisecond)
+			retry.Wait(ctx, nil, 10*time.Millisecond)
 		}
 	}
 }

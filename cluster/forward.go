@@ -148,9 +148,9 @@ func (l *forwarder) call(ctx context.Context, q *wire.Request,
 	return nil, true, err
 }
 
-// forward sends a request to the leader, one hop. retry says that it was certainly not proposed.
+// forward sends a request to the leader, one hop. again says that it was certainly not proposed.
 func (n *Node) forward(ctx context.Context, leader ident.NodeID, q *wire.Request,
-	moved <-chan struct{}) (resp []byte, retry bool, err error) {
+	moved <-chan struct{}) (resp []byte, again bool, err error) {
 	l, err := n.forwarders.get(ctx, leader)
 	if err != nil {
 		return nil, true, err

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -19,13 +20,11 @@ type swarmFSM struct {
 	now   func() time.Time // of the node
 	pace  *pace
 
-	mu    sync.Mutex
-	moved chan struct{} // closed and replaced when slots may have come, gone or frozen
+	moved notify.Broadcast // fired when slots may have come, gone or frozen
 }
 
 func newSwarmFSM(store *mailstore.Store, now func() time.Time) *swarmFSM {
-	return &swarmFSM{store: store, hub: newHub(), now: now, pace: newPace(store.Clock()),
-		moved: make(chan struct{})}
+	return &swarmFSM{store: store, hub: newHub(), now: now, pace: newPace(store.Clock())}
 }
 
 // Digest implements consensus.Adder.
@@ -65,19 +64,12 @@ func (f *swarmFSM) Restore(r io.Reader) error {
 
 // notifyMove wakes who waits for a move of slots, and all subscriptions: their mailboxes may be elsewhere now.
 func (f *swarmFSM) notifyMove() {
-	f.mu.Lock()
-	close(f.moved)
-	f.moved = make(chan struct{})
-	f.mu.Unlock()
+	f.moved.Fire()
 	f.hub.notifyAll()
 }
 
 // moves returns a channel that is closed when slots may have come, gone or frozen.
-func (f *swarmFSM) moves() <-chan struct{} {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.moved
-}
+func (f *swarmFSM) moves() <-chan struct{} { return f.moved.Watch() }
 
 func (f *swarmFSM) Snapshot() (consensus.Snapshot, error) {
 	s, err := f.store.Snapshot()
@@ -132,9 +124,6 @@ func (h *hub) notifyAll() {
 // wake is for who holds the lock.
 func (h *hub) wake(m ident.MailboxID) {
 	for wake := range h.subs[m] {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
+		notify.Wake(wake)
 	}
 }

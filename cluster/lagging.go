@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -54,7 +55,7 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 	if len(found) == 0 {
 		return nil
 	}
-	wait(ctx, nil, lagTime)
+	retry.Wait(ctx, nil, lagTime)
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	again := n.ask(ctx, nodes, wire.Peer.BriefStatus)

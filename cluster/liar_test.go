@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -259,12 +260,12 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 		}
 		sum := bad.node.replica(1).group.Snapshot()
 		for honest.node.replica(1).group.Snapshot() != sum {
-			wait(t.Context(), nil, 10*time.Millisecond)
+			retry.Wait(t.Context(), nil, 10*time.Millisecond)
 		}
 		bad.crash()
 		behind.start()
 		for behind.node.replica(1) == nil {
-			wait(t.Context(), nil, 10*time.Millisecond)
+			retry.Wait(t.Context(), nil, 10*time.Millisecond)
 		}
 
 		thief := keyOf("thief")
@@ -289,7 +290,7 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 			if applied, _ := r.store.Applied(); applied >= sum.Index {
 				break
 			}
-			wait(ctx, nil, 10*time.Millisecond)
+			retry.Wait(ctx, nil, 10*time.Millisecond)
 		}
 		for _, n := range c.nodes {
 			checkAll(t, m.fetch(t, n.node, seqs[11]), seqs)
@@ -315,7 +316,7 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 		for _, n := range c.nodes {
 			got := n.node.replica(1).group.Snapshot()
 			for ; got.Index < sum.Index && ctx.Err() == nil; got = n.node.replica(1).group.Snapshot() {
-				wait(ctx, nil, 10*time.Millisecond)
+				retry.Wait(ctx, nil, 10*time.Millisecond)
 			}
 			if got != sum {
 				t.Errorf("node %s: got snapshot %+v, want %+v", n.node.ID().Short(), got, sum)
@@ -364,7 +365,7 @@ func TestDirectoryLeaderAloneChangesNothing(t *testing.T) {
 
 		honest[0].start()
 		for honest[0].node.dirGroup.Load() == nil {
-			wait(t.Context(), nil, 10*time.Millisecond)
+			retry.Wait(t.Context(), nil, 10*time.Millisecond)
 		}
 		small := *honest[0].node.dirGroup.Load().bootstrapCommand(unixms.Of(time.Now()))
 		small.Params.QuotaBytes = 1

@@ -142,7 +142,7 @@ func (n *Node) dropReplica(id ident.SwarmID, times uint16, cancels map[ident.Swa
 	}
 	n.clearDegraded(id)
 	n.cfg.Logger.Info("replica has moved away", "swarm", id)
-	n.notifyChange()
+	n.changed.Fire()
 	return nil
 }
 

@@ -9,23 +9,20 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // registration is what this node wants its directory entry to be.
 type registration struct {
 	mu       sync.Mutex
 	keys     []directory.OnionKey
-	want     uint64        // from 1; rises with every change of keys
-	accepted uint64        // the newest want that is in the directory's log; 0: none
-	changed  chan struct{} // closed and replaced when want or accepted changes
+	want     uint64           // from 1; rises with every change of keys
+	accepted uint64           // the newest want that is in the directory's log; 0: none
+	changed  notify.Broadcast // fired when want or accepted changes
 	running  bool
 	refused  error // the directory's last answer, if it was a final one
 	serial   uint64
-}
-
-func (r *registration) broadcastLocked() {
-	close(r.changed)
-	r.changed = make(chan struct{})
 }
 
 // PublishOnionKeys makes keys the node's onion keys in the directory and returns once they are in its log.
@@ -44,12 +41,12 @@ func (n *Node) PublishOnionKeys(ctx context.Context, keys []directory.OnionKey) 
 	r.want++
 	mine := r.want
 	r.refused = nil
-	r.broadcastLocked()
+	r.changed.Fire()
 	running := r.running
 	r.mu.Unlock()
 	for running {
 		r.mu.Lock()
-		changed, done, refused := r.changed, r.accepted >= mine, r.refused
+		changed, done, refused := r.changed.Watch(), r.accepted >= mine, r.refused
 		running = r.running
 		r.mu.Unlock()
 		switch {
@@ -72,7 +69,7 @@ func (r *registration) refresh() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.want++
-	r.broadcastLocked()
+	r.changed.Fire()
 }
 
 // entry is this node's directory entry.
@@ -101,13 +98,13 @@ func (n *Node) register(ctx context.Context) error {
 	defer func() {
 		r.mu.Lock()
 		r.running = false
-		r.broadcastLocked()
+		r.changed.Fire()
 		r.mu.Unlock()
 	}()
 	var pause time.Duration
 	for ctx.Err() == nil {
 		r.mu.Lock()
-		changed, want, keys, done := r.changed, r.want, r.keys, r.accepted == r.want
+		changed, want, keys, done := r.changed.Watch(), r.want, r.keys, r.accepted == r.want
 		r.mu.Unlock()
 		if done {
 			select {
@@ -127,7 +124,7 @@ func (n *Node) register(ctx context.Context) error {
 		case err == nil:
 			r.mu.Lock()
 			r.accepted = want
-			r.broadcastLocked()
+			r.changed.Fire()
 			r.mu.Unlock()
 			pause = 0
 			continue
@@ -137,12 +134,12 @@ func (n *Node) register(ctx context.Context) error {
 			n.cfg.Logger.Error("directory refuses this node", "err", err)
 			r.mu.Lock()
 			r.refused = err
-			r.broadcastLocked()
-			changed = r.changed
+			r.changed.Fire()
+			changed = r.changed.Watch()
 			r.mu.Unlock()
 		}
-		pause = min(max(2*pause, 10*time.Millisecond), time.Second)
-		wait(ctx, changed, pause)
+		pause = retry.Double(pause, 10*time.Millisecond, time.Second)
+		retry.Wait(ctx, changed, pause)
 	}
 	return nil
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -44,8 +46,8 @@ type replica struct {
 	signatures *mailstore.Signatures
 
 	mu            sync.Mutex
-	leadership    chan struct{} // not nil while this replica leads and may serve; closed when it no longer does
-	changed       chan struct{} // closed and replaced when reign or the leader changes
+	leadership    chan struct{}    // not nil while this replica leads and may serve; closed when it no longer does
+	changed       notify.Broadcast // fired when reign or the leader changes
 	watches       map[*leaderWatch]struct{}
 	done          chan struct{}             // closed when work ends
 	damage        chan error                // holds what the replica met in its own files
@@ -70,7 +72,7 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 		return nil, err
 	}
 	r := &replica{n: n, id: id, signatures: new(mailstore.Signatures), damage: make(chan error, 1),
-		changed: make(chan struct{}), watches: make(map[*leaderWatch]struct{}), done: make(chan struct{})}
+		watches: make(map[*leaderWatch]struct{}), done: make(chan struct{})}
 	if r.store, err = n.openStore(id, mailstore.Options{OnFatal: r.fail, Signatures: r.signatures}); err != nil {
 		return nil, err
 	}
@@ -107,7 +109,7 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 		r.crash()
 		return nil, errStopping("open replica of swarm " + id.String())
 	}
-	n.notifyChange()
+	n.changed.Fire()
 	return r, nil
 }
 
@@ -241,10 +243,10 @@ func (r *replica) catchUp(ctx context.Context) {
 		}
 		if applied, _ := r.store.Applied(); leadership != nil || known && leader == by && applied >= target {
 			r.caughtUp.Store(true)
-			r.n.notifyChange()
+			r.n.changed.Fire()
 			return
 		}
-		wait(ctx, changed, retryPause)
+		retry.Wait(ctx, changed, retryPause)
 	}
 }
 
@@ -262,15 +264,14 @@ func appliedIn(a *wire.NodeStatus, id ident.SwarmID) (applied uint64, known bool
 
 // setLeadership records whether this replica serves as leader, and tells everyone who waits.
 func (r *replica) setLeadership(leadership chan struct{}) {
-	defer r.n.notifyChange()
+	defer r.n.changed.Fire()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.leadership != nil && r.leadership != leadership {
 		close(r.leadership)
 	}
 	r.leadership = leadership
-	close(r.changed)
-	r.changed = make(chan struct{})
+	r.changed.Fire()
 	leader, known := r.group.Leader()
 	for w := range r.watches {
 		if known && leader != w.leader {
@@ -284,7 +285,7 @@ func (r *replica) setLeadership(leadership chan struct{}) {
 // node. changed is closed when the answer may be different.
 func (r *replica) role() (leadership <-chan struct{}, leader ident.NodeID, known bool, changed <-chan struct{}) {
 	r.mu.Lock()
-	changed = r.changed
+	changed = r.changed.Watch()
 	if r.leadership != nil {
 		leadership = r.leadership
 	}
@@ -411,12 +412,12 @@ func (r *replica) countQuorum() { r.quorum.Store(int32(len(votersOf(r.group))/2 
 func (r *replica) followDirectory(ctx context.Context) {
 	for ctx.Err() == nil {
 		viewed := r.n.view.changes()
-		pause := untilNext(expireEvery)
+		pause := retry.UntilNext(expireEvery)
 		if err := r.configure(ctx); err != nil && ctx.Err() == nil {
 			r.n.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
 			pause = membersPause
 		}
-		wait(ctx, viewed, pause)
+		retry.Wait(ctx, viewed, pause)
 	}
 }
 
@@ -437,7 +438,7 @@ func (r *replica) configure(ctx context.Context) error {
 		return nil
 	}
 	// Who does not know the directory would refuse what follows from it, and hold up the swarm.
-	for began := time.Now(); time.Since(began) < propagationLimit && ctx.Err() == nil; wait(ctx, nil, copyPause) {
+	for began := time.Now(); time.Since(began) < propagationLimit && ctx.Err() == nil; retry.Wait(ctx, nil, copyPause) {
 		asked, cancel := context.WithTimeout(ctx, propagationTimeout)
 		all := r.n.allHaveVersion(asked, w.Members(), d.Version)
 		cancel()

@@ -81,7 +81,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	n.mu.Lock()
 	n.running, n.abort, n.listener = loops, abort, peer
 	n.mu.Unlock()
-	n.notifyChange() // a node without replicas has no other
+	n.changed.Fire() // a node without replicas has no other
 	done := make(chan error, 1)
 	go func() { done <- n.loops(loops, gossiper) }()
 
@@ -116,7 +116,7 @@ func (n *Node) stopServing(stop context.CancelFunc) {
 	n.running = nil
 	n.mu.Unlock()
 	stop()
-	n.notifyChange()
+	n.changed.Fire()
 }
 
 // closeGroups closes every replica: gracefully with leadership handed over, or as a kill would.
@@ -299,9 +299,7 @@ func (n *Node) hostReplicas(ctx context.Context) error {
 // watchHealth keeps the health services in step with Ready.
 func (n *Node) watchHealth(ctx context.Context) error {
 	for {
-		n.mu.Lock()
-		changed := n.changed
-		n.mu.Unlock()
+		changed := n.changed.Watch()
 		viewed := n.view.changes()
 		n.setHealth(n.Ready() == nil)
 		select {

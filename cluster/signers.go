@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -283,7 +284,7 @@ func (n *Node) follow(ctx context.Context, all bool) {
 		}
 		nodes = slices.DeleteFunc(nodes, func(id ident.NodeID) bool { return id == n.id })
 		if len(nodes) == 0 { // the only signer
-			wait(ctx, n.view.changes(), followFor)
+			retry.Wait(ctx, n.view.changes(), followFor)
 			continue
 		}
 		id, before := nodes[at%len(nodes)], n.view.version()
@@ -297,7 +298,7 @@ func (n *Node) follow(ctx context.Context, all bool) {
 		}
 		end()
 		n.cfg.Logger.Debug("directory watch ended", "node", id.Short(), "err", err)
-		pause = min(max(2*pause, 20*time.Millisecond), 2*time.Second)
-		wait(ctx, nil, pause)
+		pause = retry.Double(pause, 20*time.Millisecond, 2*time.Second)
+		retry.Wait(ctx, nil, pause)
 	}
 }

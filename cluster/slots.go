@@ -119,7 +119,7 @@ func (r *replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 		*c = importState{source: c.source}
 	}
 	if m == nil || m.To != r.id || r.store.Config().Move.Number != m.Number {
-		return untilNext(expireEvery), nil
+		return retry.UntilNext(expireEvery), nil
 	}
 	if c.number != m.Number {
 		c.step(m, time.Now())
@@ -354,6 +354,6 @@ func (g *dirGroup) watchFrozen(ctx context.Context) {
 				continue
 			}
 		}
-		wait(ctx, changed, max(left, retryPause))
+		retry.Wait(ctx, changed, max(left, retryPause))
 	}
 }

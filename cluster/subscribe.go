@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -79,7 +80,7 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case fault.KindOf(err) == fault.WrongSwarm: // the mailbox is on its way, and the directory will say where
-			wait(ctx, n.view.changes(), retryPause)
+			retry.Wait(ctx, n.view.changes(), retryPause)
 			continue
 		case fault.KindOf(err) != fault.Unavailable:
 			return n.publicError("subscribe", err)
@@ -109,7 +110,7 @@ func (r *replica) attach(ctx context.Context, s *subscription) error {
 		err = fault.New(fault.Unavailable, "subscribe", "swarm %s has no leader", r.id)
 	}
 	if fault.KindOf(err) == fault.Unavailable && leadership == nil {
-		wait(ctx, changed, retryPause)
+		retry.Wait(ctx, changed, retryPause)
 	}
 	return err
 }

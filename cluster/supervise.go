@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
@@ -81,7 +82,7 @@ func (n *Node) supervise(ctx context.Context, group ident.SwarmID, open func() (
 			n.cfg.Logger.Error("replica is not open", "swarm", group, "err", err)
 			n.setDegraded(group, "its replica here is not open, and is tried again: "+err.Error())
 		}
-		wait(ctx, nil, pause)
+		retry.Wait(ctx, nil, pause)
 	}
 	return nil
 }
@@ -110,7 +111,7 @@ func (n *Node) runReplica(ctx context.Context, group ident.SwarmID, r hosted) er
 			whole = true
 			look.Stop()
 			if n.clearDegraded(group) {
-				n.notifyChange()
+				n.changed.Fire()
 				n.cfg.Logger.Info("replica is whole again", "swarm", group)
 				if err := pruneAside(n.replicaDir(group)); err != nil {
 					n.cfg.Logger.Warn("damaged copies are not deleted", "swarm", group, "err", err)

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -274,7 +275,7 @@ func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory)
 // a directory in the current format, it ends the node if another one runs protocol 1.
 func (n *Node) finishUpgrade(ctx context.Context) error {
 	cancels := filepath.Join(n.cfg.Dir, keptDir)
-	for ; exists(cancels) && ctx.Err() == nil; wait(ctx, nil, time.Second) {
+	for ; exists(cancels) && ctx.Err() == nil; retry.Wait(ctx, nil, time.Second) {
 		if d, signed := n.view.current(); signed.Legacy() {
 			if err := refuseLegacyPeers(ctx, &n.cfg, d); err != nil {
 				return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
@@ -32,7 +33,7 @@ type view struct {
 	now  atomic.Pointer[snapshotView]
 
 	mu      sync.Mutex
-	changed chan struct{}          // closed and replaced at every change
+	changed notify.Broadcast
 	past    []*directory.Directory // the last ones, without their nodes
 }
 
@@ -43,7 +44,7 @@ const historySize = 16
 // openView loads the directory that the node knew last, if there is one. A damaged copy counts as none: the
 // signers have it. Errors: Denied (the data directory is of another cluster).
 func openView(file *directory.ClusterFile, path string, log *slog.Logger) (*view, error) {
-	v := &view{file: file, path: path, changed: make(chan struct{})}
+	v := &view{file: file, path: path}
 	signed, err := readView(path)
 	if signed != nil {
 		err = v.load(signed)
@@ -153,8 +154,7 @@ func (v *view) adopt(signed *directory.Signed) error {
 	light := *d
 	light.Nodes = nil
 	v.past = append(v.past[max(0, len(v.past)+1-historySize):], &light)
-	close(v.changed)
-	v.changed = make(chan struct{})
+	v.changed.Fire()
 	return nil
 }
 
@@ -171,11 +171,7 @@ func (v *view) earlier(version uint64) *directory.Directory {
 }
 
 // changes returns a channel that is closed at the next change. Take it before looking at current.
-func (v *view) changes() <-chan struct{} {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.changed
-}
+func (v *view) changes() <-chan struct{} { return v.changed.Watch() }
 
 // wait returns the newest directory once it is newer than a version.
 func (v *view) wait(ctx context.Context, after uint64) (*directory.Directory, *directory.Signed, error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -113,7 +114,7 @@ type doubter struct{ asked chan struct{} }
 func (doubter) Commands(Offer, [][]byte) error          { return nil }
 func (doubter) Members(Offer, []Server, []Server) error { return nil }
 func (d doubter) Snapshot(ident.NodeID, uint64, uint64) (*Sum, error) {
-	signal(d.asked)
+	notify.Wake(d.asked)
 	return Confirm(0, 0, nil, 3)
 }
 

@@ -47,7 +47,7 @@ func (g *Group) CheckConsistency(ctx context.Context) error {
 func (g *Group) State() (Sum, <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.sum, g.checked
+	return g.sum, g.checked.Watch()
 }
 
 // hashState notes what the state adds up to after a tally. It runs on the state machine's goroutine.
@@ -64,8 +64,7 @@ func (g *Group) hashState(l *raft.Log) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sum = Sum{Index: l.Index, Term: l.Term, Digest: digest}
-	close(g.checked)
-	g.checked = make(chan struct{})
+	g.checked.Fire()
 }
 
 // Diverged reports whether a replica's state differs from what most of a group have after the same entry. others

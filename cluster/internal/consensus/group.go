@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // Group is this node's replica of one Raft group. All methods may be called from any goroutine.
@@ -39,7 +40,7 @@ type Group struct {
 	due              *time.Timer   // calls launch
 	submitted        chan struct{} // closed when Raft has the newest entry; see fly
 	closing          bool
-	changed          chan struct{} // closed and replaced at every change of leader
+	changed          notify.Broadcast // fired at every change of leader
 	fatal            error
 	undecodable      error                             // the last committed entry that did not decode
 	snapshotFailures map[raft.ServerID]snapshotFailure // whom this replica could not send a snapshot
@@ -50,9 +51,9 @@ type Group struct {
 	leader    leaderRecord
 	badAnswer refusal // the last answer whose term was too high; see terms.go
 
-	sum       Sum           // after the newest tally; see consistency.go
-	checked   chan struct{} // closed and replaced at every tally
-	lastCheck time.Time     // when this replica asked for the last
+	sum       Sum              // after the newest tally; see consistency.go
+	checked   notify.Broadcast // fired at every tally
+	lastCheck time.Time        // when this replica asked for the last
 
 	quiescence quiescence
 
@@ -78,8 +79,8 @@ func Open(cfg Config) (*Group, error) {
 	}
 	g := &Group{cfg: cfg, bootstrap: &bootstrapCalls{ready: make(map[raft.ServerID]bool)},
 		wake:        make(chan raft.Observation, 1),
-		snapshotDue: make(chan struct{}, 1), changed: make(chan struct{}), checked: make(chan struct{}),
-		opened: make(chan struct{}), snapshotFailures: make(map[raft.ServerID]snapshotFailure)}
+		snapshotDue: make(chan struct{}, 1),
+		opened:      make(chan struct{}), snapshotFailures: make(map[raft.ServerID]snapshotFailure)}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.due, g.submitted = time.AfterFunc(time.Hour, g.flushQueue), g.opened
 	g.due.Stop()
@@ -324,7 +325,7 @@ func (g *Group) await(ctx context.Context, verb string, f raft.Future) error {
 // disks that fill up.
 func (g *Group) Compact() {
 	if g.log.grown() >= int64(g.cfg.WALSegmentBytes) {
-		signal(g.snapshotDue)
+		notify.Wake(g.snapshotDue)
 	}
 }
 
@@ -333,7 +334,7 @@ func (g *Group) Compact() {
 // Bridging Theory and Practice", 5.1.2).
 func (g *Group) onLogGrowth() {
 	if uint64(g.log.grown()) >= g.snaps.newest().Size {
-		signal(g.snapshotDue)
+		notify.Wake(g.snapshotDue)
 	}
 }
 
@@ -365,11 +366,4 @@ func (g *Group) snapshot() {
 	}
 	defer g.snapshotting.Store(false)
 	_ = g.TakeSnapshot(g.ctx) // what fails is in the log, or another replica leads
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

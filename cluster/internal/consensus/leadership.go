@@ -24,11 +24,7 @@ func (g *Group) Leader() (ident.NodeID, bool) {
 
 // LeaderChanges returns a channel that is closed when the leader, or this replica's role, next changes. Take
 // the channel first, then read Leader or IsLeader, then wait.
-func (g *Group) LeaderChanges() <-chan struct{} {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.changed
-}
+func (g *Group) LeaderChanges() <-chan struct{} { return g.changed.Watch() }
 
 // Barrier returns once this replica, which must lead, has applied everything committed before the call.
 func (g *Group) Barrier(ctx context.Context) error {
@@ -60,6 +56,5 @@ func (g *Group) roleChanged() {
 	if leader != "" {
 		g.lastLeader = leader
 	}
-	close(g.changed)
-	g.changed = make(chan struct{})
+	g.changed.Fire()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // preambleTimeout is how long a new connection may take to name its group.
@@ -284,7 +285,7 @@ func (t *tracked) Close() error {
 	delete(t.stream.conns, t)
 	t.stream.mu.Unlock()
 	if t.accepted {
-		signal(t.stream.lost)
+		notify.Wake(t.stream.lost)
 	}
 	return t.Conn.Close()
 }
