@@ -39,7 +39,7 @@ type Copy struct {
 // copy), Unavailable.
 func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*Copy, error) {
 	op := "accept copy of swarm " + id.String()
-	if d, _ := n.view.current(); d == nil || !n.isReplica(id, n.id) {
+	if d, _ := n.view.Current(); d == nil || !n.view.IsReplica(id, n.id) {
 		return nil, fault.New(fault.NotFound, op, "this node has no replica of it")
 	}
 	r := n.replica(id)
@@ -54,7 +54,7 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 	if err != nil {
 		return nil, err
 	}
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	w, _ := d.Swarm(id)
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()

@@ -28,7 +28,7 @@ func (n *Node) Signers() (now *directory.SignerSet, proposed []directory.SignerS
 	if g := n.dirGroup.Load(); g != nil {
 		g.fsm.with(func(s *dirstate.State) { proposed = slices.Clone(s.Proposed()) })
 	}
-	return n.signerSet(), proposed
+	return n.view.SignerSet(), proposed
 }
 
 // NextSigners returns the set that a change leads to, for the admin key to sign. For a recovery it first
@@ -45,7 +45,7 @@ func (n *Node) NextSigners(ctx context.Context, c SignerChange) (*directory.Sign
 	if err != nil {
 		return nil, err
 	}
-	now := n.signerSet()
+	now := n.view.SignerSet()
 	set := &directory.SignerSet{Number: (now.Number/directory.AdminSets + 1) * directory.AdminSets,
 		Group: now.Group, Signers: keys, T: uint8(directory.Threshold(len(keys)))}
 	if c.Recover {
@@ -60,11 +60,11 @@ func (n *Node) NextSigners(ctx context.Context, c SignerChange) (*directory.Sign
 // keysAfter returns the keys of the signers after a change.
 func (n *Node) keysAfter(c SignerChange) (keys []directory.HexKey, err error) {
 	const op = "change signers"
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil || len(d.Swarms) == 0 {
 		return nil, fault.New(fault.Unavailable, op, "there is no complete directory yet")
 	}
-	nodes := n.signers()
+	nodes := n.view.SignerNodes()
 	for _, id := range c.Remove {
 		i := slices.Index(nodes, id)
 		if i < 0 {
@@ -107,7 +107,7 @@ func boolInt(b bool) int {
 // (the directory has no leader).
 func (n *Node) VoteSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
 	g := n.dirGroup.Load()
-	signer, listed := n.signerSet().Index(n.id)
+	signer, listed := n.view.SignerSet().Index(n.id)
 	if g == nil || !listed {
 		return nil, fault.New(fault.Denied, "change signers", "this node is no signer: it has no vote")
 	}
@@ -176,25 +176,25 @@ func (g *dirGroup) replaceLostSigners(ctx context.Context) {
 // or of nobody who has one), Stale (the signers changed meanwhile), Unavailable (the directory has no
 // leader).
 func (n *Node) AppointSigners(ctx context.Context, set *directory.SignerSet) error {
-	if set.Group == n.signerSet().Group {
+	if set.Group == n.view.SignerSet().Group {
 		_, err := n.submit(ctx, dirstate.Encode(&dirstate.Appoint{Set: *set}))
 		return err
 	}
-	_, signed := n.view.current()
+	_, signed := n.view.Current()
 	if signed == nil {
 		return fault.New(fault.Unavailable, "recover directory", "this node has no directory")
 	}
-	if err := n.cfg.ClusterFile.Follows(set, n.signerSet()); err != nil {
+	if err := n.cfg.ClusterFile.Follows(set, n.view.SignerSet()); err != nil {
 		return err
 	}
 	next := *signed
 	next.Sets = append(slices.Clone(signed.Sets), *set)
-	return n.view.adopt(&next)
+	return n.view.Adopt(&next)
 }
 
 // recovery founds the state of a directory group that was founded anew.
 func (g *dirGroup) recovery(ctx context.Context) error {
-	_, signed := g.n.view.current()
+	_, signed := g.n.view.Current()
 	parts, err := dirstate.Recovery(unixms.Of(g.n.now()), signed, func(key [32]byte) [32]byte {
 		return proofOf(g.n.cfg.Secret, g.n.cfg.ClusterFile.ID, key)
 	})

@@ -179,7 +179,7 @@ func (n *Node) Now() time.Time { return n.now() }
 func (n *Node) watchClock(ctx context.Context) error {
 	pause := 10 * time.Millisecond
 	for ctx.Err() == nil {
-		viewed := n.view.changes()
+		viewed := n.view.Changes()
 		if n.compareClocks(ctx) {
 			n.clock.waitNextRound(ctx)
 			continue
@@ -213,8 +213,8 @@ func (c *clock) waitNextRound(ctx context.Context) {
 func (n *Node) compareClocks(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	nodes, complete := n.signers(), false
-	if d, _ := n.view.current(); d != nil {
+	nodes, complete := n.view.SignerNodes(), false
+	if d, _ := n.view.Current(); d != nil {
 		complete = len(d.Swarms) > 0 // before that more nodes are to come
 		for i := range d.Nodes {
 			if id := d.Nodes[i].ID; d.Nodes[i].State != directory.Removed && !slices.Contains(nodes, id) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -33,7 +34,7 @@ type cloneSighting struct {
 
 // listedAddr returns this node's peer address in the directory, or the configured one if it is not listed.
 func (n *Node) listedAddr() string {
-	if d, _ := n.view.current(); d != nil {
+	if d, _ := n.view.Current(); d != nil {
 		if e, ok := d.Node(n.id); ok {
 			return e.PeerAddr
 		}
@@ -62,9 +63,9 @@ func (n *Node) checkClone(ctx context.Context) error {
 // checkCloneAtStart is checkClone with the newest directory that can be had: the node may have moved since
 // this copy of it ran.
 func (n *Node) checkCloneAtStart(ctx context.Context) error {
-	if d, signed := n.view.current(); d != nil && !signed.Legacy() {
+	if d, signed := n.view.Current(); d != nil && !signed.Legacy() {
 		asking, cancel := context.WithTimeout(ctx, cloneProbeTimeout/2)
-		answers := n.ask(asking, activeNodes(d), wire.Peer.BriefStatus)
+		answers := n.ask(asking, dirview.ActiveNodes(d), wire.Peer.BriefStatus)
 		cancel()
 		fetching, cancel := context.WithTimeout(ctx, cloneProbeTimeout)
 		n.fetchNewer(fetching, answers)
@@ -84,7 +85,7 @@ func (n *Node) checkMovedClone(ctx context.Context) error {
 // watchClone ends a node that a clone replaced while it was stopped or unreachable.
 func (n *Node) watchClone(ctx context.Context) error {
 	for ctx.Err() == nil {
-		viewed := n.view.changes()
+		viewed := n.view.Changes()
 		if err := n.checkMovedClone(ctx); err != nil {
 			return err
 		}

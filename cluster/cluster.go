@@ -30,6 +30,7 @@ import (
 	"google.golang.org/grpc/health"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -46,7 +47,7 @@ type Node struct {
 	id          ident.NodeID
 	identity    *rpc.Identity
 	health      *health.Server
-	view        *view
+	view        *dirview.View
 	disk        *disk.Disk // below Config.Dir
 	replicaMeta *replicaMeta
 	clock       *clock
@@ -106,7 +107,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	below := newDisk(&cfg)
 	below.Measure() // on a full disk even the start needs the reserve
-	v, err := openView(cfg.ClusterFile, filepath.Join(cfg.Dir, viewFile), cfg.Logger)
+	v, err := dirview.Open(cfg.ClusterFile, filepath.Join(cfg.Dir, viewFile), cfg.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -141,13 +142,13 @@ func (n *Node) Identity() *rpc.Identity { return n.identity }
 
 // Directory returns the newest directory with enough signatures, with its signed form; nil before the first
 // one. Callers must not change either.
-func (n *Node) Directory() (*directory.Directory, *directory.Signed) { return n.view.current() }
+func (n *Node) Directory() (*directory.Directory, *directory.Signed) { return n.view.Current() }
 
 // WatchDirectory waits for a directory newer than the version after, and returns it. Errors: ctx's, once it
 // ends.
 func (n *Node) WatchDirectory(ctx context.Context,
 	after uint64) (*directory.Directory, *directory.Signed, error) {
-	return n.view.wait(ctx, after)
+	return n.view.Wait(ctx, after)
 }
 
 // Ready returns nil once the node has a directory in which it is listed and swarms exist, every replica that
@@ -161,7 +162,7 @@ func (n *Node) Ready() error {
 	n.mu.Lock()
 	running := n.running != nil
 	n.mu.Unlock()
-	d, signed := n.view.current()
+	d, signed := n.view.Current()
 	switch {
 	case !running:
 		return fault.New(fault.Unavailable, op, "it is not running")
@@ -203,7 +204,7 @@ func (n *Node) Ready() error {
 func (n *Node) WaitReady(ctx context.Context) error {
 	for {
 		changed := n.changed.Watch()
-		viewed := n.view.changes()
+		viewed := n.view.Changes()
 		err := n.Ready()
 		if err == nil {
 			return nil

@@ -31,9 +31,9 @@ func (n *Node) detectDataLoss(ctx context.Context) error {
 	blank := make(chan int)
 	asking.Go(func() { n.pollDirectories(ctx, blank) })
 	for ctx.Err() == nil {
-		viewed := n.view.changes()
+		viewed := n.view.Changes()
 		lost, unsure := n.replicaMeta.lossState()
-		d, _ := n.view.current()
+		d, _ := n.view.Current()
 		switch {
 		case !unsure && (!lost || d != nil || n.hasLog()):
 			return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -29,7 +30,7 @@ type failureDetector struct {
 
 // probe asks all nodes of the directory, and returns those that were away for long.
 func (c *failureDetector) probe(ctx context.Context, n *Node, d *directory.Directory) (gone dirstate.Missed) {
-	nodes := activeNodes(d)
+	nodes := dirview.ActiveNodes(d)
 	limited, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	answers := n.ask(limited, nodes, wire.Peer.BriefStatus)
@@ -74,7 +75,7 @@ func (g *dirGroup) watchNodes(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		d, _ := g.n.view.current()
+		d, _ := g.n.view.Current()
 		if d == nil {
 			continue
 		}

@@ -116,7 +116,7 @@ func (g *dirGroup) publish(ctx context.Context) {
 		var signed *directory.Signed
 		changed := g.fsm.with(func(s *dirstate.State) { signed = s.Signed() })
 		if signed != nil {
-			if err := g.n.view.adopt(signed); err != nil {
+			if err := g.n.view.Adopt(signed); err != nil {
 				g.n.cfg.Logger.Error("directory is not kept", "err", err)
 			}
 		}
@@ -223,14 +223,14 @@ func (g *dirGroup) leadTerm(ctx context.Context, changes <-chan struct{}) {
 	}
 	for lost := uint64(0); ctx.Err() == nil; {
 		var issued unixms.Time
-		seen := g.n.view.version() // before the state, which is never behind what it has published
+		seen := g.n.view.Version() // before the state, which is never behind what it has published
 		var version uint64
 		var members []consensus.ServerID
 		changed := g.fsm.with(func(s *dirstate.State) {
 			issued, version, members = s.IssuedAt(),
 				s.Version(), g.members(s)
 		})
-		if !g.n.isSigner(g.n.id) && len(members) > 0 && g.group.TransferLeadership(ctx) == nil {
+		if !g.n.view.IsSigner(g.n.id) && len(members) > 0 && g.group.TransferLeadership(ctx) == nil {
 			return // those who stay take this node out
 		}
 		more, err := g.n.reconfigure(ctx, ident.DirectoryGroup, g.group, members)
@@ -287,7 +287,7 @@ func (g *dirGroup) leadTerm(ctx context.Context, changes <-chan struct{}) {
 
 // bootstrap makes the first state of the group.
 func (g *dirGroup) bootstrap(ctx context.Context) error {
-	if _, signed := g.n.view.current(); g.foundingSet > 0 || signed.Legacy() {
+	if _, signed := g.n.view.Current(); g.foundingSet > 0 || signed.Legacy() {
 		return g.recovery(ctx)
 	}
 	_, err := g.propose(ctx, g.bootstrapCommand(unixms.Of(g.n.now())))
@@ -306,7 +306,7 @@ func (g *dirGroup) bootstrapCommand(now unixms.Time) *dirstate.Found {
 // has its first.
 func (g *dirGroup) members(s *dirstate.State) (out []consensus.ServerID) {
 	set := s.Signers()
-	if newest := g.n.signerSet(); newest.Number > set.Number {
+	if newest := g.n.view.SignerSet(); newest.Number > set.Number {
 		set = newest
 	}
 	for _, node := range set.Nodes() {

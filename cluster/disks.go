@@ -88,7 +88,7 @@ func (r *replica) watchCapacity(ctx context.Context) {
 	r.filesFull.Store(false)
 	for ctx.Err() == nil {
 		changes := r.n.disk.Changes()
-		d, _ := r.n.view.current()
+		d, _ := r.n.view.Current()
 		w, ok := d.Swarm(r.id)
 		if !ok {
 			return // it was merged into another, and ends
@@ -158,7 +158,7 @@ func (n *Node) sharedStatus(p wire.Peer, ctx context.Context) (*wire.NodeStatus,
 
 // majorityFull reports whether most replicas have no room left: then nobody can lead either.
 func (r *replica) majorityFull(ctx context.Context) bool {
-	d, _ := r.n.view.current()
+	d, _ := r.n.view.Current()
 	w, _ := d.Swarm(r.id)
 	_, _, full, _ := r.pollCapacity(ctx, w.Replicas)
 	return full

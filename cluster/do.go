@@ -114,7 +114,7 @@ func (n *Node) replicaFor(op string, m ident.MailboxID) (*replica, error) {
 	if err := n.errIfDiskHung(op); err != nil {
 		return nil, err
 	}
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil {
 		return nil, fault.New(fault.Unavailable, op, "this node has no directory yet")
 	}
@@ -167,7 +167,7 @@ func (n *Node) do(ctx context.Context, tag [32]byte, raw []byte) ([]byte, error)
 
 // serves reports whether the directory still has a mailbox in this swarm, and this node among its replicas.
 func (r *replica) serves(m ident.MailboxID) bool {
-	d, _ := r.n.view.current()
+	d, _ := r.n.view.Current()
 	w, ok := d.SwarmOf(m)
 	return ok && w.ID == r.id && slices.Contains(w.Replicas, r.n.id)
 }
@@ -274,7 +274,7 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 	if err := r.checkCapacity(req); err != nil {
 		return nil, err
 	}
-	if d, _ := r.n.view.current(); req.HasPermit() && d.Require("use a permit", 3) != nil {
+	if d, _ := r.n.view.Current(); req.HasPermit() && d.Require("use a permit", 3) != nil {
 		return nil, fault.New(fault.Unavailable, "use a permit", "some nodes must be upgraded first")
 	}
 	if !r.store.Owns(req.Mailbox.Slot()) { // spares the log what waits
@@ -324,14 +324,14 @@ func (n *Node) handleForwarded(ctx context.Context, from ident.NodeID, q *wire.R
 		return notLeader("another node leads swarm " + q.Swarm.String())
 	}
 	replay := !q.ReplayIngress.IsZero() // needs no privilege, and may come from a former replica
-	if !replay && !n.isReplica(q.Swarm, from) {
+	if !replay && !n.view.IsReplica(q.Swarm, from) {
 		// It may have had one until now. Then it tries again until its directory says where the mailbox is.
 		return refuse(&fault.Error{Kind: fault.Denied, Cause: consensus.ErrNotLeader,
 			Detail: fmt.Sprintf("node %s has no replica of swarm %s", from.Short(), q.Swarm)})
 	}
 	in := statemachine.Ingress{Node: from, Tag: q.Tag}
 	if replay {
-		in.Node, in.Replay = q.ReplayIngress, n.requireProtocol3("replay request") == nil
+		in.Node, in.Replay = q.ReplayIngress, n.view.RequireProtocol3("replay request") == nil
 	}
 	var err error
 	if in.Signed, err = envelope.DecodeSigned(q.Signed); err != nil {
@@ -357,15 +357,4 @@ func (n *Node) handleForwarded(ctx context.Context, from ident.NodeID, q *wire.R
 		return refuse(err)
 	}
 	return &wire.Answer{ID: q.ID, Response: resp}
-}
-
-// isReplica reports whether the directory has a node in the group of a swarm: only its members speak to each
-// other about it.
-func (n *Node) isReplica(id ident.SwarmID, node ident.NodeID) bool {
-	d, _ := n.view.current()
-	if d == nil {
-		return false
-	}
-	w, ok := d.Swarm(id)
-	return ok && w.HasMember(node)
 }

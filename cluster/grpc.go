@@ -58,7 +58,7 @@ type clientServer struct {
 
 func (s clientServer) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.DirectoryResponse, error) {
 	resp := &pb.DirectoryResponse{NodeTimeMs: s.n.now().UnixMilli()}
-	d, signed := s.n.view.current()
+	d, signed := s.n.view.Current()
 	if d == nil || signed.Legacy() {
 		return resp, nil
 	}
@@ -112,9 +112,9 @@ func (s directoryServer) Watch(q *pb.WatchRequest, out grpc.ServerStreamingServe
 	}
 	defer cancel()
 	for have := q.GetNewerThan(); ; {
-		changed := s.n.view.changes()
+		changed := s.n.view.Changes()
 		// Signers who have signed nothing yet are news too: the caller may be one of them.
-		if d, signed := s.n.view.current(); d != nil && (d.Version > have || signed.NewSigners(d.Version)) {
+		if d, signed := s.n.view.Current(); d != nil && (d.Version > have || signed.NewSigners(d.Version)) {
 			if err := out.Send(&pb.WatchResponse{SignedDirectory: signed.Encode()}); err != nil {
 				return err
 			}

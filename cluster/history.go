@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -67,13 +68,13 @@ func (n *Node) issueReceipt(group ident.SwarmID, fsm consensus.FSM) []byte {
 
 // acknowledged returns the highest position for which any reachable node has a receipt of this replica.
 func (n *Node) acknowledged(ctx context.Context, group ident.SwarmID) (highest consensus.Position) {
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil {
 		return highest
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
-	for _, a := range n.ask(ctx, activeNodes(d), n.sharedStatus) {
+	for _, a := range n.ask(ctx, dirview.ActiveNodes(d), n.sharedStatus) {
 		for _, r := range a.CallerReceipts {
 			p := consensus.Position{Term: binary.BigEndian.Uint64(r), Index: binary.BigEndian.Uint64(r[8:])}
 			if highest.Before(p) && hmac.Equal(r, n.receipt(group, p)) {

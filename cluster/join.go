@@ -45,7 +45,7 @@ func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secre
 // admitJoiner registers a node that shows a join token, and returns the cluster secret.
 func (n *Node) admitJoiner(ctx context.Context, command []byte) (secret private.Key, err error) {
 	const op = "let node in"
-	current, _ := n.view.current()
+	current, _ := n.view.Current()
 	if current == nil || len(current.Swarms) == 0 { // founders need no token
 		return secret, fault.New(fault.Unavailable, op, "the cluster is not founded yet")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -21,7 +22,7 @@ const balanceEvery = 12
 // changeMembers brings the group of this replica, which leads, one step nearer to what the directory wants,
 // and tells the directory when it is there: then comes the next step of the move.
 func (r *replica) changeMembers(ctx context.Context) (more bool, err error) {
-	d, _ := r.n.view.current()
+	d, _ := r.n.view.Current()
 	w, ok := d.Swarm(r.id)
 	if !ok {
 		return false, nil
@@ -36,7 +37,7 @@ func (r *replica) changeMembers(ctx context.Context) (more bool, err error) {
 	}
 	// A replica that is given up and has no vote may never catch up, and would hold up its own replacement.
 	want = slices.DeleteFunc(want, func(s consensus.ServerID) bool {
-		return s.Node != w.Joining && !slices.Contains(have, consensus.Server{ID: s}) && givenUp(d, s.Node) &&
+		return s.Node != w.Joining && !slices.Contains(have, consensus.Server{ID: s}) && dirview.GivenUp(d, s.Node) &&
 			!r.n.reachable(ctx, s.Node)
 	})
 	more, err = r.n.reconfigure(ctx, r.id, r.group, want)
@@ -45,12 +46,6 @@ func (r *replica) changeMembers(ctx context.Context) (more bool, err error) {
 	}
 	_, err = r.n.submit(ctx, dirstate.Encode(dirstate.NewReport(r.n.cfg.Identity, d.Cluster, w)))
 	return true, err
-}
-
-// givenUp reports whether the directory has a node as dead, or the operator has ordered its replicas away.
-func givenUp(d *directory.Directory, id ident.NodeID) bool {
-	e, listed := d.Node(id)
-	return listed && e.State != directory.Alive
 }
 
 // reachable reports whether a node is this one, or answers.
@@ -69,7 +64,7 @@ func (n *Node) membersHaveDirectory(ctx context.Context, members []consensus.Ser
 	for _, s := range members {
 		nodes = append(nodes, s.ID.Node)
 	}
-	return n.allHaveVersion(ctx, nodes, n.view.version())
+	return n.allHaveVersion(ctx, nodes, n.view.Version())
 }
 
 // allHaveVersion reports whether all nodes that answer know a version of the directory.
@@ -179,7 +174,7 @@ func (n *Node) repairOf(e *directory.Node) string {
 
 // joins reports whether the node gets its replica of a swarm just now.
 func (n *Node) joins(id ident.SwarmID) bool {
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil {
 		return false
 	}
@@ -195,7 +190,7 @@ func (r *replica) balanceLeadership(ctx context.Context) bool {
 		return false
 	}
 	defer n.transferring.Unlock()
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	w, ok := d.Swarm(r.id)
 	if !ok || !w.Joining.IsZero() || !w.Leaving.IsZero() {
 		return false

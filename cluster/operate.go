@@ -71,7 +71,7 @@ func (n *Node) Operate(ctx context.Context, order []byte) error {
 // take them. Errors: Unavailable (there is no directory yet), NotFound.
 func (n *Node) Foresee(verb Verb, id ident.NodeID) (moves, waiting []Move, err error) {
 	const op = "foresee moves"
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil {
 		return nil, nil, fault.New(fault.Unavailable, op, "this node has no directory yet")
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -33,11 +34,11 @@ func (n *Node) confirmSnapshot(id ident.SwarmID, own *consensus.Group, replicas 
 	var sums []*consensus.Sum
 	members := len(replicas)
 	answers := n.groupStatuses(id, replicas, leader, wire.Peer.BriefStatus)
-	if d, _ := n.view.current(); d != nil && id != ident.DirectoryGroup {
+	if d, _ := n.view.Current(); d != nil && id != ident.DirectoryGroup {
 		// Replicas that are gone confirm nothing. This node counts, also while it joins.
 		left := slices.DeleteFunc(slices.Clone(replicas), func(r ident.NodeID) bool {
 			_, answered := answers[r]
-			return r == n.id || r != leader && !answered && givenUp(d, r)
+			return r == n.id || r != leader && !answered && dirview.GivenUp(d, r)
 		})
 		members = min(members, len(left)+1)
 	}

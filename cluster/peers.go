@@ -17,7 +17,7 @@ import (
 // Trust says what another node may call here; it is the PeerListener's. Members are the nodes of the
 // directory and its signers; nodes that gossip vouches for may ask to join.
 func (n *Node) Trust(id ident.NodeID) rpc.Trust {
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d != nil {
 		if e, ok := d.Node(id); ok {
 			if e.State != directory.Removed {
@@ -26,7 +26,7 @@ func (n *Node) Trust(id ident.NodeID) rpc.Trust {
 			return rpc.Applicant // it may ask, and is told that it was removed
 		}
 	}
-	if n.isSigner(id) {
+	if n.view.IsSigner(id) {
 		return rpc.Member
 	}
 	if _, ok := n.neighbours.get(id); ok {
@@ -46,7 +46,7 @@ func (n *Node) admitRaft(c net.Conn, group ident.SwarmID) error {
 	if group == ident.DirectoryGroup || group >= refounded {
 		ok = n.admitDirectory(id, group)
 	} else {
-		ok = n.isReplica(group, id)
+		ok = n.view.IsReplica(group, id)
 	}
 	if !ok {
 		return fault.New(fault.Denied, "accept raft connection", "node %s is no member of group %s",
@@ -62,7 +62,7 @@ func (n *Node) addrOf(id ident.NodeID) (string, error) {
 	if known && g.alive {
 		return g.peerAddr, nil
 	}
-	if d, _ := n.view.current(); d != nil {
+	if d, _ := n.view.Current(); d != nil {
 		if e, ok := d.Node(id); ok {
 			return e.PeerAddr, nil
 		}

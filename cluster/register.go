@@ -128,7 +128,7 @@ func (n *Node) register(ctx context.Context) error {
 			r.mu.Unlock()
 			pause = 0
 			continue
-		case kind == fault.Invalid && n.view.version() == 0, kind == fault.Unauthenticated:
+		case kind == fault.Invalid && n.view.Version() == 0, kind == fault.Unauthenticated:
 			return err // the nodes disagree about the cluster, or it does not take this one
 		case kind != fault.Unavailable && kind != fault.Stale:
 			n.cfg.Logger.Error("directory refuses this node", "err", err)
@@ -146,7 +146,7 @@ func (n *Node) register(ctx context.Context) error {
 
 // listedAs reports whether the signed directory shows this node as it should be.
 func (n *Node) listedAs(keys []directory.OnionKey) bool {
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil {
 		return false
 	}

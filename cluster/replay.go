@@ -76,7 +76,7 @@ func (n *Node) storeAgain(ctx context.Context, m ident.MailboxID, e envelope.Env
 	if err == nil || e.Namespace != envelope.Inbox {
 		return err
 	}
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	hash, least := envelope.HashOf(m, e.Namespace, e.Key, e.Body), d.Params.StampDifficulty
 	for bits := least; bits <= least+envelope.MaxRise; bits += 2 { // the mailbox does not say how many it wants
 		now := unixms.Of(n.now())
@@ -104,7 +104,7 @@ func (n *Node) replay(ctx context.Context, m ident.MailboxID, in *statemachine.I
 		if err := retry.Sleep(ctx, delay); err != nil {
 			return nil, fault.Wrap(fault.Unavailable, "replay request", err)
 		}
-		d, _ := n.view.current()
+		d, _ := n.view.Current()
 		if d == nil {
 			continue
 		}

@@ -62,7 +62,7 @@ type replica struct {
 
 // openReplica starts the node's replica of a swarm, and founds the swarm if it is a new one.
 func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, error) {
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	w, ok := d.Swarm(id)
 	if !ok {
 		return nil, fault.New(fault.Unavailable, "open replica of swarm "+id.String(), "it is not listed")
@@ -368,7 +368,7 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 		if ticks%balanceEvery == 0 && r.balanceLeadership(ctx) {
 			return
 		}
-		viewed := r.n.view.changes()
+		viewed := r.n.view.Changes()
 		for left := true; left && ctx.Err() == nil; {
 			var err error
 			if left, err = r.expire(ctx); err != nil && ctx.Err() == nil {
@@ -411,7 +411,7 @@ func (r *replica) countQuorum() { r.quorum.Store(int32(len(votersOf(r.group))/2 
 // followDirectory follows the directory beside all other duties: slots that move wait for it.
 func (r *replica) followDirectory(ctx context.Context) {
 	for ctx.Err() == nil {
-		viewed := r.n.view.changes()
+		viewed := r.n.view.Changes()
 		pause := retry.UntilNext(expireEvery)
 		if err := r.configure(ctx); err != nil && ctx.Err() == nil {
 			r.n.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
@@ -423,7 +423,7 @@ func (r *replica) followDirectory(ctx context.Context) {
 
 // configure proposes what the directory says of this swarm, if the state machine has something else.
 func (r *replica) configure(ctx context.Context) error {
-	d, _ := r.n.view.current()
+	d, _ := r.n.view.Current()
 	w, ok := d.Swarm(r.id)
 	if !ok {
 		return nil // it was merged into another, and ends

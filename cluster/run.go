@@ -238,7 +238,7 @@ func (n *Node) watchGossip(ctx context.Context, gossiper *gossip.Gossip) error {
 		changed := gossiper.Changes()
 		diverged, expects := n.neighbours.update(gossiper.Members(), n.cfg.Secret, n.cfg.ClusterFile.ID,
 			n.cfg.BootstrapExpect)
-		if expects != 0 && n.view.version() == 0 {
+		if expects != 0 && n.view.Version() == 0 {
 			return disagree(diverged, expects, n.id, n.cfg.BootstrapExpect)
 		}
 		select {
@@ -255,8 +255,8 @@ func (n *Node) hostReplicas(ctx context.Context) error {
 	supervisors, ctx := errgroup.WithContext(ctx)
 	cancels := make(map[ident.SwarmID]func()) // what ends the keeping of a replica
 	for ctx.Err() == nil {
-		viewed := n.view.changes()
-		if d, _ := n.view.current(); d != nil {
+		viewed := n.view.Changes()
+		if d, _ := n.view.Current(); d != nil {
 			n.mu.Lock()
 			listener := n.listener
 			n.mu.Unlock()
@@ -300,7 +300,7 @@ func (n *Node) hostReplicas(ctx context.Context) error {
 func (n *Node) watchHealth(ctx context.Context) error {
 	for {
 		changed := n.changed.Watch()
-		viewed := n.view.changes()
+		viewed := n.view.Changes()
 		n.setHealth(n.Ready() == nil)
 		select {
 		case <-changed:

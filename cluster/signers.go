@@ -42,35 +42,21 @@ func (n *Node) directoryDir(founding uint32) string {
 	return filepath.Join(n.cfg.Dir, name)
 }
 
-// signerSet returns the newest set of signers that this node knows; it need not have signed anything yet.
-func (n *Node) signerSet() *directory.SignerSet {
-	_, signed := n.view.current()
-	if signed == nil {
-		return n.cfg.ClusterFile.Founders()
-	}
-	return n.cfg.ClusterFile.Newest(signed.Sets)
-}
-
-// signers are the nodes that sign the directory.
-func (n *Node) signers() []ident.NodeID { return n.signerSet().Nodes() }
-
-func (n *Node) isSigner(id ident.NodeID) bool { return slices.Contains(n.signers(), id) }
-
 // runDirectoryGroup keeps this node's part in the directory's group in step with the newest signers: it joins when
 // they list it, and ends with a group that it has left or that was founded anew.
 func (n *Node) runDirectoryGroup(ctx context.Context) error {
 	parts, ctx := errgroup.WithContext(ctx)
 	var part *directoryMembership
 	for first := true; ; first = false {
-		viewed := n.view.changes()
-		set := n.signerSet()
+		viewed := n.view.Changes()
+		set := n.view.SignerSet()
 		if g := n.dirGroup.Load(); part != nil && (part.founding != set.Group || g != nil && g.left(set)) {
 			n.cfg.Logger.Info("this node leaves the directory", "signers", set.Number)
 			part.end()
 			part = nil
 		}
 		// A node that is no signer any more may still be a member of the group.
-		if part == nil && (n.isSigner(n.id) || first && exists(n.directoryDir(set.Group))) {
+		if part == nil && (n.view.IsSigner(n.id) || first && exists(n.directoryDir(set.Group))) {
 			mine, cancel := context.WithCancel(ctx)
 			p := &directoryMembership{n: n, founding: set.Group, cancel: cancel, ended: make(chan struct{})}
 			parts.Go(func() error {
@@ -137,22 +123,12 @@ func (g *dirGroup) has(id ident.NodeID) bool {
 func (n *Node) admitDirectory(id ident.NodeID, group ident.SwarmID) bool {
 	g := n.dirGroup.Load()
 	if g != nil && raftGroup(g.foundingSet) == group {
-		return n.isSigner(id) || g.has(id) || slices.Contains(n.signedBy(), id)
+		return n.view.IsSigner(id) || g.has(id) || slices.Contains(n.view.SignedBy(), id)
 	}
-	if group >= raftGroup(n.signerSet().Group) {
+	if group >= raftGroup(n.view.SignerSet().Group) {
 		n.fetchDirectory(id)
 	}
 	return false
-}
-
-// signedBy are the signers of the current directory: those before the newest, as long as these signed
-// nothing.
-func (n *Node) signedBy() []ident.NodeID {
-	d, signed := n.view.current()
-	if d == nil {
-		return nil
-	}
-	return n.cfg.ClusterFile.SetOf(signed.Sets, d.Version).Nodes() // the view has verified that it is there
 }
 
 // Members implements consensus.Judge.
@@ -174,7 +150,7 @@ func (g *dirGroup) Members(o consensus.Offer, had, want []consensus.Server) erro
 // confirmEntry wants a majority of the signers, of the newest or of those before, to have an entry that this
 // replica cannot judge by itself. Errors: Unavailable.
 func (g *dirGroup) confirmEntry(o consensus.Offer) (err error) {
-	for _, signers := range [][]ident.NodeID{g.n.signers(), g.n.signedBy()} {
+	for _, signers := range [][]ident.NodeID{g.n.view.SignerNodes(), g.n.view.SignedBy()} {
 		if slices.Contains(signers, o.Leader) {
 			if err = g.n.committedElsewhere(ident.DirectoryGroup, signers, o); err == nil {
 				return nil
@@ -205,7 +181,7 @@ func (n *Node) fetchDirectory(id ident.NodeID) {
 func (n *Node) fetchNewer(ctx context.Context, answers map[ident.NodeID]*wire.NodeStatus) {
 	var all sync.WaitGroup
 	for id, a := range answers {
-		if a.DirectoryVersion > n.view.version() {
+		if a.DirectoryVersion > n.view.Version() {
 			all.Go(func() { n.fetchFrom(ctx, id) })
 		}
 	}
@@ -214,8 +190,8 @@ func (n *Node) fetchNewer(ctx context.Context, answers map[ident.NodeID]*wire.No
 
 func (n *Node) fetchFrom(ctx context.Context, id ident.NodeID) {
 	if p, err := n.peer(id); err == nil {
-		_ = p.Watch(ctx, n.view.version(), func(s *directory.Signed) error {
-			return errors.Join(n.view.adopt(s), errFetched)
+		_ = p.Watch(ctx, n.view.Version(), func(s *directory.Signed) error {
+			return errors.Join(n.view.Adopt(s), errFetched)
 		})
 	}
 }
@@ -223,8 +199,8 @@ func (n *Node) fetchFrom(ctx context.Context, id ident.NodeID) {
 // directoryFounders are the first members of a directory group, if it may still have to be founded: all
 // signers of the cluster file, or the one that founds it anew.
 func (n *Node) directoryFounders(set *directory.SignerSet) (out []consensus.Server) {
-	_, signed := n.view.current()
-	founded := n.view.version() >= max(1, uint64(set.Group)*directory.VersionsPerSet) && !signed.Legacy()
+	_, signed := n.view.Current()
+	founded := n.view.Version() >= max(1, uint64(set.Group)*directory.VersionsPerSet) && !signed.Legacy()
 	if set.Number != set.Group || founded {
 		return nil
 	}
@@ -248,7 +224,7 @@ func exists(dir string) bool {
 
 // fetchFromAll takes over the newest directory that any node has.
 func (n *Node) fetchFromAll() {
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil {
 		return
 	}
@@ -274,8 +250,8 @@ func (n *Node) follow(ctx context.Context, all bool) {
 		at++ // another than the signer that is followed beside it
 	}
 	for ; ctx.Err() == nil; at++ {
-		nodes := n.signers()
-		if d, _ := n.view.current(); all && d != nil {
+		nodes := n.view.SignerNodes()
+		if d, _ := n.view.Current(); all && d != nil {
 			for i := range d.Nodes {
 				if id := d.Nodes[i].ID; d.Nodes[i].State != directory.Removed && !slices.Contains(nodes, id) {
 					nodes = append(nodes, id)
@@ -284,16 +260,16 @@ func (n *Node) follow(ctx context.Context, all bool) {
 		}
 		nodes = slices.DeleteFunc(nodes, func(id ident.NodeID) bool { return id == n.id })
 		if len(nodes) == 0 { // the only signer
-			retry.Wait(ctx, n.view.changes(), followFor)
+			retry.Wait(ctx, n.view.Changes(), followFor)
 			continue
 		}
-		id, before := nodes[at%len(nodes)], n.view.version()
+		id, before := nodes[at%len(nodes)], n.view.Version()
 		limited, end := context.WithTimeout(ctx, followFor)
 		p, err := n.peer(id)
 		if err == nil {
-			err = p.Watch(limited, before, n.view.adopt)
+			err = p.Watch(limited, before, n.view.Adopt)
 		}
-		if n.view.version() > before || limited.Err() != nil {
+		if n.view.Version() > before || limited.Err() != nil {
 			pause = 0
 		}
 		end()

@@ -45,7 +45,7 @@ const (
 func (r *replica) importSlots(ctx context.Context) {
 	var c importState
 	for ctx.Err() == nil {
-		viewed, moved := r.n.view.changes(), r.fsm.moves()
+		viewed, moved := r.n.view.Changes(), r.fsm.moves()
 		pause, err := r.copySlots(ctx, &c)
 		if err == nil {
 			r.stalled.Store(nil)
@@ -113,7 +113,7 @@ func (c *importState) step(m *directory.SlotMove, now time.Time) {
 
 // copySlots makes one step, and returns how long the next one may wait.
 func (r *replica) copySlots(ctx context.Context, c *importState) (pause time.Duration, err error) {
-	d, _ := r.n.view.current()
+	d, _ := r.n.view.Current()
 	m := d.Moving
 	if m == nil || m.To != r.id {
 		*c = importState{source: c.source}
@@ -140,7 +140,7 @@ func (r *replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 		c.began = time.Now()
 	}
 	var p *wire.Exported
-	if c.overdue() && r.n.requireProtocol3("copy slots again") == nil {
+	if c.overdue() && r.n.view.RequireProtocol3("copy slots again") == nil {
 		// Declare the copy complete. If it is not, the digests differ and the next attempt begins.
 		if p = (&wire.Exported{Cursor: have.Cursor, Last: true}); m.Frozen {
 			p.Frozen = m.Number
@@ -241,12 +241,12 @@ func (r *replica) fetch(ctx context.Context, d *directory.Directory, have statem
 // (another replica may have them).
 func (n *Node) export(from ident.NodeID, q *wire.Export) (*wire.Exported, error) {
 	const op = "export slots"
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	r := n.replica(q.Swarm)
 	switch {
 	case d == nil || d.Moving == nil || d.Moving.ID != q.Move || r == nil || n.isDegraded(q.Swarm):
 		return nil, fault.New(fault.Unavailable, op, "this node has no replica that knows of it")
-	case !n.isReplica(d.Moving.To, from):
+	case !n.view.IsReplica(d.Moving.To, from):
 		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(), d.Moving.To)
 	}
 	// Followers hear of changes later: once all has been copied the leader is asked.
@@ -269,9 +269,9 @@ func (n *Node) export(from ident.NodeID, q *wire.Export) (*wire.Exported, error)
 func (r *replica) reportDigests(ctx context.Context) {
 	reported := uint64(0) // the last step that it did so for
 	for ctx.Err() == nil {
-		viewed, moved := r.n.view.changes(), r.fsm.moves()
+		viewed, moved := r.n.view.Changes(), r.fsm.moves()
 		again := (<-chan time.Time)(nil)
-		if d, _ := r.n.view.current(); d != nil && r.hasFrozenSlots(d) && reported != d.Moving.Number {
+		if d, _ := r.n.view.Current(); d != nil && r.hasFrozenSlots(d) && reported != d.Moving.Number {
 			digest, size, err := r.store.MoveDigest(d.Moving.Number)
 			if err == nil {
 				report := dirstate.NewSlotReport(r.n.cfg.Identity, d.Cluster, d.Moving.Number, r.id, digest,
@@ -309,7 +309,7 @@ func (r *replica) hasFrozenSlots(d *directory.Directory) bool {
 
 // tidy removes slots that have moved away, and reports when the swarm has none and shall get none.
 func (r *replica) tidy(ctx context.Context) error {
-	d, _ := r.n.view.current()
+	d, _ := r.n.view.Current()
 	if !r.store.Untidy(0, ident.SlotCount-1) {
 		r.leftoverSince = time.Time{}
 		w, ok := d.Swarm(r.id)

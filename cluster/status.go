@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -87,7 +88,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	own := n.ownStatus()
 	s := Status{Node: n.id, Cluster: n.cfg.ClusterFile.Name, DirectoryVersion: own.DirectoryVersion,
 		DiskBytes: own.DiskBytes}
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil {
 		s.Problems = append(s.Problems, Problem{What: "there is no signed directory yet: " +
 			n.Ready().Error(), Try: "swarmd status --watch"})
@@ -95,7 +96,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	}
 	s.ValidUntil, s.Params, s.Moving = d.ValidUntil.Time(), d.Params, d.Moving
 	limited, cancel := context.WithTimeout(ctx, statusTimeout)
-	answers := n.ask(limited, activeNodes(d), wire.Peer.Status)
+	answers := n.ask(limited, dirview.ActiveNodes(d), wire.Peer.Status)
 	cancel()
 	answers[n.id] = own
 	for i := range d.Nodes {
@@ -116,7 +117,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		}
 		s.Nodes = append(s.Nodes, ns)
 	}
-	s.Swarms = append(s.Swarms, groupStatus(ident.DirectoryGroup, n.signers(), answers))
+	s.Swarms = append(s.Swarms, groupStatus(ident.DirectoryGroup, n.view.SignerNodes(), answers))
 	for i := range d.Swarms {
 		sw := &d.Swarms[i]
 		w := groupStatus(sw.ID, sw.Members(), answers)
@@ -129,7 +130,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		s.Swarms = append(s.Swarms, w)
 	}
 	for _, w := range s.Swarms {
-		s.Problems = append(s.Problems, w.problems(d, n.signerSet())...)
+		s.Problems = append(s.Problems, w.problems(d, n.view.SignerSet())...)
 		if w.Differ {
 			s.Problems = append(s.Problems, Problem{What: "replicas of swarm " + w.ID.String() +
 				" have different states: one lied or is damaged, or runs another version",
@@ -141,23 +142,13 @@ func (n *Node) Status(ctx context.Context) Status {
 	if err := d.Require("features of this release", directory.CurrentProtocol); err != nil {
 		s.Problems = append(s.Problems, Problem{What: err.Error(), Try: "swarmd version   # on those nodes"})
 	}
-	s.Problems = append(s.Problems, signerRenewalProblems(n.signerSet())...)
+	s.Problems = append(s.Problems, signerRenewalProblems(n.view.SignerSet())...)
 	if _, err := d.CheckTime(n.now()); err != nil || n.now().After(s.ValidUntil) {
 		s.Problems = append(s.Problems,
 			Problem{What: "the directory is past its validity: the signers have no quorum, or a clock is " +
 				"wrong", Try: "swarmd swarm show 0"})
 	}
 	return s
-}
-
-// activeNodes returns the nodes of d that were not removed.
-func activeNodes(d *directory.Directory) (out []ident.NodeID) {
-	for i := range d.Nodes {
-		if d.Nodes[i].State != directory.Removed {
-			out = append(out, d.Nodes[i].ID)
-		}
-	}
-	return out
 }
 
 // problems says what a swarm lacks.
@@ -275,7 +266,7 @@ func (n *Node) ask(ctx context.Context, nodes []ident.NodeID,
 			if err != nil {
 				return
 			}
-			d, _ := n.view.current()
+			d, _ := n.view.Current()
 			n.peerCache.record(d, id, a)
 			mu.Lock()
 			defer mu.Unlock()
@@ -301,7 +292,7 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 // briefStatus leaves out what takes long to find out: nodes ask each other for it all the time.
 func (n *Node) briefStatus() *wire.NodeStatus {
 	s := &wire.NodeStatus{Name: n.cfg.Name[:min(len(n.cfg.Name), wire.MaxNodeName)],
-		DirectoryVersion: n.view.version(), Now: n.clock.wall(), Instance: n.instance}
+		DirectoryVersion: n.view.Version(), Now: n.clock.wall(), Instance: n.instance}
 	if err := n.disk.Hung(); err != nil { // what follows may wait for it
 		s.Problems = []string{err.Error() + ", other nodes took over: see what dmesg says of it"}
 		return s

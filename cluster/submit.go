@@ -13,7 +13,7 @@ import (
 
 // submit brings an encoded command to the directory's leader and returns the version after it.
 func (n *Node) submit(ctx context.Context, command []byte) (uint64, error) {
-	signers := n.signers()
+	signers := n.view.SignerNodes()
 	last := error(fault.New(fault.Unavailable, "submit directory command", "no other node has the directory"))
 	if g := n.dirGroup.Load(); g != nil && slices.Contains(signers, n.id) {
 		v, err := n.handleSubmission(ctx, submission{from: n.id, command: command, expect: n.cfg.BootstrapExpect})
@@ -76,7 +76,7 @@ func (n *Node) handleSubmission(ctx context.Context, q submission) (uint64, erro
 		return p.PassOn(ctx, q.command, q.expect)
 	}
 	if q.forwarded {
-		if !n.isSigner(q.from) && !g.has(q.from) {
+		if !n.view.IsSigner(q.from) && !g.has(q.from) {
 			return 0, fault.New(fault.Denied, "submit directory command", "node %s may not forward",
 				q.from.Short())
 		}

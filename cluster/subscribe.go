@@ -80,7 +80,7 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case fault.KindOf(err) == fault.WrongSwarm: // the mailbox is on its way, and the directory will say where
-			retry.Wait(ctx, n.view.changes(), retryPause)
+			retry.Wait(ctx, n.view.Changes(), retryPause)
 			continue
 		case fault.KindOf(err) != fault.Unavailable:
 			return n.publicError("subscribe", err)
@@ -166,7 +166,7 @@ func (n *Node) serveForwarded(ctx context.Context, s *subscription, w *wire.Subs
 			w.Cursor, s.sub.Cursor)
 	}
 	s.cursor = w.Cursor
-	if !n.isReplica(w.Swarm, s.in.Node) { // not Denied: the subscriber would take it for a word about its key
+	if !n.view.IsReplica(w.Swarm, s.in.Node) { // not Denied: the subscriber would take it for a word about its key
 		return fault.New(fault.Unavailable, op, "node %s has no replica of swarm %s", s.in.Node.Short(),
 			w.Swarm)
 	}

@@ -167,7 +167,7 @@ func (n *Node) prepareOpen(group ident.SwarmID) (replicaRecord, error) {
 	if ok || !n.replicaMeta.lost {
 		return k, nil
 	}
-	if d, _ := n.view.current(); d != nil {
+	if d, _ := n.view.Current(); d != nil {
 		if e, listed := d.Node(n.id); listed && e.Incarnation == n.cfg.Incarnation {
 			k.times = uint16(e.ReplicaIncarnation(group))
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -71,7 +72,7 @@ func checkFormats(dir string) error {
 			return fmt.Errorf("%s: %w", raft, err)
 		}
 	}
-	if _, err := readView(filepath.Join(dir, viewFile)); errors.Is(err, fault.ErrNewer) {
+	if _, err := dirview.Read(filepath.Join(dir, viewFile)); errors.Is(err, fault.ErrNewer) {
 		return err
 	}
 	_, err := openReplicaMeta(dir)
@@ -165,7 +166,7 @@ func (u *upgrade) stage(signed *directory.Signed, d *directory.Directory) error 
 	}
 	var view []byte // without swarms the cluster was never founded, and is founded now
 	if d != nil && len(d.Swarms) > 0 {
-		view = encodeView(signed)
+		view = dirview.Encode(signed)
 		for i := range d.Swarms {
 			if slices.Contains(d.Swarms[i].Replicas, u.cfg.id()) {
 				steps = append(steps, had(d.Swarms[i].ID))
@@ -276,7 +277,7 @@ func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory)
 func (n *Node) finishUpgrade(ctx context.Context) error {
 	cancels := filepath.Join(n.cfg.Dir, keptDir)
 	for ; exists(cancels) && ctx.Err() == nil; retry.Wait(ctx, nil, time.Second) {
-		if d, signed := n.view.current(); signed.Legacy() {
+		if d, signed := n.view.Current(); signed.Legacy() {
 			if err := refuseLegacyPeers(ctx, &n.cfg, d); err != nil {
 				return err
 			}

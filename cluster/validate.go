@@ -53,10 +53,10 @@ func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 		case *statemachine.Config:
 			err = j.configuration(o, c)
 		case *statemachine.Floor:
-			err = j.n.requireProtocol3("raise floor")
+			err = j.n.view.RequireProtocol3("raise floor")
 		case *statemachine.Request:
 			if c.Replay {
-				err = j.n.requireProtocol3("replay request")
+				err = j.n.view.RequireProtocol3("replay request")
 			}
 		}
 		if err != nil {
@@ -70,12 +70,12 @@ func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 // configuration wants what the signed directory says.
 func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) error {
 	const op = "check configuration"
-	d, _ := j.n.view.current()
+	d, _ := j.n.view.Current()
 	if d == nil || got.DirectoryVersion > d.Version {
 		return fault.New(fault.Unavailable, op, "is of directory version %d, this node has %d",
-			got.DirectoryVersion, j.n.view.version())
+			got.DirectoryVersion, j.n.view.Version())
 	}
-	for _, d := range []*directory.Directory{d, j.n.view.earlier(got.DirectoryVersion)} {
+	for _, d := range []*directory.Directory{d, j.n.view.Earlier(got.DirectoryVersion)} {
 		if d == nil { // it came and went without this node
 			return j.n.committedElsewhere(j.id, j.replicas(), o)
 		}
@@ -100,7 +100,7 @@ func (j *validator) Members(o consensus.Offer, had, want []consensus.Server) err
 
 // outdated reports whether any node but the leader of a swarm has a newer directory than this one.
 func (n *Node) outdated(leader ident.NodeID) bool {
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	var nodes []ident.NodeID
 	for i := range d.Nodes {
 		if e := &d.Nodes[i]; e.ID != leader && e.State != directory.Removed {
@@ -119,7 +119,7 @@ func (n *Node) outdated(leader ident.NodeID) bool {
 
 // replicas are the nodes that the directory gives the swarm.
 func (j *validator) replicas() []ident.NodeID {
-	if d, _ := j.n.view.current(); d != nil {
+	if d, _ := j.n.view.Current(); d != nil {
 		if w, ok := d.Swarm(j.id); ok {
 			return w.Replicas
 		}
@@ -142,7 +142,7 @@ func (j *validator) Snapshot(leader ident.NodeID, index, term uint64) (*consensu
 
 // membersOf are the servers that the directory gives a swarm.
 func (n *Node) membersOf(id ident.SwarmID) (out []consensus.ServerID) {
-	d, _ := n.view.current()
+	d, _ := n.view.Current()
 	if d == nil {
 		return nil
 	}
@@ -253,7 +253,7 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 		if err != nil {
 			return err
 		}
-		if _, err := g.n.validateTime(ident.DirectoryGroup, g.n.signers(), o, func(now unixms.Time) error {
+		if _, err := g.n.validateTime(ident.DirectoryGroup, g.n.view.SignerNodes(), o, func(now unixms.Time) error {
 			at := dirstate.MadeAt(c)
 			if ahead := at.Sub(now); at != 0 && (ahead > maxSkew || o.Recent && ahead < -maxSkew) {
 				return fault.New(fault.Denied, "check directory command", "is %s this node's clock, want at most %d",
@@ -264,11 +264,11 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 			return err
 		}
 		// An upgraded cluster has swarms already, which a leader that lost its directory would lay out anew.
-		_, signed := g.n.view.current()
+		_, signed := g.n.view.Current()
 		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
 			return fault.New(fault.Denied, "found cluster", "it exists already")
 		} else if ok && *f != *g.bootstrapCommand(f.Now) {
-			if err := g.n.committedElsewhere(ident.DirectoryGroup, g.n.signers(), o); err != nil {
+			if err := g.n.committedElsewhere(ident.DirectoryGroup, g.n.view.SignerNodes(), o); err != nil {
 				return fault.New(fault.Unavailable, "found cluster",
 					"the leader's configuration is not this node's: %v", err)
 			}
@@ -282,5 +282,5 @@ func (g *dirGroup) Snapshot(leader ident.NodeID, index, term uint64) (*consensus
 	if g.n.dirGroup.Load() != g {
 		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
 	}
-	return g.n.confirmSnapshot(ident.DirectoryGroup, g.group, g.n.signers(), leader, index, term)
+	return g.n.confirmSnapshot(ident.DirectoryGroup, g.group, g.n.view.SignerNodes(), leader, index, term)
 }

@@ -1,4 +1,6 @@
-package cluster
+// Package dirview holds a node's newest verified directory, in memory and on disk, and answers questions about
+// it. A View never goes back to an older version.
+package dirview
 
 import (
 	"bytes"
@@ -19,18 +21,18 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// snapshotView is one verified directory.
-type snapshotView struct {
+// verified is one verified directory.
+type verified struct {
 	dir    *directory.Directory
 	signed *directory.Signed
 }
 
-// view is the newest directory with enough signatures. It is on disk, so that a node serves at once after a
+// View is the newest directory with enough signatures. It is on disk, so that a node serves at once after a
 // restart and never goes back to an older version.
-type view struct {
+type View struct {
 	file *directory.ClusterFile
 	path string
-	now  atomic.Pointer[snapshotView]
+	now  atomic.Pointer[verified]
 
 	mu      sync.Mutex
 	changed notify.Broadcast
@@ -41,11 +43,11 @@ type view struct {
 // newest.
 const historySize = 16
 
-// openView loads the directory that the node knew last, if there is one. A damaged copy counts as none: the
+// Open loads the directory that the node knew last, if there is one. A damaged copy counts as none: the
 // signers have it. Errors: Denied (the data directory is of another cluster).
-func openView(file *directory.ClusterFile, path string, log *slog.Logger) (*view, error) {
-	v := &view{file: file, path: path}
-	signed, err := readView(path)
+func Open(file *directory.ClusterFile, path string, log *slog.Logger) (*View, error) {
+	v := &View{file: file, path: path}
+	signed, err := Read(path)
 	if signed != nil {
 		err = v.load(signed)
 	}
@@ -60,14 +62,14 @@ func openView(file *directory.ClusterFile, path string, log *slog.Logger) (*view
 
 var errOtherCluster = errors.New("it is of another cluster")
 
-// encodeView returns a directory as it is stored: signed directory | CRC-32C u32 of it.
-func encodeView(signed *directory.Signed) []byte {
+// Encode returns a directory as it is stored: signed directory | CRC-32C u32 of it.
+func Encode(signed *directory.Signed) []byte {
 	b := signed.Encode()
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// readView reads what encodeView wrote, without checking signatures. A missing or empty file gives nil.
-func readView(path string) (*directory.Signed, error) {
+// Read reads what Encode wrote, without checking signatures. A missing or empty file gives nil.
+func Read(path string) (*directory.Signed, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(b) == 0 {
 		return nil, nil
@@ -90,7 +92,7 @@ func readView(path string) (*directory.Signed, error) {
 }
 
 // load takes over the stored directory.
-func (v *view) load(signed *directory.Signed) error {
+func (v *View) load(signed *directory.Signed) error {
 	if d, err := signed.Decode(); err == nil && d.Cluster != v.file.ID {
 		return errOtherCluster
 	}
@@ -98,31 +100,31 @@ func (v *view) load(signed *directory.Signed) error {
 	if err != nil {
 		return err
 	}
-	v.now.Store(&snapshotView{d, signed})
+	v.now.Store(&verified{d, signed})
 	return nil
 }
 
-// current returns the newest directory; nil before the first.
-func (v *view) current() (*directory.Directory, *directory.Signed) {
+// Current returns the newest directory; nil before the first.
+func (v *View) Current() (*directory.Directory, *directory.Signed) {
 	if s := v.now.Load(); s != nil {
 		return s.dir, s.signed
 	}
 	return nil, nil
 }
 
-// version returns the number of the newest directory; 0: none.
-func (v *view) version() uint64 {
-	if d, _ := v.current(); d != nil {
+// Version returns the number of the newest directory; 0: none.
+func (v *View) Version() uint64 {
+	if d, _ := v.Current(); d != nil {
 		return d.Version
 	}
 	return 0
 }
 
-// adopt takes over a newer directory, or newer signers, once the signatures are checked and it is on disk.
+// Adopt takes over a newer directory, or newer signers, once the signatures are checked and it is on disk.
 // What is older or equal is ignored.
-func (v *view) adopt(signed *directory.Signed) error {
+func (v *View) Adopt(signed *directory.Signed) error {
 	// Every version comes from several signers, and again with each further signature.
-	if _, have := v.current(); have != nil && bytes.Equal(have.Body, signed.Body) &&
+	if _, have := v.Current(); have != nil && bytes.Equal(have.Body, signed.Body) &&
 		v.file.Newest(signed.Sets).Number <= v.file.Newest(have.Sets).Number {
 		return nil
 	}
@@ -147,10 +149,10 @@ func (v *view) adopt(signed *directory.Signed) error {
 			return err
 		}
 	}
-	if err := safefile.Replace(v.path, encodeView(signed)); err != nil {
+	if err := safefile.Replace(v.path, Encode(signed)); err != nil {
 		return fault.Wrap(fault.Internal, "write "+filepath.Base(v.path), err)
 	}
-	v.now.Store(&snapshotView{d, signed})
+	v.now.Store(&verified{d, signed})
 	light := *d
 	light.Nodes = nil
 	v.past = append(v.past[max(0, len(v.past)+1-historySize):], &light)
@@ -158,8 +160,8 @@ func (v *view) adopt(signed *directory.Signed) error {
 	return nil
 }
 
-// earlier returns an earlier directory, without its nodes; nil if this node has not seen it, or long ago.
-func (v *view) earlier(version uint64) *directory.Directory {
+// Earlier returns an earlier directory, without its nodes; nil if this node has not seen it, or long ago.
+func (v *View) Earlier(version uint64) *directory.Directory {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, d := range v.past {
@@ -170,14 +172,14 @@ func (v *view) earlier(version uint64) *directory.Directory {
 	return nil
 }
 
-// changes returns a channel that is closed at the next change. Take it before looking at current.
-func (v *view) changes() <-chan struct{} { return v.changed.Watch() }
+// Changes returns a channel that is closed at the next change. Take it before looking at current.
+func (v *View) Changes() <-chan struct{} { return v.changed.Watch() }
 
-// wait returns the newest directory once it is newer than a version.
-func (v *view) wait(ctx context.Context, after uint64) (*directory.Directory, *directory.Signed, error) {
+// Wait returns the newest directory once it is newer than a version.
+func (v *View) Wait(ctx context.Context, after uint64) (*directory.Directory, *directory.Signed, error) {
 	for {
-		changed := v.changes()
-		if d, s := v.current(); d != nil && d.Version > after {
+		changed := v.Changes()
+		if d, s := v.Current(); d != nil && d.Version > after {
 			return d, s, nil
 		}
 		select {
@@ -187,3 +189,5 @@ func (v *view) wait(ctx context.Context, after uint64) (*directory.Directory, *d
 		}
 	}
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

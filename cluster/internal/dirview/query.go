@@ -1,0 +1,73 @@
+package dirview
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// SignerSet returns the newest set of signers that this node knows; it need not have signed anything yet.
+func (v *View) SignerSet() *directory.SignerSet {
+	_, signed := v.Current()
+	if signed == nil {
+		return v.file.Founders()
+	}
+	return v.file.Newest(signed.Sets)
+}
+
+// SignerNodes are the nodes that sign the directory.
+func (v *View) SignerNodes() []ident.NodeID { return v.SignerSet().Nodes() }
+
+func (v *View) IsSigner(id ident.NodeID) bool { return slices.Contains(v.SignerNodes(), id) }
+
+// SignedBy are the signers of the current directory: those before the newest, as long as these signed
+// nothing.
+func (v *View) SignedBy() []ident.NodeID {
+	d, signed := v.Current()
+	if d == nil {
+		return nil
+	}
+	return v.file.SetOf(signed.Sets, d.Version).Nodes() // the view has verified that it is there
+}
+
+// IsReplica reports whether the directory has a node in the group of a swarm: only its members speak to each
+// other about it.
+func (v *View) IsReplica(id ident.SwarmID, node ident.NodeID) bool {
+	d, _ := v.Current()
+	if d == nil {
+		return false
+	}
+	w, ok := d.Swarm(id)
+	return ok && w.HasMember(node)
+}
+
+// RequireProtocol3 fails while any node runs protocol 2, which cannot decode floors and replays.
+// Errors: Unavailable.
+func (v *View) RequireProtocol3(op string) error {
+	d, _ := v.Current()
+	if d == nil {
+		return fault.New(fault.Unavailable, op, "this node has no directory yet")
+	}
+	if err := d.Require(op, 3); err != nil {
+		return fault.New(fault.Unavailable, op, "%v", err)
+	}
+	return nil
+}
+
+// ActiveNodes returns the nodes of d that were not removed.
+func ActiveNodes(d *directory.Directory) (out []ident.NodeID) {
+	for i := range d.Nodes {
+		if d.Nodes[i].State != directory.Removed {
+			out = append(out, d.Nodes[i].ID)
+		}
+	}
+	return out
+}
+
+// GivenUp reports whether the directory has a node as dead, or the operator has ordered its replicas away.
+func GivenUp(d *directory.Directory, id ident.NodeID) bool {
+	e, listed := d.Node(id)
+	return listed && e.State != directory.Alive
+}
