@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/safefile"
@@ -56,9 +57,9 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 	}
 	d, _ := n.view.Current()
 	w, _ := d.Swarm(id)
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	for _, s := range groupStatus(id, w.Replicas, n.ask(ctx, w.Replicas, wire.Peer.BriefStatus)).Replicas {
+	for _, s := range groupStatus(id, w.Replicas, n.peers.Ask(ctx, w.Replicas, wire.Peer.BriefStatus)).Replicas {
 		if s.Node != n.id {
 			c.Others = append(c.Others, s)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -116,7 +117,7 @@ func (c *clock) wait(ctx context.Context, majority bool) error {
 // recompare waits for a comparison of clocks that begins from now on, at the earliest rest after the last one:
 // somebody has another time than this node, and any clock may just have been set.
 func (c *clock) recompare(ctx context.Context, rest time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, rest+2*statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, rest+2*peers.Timeout)
 	defer cancel()
 	c.mu.Lock()
 	begun, last := c.begun, c.last
@@ -211,7 +212,7 @@ func (c *clock) waitNextRound(ctx context.Context) {
 // compareClocks asks the other nodes for the time, and reports whether all nodes of the cluster have the
 // same.
 func (n *Node) compareClocks(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	nodes, complete := n.view.SignerNodes(), false
 	if d, _ := n.view.Current(); d != nil {
@@ -226,7 +227,7 @@ func (n *Node) compareClocks(ctx context.Context) bool {
 	n.clock.begun++
 	n.clock.mu.Unlock()
 	at, wall := time.Now(), n.clock.wall()
-	answers := n.ask(ctx, nodes, func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
+	answers := n.peers.Ask(ctx, nodes, func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
 		asked := time.Since(at)
 		a, err := p.BriefStatus(ctx)
 		if err == nil { // it looked at its clock half way between question and answer

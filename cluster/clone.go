@@ -45,7 +45,7 @@ func (n *Node) listedAddr() string {
 // checkClone returns ErrClone if another process answers with this node's key at its listed address.
 func (n *Node) checkClone(ctx context.Context) error {
 	addr := n.listedAddr()
-	conn, err := n.peers.dialer.GRPC(n.id, func() (string, error) { return addr, nil })
+	conn, err := n.dialer.GRPC(n.id, func() (string, error) { return addr, nil })
 	if err != nil {
 		return err
 	}
@@ -65,10 +65,10 @@ func (n *Node) checkClone(ctx context.Context) error {
 func (n *Node) checkCloneAtStart(ctx context.Context) error {
 	if d, signed := n.view.Current(); d != nil && !signed.Legacy() {
 		asking, cancel := context.WithTimeout(ctx, cloneProbeTimeout/2)
-		answers := n.ask(asking, dirview.ActiveNodes(d), wire.Peer.BriefStatus)
+		answers := n.peers.Ask(asking, dirview.ActiveNodes(d), wire.Peer.BriefStatus)
 		cancel()
 		fetching, cancel := context.WithTimeout(ctx, cloneProbeTimeout)
-		n.fetchNewer(fetching, answers)
+		n.peers.FetchNewer(fetching, answers)
 		cancel()
 	}
 	return n.checkClone(ctx)

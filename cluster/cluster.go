@@ -25,20 +25,21 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sync/singleflight"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
+
+const peerCacheFile = "peers.json"
 
 // Node is one node of a cluster. Its methods may be called from any goroutine; those that need the cluster
 // answer Unavailable before Run has joined it and after it ended.
@@ -56,14 +57,14 @@ type Node struct {
 	detector     failureDetector
 	transferring sync.Mutex // held while this node gives a lead to another
 	registration registration
-	peers        *peerConns
+	peers        *peers.Client
+	dialer       *rpc.PeerDialer
 	lastSigner   atomic.Int64             // index of the signer that took our last command
 	dirGroup     atomic.Pointer[dirGroup] // nil: not a signer, or its replica is not open
 
-	memtables mailstore.Budget   // of all its replicas
-	asking    singleflight.Group // see sharedStatus
+	memtables mailstore.Budget // of all its replicas
 
-	peerCache  *peerCache
+	peerCache  *peers.Cache
 	instance   uint64 // random; tells this process from a clone
 	clone      atomic.Pointer[cloneSighting]
 	receiptKey [32]byte
@@ -124,13 +125,14 @@ func New(cfg Config) (*Node, error) {
 		ended:        make(chan struct{}), crash: make(chan struct{}),
 		replicas: make(map[ident.SwarmID]*replica), degraded: make(map[ident.SwarmID]condition),
 		changed: new(notify.Broadcast), histories: make(map[ident.SwarmID]historyState),
-		peerCache: openPeerCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
+		peerCache: peers.OpenCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
 		retired: make(chan struct{}, 1),
 	}
 	secret := cfg.Identity.Sign([]byte(receiptLabel)) // Ed25519 signatures are deterministic
 	n.receiptKey = sha256.Sum256(secret[:])
-	n.peers = &peerConns{dialer: rpc.NewPeerDialer(identity, cfg.Faults.Dial), addr: n.addrOf,
-		conns: make(map[ident.NodeID]*grpc.ClientConn)}
+	n.dialer = rpc.NewPeerDialer(identity, cfg.Faults.Dial)
+	n.peers = peers.New(peers.Config{Self: n.id, Dialer: n.dialer, Addr: n.addrOf, View: v, Cache: n.peerCache,
+		Logger: cfg.Logger})
 	return n, nil
 }
 

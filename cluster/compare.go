@@ -36,7 +36,7 @@ func (n *Node) compare(ctx context.Context, group ident.SwarmID, g *consensus.Gr
 		}
 		members := votersOf(g)
 		var others []consensus.Sum
-		for _, s := range n.groupStatuses(group, members, n.id, wire.Peer.BriefStatus) {
+		for _, s := range n.peers.GroupStatuses(group, members, n.id, wire.Peer.BriefStatus) {
 			if s.State != nil {
 				others = append(others, consensus.Sum(*s.State))
 			}

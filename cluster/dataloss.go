@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -63,8 +64,8 @@ func (n *Node) pollDirectories(ctx context.Context, blank chan<- int) {
 	reported := false
 	for began, pause := time.Now(), minPollDelay; ctx.Err() == nil; pause = min(2*pause, maxPollDelay) {
 		nodes, count := n.neighbours.ids(), 1
-		limited, cancel := context.WithTimeout(ctx, statusTimeout)
-		for id, a := range n.ask(limited, nodes, wire.Peer.BriefStatus) {
+		limited, cancel := context.WithTimeout(ctx, peers.Timeout)
+		for id, a := range n.peers.Ask(limited, nodes, wire.Peer.BriefStatus) {
 			if a.DirectoryVersion == 0 {
 				count++
 			} else {

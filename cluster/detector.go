@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -31,11 +32,11 @@ type failureDetector struct {
 // probe asks all nodes of the directory, and returns those that were away for long.
 func (c *failureDetector) probe(ctx context.Context, n *Node, d *directory.Directory) (gone dirstate.Missed) {
 	nodes := dirview.ActiveNodes(d)
-	limited, cancel := context.WithTimeout(ctx, statusTimeout)
+	limited, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	answers := n.ask(limited, nodes, wire.Peer.BriefStatus)
+	answers := n.peers.Ask(limited, nodes, wire.Peer.BriefStatus)
 	now := time.Now()
-	n.fetchNewer(limited, answers) // after a rollback, a node may have versions that the signers have lost
+	n.peers.FetchNewer(limited, answers) // after a rollback, a node may have versions that the signers have lost
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := make(map[ident.NodeID]time.Time, len(nodes))

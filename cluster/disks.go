@@ -3,11 +3,11 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -115,7 +115,7 @@ func (r *replica) watchCapacity(ctx context.Context) {
 // is. A replica that does not answer counts as full once another is. tight is full for files.
 func (r *replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (successor ident.NodeID, any,
 	full, tight bool) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	own, slow := r.full(), r.n.disk.Slow()
 	roomy, furthest := 0, uint64(0)
@@ -127,7 +127,7 @@ func (r *replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (su
 	if tight = r.n.disk.Room().Tight; !tight {
 		wide++
 	}
-	for node, a := range r.n.ask(ctx, replicas, r.n.sharedStatus) {
+	for node, a := range r.n.peers.Ask(ctx, replicas, r.n.peers.SharedStatus) {
 		i := slices.IndexFunc(a.Groups, func(g wire.GroupStatus) bool { return g.Group == r.id })
 		if i >= 0 && a.Groups[i].Tight {
 			tight = true
@@ -147,13 +147,6 @@ func (r *replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (su
 		}
 	}
 	return successor, any, any && roomy <= len(replicas)/2, tight && wide <= len(replicas)/2
-}
-
-// sharedStatus is Peer.BriefStatus, asked once for all who want it at the same time. Nobody may change it.
-func (n *Node) sharedStatus(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
-	peer := fmt.Sprintf("%p", p.Conn) // each has one connection
-	s, err, _ := n.asking.Do(peer, func() (any, error) { return p.BriefStatus(ctx) })
-	return s.(*wire.NodeStatus), err
 }
 
 // majorityFull reports whether most replicas have no room left: then nobody can lead either.

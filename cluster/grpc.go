@@ -140,7 +140,7 @@ func (s nodeServer) Status(ctx context.Context, q *pb.StatusRequest) (*pb.Status
 	}
 	if q.GetBrief() {
 		status := s.n.briefStatus()
-		status.CallerReceipts = s.n.peerCache.receipts(from)
+		status.CallerReceipts = s.n.peerCache.Receipts(from)
 		if q.GetIndex() > 0 {
 			s.n.addEntry(status, ident.SwarmID(q.GetGroup()), q.GetIndex())
 		}

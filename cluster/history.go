@@ -74,7 +74,7 @@ func (n *Node) acknowledged(ctx context.Context, group ident.SwarmID) (highest c
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
-	for _, a := range n.ask(ctx, dirview.ActiveNodes(d), n.sharedStatus) {
+	for _, a := range n.peers.Ask(ctx, dirview.ActiveNodes(d), n.peers.SharedStatus) {
 		for _, r := range a.CallerReceipts {
 			p := consensus.Position{Term: binary.BigEndian.Uint64(r), Index: binary.BigEndian.Uint64(r[8:])}
 			if highest.Before(p) && hmac.Equal(r, n.receipt(group, p)) {
@@ -154,7 +154,7 @@ func (n *Node) compareHistory(group ident.SwarmID, g *consensus.Group, entry uin
 	committed, voters, id := g.Committed(), votersOf(g), statusGroup(group)
 	differ, lack := 0, 0
 	c.verified = committed == 0
-	for node, s := range n.groupStatuses(id, voters, n.id, wire.Peer.BriefStatus) {
+	for node, s := range n.peers.GroupStatuses(id, voters, n.id, wire.Peer.BriefStatus) {
 		c.caughtUp = c.caughtUp || s.Leads && s.Last <= g.Stats().LastIndex
 		// A peer without a receipt is empty or knows that it was rolled back: it cannot form a majority.
 		if s.Last < entry && s.Last > 0 && s.Receipt != nil {
@@ -165,7 +165,7 @@ func (n *Node) compareHistory(group ident.SwarmID, g *consensus.Group, entry uin
 		if digest == nil {
 			continue
 		}
-		theirs := n.groupStatuses(id, []ident.NodeID{node}, n.id,
+		theirs := n.peers.GroupStatuses(id, []ident.NodeID{node}, n.id,
 			func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
 				return p.StatusOfEntry(ctx, id, index)
 			})[node]

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -56,9 +57,9 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 		return nil
 	}
 	retry.Wait(ctx, nil, lagTime)
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	again := n.ask(ctx, nodes, wire.Peer.BriefStatus)
+	again := n.peers.Ask(ctx, nodes, wire.Peer.BriefStatus)
 	again[n.id] = n.briefStatus()
 	for _, l := range found {
 		a := again[l.node]
@@ -67,7 +68,7 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 		}
 		name := "node " + l.node.Short()
 		p := Problem{Try: "swarmd node show " + l.node.Short()}
-		switch applied, known := appliedIn(a, l.group); {
+		switch applied, known := peers.AppliedIn(a, l.group); {
 		case l.group == 0 && a.DirectoryVersion < l.want:
 			p.What = fmt.Sprintf("%s has version %d of the directory, others have %d: it may not know who has a mailbox",
 				name, a.DirectoryVersion, l.want)

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -38,7 +39,7 @@ func (r *replica) changeMembers(ctx context.Context) (more bool, err error) {
 	// A replica that is given up and has no vote may never catch up, and would hold up its own replacement.
 	want = slices.DeleteFunc(want, func(s consensus.ServerID) bool {
 		return s.Node != w.Joining && !slices.Contains(have, consensus.Server{ID: s}) && dirview.GivenUp(d, s.Node) &&
-			!r.n.reachable(ctx, s.Node)
+			!r.n.peers.Reachable(ctx, s.Node)
 	})
 	more, err = r.n.reconfigure(ctx, r.id, r.group, want)
 	if more || err != nil || w.Joining.IsZero() && w.Leaving.IsZero() {
@@ -48,33 +49,16 @@ func (r *replica) changeMembers(ctx context.Context) (more bool, err error) {
 	return true, err
 }
 
-// reachable reports whether a node is this one, or answers.
-func (n *Node) reachable(ctx context.Context, id ident.NodeID) bool {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	return id == n.id || n.ask(ctx, []ident.NodeID{id}, wire.Peer.BriefStatus)[id] != nil
-}
-
 // membersHaveDirectory reports whether every member of a group that answers knows the directory that this node has.
 // Otherwise it would not understand a change of members, and hold up what follows it.
 func (n *Node) membersHaveDirectory(ctx context.Context, members []consensus.Server) bool {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	var nodes []ident.NodeID
 	for _, s := range members {
 		nodes = append(nodes, s.ID.Node)
 	}
-	return n.allHaveVersion(ctx, nodes, n.view.Version())
-}
-
-// allHaveVersion reports whether all nodes that answer know a version of the directory.
-func (n *Node) allHaveVersion(ctx context.Context, nodes []ident.NodeID, version uint64) bool {
-	for _, a := range n.ask(ctx, nodes, wire.Peer.BriefStatus) {
-		if a.DirectoryVersion < version {
-			return false
-		}
-	}
-	return true
+	return n.peers.AllHaveVersion(ctx, nodes, n.view.Version())
 }
 
 // dropReplicas closes the replicas that the directory no longer gives this node, and deletes what they had,
@@ -198,7 +182,7 @@ func (r *replica) balanceLeadership(ctx context.Context) bool {
 	limited, cancel := context.WithTimeout(ctx, changeLimit)
 	defer cancel()
 	fewest, successor := leads(n.briefStatus())-1, ident.NodeID{}
-	for id, a := range n.ask(limited, w.Replicas, wire.Peer.BriefStatus) {
+	for id, a := range n.peers.Ask(limited, w.Replicas, wire.Peer.BriefStatus) {
 		if leads(a) < fewest && len(a.Problems) == 0 { // a full or slow disk, for one
 			fewest, successor = leads(a), id
 		}

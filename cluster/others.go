@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"slices"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
@@ -10,30 +9,13 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// groupStatuses returns what the replicas of a group say of it, this one and the leader aside. status is the call to
-// make.
-func (n *Node) groupStatuses(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID,
-	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) map[ident.NodeID]wire.GroupStatus {
-	out := make(map[ident.NodeID]wire.GroupStatus)
-	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
-	defer cancel()
-	for node, a := range n.ask(ctx, replicas, status) {
-		for _, g := range a.Groups {
-			if g.Group == id && node != leader {
-				out[node] = g
-			}
-		}
-	}
-	return out
-}
-
 // confirmSnapshot returns what other replicas than the leader have of the snapshot that ends with an entry, as
 // consensus.Confirm does.
 func (n *Node) confirmSnapshot(id ident.SwarmID, own *consensus.Group, replicas []ident.NodeID,
 	leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
 	var sums []*consensus.Sum
 	members := len(replicas)
-	answers := n.groupStatuses(id, replicas, leader, wire.Peer.BriefStatus)
+	answers := n.peers.GroupStatuses(id, replicas, leader, wire.Peer.BriefStatus)
 	if d, _ := n.view.Current(); d != nil && id != ident.DirectoryGroup {
 		// Replicas that are gone confirm nothing. This node counts, also while it joins.
 		left := slices.DeleteFunc(slices.Clone(replicas), func(r ident.NodeID) bool {

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"net"
-	"sync"
 
 	"google.golang.org/grpc"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // Trust says what another node may call here; it is the PeerListener's. Members are the nodes of the
@@ -73,70 +71,13 @@ func (n *Node) addrOf(id ident.NodeID) (string, error) {
 	return "", fault.New(fault.Unavailable, "dial node "+id.Short(), "address is not known")
 }
 
-// peerConns holds one warm connection per peer.
-type peerConns struct {
-	dialer *rpc.PeerDialer
-	addr   func(ident.NodeID) (string, error)
-
-	mu     sync.Mutex
-	conns  map[ident.NodeID]*grpc.ClientConn
-	closed bool
-}
-
-func (p *peerConns) get(id ident.NodeID) (*grpc.ClientConn, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed {
-		return nil, fault.New(fault.Unavailable, "dial node "+id.Short(), "this node is stopping")
-	}
-	if c, ok := p.conns[id]; ok {
-		return c, nil
-	}
-	c, err := p.dialer.GRPC(id, func() (string, error) { return p.addr(id) })
-	if err != nil {
-		return nil, err
-	}
-	p.conns[id] = c
-	return c, nil
-}
-
-func (p *peerConns) raft(ctx context.Context, id ident.NodeID) (net.Conn, error) {
-	addr, err := p.addr(id)
-	if err != nil {
-		return nil, err
-	}
-	return p.dialer.Raft(ctx, addr, id)
-}
-
-// retain drops the connections of nodes that are no members any more.
-func (p *peerConns) retain(member func(ident.NodeID) bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for id, c := range p.conns {
-		if !member(id) {
-			delete(p.conns, id)
-			go c.Close() // waits for callbacks of its own
-		}
-	}
-}
-
-func (p *peerConns) close() {
-	p.mu.Lock()
-	conns := p.conns
-	p.conns, p.closed = nil, true
-	p.mu.Unlock()
-	for _, c := range conns {
-		_ = c.Close()
-	}
-}
-
 // DialPeer returns the warm connection to another node's peer listener; it is shared and must not be closed.
 // Calls on it return *fault.Error.
 func (n *Node) DialPeer(_ context.Context, id ident.NodeID) (grpc.ClientConnInterface, error) {
 	if id == n.id {
 		return nil, fault.New(fault.Invalid, "dial node "+id.Short(), "is this node")
 	}
-	return n.peers.get(id)
+	return n.peers.Conn(id)
 }
 
 // DialLink makes a link of circuits to another node. Errors: Unavailable, Denied.
@@ -151,21 +92,5 @@ func (n *Node) DialLink(ctx context.Context, id ident.NodeID) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	return listener.DialLink(ctx, n.peers.dialer, addr, id)
-}
-
-func (n *Node) peer(id ident.NodeID) (wire.Peer, error) {
-	c, err := n.peers.get(id)
-	return wire.Peer{Conn: c}, err
-}
-
-// warm connects to every node of the directory, so that the first request need not wait for a handshake.
-func (p *peerConns) warm(d *directory.Directory, self ident.NodeID) {
-	for i := range d.Nodes {
-		if id := d.Nodes[i].ID; id != self && d.Nodes[i].State != directory.Removed {
-			if c, err := p.get(id); err == nil {
-				c.Connect()
-			}
-		}
-	}
+	return listener.DialLink(ctx, n.dialer, addr, id)
 }

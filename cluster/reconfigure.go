@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -61,17 +62,17 @@ func (n *Node) reconfigure(ctx context.Context, id ident.SwarmID, g *consensus.G
 
 // caughtUp asks a learner how far it is.
 func (n *Node) caughtUp(ctx context.Context, id ident.SwarmID, g *consensus.Group, node ident.NodeID) bool {
-	p, err := n.peer(node)
+	p, err := n.peers.Peer(node)
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	target := g.Stats().CommitIndex
 	a, err := p.BriefStatus(ctx)
 	if err != nil {
 		return false
 	}
-	applied, known := appliedIn(a, id)
+	applied, known := peers.AppliedIn(a, id)
 	return known && applied+caughtUpLag >= target
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -157,8 +157,10 @@ func (r *replica) closeFor(err error) {
 }
 
 func (r *replica) raft() *consensus.Group { return r.group }
-func (r *replica) current() bool          { return r.caughtUp.Load() }
-func (r *replica) broken() <-chan error   { return r.damage }
+
+func (r *replica) current() bool { return r.caughtUp.Load() }
+
+func (r *replica) broken() <-chan error { return r.damage }
 
 // founders lists the servers of a new swarm, its first leader first: leaders are dealt out so that no node
 // has more than its share.
@@ -234,10 +236,10 @@ func (r *replica) catchUp(ctx context.Context) {
 	for ctx.Err() == nil {
 		leadership, leader, known, changed := r.role()
 		if known && leadership == nil && leader != by {
-			limited, cancel := context.WithTimeout(ctx, statusTimeout)
-			a := r.n.ask(limited, []ident.NodeID{leader}, wire.Peer.BriefStatus)[leader]
+			limited, cancel := context.WithTimeout(ctx, peers.Timeout)
+			a := r.n.peers.Ask(limited, []ident.NodeID{leader}, wire.Peer.BriefStatus)[leader]
 			cancel()
-			if applied, ok := appliedIn(a, r.id); ok {
+			if applied, ok := peers.AppliedIn(a, r.id); ok {
 				target, by = applied, leader
 			}
 		}
@@ -248,18 +250,6 @@ func (r *replica) catchUp(ctx context.Context) {
 		}
 		retry.Wait(ctx, changed, retryPause)
 	}
-}
-
-// appliedIn returns how far the replica of a swarm is by a node's answer, nil if there was none.
-func appliedIn(a *wire.NodeStatus, id ident.SwarmID) (applied uint64, known bool) {
-	if a == nil {
-		return 0, false
-	}
-	i := slices.IndexFunc(a.Groups, func(g wire.GroupStatus) bool { return g.Group == id })
-	if i < 0 {
-		return 0, false
-	}
-	return a.Groups[i].Applied, true
 }
 
 // setLeadership records whether this replica serves as leader, and tells everyone who waits.
@@ -440,7 +430,7 @@ func (r *replica) configure(ctx context.Context) error {
 	// Who does not know the directory would refuse what follows from it, and hold up the swarm.
 	for began := time.Now(); time.Since(began) < propagationLimit && ctx.Err() == nil; retry.Wait(ctx, nil, copyPause) {
 		asked, cancel := context.WithTimeout(ctx, propagationTimeout)
-		all := r.n.allHaveVersion(asked, w.Members(), d.Version)
+		all := r.n.peers.AllHaveVersion(asked, w.Members(), d.Version)
 		cancel()
 		if all {
 			break

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -216,7 +217,7 @@ func TestRolledBackReplicaElectsNoLeaderThatLags(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
-		r := newRollback(t, 5, func(*rollback) { time.Sleep(2 * (probeInterval + peerCacheInterval)) })
+		r := newRollback(t, 5, func(*rollback) { time.Sleep(2 * (probeInterval + peers.CacheInterval)) })
 		for _, n := range r.nodes {
 			if n != r.intact {
 				n.start()
@@ -346,7 +347,7 @@ func TestReceiptsCannotBeForged(t *testing.T) {
 			"of another node":  {peer.receipt(1, far), false},
 		} {
 			d, _ := peer.Directory()
-			peer.peerCache.record(d, n.ID(),
+			peer.peerCache.Record(d, n.ID(),
 				&wire.NodeStatus{Groups: []wire.GroupStatus{{Group: 1, Receipt: test.receipt}}})
 			if got := n.acknowledged(t.Context(), 1); (got == far) != test.valid {
 				t.Errorf("%s: got position %v, want it accepted: %t", name, got, test.valid)

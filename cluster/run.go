@@ -41,7 +41,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	n.disk.Measure() // a new node has no reserve yet
 	// Before gossip, which would announce this process's address as the node's.
 	if err := n.checkCloneAtStart(ctx); err != nil {
-		n.peers.close()
+		n.peers.Close()
 		return err
 	}
 	// The base outlives ctx: handing over needs the network.
@@ -50,7 +50,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	var background tasks // what ends with base
 	defer background.end()
 	defer abort(nil)
-	defer n.peers.close()
+	defer n.peers.Close()
 
 	gossiper, err := gossip.New(gossip.Config{
 		Node: n.id, Bind: n.cfg.GossipBind, Advertise: n.cfg.GossipAdvertise, Secret: n.cfg.Secret,
@@ -60,11 +60,11 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	if err != nil {
 		return err
 	}
-	n.mux = consensus.NewMux(consensus.MuxConfig{Self: n.id, Listener: peer.Raft(), Dial: n.peers.raft,
+	n.mux = consensus.NewMux(consensus.MuxConfig{Self: n.id, Listener: peer.Raft(), Dial: n.peers.DialRaft,
 		Admit: n.admitRaft, Logger: n.cfg.Logger})
-	n.forwarders = &forwarders{ctx: base, dial: n.peer, tasks: &background,
+	n.forwarders = &forwarders{ctx: base, dial: n.peers.Peer, tasks: &background,
 		links: make(map[ident.NodeID]*forwarder)}
-	n.followers = &followers{ctx: base, dial: n.peer, tasks: &background,
+	n.followers = &followers{ctx: base, dial: n.peers.Peer, tasks: &background,
 		links: make(map[followKey]*follower)}
 	background.begin(func() {
 		if err := n.mux.Run(base); err != nil {
@@ -168,12 +168,12 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
 	g.Go(func() error { return n.watchDisk(ctx) })
 	g.Go(func() error { return n.measureDisk(ctx) })
 	g.Go(func() error { return n.scrub(ctx) })
-	g.Go(func() error { return n.peerCache.run(ctx) })
+	g.Go(func() error { return n.peerCache.Run(ctx) })
 	g.Go(func() error { return n.runSalvage(ctx) })
 	g.Go(func() error { return n.finishUpgrade(ctx) })
 	// Two, so that a signer that is cut off from the others does not hold this node back.
-	g.Go(func() error { n.follow(ctx, false); return nil })
-	g.Go(func() error { n.follow(ctx, true); return nil })
+	g.Go(func() error { n.peers.Follow(ctx, false); return nil })
+	g.Go(func() error { n.peers.Follow(ctx, true); return nil })
 	return g.Wait()
 }
 
@@ -261,11 +261,11 @@ func (n *Node) hostReplicas(ctx context.Context) error {
 			listener := n.listener
 			n.mu.Unlock()
 			listener.Recheck()
-			n.peers.retain(func(id ident.NodeID) bool {
+			n.peers.Retain(func(id ident.NodeID) bool {
 				e, listed := d.Node(id)
 				return n.Trust(id) != rpc.Stranger && !(listed && e.State == directory.Removed)
 			})
-			n.peers.warm(d, n.id)
+			n.peers.Warm(d)
 			if e, ok := d.Node(n.id); ok && e.State == directory.Removed {
 				return fault.New(fault.Unauthenticated, "run node", "it was removed from the cluster: this machine "+
 					"can join again with a new directory, a new key and a token")

@@ -2,23 +2,20 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // refounded marks the group numbers of directories that were founded anew, apart from swarms' and from the
@@ -163,8 +160,6 @@ func (g *dirGroup) confirmEntry(o consensus.Offer) (err error) {
 	return err
 }
 
-var errFetched = errors.New("that is enough")
-
 // fetchDirectory takes over the newest directory of one node.
 func (n *Node) fetchDirectory(id ident.NodeID) {
 	ctx, cancel, err := n.callContext(context.Background())
@@ -172,28 +167,9 @@ func (n *Node) fetchDirectory(id ident.NodeID) {
 		return
 	}
 	defer cancel()
-	ctx, end := context.WithTimeout(ctx, statusTimeout)
+	ctx, end := context.WithTimeout(ctx, peers.Timeout)
 	defer end()
-	n.fetchFrom(ctx, id)
-}
-
-// fetchNewer fetches the directory from the nodes whose answers show a newer one.
-func (n *Node) fetchNewer(ctx context.Context, answers map[ident.NodeID]*wire.NodeStatus) {
-	var all sync.WaitGroup
-	for id, a := range answers {
-		if a.DirectoryVersion > n.view.Version() {
-			all.Go(func() { n.fetchFrom(ctx, id) })
-		}
-	}
-	all.Wait()
-}
-
-func (n *Node) fetchFrom(ctx context.Context, id ident.NodeID) {
-	if p, err := n.peer(id); err == nil {
-		_ = p.Watch(ctx, n.view.Version(), func(s *directory.Signed) error {
-			return errors.Join(n.view.Adopt(s), errFetched)
-		})
-	}
+	n.peers.FetchFrom(ctx, id)
 }
 
 // directoryFounders are the first members of a directory group, if it may still have to be founded: all
@@ -235,46 +211,4 @@ func (n *Node) fetchFromAll() {
 		}
 	}
 	all.Wait()
-}
-
-// followFor is how long a node watches another's directory until it turns to the next, so that a few that
-// know nothing new do not hold each other back for long.
-const followFor = 5 * time.Minute
-
-// follow keeps up with the directories of other nodes, one after the other: of the signers, or of all nodes,
-// which finds the signers again for whoever was away while they changed.
-func (n *Node) follow(ctx context.Context, all bool) {
-	var pause time.Duration
-	at := int(n.id[0])
-	if all {
-		at++ // another than the signer that is followed beside it
-	}
-	for ; ctx.Err() == nil; at++ {
-		nodes := n.view.SignerNodes()
-		if d, _ := n.view.Current(); all && d != nil {
-			for i := range d.Nodes {
-				if id := d.Nodes[i].ID; d.Nodes[i].State != directory.Removed && !slices.Contains(nodes, id) {
-					nodes = append(nodes, id)
-				}
-			}
-		}
-		nodes = slices.DeleteFunc(nodes, func(id ident.NodeID) bool { return id == n.id })
-		if len(nodes) == 0 { // the only signer
-			retry.Wait(ctx, n.view.Changes(), followFor)
-			continue
-		}
-		id, before := nodes[at%len(nodes)], n.view.Version()
-		limited, end := context.WithTimeout(ctx, followFor)
-		p, err := n.peer(id)
-		if err == nil {
-			err = p.Watch(limited, before, n.view.Adopt)
-		}
-		if n.view.Version() > before || limited.Err() != nil {
-			pause = 0
-		}
-		end()
-		n.cfg.Logger.Debug("directory watch ended", "node", id.Short(), "err", err)
-		pause = retry.Double(pause, 20*time.Millisecond, 2*time.Second)
-		retry.Wait(ctx, nil, pause)
-	}
 }

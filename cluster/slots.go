@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -222,10 +223,10 @@ func (r *replica) fetch(ctx context.Context, d *directory.Directory, have statem
 			AnyReplica: c.failures > 0}
 		if id == r.n.id {
 			p, err = r.n.export(id, q)
-		} else if peer, e := r.n.peer(id); e != nil {
+		} else if peer, e := r.n.peers.Peer(id); e != nil {
 			err = e
 		} else {
-			limited, cancel := context.WithTimeout(ctx, statusTimeout)
+			limited, cancel := context.WithTimeout(ctx, peers.Timeout)
 			p, err = peer.Export(limited, q)
 			cancel()
 		}

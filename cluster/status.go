@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -76,9 +76,6 @@ type Problem struct {
 	Try  string
 }
 
-// statusTimeout bounds how long Status waits for a node that does not answer.
-const statusTimeout = 2 * time.Second
-
 // stalledAfter is when it is a problem that slots do not move.
 const stalledAfter = 10 * time.Second
 
@@ -95,15 +92,15 @@ func (n *Node) Status(ctx context.Context) Status {
 		return s
 	}
 	s.ValidUntil, s.Params, s.Moving = d.ValidUntil.Time(), d.Params, d.Moving
-	limited, cancel := context.WithTimeout(ctx, statusTimeout)
-	answers := n.ask(limited, dirview.ActiveNodes(d), wire.Peer.Status)
+	limited, cancel := context.WithTimeout(ctx, peers.Timeout)
+	answers := n.peers.Ask(limited, dirview.ActiveNodes(d), wire.Peer.Status)
 	cancel()
 	answers[n.id] = own
 	for i := range d.Nodes {
 		e := &d.Nodes[i]
 		ns := NodeStatus{
 			ID: e.ID, PeerAddr: e.PeerAddr, ClientAddrs: e.ClientAddrs, Roles: e.Roles, State: e.State,
-			Zone: e.Zone, Operator: e.Operator, Name: n.peerCache.name(e.ID),
+			Zone: e.Zone, Operator: e.Operator, Name: n.peerCache.Name(e.ID),
 		}
 		if a := answers[e.ID]; a != nil {
 			ns.Name, ns.Reachable, ns.DiskBytes, ns.Version = a.Name, true, a.DiskBytes, a.DirectoryVersion
@@ -245,36 +242,6 @@ func groupStatus(id ident.SwarmID, members []ident.NodeID,
 		}
 	}
 	return w
-}
-
-// ask returns the answers of those nodes that answered, this one aside. status is the call to make.
-func (n *Node) ask(ctx context.Context, nodes []ident.NodeID,
-	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) map[ident.NodeID]*wire.NodeStatus {
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	answers := make(map[ident.NodeID]*wire.NodeStatus)
-	for _, id := range nodes {
-		if id == n.id {
-			continue
-		}
-		wg.Go(func() {
-			p, err := n.peer(id)
-			if err != nil {
-				return
-			}
-			a, err := status(p, ctx)
-			if err != nil {
-				return
-			}
-			d, _ := n.view.Current()
-			n.peerCache.record(d, id, a)
-			mu.Lock()
-			defer mu.Unlock()
-			answers[id] = a
-		})
-	}
-	wg.Wait()
-	return answers
 }
 
 // ownStatus is what this node says of itself.

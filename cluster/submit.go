@@ -27,7 +27,7 @@ func (n *Node) submit(ctx context.Context, command []byte) (uint64, error) {
 		if signers[at] == n.id {
 			continue
 		}
-		p, err := n.peer(signers[at])
+		p, err := n.peers.Peer(signers[at])
 		if err == nil {
 			var v uint64
 			if v, err = p.Submit(ctx, command, n.cfg.BootstrapExpect); err == nil {
@@ -69,7 +69,7 @@ func (n *Node) handleSubmission(ctx context.Context, q submission) (uint64, erro
 		if err := n.checkSubmitter(q.from, c); err != nil {
 			return 0, err
 		}
-		p, err := n.peer(leader)
+		p, err := n.peers.Peer(leader)
 		if err != nil {
 			return 0, err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -240,6 +241,8 @@ func syncTree(dir string) error {
 	})
 }
 
+var errFetched = errors.New("directory received")
+
 // refuseLegacyPeers asks the other nodes of d for their directory, and fails if one answers in protocol 1.
 // Nodes that do not answer count as stopped.
 func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory) error {
@@ -248,7 +251,7 @@ func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory)
 		return err
 	}
 	dialer := rpc.NewPeerDialer(identity, cfg.Faults.Dial)
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
 	for _, e := range d.Nodes {

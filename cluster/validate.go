@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -107,9 +108,9 @@ func (n *Node) outdated(leader ident.NodeID) bool {
 			nodes = append(nodes, e.ID)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), peers.Timeout)
 	defer cancel()
-	for _, a := range n.ask(ctx, nodes, wire.Peer.BriefStatus) {
+	for _, a := range n.peers.Ask(ctx, nodes, wire.Peer.BriefStatus) {
 		if a.DirectoryVersion > d.Version {
 			return true
 		}
@@ -205,7 +206,7 @@ func checkMembers(listed []consensus.ServerID, had, want []consensus.Server) (un
 // more, that they were there has to do. Errors: Unavailable.
 func (n *Node) committedElsewhere(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer) error {
 	have, need := 0, len(replicas)/2
-	for _, g := range n.groupStatuses(id, replicas, o.Leader,
+	for _, g := range n.peers.GroupStatuses(id, replicas, o.Leader,
 		func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
 			return p.StatusOfEntry(ctx, id, o.Index)
 		}) {

@@ -1,4 +1,4 @@
-package cluster
+package peers
 
 import (
 	"context"
@@ -18,13 +18,12 @@ import (
 )
 
 const (
-	peerCacheFile = "peers.json"
-	// peerCacheInterval is the least time between two writes of the file.
-	peerCacheInterval = 10 * time.Second
+	// CacheInterval is the least time between two writes of the file.
+	CacheInterval = 10 * time.Second
 )
 
-// peerCache remembers the names and receipts in other nodes' status answers, across restarts.
-type peerCache struct {
+// Cache remembers the names and receipts in other nodes' status answers, across restarts.
+type Cache struct {
 	path  string
 	dirty chan struct{}
 
@@ -37,18 +36,18 @@ type cachedPeer struct {
 	Receipts map[uint32][]byte `json:"receipts,omitempty"` // by group
 }
 
-// openPeerCache reads the cache at path. A missing or damaged file gives an empty cache.
-func openPeerCache(path string) *peerCache {
-	c := &peerCache{path: path, dirty: make(chan struct{}, 1)}
+// OpenCache reads the cache at path. A missing or damaged file gives an empty cache.
+func OpenCache(path string) *Cache {
+	c := &Cache{path: path, dirty: make(chan struct{}, 1)}
 	if b, err := os.ReadFile(path); err != nil || json.Unmarshal(b, &c.peers) != nil || c.peers == nil {
 		c.peers = make(map[ident.NodeID]cachedPeer)
 	}
 	return c
 }
 
-// record updates the cache from a node's status. It ignores groups that d does not have, so that no node can
+// Record updates the cache from a node's status. It ignores groups that d does not have, so that no node can
 // make the cache grow without bound.
-func (c *peerCache) record(d *directory.Directory, id ident.NodeID, s *wire.NodeStatus) {
+func (c *Cache) Record(d *directory.Directory, id ident.NodeID, s *wire.NodeStatus) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[id]
@@ -69,27 +68,27 @@ func (c *peerCache) record(d *directory.Directory, id ident.NodeID, s *wire.Node
 	}
 }
 
-// name returns the name that a node reported last, or "".
-func (c *peerCache) name(id ident.NodeID) string {
+// Name returns the name that a node reported last, or "".
+func (c *Cache) Name(id ident.NodeID) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.peers[id].Name
 }
 
-// receipts returns the newest receipt of each of a node's replicas.
-func (c *peerCache) receipts(id ident.NodeID) [][]byte {
+// Receipts returns the newest receipt of each of a node's replicas.
+func (c *Cache) Receipts(id ident.NodeID) [][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.peers[id].Receipts))
 }
 
-// run writes the cache when it has changed, until ctx ends.
-func (c *peerCache) run(ctx context.Context) error {
+// Run writes the cache when it has changed, until ctx ends.
+func (c *Cache) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-c.dirty:
 			c.save()
-			_ = retry.Sleep(ctx, peerCacheInterval)
+			_ = retry.Sleep(ctx, CacheInterval)
 		case <-ctx.Done():
 			if len(c.dirty) > 0 {
 				c.save()
@@ -100,7 +99,7 @@ func (c *peerCache) run(ctx context.Context) error {
 }
 
 // save ignores errors: the disk's monitor reports a disk that is full, and the next change is saved again.
-func (c *peerCache) save() {
+func (c *Cache) save() {
 	c.mu.Lock()
 	b, err := json.Marshal(c.peers)
 	c.mu.Unlock()

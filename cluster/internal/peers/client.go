@@ -1,0 +1,108 @@
+// Package peers holds a node's connections to the other nodes, and asks them for their status and their
+// directory.
+package peers
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"sync"
+
+	"golang.org/x/sync/singleflight"
+	"google.golang.org/grpc"
+
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// Config configures a Client.
+type Config struct {
+	Self   ident.NodeID
+	Dialer *rpc.PeerDialer
+	Addr   func(ident.NodeID) (string, error) // returns a node's current peer address
+	View   *dirview.View
+	Cache  *Cache // updated from every status answer
+	Logger *slog.Logger
+}
+
+// Client calls other nodes, over one connection for each. It is safe for concurrent use.
+type Client struct {
+	cfg    Config
+	asking singleflight.Group // see SharedStatus
+
+	mu     sync.Mutex
+	conns  map[ident.NodeID]*grpc.ClientConn
+	closed bool
+}
+
+// New returns a Client without connections.
+func New(cfg Config) *Client {
+	return &Client{cfg: cfg, conns: make(map[ident.NodeID]*grpc.ClientConn)}
+}
+
+func (c *Client) Conn(id ident.NodeID) (*grpc.ClientConn, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return nil, fault.New(fault.Unavailable, "dial node "+id.Short(), "this node is stopping")
+	}
+	if conn, ok := c.conns[id]; ok {
+		return conn, nil
+	}
+	conn, err := c.cfg.Dialer.GRPC(id, func() (string, error) { return c.cfg.Addr(id) })
+	if err != nil {
+		return nil, err
+	}
+	c.conns[id] = conn
+	return conn, nil
+}
+
+func (c *Client) DialRaft(ctx context.Context, id ident.NodeID) (net.Conn, error) {
+	addr, err := c.cfg.Addr(id)
+	if err != nil {
+		return nil, err
+	}
+	return c.cfg.Dialer.Raft(ctx, addr, id)
+}
+
+// Retain drops the connections of nodes that are no members any more.
+func (c *Client) Retain(member func(ident.NodeID) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, conn := range c.conns {
+		if !member(id) {
+			delete(c.conns, id)
+			go conn.Close() // waits for callbacks of its own
+		}
+	}
+}
+
+func (c *Client) Close() {
+	c.mu.Lock()
+	conns := c.conns
+	c.conns, c.closed = nil, true
+	c.mu.Unlock()
+	for _, conn := range conns {
+		_ = conn.Close()
+	}
+}
+
+// Warm connects to every node of the directory, so that the first request need not wait for a handshake.
+func (c *Client) Warm(d *directory.Directory) {
+	for i := range d.Nodes {
+		if id := d.Nodes[i].ID; id != c.cfg.Self && d.Nodes[i].State != directory.Removed {
+			if conn, err := c.Conn(id); err == nil {
+				conn.Connect()
+			}
+		}
+	}
+}
+
+func (c *Client) Peer(id ident.NodeID) (wire.Peer, error) {
+	conn, err := c.Conn(id)
+	return wire.Peer{Conn: conn}, err
+}

@@ -1,0 +1,98 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// Timeout bounds how long Status waits for a node that does not answer.
+const Timeout = 2 * time.Second
+
+// Ask returns the answers of those nodes that answered, this one aside. status is the call to make.
+func (c *Client) Ask(ctx context.Context, nodes []ident.NodeID,
+	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) map[ident.NodeID]*wire.NodeStatus {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	answers := make(map[ident.NodeID]*wire.NodeStatus)
+	for _, id := range nodes {
+		if id == c.cfg.Self {
+			continue
+		}
+		wg.Go(func() {
+			p, err := c.Peer(id)
+			if err != nil {
+				return
+			}
+			a, err := status(p, ctx)
+			if err != nil {
+				return
+			}
+			d, _ := c.cfg.View.Current()
+			c.cfg.Cache.Record(d, id, a)
+			mu.Lock()
+			defer mu.Unlock()
+			answers[id] = a
+		})
+	}
+	wg.Wait()
+	return answers
+}
+
+// GroupStatuses returns what the replicas of a group say of it, this one and the leader aside. status is the call to
+// make.
+func (c *Client) GroupStatuses(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID,
+	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) map[ident.NodeID]wire.GroupStatus {
+	out := make(map[ident.NodeID]wire.GroupStatus)
+	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
+	defer cancel()
+	for node, a := range c.Ask(ctx, replicas, status) {
+		for _, g := range a.Groups {
+			if g.Group == id && node != leader {
+				out[node] = g
+			}
+		}
+	}
+	return out
+}
+
+// SharedStatus is Peer.BriefStatus, asked once for all who want it at the same time. Nobody may change it.
+func (c *Client) SharedStatus(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
+	peer := fmt.Sprintf("%p", p.Conn) // each has one connection
+	s, err, _ := c.asking.Do(peer, func() (any, error) { return p.BriefStatus(ctx) })
+	return s.(*wire.NodeStatus), err
+}
+
+// Reachable reports whether a node is this one, or answers.
+func (c *Client) Reachable(ctx context.Context, id ident.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	return id == c.cfg.Self || c.Ask(ctx, []ident.NodeID{id}, wire.Peer.BriefStatus)[id] != nil
+}
+
+// AllHaveVersion reports whether all nodes that answer know a version of the directory.
+func (c *Client) AllHaveVersion(ctx context.Context, nodes []ident.NodeID, version uint64) bool {
+	for _, a := range c.Ask(ctx, nodes, wire.Peer.BriefStatus) {
+		if a.DirectoryVersion < version {
+			return false
+		}
+	}
+	return true
+}
+
+// AppliedIn returns how far the replica of a swarm is by a node's answer, nil if there was none.
+func AppliedIn(a *wire.NodeStatus, id ident.SwarmID) (applied uint64, known bool) {
+	if a == nil {
+		return 0, false
+	}
+	i := slices.IndexFunc(a.Groups, func(g wire.GroupStatus) bool { return g.Group == id })
+	if i < 0 {
+		return 0, false
+	}
+	return a.Groups[i].Applied, true
+}
