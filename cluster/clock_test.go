@@ -5,12 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // inFakeTime plays a test in a bubble, with three nodes that have one swarm, on a network in memory. clocks
@@ -104,7 +103,7 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 	for range 5 {
 		for _, n := range c.nodes {
 			if len(wrong) > 1 { // clients go by the nodes' time
-				n.node.clock.recompare(t.Context(), 0)
+				n.node.clock.Recompare(t.Context(), 0)
 				m.ahead = time.Until(n.node.now())
 			}
 			send(n)
@@ -124,7 +123,7 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 			t.Errorf("%s: a message that lives for %s is gone after %s", name, life, time.Since(begin))
 		}
 		reported := strings.Join(n.clockProblems(t), "\n")
-		want := aheadOf(off) + " the other" // where most clocks are wrong nobody can tell, but that they leapt
+		want := clock.FormatOffset(off) + " the other" // where most clocks are wrong nobody can tell, but that they leapt
 		if len(wrong) > 1 {
 			want = "no such time has passed"
 		}
@@ -151,7 +150,7 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 		if reported := n.clockProblems(t); len(reported) > 0 {
 			t.Errorf("%s, and right again: status says %q", name, reported)
 		}
-		if ahead := time.Until(n.node.replica(1).store.Clock().Time()); ahead > 2*paceSlack {
+		if ahead := time.Until(n.node.replica(1).store.Clock().Time()); ahead > 2*clock.PaceSlack {
 			t.Errorf("%s: the swarm's clock is %s ahead", name, ahead)
 		}
 		if d, _ := n.node.Directory(); time.Since(d.IssuedAt.Time()) < -time.Second {
@@ -225,37 +224,4 @@ func TestClocksThatWereWrongFromTheStart(t *testing.T) {
 			})
 		})
 	}
-}
-
-// What a machine measured itself is the limit, however often the leader changes, until the clocks have said
-// something else for a day.
-func TestPaceOfASwarmsClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		now := func(ahead time.Duration) unixms.Time { return unixms.Of(time.Now().Add(ahead)) }
-		clock := now(-time.Hour)
-		p := newPace(clock)
-		if got := p.limit(now(0), false); got != clock.Add(paceSlack) {
-			t.Errorf("after downtime, with no majority: got %d, want %d", got, clock.Add(paceSlack))
-		}
-		if got := p.limit(now(0), true); got != now(0) {
-			t.Errorf("after downtime: got %d, want the time, %d", got, now(0))
-		}
-		p.observe(now(0), now(0))
-		for range 1000 { // commands, of as many leaders
-			time.Sleep(time.Second)
-			clock = p.limit(now(2*time.Hour), true)
-			p.observe(clock, now(2*time.Hour))
-		}
-		if ahead := clock.Sub(now(0)); ahead > paceSlack {
-			t.Errorf("with clocks two hours ahead: got %s ahead, want at most %s", ahead, paceSlack)
-		}
-		if got := p.limit(now(0), true); got != now(0) {
-			t.Errorf("with clocks right again: got %d, want %d", got, now(0))
-		}
-		p.limit(now(2*time.Hour), true)
-		time.Sleep(believeAfter + time.Second)
-		if got := p.limit(now(2*time.Hour), true); got != now(2*time.Hour) {
-			t.Errorf("a day later: got %d, want what all clocks say, %d", got, now(2*time.Hour))
-		}
-	})
 }

@@ -27,6 +27,7 @@ import (
 
 	"google.golang.org/grpc/health"
 
+	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
@@ -51,7 +52,7 @@ type Node struct {
 	view        *dirview.View
 	disk        *disk.Disk // below Config.Dir
 	replicaMeta *replicaMeta
-	clock       *clock
+	clock       *clock.Clock
 
 	neighbours   neighbours
 	detector     failureDetector
@@ -120,7 +121,6 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, replicaMeta: m, disk: below,
 		memtables:    mailstore.Budget{Bytes: 24 << 20},
-		clock:        newClock(cfg.wallClock),
 		registration: registration{want: 1},
 		ended:        make(chan struct{}), crash: make(chan struct{}),
 		replicas: make(map[ident.SwarmID]*replica), degraded: make(map[ident.SwarmID]condition),
@@ -133,6 +133,7 @@ func New(cfg Config) (*Node, error) {
 	n.dialer = rpc.NewPeerDialer(identity, cfg.Faults.Dial)
 	n.peers = peers.New(peers.Config{Self: n.id, Dialer: n.dialer, Addr: n.addrOf, View: v, Cache: n.peerCache,
 		Logger: cfg.Logger})
+	n.clock = clock.New(clock.Config{Self: n.id, Wall: cfg.wallClock, View: v, Peers: n.peers})
 	return n, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
@@ -212,7 +213,7 @@ func (g *dirGroup) leadTerm(ctx context.Context, changes <-chan struct{}) {
 	}
 	founded := false
 	g.fsm.with(func(s *dirstate.State) { _, founded = s.Founded() })
-	if err := g.n.clock.wait(ctx, !founded && g.foundingSet == 0); err != nil {
+	if err := g.n.clock.Wait(ctx, !founded && g.foundingSet == 0); err != nil {
 		return
 	}
 	if !founded {
@@ -264,7 +265,7 @@ func (g *dirGroup) leadTerm(ctx context.Context, changes <-chan struct{}) {
 			}
 			continue
 		}
-		pause := min(due.Sub(now), clockSoon)
+		pause := min(due.Sub(now), clock.MinInterval)
 		if more {
 			pause = membersPause
 		}

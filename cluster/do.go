@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
@@ -94,7 +95,7 @@ func asFault(err error) *fault.Error {
 // recompareClocksIfSkewed looks at the clocks once more if a request has another time than this node: either may be wrong.
 func (n *Node) recompareClocksIfSkewed(ctx context.Context, at unixms.Time) {
 	if n.now().Sub(at.Time()).Abs() > clockTolerance {
-		n.clock.recompare(ctx, clockStep)
+		n.clock.Recompare(ctx, clock.MinStep)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
@@ -18,13 +19,13 @@ type swarmFSM struct {
 	store *mailstore.Store
 	hub   *hub
 	now   func() time.Time // of the node
-	pace  *pace
+	pace  *clock.Pace
 
 	moved notify.Broadcast // fired when slots may have come, gone or frozen
 }
 
 func newSwarmFSM(store *mailstore.Store, now func() time.Time) *swarmFSM {
-	return &swarmFSM{store: store, hub: newHub(), now: now, pace: newPace(store.Clock())}
+	return &swarmFSM{store: store, hub: newHub(), now: now, pace: clock.NewPace(store.Clock())}
 }
 
 // Digest implements consensus.Adder.
@@ -39,7 +40,7 @@ func (f *swarmFSM) ApplyBatch(batches []consensus.Batch) [][]any {
 	}
 	out := f.store.ApplyBatch(entries)
 	if commands > 0 {
-		f.pace.observe(f.store.Clock(), unixms.Of(f.now()))
+		f.pace.Observe(f.store.Clock(), unixms.Of(f.now()))
 	}
 	for _, results := range out {
 		for _, r := range results {

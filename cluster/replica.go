@@ -322,7 +322,7 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 		return
 	}
 	// The first command of a swarm sets its clock, which never goes back.
-	if err := r.n.clock.wait(ctx, r.store.Clock() == 0); err != nil {
+	if err := r.n.clock.Wait(ctx, r.store.Clock() == 0); err != nil {
 		r.n.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
 		return
 	}
@@ -456,8 +456,8 @@ func (r *replica) expire(ctx context.Context) (more bool, err error) {
 // stamp is what this replica puts on a command that it proposes.
 func (r *replica) stamp() statemachine.Stamp {
 	now := unixms.Of(r.n.now())
-	_, known := r.n.clock.offset()
-	return statemachine.Stamp{Time: now, Clock: r.fsm.pace.limit(now, known)}
+	_, known := r.n.clock.Offset()
+	return statemachine.Stamp{Time: now, Clock: r.fsm.pace.Limit(now, known)}
 }
 
 // propose stamps and replicates a command; this replica must lead.

@@ -163,7 +163,7 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
 		g.Go(func() error { return n.hostReplicas(ctx) })
 		return n.runDirectoryGroup(ctx)
 	})
-	g.Go(func() error { return n.watchClock(ctx) })
+	g.Go(func() error { return n.clock.Run(ctx) })
 	g.Go(func() error { return n.watchHealth(ctx) })
 	g.Go(func() error { return n.watchDisk(ctx) })
 	g.Go(func() error { return n.measureDisk(ctx) })

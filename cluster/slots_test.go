@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -220,8 +221,8 @@ func TestSlotsStandStillAndGoOn(t *testing.T) {
 			}
 		}
 		goesOn()
-		const ahead = 5 * time.Minute                   // the clock of the new swarm, for as long
-		notice := func() { time.Sleep(2 * clockLater) } // the clocks are compared
+		const ahead = 5 * time.Minute                          // the clock of the new swarm, for as long
+		notice := func() { time.Sleep(2 * clock.MaxInterval) } // the clocks are compared
 		set(c.nodes, ahead)
 		notice()
 		orders(Order{Verb: Split, Slots: Transfer{From: 1}}, halves)

@@ -259,7 +259,7 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 // briefStatus leaves out what takes long to find out: nodes ask each other for it all the time.
 func (n *Node) briefStatus() *wire.NodeStatus {
 	s := &wire.NodeStatus{Name: n.cfg.Name[:min(len(n.cfg.Name), wire.MaxNodeName)],
-		DirectoryVersion: n.view.Version(), Now: n.clock.wall(), Instance: n.instance}
+		DirectoryVersion: n.view.Version(), Now: n.cfg.wallClock(), Instance: n.instance}
 	if err := n.disk.Hung(); err != nil { // what follows may wait for it
 		s.Problems = []string{err.Error() + ", other nodes took over: see what dmesg says of it"}
 		return s

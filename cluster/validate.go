@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
@@ -231,8 +232,8 @@ func (n *Node) validateTime(id ident.SwarmID, replicas []ident.NodeID, o consens
 	if check(unixms.Of(n.now())) == nil {
 		return false, nil
 	}
-	n.clock.recompare(context.Background(), 0)
-	for _, now := range n.clock.times() {
+	n.clock.Recompare(context.Background(), 0)
+	for _, now := range n.clock.Times() {
 		if err = check(now); err == nil {
 			return false, nil
 		}
@@ -240,7 +241,7 @@ func (n *Node) validateTime(id ident.SwarmID, replicas []ident.NodeID, o consens
 	if n.committedElsewhere(id, replicas, o) == nil {
 		return true, nil
 	}
-	if _, known := n.clock.offset(); !known {
+	if _, known := n.clock.Offset(); !known {
 		err = fault.Wrap(fault.Unavailable, "compare clocks", err)
 	}
 	return false, err
@@ -258,7 +259,7 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 			at := dirstate.MadeAt(c)
 			if ahead := at.Sub(now); at != 0 && (ahead > maxSkew || o.Recent && ahead < -maxSkew) {
 				return fault.New(fault.Denied, "check directory command", "is %s this node's clock, want at most %d",
-					aheadOf(ahead), int64(maxSkew/time.Second))
+					clock.FormatOffset(ahead), int64(maxSkew/time.Second))
 			}
 			return nil
 		}); err != nil {

@@ -1,0 +1,89 @@
+package clock
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// Run compares clocks for as long as the node runs.
+func (c *Clock) Run(ctx context.Context) error {
+	pause := 10 * time.Millisecond
+	for ctx.Err() == nil {
+		viewed := c.cfg.View.Changes()
+		if c.compare(ctx) {
+			c.waitNextRound(ctx)
+			continue
+		}
+		select {
+		case <-viewed:
+		case <-c.wanted:
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+		pause = min(2*pause, MinInterval)
+	}
+	return nil
+}
+
+// compare asks the other nodes for the time, and reports whether all nodes of the cluster have the
+// same.
+func (c *Clock) compare(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	nodes, complete := c.cfg.View.SignerNodes(), false
+	if d, _ := c.cfg.View.Current(); d != nil {
+		complete = len(d.Swarms) > 0 // before that more nodes are to come
+		for i := range d.Nodes {
+			if id := d.Nodes[i].ID; d.Nodes[i].State != directory.Removed && !slices.Contains(nodes, id) {
+				nodes = append(nodes, id)
+			}
+		}
+	}
+	c.mu.Lock()
+	c.begun++
+	c.mu.Unlock()
+	at, wall := time.Now(), c.wall()
+	answers := c.cfg.Peers.Ask(ctx, nodes, func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
+		asked := time.Since(at)
+		a, err := p.BriefStatus(ctx)
+		if err == nil { // it looked at its clock half way between question and answer
+			a.Now = a.Now.Add(-(asked + time.Since(at)) / 2)
+		}
+		return a, err
+	})
+	ahead := map[ident.NodeID]time.Duration{c.cfg.Self: 0}
+	for id, a := range answers {
+		ahead[id] = a.Now.Sub(wall)
+	}
+	return c.update(ahead, len(nodes), at, wall) && complete
+}
+
+// Agreeing returns the nodes whose clocks agreed when there last was a majority.
+func (c *Clock) Agreeing() []ident.NodeID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.agreeing
+}
+
+// Problems reports a machine's clock that is wrong, or the lack of a majority.
+func (c *Clock) Problems() []string {
+	c.mu.Lock()
+	differ, all := c.differ, c.all
+	c.mu.Unlock()
+	if ahead, _ := c.Offset(); ahead.Abs() > Tolerance {
+		return []string{fmt.Sprintf("its clock is %s the other nodes': set it (timedatectl set-ntp true); until "+
+			"then it goes by theirs and leads nothing", FormatOffset(ahead))}
+	}
+	if differ != nil && !all {
+		return []string{fmt.Sprintf("nobody can say whose clock is right: %v: set all clocks "+
+			"(timedatectl set-ntp true)", differ)}
+	}
+	return nil
+}
