@@ -1,16 +1,15 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/safefile"
@@ -19,9 +18,6 @@ import (
 
 // When most replicas of a swarm are lost, no majority can say what was acknowledged. The replicas that are
 // left wait, and those that were set aside stay where they are, until the operator accepts one node's copy.
-
-// errAccepted makes a replica's keeper found the swarm anew from its copy.
-var errAccepted = errors.New("the operator accepts this copy")
 
 // Copy is what a node has left of a swarm.
 type Copy struct {
@@ -66,7 +62,7 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 	}
 	if !dryRun {
 		select {
-		case r.damage <- errAccepted:
+		case r.damage <- supervisor.ErrAccepted:
 		default:
 			return nil, fault.New(fault.Unavailable, op, "its replica is being closed, try again")
 		}
@@ -78,8 +74,8 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 // aside.
 func (n *Node) copyOf(r *replica) (*Copy, error) {
 	store, c := r.store, &Copy{Swarm: r.id, Entry: r.group.Stats().LastIndex}
-	if k, _ := n.replicaMeta.get(r.id); k.rebuilt() {
-		aside := n.asideOf(r.id)
+	if k, _ := n.sup.Meta().Get(r.id); k.Rebuilding() {
+		aside := n.sup.LastDamagedCopy(r.id)
 		if aside == "" {
 			return nil, fault.New(fault.Corrupt, "accept copy of swarm "+r.id.String(), "this node has nothing of it")
 		}
@@ -99,22 +95,13 @@ func (n *Node) copyOf(r *replica) (*Copy, error) {
 	return c, err
 }
 
-// asideOf returns the directory of the node's replica that was set aside last, "" if there is none.
-func (n *Node) asideOf(id ident.SwarmID) string {
-	found, err := filepath.Glob(n.replicaDir(id) + ".damaged-*")
-	if err != nil || len(found) == 0 {
-		return ""
-	}
-	return slices.MaxFunc(found, cmp.Compare[string])
-}
-
 // forceNewSwarm founds a swarm anew from this node's copy, whose replica is closed. The replica that is opened next
 // is its only member, and takes in the others.
 func (n *Node) forceNewSwarm(id ident.SwarmID) error {
 	op := "accept copy of swarm " + id.String()
-	dir := n.replicaDir(id)
-	k, _ := n.replicaMeta.get(id)
-	if aside := n.asideOf(id); k.rebuilt() && aside != "" {
+	dir := n.sup.ReplicaDir(id)
+	k, _ := n.sup.Meta().Get(id)
+	if aside := n.sup.LastDamagedCopy(id); k.Rebuilding() && aside != "" {
 		if err := os.RemoveAll(dir); err != nil {
 			return fault.Wrap(fault.Internal, op, err)
 		}
@@ -122,19 +109,19 @@ func (n *Node) forceNewSwarm(id ident.SwarmID) error {
 			return fault.Wrap(fault.Internal, op, err)
 		}
 	}
-	if err := n.replicaMeta.put(replicaRecord{group: id, times: k.times + 1, voter: true}); err != nil {
+	if err := n.sup.Meta().Put(supervisor.Record{Group: id, Times: k.Times + 1, Voter: true}); err != nil {
 		return err
 	}
 	store, err := n.openStore(id, mailstore.Options{})
 	if err != nil {
 		return err
 	}
-	err = consensus.ForceNewGroup(consensus.Config{Group: id, Self: n.serverOf(id), Dir: n.raftDir(id),
+	err = consensus.ForceNewGroup(consensus.Config{Group: id, Self: n.sup.ServerID(id), Dir: n.sup.RaftDir(id),
 		FSM: newSwarmFSM(store, n.now), Mux: n.mux, WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger})
 	if err := errors.Join(err, store.Close()); err != nil {
 		return err
 	}
 	n.cfg.Logger.Warn("the operator accepted this node's copy of a swarm", "swarm", id)
 	n.registration.refresh()
-	return n.recordWrite(id)
+	return n.sup.RecordWrite(id)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -96,7 +97,7 @@ func TestDiskIsCheckedOnceAWeek(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
 		c := startCluster(t, 1, 1)
 		n := c.nodes[0]
-		path := filepath.Join(n.cfg.Dir, checksFile)
+		path := filepath.Join(n.cfg.Dir, supervisor.ChecksFile)
 		read := func() (last map[string]time.Time) {
 			b, err := os.ReadFile(path)
 			if err != nil || json.Unmarshal(b, &last) != nil {
@@ -111,7 +112,7 @@ func TestDiskIsCheckedOnceAWeek(t *testing.T) {
 		due, recent := read(), time.Now().Add(-time.Hour).Truncate(time.Second)
 		for part := range due {
 			if due[part] = recent; strings.HasSuffix(part, "mail") {
-				due[part] = recent.Add(-checkEvery)
+				due[part] = recent.Add(-supervisor.CheckInterval)
 			}
 		}
 		b, err := json.Marshal(due)

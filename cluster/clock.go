@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
-	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -16,29 +13,6 @@ func (n *Node) now() time.Time { return n.clock.Now() }
 
 // Now returns the time as a majority of the nodes has it, or as this machine does as long as none has agreed.
 func (n *Node) Now() time.Time { return n.now() }
-
-// yieldIfClockWrong gives a group that this node leads to a replica whose clock is right, if this node's is not. Where
-// there is none the node goes on: it stamps the majority's time. It reports whether another leads.
-func (n *Node) yieldIfClockWrong(ctx context.Context, g *consensus.Group) bool {
-	if n.clock.IsWrong() {
-		n.clock.Recompare(ctx, 0) // it may just have been set right, or the others'
-	}
-	if !n.clock.IsWrong() {
-		return false
-	}
-	right := n.clock.Agreeing()
-	servers, _, err := g.Servers()
-	if err != nil {
-		return false
-	}
-	for _, s := range servers {
-		if !s.NonVoter && s.ID.Node != n.id && slices.Contains(right, s.ID.Node) &&
-			g.TransferLeadershipTo(ctx, s.ID.Node) == nil {
-			return true
-		}
-	}
-	return false
-}
 
 // clockProblems says what is wrong with this node's clock, and with those of the swarms that it leads.
 func (n *Node) clockProblems(led []*replica) (out []string) {

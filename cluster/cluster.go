@@ -18,7 +18,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/sha256"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -33,6 +32,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -45,14 +45,14 @@ const peerCacheFile = "peers.json"
 // Node is one node of a cluster. Its methods may be called from any goroutine; those that need the cluster
 // answer Unavailable before Run has joined it and after it ended.
 type Node struct {
-	cfg         Config
-	id          ident.NodeID
-	identity    *rpc.Identity
-	health      *health.Server
-	view        *dirview.View
-	disk        *disk.Disk // below Config.Dir
-	replicaMeta *replicaMeta
-	clock       *clock.Clock
+	cfg      Config
+	id       ident.NodeID
+	identity *rpc.Identity
+	health   *health.Server
+	view     *dirview.View
+	disk     *disk.Disk // below Config.Dir
+	sup      *supervisor.Supervisor
+	clock    *clock.Clock
 
 	neighbours   neighbours
 	detector     failureDetector
@@ -68,9 +68,7 @@ type Node struct {
 	peerCache  *peers.Cache
 	instance   uint64 // random; tells this process from a clone
 	clone      atomic.Pointer[cloneSighting]
-	receiptKey [32]byte
-	retired    chan struct{} // wakes runSalvage
-	lastLeader sync.Map      // ident.SwarmID to the ident.NodeID that answered the last replay
+	lastLeader sync.Map // ident.SwarmID to the ident.NodeID that answered the last replay
 
 	changed *notify.Broadcast // fired when something that Ready looks at changes
 	started atomic.Bool
@@ -78,13 +76,11 @@ type Node struct {
 	crash   chan struct{} // closed by Crash
 	crashed sync.Once
 
-	mu        sync.Mutex
-	running   context.Context // of Run while it serves; nil before and after
-	abort     context.CancelCauseFunc
-	listener  *rpc.PeerListener
-	replicas  map[ident.SwarmID]*replica
-	degraded  map[ident.SwarmID]condition // of replicas that are not whole
-	histories map[ident.SwarmID]historyState
+	mu       sync.Mutex
+	running  context.Context // of Run while it serves; nil before and after
+	abort    context.CancelCauseFunc
+	listener *rpc.PeerListener
+	replicas map[ident.SwarmID]*replica
 
 	// Set once by Run before it serves.
 	mux        *consensus.Mux
@@ -113,27 +109,26 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := openReplicaMeta(cfg.Dir)
-	if err != nil {
-		return nil, err
-	}
-	m.disk = below
 	n := &Node{
-		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, replicaMeta: m, disk: below,
+		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, disk: below,
 		memtables:    mailstore.Budget{Bytes: 24 << 20},
 		registration: registration{want: 1},
 		ended:        make(chan struct{}), crash: make(chan struct{}),
-		replicas: make(map[ident.SwarmID]*replica), degraded: make(map[ident.SwarmID]condition),
-		changed: new(notify.Broadcast), histories: make(map[ident.SwarmID]historyState),
+		replicas:  make(map[ident.SwarmID]*replica),
+		changed:   new(notify.Broadcast),
 		peerCache: peers.OpenCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
-		retired: make(chan struct{}, 1),
 	}
-	secret := cfg.Identity.Sign([]byte(receiptLabel)) // Ed25519 signatures are deterministic
-	n.receiptKey = sha256.Sum256(secret[:])
 	n.dialer = rpc.NewPeerDialer(identity, cfg.Faults.Dial)
 	n.peers = peers.New(peers.Config{Self: n.id, Dialer: n.dialer, Addr: n.addrOf, View: v, Cache: n.peerCache,
 		Logger: cfg.Logger})
 	n.clock = clock.New(clock.Config{Self: n.id, Wall: cfg.wallClock, View: v, Peers: n.peers})
+	n.sup, err = supervisor.New(supervisor.Config{Self: n.id, Identity: cfg.Identity,
+		Incarnation: cfg.Incarnation, Dir: cfg.Dir, BootstrapExpect: cfg.BootstrapExpect,
+		CompareAfter: cfg.compareAfter, View: v, Peers: n.peers, Clock: n.clock, Disk: below, Changed: n.changed,
+		Logger: cfg.Logger, Neighbours: n.neighbours.ids, Reregister: n.registration.refresh})
+	if err != nil {
+		return nil, err
+	}
 	return n, nil
 }
 
@@ -159,7 +154,7 @@ func (n *Node) WatchDirectory(ctx context.Context,
 // Unavailable, says what is missing.
 func (n *Node) Ready() error {
 	const op = "node is not ready"
-	if err := n.errIfDiskHung(op); err != nil {
+	if err := n.sup.ErrIfDiskHung(op); err != nil {
 		return err
 	}
 	n.mu.Lock()
@@ -189,13 +184,13 @@ func (n *Node) Ready() error {
 		if r == nil {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is not open yet", w.ID)
 		}
-		if n.isDegraded(w.ID) {
+		if n.sup.IsDegraded(w.ID) {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is being rebuilt", w.ID)
 		}
 		if _, _, known, _ := r.role(); !known {
 			return fault.New(fault.Unavailable, op, "swarm %s has no leader", w.ID)
 		}
-		if !r.current() {
+		if !r.CaughtUp() {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s has not caught up yet", w.ID)
 		}
 	}
@@ -228,3 +223,8 @@ func (n *Node) replica(id ident.SwarmID) *replica {
 	defer n.mu.Unlock()
 	return n.replicas[id]
 }
+
+// Claim marks dir as the data directory of a node that has no replicas there. Call it before anything else is
+// written to dir. ran says that the node had replicas elsewhere or earlier; otherwise it asks other nodes.
+// Errors: Internal.
+func Claim(dir string, ran bool) error { return supervisor.Claim(dir, ran) }

@@ -128,9 +128,6 @@ func (c Config) withDefaults() (Config, error) {
 	if p.MaxFileBytes == 0 {
 		p.MaxFileBytes = DefaultMaxFileBytes
 	}
-	if c.compareAfter == 0 {
-		c.compareAfter = compareAfter
-	}
 	if c.tidyAfter == 0 {
 		c.tidyAfter = tidyAfter
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -86,7 +87,7 @@ func TestReplicasThatAreGoneAreRebuilt(t *testing.T) {
 		"one log":       {"swarms/2/raft"},
 		"one store":     {"swarms/2/mail"},
 		"the directory": {"directory"},
-		"all but whose": {"swarms", "directory", "directory.bin", metaFile},
+		"all but whose": {"swarms", "directory", "directory.bin", supervisor.MetaFile},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -250,8 +251,8 @@ func TestReplicaWithAnotherStateIsRebuilt(t *testing.T) {
 		}
 		c.hurt.start()
 		for rebuilt := false; !rebuilt; retry.Wait(t.Context(), nil, 10*time.Millisecond) {
-			k, _ := c.hurt.node.replicaMeta.get(1)
-			rebuilt = k.times > 0
+			k, _ := c.hurt.node.sup.Meta().Get(1)
+			rebuilt = k.Times > 0
 		}
 		c.hurt.crash()
 		c.heal(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -39,19 +40,19 @@ type dirGroup struct {
 
 // openDirectory starts this node's replica of the directory, and founds the group on a new cluster.
 func (n *Node) openDirectory(ctx context.Context, set *directory.SignerSet) (*dirGroup, error) {
-	id := raftGroup(set.Group)
-	k, err := n.prepareOpen(id)
+	id := supervisor.DirectoryGroup(set.Group)
+	k, err := n.sup.PrepareOpen(id)
 	if err != nil {
 		return nil, err
 	}
 	g := &dirGroup{n: n, foundingSet: set.Group, fsm: newDirFSM(n.cfg.ClusterFile), damage: make(chan error, 1)}
-	self := n.serverOf(id)
+	self := n.sup.ServerID(id)
 	g.group, err = consensus.Open(consensus.Config{
-		Group: id, Self: self, Dir: n.raftDir(id), FSM: g.fsm, Mux: n.mux, Validator: g,
+		Group: id, Self: self, Dir: n.sup.RaftDir(id), FSM: g.fsm, Mux: n.mux, Validator: g,
 		WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: g.fail, Disk: n.disk,
 		CheckInterval: n.cfg.tallyAge,
-		Wrote:         k.wrote, OnWrite: func() error { return n.recordWrite(id) },
-		Required: n.requiredAtOpen(ctx, k),
+		Wrote:         k.Wrote, OnWrite: func() error { return n.sup.RecordWrite(id) },
+		Required: n.sup.RequiredAtOpen(ctx, k),
 	})
 	if err != nil {
 		return nil, err
@@ -71,25 +72,25 @@ func (n *Node) openDirectory(ctx context.Context, set *directory.SignerSet) (*di
 	n.mu.Unlock()
 	if !running {
 		g.group.Crash()
-		return nil, errStopping("open directory")
+		return nil, supervisor.ErrStopping("open directory")
 	}
 	return g, nil
 }
 
-func (g *dirGroup) raft() *consensus.Group { return g.group }
+func (g *dirGroup) Raft() *consensus.Group { return g.group }
 
-func (g *dirGroup) current() bool        { return true } // the node serves nobody from it
-func (g *dirGroup) broken() <-chan error { return g.damage }
+func (g *dirGroup) CaughtUp() bool       { return true } // the node serves nobody from it
+func (g *dirGroup) Failed() <-chan error { return g.damage }
 
-// crash stops the replica as a kill would.
-func (g *dirGroup) crash() {
+// Crash stops the replica as a kill would.
+func (g *dirGroup) Crash() {
 	g.n.dirGroup.CompareAndSwap(g, nil)
 	g.group.Crash()
 }
 
 // fail takes an error that the replica's log met. A failed write ends the node.
 func (g *dirGroup) fail(err error) {
-	if isFatal(err) {
+	if supervisor.IsFatal(err) {
 		g.n.fail(err)
 		return
 	}
@@ -99,8 +100,8 @@ func (g *dirGroup) fail(err error) {
 	}
 }
 
-// work signs what this member computes, publishes what enough members signed, and does the leader's duties.
-func (g *dirGroup) work(ctx context.Context) {
+// Run signs what this member computes, publishes what enough members signed, and does the leader's duties.
+func (g *dirGroup) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { g.publish(ctx) })
 	wg.Go(func() { g.signLoop(ctx) })
@@ -200,7 +201,7 @@ func (g *dirGroup) lead(ctx context.Context) {
 		}
 		select {
 		case <-changes:
-		case <-stillLeads(g.group):
+		case <-supervisor.StillLeads(g.group):
 		case <-ctx.Done():
 		}
 	}
@@ -234,7 +235,7 @@ func (g *dirGroup) leadTerm(ctx context.Context, changes <-chan struct{}) {
 		if !g.n.view.IsSigner(g.n.id) && len(members) > 0 && g.group.TransferLeadership(ctx) == nil {
 			return // those who stay take this node out
 		}
-		more, err := g.n.reconfigure(ctx, ident.DirectoryGroup, g.group, members)
+		more, err := g.n.sup.Reconfigure(ctx, ident.DirectoryGroup, g.group, members)
 		if err != nil {
 			g.n.cfg.Logger.Warn("members of the directory are not changed", "err", err)
 		}
@@ -272,7 +273,7 @@ func (g *dirGroup) leadTerm(ctx context.Context, changes <-chan struct{}) {
 		timer := time.NewTimer(pause)
 		select {
 		case <-timer.C:
-			if g.n.yieldIfClockWrong(ctx, g.group) {
+			if g.n.sup.YieldIfClockWrong(ctx, g.group) {
 				return
 			}
 		case <-changed:
@@ -313,7 +314,7 @@ func (g *dirGroup) members(s *dirstate.State) (out []consensus.ServerID) {
 	for _, node := range set.Nodes() {
 		id := consensus.ServerID{Node: node}
 		if e, ok := s.Node(id.Node); ok {
-			id.Incarnation = e.ReplicaIncarnation(raftGroup(g.foundingSet))
+			id.Incarnation = e.ReplicaIncarnation(supervisor.DirectoryGroup(g.foundingSet))
 		}
 		out = append(out, id)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -47,14 +46,6 @@ func (n *Node) watchDisk(ctx context.Context) error {
 			return nil
 		}
 	}
-}
-
-// errIfDiskHung returns Unavailable while the disk hangs: another replica knows as much, and answers.
-func (n *Node) errIfDiskHung(op string) error {
-	if err := n.disk.Hung(); err != nil {
-		return fault.New(fault.Unavailable, op, "the disk of this node hangs")
-	}
-	return nil
 }
 
 // measureEvery is how often a node looks at the room on its disk, and roomEvery how often a leader asks its

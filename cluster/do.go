@@ -112,7 +112,7 @@ func (n *Node) checkTime(ctx context.Context, op string, at unixms.Time) error {
 
 // replicaFor returns this node's replica of the swarm that stores a mailbox.
 func (n *Node) replicaFor(op string, m ident.MailboxID) (*replica, error) {
-	if err := n.errIfDiskHung(op); err != nil {
+	if err := n.sup.ErrIfDiskHung(op); err != nil {
 		return nil, err
 	}
 	d, _ := n.view.Current()
@@ -183,7 +183,7 @@ func errElsewhere(slot ident.Slot) error {
 // read answers from this replica's own state; nil if the leader may know better: it lags or is rebuilt, or it
 // is a follower and would refuse. Where its own word is asked for, nobody knows better.
 func (r *replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
-	if r.n.isDegraded(r.id) {
+	if r.n.sup.IsDegraded(r.id) {
 		if req.OwnWord() {
 			return r.n.refusal(errRebuilt(r.id)).Encode()
 		}
@@ -253,7 +253,7 @@ func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 		if ctx.Err() != nil || !r.serves(req.Mailbox) {
 			return nil, err
 		}
-		if err := r.n.errIfDiskHung("handle request"); err != nil {
+		if err := r.n.sup.ErrIfDiskHung("handle request"); err != nil {
 			return nil, err
 		}
 	}

@@ -219,7 +219,7 @@ func TestNodeThatLostItsDataComesBackUnderOtherNames(t *testing.T) {
 				}
 				c.heal(t)
 				for group := ident.DirectoryGroup; group <= 3; group++ {
-					if self := c.hurt.node.serverOf(group); self.Incarnation == 0 {
+					if self := c.hurt.node.sup.ServerID(group); self.Incarnation == 0 {
 						t.Errorf("group %s: its replica is %s again", group, self)
 					}
 				}
@@ -243,7 +243,7 @@ func waitVoters(t *testing.T, n, other *Node) {
 			} else if r := n.replica(id); r != nil {
 				servers, _, err = r.group.Servers()
 			}
-			want := consensus.Server{ID: other.serverOf(id)}
+			want := consensus.Server{ID: other.sup.ServerID(id)}
 			if err == nil && len(servers) == 3 && slices.Contains(servers, want) {
 				break
 			}

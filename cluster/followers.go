@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -70,7 +71,7 @@ func (f *followers) subscribe(ctx context.Context, leader ident.NodeID, r *repli
 		case <-moved:
 			return fault.New(fault.Unavailable, op, "swarm %s has another leader", r.id)
 		case <-r.done:
-			return errStopping(op)
+			return supervisor.ErrStopping(op)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -116,7 +117,7 @@ func (f *followers) get(key followKey) *follower {
 	}
 	l = &follower{ready: make(chan struct{}), subs: make(map[uint64]chan *wire.Push)}
 	if !f.tasks.begin(func() { l.run(f.ctx, key.node, f.dial) }) {
-		l.err = errStopping("subscribe")
+		l.err = supervisor.ErrStopping("subscribe")
 		close(l.ready)
 		return l
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -44,7 +45,7 @@ func (f *forwarders) get(ctx context.Context, id ident.NodeID) (*forwarder, erro
 			waiting: make(map[uint64]chan *wire.Answer)}
 		if !f.tasks.begin(func() { l.run(f.ctx, id, f.dial) }) {
 			f.mu.Unlock()
-			return nil, errStopping("forward request")
+			return nil, supervisor.ErrStopping("forward request")
 		}
 		f.links[id] = l
 	}

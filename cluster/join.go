@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
@@ -35,11 +36,11 @@ func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secre
 	if secret, err = rpc.Join(ctx, conn, dirstate.Encode(command)); err != nil {
 		return secret, err
 	}
-	m, err := openReplicaMeta(cfg.Dir)
+	m, err := supervisor.OpenMeta(cfg.Dir)
 	if err != nil {
 		return secret, err
 	}
-	return secret, m.setLost(false) // the directory lists the node, though it has had no replica
+	return secret, m.SetLost(false) // the directory lists the node, though it has had no replica
 }
 
 // admitJoiner registers a node that shows a join token, and returns the cluster secret.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -48,7 +49,7 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 		}
 		for _, r := range w.Replicas {
 			empty := r.Known && r.Last == 0 // it is being rebuilt, which its node says
-			if r.Node != w.Joining && answers[r.Node] && !empty && (!r.Known || r.Lag > caughtUpLag) {
+			if r.Node != w.Joining && answers[r.Node] && !empty && (!r.Known || r.Lag > supervisor.CaughtUpLag) {
 				add(laggard{r.Node, w.ID, r.Applied + r.Lag})
 			}
 		}

@@ -112,3 +112,15 @@ func (n *neighbours) update(members []gossip.Member, secret private.Key, cluster
 	n.mu.Unlock()
 	return diverged, expects
 }
+
+// ids are the nodes that gossip sees.
+func (n *neighbours) ids() (out []ident.NodeID) {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	for id, v := range n.m {
+		if v.alive {
+			out = append(out, id)
+		}
+	}
+	return out
+}

@@ -10,9 +10,8 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
-	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -32,7 +31,7 @@ func (r *replica) changeMembers(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return true, err
 	}
-	want, self := r.n.membersOf(r.id), r.n.serverOf(r.id)
+	want, self := r.n.membersOf(r.id), r.n.sup.ServerID(r.id)
 	if slices.ContainsFunc(want, func(s consensus.ServerID) bool { return s.Node == self.Node && s != self }) {
 		return true, nil // its copy was accepted: the directory still lists its old name, which must get no vote
 	}
@@ -41,24 +40,12 @@ func (r *replica) changeMembers(ctx context.Context) (more bool, err error) {
 		return s.Node != w.Joining && !slices.Contains(have, consensus.Server{ID: s}) && dirview.GivenUp(d, s.Node) &&
 			!r.n.peers.Reachable(ctx, s.Node)
 	})
-	more, err = r.n.reconfigure(ctx, r.id, r.group, want)
+	more, err = r.n.sup.Reconfigure(ctx, r.id, r.group, want)
 	if more || err != nil || w.Joining.IsZero() && w.Leaving.IsZero() {
 		return more, err
 	}
 	_, err = r.n.submit(ctx, dirstate.Encode(dirstate.NewReport(r.n.cfg.Identity, d.Cluster, w)))
 	return true, err
-}
-
-// membersHaveDirectory reports whether every member of a group that answers knows the directory that this node has.
-// Otherwise it would not understand a change of members, and hold up what follows it.
-func (n *Node) membersHaveDirectory(ctx context.Context, members []consensus.Server) bool {
-	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
-	defer cancel()
-	var nodes []ident.NodeID
-	for _, s := range members {
-		nodes = append(nodes, s.ID.Node)
-	}
-	return n.peers.AllHaveVersion(ctx, nodes, n.view.Version())
 }
 
 // dropReplicas closes the replicas that the directory no longer gives this node, and deletes what they had,
@@ -71,13 +58,13 @@ func (n *Node) dropReplicas(d *directory.Directory, cancels map[ident.SwarmID]fu
 	}
 	for i := range d.Swarms {
 		w := &d.Swarms[i]
-		k, _ := n.replicaMeta.get(w.ID)
-		times := k.times
+		k, _ := n.sup.Meta().Get(w.ID)
+		times := k.Times
 		if e.Incarnation == n.cfg.Incarnation {
 			times = max(times, uint16(e.ReplicaIncarnation(w.ID)))
 		}
-		_, err := os.Stat(n.replicaDir(w.ID))
-		if times == k.times && (err != nil || slices.Contains(w.Members(), n.id)) {
+		_, err := os.Stat(n.sup.ReplicaDir(w.ID))
+		if times == k.Times && (err != nil || slices.Contains(w.Members(), n.id)) {
 			continue
 		}
 		if err := n.dropReplica(w.ID, times, cancels); err != nil {
@@ -88,11 +75,11 @@ func (n *Node) dropReplicas(d *directory.Directory, cancels map[ident.SwarmID]fu
 		if _, ok := d.Swarm(id); ok {
 			continue
 		}
-		if _, err := os.Stat(n.replicaDir(id)); err != nil {
+		if _, err := os.Stat(n.sup.ReplicaDir(id)); err != nil {
 			continue
 		}
-		k, _ := n.replicaMeta.get(id)
-		if err := n.dropReplica(id, k.times, cancels); err != nil {
+		k, _ := n.sup.Meta().Get(id)
+		if err := n.dropReplica(id, k.Times, cancels); err != nil {
 			return err
 		}
 	}
@@ -106,23 +93,9 @@ func (n *Node) dropReplica(id ident.SwarmID, times uint16, cancels map[ident.Swa
 		delete(cancels, id)
 	}
 	if r := n.replica(id); r != nil {
-		r.crash()
+		r.Crash()
 	}
-	if !n.historyOf(id).verified { // it was away, and the others may have lost what it has
-		if _, err := n.retire(id, suspectInfix); err != nil {
-			return err
-		}
-	}
-	if err := os.RemoveAll(n.replicaDir(id)); err != nil {
-		return fault.Wrap(fault.Internal, "delete replica of swarm "+id.String(), err)
-	}
-	if err := n.replicaMeta.put(replicaRecord{group: id, times: times}); err != nil {
-		return err
-	}
-	n.clearDegraded(id)
-	n.cfg.Logger.Info("replica has moved away", "swarm", id)
-	n.changed.Fire()
-	return nil
+	return n.sup.Drop(id, times)
 }
 
 // blockedMoves says which replicas have to leave their node and cannot, because no other can take them.
@@ -156,17 +129,7 @@ func (n *Node) repairOf(e *directory.Node) string {
 	return ""
 }
 
-// joins reports whether the node gets its replica of a swarm just now.
-func (n *Node) joins(id ident.SwarmID) bool {
-	d, _ := n.view.Current()
-	if d == nil {
-		return false
-	}
-	w, ok := d.Swarm(id)
-	return ok && w.Joining == n.id
-}
-
-// yieldIfClockWrong gives the lead of the swarm to the replica whose node leads the fewest swarms, if this node leads
+// YieldIfClockWrong gives the lead of the swarm to the replica whose node leads the fewest swarms, if this node leads
 // at least two more, and reports whether it did. One swarm of a node goes at a time.
 func (r *replica) balanceLeadership(ctx context.Context) bool {
 	n := r.n
@@ -179,7 +142,7 @@ func (r *replica) balanceLeadership(ctx context.Context) bool {
 	if !ok || !w.Joining.IsZero() || !w.Leaving.IsZero() {
 		return false
 	}
-	limited, cancel := context.WithTimeout(ctx, changeLimit)
+	limited, cancel := context.WithTimeout(ctx, supervisor.ChangeTimeout)
 	defer cancel()
 	fewest, successor := leads(n.briefStatus())-1, ident.NodeID{}
 	for id, a := range n.peers.Ask(limited, w.Replicas, wire.Peer.BriefStatus) {

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -41,7 +42,7 @@ func (n *Node) admitRaft(c net.Conn, group ident.SwarmID) error {
 		return fault.New(fault.Internal, "accept raft connection", "does not name its peer")
 	}
 	id := p.Peer()
-	if group == ident.DirectoryGroup || group >= refounded {
+	if supervisor.IsDirectory(group) {
 		ok = n.admitDirectory(id, group)
 	} else {
 		ok = n.view.IsReplica(group, id)

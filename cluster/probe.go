@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -25,15 +26,15 @@ func (r *replica) checkBeforeSnapshot() error {
 	if r.probed.Load() == committed {
 		return nil
 	}
-	c := r.n.compareHistory(r.id, r.group, 0)
-	if c.forked {
-		r.closeFor(errForked)
-		return fault.Wrap(fault.Unavailable, op, errForked)
+	c := r.n.sup.CompareHistory(r.id, r.group, 0)
+	if c.Forked {
+		r.closeFor(supervisor.ErrForked)
+		return fault.Wrap(fault.Unavailable, op, supervisor.ErrForked)
 	}
-	if !c.verified {
+	if !c.Verified {
 		missing, err := r.newestMailIsMissing()
 		if missing { // no proof of a fork: a request in the log may have been refused
-			err = errDiverged
+			err = supervisor.ErrDiverged
 			r.closeFor(err)
 		}
 		if err != nil {

@@ -75,7 +75,7 @@ func (r *registration) refresh() {
 // entry is this node's directory entry.
 func (n *Node) entry(keys []directory.OnionKey) directory.Node {
 	e := n.cfg.entry()
-	e.OnionKeys, e.Rebuilt = keys, n.replicaMeta.rebuilt()
+	e.OnionKeys, e.Rebuilt = keys, n.sup.Meta().Rebuilt()
 	e.Announce(directory.CurrentProtocol)
 	return e
 }

@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -49,15 +49,15 @@ type replica struct {
 	leadership    chan struct{}    // not nil while this replica leads and may serve; closed when it no longer does
 	changed       notify.Broadcast // fired when reign or the leader changes
 	watches       map[*leaderWatch]struct{}
-	done          chan struct{}             // closed when work ends
-	damage        chan error                // holds what the replica met in its own files
-	swarmFull     atomic.Bool               // as the leader: too few replicas have room for more
-	filesFull     atomic.Bool               // as the leader: too few have room for more files
-	caughtUp      atomic.Bool               // it has caught up since it was opened
-	probed        atomic.Uint64             // the commit index at which checkBeforeSnapshot passed
-	quorum        atomic.Int32              // as the leader: a majority of the voters
-	leftoverSince time.Time                 // as the leader: since when it has rows that moved away; zero: it has none
-	stalled       atomic.Pointer[condition] // as the leader: why slots do not come; nil: they do, or none shall
+	done          chan struct{}         // closed when work ends
+	damage        chan error            // holds what the replica met in its own files
+	swarmFull     atomic.Bool           // as the leader: too few replicas have room for more
+	filesFull     atomic.Bool           // as the leader: too few have room for more files
+	caughtUp      atomic.Bool           // it has caught up since it was opened
+	probed        atomic.Uint64         // the commit index at which checkBeforeSnapshot passed
+	quorum        atomic.Int32          // as the leader: a majority of the voters
+	leftoverSince time.Time             // as the leader: since when it has rows that moved away; zero: it has none
+	stalled       atomic.Pointer[stall] // as the leader: why slots do not come; nil: they do, or none shall
 }
 
 // openReplica starts the node's replica of a swarm, and founds the swarm if it is a new one.
@@ -67,7 +67,7 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 	if !ok {
 		return nil, fault.New(fault.Unavailable, "open replica of swarm "+id.String(), "it is not listed")
 	}
-	k, err := n.prepareOpen(id)
+	k, err := n.sup.PrepareOpen(id)
 	if err != nil {
 		return nil, err
 	}
@@ -77,15 +77,15 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 		return nil, err
 	}
 	r.fsm = newSwarmFSM(r.store, n.now)
-	self := n.serverOf(id)
+	self := n.sup.ServerID(id)
 	r.group, err = consensus.Open(consensus.Config{
-		Group: id, Self: self, Dir: n.raftDir(id), FSM: r.fsm,
+		Group: id, Self: self, Dir: n.sup.RaftDir(id), FSM: r.fsm,
 		Validator: &validator{n: n, id: id, store: r.store, signatures: r.signatures}, RetainBytes: n.cfg.retainBytes,
 		CheckInterval: n.cfg.tallyAge,
 		Mux:           n.mux, WALSegmentBytes: n.cfg.WALSegmentBytes, Logger: n.cfg.Logger, OnFatal: r.fail,
 		Disk:  n.disk,
-		Wrote: k.wrote, OnWrite: func() error { return n.recordWrite(id) },
-		Required: n.requiredAtOpen(ctx, k),
+		Wrote: k.Wrote, OnWrite: func() error { return n.sup.RecordWrite(id) },
+		Required: n.sup.RequiredAtOpen(ctx, k),
 	})
 	if err == nil && w.Config == 1 && self.Incarnation == 0 {
 		// A replica that lost its data must not found the swarm again: it waits until the leader adds its new
@@ -106,8 +106,8 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 	}
 	n.mu.Unlock()
 	if !running {
-		r.crash()
-		return nil, errStopping("open replica of swarm " + id.String())
+		r.Crash()
+		return nil, supervisor.ErrStopping("open replica of swarm " + id.String())
 	}
 	n.changed.Fire()
 	return r, nil
@@ -116,7 +116,7 @@ func (n *Node) openReplica(ctx context.Context, id ident.SwarmID) (*replica, err
 // openStore opens the mailboxes of a replica. A damaged store is made anew: the replica fills it from its own
 // snapshot and log, and if they do not reach back far enough it is rebuilt as a whole.
 func (n *Node) openStore(id ident.SwarmID, o mailstore.Options) (*mailstore.Store, error) {
-	dir := filepath.Join(n.replicaDir(id), "mail")
+	dir := filepath.Join(n.sup.ReplicaDir(id), "mail")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(fault.Internal, "open replica of swarm "+id.String(), err)
 	}
@@ -126,22 +126,16 @@ func (n *Node) openStore(id ident.SwarmID, o mailstore.Options) (*mailstore.Stor
 		return store, err
 	}
 	n.cfg.Logger.Error("mailboxes are damaged, and are made anew from the log", "swarm", id, "err", err)
-	n.setDegraded(id, "its mailboxes here were damaged and are made anew from its log: "+err.Error())
+	n.sup.SetDegraded(id, "its mailboxes here were damaged and are made anew from its log: "+err.Error())
 	if err := mailstore.Discard(dir); err != nil {
 		return nil, err
 	}
 	return mailstore.Open(dir, o)
 }
 
-// isFatal reports whether an error that a replica met on its disk ends the node. Damage is the replica's
-// own, and one that found no room is opened again: what it could not write is in the logs.
-func isFatal(err error) bool {
-	return !errors.Is(err, fault.Corrupt) && !errors.Is(err, syscall.ENOSPC)
-}
-
 // fail takes an error that the replica's log or store met. A failed write ends the node.
 func (r *replica) fail(err error) {
-	if isFatal(err) {
+	if supervisor.IsFatal(err) {
 		r.n.fail(err)
 		return
 	}
@@ -156,11 +150,11 @@ func (r *replica) closeFor(err error) {
 	}
 }
 
-func (r *replica) raft() *consensus.Group { return r.group }
+func (r *replica) Raft() *consensus.Group { return r.group }
 
-func (r *replica) current() bool { return r.caughtUp.Load() }
+func (r *replica) CaughtUp() bool { return r.caughtUp.Load() }
 
-func (r *replica) broken() <-chan error { return r.damage }
+func (r *replica) Failed() <-chan error { return r.damage }
 
 // founders lists the servers of a new swarm, its first leader first: leaders are dealt out so that no node
 // has more than its share.
@@ -194,8 +188,8 @@ func founders(d *directory.Directory, w *directory.Swarm) []consensus.Server {
 	return servers
 }
 
-// work does the leader's duties whenever this replica leads. It ends with ctx.
-func (r *replica) work(ctx context.Context) {
+// Run does the leader's duties whenever this replica leads. It ends with ctx.
+func (r *replica) Run(ctx context.Context) {
 	defer close(r.done)
 	defer r.setLeadership(nil)
 	var others sync.WaitGroup
@@ -213,19 +207,10 @@ func (r *replica) work(ctx context.Context) {
 		select {
 		case <-changes:
 		case <-diskChanges:
-		case <-stillLeads(r.group):
+		case <-supervisor.StillLeads(r.group):
 		case <-ctx.Done():
 		}
 	}
-}
-
-// stillLeads returns a channel that gets a value after a second if a replica leads, though its duties have
-// ended: something failed for a moment, and nobody else takes them over.
-func stillLeads(g *consensus.Group) <-chan time.Time {
-	if !g.IsLeader() {
-		return nil
-	}
-	return time.After(time.Second)
 }
 
 // catchUp returns once the replica leads, or has all that its leader had when it was asked: until then the
@@ -383,7 +368,7 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 		select {
 		case <-viewed:
 		case <-tick.C:
-			if r.n.yieldIfClockWrong(ctx, r.group) {
+			if r.n.sup.YieldIfClockWrong(ctx, r.group) {
 				return
 			}
 		case <-soon:
@@ -396,7 +381,7 @@ func (r *replica) lead(ctx context.Context, changes <-chan struct{}) {
 }
 
 // countQuorum updates r.quorum. After AcceptCopy a swarm has fewer voters than the directory lists replicas.
-func (r *replica) countQuorum() { r.quorum.Store(int32(len(votersOf(r.group))/2 + 1)) }
+func (r *replica) countQuorum() { r.quorum.Store(int32(len(supervisor.Voters(r.group))/2 + 1)) }
 
 // followDirectory follows the directory beside all other duties: slots that move wait for it.
 func (r *replica) followDirectory(ctx context.Context) {
@@ -484,8 +469,8 @@ func (r *replica) propose(ctx context.Context,
 	return res, nil
 }
 
-// crash stops the replica as a kill would.
-func (r *replica) crash() {
+// Crash stops the replica as a kill would.
+func (r *replica) Crash() {
 	r.n.mu.Lock()
 	if r.n.replicas[r.id] == r {
 		delete(r.n.replicas, r.id)

@@ -10,13 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // rollback is a swarm in which lagging was down while intact and restored acknowledged lostMessages
@@ -328,30 +326,6 @@ func TestStoresReportAReducedQuorum(t *testing.T) {
 		}
 		if got := quorum(1); got != 1 {
 			t.Errorf("one replica: got a quorum of %d, want 1", got)
-		}
-	})
-}
-
-func TestReceiptsCannotBeForged(t *testing.T) {
-	t.Parallel()
-	inFakeTime(t, nil, func(t *testing.T, c *testCluster) {
-		n, peer := c.nodes[0].node, c.nodes[1].node
-		time.Sleep(time.Second + time.Millisecond) // until no status call is under way
-		far := consensus.Position{Term: 99, Index: 1 << 40}
-		for name, test := range map[string]struct {
-			receipt []byte
-			valid   bool
-		}{
-			"its own":          {n.receipt(1, far), true},
-			"of another group": {n.receipt(2, far), false},
-			"of another node":  {peer.receipt(1, far), false},
-		} {
-			d, _ := peer.Directory()
-			peer.peerCache.Record(d, n.ID(),
-				&wire.NodeStatus{Groups: []wire.GroupStatus{{Group: 1, Receipt: test.receipt}}})
-			if got := n.acknowledged(t.Context(), 1); (got == far) != test.valid {
-				t.Errorf("%s: got position %v, want it accepted: %t", name, got, test.valid)
-			}
 		}
 	})
 }

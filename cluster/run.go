@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/gossip"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -129,7 +130,7 @@ func (n *Node) closeGroups(hard bool) {
 	for _, r := range replicas {
 		wg.Go(func() {
 			if hard {
-				r.crash()
+				r.Crash()
 			} else if err := r.close(); err != nil {
 				n.cfg.Logger.Warn("replica did not close cleanly", "swarm", r.id, "err", err)
 			}
@@ -138,7 +139,7 @@ func (n *Node) closeGroups(hard bool) {
 	if g := n.dirGroup.Swap(nil); g != nil {
 		wg.Go(func() {
 			if hard {
-				g.crash()
+				g.Crash()
 			} else if err := g.group.Close(); err != nil {
 				n.cfg.Logger.Warn("directory did not close cleanly", "err", err)
 			}
@@ -152,7 +153,7 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.watchGossip(ctx, gossiper) })
 	g.Go(func() error {
-		if err := n.detectDataLoss(ctx); err != nil {
+		if err := n.sup.DetectDataLoss(ctx); err != nil {
 			return err
 		}
 		if err := n.checkMovedClone(ctx); err != nil { // an empty node has only now fetched the directory
@@ -167,9 +168,9 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
 	g.Go(func() error { return n.watchHealth(ctx) })
 	g.Go(func() error { return n.watchDisk(ctx) })
 	g.Go(func() error { return n.measureDisk(ctx) })
-	g.Go(func() error { return n.scrub(ctx) })
+	g.Go(func() error { return n.sup.Scrub(ctx, n.parts) })
 	g.Go(func() error { return n.peerCache.Run(ctx) })
-	g.Go(func() error { return n.runSalvage(ctx) })
+	g.Go(func() error { return n.sup.RunSalvage(ctx, n.salvageMail) })
 	g.Go(func() error { return n.finishUpgrade(ctx) })
 	// Two, so that a signer that is cut off from the others does not hold this node back.
 	g.Go(func() error { n.peers.Follow(ctx, false); return nil })
@@ -284,7 +285,8 @@ func (n *Node) hostReplicas(ctx context.Context) error {
 				supervisors.Go(func() error {
 					defer cancel()
 					defer close(done)
-					return n.supervise(own, id, func() (hosted, error) { return n.openReplica(own, id) })
+					return n.sup.Supervise(own, id, func() (supervisor.Replica, error) { return n.openReplica(own, id) },
+						func() error { return n.forceNewSwarm(id) })
 				})
 			}
 		}

@@ -2,10 +2,7 @@ package cluster
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -13,31 +10,11 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
-
-// refounded marks the group numbers of directories that were founded anew, apart from swarms' and from the
-// first directory's, which is ident.DirectoryGroup.
-const refounded = 1 << 31
-
-// raftGroup returns the number on the wire of the directory group that a set of signers founded.
-func raftGroup(founding uint32) ident.SwarmID {
-	if founding == 0 {
-		return ident.DirectoryGroup
-	}
-	return ident.SwarmID(refounded | founding)
-}
-
-// directoryDir is where this node keeps its replica of that group.
-func (n *Node) directoryDir(founding uint32) string {
-	name := "directory"
-	if founding > 0 {
-		name += "-" + strconv.FormatUint(uint64(founding), 10)
-	}
-	return filepath.Join(n.cfg.Dir, name)
-}
 
 // runDirectoryGroup keeps this node's part in the directory's group in step with the newest signers: it joins when
 // they list it, and ends with a group that it has left or that was founded anew.
@@ -53,12 +30,12 @@ func (n *Node) runDirectoryGroup(ctx context.Context) error {
 			part = nil
 		}
 		// A node that is no signer any more may still be a member of the group.
-		if part == nil && (n.view.IsSigner(n.id) || first && exists(n.directoryDir(set.Group))) {
+		if part == nil && (n.view.IsSigner(n.id) || first && supervisor.Exists(n.sup.DirectoryDir(set.Group))) {
 			mine, cancel := context.WithCancel(ctx)
 			p := &directoryMembership{n: n, founding: set.Group, cancel: cancel, ended: make(chan struct{})}
 			parts.Go(func() error {
 				defer close(p.ended)
-				return n.supervise(mine, raftGroup(p.founding), func() (hosted, error) { return n.openDirectory(mine, set) })
+				return n.sup.Supervise(mine, supervisor.DirectoryGroup(p.founding), func() (supervisor.Replica, error) { return n.openDirectory(mine, set) }, nil)
 			})
 			part = p
 		}
@@ -86,7 +63,7 @@ func (p *directoryMembership) end() {
 	p.cancel()
 	<-p.ended
 	if g := p.n.dirGroup.Load(); g != nil {
-		g.crash()
+		g.Crash()
 	}
 }
 
@@ -119,10 +96,10 @@ func (g *dirGroup) has(id ident.NodeID) bool {
 // Who leaves may speak until who comes has signed, because it may be the one that lets the others in.
 func (n *Node) admitDirectory(id ident.NodeID, group ident.SwarmID) bool {
 	g := n.dirGroup.Load()
-	if g != nil && raftGroup(g.foundingSet) == group {
+	if g != nil && supervisor.DirectoryGroup(g.foundingSet) == group {
 		return n.view.IsSigner(id) || g.has(id) || slices.Contains(n.view.SignedBy(), id)
 	}
-	if group >= raftGroup(n.view.SignerSet().Group) {
+	if group >= supervisor.DirectoryGroup(n.view.SignerSet().Group) {
 		n.fetchDirectory(id)
 	}
 	return false
@@ -132,7 +109,7 @@ func (n *Node) admitDirectory(id ident.NodeID, group ident.SwarmID) bool {
 func (g *dirGroup) Members(o consensus.Offer, had, want []consensus.Server) error {
 	var listed []consensus.ServerID
 	g.fsm.with(func(s *dirstate.State) { listed = g.members(s) })
-	unknown, err := checkMembers(listed, had, want)
+	unknown, err := supervisor.CheckMembers(listed, had, want)
 	if err == nil && !unknown {
 		return nil
 	}
@@ -149,7 +126,7 @@ func (g *dirGroup) Members(o consensus.Offer, had, want []consensus.Server) erro
 func (g *dirGroup) confirmEntry(o consensus.Offer) (err error) {
 	for _, signers := range [][]ident.NodeID{g.n.view.SignerNodes(), g.n.view.SignedBy()} {
 		if slices.Contains(signers, o.Leader) {
-			if err = g.n.committedElsewhere(ident.DirectoryGroup, signers, o); err == nil {
+			if err = g.n.sup.CommittedElsewhere(ident.DirectoryGroup, signers, o); err == nil {
 				return nil
 			}
 		}
@@ -190,12 +167,6 @@ func (n *Node) directoryFounders(set *directory.SignerSet) (out []consensus.Serv
 		out = append(out, consensus.Server{ID: consensus.ServerID{Node: id}})
 	}
 	return out
-}
-
-// exists reports whether this node has a replica of the group on its disk.
-func exists(dir string) bool {
-	_, err := os.Stat(dir)
-	return err == nil
 }
 
 // fetchFromAll takes over the newest directory that any node has.

@@ -42,6 +42,12 @@ const (
 	attemptLimit = time.Minute
 )
 
+// stall says why and since when slots do not arrive.
+type stall struct {
+	what  string
+	since time.Time
+}
+
 // importSlots copies the slots that come to this swarm, while this replica leads it.
 func (r *replica) importSlots(ctx context.Context) {
 	var c importState
@@ -50,7 +56,7 @@ func (r *replica) importSlots(ctx context.Context) {
 		pause, err := r.copySlots(ctx, &c)
 		if err == nil {
 			r.stalled.Store(nil)
-		} else if r.stalled.CompareAndSwap(nil, &condition{err.Error(), time.Now()}) && ctx.Err() == nil {
+		} else if r.stalled.CompareAndSwap(nil, &stall{err.Error(), time.Now()}) && ctx.Err() == nil {
 			r.n.cfg.Logger.Debug("slots are not copied yet", "swarm", r.id, "err", err)
 		}
 		if pause == 0 && err == nil {
@@ -245,7 +251,7 @@ func (n *Node) export(from ident.NodeID, q *wire.Export) (*wire.Exported, error)
 	d, _ := n.view.Current()
 	r := n.replica(q.Swarm)
 	switch {
-	case d == nil || d.Moving == nil || d.Moving.ID != q.Move || r == nil || n.isDegraded(q.Swarm):
+	case d == nil || d.Moving == nil || d.Moving.ID != q.Move || r == nil || n.sup.IsDegraded(q.Swarm):
 		return nil, fault.New(fault.Unavailable, op, "this node has no replica that knows of it")
 	case !n.view.IsReplica(d.Moving.To, from):
 		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(), d.Moving.To)
@@ -297,7 +303,7 @@ func (r *replica) reportDigests(ctx context.Context) {
 // hasFrozenSlots reports whether slots are frozen and this replica has all of them, as one of either swarm.
 func (r *replica) hasFrozenSlots(d *directory.Directory) bool {
 	m := d.Moving
-	if m == nil || !m.Frozen || m.From != r.id && m.To != r.id || r.n.isDegraded(r.id) ||
+	if m == nil || !m.Frozen || m.From != r.id && m.To != r.id || r.n.sup.IsDegraded(r.id) ||
 		r.store.Config().Move.Number != m.Number {
 		return false
 	}

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -249,7 +249,7 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 	s := n.briefStatus()
 	if n.disk.Hung() == nil {
 		s.Problems = append(s.Problems, resourceProblems(os.DirFS("/"))...)
-		s.Problems = append(s.Problems, n.salvageProblems()...)
+		s.Problems = append(s.Problems, n.sup.SalvageProblems()...)
 		s.DiskBytes = diskBytes(n.cfg.Dir)
 	}
 	s.Problems = append(s.Problems, n.cloneProblems()...)
@@ -273,28 +273,16 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 	running := n.running != nil
 	n.mu.Unlock()
 	slices.SortFunc(replicas, func(a, b *replica) int { return int(a.id) - int(b.id) })
-	s.Problems = append(s.Problems, n.replicaProblems()...)
+	s.Problems = append(s.Problems, n.sup.Problems()...)
 	if g := n.dirGroup.Load(); running && g != nil {
-		st := g.group.Stats()
-		s.Groups = append(s.Groups, wire.GroupStatus{Leads: g.group.IsLeader(), Leader: st.Leader,
-			Applied: st.Applied, Committed: st.CommitIndex, Last: st.LastIndex,
-			Snapshot: snapshotStatus(g.group), State: stateStatus(g.group),
-			Receipt: n.issueReceipt(raftGroup(g.foundingSet), g.fsm)})
-		if p, ok := rollbackProblem(g.group); ok {
-			s.Problems = append(s.Problems, "directory: "+p)
-		}
-		for _, err := range g.group.Problems() {
-			s.Problems = append(s.Problems, "directory: "+err.Error())
-		}
+		status, problems := n.sup.GroupStatus(supervisor.DirectoryGroup(g.foundingSet), g.group, g.fsm)
+		s.Groups, s.Problems = append(s.Groups, status), append(s.Problems, problems...)
 	}
 	var led []*replica
 	for _, r := range replicas {
-		st := r.group.Stats()
+		g, problems := n.sup.GroupStatus(r.id, r.group, r.fsm)
 		leadership, leader, known, _ := r.role()
-		g := wire.GroupStatus{Group: r.id, Leads: leadership != nil, Applied: st.Applied,
-			Committed: st.CommitIndex, Last: st.LastIndex, Snapshot: snapshotStatus(r.group),
-			State: stateStatus(r.group), Receipt: n.issueReceipt(r.id, r.fsm),
-			Full: r.full(), Tight: r.n.disk.Room().Tight}
+		g.Leads, g.Leader, g.Full, g.Tight = leadership != nil, ident.NodeID{}, r.full(), n.disk.Room().Tight
 		if known {
 			g.Leader = leader
 		}
@@ -307,20 +295,10 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 				"tries again, and swarmd swarm halt lets them stay where they are", r.id,
 				time.Since(t.since).Round(time.Second), t.what))
 		}
-		if p, ok := rollbackProblem(r.group); ok {
-			s.Problems = append(s.Problems, "swarm "+r.id.String()+": "+p)
-		}
-		for _, err := range r.group.Problems() {
-			s.Problems = append(s.Problems, "swarm "+r.id.String()+": "+err.Error())
-		}
+		s.Problems = append(s.Problems, problems...)
 	}
 	s.Problems = append(s.Problems, n.clockProblems(led)...)
 	return s
-}
-
-func snapshotStatus(g *consensus.Group) *wire.SnapshotStatus {
-	s := wire.SnapshotStatus(g.Snapshot())
-	return &s
 }
 
 // addEntry adds the digest of an entry to the status of its group.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -85,12 +86,12 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 		case fault.KindOf(err) != fault.Unavailable:
 			return n.publicError("subscribe", err)
 		}
-		if err := n.errIfDiskHung(op); err != nil {
+		if err := n.sup.ErrIfDiskHung(op); err != nil {
 			return err
 		}
 		select {
 		case <-r.done:
-			return errStopping(op)
+			return supervisor.ErrStopping(op)
 		default:
 		}
 	}

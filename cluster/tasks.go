@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"sync"
-
-	"github.com/starling-swarm/starling/internal/fault"
 )
 
 // tasks are goroutines that Run waits for. Requests begin some of them, and may still try to while Run ends.
@@ -31,6 +29,3 @@ func (t *tasks) end() {
 	t.mu.Unlock()
 	t.running.Wait()
 }
-
-// errStopping is what a request meets while Run ends.
-func errStopping(op string) error { return fault.New(fault.Unavailable, op, "this node is stopping") }

@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -54,7 +55,7 @@ func Upgrade(ctx context.Context, cfg Config, commit func() error) error {
 	if err := checkFormats(cfg.Dir); err != nil {
 		return err
 	}
-	if !isLegacy(cfg.Dir) && !exists(filepath.Join(cfg.Dir, keptDir)) {
+	if !isLegacy(cfg.Dir) && !supervisor.Exists(filepath.Join(cfg.Dir, keptDir)) {
 		return commit()
 	}
 	cfg, err := cfg.withDefaults()
@@ -67,8 +68,8 @@ func Upgrade(ctx context.Context, cfg Config, commit func() error) error {
 
 // checkFormats refuses a data directory with a file of a newer release. It changes nothing.
 func checkFormats(dir string) error {
-	for _, raft := range replicaDirs(dir) {
-		err := cmp.Or(consensus.CheckFormat(raft), mailstore.CheckFormat(mailBeside(raft)))
+	for _, raft := range supervisor.RaftDirs(dir) {
+		err := cmp.Or(consensus.CheckFormat(raft), mailstore.CheckFormat(supervisor.MailDirOf(raft)))
 		if err != nil {
 			return fmt.Errorf("%s: %w", raft, err)
 		}
@@ -76,13 +77,13 @@ func checkFormats(dir string) error {
 	if _, err := dirview.Read(filepath.Join(dir, viewFile)); errors.Is(err, fault.ErrNewer) {
 		return err
 	}
-	_, err := openReplicaMeta(dir)
+	_, err := supervisor.OpenMeta(dir)
 	return err
 }
 
 // isLegacy reports whether dir has files of the first layout.
 func isLegacy(dir string) bool {
-	return slices.ContainsFunc(replicaDirs(dir), consensus.IsLegacy) || legacyView(dir) != nil
+	return slices.ContainsFunc(supervisor.RaftDirs(dir), consensus.IsLegacy) || legacyView(dir) != nil
 }
 
 // legacyView returns the directory that a node of protocol 1 stored in dir, or nil.
@@ -125,7 +126,7 @@ func (u *upgrade) steps(steps ...func() error) error {
 }
 
 func (u *upgrade) run(ctx context.Context, commit func() error) error {
-	if !exists(u.path(keptDir)) {
+	if !supervisor.Exists(u.path(keptDir)) {
 		signed := legacyView(u.cfg.Dir)
 		var d *directory.Directory
 		if signed != nil {
@@ -145,21 +146,24 @@ func (u *upgrade) run(ctx context.Context, commit func() error) error {
 
 // stage writes the converted files to stagedDir. d is the directory in signed, or nil.
 func (u *upgrade) stage(signed *directory.Signed, d *directory.Directory) error {
-	m := &replicaMeta{path: u.path(stagedDir, metaFile)}
+	var m *supervisor.Meta
 	steps := []func() error{
 		func() error { return os.RemoveAll(u.path(stagedDir)) },
 		func() error { return os.MkdirAll(u.path(stagedDir, "swarms"), 0o700) },
 		func() error { return os.Mkdir(u.path(stagedDir, "directory"), 0o700) },
-		m.write,
+		func() (err error) {
+			m, err = supervisor.CreateMeta(u.path(stagedDir))
+			return err
+		},
 	}
 	// A replica that the node should have and lacks gets a mark too, and is rebuilt under a new name.
 	had := func(id ident.SwarmID) func() error {
-		return func() error { return m.put(replicaRecord{group: id, wrote: true, voter: true}) }
+		return func() error { return m.Put(supervisor.Record{Group: id, Wrote: true, Voter: true}) }
 	}
 	if consensus.IsLegacy(u.path("directory")) {
 		steps = append(steps, had(ident.DirectoryGroup), u.stageDirectory)
 	}
-	for _, raft := range replicaDirs(u.cfg.Dir) {
+	for _, raft := range supervisor.RaftDirs(u.cfg.Dir) {
 		name := filepath.Base(filepath.Dir(raft))
 		if id, err := strconv.ParseUint(name, 10, 31); err == nil && filepath.Base(raft) == "raft" {
 			steps = append(steps, had(ident.SwarmID(id)), func() error { return u.stageSwarm(name) })
@@ -190,7 +194,7 @@ func (u *upgrade) stageSwarm(name string) error {
 	if err := u.stageLog(from, to, nil); err != nil {
 		return err
 	}
-	err := mailstore.Upgrade(mailBeside(from), mailBeside(to))
+	err := mailstore.Upgrade(supervisor.MailDirOf(from), supervisor.MailDirOf(to))
 	if errors.Is(err, fault.Corrupt) {
 		u.cfg.Logger.Warn("mailboxes are damaged, and are rebuilt from the log", "swarm", name, "err", err)
 		return nil
@@ -223,7 +227,7 @@ func (u *upgrade) swap() error {
 	var steps []func() error
 	for _, e := range staged {
 		live := u.path(e.Name())
-		if exists(live) {
+		if supervisor.Exists(live) {
 			steps = append(steps, func() error { return safefile.Rename(live, u.path(keptDir, e.Name())) })
 		}
 		steps = append(steps, func() error { return safefile.Rename(u.path(stagedDir, e.Name()), live) })
@@ -279,7 +283,7 @@ func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory)
 // a directory in the current format, it ends the node if another one runs protocol 1.
 func (n *Node) finishUpgrade(ctx context.Context) error {
 	cancels := filepath.Join(n.cfg.Dir, keptDir)
-	for ; exists(cancels) && ctx.Err() == nil; retry.Wait(ctx, nil, time.Second) {
+	for ; supervisor.Exists(cancels) && ctx.Err() == nil; retry.Wait(ctx, nil, time.Second) {
 		if d, signed := n.view.Current(); signed.Legacy() {
 			if err := refuseLegacyPeers(ctx, &n.cfg, d); err != nil {
 				return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -54,7 +55,7 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 	// Each attempt gets one step further than the last, until the commit. From there on the steps that are
 	// done stay done, so each attempt gets through one more rename.
 	for limit, attempts := 0, 0; ; attempts++ {
-		steps, moving := 0, exists(u.path(keptDir))
+		steps, moving := 0, supervisor.Exists(u.path(keptDir))
 		if limit++; moving {
 			limit = 5 // commit, mkdir, sync, swap and its first step
 		}
@@ -86,7 +87,7 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 	if got, want := states(t, u.cfg.Dir), states(t, clean.cfg.Dir); len(want) == 0 || !maps.Equal(got, want) {
 		t.Errorf("the mailboxes of %d swarms differ from the %d of an upgrade without crashes", len(got), len(want))
 	}
-	if isLegacy(u.cfg.Dir) || exists(u.path(stagedDir)) {
+	if isLegacy(u.cfg.Dir) || supervisor.Exists(u.path(stagedDir)) {
 		t.Error("the upgrade is not complete")
 	}
 }
@@ -96,11 +97,11 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 func states(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	out := make(map[string]string)
-	for _, raft := range replicaDirs(dir) {
+	for _, raft := range supervisor.RaftDirs(dir) {
 		if filepath.Base(raft) != "raft" {
 			continue
 		}
-		store, err := mailstore.Open(mailBeside(raft), mailstore.Options{})
+		store, err := mailstore.Open(supervisor.MailDirOf(raft), mailstore.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -174,32 +175,5 @@ func TestDamagedLegacyLogIsRefusedAndKept(t *testing.T) {
 	maps.DeleteFunc(now, func(name string, _ [32]byte) bool { return strings.HasPrefix(name, stagedDir+"/") })
 	if !maps.Equal(now, old) {
 		t.Error("the old files have changed")
-	}
-}
-
-func TestDamagedCopiesStayUntilTheReplicaIsWhole(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "1")
-	copies := func() []string {
-		all, _ := filepath.Glob(dir + ".damaged-*")
-		return all
-	}
-	var newest string
-	for i, unfinished := range []bool{false, false, true, true} {
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		aside, err := setAside(dir, unfinished, time.Unix(int64(i), 0))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !unfinished {
-			newest = aside
-		}
-	}
-	if got := copies(); len(got) != 3 {
-		t.Errorf("got %v, want both replicas and one unfinished rebuild", got)
-	}
-	if err := pruneAside(dir); err != nil || len(copies()) != 1 || copies()[0] != newest {
-		t.Errorf("got %v, %v, want only %s", copies(), err, newest)
 	}
 }

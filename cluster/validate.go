@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -42,7 +42,7 @@ func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 		if err != nil {
 			return err
 		}
-		excused, err := j.n.validateTime(j.id, j.replicas(), o, func(now unixms.Time) error {
+		excused, err := j.n.sup.ValidateTime(j.id, j.replicas(), o, func(now unixms.Time) error {
 			return statemachine.CheckTime(c, now, latest, o.Recent)
 		})
 		if err != nil {
@@ -79,7 +79,7 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 	}
 	for _, d := range []*directory.Directory{d, j.n.view.Earlier(got.DirectoryVersion)} {
 		if d == nil { // it came and went without this node
-			return j.n.committedElsewhere(j.id, j.replicas(), o)
+			return j.n.sup.CommittedElsewhere(j.id, j.replicas(), o)
 		}
 		if want, err := configOf(d, j.id); err == nil && got.Says(&want) {
 			return nil
@@ -90,12 +90,12 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 
 // Members implements consensus.Judge.
 func (j *validator) Members(o consensus.Offer, had, want []consensus.Server) error {
-	unknown, err := checkMembers(j.n.membersOf(j.id), had, want)
+	unknown, err := supervisor.CheckMembers(j.n.membersOf(j.id), had, want)
 	switch {
 	case err != nil && j.n.outdated(o.Leader):
 		return fault.Wrap(fault.Unavailable, "check members", err) // a newer directory may say why
 	case err == nil && unknown:
-		return j.n.committedElsewhere(j.id, j.replicas(), o)
+		return j.n.sup.CommittedElsewhere(j.id, j.replicas(), o)
 	}
 	return err
 }
@@ -135,7 +135,7 @@ func (j *validator) Snapshot(leader ident.NodeID, index, term uint64) (*consensu
 	if r == nil {
 		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
 	}
-	sum, err := j.n.confirmSnapshot(j.id, r.group, j.replicas(), leader, index, term)
+	sum, err := j.n.sup.ConfirmSnapshot(j.id, r.group, j.replicas(), leader, index, term)
 	if err != nil {
 		return nil, err
 	}
@@ -185,68 +185,6 @@ func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, 
 	return c, nil
 }
 
-// checkMembers wants a change of a group's members to lead to those that are listed: none of them loses its
-// vote. unknown says that a server comes that is not listed, under this or an earlier incarnation: it may
-// have been, or this replica is behind. Errors: Denied.
-func checkMembers(listed []consensus.ServerID, had, want []consensus.Server) (unknown bool, err error) {
-	for _, s := range want {
-		i := slices.IndexFunc(listed, func(l consensus.ServerID) bool { return l.Node == s.ID.Node })
-		unknown = unknown || (i < 0 || s.ID.Incarnation > listed[i].Incarnation) && !slices.Contains(had, s)
-	}
-	for _, s := range had {
-		if !s.NonVoter && slices.Contains(listed, s.ID) && !slices.Contains(want, s) {
-			return false, fault.New(fault.Denied, "check members",
-				"replica %s loses its vote, and the directory lists it", s.ID)
-		}
-	}
-	return unknown, nil
-}
-
-// committedElsewhere wants other replicas than the leader to have committed an entry, which this one cannot
-// judge by itself: as many as make a majority with the leader. If it is so old that their logs have it no
-// more, that they were there has to do. Errors: Unavailable.
-func (n *Node) committedElsewhere(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer) error {
-	have, need := 0, len(replicas)/2
-	for _, g := range n.peers.GroupStatuses(id, replicas, o.Leader,
-		func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
-			return p.StatusOfEntry(ctx, id, o.Index)
-		}) {
-		same := g.Entry == nil || o.Digest == nil || *g.Entry == o.Digest()
-		if g.Committed >= o.Index && same {
-			have++
-		}
-	}
-	if have < need {
-		return fault.New(fault.Unavailable, "ask other replicas",
-			"%d have entry %d, which this one cannot judge, want %d", have, o.Index, need)
-	}
-	return nil
-}
-
-// validateTime calls check with the time, which refuses a command for the time that a leader put on it. Before
-// that counts clocks are compared: they may just have been set, here or elsewhere. And what other replicas
-// have is taken: then clocks were wrong when it was made. As long as this node cannot tell whether its own
-// clock is right, the error is Unavailable.
-func (n *Node) validateTime(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer,
-	check func(now unixms.Time) error) (excused bool, err error) {
-	if check(unixms.Of(n.now())) == nil {
-		return false, nil
-	}
-	n.clock.Recompare(context.Background(), 0)
-	for _, now := range n.clock.Times() {
-		if err = check(now); err == nil {
-			return false, nil
-		}
-	}
-	if n.committedElsewhere(id, replicas, o) == nil {
-		return true, nil
-	}
-	if _, known := n.clock.Offset(); !known {
-		err = fault.Wrap(fault.Unavailable, "compare clocks", err)
-	}
-	return false, err
-}
-
 // Commands implements consensus.Judge for the directory's group. Nodes and signers sign their commands; what
 // the leader says by itself is the date, and how the cluster is founded.
 func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
@@ -255,7 +193,7 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 		if err != nil {
 			return err
 		}
-		if _, err := g.n.validateTime(ident.DirectoryGroup, g.n.view.SignerNodes(), o, func(now unixms.Time) error {
+		if _, err := g.n.sup.ValidateTime(ident.DirectoryGroup, g.n.view.SignerNodes(), o, func(now unixms.Time) error {
 			at := dirstate.MadeAt(c)
 			if ahead := at.Sub(now); at != 0 && (ahead > maxSkew || o.Recent && ahead < -maxSkew) {
 				return fault.New(fault.Denied, "check directory command", "is %s this node's clock, want at most %d",
@@ -270,7 +208,7 @@ func (g *dirGroup) Commands(o consensus.Offer, commands [][]byte) error {
 		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
 			return fault.New(fault.Denied, "found cluster", "it exists already")
 		} else if ok && *f != *g.bootstrapCommand(f.Now) {
-			if err := g.n.committedElsewhere(ident.DirectoryGroup, g.n.view.SignerNodes(), o); err != nil {
+			if err := g.n.sup.CommittedElsewhere(ident.DirectoryGroup, g.n.view.SignerNodes(), o); err != nil {
 				return fault.New(fault.Unavailable, "found cluster",
 					"the leader's configuration is not this node's: %v", err)
 			}
@@ -284,5 +222,5 @@ func (g *dirGroup) Snapshot(leader ident.NodeID, index, term uint64) (*consensus
 	if g.n.dirGroup.Load() != g {
 		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
 	}
-	return g.n.confirmSnapshot(ident.DirectoryGroup, g.group, g.n.view.SignerNodes(), leader, index, term)
+	return g.n.sup.ConfirmSnapshot(ident.DirectoryGroup, g.group, g.n.view.SignerNodes(), leader, index, term)
 }

@@ -1,4 +1,4 @@
-package cluster
+package supervisor
 
 import (
 	"cmp"
@@ -25,30 +25,30 @@ import (
 // directories of all replicas remembers them. Layout: docs/formats.md, section 8.
 
 const (
-	metaFile        = "replicas.bin"
+	MetaFile        = "replicas.bin"
 	metaFileVersion = 1
 )
 
-// replicaRecord is what the node remembers of its replica of a group.
-type replicaRecord struct {
-	group ident.SwarmID
-	times uint16 // how often the replica was rebuilt; its names follow from it
-	wrote bool   // it has a log under its present name, which may hold votes
-	voter bool   // it had a vote: its data is worth keeping, whatever becomes of it
+// Record is what the node remembers of its replica of a group.
+type Record struct {
+	Group ident.SwarmID
+	Times uint16 // how often the replica was rebuilt; its names follow from it
+	Wrote bool   // it has a log under its present name, which may hold votes
+	Voter bool   // it had a vote: its data is worth keeping, whatever becomes of it
 }
 
-// rebuilt reports whether the replica is made anew and does not have what its predecessor had.
-func (k replicaRecord) rebuilt() bool { return k.times > 0 && !k.voter }
+// Rebuilding reports whether the replica is made anew and does not have what its predecessor had.
+func (k Record) Rebuilding() bool { return k.Times > 0 && !k.Voter }
 
-// replicaMeta is the file of marks. Its methods may be called from any goroutine.
-type replicaMeta struct {
+// Meta is the file of marks. Its methods may be called from any goroutine.
+type Meta struct {
 	path string
 	disk *disk.Disk // what keeps room for the file; nil: nothing does
 
 	mu     sync.Mutex
-	list   []replicaRecord // rising groups
-	lost   bool            // marks were lost once, so a replica without one may have existed
-	unsure bool            // whether that is so is not known yet: see recall
+	list   []Record // rising groups
+	lost   bool     // marks were lost once, so a replica without one may have existed
+	unsure bool     // whether that is so is not known yet: see recall
 
 	damaged []byte // the file's contents if they did not parse; write keeps a copy
 }
@@ -57,16 +57,16 @@ type replicaMeta struct {
 // elsewhere, or before; otherwise other nodes are asked. Whoever makes the directory calls it before anything
 // else is there: a used directory without marks has lost them. Errors: Internal.
 func Claim(dir string, ran bool) error {
-	m := replicaMeta{path: filepath.Join(dir, metaFile), lost: ran, unsure: !ran}
+	m := Meta{path: filepath.Join(dir, MetaFile), lost: ran, unsure: !ran}
 	if _, err := os.Stat(m.path); err == nil {
 		return nil
 	}
 	return m.write()
 }
 
-// openReplicaMeta reads the marks in dir. An empty or missing directory has none.
-func openReplicaMeta(dir string) (*replicaMeta, error) {
-	m := &replicaMeta{path: filepath.Join(dir, metaFile)}
+// OpenMeta reads the marks in dir. An empty or missing directory has none.
+func OpenMeta(dir string) (*Meta, error) {
+	m := &Meta{path: filepath.Join(dir, MetaFile)}
 	b, err := os.ReadFile(m.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -94,27 +94,27 @@ func used(dir string) bool {
 	return false
 }
 
-// get returns the mark of a group; ok is false if the node has had no replica of it.
-func (m *replicaMeta) get(group ident.SwarmID) (_ replicaRecord, ok bool) {
+// Get returns the mark of a group; ok is false if the node has had no replica of it.
+func (m *Meta) Get(group ident.SwarmID) (_ Record, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if i, found := m.find(group); found {
 		return m.list[i], true
 	}
-	return replicaRecord{group: group}, false
+	return Record{Group: group}, false
 }
 
-func (m *replicaMeta) find(group ident.SwarmID) (int, bool) {
-	return slices.BinarySearchFunc(m.list, group, func(a replicaRecord, g ident.SwarmID) int { return cmp.Compare(a.group, g) })
+func (m *Meta) find(group ident.SwarmID) (int, bool) {
+	return slices.BinarySearchFunc(m.list, group, func(a Record, g ident.SwarmID) int { return cmp.Compare(a.Group, g) })
 }
 
-// put changes a mark; it is on disk when put returns nil.
-func (m *replicaMeta) put(k replicaRecord) error {
+// Put changes a mark; it is on disk when put returns nil.
+func (m *Meta) Put(k Record) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old := m.list
 	m.list = slices.Clone(old)
-	if i, found := m.find(k.group); found {
+	if i, found := m.find(k.Group); found {
 		if m.list[i] == k {
 			return nil
 		}
@@ -130,21 +130,21 @@ func (m *replicaMeta) put(k replicaRecord) error {
 }
 
 // lossState returns whether marks were lost, and whether that is not known.
-func (m *replicaMeta) lossState() (lost, unsure bool) {
+func (m *Meta) lossState() (lost, unsure bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.lost, m.unsure
 }
 
-// setLost notes whether the node had replicas before its directory was made.
-func (m *replicaMeta) setLost(lost bool) error {
+// SetLost notes whether the node had replicas before its directory was made.
+func (m *Meta) SetLost(lost bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lost, m.unsure = m.lost || lost, false
 	return m.write()
 }
 
-func (m *replicaMeta) write() error {
+func (m *Meta) write() error {
 	if m.damaged != nil && safefile.Replace(m.path+".damaged", m.damaged) == nil {
 		m.damaged = nil
 	}
@@ -155,13 +155,13 @@ func (m *replicaMeta) write() error {
 	return nil
 }
 
-// rebuilt is what the node's directory entry says of its replicas.
-func (m *replicaMeta) rebuilt() (out []directory.Rebuilt) {
+// Rebuilt is what the node's directory entry says of its replicas.
+func (m *Meta) Rebuilt() (out []directory.Rebuilt) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, k := range m.list {
-		if k.times > 0 {
-			out = append(out, directory.Rebuilt{Group: k.group, Times: k.times})
+		if k.Times > 0 {
+			out = append(out, directory.Rebuilt{Group: k.Group, Times: k.Times})
 		}
 	}
 	return out
@@ -176,21 +176,21 @@ func flag(set bool, bit uint8) uint8 {
 	return 0
 }
 
-func (m *replicaMeta) encode() []byte {
+func (m *Meta) encode() []byte {
 	var b cryptobyte.Builder
 	b.AddUint8(metaFileVersion)
 	b.AddUint8(flag(m.lost, 1) | flag(m.unsure, 2))
 	b.AddUint16(uint16(len(m.list)))
 	for _, k := range m.list {
-		b.AddUint32(uint32(k.group))
-		b.AddUint16(k.times)
-		b.AddUint8(flag(k.wrote, 1) | flag(k.voter, 2))
+		b.AddUint32(uint32(k.Group))
+		b.AddUint16(k.Times)
+		b.AddUint8(flag(k.Wrote, 1) | flag(k.Voter, 2))
 	}
 	p := b.BytesOrPanic()
 	return binary.BigEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
 
-func (m *replicaMeta) decode(p []byte) error {
+func (m *Meta) decode(p []byte) error {
 	damaged := fault.New(fault.Corrupt, "read marks of replicas", "the file is damaged")
 	if len(p) < 4 || crc32.Checksum(p[:len(p)-4], castagnoli) != binary.BigEndian.Uint32(p[len(p)-4:]) {
 		return damaged
@@ -207,16 +207,22 @@ func (m *replicaMeta) decode(p []byte) error {
 	}
 	m.list, m.lost, m.unsure = nil, flags&1 != 0, flags&2 != 0
 	for i := range int(count) {
-		var k replicaRecord
-		if !s.ReadUint32((*uint32)(&k.group)) || !s.ReadUint16(&k.times) || !s.ReadUint8(&flags) || flags > 3 ||
-			i > 0 && m.list[i-1].group >= k.group {
+		var k Record
+		if !s.ReadUint32((*uint32)(&k.Group)) || !s.ReadUint16(&k.Times) || !s.ReadUint8(&flags) || flags > 3 ||
+			i > 0 && m.list[i-1].Group >= k.Group {
 			return damaged
 		}
-		k.wrote, k.voter = flags&1 != 0, flags&2 != 0
+		k.Wrote, k.Voter = flags&1 != 0, flags&2 != 0
 		m.list = append(m.list, k)
 	}
 	if !s.Empty() {
 		return damaged
 	}
 	return nil
+}
+
+// CreateMeta writes metadata without replicas to dir. Errors: Internal.
+func CreateMeta(dir string) (*Meta, error) {
+	m := &Meta{path: filepath.Join(dir, MetaFile)}
+	return m, m.write()
 }

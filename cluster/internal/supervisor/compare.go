@@ -1,4 +1,4 @@
-package cluster
+package supervisor
 
 import (
 	"context"
@@ -17,12 +17,12 @@ import (
 // later or earlier.
 const compareAfter = 3 * time.Second
 
-// errDiverged is in the chain of the damage of a replica whose state is not what the others have.
-var errDiverged = errors.New("its state differs from that of most replicas")
+// ErrDiverged is in the chain of the damage of a replica whose state is not what the others have.
+var ErrDiverged = errors.New("its state differs from that of most replicas")
 
 // compare holds the state of the node's replica against the others' after every tally, until it is the odd
 // one out or ctx ends. It returns the damage.
-func (n *Node) compare(ctx context.Context, group ident.SwarmID, g *consensus.Group) error {
+func (sv *Supervisor) compare(ctx context.Context, group ident.SwarmID, g *consensus.Group) error {
 	for {
 		own, next := g.State()
 		select {
@@ -30,25 +30,25 @@ func (n *Node) compare(ctx context.Context, group ident.SwarmID, g *consensus.Gr
 		case <-ctx.Done():
 			return nil
 		}
-		retry.Wait(ctx, nil, n.cfg.compareAfter)
+		retry.Wait(ctx, nil, sv.cfg.CompareAfter)
 		if own, _ = g.State(); ctx.Err() != nil || own.Index == 0 {
 			continue
 		}
-		members := votersOf(g)
+		members := Voters(g)
 		var others []consensus.Sum
-		for _, s := range n.peers.GroupStatuses(group, members, n.id, wire.Peer.BriefStatus) {
+		for _, s := range sv.cfg.Peers.GroupStatuses(group, members, sv.cfg.Self, wire.Peer.BriefStatus) {
 			if s.State != nil {
 				others = append(others, consensus.Sum(*s.State))
 			}
 		}
 		if consensus.Diverged(own, others, len(members)) {
-			return &fault.Error{Kind: fault.Corrupt, Op: "compare replica of swarm " + group.String(), Cause: errDiverged}
+			return &fault.Error{Kind: fault.Corrupt, Op: "compare replica of swarm " + group.String(), Cause: ErrDiverged}
 		}
 	}
 }
 
-// votersOf are the nodes whose replicas have a vote.
-func votersOf(g *consensus.Group) (out []ident.NodeID) {
+// Voters are the nodes whose replicas have a vote.
+func Voters(g *consensus.Group) (out []ident.NodeID) {
 	servers, _, err := g.Servers()
 	if err != nil {
 		return nil
@@ -59,11 +59,4 @@ func votersOf(g *consensus.Group) (out []ident.NodeID) {
 		}
 	}
 	return out
-}
-
-// stateStatus is what others compare.
-func stateStatus(g *consensus.Group) *wire.SnapshotStatus {
-	own, _ := g.State()
-	s := wire.SnapshotStatus(own)
-	return &s
 }

@@ -1,4 +1,4 @@
-package cluster
+package supervisor
 
 import (
 	"context"
@@ -37,8 +37,8 @@ const (
 	lackLimit = 30 * time.Second
 )
 
-// errForked reports a replica whose committed entries a majority of its group does not have.
-var errForked = errors.New("a majority of the replicas has lost entries that this one committed")
+// ErrForked reports a replica whose committed entries a majority of its group does not have.
+var ErrForked = errors.New("a majority of the replicas has lost entries that this one committed")
 
 // historyState is the result of the last comparison of a replica's log with the others'.
 type historyState struct {
@@ -47,37 +47,42 @@ type historyState struct {
 }
 
 // receipt returns term u64 | index u64 | 16 bytes of HMAC-SHA-256 over group, incarnation, term and index.
-func (n *Node) receipt(group ident.SwarmID, p consensus.Position) []byte {
+func (sv *Supervisor) receipt(group ident.SwarmID, p consensus.Position) []byte {
 	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, p.Term), p.Index)
-	mac := hmac.New(sha256.New, n.receiptKey[:])
+	mac := hmac.New(sha256.New, sv.receiptKey[:])
 	mac.Write(binary.BigEndian.AppendUint32(nil, uint32(group)))
-	mac.Write(binary.BigEndian.AppendUint32(nil, n.serverOf(group).Incarnation))
+	mac.Write(binary.BigEndian.AppendUint32(nil, sv.ServerID(group).Incarnation))
 	mac.Write(b)
 	return mac.Sum(b)[:wire.ReceiptSize]
 }
 
+// openReceipt returns the position in a receipt, and whether this node's replica of group issued it.
+func (sv *Supervisor) openReceipt(group ident.SwarmID, r []byte) (p consensus.Position, valid bool) {
+	p = consensus.Position{Term: binary.BigEndian.Uint64(r), Index: binary.BigEndian.Uint64(r[8:])}
+	return p, hmac.Equal(r, sv.receipt(group, p))
+}
+
 // issueReceipt returns the receipt for a replica's status. It is nil until the replica is in sync, because a
 // new receipt replaces the one that would reveal a rollback.
-func (n *Node) issueReceipt(group ident.SwarmID, fsm consensus.FSM) []byte {
-	if !n.historyOf(group).synced {
+func (sv *Supervisor) issueReceipt(group ident.SwarmID, fsm consensus.FSM) []byte {
+	if !sv.historyOf(group).synced {
 		return nil
 	}
 	index, term := fsm.Applied()
-	return n.receipt(group, consensus.Position{Term: term, Index: index})
+	return sv.receipt(group, consensus.Position{Term: term, Index: index})
 }
 
 // acknowledged returns the highest position for which any reachable node has a receipt of this replica.
-func (n *Node) acknowledged(ctx context.Context, group ident.SwarmID) (highest consensus.Position) {
-	d, _ := n.view.Current()
+func (sv *Supervisor) acknowledged(ctx context.Context, group ident.SwarmID) (highest consensus.Position) {
+	d, _ := sv.cfg.View.Current()
 	if d == nil {
 		return highest
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
-	for _, a := range n.peers.Ask(ctx, dirview.ActiveNodes(d), n.peers.SharedStatus) {
+	for _, a := range sv.cfg.Peers.Ask(ctx, dirview.ActiveNodes(d), sv.cfg.Peers.SharedStatus) {
 		for _, r := range a.CallerReceipts {
-			p := consensus.Position{Term: binary.BigEndian.Uint64(r), Index: binary.BigEndian.Uint64(r[8:])}
-			if highest.Before(p) && hmac.Equal(r, n.receipt(group, p)) {
+			if p, valid := sv.openReceipt(group, r); valid && highest.Before(p) {
 				highest = p
 			}
 		}
@@ -85,17 +90,17 @@ func (n *Node) acknowledged(ctx context.Context, group ident.SwarmID) (highest c
 	return highest
 }
 
-// requiredAtOpen is acknowledged for a replica that is about to be opened.
-func (n *Node) requiredAtOpen(ctx context.Context, k replicaRecord) consensus.Position {
-	n.setHistory(k.group, historyState{})
-	if !k.wrote {
+// RequiredAtOpen is acknowledged for a replica that is about to be opened.
+func (sv *Supervisor) RequiredAtOpen(ctx context.Context, k Record) consensus.Position {
+	sv.setHistory(k.Group, historyState{})
+	if !k.Wrote {
 		return consensus.Position{} // watchHistory asks once it is open
 	}
-	return n.acknowledged(ctx, k.group)
+	return sv.acknowledged(ctx, k.Group)
 }
 
 // watchHistory compares a replica's log with the others' until ctx ends or it finds a fork.
-func (n *Node) watchHistory(ctx context.Context, group ident.SwarmID, g *consensus.Group) error {
+func (sv *Supervisor) watchHistory(ctx context.Context, group ident.SwarmID, g *consensus.Group) error {
 	var state historyState
 	var delay time.Duration
 	var lacked uint64 // an entry that a majority has lacked since lackedSince
@@ -105,16 +110,16 @@ func (n *Node) watchHistory(ctx context.Context, group ident.SwarmID, g *consens
 		_, led := g.Leader()
 		if !state.synced && !led { // a peer with a receipt may have started since
 			had, _ := g.MissingEntry()
-			if p := n.acknowledged(ctx, group); had.Before(p) {
+			if p := sv.acknowledged(ctx, group); had.Before(p) {
 				g.RequireEntry(p)
 			}
 		}
 		if lacked == 0 {
 			lacked, lackedSince = g.Committed(), time.Now()
 		}
-		c := n.compareHistory(group, g, lacked)
-		if c.forked || c.lacking && time.Since(lackedSince) > lackLimit {
-			return errForked
+		c := sv.CompareHistory(group, g, lacked)
+		if c.Forked || c.lacking && time.Since(lackedSince) > lackLimit {
+			return ErrForked
 		}
 		if !c.lacking {
 			lacked = 0
@@ -123,8 +128,8 @@ func (n *Node) watchHistory(ctx context.Context, group ident.SwarmID, g *consens
 			g.RequireEntry(consensus.Position{})
 		}
 		_, missing := g.MissingEntry()
-		state = historyState{synced: (state.synced || led) && !missing, verified: c.verified}
-		n.setHistory(group, state)
+		state = historyState{synced: (state.synced || led) && !missing, verified: c.Verified}
+		sv.setHistory(group, state)
 		if delay = retry.Double(delay, minHistoryDelay, maxHistoryDelay); !state.synced || c.lacking {
 			delay = min(delay, time.Second)
 		}
@@ -140,21 +145,21 @@ func (n *Node) watchHistory(ctx context.Context, group ident.SwarmID, g *consens
 	return nil
 }
 
-// comparison is the result of compareHistory.
-type comparison struct {
-	forked   bool // a majority has committed another entry where this replica has committed one
+// Comparison is the result of CompareHistory.
+type Comparison struct {
+	Forked   bool // a majority has committed another entry where this replica has committed one
 	lacking  bool // the logs of a majority end before the given entry
-	verified bool // nothing is committed, or a peer has this replica's last committed entry
+	Verified bool // nothing is committed, or a peer has this replica's last committed entry
 	caughtUp bool // this replica's log is as long as that of a peer that leads
 }
 
-// compareHistory compares the last entry that both this replica and a peer have committed, for each peer. It
+// CompareHistory compares the last entry that both this replica and a peer have committed, for each peer. It
 // takes a majority to find a fork, so no single node can make a replica discard its data.
-func (n *Node) compareHistory(group ident.SwarmID, g *consensus.Group, entry uint64) (c comparison) {
-	committed, voters, id := g.Committed(), votersOf(g), statusGroup(group)
+func (sv *Supervisor) CompareHistory(group ident.SwarmID, g *consensus.Group, entry uint64) (c Comparison) {
+	committed, voters, id := g.Committed(), Voters(g), statusGroup(group)
 	differ, lack := 0, 0
-	c.verified = committed == 0
-	for node, s := range n.peers.GroupStatuses(id, voters, n.id, wire.Peer.BriefStatus) {
+	c.Verified = committed == 0
+	for node, s := range sv.cfg.Peers.GroupStatuses(id, voters, sv.cfg.Self, wire.Peer.BriefStatus) {
 		c.caughtUp = c.caughtUp || s.Leads && s.Last <= g.Stats().LastIndex
 		// A peer without a receipt is empty or knows that it was rolled back: it cannot form a majority.
 		if s.Last < entry && s.Last > 0 && s.Receipt != nil {
@@ -165,7 +170,7 @@ func (n *Node) compareHistory(group ident.SwarmID, g *consensus.Group, entry uin
 		if digest == nil {
 			continue
 		}
-		theirs := n.peers.GroupStatuses(id, []ident.NodeID{node}, n.id,
+		theirs := sv.cfg.Peers.GroupStatuses(id, []ident.NodeID{node}, sv.cfg.Self,
 			func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
 				return p.StatusOfEntry(ctx, id, index)
 			})[node]
@@ -174,19 +179,11 @@ func (n *Node) compareHistory(group ident.SwarmID, g *consensus.Group, entry uin
 		case *theirs.Entry != *digest || theirs.EntryTerm != 0 && term != 0 && theirs.EntryTerm != term:
 			differ++
 		case index == committed:
-			c.verified = true
+			c.Verified = true
 		}
 	}
-	c.forked, c.lacking = differ > len(voters)/2, lack > len(voters)/2
+	c.Forked, c.lacking = differ > len(voters)/2, lack > len(voters)/2
 	return c
-}
-
-// statusGroup returns the number under which a group appears in a status.
-func statusGroup(group ident.SwarmID) ident.SwarmID {
-	if isDirectory(group) {
-		return ident.DirectoryGroup
-	}
-	return group
 }
 
 // rollbackProblem describes a replica that was rolled back and has not caught up.
@@ -196,14 +193,14 @@ func rollbackProblem(g *consensus.Group) (problem string, ok bool) {
 		"votes only for replicas that have the lost entries: start those", p.Index, g.Stats().LastIndex), missing
 }
 
-func (n *Node) historyOf(group ident.SwarmID) historyState {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.histories[group]
+func (sv *Supervisor) historyOf(group ident.SwarmID) historyState {
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	return sv.histories[group]
 }
 
-func (n *Node) setHistory(group ident.SwarmID, s historyState) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.histories[group] = s
+func (sv *Supervisor) setHistory(group ident.SwarmID, s historyState) {
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	sv.histories[group] = s
 }

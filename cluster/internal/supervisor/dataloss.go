@@ -1,4 +1,4 @@
-package cluster
+package supervisor
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/peers"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -23,34 +22,34 @@ const (
 	pollWarnAfter = 10 * time.Second
 )
 
-// detectDataLoss returns once the node knows whether it had replicas before, and under which names.
-func (n *Node) detectDataLoss(ctx context.Context) error {
+// DetectDataLoss returns once the node knows whether it had replicas before, and under which names.
+func (sv *Supervisor) DetectDataLoss(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	defer cancel()
 	blank := make(chan int)
-	asking.Go(func() { n.pollDirectories(ctx, blank) })
+	asking.Go(func() { sv.pollDirectories(ctx, blank) })
 	for ctx.Err() == nil {
-		viewed := n.view.Changes()
-		lost, unsure := n.replicaMeta.lossState()
-		d, _ := n.view.Current()
+		viewed := sv.cfg.View.Changes()
+		lost, unsure := sv.meta.lossState()
+		d, _ := sv.cfg.View.Current()
 		switch {
-		case !unsure && (!lost || d != nil || n.hasLog()):
+		case !unsure && (!lost || d != nil || sv.hasLog()):
 			return nil
 		case d != nil:
-			_, listed := d.Node(n.id)
+			_, listed := d.Node(sv.cfg.Self)
 			if listed {
-				n.cfg.Logger.Warn("the data directory was empty, though this node has run before: its replicas are " +
+				sv.cfg.Logger.Warn("the data directory was empty, though this node has run before: its replicas are " +
 					"rebuilt from the others")
 			}
-			return n.replicaMeta.setLost(listed)
+			return sv.meta.SetLost(listed)
 		}
 		select {
 		case <-viewed:
 		case nodes := <-blank:
-			if !lost && n.cfg.BootstrapExpect > 0 && nodes > n.cfg.BootstrapExpect/2 {
-				return n.replicaMeta.setLost(false) // the cluster is as new as this node
+			if !lost && sv.cfg.BootstrapExpect > 0 && nodes > sv.cfg.BootstrapExpect/2 {
+				return sv.meta.SetLost(false) // the cluster is as new as this node
 			}
 		case <-ctx.Done():
 		}
@@ -60,16 +59,18 @@ func (n *Node) detectDataLoss(ctx context.Context) error {
 
 // pollDirectories takes over the directory of any node that has one, and says how many have none, this one
 // included, until ctx ends.
-func (n *Node) pollDirectories(ctx context.Context, blank chan<- int) {
+func (sv *Supervisor) pollDirectories(ctx context.Context, blank chan<- int) {
 	reported := false
 	for began, pause := time.Now(), minPollDelay; ctx.Err() == nil; pause = min(2*pause, maxPollDelay) {
-		nodes, count := n.neighbours.ids(), 1
+		nodes, count := sv.cfg.Neighbours(), 1
 		limited, cancel := context.WithTimeout(ctx, peers.Timeout)
-		for id, a := range n.peers.Ask(limited, nodes, wire.Peer.BriefStatus) {
+		for id, a := range sv.cfg.Peers.Ask(limited, nodes, wire.Peer.BriefStatus) {
 			if a.DirectoryVersion == 0 {
 				count++
 			} else {
-				n.fetchDirectory(id)
+				fetching, cancel := context.WithTimeout(ctx, peers.Timeout)
+				sv.cfg.Peers.FetchFrom(fetching, id)
+				cancel()
 			}
 		}
 		cancel()
@@ -79,7 +80,7 @@ func (n *Node) pollDirectories(ctx context.Context, blank chan<- int) {
 		}
 		if !reported && time.Since(began) > pollWarnAfter {
 			reported = true
-			n.cfg.Logger.Warn("the data directory is empty, and no node that answers knows the cluster: start the others",
+			sv.cfg.Logger.Warn("the data directory is empty, and no node that answers knows the cluster: start the others",
 				"answer", count-1)
 		}
 		retry.Wait(ctx, nil, pause)
@@ -87,19 +88,7 @@ func (n *Node) pollDirectories(ctx context.Context, blank chan<- int) {
 }
 
 // hasLog reports whether the node has a log of the directory, which knows its name.
-func (n *Node) hasLog() bool {
-	logs, err := filepath.Glob(filepath.Join(n.directoryDir(0)+"*", "log"))
+func (sv *Supervisor) hasLog() bool {
+	logs, err := filepath.Glob(filepath.Join(sv.DirectoryDir(0)+"*", "log"))
 	return err == nil && len(logs) > 0
-}
-
-// ids are the nodes that gossip sees.
-func (n *neighbours) ids() (out []ident.NodeID) {
-	n.mu.RLock()
-	defer n.mu.RUnlock()
-	for id, v := range n.m {
-		if v.alive {
-			out = append(out, id)
-		}
-	}
-	return out
 }

@@ -1,0 +1,112 @@
+package supervisor
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/safefile"
+)
+
+// rebuild gives up a replica that is damaged, for the reason why, and makes room for its successor.
+func (sv *Supervisor) rebuild(group ident.SwarmID, why error) error {
+	k, _ := sv.meta.Get(group)
+	next := Record{Group: group, Times: k.Times + 1}
+	if next.Times == 0 {
+		return fault.New(fault.Internal, "rebuild replica of swarm "+group.String(),
+			"it was rebuilt %d times, and has no further name", k.Times)
+	}
+	// First the name: whatever happens next, the old one does not vote again.
+	if err := sv.meta.Put(next); err != nil {
+		return err
+	}
+	var aside string
+	var err error
+	switch {
+	case errors.Is(why, ErrForked):
+		aside, err = sv.retire(group, forkedInfix)
+	case errors.Is(why, ErrDiverged): // a fork within one term shows only in the state
+		aside, err = sv.retire(group, suspectInfix)
+	default:
+		aside, err = setAside(sv.ReplicaDir(group), k.Rebuilding(), sv.cfg.Clock.Now())
+	}
+	if err != nil {
+		return err
+	}
+	left := "nothing was left of it"
+	if aside != "" {
+		left = "what was left of it is in " + aside
+	}
+	sv.cfg.Logger.Error("replica is damaged, and is rebuilt from the others", "swarm", group, "err", why,
+		"incarnation", sv.ServerID(group).Incarnation, "aside", aside)
+	sv.SetDegraded(group, fmt.Sprintf("its replica here was damaged and is rebuilt from the others; %s: %v",
+		left, why))
+	sv.cfg.Reregister()
+	return nil
+}
+
+// setAside moves a replica's directory out of the way and returns its new path, or "" if there was none. It
+// may hold the last copy of acknowledged entries, so it is not deleted. An unfinished rebuild holds only
+// copies, and replaces the unfinished one before it: a bad disk would otherwise fill up with them.
+func setAside(dir string, unfinished bool, now time.Time) (aside string, err error) {
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		return "", nil
+	}
+	if aside = dir + ".damaged-" + now.UTC().Format(asideTime); unfinished {
+		aside = dir + ".damaged-0-unfinished" // sorts before all others
+		err = os.RemoveAll(aside)
+	}
+	if err == nil {
+		err = safefile.Rename(dir, aside)
+	}
+	if err != nil {
+		return "", fault.Wrap(fault.Internal, "set damaged replica aside", err)
+	}
+	return aside, nil
+}
+
+// pruneAside deletes all but the newest of the copies that were set aside of the replica in dir. Call it
+// only when the replica is whole again.
+func pruneAside(dir string) (err error) {
+	names, _ := fs.Glob(os.DirFS(filepath.Dir(dir)), filepath.Base(dir)+".damaged-*")
+	for _, name := range names[:max(len(names)-1, 0)] {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(filepath.Dir(dir), name)))
+	}
+	return err
+}
+
+// LastDamagedCopy returns the directory of the node's replica that was set aside last, "" if there is none.
+func (sv *Supervisor) LastDamagedCopy(id ident.SwarmID) string {
+	found, err := filepath.Glob(sv.ReplicaDir(id) + ".damaged-*")
+	if err != nil || len(found) == 0 {
+		return ""
+	}
+	return slices.MaxFunc(found, cmp.Compare[string])
+}
+
+// Drop deletes a closed replica that has moved away. times names its successor on this node, if there will be
+// one. A replica whose history was not verified is kept until RunSalvage has checked it.
+func (sv *Supervisor) Drop(id ident.SwarmID, times uint16) error {
+	if !sv.historyOf(id).verified { // it was away, and the others may have lost what it has
+		if _, err := sv.retire(id, suspectInfix); err != nil {
+			return err
+		}
+	}
+	if err := os.RemoveAll(sv.ReplicaDir(id)); err != nil {
+		return fault.Wrap(fault.Internal, "delete replica of swarm "+id.String(), err)
+	}
+	if err := sv.meta.Put(Record{Group: id, Times: times}); err != nil {
+		return err
+	}
+	sv.clearDegraded(id)
+	sv.cfg.Logger.Info("replica has moved away", "swarm", id)
+	sv.cfg.Changed.Fire()
+	return nil
+}

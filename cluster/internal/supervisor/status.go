@@ -1,0 +1,95 @@
+package supervisor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// condition is what a status says of a replica that is not whole.
+type condition struct {
+	what  string
+	since time.Time
+}
+
+func (sv *Supervisor) SetDegraded(group ident.SwarmID, what string) {
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	sv.degraded[group] = condition{what, sv.cfg.Clock.Now()}
+}
+
+// IsDegraded reports whether the node's replica of a group is not whole.
+func (sv *Supervisor) IsDegraded(group ident.SwarmID) bool {
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	_, ok := sv.degraded[group]
+	return ok
+}
+
+// clearDegraded reports whether there was any.
+func (sv *Supervisor) clearDegraded(group ident.SwarmID) bool {
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	_, had := sv.degraded[group]
+	delete(sv.degraded, group)
+	return had
+}
+
+// Problems says which of the node's replicas are not whole.
+func (sv *Supervisor) Problems() (out []string) {
+	sv.mu.Lock()
+	defer sv.mu.Unlock()
+	for group, t := range sv.degraded {
+		name := "swarm " + group.String()
+		if IsDirectory(group) {
+			name = "directory"
+		}
+		out = append(out, fmt.Sprintf("%s: %s (since %s)", name, t.what, t.since.UTC().Format(time.RFC3339)))
+	}
+	slices.Sort(out)
+	return out
+}
+
+// ErrIfDiskHung returns Unavailable while the disk hangs: another replica knows as much, and answers.
+func (sv *Supervisor) ErrIfDiskHung(op string) error {
+	if err := sv.cfg.Disk.Hung(); err != nil {
+		return fault.New(fault.Unavailable, op, "the disk of this node hangs")
+	}
+	return nil
+}
+
+// stateStatus is what others compare.
+func stateStatus(g *consensus.Group) *wire.SnapshotStatus {
+	own, _ := g.State()
+	s := wire.SnapshotStatus(own)
+	return &s
+}
+
+func snapshotStatus(g *consensus.Group) *wire.SnapshotStatus {
+	s := wire.SnapshotStatus(g.Snapshot())
+	return &s
+}
+
+// GroupStatus returns what any replica reports in the node's status, and its problems.
+func (sv *Supervisor) GroupStatus(id ident.SwarmID, g *consensus.Group,
+	fsm consensus.FSM) (_ wire.GroupStatus, problems []string) {
+	name := "swarm " + id.String()
+	if IsDirectory(id) {
+		name = "directory"
+	}
+	if p, ok := rollbackProblem(g); ok {
+		problems = append(problems, name+": "+p)
+	}
+	for _, err := range g.Problems() {
+		problems = append(problems, name+": "+err.Error())
+	}
+	st := g.Stats()
+	return wire.GroupStatus{Group: statusGroup(id), Leads: g.IsLeader(), Leader: st.Leader, Applied: st.Applied,
+		Committed: st.CommitIndex, Last: st.LastIndex, Snapshot: snapshotStatus(g), State: stateStatus(g),
+		Receipt: sv.issueReceipt(id, fsm)}, problems
+}
