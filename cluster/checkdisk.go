@@ -36,11 +36,10 @@ func (n *Node) parts() (out []supervisor.Part) {
 	if g := n.dirGroup.Load(); g != nil {
 		add(ident.DirectoryGroup, g.group)
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for id, r := range n.replicas {
-		out = append(out, supervisor.Part{Name: filepath.Join("swarms", id.String(), "mail"), Check: r.store.Check})
-		add(id, r.group)
+	for _, r := range n.swarms.Replicas() {
+		id := r.ID()
+		out = append(out, supervisor.Part{Name: filepath.Join("swarms", id.String(), "mail"), Check: r.Store().Check})
+		add(id, r.Raft())
 	}
 	slices.SortFunc(out, func(a, b supervisor.Part) int { return strings.Compare(a.Name, b.Name) })
 	return out

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
+	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -111,7 +112,7 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 		time.Sleep(10 * time.Second)
 	}
 	if len(wrong) == 1 {
-		if r := wrong[0].node.replica(1); r.group.IsLeader() || wrong[0].node.dirGroup.Load().group.IsLeader() {
+		if r := wrong[0].node.swarms.Replica(1); r.Raft().IsLeader() || wrong[0].node.dirGroup.Load().group.IsLeader() {
 			t.Errorf("%s: it leads", name)
 		}
 	}
@@ -136,7 +137,7 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 	m.ahead = 0
 	for _, n := range c.nodes {
 		e := m.fetch(t, n.node, send(n))
-		if at := e[len(e)-1].StoredAt.Time(); time.Since(at).Abs() > clockTolerance {
+		if at := e[len(e)-1].StoredAt.Time(); time.Since(at).Abs() > swarm.ClockTolerance {
 			t.Errorf("%s, and right again: a message is stored at %s, want %s", name, at, time.Now())
 		}
 	}
@@ -150,7 +151,7 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 		if reported := n.clockProblems(t); len(reported) > 0 {
 			t.Errorf("%s, and right again: status says %q", name, reported)
 		}
-		if ahead := time.Until(n.node.replica(1).store.Clock().Time()); ahead > 2*clock.PaceSlack {
+		if ahead := time.Until(n.node.swarms.Replica(1).Store().Clock().Time()); ahead > 2*clock.PaceSlack {
 			t.Errorf("%s: the swarm's clock is %s ahead", name, ahead)
 		}
 		if d, _ := n.node.Directory(); time.Since(d.IssuedAt.Time()) < -time.Second {
@@ -193,7 +194,7 @@ func TestClocksThatWereWrongFromTheStart(t *testing.T) {
 				}
 				var reported []string
 				for _, n := range c.nodes {
-					ahead := time.Until(n.node.replica(1).store.Clock().Time())
+					ahead := time.Until(n.node.swarms.Replica(1).Store().Clock().Time())
 					if (ahead - tc.ahead).Abs() > 2*time.Minute {
 						t.Errorf("the swarm's clock is %s ahead, want %s", ahead, tc.ahead)
 					}

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/health"
 
@@ -30,9 +31,9 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
-	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
+	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -51,24 +52,21 @@ type Node struct {
 	health   *health.Server
 	view     *dirview.View
 	disk     *disk.Disk // below Config.Dir
+	swarms   *swarm.Service
 	sup      *supervisor.Supervisor
 	clock    *clock.Clock
 
 	neighbours   neighbours
 	detector     failureDetector
-	transferring sync.Mutex // held while this node gives a lead to another
 	registration registration
 	peers        *peers.Client
 	dialer       *rpc.PeerDialer
 	lastSigner   atomic.Int64             // index of the signer that took our last command
 	dirGroup     atomic.Pointer[dirGroup] // nil: not a signer, or its replica is not open
 
-	memtables mailstore.Budget // of all its replicas
-
-	peerCache  *peers.Cache
-	instance   uint64 // random; tells this process from a clone
-	clone      atomic.Pointer[cloneSighting]
-	lastLeader sync.Map // ident.SwarmID to the ident.NodeID that answered the last replay
+	peerCache *peers.Cache
+	instance  uint64 // random; tells this process from a clone
+	clone     atomic.Pointer[cloneSighting]
 
 	changed *notify.Broadcast // fired when something that Ready looks at changes
 	started atomic.Bool
@@ -80,12 +78,9 @@ type Node struct {
 	running  context.Context // of Run while it serves; nil before and after
 	abort    context.CancelCauseFunc
 	listener *rpc.PeerListener
-	replicas map[ident.SwarmID]*replica
 
 	// Set once by Run before it serves.
-	mux        *consensus.Mux
-	forwarders *forwarders
-	followers  *followers
+	mux *consensus.Mux
 }
 
 // New checks cfg, reads the directory that an earlier run left, and returns a node that does nothing yet.
@@ -111,10 +106,8 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, disk: below,
-		memtables:    mailstore.Budget{Bytes: 24 << 20},
 		registration: registration{want: 1},
 		ended:        make(chan struct{}), crash: make(chan struct{}),
-		replicas:  make(map[ident.SwarmID]*replica),
 		changed:   new(notify.Broadcast),
 		peerCache: peers.OpenCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
 	}
@@ -129,6 +122,11 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.swarms = swarm.New(swarm.Config{Self: n.id, Identity: cfg.Identity, Incarnation: cfg.Incarnation,
+		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Directory: submitter{n},
+		Changed: n.changed, Logger: cfg.Logger, OnFatal: n.fail, WALSegmentBytes: cfg.WALSegmentBytes,
+		RetainBytes: cfg.retainBytes, CheckInterval: cfg.tallyAge, RoomEvery: cfg.roomEvery,
+		TidyAfter: cfg.tidyAfter})
 	return n, nil
 }
 
@@ -180,14 +178,14 @@ func (n *Node) Ready() error {
 		if !slices.Contains(w.Replicas, n.id) {
 			continue
 		}
-		r := n.replica(w.ID)
+		r := n.swarms.Replica(w.ID)
 		if r == nil {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is not open yet", w.ID)
 		}
 		if n.sup.IsDegraded(w.ID) {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is being rebuilt", w.ID)
 		}
-		if _, _, known, _ := r.role(); !known {
+		if _, _, known, _ := r.Role(); !known {
 			return fault.New(fault.Unavailable, op, "swarm %s has no leader", w.ID)
 		}
 		if !r.CaughtUp() {
@@ -218,13 +216,13 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-func (n *Node) replica(id ident.SwarmID) *replica {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.replicas[id]
-}
-
 // Claim marks dir as the data directory of a node that has no replicas there. Call it before anything else is
 // written to dir. ran says that the node had replicas elsewhere or earlier; otherwise it asks other nodes.
 // Errors: Internal.
 func Claim(dir string, ran bool) error { return supervisor.Claim(dir, ran) }
+
+// now is the time, as far as this node knows.
+func (n *Node) now() time.Time { return n.clock.Now() }
+
+// Now returns the time as a majority of the nodes has it, or as this machine does as long as none has agreed.
+func (n *Node) Now() time.Time { return n.now() }

@@ -128,9 +128,6 @@ func (c Config) withDefaults() (Config, error) {
 	if p.MaxFileBytes == 0 {
 		p.MaxFileBytes = DefaultMaxFileBytes
 	}
-	if c.tidyAfter == 0 {
-		c.tidyAfter = tidyAfter
-	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -198,7 +198,7 @@ func (c *damagedCluster) sameState(t *testing.T, id ident.SwarmID) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	a, b := c.hurt.node.replica(id).store, c.nodes[0].node.replica(id).store
+	a, b := c.hurt.node.swarms.Replica(id).Store(), c.nodes[0].node.swarms.Replica(id).Store()
 	for {
 		before, _ := a.Applied()
 		digestA, errA := a.Digest()
@@ -221,9 +221,9 @@ func (c *damagedCluster) lead(t *testing.T, id ident.SwarmID) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	for !c.hurt.node.replica(id).group.IsLeader() {
-		if r := c.nodes[0].node.replica(id); r.group.IsLeader() {
-			_ = r.group.TransferLeadership(ctx)
+	for !c.hurt.node.swarms.Replica(id).Raft().IsLeader() {
+		if r := c.nodes[0].node.swarms.Replica(id); r.Raft().IsLeader() {
+			_ = r.Raft().TransferLeadership(ctx)
 		}
 		if ctx.Err() != nil {
 			t.Fatalf("swarm %s: the node that was damaged never leads", id)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -93,4 +94,15 @@ func (g *dirGroup) watchNodes(ctx context.Context) {
 			g.n.cfg.Logger.Warn("the directory does not hear which nodes are away", "err", err)
 		}
 	}
+}
+
+// repairOf says what becomes of the replicas of a node that does not answer.
+func (n *Node) repairOf(e *directory.Node) string {
+	if e.State == directory.Dead {
+		return ": it is dead, its replicas move to others"
+	}
+	if away, ok := n.detector.downFor(e.ID); ok && e.State == directory.Alive {
+		return fmt.Sprintf(" for %s; after %s its replicas move to others", away.Round(time.Second), deadAfter)
+	}
+	return ""
 }

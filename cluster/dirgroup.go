@@ -268,7 +268,7 @@ func (g *dirGroup) leadTerm(ctx context.Context, changes <-chan struct{}) {
 		}
 		pause := min(due.Sub(now), clock.MinInterval)
 		if more {
-			pause = membersPause
+			pause = supervisor.ReconfigureDelay
 		}
 		timer := time.NewTimer(pause)
 		select {
@@ -345,4 +345,36 @@ func (n *Node) swarmCount() int {
 		count = max(3, nodes)
 	}
 	return max(1, min(count, maxReplicasPerNode*nodes/min(n.cfg.Replication, nodes)))
+}
+
+// frozenLimit is how long slots may stay frozen before the directory thaws them.
+const frozenLimit = 3 * time.Second
+
+// watchFrozen takes back that slots are frozen when the replicas do not agree in time, while this member
+// leads.
+func (g *dirGroup) watchFrozen(ctx context.Context) {
+	number, since := uint64(0), time.Time{}
+	for ctx.Err() == nil {
+		var m *directory.SlotMove
+		changed := g.fsm.with(func(s *dirstate.State) { m = s.Moving() })
+		if m == nil || !m.Frozen {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if m.Number != number {
+			number, since = m.Number, time.Now()
+		}
+		left := frozenLimit - time.Since(since)
+		if left <= 0 && g.group.IsLeader() {
+			g.n.cfg.Logger.Warn("slots do not move in time, and are tried again later", "first", m.First,
+				"last", m.Last)
+			if _, err := g.propose(ctx, &dirstate.Thaw{Number: number}); err == nil {
+				continue
+			}
+		}
+		retry.Wait(ctx, changed, max(left, 50*time.Millisecond))
+	}
 }

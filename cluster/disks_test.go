@@ -167,7 +167,7 @@ func TestLeaderServesAgainAfterAShortHang(t *testing.T) {
 		m.genesis(t, leader)
 		d, _ := leader.Directory()
 		w, _ := d.SwarmOf(m.id)
-		leader.replica(w.ID).setLeadership(nil) // as watchDisk does
+		leader.swarms.Replica(w.ID).StopServing() // as watchDisk does
 		m.send(t, leader, 1)
 	})
 }
@@ -185,7 +185,7 @@ func TestWriteWithoutRoomEndsNoNode(t *testing.T) {
 		seqs := map[int]envelope.Seq{0: m.send(t, leader, 0)}
 		d, _ := leader.Directory()
 		w, _ := d.SwarmOf(m.id)
-		leader.replica(w.ID).fail(fault.Wrap(fault.Internal, "write mailboxes", syscall.ENOSPC))
+		leader.swarms.Replica(w.ID).Fail(fault.Wrap(fault.Internal, "write mailboxes", syscall.ENOSPC))
 		seqs[1] = m.sendUntilDone(t, leader, 1)
 		c.waitReady()
 		checkAll(t, m.fetch(t, leader, seqs[1]), seqs)
@@ -223,7 +223,7 @@ func TestSlowDiskLosesItsLeadership(t *testing.T) {
 		slow.Store(true)
 		for i := 0; ; i++ {
 			m.sendUntilDone(t, c.nodes[1].node, i)
-			leader, known := c.nodes[1].node.replica(w.ID).group.Leader()
+			leader, known := c.nodes[1].node.swarms.Replica(w.ID).Raft().Leader()
 			if known && leader != c.nodes[0].node.id {
 				return
 			}

@@ -94,7 +94,7 @@ func moveBesideAFalseExporter(t *testing.T, alter func(*pb.ExportResponse)) {
 	}
 	for id, leader := range map[ident.SwarmID]ident.NodeID{1: d.Swarms[0].Replicas[0], 2: d.Swarms[0].Replicas[1]} {
 		for _, n := range c.nodes {
-			if g := n.node.replica(id).group; g.IsLeader() && n.node.ID() != leader {
+			if g := n.node.swarms.Replica(id).Raft(); g.IsLeader() && n.node.ID() != leader {
 				if err := g.TransferLeadershipTo(t.Context(), leader); err != nil {
 					t.Fatal(err)
 				}

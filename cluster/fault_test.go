@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
-	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -240,8 +239,8 @@ func waitVoters(t *testing.T, n, other *Node) {
 			err := error(errClosedHere)
 			if id == ident.DirectoryGroup && n.dirGroup.Load() != nil {
 				servers, _, err = n.dirGroup.Load().group.Servers()
-			} else if r := n.replica(id); r != nil {
-				servers, _, err = r.group.Servers()
+			} else if r := n.swarms.Replica(id); r != nil {
+				servers, _, err = r.Raft().Servers()
 			}
 			want := consensus.Server{ID: other.sup.ServerID(id)}
 			if err == nil && len(servers) == 3 && slices.Contains(servers, want) {
@@ -273,9 +272,9 @@ func TestNodeWithAWrongClockLeadsNothing(t *testing.T) {
 		wrong, right := c.nodes[0].node, c.nodes[1].node
 		d, _ := right.Directory()
 		for i := range d.Swarms {
-			r := right.replica(d.Swarms[i].ID)
+			r := right.swarms.Replica(d.Swarms[i].ID)
 			for {
-				_, leader, known, changed := r.role()
+				_, leader, known, changed := r.Role()
 				if known && leader != wrong.ID() {
 					break
 				}
@@ -314,7 +313,7 @@ func TestOnlyReplicasSpeakInASwarm(t *testing.T) {
 					t.Errorf("raft connection of node %s: got %v, want allowed %v", id.Short(), err, want)
 				}
 			}
-			a := n.handleForwarded(t.Context(), id, &wire.Request{Swarm: w.ID})
+			a := n.swarms.HandleForwarded(t.Context(), id, &wire.Request{Swarm: w.ID})
 			if denied := a.Fault != nil && a.Fault.Kind == fault.Denied; denied == want {
 				t.Errorf("request forwarded by node %s: got %v, want allowed %v", id.Short(), a.Fault, want)
 			}
@@ -324,9 +323,9 @@ func TestOnlyReplicasSpeakInASwarm(t *testing.T) {
 			// Its replica may have moved away a moment ago: its clients are not refused for that.
 			sub := &envelope.Subscribe{Mailbox: m.id, Authority: publicOf(m.own),
 				Namespaces: []envelope.Namespace{envelope.Inbox}}
-			err := n.serveForwarded(t.Context(), &subscription{in: statemachine.Ingress{Node: id}},
+			err := n.swarms.ServeForwarded(t.Context(), id,
 				&wire.Subscription{Swarm: w.ID,
-					Signed: m.sign(id, m.own, envelope.LabelSubscribe, sub.Encode())})
+					Signed: m.sign(id, m.own, envelope.LabelSubscribe, sub.Encode())}, nil)
 			if !a.NotLeader || fault.KindOf(err) != fault.Unavailable {
 				t.Errorf("node %s: tries a request again: %v; its subscription: %v", id.Short(), a.NotLeader,
 					err)

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -185,7 +185,7 @@ func (s swarmServer) Forward(stream grpc.BidiStreamingServer[pb.ForwardRequest, 
 		}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			a := wire.AnswerProto(s.n.handleForwarded(ctx, from, q))
+			a := wire.AnswerProto(s.n.swarms.HandleForwarded(ctx, from, q))
 			send.Lock()
 			defer send.Unlock()
 			if stream.Send(a) != nil {
@@ -202,7 +202,7 @@ func (s swarmServer) Export(ctx context.Context, q *pb.ExportRequest) (*pb.Expor
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.n.export(from, e)
+	out, err := s.n.swarms.Export(from, e)
 	if err != nil {
 		return nil, withDetail(err)
 	}
@@ -265,7 +265,7 @@ func (f *followStream) handle(ctx context.Context, q *wire.Follow) error {
 		return fault.New(fault.Invalid, "follow", "subscription %d is open already, or too many are", q.ID)
 	case q.Open != nil:
 		ctx, cancel := context.WithCancel(ctx)
-		sub = &forwardedSub{cancel: cancel, credit: make(chan uint32, window)}
+		sub = &forwardedSub{cancel: cancel, credit: make(chan uint32, swarm.Window)}
 		f.subs[q.ID] = sub
 		f.group.Go(func() { f.serve(ctx, q.ID, sub, q.Open) })
 	case sub == nil: // ended meanwhile
@@ -284,29 +284,27 @@ func (f *followStream) handle(ctx context.Context, q *wire.Follow) error {
 // serve runs one subscription within the follower's credit, and says why it ended.
 func (f *followStream) serve(ctx context.Context, id uint64, sub *forwardedSub, w *wire.Subscription) {
 	defer sub.cancel()
-	left := uint32(window)
-	s := &subscription{in: statemachine.Ingress{Node: f.from, Tag: w.Tag},
-		handle: func(e envelope.Envelope) error {
-			for left == 0 {
-				select {
-				case c := <-sub.credit:
-					left = min(c, window)
-				case <-ctx.Done():
-					return ctx.Err()
-				}
+	left := uint32(swarm.Window)
+	err := f.n.swarms.ServeForwarded(ctx, f.from, w, func(e envelope.Envelope) error {
+		for left == 0 {
+			select {
+			case c := <-sub.credit:
+				left = min(c, swarm.Window)
+			case <-ctx.Done():
+				return ctx.Err()
 			}
-			for more := true; more && left < window; { // take what credit has come meanwhile
-				select {
-				case c := <-sub.credit:
-					left = min(left+min(c, window), window)
-				default:
-					more = false
-				}
+		}
+		for more := true; more && left < swarm.Window; { // take what credit has come meanwhile
+			select {
+			case c := <-sub.credit:
+				left = min(left+min(c, swarm.Window), swarm.Window)
+			default:
+				more = false
 			}
-			left--
-			return f.push(&wire.Push{ID: id, Envelope: e.Encode()})
-		}}
-	err := f.n.serveForwarded(ctx, s, w)
+		}
+		left--
+		return f.push(&wire.Push{ID: id, Envelope: e.Encode()})
+	})
 	f.mu.Lock()
 	delete(f.subs, id)
 	f.mu.Unlock()
@@ -318,7 +316,7 @@ func (f *followStream) serve(ctx context.Context, id uint64, sub *forwardedSub, 
 
 // end tells the follower why a subscription ended.
 func (f *followStream) end(id uint64, err error) {
-	_ = f.push(&wire.Push{ID: id, End: f.n.publicError("follow", err)})
+	_ = f.push(&wire.Push{ID: id, End: f.n.swarms.PublicError("follow", err)})
 }
 
 func (f *followStream) push(m *wire.Push) error {
@@ -337,7 +335,7 @@ func ended(err error) error {
 
 // withDetail returns err with its causes in Detail, which is what travels.
 func withDetail(err error) error {
-	if e := asFault(err); e != nil {
+	if e := swarm.AsFault(err); e != nil {
 		return e
 	}
 	return err

@@ -34,6 +34,9 @@ import (
 // patience bounds every wait of a test; nothing depends on how long things take below it.
 const patience = 5 * time.Minute
 
+// retryPause is the delay before a test repeats a request.
+const retryPause = 50 * time.Millisecond
+
 // testCluster is a real cluster in one process: on a network in memory inside testenv.Bubble, otherwise on
 // loopback.
 type testCluster struct {
@@ -339,8 +342,8 @@ func (c *testCluster) replicasOf(m *mailbox) (out []*testNode) {
 		if n.node == nil {
 			continue
 		}
-		if r := n.node.replica(w.ID); r != nil {
-			leader, _ = r.group.Leader()
+		if r := n.node.swarms.Replica(w.ID); r != nil {
+			leader, _ = r.Raft().Leader()
 			break
 		}
 	}

@@ -179,9 +179,9 @@ func TestFollowersRefuseALeaderThatLies(t *testing.T) {
 		for i, lie := range lies {
 			l := bad.lie(t, ident.SwarmID(i+1))
 			for _, n := range honest {
-				r := n.node.replica(ident.SwarmID(i + 1))
-				if err := refused(l, n, r.group, lie.why,
-					lie.entries(boxes[i], r.store.Config())); err != nil {
+				r := n.node.swarms.Replica(ident.SwarmID(i + 1))
+				if err := refused(l, n, r.Raft(), lie.why,
+					lie.entries(boxes[i], r.Store().Config())); err != nil {
 					t.Errorf("%s: %v", lie.name, err)
 				}
 			}
@@ -214,7 +214,7 @@ func TestOthersVouchForTheEntryItself(t *testing.T) {
 		for _, n := range c.nodes {
 			replicas = append(replicas, n.node.ID())
 		}
-		asks, other := c.nodes[2].node, c.nodes[1].node.replica(1).group
+		asks, other := c.nodes[2].node, c.nodes[1].node.swarms.Replica(1).Raft()
 		index := other.Stats().CommitIndex
 		digest := other.EntryDigest(index)
 		offer := consensus.Offer{Leader: replicas[0], Index: index,
@@ -255,29 +255,29 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 			}
 			seqs[i] = resp.Results[0].Seq
 		}
-		if err := bad.node.replica(1).group.TakeSnapshot(t.Context()); err != nil {
+		if err := bad.node.swarms.Replica(1).Raft().TakeSnapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		sum := bad.node.replica(1).group.Snapshot()
-		for honest.node.replica(1).group.Snapshot() != sum {
+		sum := bad.node.swarms.Replica(1).Raft().Snapshot()
+		for honest.node.swarms.Replica(1).Raft().Snapshot() != sum {
 			retry.Wait(t.Context(), nil, 10*time.Millisecond)
 		}
 		bad.crash()
 		behind.start()
-		for behind.node.replica(1) == nil {
+		for behind.node.swarms.Replica(1) == nil {
 			retry.Wait(t.Context(), nil, 10*time.Millisecond)
 		}
 
 		thief := keyOf("thief")
-		r := behind.node.replica(1)
-		term := honest.node.replica(1).group.Stats().Term + laterTerms
+		r := behind.node.swarms.Replica(1)
+		term := honest.node.swarms.Replica(1).Raft().Stats().Term + laterTerms
 		ok, err := bad.lie(t, 1).Install(nameOf(behind.node.ID()), term,
 			sum.Index, sum.Term, liar.Members(nameOf(c.nodes[0].cfg.id()), nameOf(c.nodes[1].cfg.id()),
 				nameOf(c.nodes[2].cfg.id())), bad.forge(t, publicOf(m.own), publicOf(thief)))
 		if ok || err == nil || !strings.Contains(err.Error(), "as other replicas have it") {
 			t.Errorf("snapshot with another authority: got installed %v, %v, want it refused", ok, err)
 		}
-		if applied, _ := r.store.Applied(); applied >= sum.Index {
+		if applied, _ := r.Store().Applied(); applied >= sum.Index {
 			t.Errorf("replica is at entry %d, want it to stay behind %d", applied, sum.Index)
 		}
 
@@ -287,14 +287,14 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		for ctx.Err() == nil {
-			if applied, _ := r.store.Applied(); applied >= sum.Index {
+			if applied, _ := r.Store().Applied(); applied >= sum.Index {
 				break
 			}
 			retry.Wait(ctx, nil, 10*time.Millisecond)
 		}
 		for _, n := range c.nodes {
 			checkAll(t, m.fetch(t, n.node, seqs[11]), seqs)
-			if box, err := n.node.replica(1).store.Mailbox(m.id); err != nil ||
+			if box, err := n.node.swarms.Replica(1).Store().Mailbox(m.id); err != nil ||
 				box.Authority != publicOf(m.own) {
 				t.Errorf("node %s: got authority %x, %v, want the owner's", n.node.ID().Short(),
 					box.Authority[:4], err)
@@ -305,7 +305,7 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 		sum = consensus.Sum{}
 		for sum.Index == 0 {
 			for _, n := range c.nodes {
-				if g := n.node.replica(1).group; g.TakeSnapshot(ctx) == nil {
+				if g := n.node.swarms.Replica(1).Raft(); g.TakeSnapshot(ctx) == nil {
 					sum = g.Snapshot()
 				}
 			}
@@ -314,8 +314,8 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 			}
 		}
 		for _, n := range c.nodes {
-			got := n.node.replica(1).group.Snapshot()
-			for ; got.Index < sum.Index && ctx.Err() == nil; got = n.node.replica(1).group.Snapshot() {
+			got := n.node.swarms.Replica(1).Raft().Snapshot()
+			for ; got.Index < sum.Index && ctx.Err() == nil; got = n.node.swarms.Replica(1).Raft().Snapshot() {
 				retry.Wait(ctx, nil, 10*time.Millisecond)
 			}
 			if got != sum {

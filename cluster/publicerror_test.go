@@ -37,11 +37,7 @@ func TestUnclassifiedErrorsAreLoggedAndNotTold(t *testing.T) {
 		}
 		stream := new(pushed)
 		places := map[string]func(error) string{
-			"do": func(err error) string { return fmt.Sprintf("%+v", n.refusal(err).Err()) },
-			"forward": func(err error) string {
-				return fmt.Sprintf("%+v", n.refuseForwarded(1, err).Fault)
-			},
-			"subscribe": func(err error) string { return fmt.Sprintf("%+v", n.publicError("subscribe", err)) },
+			"subscribe": func(err error) string { return fmt.Sprintf("%+v", n.swarms.PublicError("subscribe", err)) },
 			"follow": func(err error) string {
 				(&followStream{n: n, stream: stream}).end(1, err)
 				return stream.last.String()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -188,7 +189,7 @@ func (n *Node) submitEntry(ctx context.Context, keys []directory.OnionKey) error
 		command.UseTicket(n.cfg.Ticket.Signing())
 	}
 	_, err := n.submit(ctx, dirstate.Encode(command))
-	if e := asFault(err); e != nil && e.Kind == fault.Stale {
+	if e := swarm.AsFault(err); e != nil && e.Kind == fault.Stale {
 		// this node's clock went back since it registered last
 		r.mu.Lock()
 		r.serial = max(r.serial, e.Head)

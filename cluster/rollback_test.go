@@ -94,7 +94,7 @@ func (r *rollback) compact(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := leader.replica(1).group.TakeSnapshot(t.Context()); err != nil {
+	if err := leader.swarms.Replica(1).Raft().TakeSnapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(time.Second)
@@ -155,7 +155,7 @@ func TestMailSurvivesARollbackThatNoPeerKnowsOf(t *testing.T) {
 		"others have gone on": {afterFork: func(t *testing.T, r *rollback) { r.advance(t) }},
 		"has a higher term": {beforeStop: func(t *testing.T, r *rollback) {
 			for range 4 {
-				if err := r.replicasOf(r.box)[0].node.replica(1).group.TransferLeadership(t.Context()); err != nil {
+				if err := r.replicasOf(r.box)[0].node.swarms.Replica(1).Raft().TransferLeadership(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(5 * time.Second)
@@ -223,7 +223,7 @@ func TestRolledBackReplicaElectsNoLeaderThatLags(t *testing.T) {
 		}
 		waitProblem(t, r.lagging.node, "swarm 1: its replica was rolled back")
 		time.Sleep(30 * time.Second)
-		if _, led := r.lagging.node.replica(1).group.Leader(); led {
+		if _, led := r.lagging.node.swarms.Replica(1).Raft().Leader(); led {
 			t.Fatal("the swarm elected a leader without the acknowledged messages")
 		}
 		r.intact.start()

@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/gossip"
-	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -48,8 +46,9 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	// The base outlives ctx: handing over needs the network.
 	base, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
-	var background tasks // what ends with base
-	defer background.end()
+	var background sync.WaitGroup // what ends with base
+	defer background.Wait()
+	defer n.swarms.Wait()
 	defer abort(nil)
 	defer n.peers.Close()
 
@@ -63,16 +62,13 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	}
 	n.mux = consensus.NewMux(consensus.MuxConfig{Self: n.id, Listener: peer.Raft(), Dial: n.peers.DialRaft,
 		Admit: n.admitRaft, Logger: n.cfg.Logger})
-	n.forwarders = &forwarders{ctx: base, dial: n.peers.Peer, tasks: &background,
-		links: make(map[ident.NodeID]*forwarder)}
-	n.followers = &followers{ctx: base, dial: n.peers.Peer, tasks: &background,
-		links: make(map[followKey]*follower)}
-	background.begin(func() {
+	n.swarms.Start(base, n.mux)
+	background.Go(func() {
 		if err := n.mux.Run(base); err != nil {
 			abort(err)
 		}
 	})
-	background.begin(func() {
+	background.Go(func() {
 		if err := gossiper.Run(base); err != nil {
 			abort(err)
 		}
@@ -122,20 +118,8 @@ func (n *Node) stopServing(stop context.CancelFunc) {
 
 // closeGroups closes every replica: gracefully with leadership handed over, or as a kill would.
 func (n *Node) closeGroups(hard bool) {
-	n.mu.Lock()
-	replicas := n.replicas
-	n.replicas = make(map[ident.SwarmID]*replica)
-	n.mu.Unlock()
 	var wg sync.WaitGroup
-	for _, r := range replicas {
-		wg.Go(func() {
-			if hard {
-				r.Crash()
-			} else if err := r.close(); err != nil {
-				n.cfg.Logger.Warn("replica did not close cleanly", "swarm", r.id, "err", err)
-			}
-		})
-	}
+	wg.Go(func() { n.swarms.Close(hard) })
 	if g := n.dirGroup.Swap(nil); g != nil {
 		wg.Go(func() {
 			if hard {
@@ -161,7 +145,7 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
 		}
 		g.Go(func() error { return n.watchClone(ctx) })
 		g.Go(func() error { return n.register(ctx) })
-		g.Go(func() error { return n.hostReplicas(ctx) })
+		g.Go(func() error { return n.swarms.Host(ctx, n.updateConnections) })
 		return n.runDirectoryGroup(ctx)
 	})
 	g.Go(func() error { return n.clock.Run(ctx) })
@@ -170,7 +154,7 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
 	g.Go(func() error { return n.measureDisk(ctx) })
 	g.Go(func() error { return n.sup.Scrub(ctx, n.parts) })
 	g.Go(func() error { return n.peerCache.Run(ctx) })
-	g.Go(func() error { return n.sup.RunSalvage(ctx, n.salvageMail) })
+	g.Go(func() error { return n.sup.RunSalvage(ctx, n.swarms.SalvageMail) })
 	g.Go(func() error { return n.finishUpgrade(ctx) })
 	// Two, so that a signer that is cut off from the others does not hold this node back.
 	g.Go(func() error { n.peers.Follow(ctx, false); return nil })
@@ -250,52 +234,22 @@ func (n *Node) watchGossip(ctx context.Context, gossiper *gossip.Gossip) error {
 	}
 }
 
-// hostReplicas keeps the replicas that the directory gives this node, and its connections in step with the
-// membership.
-func (n *Node) hostReplicas(ctx context.Context) error {
-	supervisors, ctx := errgroup.WithContext(ctx)
-	cancels := make(map[ident.SwarmID]func()) // what ends the keeping of a replica
-	for ctx.Err() == nil {
-		viewed := n.view.Changes()
-		if d, _ := n.view.Current(); d != nil {
-			n.mu.Lock()
-			listener := n.listener
-			n.mu.Unlock()
-			listener.Recheck()
-			n.peers.Retain(func(id ident.NodeID) bool {
-				e, listed := d.Node(id)
-				return n.Trust(id) != rpc.Stranger && !(listed && e.State == directory.Removed)
-			})
-			n.peers.Warm(d)
-			if e, ok := d.Node(n.id); ok && e.State == directory.Removed {
-				return fault.New(fault.Unauthenticated, "run node", "it was removed from the cluster: this machine "+
-					"can join again with a new directory, a new key and a token")
-			}
-			if err := n.dropReplicas(d, cancels); err != nil {
-				return err
-			}
-			for i := range d.Swarms {
-				id := d.Swarms[i].ID
-				if !slices.Contains(d.Swarms[i].Members(), n.id) || cancels[id] != nil {
-					continue
-				}
-				own, cancel := context.WithCancel(ctx)
-				done := make(chan struct{})
-				cancels[id] = func() { cancel(); <-done }
-				supervisors.Go(func() error {
-					defer cancel()
-					defer close(done)
-					return n.sup.Supervise(own, id, func() (supervisor.Replica, error) { return n.openReplica(own, id) },
-						func() error { return n.forceNewSwarm(id) })
-				})
-			}
-		}
-		select {
-		case <-viewed:
-		case <-ctx.Done():
-		}
+// updateConnections brings the node's connections in line with a directory. It fails if the node was removed.
+func (n *Node) updateConnections(d *directory.Directory) error {
+	n.mu.Lock()
+	listener := n.listener
+	n.mu.Unlock()
+	listener.Recheck()
+	n.peers.Retain(func(id ident.NodeID) bool {
+		e, listed := d.Node(id)
+		return n.Trust(id) != rpc.Stranger && !(listed && e.State == directory.Removed)
+	})
+	n.peers.Warm(d)
+	if e, ok := d.Node(n.id); ok && e.State == directory.Removed {
+		return fault.New(fault.Unauthenticated, "run node", "it was removed from the cluster: this machine "+
+			"can join again with a new directory, a new key and a token")
 	}
-	return supervisors.Wait()
+	return nil
 }
 
 // watchHealth keeps the health services in step with Ready.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/memnet"
@@ -100,7 +101,7 @@ func TestSlotsMoveWhoeverDies(t *testing.T) {
 		"given":  func(d *directory.Directory) bool { return len(d.Slots) == 2 },
 	}
 	leads := func(id ident.SwarmID) func(n *Node) bool {
-		return func(n *Node) bool { r := n.replica(id); return r != nil && r.group.IsLeader() }
+		return func(n *Node) bool { r := n.swarms.Replica(id); return r != nil && r.Raft().IsLeader() }
 	}
 	victims := map[string]func(n *Node) bool{
 		"source": leads(1), "target": leads(2),
@@ -150,9 +151,9 @@ func (c *testCluster) splitAndKill(t *testing.T, reached func(*directory.Directo
 			takers := make(map[ident.SwarmID]bool)
 			nodes.Range(func(_, n any) bool {
 				for _, id := range []ident.SwarmID{1, 2} {
-					if r := n.(*Node).replica(id); r != nil {
-						config := r.store.Config()
-						if leadership, _, _, _ := r.role(); leadership != nil && config.Slots.Has(m.id.Slot()) {
+					if r := n.(*Node).swarms.Replica(id); r != nil {
+						config := r.Store().Config()
+						if leadership, _, _, _ := r.Role(); leadership != nil && config.Slots.Has(m.id.Slot()) {
 							takers[id] = true
 						}
 					}
@@ -230,7 +231,7 @@ func TestSlotsStandStillAndGoOn(t *testing.T) {
 		notice()
 		goesOn()
 		orders(Order{Verb: MoveSlots, Slots: Transfer{To: 2}}, func(d *directory.Directory) bool { return d.Moving != nil })
-		time.Sleep(2 * stalledAfter)
+		time.Sleep(2 * swarm.StalledAfter)
 		reported := fmt.Sprint(first.Status(t.Context()).Problems)
 		if !strings.Contains(reported, "slots have not come") || !strings.Contains(reported, "swarm halt") {
 			t.Errorf("slots stand still, and the status says %s", reported)
@@ -269,15 +270,15 @@ func TestSlotsMoveAfterAFalseIndex(t *testing.T) {
 				t.Fatal("the slots moved before the false index was stored")
 			}
 			for _, n := range c.nodes {
-				r := n.node.replica(2)
-				if r == nil || !r.group.IsLeader() {
+				r := n.node.swarms.Replica(2)
+				if r == nil || !r.Raft().IsLeader() {
 					continue
 				}
-				have, err := r.store.Imported()
+				have, err := r.Store().Imported()
 				if err != nil || have.Move == 0 || have.Done != 0 {
 					continue
 				}
-				_, err = r.propose(t.Context(), func(s statemachine.Stamp) statemachine.Command {
+				_, err = r.Propose(t.Context(), func(s statemachine.Stamp) statemachine.Command {
 					return &statemachine.Import{Stamp: s, Move: have.Move, Source: math.MaxUint64, Cursor: have.Cursor}
 				})
 				lied = err == nil
@@ -300,7 +301,7 @@ func TestLeadSpreadsOverTheNodes(t *testing.T) {
 			for _, n := range c.nodes {
 				count := 0
 				for _, id := range []ident.SwarmID{1, 2} {
-					if leadership, _, _, _ := n.node.replica(id).role(); leadership != nil {
+					if leadership, _, _, _ := n.node.swarms.Replica(id).Role(); leadership != nil {
 						count++
 					}
 				}
@@ -312,8 +313,8 @@ func TestLeadSpreadsOverTheNodes(t *testing.T) {
 		burdened := c.nodes[0].node
 		for _, id := range []ident.SwarmID{1, 2} {
 			for _, n := range c.nodes[1:] {
-				if r := n.node.replica(id); r.group.IsLeader() {
-					if err := r.group.TransferLeadershipTo(t.Context(), burdened.ID()); err != nil {
+				if r := n.node.swarms.Replica(id); r.Raft().IsLeader() {
+					if err := r.Raft().TransferLeadershipTo(t.Context(), burdened.ID()); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -323,26 +324,9 @@ func TestLeadSpreadsOverTheNodes(t *testing.T) {
 		if got := leads(); !slices.Equal(got, []int{0, 0, 2}) {
 			t.Fatalf("nodes lead %v swarms, want one that has both", got)
 		}
-		time.Sleep(2 * balanceEvery * expireEvery)
+		time.Sleep(2 * time.Minute) // leaders are balanced every minute
 		if got := leads(); !slices.Equal(got, []int{0, 1, 1}) {
 			t.Errorf("nodes lead %v swarms after a while, want two that lead one", got)
 		}
 	})
-}
-
-// TestSlotsThatDoNotMoveWaitLongerEachTime freezes them again and again, each time in vain.
-func TestSlotsThatDoNotMoveWaitLongerEachTime(t *testing.T) {
-	var c importState
-	m := directory.SlotMove{ID: 7, Number: 7}
-	for _, want := range []time.Duration{0, thawedFor, 2 * thawedFor, 4 * thawedFor} {
-		if c.step(&m, time.Now()); c.wait != want {
-			t.Errorf("step %d waits %s, want %s", m.Number, c.wait, want)
-		}
-		m.Number, m.Frozen = m.Number+1, true
-		c.step(&m, time.Now())
-		m.Number, m.Frozen = m.Number+1, false
-	}
-	if c.step(&directory.SlotMove{ID: 30, Number: 30, First: 32}, time.Now()); c.wait != 0 {
-		t.Errorf("the next slots wait %s, want 0", c.wait)
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
@@ -75,9 +76,6 @@ type Problem struct {
 	What string
 	Try  string
 }
-
-// stalledAfter is when it is a problem that slots do not move.
-const stalledAfter = 10 * time.Second
 
 // Status asks the other nodes what they host, for at most two seconds, and puts the answers together. Those
 // that are behind it asks twice.
@@ -266,38 +264,14 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 	}
 	s.Problems = n.diskProblems()
 	n.mu.Lock()
-	replicas := make([]*replica, 0, len(n.replicas))
-	for _, r := range n.replicas {
-		replicas = append(replicas, r)
-	}
 	running := n.running != nil
 	n.mu.Unlock()
-	slices.SortFunc(replicas, func(a, b *replica) int { return int(a.id) - int(b.id) })
 	s.Problems = append(s.Problems, n.sup.Problems()...)
 	if g := n.dirGroup.Load(); running && g != nil {
 		status, problems := n.sup.GroupStatus(supervisor.DirectoryGroup(g.foundingSet), g.group, g.fsm)
 		s.Groups, s.Problems = append(s.Groups, status), append(s.Problems, problems...)
 	}
-	var led []*replica
-	for _, r := range replicas {
-		g, problems := n.sup.GroupStatus(r.id, r.group, r.fsm)
-		leadership, leader, known, _ := r.role()
-		g.Leads, g.Leader, g.Full, g.Tight = leadership != nil, ident.NodeID{}, r.full(), n.disk.Room().Tight
-		if known {
-			g.Leader = leader
-		}
-		if g.Leads {
-			led = append(led, r)
-		}
-		s.Groups = append(s.Groups, g)
-		if t := r.stalled.Load(); g.Leads && t != nil && time.Since(t.since) > stalledAfter {
-			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: slots have not come to it for %s: %s; it "+
-				"tries again, and swarmd swarm halt lets them stay where they are", r.id,
-				time.Since(t.since).Round(time.Second), t.what))
-		}
-		s.Problems = append(s.Problems, problems...)
-	}
-	s.Problems = append(s.Problems, n.clockProblems(led)...)
+	n.swarms.AddStatus(s)
 	return s
 }
 
@@ -307,8 +281,8 @@ func (n *Node) addEntry(s *wire.NodeStatus, id ident.SwarmID, index uint64) {
 	if i < 0 || index > s.Groups[i].Committed {
 		return
 	}
-	if r := n.replica(id); r != nil {
-		s.Groups[i].Entry, s.Groups[i].EntryTerm = r.group.EntryDigest(index), r.group.EntryTerm(index)
+	if r := n.swarms.Replica(id); r != nil {
+		s.Groups[i].Entry, s.Groups[i].EntryTerm = r.Raft().EntryDigest(index), r.Raft().EntryTerm(index)
 	} else if g := n.dirGroup.Load(); g != nil && id == ident.DirectoryGroup {
 		s.Groups[i].Entry, s.Groups[i].EntryTerm = g.group.EntryDigest(index), g.group.EntryTerm(index)
 	}
@@ -326,4 +300,24 @@ func diskBytes(dir string) (total uint64) {
 		return nil
 	})
 	return total
+}
+
+// blockedMoves says which replicas have to leave their node and cannot, because no other can take them.
+func blockedMoves(d *directory.Directory) (out []Problem) {
+	replicas := make(map[ident.NodeID]int)
+	for _, m := range dirstate.Waiting(d) {
+		replicas[m.From]++
+	}
+	for i := range d.Nodes {
+		e := &d.Nodes[i]
+		if n := replicas[e.ID]; n > 0 {
+			why := "is drained"
+			if e.State == directory.Dead {
+				why = "is dead"
+			}
+			what := fmt.Sprintf("node %s %s, and no other node can take its %d replicas: add one", e.ID.Short(), why, n)
+			out = append(out, Problem{What: what, Try: "swarmd join-token create"})
+		}
+	}
+	return out
 }

@@ -153,3 +153,11 @@ func disagree(a ident.NodeID, expectsA int, b ident.NodeID, expectsB int) error 
 		"node %s has bootstrap_expect %d, node %s has bootstrap_expect %d", a.Short(), expectsA,
 		b.Short(), expectsB)
 }
+
+// submitter implements swarm.Directory.
+type submitter struct{ n *Node }
+
+func (s submitter) Reregister() { s.n.registration.refresh() }
+func (s submitter) Submit(ctx context.Context, command []byte) (uint64, error) {
+	return s.n.submit(ctx, command)
+}

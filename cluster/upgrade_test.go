@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
+	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -107,7 +108,7 @@ func states(t *testing.T, dir string) map[string]string {
 		}
 		defer store.Close()
 		err = consensus.ForceNewGroup(consensus.Config{Self: consensus.ServerID{Node: ident.NodeID{1}}, Dir: raft,
-			FSM: newSwarmFSM(store, time.Now), Mux: new(consensus.Mux), WALSegmentBytes: 1 << 20})
+			FSM: swarm.NewFSM(store, time.Now), Mux: new(consensus.Mux), WALSegmentBytes: 1 << 20})
 		if err != nil {
 			t.Fatal(err)
 		}

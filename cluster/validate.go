@@ -1,189 +1,19 @@
 package cluster
 
 import (
-	"cmp"
-	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
-	"github.com/starling-swarm/starling/cluster/internal/mailstore"
-	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
-	"github.com/starling-swarm/starling/cluster/internal/supervisor"
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // maxSkew is how far a command of the directory's leader may be dated from a member's clock.
 const maxSkew = statemachine.MaxSkew * time.Millisecond
-
-// validator says what this node takes from the leader of a swarm, which may lie: commands that an honest one
-// could have proposed, by this node's clock, the directory that it knows, and the signatures of clients.
-type validator struct {
-	n          *Node
-	id         ident.SwarmID
-	store      *mailstore.Store
-	signatures *mailstore.Signatures
-
-	latest atomic.Int64 // the newest stamp that was taken, as unixms.Time; 0: none yet
-}
-
-// Commands implements consensus.Judge.
-func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
-	latest := cmp.Or(unixms.Time(j.latest.Load()), j.store.Clock())
-	for _, p := range commands {
-		c, err := j.signatures.Check(p)
-		if err != nil {
-			return err
-		}
-		excused, err := j.n.sup.ValidateTime(j.id, j.replicas(), o, func(now unixms.Time) error {
-			return statemachine.CheckTime(c, now, latest, o.Recent)
-		})
-		if err != nil {
-			return err
-		}
-		if latest = max(latest, c.StampedAt()); excused {
-			latest = c.StampedAt() // so are those behind it
-		}
-		switch c := c.(type) {
-		case *statemachine.Config:
-			err = j.configuration(o, c)
-		case *statemachine.Floor:
-			err = j.n.view.RequireProtocol3("raise floor")
-		case *statemachine.Request:
-			if c.Replay {
-				err = j.n.view.RequireProtocol3("replay request")
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	j.latest.Store(int64(latest))
-	return nil
-}
-
-// configuration wants what the signed directory says.
-func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) error {
-	const op = "check configuration"
-	d, _ := j.n.view.Current()
-	if d == nil || got.DirectoryVersion > d.Version {
-		return fault.New(fault.Unavailable, op, "is of directory version %d, this node has %d",
-			got.DirectoryVersion, j.n.view.Version())
-	}
-	for _, d := range []*directory.Directory{d, j.n.view.Earlier(got.DirectoryVersion)} {
-		if d == nil { // it came and went without this node
-			return j.n.sup.CommittedElsewhere(j.id, j.replicas(), o)
-		}
-		if want, err := configOf(d, j.id); err == nil && got.Says(&want) {
-			return nil
-		}
-	}
-	return fault.New(fault.Denied, op, "is not what version %d of the directory says", got.DirectoryVersion)
-}
-
-// Members implements consensus.Judge.
-func (j *validator) Members(o consensus.Offer, had, want []consensus.Server) error {
-	unknown, err := supervisor.CheckMembers(j.n.membersOf(j.id), had, want)
-	switch {
-	case err != nil && j.n.outdated(o.Leader):
-		return fault.Wrap(fault.Unavailable, "check members", err) // a newer directory may say why
-	case err == nil && unknown:
-		return j.n.sup.CommittedElsewhere(j.id, j.replicas(), o)
-	}
-	return err
-}
-
-// outdated reports whether any node but the leader of a swarm has a newer directory than this one.
-func (n *Node) outdated(leader ident.NodeID) bool {
-	d, _ := n.view.Current()
-	var nodes []ident.NodeID
-	for i := range d.Nodes {
-		if e := &d.Nodes[i]; e.ID != leader && e.State != directory.Removed {
-			nodes = append(nodes, e.ID)
-		}
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), peers.Timeout)
-	defer cancel()
-	for _, a := range n.peers.Ask(ctx, nodes, wire.Peer.BriefStatus) {
-		if a.DirectoryVersion > d.Version {
-			return true
-		}
-	}
-	return false
-}
-
-// replicas are the nodes that the directory gives the swarm.
-func (j *validator) replicas() []ident.NodeID {
-	if d, _ := j.n.view.Current(); d != nil {
-		if w, ok := d.Swarm(j.id); ok {
-			return w.Replicas
-		}
-	}
-	return nil
-}
-
-// Snapshot implements consensus.Judge.
-func (j *validator) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
-	r := j.n.replica(j.id)
-	if r == nil {
-		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
-	}
-	sum, err := j.n.sup.ConfirmSnapshot(j.id, r.group, j.replicas(), leader, index, term)
-	if err != nil {
-		return nil, err
-	}
-	return sum, r.checkBeforeSnapshot()
-}
-
-// membersOf are the servers that the directory gives a swarm.
-func (n *Node) membersOf(id ident.SwarmID) (out []consensus.ServerID) {
-	d, _ := n.view.Current()
-	if d == nil {
-		return nil
-	}
-	w, ok := d.Swarm(id)
-	if !ok {
-		return nil
-	}
-	for _, id := range w.Wanted() {
-		e, _ := d.Node(id) // the directory lists every replica
-		out = append(out, consensus.ServerID{Node: id, Incarnation: e.ReplicaIncarnation(w.ID)})
-	}
-	return out
-}
-
-// configOf is what a directory says of a swarm. Errors: Unavailable (it does not list it).
-func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, err error) {
-	w, ok := d.Swarm(id)
-	if !ok {
-		return c, fault.New(fault.Unavailable, "configure swarm "+id.String(), "directory does not list it")
-	}
-	c = statemachine.Config{
-		DirectoryVersion: d.Version, QuotaBytes: d.Params.QuotaBytes,
-		StampDifficulty: d.Params.StampDifficulty, Replicas: uint8(len(w.Replicas)),
-	}
-	if m := d.Moving; m != nil && (m.From == id || m.To == id) {
-		c.Move = statemachine.Move{ID: m.ID, Number: m.Number, First: m.First, Last: m.Last, Out: m.From == id}
-	}
-	for _, s := range d.Slots {
-		if s.Swarm != id {
-			continue
-		}
-		for slot := int(s.First); slot <= int(s.Last); slot++ {
-			if !c.Move.Has(ident.Slot(slot)) || !d.Moving.Frozen {
-				c.Slots.Add(ident.Slot(slot))
-			}
-		}
-	}
-	return c, nil
-}
 
 // Commands implements consensus.Judge for the directory's group. Nodes and signers sign their commands; what
 // the leader says by itself is the date, and how the cluster is founded.

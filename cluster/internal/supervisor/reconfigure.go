@@ -11,6 +11,8 @@ import (
 )
 
 const (
+	// ReconfigureDelay is the delay between two steps of a change of members.
+	ReconfigureDelay = 500 * time.Millisecond
 	// CaughtUpLag is how far behind, in log entries, a learner may be to get a vote.
 	CaughtUpLag   = 16
 	ChangeTimeout = 10 * time.Second // for one change of a group's members

@@ -1,4 +1,4 @@
-package cluster
+package swarm
 
 import (
 	"context"
@@ -150,9 +150,9 @@ func (l *forwarder) call(ctx context.Context, q *wire.Request,
 }
 
 // forward sends a request to the leader, one hop. again says that it was certainly not proposed.
-func (n *Node) forward(ctx context.Context, leader ident.NodeID, q *wire.Request,
+func (svc *Service) forward(ctx context.Context, leader ident.NodeID, q *wire.Request,
 	moved <-chan struct{}) (resp []byte, again bool, err error) {
-	l, err := n.forwarders.get(ctx, leader)
+	l, err := svc.forwarders.get(ctx, leader)
 	if err != nil {
 		return nil, true, err
 	}

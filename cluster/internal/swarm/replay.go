@@ -1,4 +1,4 @@
-package cluster
+package swarm
 
 import (
 	"context"
@@ -25,10 +25,10 @@ const lookupBatch = envelope.MaxOps - 1
 // missingMail returns those of a mailbox's messages that the cluster never stored. Deleted messages do not
 // count: their hashes are remembered until they would have expired. Unless forked is set, neither do those of
 // a mailbox that is gone, which may have been deleted.
-func (n *Node) missingMail(ctx context.Context, m ident.MailboxID, mail []envelope.Envelope,
+func (svc *Service) missingMail(ctx context.Context, m ident.MailboxID, mail []envelope.Envelope,
 	forked bool) (missing []envelope.Envelope, err error) {
 	mail = slices.DeleteFunc(mail, func(e envelope.Envelope) bool {
-		return e.Expiry.Time().Sub(n.now()) < expiryMargin
+		return e.Expiry.Time().Sub(svc.now()) < expiryMargin
 	})
 	if len(mail) == 0 {
 		return nil, nil
@@ -39,7 +39,7 @@ func (n *Node) missingMail(ctx context.Context, m ident.MailboxID, mail []envelo
 			Hash: envelope.HashOf(m, e.Namespace, e.Key, e.Body)})
 	}
 	req.Ops = append(req.Ops, envelope.Info{})
-	resp, err := n.replay(ctx, m, n.unsigned(req))
+	resp, err := svc.replay(ctx, m, svc.unsigned(req))
 	if err != nil {
 		return nil, err
 	}
@@ -60,10 +60,10 @@ func (n *Node) missingMail(ctx context.Context, m ident.MailboxID, mail []envelo
 
 // storeAgain stores a lost message by replaying its sender's request. If there is none, or it is refused, an
 // inbox message is stored as any stranger could, with proof of work. Either way the node needs no privilege.
-func (n *Node) storeAgain(ctx context.Context, m ident.MailboxID, e envelope.Envelope,
+func (svc *Service) storeAgain(ctx context.Context, m ident.MailboxID, e envelope.Envelope,
 	original *statemachine.Ingress) error {
 	send := func(in *statemachine.Ingress) error {
-		resp, err := n.replay(ctx, m, in)
+		resp, err := svc.replay(ctx, m, in)
 		if err != nil {
 			return err
 		}
@@ -76,13 +76,13 @@ func (n *Node) storeAgain(ctx context.Context, m ident.MailboxID, e envelope.Env
 	if err == nil || e.Namespace != envelope.Inbox {
 		return err
 	}
-	d, _ := n.view.Current()
+	d, _ := svc.view.Current()
 	hash, least := envelope.HashOf(m, e.Namespace, e.Key, e.Body), d.Params.StampDifficulty
 	for bits := least; bits <= least+envelope.MaxRise; bits += 2 { // the mailbox does not say how many it wants
-		now := unixms.Of(n.now())
+		now := unixms.Of(svc.now())
 		put := envelope.Store{Namespace: e.Namespace, TTL: uint32(max(e.Expiry.Sub(now), 0) / time.Second),
 			Body: e.Body, Admission: envelope.SolveStamp(m, hash, now, bits)}
-		err = send(n.unsigned(&envelope.Request{Mailbox: m, Ops: []envelope.Op{put}}))
+		err = send(svc.unsigned(&envelope.Request{Mailbox: m, Ops: []envelope.Op{put}}))
 		if !errors.Is(err, fault.Denied) {
 			break
 		}
@@ -91,20 +91,20 @@ func (n *Node) storeAgain(ctx context.Context, m ident.MailboxID, e envelope.Env
 }
 
 // unsigned wraps a request that needs no signature.
-func (n *Node) unsigned(req *envelope.Request) *statemachine.Ingress {
-	return &statemachine.Ingress{Node: n.id,
-		Signed: envelope.Signed{TimeMS: unixms.Of(n.now()), Bytes: req.Encode()}}
+func (svc *Service) unsigned(req *envelope.Request) *statemachine.Ingress {
+	return &statemachine.Ingress{Node: svc.id,
+		Signed: envelope.Signed{TimeMS: unixms.Of(svc.now()), Bytes: req.Encode()}}
 }
 
 // replay sends a request to the leader of a mailbox's swarm, of which this node need not have a replica. It
 // retries until the leader answers or ctx ends.
-func (n *Node) replay(ctx context.Context, m ident.MailboxID, in *statemachine.Ingress) (*envelope.Response,
+func (svc *Service) replay(ctx context.Context, m ident.MailboxID, in *statemachine.Ingress) (*envelope.Response,
 	error) {
 	for delay := time.Duration(0); ; delay = retry.Double(delay, retryPause, leaderless) {
 		if err := retry.Sleep(ctx, delay); err != nil {
 			return nil, fault.Wrap(fault.Unavailable, "replay request", err)
 		}
-		d, _ := n.view.Current()
+		d, _ := svc.view.Current()
 		if d == nil {
 			continue
 		}
@@ -112,11 +112,11 @@ func (n *Node) replay(ctx context.Context, m ident.MailboxID, in *statemachine.I
 		if !ok {
 			continue
 		}
-		for _, node := range n.leaderFirst(w.ID, w.Replicas) {
-			resp, err := n.replayAt(ctx, node, &wire.Request{Swarm: w.ID, Tag: in.Tag, Signed: in.Signed.Encode(),
+		for _, node := range svc.leaderFirst(w.ID, w.Replicas) {
+			resp, err := svc.replayAt(ctx, node, &wire.Request{Swarm: w.ID, Tag: in.Tag, Signed: in.Signed.Encode(),
 				ReplayIngress: in.Node})
 			if fault.KindOf(err) != fault.Unavailable {
-				n.lastLeader.Store(w.ID, node)
+				svc.lastLeader.Store(w.ID, node)
 				return resp, err
 			}
 		}
@@ -124,24 +124,24 @@ func (n *Node) replay(ctx context.Context, m ident.MailboxID, in *statemachine.I
 }
 
 // leaderFirst returns the replicas of a swarm, beginning with the one that answered the last replay.
-func (n *Node) leaderFirst(id ident.SwarmID, replicas []ident.NodeID) []ident.NodeID {
-	last, _ := n.lastLeader.Load(id)
+func (svc *Service) leaderFirst(id ident.SwarmID, replicas []ident.NodeID) []ident.NodeID {
+	last, _ := svc.lastLeader.Load(id)
 	i := max(0, slices.IndexFunc(replicas, func(r ident.NodeID) bool { return last == r }))
 	return slices.Concat(replicas[i:], replicas[:i])
 }
 
 // replayAt sends a request to one replica. Errors: Unavailable if another replica should be tried.
-func (n *Node) replayAt(ctx context.Context, node ident.NodeID, q *wire.Request) (*envelope.Response, error) {
+func (svc *Service) replayAt(ctx context.Context, node ident.NodeID, q *wire.Request) (*envelope.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, doTimeout)
 	defer cancel()
-	if node == n.id {
-		a := n.handleForwarded(ctx, node, q)
+	if node == svc.id {
+		a := svc.HandleForwarded(ctx, node, q)
 		if a.Fault != nil {
 			return nil, a.Fault
 		}
 		return envelope.DecodeResponse(a.Response)
 	}
-	resp, again, err := n.forward(ctx, node, q, nil)
+	resp, again, err := svc.forward(ctx, node, q, nil)
 	if again {
 		return nil, fault.Wrap(fault.Unavailable, "replay request", err)
 	}

@@ -1,9 +1,8 @@
-package cluster
+package swarm
 
 import (
 	"bytes"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
@@ -27,8 +26,6 @@ import (
 //   - the rest is copied, and each replica of both swarms vouches for what it has;
 //   - the directory gives the slots to the other swarm; the first one removes its copy after a while.
 const (
-	// frozenLimit is how long slots may be frozen until the directory takes that back.
-	frozenLimit = 3 * time.Second
 	// thawedFor is how long slots stay as they are after that; it doubles each time, up to thawedMost.
 	thawedFor  = 10 * time.Second
 	thawedMost = 10 * time.Minute
@@ -49,15 +46,15 @@ type stall struct {
 }
 
 // importSlots copies the slots that come to this swarm, while this replica leads it.
-func (r *replica) importSlots(ctx context.Context) {
+func (r *Replica) importSlots(ctx context.Context) {
 	var c importState
 	for ctx.Err() == nil {
-		viewed, moved := r.n.view.Changes(), r.fsm.moves()
+		viewed, moved := r.svc.view.Changes(), r.fsm.moves()
 		pause, err := r.copySlots(ctx, &c)
 		if err == nil {
 			r.stalled.Store(nil)
 		} else if r.stalled.CompareAndSwap(nil, &stall{err.Error(), time.Now()}) && ctx.Err() == nil {
-			r.n.cfg.Logger.Debug("slots are not copied yet", "swarm", r.id, "err", err)
+			r.svc.cfg.Logger.Debug("slots are not copied yet", "swarm", r.id, "err", err)
 		}
 		if pause == 0 && err == nil {
 			continue
@@ -119,8 +116,8 @@ func (c *importState) step(m *directory.SlotMove, now time.Time) {
 }
 
 // copySlots makes one step, and returns how long the next one may wait.
-func (r *replica) copySlots(ctx context.Context, c *importState) (pause time.Duration, err error) {
-	d, _ := r.n.view.Current()
+func (r *Replica) copySlots(ctx context.Context, c *importState) (pause time.Duration, err error) {
+	d, _ := r.svc.view.Current()
 	m := d.Moving
 	if m == nil || m.To != r.id {
 		*c = importState{source: c.source}
@@ -147,7 +144,7 @@ func (r *replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 		c.began = time.Now()
 	}
 	var p *wire.Exported
-	if c.overdue() && r.n.view.RequireProtocol3("copy slots again") == nil {
+	if c.overdue() && r.svc.view.RequireProtocol3("copy slots again") == nil {
 		// Declare the copy complete. If it is not, the digests differ and the next attempt begins.
 		if p = (&wire.Exported{Cursor: have.Cursor, Last: true}); m.Frozen {
 			p.Frozen = m.Number
@@ -160,7 +157,7 @@ func (r *replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 		done = m.Number
 	}
 	if !bytes.Equal(p.Cursor, have.Cursor) || done != 0 {
-		_, err = r.propose(ctx, func(s statemachine.Stamp) statemachine.Command {
+		_, err = r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
 			return &statemachine.Import{Stamp: s, Move: m.ID, Source: p.Index, Done: done, Cursor: p.Cursor,
 				Rows: p.Rows}
 		})
@@ -179,16 +176,16 @@ func (r *replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 	if m.Frozen || c.reported || time.Since(c.since) < c.wait {
 		return copyPause, nil
 	}
-	report := dirstate.NewSlotReport(r.n.cfg.Identity, d.Cluster, m.Number, r.id, [32]byte{}, 0)
-	_, err = r.n.submit(ctx, dirstate.Encode(report))
+	report := dirstate.NewSlotReport(r.svc.cfg.Identity, d.Cluster, m.Number, r.id, [32]byte{}, 0)
+	_, err = r.svc.cfg.Directory.Submit(ctx, dirstate.Encode(report))
 	c.reported = err == nil
 	return copyPause, err
 }
 
 // prepareImport prepares the swarm for slots: nothing may be left of them from earlier, and what is due goes now,
 // because nothing ends while they come. Their mail must not end early by a clock that is ahead.
-func (r *replica) prepareImport(ctx context.Context, m *directory.SlotMove) error {
-	if ahead := r.store.Clock().Sub(unixms.Of(r.n.now())); ahead > clockSlack {
+func (r *Replica) prepareImport(ctx context.Context, m *directory.SlotMove) error {
+	if ahead := r.store.Clock().Sub(unixms.Of(r.svc.now())); ahead > clockSlack {
 		return fault.New(fault.Unavailable, "take slots",
 			"the swarm's clock is %s ahead: they wait until it is right", ahead.Round(time.Second))
 	}
@@ -208,9 +205,9 @@ func (r *replica) prepareImport(ctx context.Context, m *directory.SlotMove) erro
 }
 
 // remove deletes what is left of slots that the swarm does not have.
-func (r *replica) remove(ctx context.Context, first, last ident.Slot) error {
+func (r *Replica) remove(ctx context.Context, first, last ident.Slot) error {
 	for r.store.Untidy(first, last) {
-		if _, err := r.propose(ctx, func(s statemachine.Stamp) statemachine.Command {
+		if _, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
 			return &statemachine.Tidy{Stamp: s, First: first, Last: last, Max: expireBatch}
 		}); err != nil {
 			return err
@@ -220,16 +217,16 @@ func (r *replica) remove(ctx context.Context, first, last ident.Slot) error {
 }
 
 // fetch asks the replicas of the other swarm for the next rows, first the one that answered last.
-func (r *replica) fetch(ctx context.Context, d *directory.Directory, have statemachine.Imported,
+func (r *Replica) fetch(ctx context.Context, d *directory.Directory, have statemachine.Imported,
 	c *importState) (p *wire.Exported, err error) {
 	w, _ := d.Swarm(d.Moving.From) // the directory lists it
 	for range w.Replicas {
 		id := w.Replicas[c.source%len(w.Replicas)]
 		q := &wire.Export{Swarm: w.ID, Move: d.Moving.ID, Cursor: have.Cursor, MinIndex: have.Source,
 			AnyReplica: c.failures > 0}
-		if id == r.n.id {
-			p, err = r.n.export(id, q)
-		} else if peer, e := r.n.peers.Peer(id); e != nil {
+		if id == r.svc.id {
+			p, err = r.svc.Export(id, q)
+		} else if peer, e := r.svc.peers.Peer(id); e != nil {
 			err = e
 		} else {
 			limited, cancel := context.WithTimeout(ctx, peers.Timeout)
@@ -242,125 +239,4 @@ func (r *replica) fetch(ctx context.Context, d *directory.Directory, have statem
 		c.tryNextSource()
 	}
 	return nil, err
-}
-
-// export gives a replica of the swarm that gets slots a part of their rows. Errors: Denied, Unavailable
-// (another replica may have them).
-func (n *Node) export(from ident.NodeID, q *wire.Export) (*wire.Exported, error) {
-	const op = "export slots"
-	d, _ := n.view.Current()
-	r := n.replica(q.Swarm)
-	switch {
-	case d == nil || d.Moving == nil || d.Moving.ID != q.Move || r == nil || n.sup.IsDegraded(q.Swarm):
-		return nil, fault.New(fault.Unavailable, op, "this node has no replica that knows of it")
-	case !n.view.IsReplica(d.Moving.To, from):
-		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(), d.Moving.To)
-	}
-	// Followers hear of changes later: once all has been copied the leader is asked.
-	leadership, _, _, _ := r.role()
-	if leadership == nil && !q.AnyReplica && statemachine.Scanned(q.Cursor) {
-		return nil, fault.New(fault.Unavailable, op, "this replica does not lead")
-	}
-	p, index, err := r.store.Export(q.Move, q.Cursor)
-	// The leader cannot lag behind: an index above its own was made up by the replica that answered last.
-	if err == nil && index < q.MinIndex && leadership == nil {
-		err = fault.New(fault.Unavailable, op, "this replica lags behind")
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &wire.Exported{Rows: p.Rows, Cursor: p.Cursor, Last: p.Last, Frozen: p.Frozen, Index: index}, nil
-}
-
-// reportDigests tells the directory what this replica has of slots that are frozen.
-func (r *replica) reportDigests(ctx context.Context) {
-	reported := uint64(0) // the last step that it did so for
-	for ctx.Err() == nil {
-		viewed, moved := r.n.view.Changes(), r.fsm.moves()
-		again := (<-chan time.Time)(nil)
-		if d, _ := r.n.view.Current(); d != nil && r.hasFrozenSlots(d) && reported != d.Moving.Number {
-			digest, size, err := r.store.MoveDigest(d.Moving.Number)
-			if err == nil {
-				report := dirstate.NewSlotReport(r.n.cfg.Identity, d.Cluster, d.Moving.Number, r.id, digest,
-					size)
-				_, err = r.n.submit(ctx, dirstate.Encode(report))
-			}
-			if err == nil {
-				reported = d.Moving.Number
-				continue
-			}
-			again = time.After(retryPause)
-		}
-		select {
-		case <-viewed:
-		case <-moved:
-		case <-again:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// hasFrozenSlots reports whether slots are frozen and this replica has all of them, as one of either swarm.
-func (r *replica) hasFrozenSlots(d *directory.Directory) bool {
-	m := d.Moving
-	if m == nil || !m.Frozen || m.From != r.id && m.To != r.id || r.n.sup.IsDegraded(r.id) ||
-		r.store.Config().Move.Number != m.Number {
-		return false
-	}
-	if w, _ := d.Swarm(r.id); !slices.Contains(w.Replicas, r.n.id) {
-		return false
-	}
-	have, err := r.store.Imported()
-	return m.From == r.id || err == nil && have.Done == m.Number
-}
-
-// tidy removes slots that have moved away, and reports when the swarm has none and shall get none.
-func (r *replica) tidy(ctx context.Context) error {
-	d, _ := r.n.view.Current()
-	if !r.store.Untidy(0, ident.SlotCount-1) {
-		r.leftoverSince = time.Time{}
-		w, ok := d.Swarm(r.id)
-		if !ok || slices.ContainsFunc(d.Slots, func(s directory.SlotRange) bool { return s.Swarm == r.id }) ||
-			d.Moving != nil {
-			return nil
-		}
-		_, err := r.n.submit(ctx, dirstate.Encode(dirstate.NewReport(r.n.cfg.Identity, d.Cluster, w)))
-		return err
-	}
-	if r.leftoverSince.IsZero() {
-		r.leftoverSince = time.Now()
-	}
-	if time.Since(r.leftoverSince) < r.n.cfg.tidyAfter {
-		return nil
-	}
-	return r.remove(ctx, 0, ident.SlotCount-1)
-}
-
-// watchFrozen takes back that slots are frozen when the replicas do not agree in time, while this member
-// leads.
-func (g *dirGroup) watchFrozen(ctx context.Context) {
-	number, since := uint64(0), time.Time{}
-	for ctx.Err() == nil {
-		var m *directory.SlotMove
-		changed := g.fsm.with(func(s *dirstate.State) { m = s.Moving() })
-		if m == nil || !m.Frozen {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
-			continue
-		}
-		if m.Number != number {
-			number, since = m.Number, time.Now()
-		}
-		left := frozenLimit - time.Since(since)
-		if left <= 0 && g.group.IsLeader() {
-			g.n.cfg.Logger.Warn("slots do not move in time, and are tried again later", "first", m.First,
-				"last", m.Last)
-			if _, err := g.propose(ctx, &dirstate.Thaw{Number: number}); err == nil {
-				continue
-			}
-		}
-		retry.Wait(ctx, changed, max(left, retryPause))
-	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package swarm
 
 import (
 	"io"
@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// swarmFSM adapts a mailbox store to consensus, and tells the hub what happened to mailboxes.
-type swarmFSM struct {
+// FSM adapts a mailbox store to consensus, and tells the hub what happened to mailboxes.
+type FSM struct {
 	store *mailstore.Store
 	hub   *hub
 	now   func() time.Time // of the node
@@ -24,14 +24,14 @@ type swarmFSM struct {
 	moved notify.Broadcast // fired when slots may have come, gone or frozen
 }
 
-func newSwarmFSM(store *mailstore.Store, now func() time.Time) *swarmFSM {
-	return &swarmFSM{store: store, hub: newHub(), now: now, pace: clock.NewPace(store.Clock())}
+func NewFSM(store *mailstore.Store, now func() time.Time) *FSM {
+	return &FSM{store: store, hub: newHub(), now: now, pace: clock.NewPace(store.Clock())}
 }
 
 // Digest implements consensus.Adder.
-func (f *swarmFSM) Digest() ([32]byte, error) { return f.store.Digest() }
+func (f *FSM) Digest() ([32]byte, error) { return f.store.Digest() }
 
-func (f *swarmFSM) ApplyBatch(batches []consensus.Batch) [][]any {
+func (f *FSM) ApplyBatch(batches []consensus.Batch) [][]any {
 	entries := make([]mailstore.Batch, len(batches))
 	commands := 0
 	for i, b := range batches {
@@ -57,22 +57,23 @@ func (f *swarmFSM) ApplyBatch(batches []consensus.Batch) [][]any {
 	return out
 }
 
-func (f *swarmFSM) Applied() (index, term uint64) { return f.store.Applied() }
-func (f *swarmFSM) Restore(r io.Reader) error {
+func (f *FSM) Applied() (index, term uint64) { return f.store.Applied() }
+
+func (f *FSM) Restore(r io.Reader) error {
 	defer f.notifyMove()
 	return f.store.Restore(r)
 }
 
 // notifyMove wakes who waits for a move of slots, and all subscriptions: their mailboxes may be elsewhere now.
-func (f *swarmFSM) notifyMove() {
+func (f *FSM) notifyMove() {
 	f.moved.Fire()
 	f.hub.notifyAll()
 }
 
 // moves returns a channel that is closed when slots may have come, gone or frozen.
-func (f *swarmFSM) moves() <-chan struct{} { return f.moved.Watch() }
+func (f *FSM) moves() <-chan struct{} { return f.moved.Watch() }
 
-func (f *swarmFSM) Snapshot() (consensus.Snapshot, error) {
+func (f *FSM) Snapshot() (consensus.Snapshot, error) {
 	s, err := f.store.Snapshot()
 	if err != nil {
 		return nil, err

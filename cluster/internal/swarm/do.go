@@ -1,10 +1,9 @@
-package cluster
+package swarm
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -21,8 +20,8 @@ import (
 )
 
 const (
-	// clockTolerance is how far a request's time may lie from the clock of the replica that takes it.
-	clockTolerance = time.Minute
+	// ClockTolerance is how far a request's time may lie from the clock of the replica that takes it.
+	ClockTolerance = time.Minute
 	// doTimeout bounds a request whose context has no earlier deadline: long enough to outlast an election.
 	doTimeout = 10 * time.Second
 	// retryPause is how long a request waits before it looks for the leader again when nothing wakes it.
@@ -40,82 +39,38 @@ const (
 // Errors in the response: Invalid (format), Unauthenticated (signature, or time more than 60 s off), Denied,
 // Stale, NotFound, Limited, WrongSwarm (refresh the directory), Unavailable (no leader before ctx ended, or
 // the outcome is unknown; retrying the same bytes is safe).
-func (n *Node) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
-	resp, err := n.do(ctx, tag, signed)
+func (svc *Service) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
+	resp, err := svc.do(ctx, tag, signed)
 	if err != nil {
-		return n.refusal(err).Encode()
+		return svc.refusal(err).Encode()
 	}
 	return resp
-}
-
-// refusal is the response to a request that was not carried out.
-func (n *Node) refusal(err error) *envelope.Response {
-	resp := envelope.Refuse(n.publicError("do", err))
-	resp.Clock = unixms.Of(n.now())
-	return resp
-}
-
-// publicError is what others are told of err: its classified error. The text of an unclassified one stays in this
-// node's log.
-func (n *Node) publicError(method string, err error) *fault.Error {
-	if e := asFault(err); e != nil {
-		return e
-	}
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		return fault.New(fault.Unavailable, "", "gave up waiting")
-	}
-	n.cfg.Logger.Error("call failed with an unclassified error", "method", method, "err", err)
-	return fault.New(fault.Internal, "", "internal error")
-}
-
-// asFault returns the classified error in err's chain with its causes spelled out in Detail, because Detail
-// is all that travels; nil if there is none.
-func asFault(err error) *fault.Error {
-	var e *fault.Error
-	if !errors.As(err, &e) {
-		return nil
-	}
-	if e.Detail == "" {
-		c := *e
-		switch {
-		case errors.Is(err, consensus.ErrNotLeader):
-			c.Detail = consensus.ErrNotLeader.Error()
-		case errors.Is(err, consensus.ErrOutcomeUnknown):
-			c.Detail = consensus.ErrOutcomeUnknown.Error()
-		case errors.Is(err, consensus.ErrClosed):
-			c.Detail = "this node is stopping"
-		case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-			c.Detail = "gave up waiting"
-		}
-		return &c
-	}
-	return e
 }
 
 // recompareClocksIfSkewed looks at the clocks once more if a request has another time than this node: either may be wrong.
-func (n *Node) recompareClocksIfSkewed(ctx context.Context, at unixms.Time) {
-	if n.now().Sub(at.Time()).Abs() > clockTolerance {
-		n.clock.Recompare(ctx, clock.MinStep)
+func (svc *Service) recompareClocksIfSkewed(ctx context.Context, at unixms.Time) {
+	if svc.now().Sub(at.Time()).Abs() > ClockTolerance {
+		svc.clock.Recompare(ctx, clock.MinStep)
 	}
 }
 
 // checkTime refuses what was signed too long ago, or in the future, by this node's clock.
-func (n *Node) checkTime(ctx context.Context, op string, at unixms.Time) error {
-	n.recompareClocksIfSkewed(ctx, at)
-	if off := n.now().Sub(at.Time()); off.Abs() > clockTolerance {
+func (svc *Service) checkTime(ctx context.Context, op string, at unixms.Time) error {
+	svc.recompareClocksIfSkewed(ctx, at)
+	if off := svc.now().Sub(at.Time()); off.Abs() > ClockTolerance {
 		return fault.New(fault.Unauthenticated, op,
 			"signed at a time %d s off this node's clock, want at most %d", int64(off.Seconds()),
-			int64(clockTolerance.Seconds()))
+			int64(ClockTolerance.Seconds()))
 	}
 	return nil
 }
 
 // replicaFor returns this node's replica of the swarm that stores a mailbox.
-func (n *Node) replicaFor(op string, m ident.MailboxID) (*replica, error) {
-	if err := n.sup.ErrIfDiskHung(op); err != nil {
+func (svc *Service) replicaFor(op string, m ident.MailboxID) (*Replica, error) {
+	if err := svc.sup.ErrIfDiskHung(op); err != nil {
 		return nil, err
 	}
-	d, _ := n.view.Current()
+	d, _ := svc.view.Current()
 	if d == nil {
 		return nil, fault.New(fault.Unavailable, op, "this node has no directory yet")
 	}
@@ -123,8 +78,8 @@ func (n *Node) replicaFor(op string, m ident.MailboxID) (*replica, error) {
 	if !ok {
 		return nil, fault.New(fault.Unavailable, op, "the cluster has no swarms yet")
 	}
-	if slices.Contains(w.Replicas, n.id) { // one that comes or goes may not know what is new
-		if r := n.replica(w.ID); r != nil {
+	if slices.Contains(w.Replicas, svc.id) { // one that comes or goes may not know what is new
+		if r := svc.Replica(w.ID); r != nil {
 			return r, nil
 		}
 		return nil, fault.New(fault.Unavailable, op, "the replica of swarm %s is not open yet", w.ID)
@@ -133,9 +88,9 @@ func (n *Node) replicaFor(op string, m ident.MailboxID) (*replica, error) {
 		Detail: "this node has no replica of the mailbox", Version: d.Version}
 }
 
-func (n *Node) do(ctx context.Context, tag [32]byte, raw []byte) ([]byte, error) {
+func (svc *Service) do(ctx context.Context, tag [32]byte, raw []byte) ([]byte, error) {
 	const op = "handle request"
-	in := statemachine.Ingress{Node: n.id, Tag: tag}
+	in := statemachine.Ingress{Node: svc.id, Tag: tag}
 	var err error
 	if in.Signed, err = envelope.DecodeSigned(raw); err != nil {
 		return nil, err
@@ -144,13 +99,13 @@ func (n *Node) do(ctx context.Context, tag [32]byte, raw []byte) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.checkTime(ctx, op, in.Signed.TimeMS); err != nil {
+	if err := svc.checkTime(ctx, op, in.Signed.TimeMS); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, doTimeout)
 	defer cancel()
 	for {
-		r, err := n.replicaFor(op, req.Mailbox)
+		r, err := svc.replicaFor(op, req.Mailbox)
 		if err != nil {
 			return nil, err
 		}
@@ -167,25 +122,18 @@ func (n *Node) do(ctx context.Context, tag [32]byte, raw []byte) ([]byte, error)
 }
 
 // serves reports whether the directory still has a mailbox in this swarm, and this node among its replicas.
-func (r *replica) serves(m ident.MailboxID) bool {
-	d, _ := r.n.view.Current()
+func (r *Replica) serves(m ident.MailboxID) bool {
+	d, _ := r.svc.view.Current()
 	w, ok := d.SwarmOf(m)
-	return ok && w.ID == r.id && slices.Contains(w.Replicas, r.n.id)
-}
-
-// errElsewhere is the answer of a swarm that does not have a slot, or not yet. It says that nothing was done,
-// so whoever took the request in tries again, and goes by the directory, which may not have reached all.
-func errElsewhere(slot ident.Slot) error {
-	return &fault.Error{Kind: fault.Unavailable, Op: "handle request", Cause: consensus.ErrNotLeader,
-		Detail: fmt.Sprintf("slot %d is on its way from one swarm to another", slot)}
+	return ok && w.ID == r.id && slices.Contains(w.Replicas, r.svc.id)
 }
 
 // read answers from this replica's own state; nil if the leader may know better: it lags or is rebuilt, or it
 // is a follower and would refuse. Where its own word is asked for, nobody knows better.
-func (r *replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
-	if r.n.sup.IsDegraded(r.id) {
+func (r *Replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
+	if r.svc.sup.IsDegraded(r.id) {
 		if req.OwnWord() {
-			return r.n.refusal(errRebuilt(r.id)).Encode()
+			return r.svc.refusal(errRebuilt(r.id)).Encode()
 		}
 		return nil
 	}
@@ -193,7 +141,7 @@ func (r *replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
 	if errors.Is(resp.Err(), fault.WrongSwarm) && !req.OwnWord() {
 		return nil
 	}
-	if leadership, _, _, _ := r.role(); leadership != nil || req.OwnWord() {
+	if leadership, _, _, _ := r.Role(); leadership != nil || req.OwnWord() {
 		return resp.Encode()
 	}
 	if behind || mayBeOutdated(resp) {
@@ -216,17 +164,12 @@ func mayBeOutdated(resp *envelope.Response) bool {
 	return false
 }
 
-// errRebuilt is the answer of a replica whose own state is damaged or not complete.
-func errRebuilt(id ident.SwarmID) error {
-	return fault.New(fault.Unavailable, "handle request", "this node's replica of swarm %s is being rebuilt", id)
-}
-
 // toLeader brings a request to whoever leads the swarm, and waits for a leader while there is none. Only what
 // was certainly not proposed is tried again here: the rest is for the client to decide.
-func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []byte,
+func (r *Replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []byte,
 	req *envelope.Request) ([]byte, error) {
 	for began := time.Now(); ; {
-		leadership, leader, known, changed := r.role()
+		leadership, leader, known, changed := r.Role()
 		var resp []byte
 		var err error
 		again := true
@@ -236,7 +179,7 @@ func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 			again = errors.Is(err, consensus.ErrNotLeader)
 		case known:
 			moved, stop := r.whenMoved(leader)
-			resp, again, err = r.n.forward(ctx, leader, &wire.Request{Swarm: r.id, Tag: in.Tag, Signed: raw},
+			resp, again, err = r.svc.forward(ctx, leader, &wire.Request{Swarm: r.id, Tag: in.Tag, Signed: raw},
 				moved)
 			stop()
 			again = again || req.ReadOnly()
@@ -253,14 +196,14 @@ func (r *replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 		if ctx.Err() != nil || !r.serves(req.Mailbox) {
 			return nil, err
 		}
-		if err := r.n.sup.ErrIfDiskHung("handle request"); err != nil {
+		if err := r.svc.sup.ErrIfDiskHung("handle request"); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // handle carries out a request on the leader.
-func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
+func (r *Replica) handle(ctx context.Context, in *statemachine.Ingress,
 	req *envelope.Request) ([]byte, error) {
 	if req.ReadOnly() {
 		resp, _ := r.store.Read(*in, req)
@@ -275,17 +218,17 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 	if err := r.checkCapacity(req); err != nil {
 		return nil, err
 	}
-	if d, _ := r.n.view.Current(); req.HasPermit() && d.Require("use a permit", 3) != nil {
+	if d, _ := r.svc.view.Current(); req.HasPermit() && d.Require("use a permit", 3) != nil {
 		return nil, fault.New(fault.Unavailable, "use a permit", "some nodes must be upgraded first")
 	}
 	if !r.store.Owns(req.Mailbox.Slot()) { // spares the log what waits
 		return nil, errElsewhere(req.Mailbox.Slot())
 	}
 	if !in.Replay {
-		r.n.recompareClocksIfSkewed(ctx, in.Signed.TimeMS)
+		r.svc.recompareClocksIfSkewed(ctx, in.Signed.TimeMS)
 	}
 	quorum := int(r.quorum.Load())
-	res, err := r.propose(ctx, func(s statemachine.Stamp) statemachine.Command {
+	res, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
 		return &statemachine.Request{Stamp: s, Ingress: *in}
 	})
 	if fault.KindOf(err) == fault.Unauthenticated { // the state knows the reason better
@@ -304,58 +247,4 @@ func (r *replica) handle(ctx context.Context, in *statemachine.Ingress,
 		res.Response.SetQuorum(req, quorum)
 	}
 	return res.Response.Encode(), nil
-}
-
-func (n *Node) refuseForwarded(id uint64, err error) *wire.Answer {
-	return &wire.Answer{ID: id, Fault: n.publicError("forward", err),
-		NotLeader: errors.Is(err, consensus.ErrNotLeader)}
-}
-
-// handleForwarded carries out a request that another replica of the swarm took in.
-func (n *Node) handleForwarded(ctx context.Context, from ident.NodeID, q *wire.Request) *wire.Answer {
-	refuse := func(err error) *wire.Answer { return n.refuseForwarded(q.ID, err) }
-	notLeader := func(why string) *wire.Answer {
-		return refuse(&fault.Error{Kind: fault.Unavailable, Detail: why, Cause: consensus.ErrNotLeader})
-	}
-	r := n.replica(q.Swarm)
-	if r == nil {
-		return notLeader("swarm " + q.Swarm.String() + " is not here")
-	}
-	if leadership, _, _, _ := r.role(); leadership == nil {
-		return notLeader("another node leads swarm " + q.Swarm.String())
-	}
-	replay := !q.ReplayIngress.IsZero() // needs no privilege, and may come from a former replica
-	if !replay && !n.view.IsReplica(q.Swarm, from) {
-		// It may have had one until now. Then it tries again until its directory says where the mailbox is.
-		return refuse(&fault.Error{Kind: fault.Denied, Cause: consensus.ErrNotLeader,
-			Detail: fmt.Sprintf("node %s has no replica of swarm %s", from.Short(), q.Swarm)})
-	}
-	in := statemachine.Ingress{Node: from, Tag: q.Tag}
-	if replay {
-		in.Node, in.Replay = q.ReplayIngress, n.view.RequireProtocol3("replay request") == nil
-	}
-	var err error
-	if in.Signed, err = envelope.DecodeSigned(q.Signed); err != nil {
-		return refuse(err)
-	}
-	req, err := envelope.DecodeRequest(in.Signed.Bytes)
-	if err != nil {
-		return refuse(err)
-	}
-	if replay && req.ReadOnly() && req.Authority != [32]byte{} {
-		return refuse(fault.New(fault.Denied, "replay request", "a signed read cannot be replayed"))
-	}
-	if replay && !in.Replay && in.Node != from {
-		return refuse(fault.New(fault.Denied, "replay request", "not all nodes have protocol 3"))
-	}
-	if q.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, q.Timeout)
-		defer cancel()
-	}
-	resp, err := r.handle(ctx, &in, req)
-	if err != nil {
-		return refuse(err)
-	}
-	return &wire.Answer{ID: q.ID, Response: resp}
 }

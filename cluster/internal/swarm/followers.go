@@ -1,4 +1,4 @@
-package cluster
+package swarm
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// window is how many envelopes the leader sends ahead of what a subscriber has taken.
-const window = 32
+// Window is how many envelopes the leader sends ahead of what a subscriber has taken.
+const Window = 32
 
 // followers holds one stream of subscriptions per leader and swarm.
 type followers struct {
@@ -44,7 +44,7 @@ type follower struct {
 }
 
 // subscribe serves s through the leader until the leader, the stream or the subscription ends.
-func (f *followers) subscribe(ctx context.Context, leader ident.NodeID, r *replica, s *subscription) error {
+func (f *followers) subscribe(ctx context.Context, leader ident.NodeID, r *Replica, s *subscription) error {
 	const op = "subscribe"
 	l := f.get(followKey{leader, r.id})
 	moved, stop := r.whenMoved(leader)
@@ -88,7 +88,7 @@ func (f *followers) subscribe(ctx context.Context, leader ident.NodeID, r *repli
 		if err := s.deliver(e); err != nil {
 			return err
 		}
-		if taken++; taken >= window/2 {
+		if taken++; taken >= Window/2 {
 			if err := l.write(&wire.Follow{ID: id, Credit: taken}); err != nil {
 				return err
 			}
@@ -177,7 +177,7 @@ func (l *follower) open(w *wire.Subscription) (id uint64, pushes chan *wire.Push
 	}
 	l.last++
 	id = l.last
-	pushes = make(chan *wire.Push, window+1)
+	pushes = make(chan *wire.Push, Window+1)
 	l.subs[id] = pushes
 	l.mu.Unlock()
 	if err = l.write(&wire.Follow{ID: id, Open: w}); err != nil {

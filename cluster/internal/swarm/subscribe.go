@@ -1,4 +1,4 @@
-package cluster
+package swarm
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // Portions in which a subscription reads the store.
@@ -53,10 +52,10 @@ func (s *subscription) deliver(e envelope.Envelope) error {
 // It returns when ctx ends (ctx's error), when handle fails (its error), or with a *fault.Error: Stale with
 // the certificate log's head when the mailbox's authority changed, Unavailable when the node stops, and the
 // refusals of Do.
-func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
+func (svc *Service) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	handle func(envelope.Envelope) error) error {
 	const op = "subscribe"
-	s := &subscription{in: statemachine.Ingress{Node: n.id, Tag: tag}, raw: signed, handle: handle}
+	s := &subscription{in: statemachine.Ingress{Node: svc.id, Tag: tag}, raw: signed, handle: handle}
 	var err error
 	if s.in.Signed, err = envelope.DecodeSigned(signed); err != nil {
 		return err
@@ -64,12 +63,12 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	if s.sub, err = envelope.DecodeSubscribe(s.in.Signed.Bytes); err != nil {
 		return err
 	}
-	if err := n.checkTime(ctx, op, s.in.Signed.TimeMS); err != nil {
+	if err := svc.checkTime(ctx, op, s.in.Signed.TimeMS); err != nil {
 		return err
 	}
 	s.cursor = s.sub.Cursor
 	for {
-		r, err := n.replicaFor(op, s.sub.Mailbox)
+		r, err := svc.replicaFor(op, s.sub.Mailbox)
 		if err != nil {
 			return err
 		}
@@ -81,12 +80,12 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case fault.KindOf(err) == fault.WrongSwarm: // the mailbox is on its way, and the directory will say where
-			retry.Wait(ctx, n.view.Changes(), retryPause)
+			retry.Wait(ctx, svc.view.Changes(), retryPause)
 			continue
 		case fault.KindOf(err) != fault.Unavailable:
-			return n.publicError("subscribe", err)
+			return svc.PublicError("subscribe", err)
 		}
-		if err := n.sup.ErrIfDiskHung(op); err != nil {
+		if err := svc.sup.ErrIfDiskHung(op); err != nil {
 			return err
 		}
 		select {
@@ -99,14 +98,14 @@ func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 
 // attach serves a subscription through whoever leads the swarm now. It returns Unavailable when that is over;
 // then it has waited for a reason to try again.
-func (r *replica) attach(ctx context.Context, s *subscription) error {
-	leadership, leader, known, changed := r.role()
+func (r *Replica) attach(ctx context.Context, s *subscription) error {
+	leadership, leader, known, changed := r.Role()
 	var err error
 	switch {
 	case leadership != nil:
 		err = r.serve(ctx, s, leadership)
 	case known:
-		err = r.n.followers.subscribe(ctx, leader, r, s)
+		err = r.svc.followers.subscribe(ctx, leader, r, s)
 	default:
 		err = fault.New(fault.Unavailable, "subscribe", "swarm %s has no leader", r.id)
 	}
@@ -117,7 +116,7 @@ func (r *replica) attach(ctx context.Context, s *subscription) error {
 }
 
 // serve gives a subscription, on the leader, what its own state machine applies, until the reign ends.
-func (r *replica) serve(ctx context.Context, s *subscription, leadership <-chan struct{}) error {
+func (r *Replica) serve(ctx context.Context, s *subscription, leadership <-chan struct{}) error {
 	wake, detach := r.fsm.hub.attach(s.sub.Mailbox) // before the first look, so that nothing falls between
 	defer detach()
 	if err := r.store.VerifySubscribe(s.in, s.sub); err != nil {
@@ -149,35 +148,4 @@ func (r *replica) serve(ctx context.Context, s *subscription, leadership <-chan 
 			return ctx.Err()
 		}
 	}
-}
-
-// serveForwarded serves a subscription that another replica of the swarm forwards; it ends when this node
-// does not lead.
-func (n *Node) serveForwarded(ctx context.Context, s *subscription, w *wire.Subscription) error {
-	const op = "subscribe"
-	var err error
-	if s.in.Signed, err = envelope.DecodeSigned(w.Signed); err != nil {
-		return err
-	}
-	if s.sub, err = envelope.DecodeSubscribe(s.in.Signed.Bytes); err != nil {
-		return err
-	}
-	if w.Cursor < s.sub.Cursor {
-		return fault.New(fault.Invalid, op, "goes on at %d, before the signed cursor %d",
-			w.Cursor, s.sub.Cursor)
-	}
-	s.cursor = w.Cursor
-	if !n.view.IsReplica(w.Swarm, s.in.Node) { // not Denied: the subscriber would take it for a word about its key
-		return fault.New(fault.Unavailable, op, "node %s has no replica of swarm %s", s.in.Node.Short(),
-			w.Swarm)
-	}
-	r := n.replica(w.Swarm)
-	if r == nil {
-		return fault.New(fault.Unavailable, op, "swarm %s is not here", w.Swarm)
-	}
-	leadership, _, _, _ := r.role()
-	if leadership == nil {
-		return fault.New(fault.Unavailable, op, "another node leads swarm %s", w.Swarm)
-	}
-	return r.serve(ctx, s, leadership)
 }

@@ -1,4 +1,4 @@
-package cluster
+package swarm
 
 import (
 	"cmp"
@@ -18,10 +18,10 @@ import (
 
 const salvageWorkers = 16
 
-// salvageMail counts the missing messages of a copy that were stored again, and those that were refused.
-func (n *Node) salvageMail(ctx context.Context, id ident.SwarmID, dir string, forked bool) (stored,
+// SalvageMail counts the missing messages of a copy that were stored again, and those that were refused.
+func (svc *Service) SalvageMail(ctx context.Context, id ident.SwarmID, dir string, forked bool) (stored,
 	failed int64, err error) {
-	store, err := mailstore.Open(filepath.Join(dir, "mail"), mailstore.Options{Budget: &n.memtables})
+	store, err := mailstore.Open(filepath.Join(dir, "mail"), mailstore.Options{Budget: &svc.memtables})
 	if err != nil {
 		return 0, 0, err
 	}
@@ -29,7 +29,7 @@ func (n *Node) salvageMail(ctx context.Context, id ident.SwarmID, dir string, fo
 	// The state says what was stored, and the log has the senders' signatures. After a fork the entries behind
 	// the known commit index count too: the last of them may have been acknowledged.
 	commands, err := consensus.ReplayLog(consensus.Config{Group: id, Dir: filepath.Join(dir, "raft"),
-		FSM: newSwarmFSM(store, n.now), Logger: n.cfg.Logger}, forked)
+		FSM: NewFSM(store, svc.now), Logger: svc.cfg.Logger}, forked)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -39,8 +39,8 @@ func (n *Node) salvageMail(ctx context.Context, id ident.SwarmID, dir string, fo
 	workers.SetLimit(salvageWorkers)
 	err = store.Mailboxes(func(m ident.MailboxID) bool {
 		workers.Go(func() error {
-			return n.eachMissing(ctx, store, m, forked, func(e envelope.Envelope) error {
-				err := n.storeAgain(ctx, m, e, requests[envelope.HashOf(m, e.Namespace, e.Key, e.Body)])
+			return svc.eachMissing(ctx, store, m, forked, func(e envelope.Envelope) error {
+				err := svc.storeAgain(ctx, m, e, requests[envelope.HashOf(m, e.Namespace, e.Key, e.Body)])
 				if err == nil {
 					ok.Add(1)
 				} else {
@@ -88,14 +88,14 @@ func decodeStores(command []byte) (q *statemachine.Request, req *envelope.Reques
 }
 
 // eachMissing calls f, in order, with each message of a mailbox in store that the cluster does not have.
-func (n *Node) eachMissing(ctx context.Context, store *mailstore.Store, m ident.MailboxID, forked bool,
+func (svc *Service) eachMissing(ctx context.Context, store *mailstore.Store, m ident.MailboxID, forked bool,
 	f func(envelope.Envelope) error) error {
 	for after, more := envelope.Seq(0), true; more; {
 		page, err := store.ReadAfter(m, statemachine.MailNamespaces, after, lookupBatch, 0)
 		if err != nil {
 			return err
 		}
-		missing, err := n.missingMail(ctx, m, page.Envelopes, forked)
+		missing, err := svc.missingMail(ctx, m, page.Envelopes, forked)
 		if err != nil {
 			return err
 		}

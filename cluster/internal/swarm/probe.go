@@ -1,4 +1,4 @@
-package cluster
+package swarm
 
 import (
 	"cmp"
@@ -20,13 +20,13 @@ const probeCount = 8
 // compacted this replica's last committed entry, it looks up its newest messages instead.
 //
 // Errors: Unavailable.
-func (r *replica) checkBeforeSnapshot() error {
+func (r *Replica) checkBeforeSnapshot() error {
 	const op = "compare history"
 	committed := r.group.Committed()
 	if r.probed.Load() == committed {
 		return nil
 	}
-	c := r.n.sup.CompareHistory(r.id, r.group, 0)
+	c := r.svc.sup.CompareHistory(r.id, r.group, 0)
 	if c.Forked {
 		r.closeFor(supervisor.ErrForked)
 		return fault.Wrap(fault.Unavailable, op, supervisor.ErrForked)
@@ -46,7 +46,7 @@ func (r *replica) checkBeforeSnapshot() error {
 }
 
 // newestMailIsMissing reports whether the cluster lacks any of this replica's newest messages.
-func (r *replica) newestMailIsMissing() (bool, error) {
+func (r *Replica) newestMailIsMissing() (bool, error) {
 	type message struct {
 		mailbox ident.MailboxID
 		envelope.Envelope
@@ -78,7 +78,7 @@ func (r *replica) newestMailIsMissing() (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), doTimeout)
 	defer cancel()
 	for _, m := range newest {
-		missing, err := r.n.missingMail(ctx, m.mailbox, []envelope.Envelope{m.Envelope}, false)
+		missing, err := r.svc.missingMail(ctx, m.mailbox, []envelope.Envelope{m.Envelope}, false)
 		if err != nil || len(missing) > 0 {
 			return len(missing) > 0, err
 		}

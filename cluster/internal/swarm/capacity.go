@@ -1,0 +1,121 @@
+package swarm
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/disk"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// roomEvery is how often a leader asks its followers for their free space.
+const roomEvery = 5 * time.Second
+
+// full reports whether this replica should not get more to store.
+func (r *Replica) full() bool { return r.svc.disk.Room().Level >= disk.Full }
+
+// watchCapacity decides, on the leader, whether the swarm takes more to store: a majority of its replicas must
+// have room, because what only a minority could keep would never be acknowledged. A leader that is full or
+// slow itself hands over to a replica that is not.
+func (r *Replica) watchCapacity(ctx context.Context) {
+	r.swarmFull.Store(false) // what was so in an earlier reign
+	r.filesFull.Store(false)
+	for ctx.Err() == nil {
+		changes := r.svc.disk.Changes()
+		d, _ := r.svc.view.Current()
+		w, ok := d.Swarm(r.id)
+		if !ok {
+			return // it was merged into another, and ends
+		}
+		successor, any, full, tight := r.pollCapacity(ctx, w.Replicas)
+		r.filesFull.Store(tight)
+		if any || r.svc.disk.Room().Level >= disk.Low {
+			r.group.Compact()
+		}
+		if was := r.swarmFull.Swap(full); was != full && ctx.Err() == nil {
+			r.svc.cfg.Logger.Warn("room in the swarm has changed", "swarm", r.id, "full", full)
+		}
+		if !successor.IsZero() {
+			if err := r.group.TransferLeadershipTo(ctx, successor); err != nil && ctx.Err() == nil {
+				r.svc.cfg.Logger.Warn("node with a full or slow disk still leads", "swarm", r.id, "err", err)
+			}
+		}
+		retry.Wait(ctx, changes, retry.UntilNext(cmp.Or(r.svc.cfg.RoomEvery, roomEvery)))
+	}
+}
+
+// pollCapacity asks the other replicas. heir should lead instead of this one, which has no room or takes four
+// times as long to write; zero: this one is right. any: a replica is full; full: so many are that the swarm
+// is. A replica that does not answer counts as full once another is. tight is full for files.
+func (r *Replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (successor ident.NodeID, any,
+	full, tight bool) {
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	own, slow := r.full(), r.svc.disk.Slow()
+	roomy, furthest := 0, uint64(0)
+	any = own
+	if !own {
+		roomy++
+	}
+	wide := 0 // replicas with room for files
+	if tight = r.svc.disk.Room().Tight; !tight {
+		wide++
+	}
+	for node, a := range r.svc.peers.Ask(ctx, replicas, r.svc.peers.SharedStatus) {
+		i := slices.IndexFunc(a.Groups, func(g wire.GroupStatus) bool { return g.Group == r.id })
+		if i >= 0 && a.Groups[i].Tight {
+			tight = true
+		} else if i >= 0 {
+			wide++
+		}
+		switch {
+		case i < 0:
+		case a.Groups[i].Full:
+			any = true
+		default:
+			roomy++
+			took := r.group.AppendLatency(node)
+			if (own || took > 0 && took < slow/4) && a.Groups[i].Applied >= furthest {
+				successor, furthest = node, a.Groups[i].Applied
+			}
+		}
+	}
+	return successor, any, any && roomy <= len(replicas)/2, tight && wide <= len(replicas)/2
+}
+
+// majorityFull reports whether most replicas have no room left: then nobody can lead either.
+func (r *Replica) majorityFull(ctx context.Context) bool {
+	d, _ := r.svc.view.Current()
+	w, _ := d.Swarm(r.id)
+	_, _, full, _ := r.pollCapacity(ctx, w.Replicas)
+	return full
+}
+
+// smallBlob is the size, in bytes, up to which a blob is no part of a file, but what links devices or leads
+// to a group.
+const smallBlob = 16 << 10
+
+// checkCapacity refuses what would store more where there is no room, and files before messages. What deletes is
+// always taken.
+func (r *Replica) checkCapacity(req *envelope.Request) error {
+	full, tight := r.swarmFull.Load() || r.svc.disk.Room().Level >= disk.Spent, r.filesFull.Load()
+	if !full && !tight {
+		return nil
+	}
+	for _, op := range req.Ops {
+		s, store := op.(envelope.Store)
+		switch {
+		case store && full:
+			return disk.ErrFull("handle request")
+		case store && s.Namespace == envelope.Blobs && len(s.Body) > smallBlob:
+			return disk.ErrTight("handle request")
+		}
+	}
+	return nil
+}

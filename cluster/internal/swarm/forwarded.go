@@ -1,0 +1,101 @@
+package swarm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+func (svc *Service) refuseForwarded(id uint64, err error) *wire.Answer {
+	return &wire.Answer{ID: id, Fault: svc.PublicError("forward", err),
+		NotLeader: errors.Is(err, consensus.ErrNotLeader)}
+}
+
+// HandleForwarded carries out a request that another replica of the swarm took in.
+func (svc *Service) HandleForwarded(ctx context.Context, from ident.NodeID, q *wire.Request) *wire.Answer {
+	refuse := func(err error) *wire.Answer { return svc.refuseForwarded(q.ID, err) }
+	notLeader := func(why string) *wire.Answer {
+		return refuse(&fault.Error{Kind: fault.Unavailable, Detail: why, Cause: consensus.ErrNotLeader})
+	}
+	r := svc.Replica(q.Swarm)
+	if r == nil {
+		return notLeader("swarm " + q.Swarm.String() + " is not here")
+	}
+	if leadership, _, _, _ := r.Role(); leadership == nil {
+		return notLeader("another node leads swarm " + q.Swarm.String())
+	}
+	replay := !q.ReplayIngress.IsZero() // needs no privilege, and may come from a former replica
+	if !replay && !svc.view.IsReplica(q.Swarm, from) {
+		// It may have had one until now. Then it tries again until its directory says where the mailbox is.
+		return refuse(&fault.Error{Kind: fault.Denied, Cause: consensus.ErrNotLeader,
+			Detail: fmt.Sprintf("node %s has no replica of swarm %s", from.Short(), q.Swarm)})
+	}
+	in := statemachine.Ingress{Node: from, Tag: q.Tag}
+	if replay {
+		in.Node, in.Replay = q.ReplayIngress, svc.view.RequireProtocol3("replay request") == nil
+	}
+	var err error
+	if in.Signed, err = envelope.DecodeSigned(q.Signed); err != nil {
+		return refuse(err)
+	}
+	req, err := envelope.DecodeRequest(in.Signed.Bytes)
+	if err != nil {
+		return refuse(err)
+	}
+	if replay && req.ReadOnly() && req.Authority != [32]byte{} {
+		return refuse(fault.New(fault.Denied, "replay request", "a signed read cannot be replayed"))
+	}
+	if replay && !in.Replay && in.Node != from {
+		return refuse(fault.New(fault.Denied, "replay request", "not all nodes have protocol 3"))
+	}
+	if q.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, q.Timeout)
+		defer cancel()
+	}
+	resp, err := r.handle(ctx, &in, req)
+	if err != nil {
+		return refuse(err)
+	}
+	return &wire.Answer{ID: q.ID, Response: resp}
+}
+
+// ServeForwarded serves a subscription that another replica of the swarm forwards; it ends when this node
+// does not lead.
+func (svc *Service) ServeForwarded(ctx context.Context, from ident.NodeID, w *wire.Subscription,
+	handle func(envelope.Envelope) error) error {
+	const op = "subscribe"
+	s := &subscription{in: statemachine.Ingress{Node: from, Tag: w.Tag}, handle: handle}
+	var err error
+	if s.in.Signed, err = envelope.DecodeSigned(w.Signed); err != nil {
+		return err
+	}
+	if s.sub, err = envelope.DecodeSubscribe(s.in.Signed.Bytes); err != nil {
+		return err
+	}
+	if w.Cursor < s.sub.Cursor {
+		return fault.New(fault.Invalid, op, "goes on at %d, before the signed cursor %d",
+			w.Cursor, s.sub.Cursor)
+	}
+	s.cursor = w.Cursor
+	if !svc.view.IsReplica(w.Swarm, s.in.Node) { // not Denied: the subscriber would take it for a word about its key
+		return fault.New(fault.Unavailable, op, "node %s has no replica of swarm %s", s.in.Node.Short(),
+			w.Swarm)
+	}
+	r := svc.Replica(w.Swarm)
+	if r == nil {
+		return fault.New(fault.Unavailable, op, "swarm %s is not here", w.Swarm)
+	}
+	leadership, _, _, _ := r.Role()
+	if leadership == nil {
+		return fault.New(fault.Unavailable, op, "another node leads swarm %s", w.Swarm)
+	}
+	return r.serve(ctx, s, leadership)
+}

@@ -1,0 +1,213 @@
+package swarm
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Timers of a swarm's leader.
+const (
+	expireEvery = 5 * time.Second // how often a leader looks for what is due
+	expireBatch = 1000            // rows that one Expire command removes
+	// propagationLimit is how long a leader waits for those who answer to know a directory before it goes by it, and
+	// propagationTimeout for an answer.
+	propagationLimit   = 2 * time.Second
+	propagationTimeout = 200 * time.Millisecond
+)
+
+// lead serves until leadership changes: first it brings the state machine up to date, then it opens for
+// requests.
+func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { // Proposals below must not outlive the leadership that they were made in.
+		select {
+		case <-changes:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if err := r.group.Barrier(ctx); err != nil {
+		return
+	}
+	// The first command of a swarm sets its clock, which never goes back.
+	if err := r.svc.clock.Wait(ctx, r.store.Clock() == 0); err != nil {
+		r.svc.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
+		return
+	}
+	// A new leader cannot tell whether a voter was restored from a copy, so it always raises the floor.
+	if r.store.Clock() > 0 {
+		if err := r.raiseFloor(ctx); err != nil {
+			r.svc.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
+			return
+		}
+	}
+	r.countQuorum()
+	if err := r.configure(ctx); err != nil {
+		r.svc.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
+		return
+	}
+	if !r.group.IsLeader() {
+		return
+	}
+	if _, err := r.expire(ctx); err != nil && ctx.Err() == nil { // its clock stood still since the last command
+		r.svc.cfg.Logger.Warn("expired mail is not removed", "swarm", r.id, "err", err)
+	}
+	leadership := make(chan struct{})
+	r.setLeadership(leadership)
+	var room sync.WaitGroup
+	defer room.Wait()
+	defer cancel()
+	room.Go(func() { r.watchCapacity(ctx) })
+	room.Go(func() { r.followDirectory(ctx) })
+	room.Go(func() { r.importSlots(ctx) })
+	tick := time.NewTicker(expireEvery)
+	defer tick.Stop()
+	for ticks := 1; ; ticks++ {
+		if ticks%balanceEvery == 0 && r.balanceLeadership(ctx) {
+			return
+		}
+		viewed := r.svc.view.Changes()
+		for left := true; left && ctx.Err() == nil; {
+			var err error
+			if left, err = r.expire(ctx); err != nil && ctx.Err() == nil {
+				r.svc.cfg.Logger.Warn("expired mail is not removed", "swarm", r.id, "err", err)
+			}
+		}
+		if err := r.group.CheckConsistency(ctx); err != nil && ctx.Err() == nil {
+			r.svc.cfg.Logger.Warn("replicas are not compared", "swarm", r.id, "err", err)
+		}
+		more, err := r.changeMembers(ctx)
+		r.countQuorum()
+		if err != nil && ctx.Err() == nil {
+			r.svc.cfg.Logger.Warn("members of the swarm are not changed", "swarm", r.id, "err", err)
+		}
+		if err := r.tidy(ctx); err != nil && ctx.Err() == nil {
+			r.svc.cfg.Logger.Warn("slots that moved away are not removed", "swarm", r.id, "err", err)
+		}
+		soon := (<-chan time.Time)(nil)
+		if more {
+			soon = time.After(supervisor.ReconfigureDelay)
+		}
+		select {
+		case <-viewed:
+		case <-tick.C:
+			if r.svc.sup.YieldIfClockWrong(ctx, r.group) {
+				return
+			}
+		case <-soon:
+		case <-leadership: // the disk hung, see watchDisk
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// countQuorum updates r.quorum. After AcceptCopy a swarm has fewer voters than the directory lists replicas.
+func (r *Replica) countQuorum() { r.quorum.Store(int32(len(supervisor.Voters(r.group))/2 + 1)) }
+
+// followDirectory follows the directory beside all other duties: slots that move wait for it.
+func (r *Replica) followDirectory(ctx context.Context) {
+	for ctx.Err() == nil {
+		viewed := r.svc.view.Changes()
+		pause := retry.UntilNext(expireEvery)
+		if err := r.configure(ctx); err != nil && ctx.Err() == nil {
+			r.svc.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
+			pause = supervisor.ReconfigureDelay
+		}
+		retry.Wait(ctx, viewed, pause)
+	}
+}
+
+// configure proposes what the directory says of this swarm, if the state machine has something else.
+func (r *Replica) configure(ctx context.Context) error {
+	d, _ := r.svc.view.Current()
+	w, ok := d.Swarm(r.id)
+	if !ok {
+		return nil // it was merged into another, and ends
+	}
+	want, err := configOf(d, r.id)
+	if err != nil {
+		return err
+	}
+	have := r.store.Config()
+	want.Number = have.Number + 1
+	if have.Number > 0 && have.Says(&want) || have.DirectoryVersion > d.Version {
+		return nil
+	}
+	// Who does not know the directory would refuse what follows from it, and hold up the swarm.
+	for began := time.Now(); time.Since(began) < propagationLimit && ctx.Err() == nil; retry.Wait(ctx, nil, copyPause) {
+		asked, cancel := context.WithTimeout(ctx, propagationTimeout)
+		all := r.svc.peers.AllHaveVersion(asked, w.Members(), d.Version)
+		cancel()
+		if all {
+			break
+		}
+	}
+	_, err = r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command { want.Stamp = s; return &want })
+	return err
+}
+
+// expire removes what is due, and reports whether there is more: no entry of the log may hold up the requests
+// behind it for long.
+func (r *Replica) expire(ctx context.Context) (more bool, err error) {
+	now := unixms.Of(r.svc.now())
+	if due, any := r.store.NextExpiry(); !any || due > now {
+		return false, nil
+	}
+	res, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
+		return &statemachine.Expire{Stamp: s, UpTo: now, Max: expireBatch}
+	})
+	return err == nil && res.More, err
+}
+
+// stamp is what this replica puts on a command that it proposes.
+func (r *Replica) stamp() statemachine.Stamp {
+	now := unixms.Of(r.svc.now())
+	_, known := r.svc.clock.Offset()
+	return statemachine.Stamp{Time: now, Clock: r.fsm.pace.Limit(now, known)}
+}
+
+// Propose stamps and replicates a command; this replica must lead.
+func (r *Replica) Propose(ctx context.Context,
+	make func(statemachine.Stamp) statemachine.Command) (statemachine.Result, error) {
+	command := statemachine.EncodeCommand(make(r.stamp()))
+	if _, err := r.signatures.Check(command); err != nil { // no other replica would append it
+		return statemachine.Result{}, err
+	}
+	out, err := r.group.Propose(ctx, command)
+	if err != nil {
+		return statemachine.Result{}, err
+	}
+	res, ok := out.(statemachine.Result)
+	if !ok {
+		return res, fault.New(fault.Internal, "propose to swarm "+r.id.String(), "result is a %T", out)
+	}
+	if res.Err != nil && res.Err.Kind == fault.Corrupt { // committed, and lost on this replica alone
+		return res, fault.Wrap(fault.Unavailable, "propose to swarm "+r.id.String(), consensus.ErrOutcomeUnknown)
+	}
+	if res.Err != nil {
+		return res, res.Err
+	}
+	return res, nil
+}
+
+// raiseFloor keeps the swarm from reusing sequence numbers, if all nodes can. This replica must lead.
+func (r *Replica) raiseFloor(ctx context.Context) error {
+	if r.svc.view.RequireProtocol3("raise floor") != nil {
+		return nil
+	}
+	_, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
+		return &statemachine.Floor{Stamp: s}
+	})
+	return err
+}

@@ -1,0 +1,91 @@
+package swarm
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// catchUp returns once the replica leads, or has all that its leader had when it was asked: until then the
+// node is not ready.
+func (r *Replica) catchUp(ctx context.Context) {
+	var target uint64
+	var by ident.NodeID // who said so
+	for ctx.Err() == nil {
+		leadership, leader, known, changed := r.Role()
+		if known && leadership == nil && leader != by {
+			limited, cancel := context.WithTimeout(ctx, peers.Timeout)
+			a := r.svc.peers.Ask(limited, []ident.NodeID{leader}, wire.Peer.BriefStatus)[leader]
+			cancel()
+			if applied, ok := peers.AppliedIn(a, r.id); ok {
+				target, by = applied, leader
+			}
+		}
+		if applied, _ := r.store.Applied(); leadership != nil || known && leader == by && applied >= target {
+			r.caughtUp.Store(true)
+			r.svc.cfg.Changed.Fire()
+			return
+		}
+		retry.Wait(ctx, changed, retryPause)
+	}
+}
+
+// setLeadership records whether this replica serves as leader, and tells everyone who waits.
+func (r *Replica) setLeadership(leadership chan struct{}) {
+	defer r.svc.cfg.Changed.Fire()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.leadership != nil && r.leadership != leadership {
+		close(r.leadership)
+	}
+	r.leadership = leadership
+	r.changed.Fire()
+	leader, known := r.group.Leader()
+	for w := range r.watches {
+		if known && leader != w.leader {
+			close(w.moved)
+			delete(r.watches, w)
+		}
+	}
+}
+
+// Role returns who serves as leader: this replica (reign is not nil, and closed when it ends), or another
+// node. changed is closed when the answer may be different.
+func (r *Replica) Role() (leadership <-chan struct{}, leader ident.NodeID, known bool, changed <-chan struct{}) {
+	r.mu.Lock()
+	changed = r.changed.Watch()
+	if r.leadership != nil {
+		leadership = r.leadership
+	}
+	r.mu.Unlock()
+	if leadership != nil {
+		return leadership, r.svc.id, true, changed
+	}
+	leader, known = r.group.Leader()
+	return nil, leader, known && leader != r.svc.id, changed
+}
+
+// whenMoved returns a channel that is closed when another node than leader serves as the swarm's leader.
+func (r *Replica) whenMoved(leader ident.NodeID) (moved <-chan struct{}, stop context.CancelFunc) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	w := &leaderWatch{leader: leader, moved: make(chan struct{})}
+	r.watches[w] = struct{}{}
+	return w.moved, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.watches, w)
+	}
+}
+
+// leaderWatch waits for a leader other than the one it knows.
+type leaderWatch struct {
+	leader ident.NodeID
+	moved  chan struct{}
+}
+
+// StopServing ends the replica's service as the leader, until it notices that it still leads.
+func (r *Replica) StopServing() { r.setLeadership(nil) }

@@ -1,0 +1,56 @@
+package swarm
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/clock"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// StalledAfter is when it is a problem that slots do not move.
+const StalledAfter = 10 * time.Second
+
+// AddStatus adds the node's swarm replicas and their problems to s.
+func (svc *Service) AddStatus(s *wire.NodeStatus) {
+	var led []*Replica
+	for _, r := range svc.Replicas() {
+		g, problems := svc.sup.GroupStatus(r.id, r.group, r.fsm)
+		leadership, leader, known, _ := r.Role()
+		g.Leads, g.Leader, g.Full, g.Tight = leadership != nil, ident.NodeID{}, r.full(), svc.disk.Room().Tight
+		if known {
+			g.Leader = leader
+		}
+		if g.Leads {
+			led = append(led, r)
+		}
+		s.Groups = append(s.Groups, g)
+		if t := r.stalled.Load(); g.Leads && t != nil && time.Since(t.since) > StalledAfter {
+			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: slots have not come to it for %s: %s; it "+
+				"tries again, and swarmd swarm halt lets them stay where they are", r.id,
+				time.Since(t.since).Round(time.Second), t.what))
+		}
+		s.Problems = append(s.Problems, problems...)
+	}
+	s.Problems = append(s.Problems, svc.clockProblems(led)...)
+}
+
+// clockProblems says what is wrong with this node's clock, and with those of the swarms that it leads.
+func (svc *Service) clockProblems(led []*Replica) (out []string) {
+	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	out = svc.clock.Problems()
+	now := unixms.Of(svc.now())
+	for _, r := range led {
+		if ahead := r.store.Clock().Sub(now); ahead > clock.Tolerance {
+			say("the clock of swarm %s is %s the nodes', since theirs were wrong: it stands still until they "+
+				"have caught up; mail is kept for longer, and nothing needs to be done", r.id, clock.FormatOffset(ahead))
+		}
+		if leap := r.fsm.pace.Leap(now); leap > clock.Tolerance {
+			say("the nodes' clocks are %s that of swarm %s, though no such time has passed: if they are wrong, "+
+				"set them within a day; then mail ends by them", clock.FormatOffset(leap), r.id)
+		}
+	}
+	return out
+}
