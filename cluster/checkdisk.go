@@ -33,8 +33,8 @@ func (n *Node) parts() (out []supervisor.Part) {
 		out = append(out, supervisor.Part{Name: filepath.Join(dir, "log"), Check: g.CheckLog},
 			supervisor.Part{Name: filepath.Join(dir, "snapshots"), Check: g.CheckSnapshots})
 	}
-	if g := n.dirGroup.Load(); g != nil {
-		add(ident.DirectoryGroup, g.group)
+	if g := n.dir.Replica(); g != nil {
+		add(ident.DirectoryGroup, g.Raft())
 	}
 	for _, r := range n.swarms.Replicas() {
 		id := r.ID()

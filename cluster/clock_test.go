@@ -67,7 +67,7 @@ func TestWrongClocks(t *testing.T) {
 		{"leader", func(c *testCluster, m *mailbox) []*testNode { return c.replicasOf(m)[:1] }},
 		{"follower", func(c *testCluster, m *mailbox) []*testNode { return c.replicasOf(m)[2:] }},
 		{"signer that leads", func(c *testCluster, _ *mailbox) []*testNode {
-			i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.node.dirGroup.Load().group.IsLeader() })
+			i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.node.dir.Replica().Raft().IsLeader() })
 			return c.nodes[i:][:1]
 		}},
 		{"majority", func(c *testCluster, m *mailbox) []*testNode { return c.replicasOf(m)[:2] }},
@@ -112,7 +112,7 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 		time.Sleep(10 * time.Second)
 	}
 	if len(wrong) == 1 {
-		if r := wrong[0].node.swarms.Replica(1); r.Raft().IsLeader() || wrong[0].node.dirGroup.Load().group.IsLeader() {
+		if r := wrong[0].node.swarms.Replica(1); r.Raft().IsLeader() || wrong[0].node.dir.Replica().Raft().IsLeader() {
 			t.Errorf("%s: it leads", name)
 		}
 	}

@@ -28,7 +28,7 @@ import (
 	"google.golang.org/grpc/health"
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
-	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
@@ -52,17 +52,14 @@ type Node struct {
 	health   *health.Server
 	view     *dirview.View
 	disk     *disk.Disk // below Config.Dir
+	dir      *dirservice.Service
 	swarms   *swarm.Service
 	sup      *supervisor.Supervisor
 	clock    *clock.Clock
 
-	neighbours   neighbours
-	detector     failureDetector
-	registration registration
-	peers        *peers.Client
-	dialer       *rpc.PeerDialer
-	lastSigner   atomic.Int64             // index of the signer that took our last command
-	dirGroup     atomic.Pointer[dirGroup] // nil: not a signer, or its replica is not open
+	neighbours neighbours
+	peers      *peers.Client
+	dialer     *rpc.PeerDialer
 
 	peerCache *peers.Cache
 	instance  uint64 // random; tells this process from a clone
@@ -78,9 +75,6 @@ type Node struct {
 	running  context.Context // of Run while it serves; nil before and after
 	abort    context.CancelCauseFunc
 	listener *rpc.PeerListener
-
-	// Set once by Run before it serves.
-	mux *consensus.Mux
 }
 
 // New checks cfg, reads the directory that an earlier run left, and returns a node that does nothing yet.
@@ -106,8 +100,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, disk: below,
-		registration: registration{want: 1},
-		ended:        make(chan struct{}), crash: make(chan struct{}),
+		ended: make(chan struct{}), crash: make(chan struct{}),
 		changed:   new(notify.Broadcast),
 		peerCache: peers.OpenCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
 	}
@@ -118,12 +111,18 @@ func New(cfg Config) (*Node, error) {
 	n.sup, err = supervisor.New(supervisor.Config{Self: n.id, Identity: cfg.Identity,
 		Incarnation: cfg.Incarnation, Dir: cfg.Dir, BootstrapExpect: cfg.BootstrapExpect,
 		CompareAfter: cfg.compareAfter, View: v, Peers: n.peers, Clock: n.clock, Disk: below, Changed: n.changed,
-		Logger: cfg.Logger, Neighbours: n.neighbours.ids, Reregister: n.registration.refresh})
+		Logger: cfg.Logger, Neighbours: n.neighbours.ids, Reregister: func() { n.dir.Reregister() }})
 	if err != nil {
 		return nil, err
 	}
+	n.dir = dirservice.New(dirservice.Config{Identity: cfg.Identity, ClusterFile: cfg.ClusterFile,
+		Secret: cfg.Secret, Ticket: cfg.Ticket, Entry: cfg.entry(), BootstrapExpect: cfg.BootstrapExpect,
+		Swarms: cfg.Swarms, Replication: cfg.Replication, Params: cfg.Params,
+		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Logger: cfg.Logger,
+		OnFatal: n.fail, CheckClone: n.checkMovedClone, CallContext: n.callContext,
+		WALSegmentBytes: cfg.WALSegmentBytes, CheckInterval: cfg.tallyAge})
 	n.swarms = swarm.New(swarm.Config{Self: n.id, Identity: cfg.Identity, Incarnation: cfg.Incarnation,
-		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Directory: submitter{n},
+		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Directory: n.dir,
 		Changed: n.changed, Logger: cfg.Logger, OnFatal: n.fail, WALSegmentBytes: cfg.WALSegmentBytes,
 		RetainBytes: cfg.retainBytes, CheckInterval: cfg.tallyAge, RoomEvery: cfg.roomEvery,
 		TidyAfter: cfg.tidyAfter})

@@ -68,9 +68,6 @@ const (
 	DefaultMaxFileBytes    = 100 << 20
 )
 
-// maxReplicasPerNode bounds the Raft groups of a node: more groups divide the batch that shares an fsync.
-const maxReplicasPerNode = 64
-
 // withDefaults reports every problem at once.
 func (c Config) withDefaults() (Config, error) {
 	var errs []error
@@ -140,4 +137,12 @@ func (c Config) withDefaults() (Config, error) {
 func (c *Config) id() ident.NodeID {
 	key := c.Identity.Public()
 	return ident.NodeIDOf(key[:])
+}
+
+// entry is what the configuration says of the node.
+func (c *Config) entry() directory.Node {
+	return directory.Node{
+		ID: c.id(), Key: c.Identity.Public(), Roles: c.Roles, State: directory.Alive, Incarnation: c.Incarnation,
+		Weight: c.Weight, PeerAddr: c.PeerAddr, ClientAddrs: c.ClientAddrs, Zone: c.Zone, Operator: c.Operator,
+	}
 }

@@ -237,8 +237,8 @@ func waitVoters(t *testing.T, n, other *Node) {
 		for {
 			var servers []consensus.Server
 			err := error(errClosedHere)
-			if id == ident.DirectoryGroup && n.dirGroup.Load() != nil {
-				servers, _, err = n.dirGroup.Load().group.Servers()
+			if id == ident.DirectoryGroup && n.dir.Replica() != nil {
+				servers, _, err = n.dir.Replica().Raft().Servers()
 			} else if r := n.swarms.Replica(id); r != nil {
 				servers, _, err = r.Raft().Servers()
 			}

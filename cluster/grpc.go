@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -80,7 +81,7 @@ func (s clientServer) ClusterFile(context.Context, *pb.ClusterFileRequest) (*pb.
 }
 
 func (s clientServer) Join(ctx context.Context, q *pb.JoinRequest) (*pb.JoinResponse, error) {
-	secret, err := s.n.admitJoiner(ctx, q.GetRegister())
+	secret, err := s.n.dir.AdmitJoiner(ctx, q.GetRegister())
 	if err != nil {
 		return nil, withDetail(err)
 	}
@@ -100,8 +101,8 @@ func (s directoryServer) Submit(ctx context.Context, q *pb.SubmitRequest) (*pb.S
 		return nil, err
 	}
 	defer cancel()
-	v, err := s.n.handleSubmission(ctx, submission{from: from, command: q.GetCommand(),
-		expect: int(q.GetBootstrapExpect()), forwarded: q.GetForwarded()})
+	v, err := s.n.dir.HandleSubmission(ctx, dirservice.Submission{From: from, Command: q.GetCommand(),
+		Expect: int(q.GetBootstrapExpect()), Forwarded: q.GetForwarded()})
 	return &pb.SubmitResponse{Version: v}, withDetail(err)
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
@@ -41,38 +40,4 @@ func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secre
 		return secret, err
 	}
 	return secret, m.SetLost(false) // the directory lists the node, though it has had no replica
-}
-
-// admitJoiner registers a node that shows a join token, and returns the cluster secret.
-func (n *Node) admitJoiner(ctx context.Context, command []byte) (secret private.Key, err error) {
-	const op = "let node in"
-	current, _ := n.view.Current()
-	if current == nil || len(current.Swarms) == 0 { // founders need no token
-		return secret, fault.New(fault.Unavailable, op, "the cluster is not founded yet")
-	}
-	c, err := dirstate.Decode(command)
-	if err != nil {
-		return secret, err
-	}
-	r, ok := c.(*dirstate.Register)
-	if !ok || r.Ticket == nil {
-		return secret, fault.New(fault.Invalid, op, "is no registration with a join token")
-	}
-	d, err := r.Open()
-	if err != nil {
-		return secret, err
-	}
-	if has, want := d.Node.Protocol(), current.Protocol(); has < want { // its features are in use
-		return secret, fault.Mismatch(op, "it runs protocol %d, the cluster %d: upgrade its swarmd", has, want)
-	}
-	r.Proof = proofOf(n.cfg.Secret, n.cfg.ClusterFile.ID, d.Node.Key) // which it can make itself in a moment
-	ctx, cancel, err := n.callContext(ctx)
-	if err != nil {
-		return secret, err
-	}
-	defer cancel()
-	if _, err := n.submit(ctx, dirstate.Encode(r)); err != nil {
-		return secret, err
-	}
-	return n.cfg.Secret, nil
 }

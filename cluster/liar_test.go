@@ -356,7 +356,7 @@ func TestDirectoryLeaderAloneChangesNothing(t *testing.T) {
 		bad, honest := c.nodes[0], c.nodes[1:]
 		lie := func(n *testNode, command []byte, why string) {
 			t.Helper()
-			err := refused(bad.lie(t, ident.DirectoryGroup), n, n.node.dirGroup.Load().group, why,
+			err := refused(bad.lie(t, ident.DirectoryGroup), n, n.node.dir.Replica().Raft(), why,
 				[]liar.Entry{{Data: liar.Commands(command)}})
 			if err != nil {
 				t.Errorf("command %x: %v", command, err)
@@ -364,10 +364,10 @@ func TestDirectoryLeaderAloneChangesNothing(t *testing.T) {
 		}
 
 		honest[0].start()
-		for honest[0].node.dirGroup.Load() == nil {
+		for honest[0].node.dir.Replica() == nil {
 			retry.Wait(t.Context(), nil, 10*time.Millisecond)
 		}
-		small := *honest[0].node.dirGroup.Load().bootstrapCommand(unixms.Of(time.Now()))
+		small := *honest[0].node.dir.Replica().BootstrapCommand(unixms.Of(time.Now()))
 		small.Params.QuotaBytes = 1
 		lie(honest[0], dirstate.Encode(&small), "configuration is not this node's")
 

@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"crypto/hmac"
-	"crypto/sha256"
 	"sync"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/gossip"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -15,21 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-const (
-	metaVersion = 1
-	labelProof  = "starling/v1/cluster-proof\x00"
-)
-
-// proofOf shows that whoever made it knows the cluster secret: HMAC-SHA-256 over label, cluster and node key.
-func proofOf(secret private.Key, cluster ident.ClusterID, key [32]byte) (p [32]byte) {
-	b := secret.Reveal()
-	h := hmac.New(sha256.New, b[:])
-	h.Write([]byte(labelProof))
-	h.Write(cluster[:])
-	h.Write(key[:])
-	h.Sum(p[:0])
-	return p
-}
+const metaVersion = 1
 
 // meta is what a node says of itself in gossip: enough to dial it and to admit it during bootstrap.
 // Everything else about a node is in the descriptor that it registers.
@@ -99,7 +85,7 @@ func (n *neighbours) update(members []gossip.Member, secret private.Key, cluster
 		if err != nil || ident.NodeIDOf(d.key[:]) != g.Node {
 			continue
 		}
-		if p := proofOf(secret, cluster, d.key); !hmac.Equal(p[:], d.proof[:]) {
+		if p := dirservice.Proof(secret, cluster, d.key); !hmac.Equal(p[:], d.proof[:]) {
 			continue
 		}
 		m[g.Node] = neighbour{meta: *d, alive: g.State == gossip.Alive, since: g.Since}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -15,14 +16,14 @@ import (
 
 func TestGossipMetadataNeedsTheSecret(t *testing.T) {
 	key := publicOf(keyOf("node"))
-	m := meta{key: key, proof: proofOf(private.KeyOf([32]byte{1}), ident.ClusterID{2}, key), expect: 3,
+	m := meta{key: key, proof: dirservice.Proof(private.KeyOf([32]byte{1}), ident.ClusterID{2}, key), expect: 3,
 		peerAddr: "host:1"}
 	got, err := decodeMeta(m.encode())
 	if err != nil || *got != m {
 		t.Fatalf("round trip: got %+v, %v", got, err)
 	}
-	if proofOf(private.KeyOf([32]byte{1}), ident.ClusterID{3}, key) == m.proof ||
-		proofOf(private.KeyOf([32]byte{2}), ident.ClusterID{2}, key) == m.proof {
+	if dirservice.Proof(private.KeyOf([32]byte{1}), ident.ClusterID{3}, key) == m.proof ||
+		dirservice.Proof(private.KeyOf([32]byte{2}), ident.ClusterID{2}, key) == m.proof {
 		t.Error("a proof does not depend on cluster and secret")
 	}
 }
@@ -53,8 +54,8 @@ func TestMembersRefuseCommandsOfOthers(t *testing.T) {
 			if name == "a stranger's own" {
 				caller, want = ident.NodeIDOf(keyBytes(7)), fault.Unauthenticated // it has no join token
 			}
-			_, err := n.handleSubmission(t.Context(),
-				submission{from: caller, command: dirstate.Encode(cmd), expect: 3})
+			_, err := n.dir.HandleSubmission(t.Context(),
+				dirservice.Submission{From: caller, Command: dirstate.Encode(cmd), Expect: 3})
 			if !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", name, err, want)
 			}

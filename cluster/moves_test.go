@@ -228,12 +228,12 @@ func TestSecretIsForNodesThatWereLetIn(t *testing.T) {
 		at := c.nodes[2].node // which does not sign the directory
 		ticket := private.KeyOf([32]byte{7})
 		asks := func(node string, ticket private.Key) error {
-			d := &dirstate.Descriptor{Cluster: c.file.ID, Serial: 1, Node: c.nodes[0].node.entry(nil)}
+			d := &dirstate.Descriptor{Cluster: c.file.ID, Serial: 1, Node: c.nodes[0].node.dir.Entry(nil)}
 			d.Node.Key = signingKeyOf(node).Public()
 			d.Node.ID = ident.NodeIDOf(d.Node.Key[:])
 			r := dirstate.NewRegister(signingKeyOf(node), [32]byte{}, d)
 			r.UseTicket(ticket.Signing())
-			secret, err := at.admitJoiner(t.Context(), dirstate.Encode(r))
+			secret, err := at.dir.AdmitJoiner(t.Context(), dirstate.Encode(r))
 			if (err == nil) != secret.Equal(private.KeyOf(c.secret)) {
 				t.Errorf("%s: got %v and the secret, or neither", node, err)
 			}

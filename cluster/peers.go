@@ -43,7 +43,7 @@ func (n *Node) admitRaft(c net.Conn, group ident.SwarmID) error {
 	}
 	id := p.Peer()
 	if supervisor.IsDirectory(group) {
-		ok = n.admitDirectory(id, group)
+		ok = n.dir.Admit(id, group)
 	} else {
 		ok = n.view.IsReplica(group, id)
 	}

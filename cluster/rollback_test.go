@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -200,7 +201,7 @@ func TestMailSurvivesARollbackAndAMoveOfTheReplica(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
 		r := newRollback(t, 5, nil)
 		r.fork(t)
-		time.Sleep(deadAfter)
+		time.Sleep(dirservice.DeadAfter)
 		waitFor(t, r.lagging.node, func(d *directory.Directory) bool {
 			return atRest(d) && hosts(d, r.intact.cfg.id()) == 0
 		}, "the replica to move")
@@ -215,7 +216,7 @@ func TestRolledBackReplicaElectsNoLeaderThatLags(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
-		r := newRollback(t, 5, func(*rollback) { time.Sleep(2 * (probeInterval + peers.CacheInterval)) })
+		r := newRollback(t, 5, func(*rollback) { time.Sleep(2 * (dirservice.ProbeInterval + peers.CacheInterval)) })
 		for _, n := range r.nodes {
 			if n != r.intact {
 				n.start()
@@ -287,7 +288,7 @@ func TestLaggingReplicaIsNotSalvaged(t *testing.T) {
 		r.box.send(t, leader.node, 0)
 		for _, absence := range []func(){
 			func() { r.compact(t) },
-			func() { time.Sleep(deadAfter + time.Minute) },
+			func() { time.Sleep(dirservice.DeadAfter + time.Minute) },
 		} {
 			time.Sleep(time.Second)
 			away.crash()

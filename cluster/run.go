@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/gossip"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -60,11 +61,11 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	if err != nil {
 		return err
 	}
-	n.mux = consensus.NewMux(consensus.MuxConfig{Self: n.id, Listener: peer.Raft(), Dial: n.peers.DialRaft,
+	mux := consensus.NewMux(consensus.MuxConfig{Self: n.id, Listener: peer.Raft(), Dial: n.peers.DialRaft,
 		Admit: n.admitRaft, Logger: n.cfg.Logger})
-	n.swarms.Start(base, n.mux)
+	n.swarms.Start(base, mux)
 	background.Go(func() {
-		if err := n.mux.Run(base); err != nil {
+		if err := mux.Run(base); err != nil {
 			abort(err)
 		}
 	})
@@ -80,7 +81,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	n.mu.Unlock()
 	n.changed.Fire() // a node without replicas has no other
 	done := make(chan error, 1)
-	go func() { done <- n.loops(loops, gossiper) }()
+	go func() { done <- n.loops(loops, gossiper, mux) }()
 
 	var runErr error
 	select {
@@ -120,20 +121,12 @@ func (n *Node) stopServing(stop context.CancelFunc) {
 func (n *Node) closeGroups(hard bool) {
 	var wg sync.WaitGroup
 	wg.Go(func() { n.swarms.Close(hard) })
-	if g := n.dirGroup.Swap(nil); g != nil {
-		wg.Go(func() {
-			if hard {
-				g.Crash()
-			} else if err := g.group.Close(); err != nil {
-				n.cfg.Logger.Warn("directory did not close cleanly", "err", err)
-			}
-		})
-	}
+	wg.Go(func() { n.dir.Close(hard) })
 	wg.Wait()
 }
 
 // loops runs everything that follows the cluster, until ctx ends or one part fails for good.
-func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
+func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip, mux *consensus.Mux) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.watchGossip(ctx, gossiper) })
 	g.Go(func() error {
@@ -144,9 +137,9 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip) error {
 			return err
 		}
 		g.Go(func() error { return n.watchClone(ctx) })
-		g.Go(func() error { return n.register(ctx) })
+		g.Go(func() error { return n.dir.Register(ctx) })
 		g.Go(func() error { return n.swarms.Host(ctx, n.updateConnections) })
-		return n.runDirectoryGroup(ctx)
+		return n.dir.Host(ctx, mux)
 	})
 	g.Go(func() error { return n.clock.Run(ctx) })
 	g.Go(func() error { return n.watchHealth(ctx) })
@@ -208,9 +201,9 @@ func (n *Node) callContext(ctx context.Context) (context.Context, context.Cancel
 
 // meta is what this node announces in gossip.
 func (n *Node) meta() []byte {
-	e := n.entry(nil)
+	e := n.dir.Entry(nil)
 	m := meta{
-		key: e.Key, proof: proofOf(n.cfg.Secret, n.cfg.ClusterFile.ID,
+		key: e.Key, proof: dirservice.Proof(n.cfg.Secret, n.cfg.ClusterFile.ID,
 			e.Key), roles: e.Roles, incarnation: e.Incarnation,
 		expect: uint16(n.cfg.BootstrapExpect), peerAddr: e.PeerAddr,
 	}
@@ -224,7 +217,7 @@ func (n *Node) watchGossip(ctx context.Context, gossiper *gossip.Gossip) error {
 		diverged, expects := n.neighbours.update(gossiper.Members(), n.cfg.Secret, n.cfg.ClusterFile.ID,
 			n.cfg.BootstrapExpect)
 		if expects != 0 && n.view.Version() == 0 {
-			return disagree(diverged, expects, n.id, n.cfg.BootstrapExpect)
+			return dirservice.ErrBootstrapMismatch(diverged, expects, n.id, n.cfg.BootstrapExpect)
 		}
 		select {
 		case <-changed:

@@ -53,14 +53,14 @@ func (c *testCluster) waitMembers(at *testNode, want ...*testNode) {
 	c.t.Helper()
 	var last string
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		g := at.node.dirGroup.Load()
+		g := at.node.dir.Replica()
 		if g == nil {
 			continue
 		}
-		servers, _, err := g.group.Servers()
+		servers, _, err := g.Raft().Servers()
 		good := err == nil && len(servers) == len(want)
 		for _, n := range want {
-			good = good && g.has(n.node.ID())
+			good = good && g.Has(n.node.ID())
 		}
 		for _, s := range servers {
 			good = good && !s.NonVoter

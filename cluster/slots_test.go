@@ -105,7 +105,7 @@ func TestSlotsMoveWhoeverDies(t *testing.T) {
 	}
 	victims := map[string]func(n *Node) bool{
 		"source": leads(1), "target": leads(2),
-		"directory": func(n *Node) bool { return n.dirGroup.Load().group.IsLeader() },
+		"directory": func(n *Node) bool { return n.dir.Replica().Raft().IsLeader() },
 		"nobody":    nil,
 	}
 	for step, reached := range steps {

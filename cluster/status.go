@@ -2,19 +2,14 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
-	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
@@ -108,7 +103,7 @@ func (n *Node) Status(ctx context.Context) Status {
 			}
 		} else if e.State != directory.Removed {
 			s.Problems = append(s.Problems, Problem{What: "node " + e.ID.Short() + " at " + e.PeerAddr +
-				" does not answer" + n.repairOf(e), Try: "swarmd node show " + e.ID.Short()})
+				" does not answer" + n.dir.DescribeAbsence(e), Try: "swarmd node show " + e.ID.Short()})
 		}
 		s.Nodes = append(s.Nodes, ns)
 	}
@@ -144,66 +139,6 @@ func (n *Node) Status(ctx context.Context) Status {
 				"wrong", Try: "swarmd swarm show 0"})
 	}
 	return s
-}
-
-// problems says what a swarm lacks.
-func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.SignerSet) (out []Problem) {
-	var away []string
-	for _, r := range w.Replicas {
-		if r.Known {
-			continue
-		}
-		where := r.Node.Short()
-		if e, ok := d.Node(r.Node); ok {
-			where += " at " + e.PeerAddr
-		}
-		away = append(away, where)
-	}
-	if w.ID == ident.DirectoryGroup {
-		return signerProblems(signers, d, !w.Leader.IsZero(), away)
-	}
-	show := "swarmd swarm show " + w.ID.String()
-	if lost, ok := w.majorityLost(d); ok {
-		return append(out, lost)
-	}
-	if w.Leader.IsZero() {
-		what := "swarm " + w.ID.String() + " has no leader: it takes no stores"
-		if len(away) > 0 {
-			what += "; start " + strings.Join(away, " or ")
-		}
-		if len(away) > len(w.Replicas)/2 && len(away) < len(w.Replicas) {
-			what += "; if they are gone for good, run `swarmd swarm accept " + w.ID.String() +
-				" --dry-run` at a node that has a copy"
-		}
-		return append(out, Problem{What: what, Try: show})
-	}
-	return out
-}
-
-// majorityLost says so if most replicas of a swarm were damaged and are empty: then only the operator can say
-// what shall go on.
-func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) {
-	var empty []string
-	var best ReplicaStatus
-	for _, r := range w.Replicas {
-		e, listed := d.Node(r.Node)
-		if r.Known && r.Last == 0 && listed && e.ReplicaIncarnation(w.ID) != e.Incarnation<<16 {
-			empty = append(empty, r.Node.Short())
-		} else if r.Last > best.Last {
-			best = r
-		}
-	}
-	if !w.Leader.IsZero() || len(w.Replicas)-len(empty) > len(w.Replicas)/2 {
-		return p, false
-	}
-	left := "no other has anything"
-	if best.Last > 0 {
-		left = "node " + best.Node.Short() + " has all up to entry " + strconv.FormatUint(best.Last, 10)
-	}
-	return Problem{What: "swarm " + w.ID.String() + " takes no stores: most of its replicas, on " +
-		strings.Join(empty, " and ") + ", were damaged and set aside; " + left +
-		"; start what is down, or decide which copy goes on, at its node",
-		Try: "swarmd swarm accept " + w.ID.String() + " --dry-run"}, true
 }
 
 // groupStatus puts together what the members of a group say of it.
@@ -267,9 +202,8 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 	running := n.running != nil
 	n.mu.Unlock()
 	s.Problems = append(s.Problems, n.sup.Problems()...)
-	if g := n.dirGroup.Load(); running && g != nil {
-		status, problems := n.sup.GroupStatus(supervisor.DirectoryGroup(g.foundingSet), g.group, g.fsm)
-		s.Groups, s.Problems = append(s.Groups, status), append(s.Problems, problems...)
+	if running {
+		n.dir.AddStatus(s)
 	}
 	n.swarms.AddStatus(s)
 	return s
@@ -283,8 +217,8 @@ func (n *Node) addEntry(s *wire.NodeStatus, id ident.SwarmID, index uint64) {
 	}
 	if r := n.swarms.Replica(id); r != nil {
 		s.Groups[i].Entry, s.Groups[i].EntryTerm = r.Raft().EntryDigest(index), r.Raft().EntryTerm(index)
-	} else if g := n.dirGroup.Load(); g != nil && id == ident.DirectoryGroup {
-		s.Groups[i].Entry, s.Groups[i].EntryTerm = g.group.EntryDigest(index), g.group.EntryTerm(index)
+	} else if g := n.dir.Replica(); g != nil && id == ident.DirectoryGroup {
+		s.Groups[i].Entry, s.Groups[i].EntryTerm = g.Raft().EntryDigest(index), g.Raft().EntryTerm(index)
 	}
 }
 
@@ -300,24 +234,4 @@ func diskBytes(dir string) (total uint64) {
 		return nil
 	})
 	return total
-}
-
-// blockedMoves says which replicas have to leave their node and cannot, because no other can take them.
-func blockedMoves(d *directory.Directory) (out []Problem) {
-	replicas := make(map[ident.NodeID]int)
-	for _, m := range dirstate.Waiting(d) {
-		replicas[m.From]++
-	}
-	for i := range d.Nodes {
-		e := &d.Nodes[i]
-		if n := replicas[e.ID]; n > 0 {
-			why := "is drained"
-			if e.State == directory.Dead {
-				why = "is dead"
-			}
-			what := fmt.Sprintf("node %s %s, and no other node can take its %d replicas: add one", e.ID.Short(), why, n)
-			out = append(out, Problem{What: what, Try: "swarmd join-token create"})
-		}
-	}
-	return out
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
@@ -184,7 +185,7 @@ func (u *upgrade) stage(signed *directory.Signed, d *directory.Directory) error 
 
 func (u *upgrade) stageDirectory() error {
 	empty := func(index, term uint64) []byte {
-		return appendPosition(dirstate.New(u.cfg.ClusterFile).Snapshot(), index, term)
+		return dirservice.AppendPosition(dirstate.New(u.cfg.ClusterFile).Snapshot(), index, term)
 	}
 	return u.stageLog(u.path("directory"), u.path(stagedDir, "directory"), empty)
 }

@@ -1,13 +1,13 @@
-package cluster
+package dirservice
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
-	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -31,12 +31,12 @@ type registration struct {
 //
 // Errors: Invalid (more than directory.MaxOnionKeys, or periods that do not rise), Unavailable (ctx ended
 // first; the node goes on trying), and what the directory refuses with.
-func (n *Node) PublishOnionKeys(ctx context.Context, keys []directory.OnionKey) error {
-	e := n.entry(keys)
+func (svc *Service) PublishOnionKeys(ctx context.Context, keys []directory.OnionKey) error {
+	e := svc.Entry(keys)
 	if err := e.Check(); err != nil {
 		return err
 	}
-	r := &n.registration
+	r := &svc.registration
 	r.mu.Lock()
 	r.keys = append([]directory.OnionKey(nil), keys...)
 	r.want++
@@ -73,26 +73,18 @@ func (r *registration) refresh() {
 	r.changed.Fire()
 }
 
-// entry is this node's directory entry.
-func (n *Node) entry(keys []directory.OnionKey) directory.Node {
-	e := n.cfg.entry()
-	e.OnionKeys, e.Rebuilt = keys, n.sup.Meta().Rebuilt()
+// Entry is this node's directory entry.
+func (svc *Service) Entry(keys []directory.OnionKey) directory.Node {
+	e := svc.cfg.Entry
+	e.OnionKeys, e.Rebuilt = keys, svc.sup.Meta().Rebuilt()
 	e.Announce(directory.CurrentProtocol)
 	return e
 }
 
-// entry is what the configuration says of the node.
-func (c *Config) entry() directory.Node {
-	return directory.Node{
-		ID: c.id(), Key: c.Identity.Public(), Roles: c.Roles, State: directory.Alive, Incarnation: c.Incarnation,
-		Weight: c.Weight, PeerAddr: c.PeerAddr, ClientAddrs: c.ClientAddrs, Zone: c.Zone, Operator: c.Operator,
-	}
-}
-
-// register keeps the node's directory entry as it should be. It returns an error only when the cluster will
+// Register keeps the node's directory entry as it should be. It returns an error only when the cluster will
 // never take the node.
-func (n *Node) register(ctx context.Context) error {
-	r := &n.registration
+func (svc *Service) Register(ctx context.Context) error {
+	r := &svc.registration
 	r.mu.Lock()
 	r.running = true
 	r.mu.Unlock()
@@ -115,11 +107,11 @@ func (n *Node) register(ctx context.Context) error {
 			continue
 		}
 		var err error
-		if !n.listedAs(keys) { // after a restart it mostly is
-			if err := n.checkMovedClone(ctx); err != nil {
+		if !svc.listedAs(keys) { // after a restart it mostly is
+			if err := svc.cfg.CheckClone(ctx); err != nil {
 				return err
 			}
-			err = n.submitEntry(ctx, keys)
+			err = svc.submitEntry(ctx, keys)
 		}
 		switch kind := fault.KindOf(err); {
 		case err == nil:
@@ -129,10 +121,10 @@ func (n *Node) register(ctx context.Context) error {
 			r.mu.Unlock()
 			pause = 0
 			continue
-		case kind == fault.Invalid && n.view.Version() == 0, kind == fault.Unauthenticated:
+		case kind == fault.Invalid && svc.view.Version() == 0, kind == fault.Unauthenticated:
 			return err // the nodes disagree about the cluster, or it does not take this one
 		case kind != fault.Unavailable && kind != fault.Stale:
-			n.cfg.Logger.Error("directory refuses this node", "err", err)
+			svc.cfg.Logger.Error("directory refuses this node", "err", err)
 			r.mu.Lock()
 			r.refused = err
 			r.changed.Fire()
@@ -146,16 +138,16 @@ func (n *Node) register(ctx context.Context) error {
 }
 
 // listedAs reports whether the signed directory shows this node as it should be.
-func (n *Node) listedAs(keys []directory.OnionKey) bool {
-	d, _ := n.view.Current()
+func (svc *Service) listedAs(keys []directory.OnionKey) bool {
+	d, _ := svc.view.Current()
 	if d == nil {
 		return false
 	}
-	got, ok := d.Node(n.id)
+	got, ok := d.Node(svc.id)
 	if !ok {
 		return false
 	}
-	want := n.entry(keys)
+	want := svc.Entry(keys)
 	want.State = got.State
 	want.Roles |= got.Roles & directory.RoleDirectory // the directory decides about both
 	return reflect.DeepEqual(normalized(*got), normalized(want))
@@ -176,20 +168,20 @@ func normalized(n directory.Node) directory.Node {
 }
 
 // submitEntry registers the node's entry under a fresh serial.
-func (n *Node) submitEntry(ctx context.Context, keys []directory.OnionKey) error {
-	r := &n.registration
+func (svc *Service) submitEntry(ctx context.Context, keys []directory.OnionKey) error {
+	r := &svc.registration
 	r.mu.Lock()
-	r.serial = max(r.serial+1, uint64(n.now().UnixMilli()))
+	r.serial = max(r.serial+1, uint64(svc.now().UnixMilli()))
 	serial := r.serial
 	r.mu.Unlock()
-	d := &dirstate.Descriptor{Cluster: n.cfg.ClusterFile.ID, Serial: serial, Node: n.entry(keys)}
-	proof := proofOf(n.cfg.Secret, n.cfg.ClusterFile.ID, d.Node.Key)
-	command := dirstate.NewRegister(n.cfg.Identity, proof, d)
-	if !n.cfg.Ticket.IsZero() {
-		command.UseTicket(n.cfg.Ticket.Signing())
+	d := &dirstate.Descriptor{Cluster: svc.cfg.ClusterFile.ID, Serial: serial, Node: svc.Entry(keys)}
+	proof := Proof(svc.cfg.Secret, svc.cfg.ClusterFile.ID, d.Node.Key)
+	command := dirstate.NewRegister(svc.cfg.Identity, proof, d)
+	if !svc.cfg.Ticket.IsZero() {
+		command.UseTicket(svc.cfg.Ticket.Signing())
 	}
-	_, err := n.submit(ctx, dirstate.Encode(command))
-	if e := swarm.AsFault(err); e != nil && e.Kind == fault.Stale {
+	_, err := svc.Submit(ctx, dirstate.Encode(command))
+	if e, ok := errors.AsType[*fault.Error](err); ok && e.Kind == fault.Stale {
 		// this node's clock went back since it registered last
 		r.mu.Lock()
 		r.serial = max(r.serial, e.Head)

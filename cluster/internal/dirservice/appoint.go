@@ -1,10 +1,8 @@
-package cluster
+package dirservice
 
 import (
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -24,11 +22,11 @@ type SignerChange struct {
 
 // Signers returns the newest set of signers, and those that have been proposed but have too few votes; the
 // latter only on a node that is a signer.
-func (n *Node) Signers() (now *directory.SignerSet, proposed []directory.SignerSet) {
-	if g := n.dirGroup.Load(); g != nil {
+func (svc *Service) Signers() (now *directory.SignerSet, proposed []directory.SignerSet) {
+	if g := svc.replica.Load(); g != nil {
 		g.fsm.with(func(s *dirstate.State) { proposed = slices.Clone(s.Proposed()) })
 	}
-	return n.view.SignerSet(), proposed
+	return svc.view.SignerSet(), proposed
 }
 
 // NextSigners returns the set that a change leads to, for the admin key to sign. For a recovery it first
@@ -37,20 +35,20 @@ func (n *Node) Signers() (now *directory.SignerSet, proposed []directory.SignerS
 //
 // Errors: Invalid (no signer or too many would be left, or nothing changes), NotFound (a node that is not in
 // the directory), Unavailable (no directory).
-func (n *Node) NextSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
+func (svc *Service) NextSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
 	if c.Recover {
-		n.fetchFromAll()
+		svc.fetchFromAll()
 	}
-	keys, err := n.keysAfter(c)
+	keys, err := svc.keysAfter(c)
 	if err != nil {
 		return nil, err
 	}
-	now := n.view.SignerSet()
+	now := svc.view.SignerSet()
 	set := &directory.SignerSet{Number: (now.Number/directory.AdminSets + 1) * directory.AdminSets,
 		Group: now.Group, Signers: keys, T: uint8(directory.Threshold(len(keys)))}
 	if c.Recover {
 		set.Group = set.Number
-		if set.Signers[0] != directory.HexKey(n.cfg.Identity.Public()) {
+		if set.Signers[0] != directory.HexKey(svc.cfg.Identity.Public()) {
 			return nil, fault.New(fault.Invalid, "recover directory", "this node must be one of the signers")
 		}
 	}
@@ -58,13 +56,13 @@ func (n *Node) NextSigners(ctx context.Context, c SignerChange) (*directory.Sign
 }
 
 // keysAfter returns the keys of the signers after a change.
-func (n *Node) keysAfter(c SignerChange) (keys []directory.HexKey, err error) {
+func (svc *Service) keysAfter(c SignerChange) (keys []directory.HexKey, err error) {
 	const op = "change signers"
-	d, _ := n.view.Current()
+	d, _ := svc.view.Current()
 	if d == nil || len(d.Swarms) == 0 {
 		return nil, fault.New(fault.Unavailable, op, "there is no complete directory yet")
 	}
-	nodes := n.view.SignerNodes()
+	nodes := svc.view.SignerNodes()
 	for _, id := range c.Remove {
 		i := slices.Index(nodes, id)
 		if i < 0 {
@@ -80,7 +78,7 @@ func (n *Node) keysAfter(c SignerChange) (keys []directory.HexKey, err error) {
 	}
 	if c.Recover {
 		slices.SortStableFunc(nodes, func(a, b ident.NodeID) int {
-			return boolInt(b == n.id) - boolInt(a == n.id)
+			return boolInt(b == svc.id) - boolInt(a == svc.id)
 		})
 	} else if len(c.Add)+len(c.Remove) == 0 && !c.Renew {
 		return nil, fault.New(fault.Invalid, op, "nothing changes")
@@ -105,13 +103,13 @@ func boolInt(b bool) int {
 // VoteSigners casts this node's vote, as a signer, for a change, and returns the set with the votes that it
 // has. Errors: those of NextSigners, Denied (this node is no signer, or the admin key must sign), Unavailable
 // (the directory has no leader).
-func (n *Node) VoteSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
-	g := n.dirGroup.Load()
-	signer, listed := n.view.SignerSet().Index(n.id)
+func (svc *Service) VoteSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
+	g := svc.replica.Load()
+	signer, listed := svc.view.SignerSet().Index(svc.id)
 	if g == nil || !listed {
 		return nil, fault.New(fault.Denied, "change signers", "this node is no signer: it has no vote")
 	}
-	keys, err := n.keysAfter(c)
+	keys, err := svc.keysAfter(c)
 	if err != nil {
 		return nil, err
 	}
@@ -120,10 +118,10 @@ func (n *Node) VoteSigners(ctx context.Context, c SignerChange) (*directory.Sign
 	if err != nil {
 		return nil, err
 	}
-	if err := n.AppointSigners(ctx, set); err != nil {
+	if err := svc.AppointSigners(ctx, set); err != nil {
 		return nil, err
 	}
-	_, proposed := n.Signers()
+	_, proposed := svc.Signers()
 	for i := range proposed {
 		if proposed[i].Same(set) {
 			return &proposed[i], nil
@@ -133,34 +131,34 @@ func (n *Node) VoteSigners(ctx context.Context, c SignerChange) (*directory.Sign
 }
 
 // vote returns a set of signers with this node's vote.
-func (g *dirGroup) vote(s *dirstate.State, signer uint8, keys []directory.HexKey) (*directory.SignerSet, error) {
+func (g *Replica) vote(s *dirstate.State, signer uint8, keys []directory.HexKey) (*directory.SignerSet, error) {
 	set, err := s.Successor(signer, keys)
 	if err != nil {
 		return nil, err
 	}
-	set.Votes = []directory.Signature{set.Vote(g.n.cfg.ClusterFile.ID, signer, g.n.cfg.Identity)}
+	set.Votes = []directory.Signature{set.Vote(g.svc.cfg.ClusterFile.ID, signer, g.svc.cfg.Identity)}
 	return &set, nil
 }
 
 // replaceLostSigners votes for others in place of signers that are dead or drained, as every signer does by itself.
-func (g *dirGroup) replaceLostSigners(ctx context.Context) {
+func (g *Replica) replaceLostSigners(ctx context.Context) {
 	for ctx.Err() == nil {
 		var set *directory.SignerSet
 		var err error
 		changed := g.fsm.with(func(s *dirstate.State) {
-			signer, listed := s.Signers().Index(g.n.id)
+			signer, listed := s.Signers().Index(g.svc.id)
 			if successors := s.Heirs(); listed && successors != nil && !s.HasVoted(signer, successors) {
 				set, err = g.vote(s, signer, successors)
 			}
 		})
 		if set != nil {
-			if err = g.n.AppointSigners(ctx, set); err == nil {
+			if err = g.svc.AppointSigners(ctx, set); err == nil {
 				retry.Wait(ctx, changed, signAgain) // until this member has applied it
 				continue
 			}
 		}
 		if err != nil {
-			g.n.cfg.Logger.Warn("signers of the directory are not replaced", "err", err)
+			g.svc.cfg.Logger.Warn("signers of the directory are not replaced", "err", err)
 			retry.Wait(ctx, changed, signAgain)
 			continue
 		}
@@ -175,28 +173,28 @@ func (g *dirGroup) replaceLostSigners(ctx context.Context) {
 // by this node at once, and all others learn of it from each other. Errors: Denied (too few votes for that,
 // or of nobody who has one), Stale (the signers changed meanwhile), Unavailable (the directory has no
 // leader).
-func (n *Node) AppointSigners(ctx context.Context, set *directory.SignerSet) error {
-	if set.Group == n.view.SignerSet().Group {
-		_, err := n.submit(ctx, dirstate.Encode(&dirstate.Appoint{Set: *set}))
+func (svc *Service) AppointSigners(ctx context.Context, set *directory.SignerSet) error {
+	if set.Group == svc.view.SignerSet().Group {
+		_, err := svc.Submit(ctx, dirstate.Encode(&dirstate.Appoint{Set: *set}))
 		return err
 	}
-	_, signed := n.view.Current()
+	_, signed := svc.view.Current()
 	if signed == nil {
 		return fault.New(fault.Unavailable, "recover directory", "this node has no directory")
 	}
-	if err := n.cfg.ClusterFile.Follows(set, n.view.SignerSet()); err != nil {
+	if err := svc.cfg.ClusterFile.Follows(set, svc.view.SignerSet()); err != nil {
 		return err
 	}
 	next := *signed
 	next.Sets = append(slices.Clone(signed.Sets), *set)
-	return n.view.Adopt(&next)
+	return svc.view.Adopt(&next)
 }
 
 // recovery founds the state of a directory group that was founded anew.
-func (g *dirGroup) recovery(ctx context.Context) error {
-	_, signed := g.n.view.Current()
-	parts, err := dirstate.Recovery(unixms.Of(g.n.now()), signed, func(key [32]byte) [32]byte {
-		return proofOf(g.n.cfg.Secret, g.n.cfg.ClusterFile.ID, key)
+func (g *Replica) recovery(ctx context.Context) error {
+	_, signed := g.svc.view.Current()
+	parts, err := dirstate.Recovery(unixms.Of(g.svc.now()), signed, func(key [32]byte) [32]byte {
+		return Proof(g.svc.cfg.Secret, g.svc.cfg.ClusterFile.ID, key)
 	})
 	if err != nil {
 		return err
@@ -205,42 +203,6 @@ func (g *dirGroup) recovery(ctx context.Context) error {
 		if _, err := g.propose(ctx, c); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// signerList shows who is away, and what to type if they are gone for good.
-const signerList = "swarmd signer list"
-
-// fewChanges is how many changes by the signers' own votes are left when an operator hears of it.
-const fewChanges = 10
-
-// signerRenewalProblems says when the admin key has to sign the signers again: they can replace each other only so often.
-func signerRenewalProblems(set *directory.SignerSet) []Problem {
-	left := directory.AdminSets - 1 - set.Number%directory.AdminSets
-	if left > fewChanges {
-		return nil
-	}
-	what := "signers that are lost can be replaced by the others " + strconv.Itoa(int(left)) +
-		" more times, then the admin key has to sign"
-	if left == 0 {
-		what = "signers that are lost are not replaced by themselves any more, until the admin key has signed"
-	}
-	return []Problem{{What: what, Try: "swarmd signer renew --admin-key admin.key"}}
-}
-
-// signerProblems says what signers that do not answer mean, before it is too late and after.
-func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, away []string) []Problem {
-	start, until := "; start "+strings.Join(away, " or "), d.ValidUntil.Time().Add(directory.Grace)
-	late := ": nodes cannot come, go or move, and after " + until.UTC().Format("2006-01-02 15:04") +
-		" UTC clients need answers of more than half of them"
-	switch spare := len(set.Signers) - int(set.T); {
-	case !led:
-		return []Problem{{What: "the directory has no leader" + late + start, Try: signerList}}
-	case len(away) > spare:
-		return []Problem{{What: "too few signers are left to sign the directory" + late + start, Try: signerList}}
-	case len(away) > 0 && len(away) == spare:
-		return []Problem{{What: "the directory cannot lose another signer" + start, Try: signerList}}
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package dirservice
 
 import (
 	"context"
@@ -19,9 +19,9 @@ import (
 // it says to the directory, signed; a node that enough of them miss is dead, and its replicas move to others.
 // When it is back they take their word back, and it gets replicas anew.
 const (
-	probeInterval = 10 * time.Second
+	ProbeInterval = 10 * time.Second
 	downAfter     = time.Minute      // it shows in the status, and replicas on their way to it go elsewhere
-	deadAfter     = 10 * time.Minute // its replicas move
+	DeadAfter     = 10 * time.Minute // its replicas move
 )
 
 // failureDetector is when a signer last reached each node.
@@ -31,24 +31,24 @@ type failureDetector struct {
 }
 
 // probe asks all nodes of the directory, and returns those that were away for long.
-func (c *failureDetector) probe(ctx context.Context, n *Node, d *directory.Directory) (gone dirstate.Missed) {
+func (c *failureDetector) probe(ctx context.Context, svc *Service, d *directory.Directory) (gone dirstate.Missed) {
 	nodes := dirview.ActiveNodes(d)
 	limited, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	answers := n.peers.Ask(limited, nodes, wire.Peer.BriefStatus)
+	answers := svc.peers.Ask(limited, nodes, wire.Peer.BriefStatus)
 	now := time.Now()
-	n.peers.FetchNewer(limited, answers) // after a rollback, a node may have versions that the signers have lost
+	svc.peers.FetchNewer(limited, answers) // after a rollback, a node may have versions that the signers have lost
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := make(map[ident.NodeID]time.Time, len(nodes))
 	for _, id := range nodes {
 		at, known := c.last[id]
-		if answers[id] != nil || id == n.id || !known { // what was before this node ran it does not know
+		if answers[id] != nil || id == svc.id || !known { // what was before this node ran it does not know
 			at = now
 		}
 		last[id] = at
 		switch away := now.Sub(at); {
-		case away >= deadAfter:
+		case away >= DeadAfter:
 			gone.Dead = append(gone.Dead, id)
 		case away >= downAfter:
 			gone.Down = append(gone.Down, id)
@@ -68,8 +68,8 @@ func (c *failureDetector) downFor(id ident.NodeID) (time.Duration, bool) {
 }
 
 // watchNodes says to the directory which nodes this signer misses.
-func (g *dirGroup) watchNodes(ctx context.Context) {
-	tick := time.NewTicker(probeInterval)
+func (g *Replica) watchNodes(ctx context.Context) {
+	tick := time.NewTicker(ProbeInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -77,32 +77,32 @@ func (g *dirGroup) watchNodes(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		d, _ := g.n.view.Current()
+		d, _ := g.svc.view.Current()
 		if d == nil {
 			continue
 		}
-		gone := g.n.detector.probe(ctx, g.n, d)
+		gone := g.svc.detector.probe(ctx, g.svc, d)
 		var serial uint64
 		var reported dirstate.Missed
-		g.fsm.with(func(s *dirstate.State) { serial, reported = s.Said(g.n.cfg.Identity.Public()) })
+		g.fsm.with(func(s *dirstate.State) { serial, reported = s.Said(g.svc.cfg.Identity.Public()) })
 		if slices.Equal(reported.Dead, gone.Dead) && slices.Equal(reported.Down, gone.Down) {
 			continue
 		}
-		serial = max(serial+1, uint64(g.n.now().UnixMilli()))
-		c := dirstate.NewAbsent(g.n.cfg.Identity, g.n.cfg.ClusterFile.ID, serial, gone)
-		if _, err := g.n.submit(ctx, dirstate.Encode(c)); err != nil && ctx.Err() == nil {
-			g.n.cfg.Logger.Warn("the directory does not hear which nodes are away", "err", err)
+		serial = max(serial+1, uint64(g.svc.now().UnixMilli()))
+		c := dirstate.NewAbsent(g.svc.cfg.Identity, g.svc.cfg.ClusterFile.ID, serial, gone)
+		if _, err := g.svc.Submit(ctx, dirstate.Encode(c)); err != nil && ctx.Err() == nil {
+			g.svc.cfg.Logger.Warn("the directory does not hear which nodes are away", "err", err)
 		}
 	}
 }
 
-// repairOf says what becomes of the replicas of a node that does not answer.
-func (n *Node) repairOf(e *directory.Node) string {
+// DescribeAbsence says what becomes of the replicas of a node that does not answer.
+func (svc *Service) DescribeAbsence(e *directory.Node) string {
 	if e.State == directory.Dead {
 		return ": it is dead, its replicas move to others"
 	}
-	if away, ok := n.detector.downFor(e.ID); ok && e.State == directory.Alive {
-		return fmt.Sprintf(" for %s; after %s its replicas move to others", away.Round(time.Second), deadAfter)
+	if away, ok := svc.detector.downFor(e.ID); ok && e.State == directory.Alive {
+		return fmt.Sprintf(" for %s; after %s its replicas move to others", away.Round(time.Second), DeadAfter)
 	}
 	return ""
 }

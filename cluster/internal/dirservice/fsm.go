@@ -1,4 +1,4 @@
-package cluster
+package dirservice
 
 import (
 	"crypto/sha256"
@@ -58,7 +58,7 @@ func (dirSnapshot) Release() {}
 func (f *dirFSM) Snapshot() (consensus.Snapshot, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return dirSnapshot(appendPosition(f.state.Snapshot(), f.index, f.term)), nil
+	return dirSnapshot(AppendPosition(f.state.Snapshot(), f.index, f.term)), nil
 }
 
 // Digest implements consensus.Adder.
@@ -98,7 +98,7 @@ func (f *dirFSM) with(read func(*dirstate.State)) <-chan struct{} {
 // The directory's snapshot is its state and then, in 17 bytes, version u8 | index u64 | term u64 of the log.
 const positionVersion = 1
 
-func appendPosition(b []byte, index, term uint64) []byte {
+func AppendPosition(b []byte, index, term uint64) []byte {
 	b = append(b, positionVersion)
 	b = binary.BigEndian.AppendUint64(b, index)
 	return binary.BigEndian.AppendUint64(b, term)

@@ -1,0 +1,185 @@
+package dirservice
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/clock"
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/disk"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// reissueEvery is how often the leader renews the directory's validity; it also does at each onion-key
+// period.
+const reissueEvery = time.Hour
+
+// maxLostVersions bounds how many versions the leader issues to overtake those lost in a rollback.
+const maxLostVersions = 100_000
+
+// lead founds the cluster and renews the directory while this member leads.
+func (g *Replica) lead(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for ctx.Err() == nil {
+		changes := g.group.LeaderChanges()
+		if g.group.IsLeader() {
+			// Others may have been appointed while a majority of the old signers was away.
+			wg.Go(g.svc.fetchFromAll)
+			g.leadTerm(ctx, changes)
+		}
+		select {
+		case <-changes:
+		case <-supervisor.StillLeads(g.group):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// leadTerm runs until leadership changes.
+func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
+	if err := g.group.Barrier(ctx); err != nil {
+		return
+	}
+	founded := false
+	g.fsm.with(func(s *dirstate.State) { _, founded = s.Founded() })
+	if err := g.svc.clock.Wait(ctx, !founded && g.foundingSet == 0); err != nil {
+		return
+	}
+	if !founded {
+		if err := g.bootstrap(ctx); err != nil {
+			g.svc.cfg.Logger.Warn("cluster is not founded", "err", err)
+			return
+		}
+	}
+	for lost := uint64(0); ctx.Err() == nil; {
+		var issued unixms.Time
+		seen := g.svc.view.Version() // before the state, which is never behind what it has published
+		var version uint64
+		var members []consensus.ServerID
+		changed := g.fsm.with(func(s *dirstate.State) {
+			issued, version, members = s.IssuedAt(),
+				s.Version(), g.members(s)
+		})
+		if !g.svc.view.IsSigner(g.svc.id) && len(members) > 0 && g.group.TransferLeadership(ctx) == nil {
+			return // those who stay take this node out
+		}
+		more, err := g.svc.sup.Reconfigure(ctx, ident.DirectoryGroup, g.group, members)
+		if err != nil {
+			g.svc.cfg.Logger.Warn("members of the directory are not changed", "err", err)
+		}
+		if err := g.group.CheckConsistency(ctx); err != nil {
+			g.svc.cfg.Logger.Warn("replicas of the directory are not compared", "err", err)
+		}
+		diskChanges := g.svc.disk.Changes()
+		if g.svc.disk.Room().Level == disk.Out { // another may have room for what nodes register
+			if err := g.group.TransferLeadership(ctx); err == nil {
+				return
+			}
+		}
+		now := g.svc.now()
+		due := issued.Time().Add(reissueEvery)
+		next := time.Unix(int64(directory.Period(issued.Time())+1)*directory.PeriodSeconds, 0)
+		if next.Before(due) {
+			due = next
+		}
+		ahead := issued.Time().Sub(now) > maxSkew // from when clocks were wrong: clients would refuse it
+		// After a rollback nodes have versions that the group has lost, and would ignore new ones up to those.
+		if seen > version && seen-version < maxLostVersions {
+			lost = seen
+		}
+		if version > 0 && (ahead || version <= lost || !due.After(now)) {
+			if _, err := g.propose(ctx, &dirstate.Reissue{Now: unixms.Of(now)}); err != nil {
+				g.svc.cfg.Logger.Warn("directory is not renewed", "err", err)
+				return
+			}
+			continue
+		}
+		pause := min(due.Sub(now), clock.MinInterval)
+		if more {
+			pause = supervisor.ReconfigureDelay
+		}
+		timer := time.NewTimer(pause)
+		select {
+		case <-timer.C:
+			if g.svc.sup.YieldIfClockWrong(ctx, g.group) {
+				return
+			}
+		case <-changed:
+		case <-diskChanges:
+		case <-changes:
+			timer.Stop()
+			return
+		case <-ctx.Done():
+		}
+		timer.Stop()
+	}
+}
+
+// bootstrap makes the first state of the group.
+func (g *Replica) bootstrap(ctx context.Context) error {
+	if _, signed := g.svc.view.Current(); g.foundingSet > 0 || signed.Legacy() {
+		return g.recovery(ctx)
+	}
+	_, err := g.propose(ctx, g.BootstrapCommand(unixms.Of(g.svc.now())))
+	return err
+}
+
+// BootstrapCommand is how this node would found the cluster.
+func (g *Replica) BootstrapCommand(now unixms.Time) *dirstate.Found {
+	return &dirstate.Found{
+		Now: now, Expect: uint16(g.svc.cfg.BootstrapExpect), Swarms: uint16(g.svc.swarmCount()),
+		Replication: uint8(g.svc.cfg.Replication), Params: g.svc.cfg.Params,
+	}
+}
+
+// swarmCount is how many swarms this node would make: max(3, nodes), within what the nodes may host.
+func (svc *Service) swarmCount() int {
+	nodes := max(1, svc.cfg.BootstrapExpect)
+	count := svc.cfg.Swarms
+	if count == 0 {
+		count = max(3, nodes)
+	}
+	return max(1, min(count, maxReplicasPerNode*nodes/min(svc.cfg.Replication, nodes)))
+}
+
+// frozenLimit is how long slots may stay frozen before the directory thaws them.
+const frozenLimit = 3 * time.Second
+
+// watchFrozen takes back that slots are frozen when the replicas do not agree in time, while this member
+// leads.
+func (g *Replica) watchFrozen(ctx context.Context) {
+	number, since := uint64(0), time.Time{}
+	for ctx.Err() == nil {
+		var m *directory.SlotMove
+		changed := g.fsm.with(func(s *dirstate.State) { m = s.Moving() })
+		if m == nil || !m.Frozen {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if m.Number != number {
+			number, since = m.Number, time.Now()
+		}
+		left := frozenLimit - time.Since(since)
+		if left <= 0 && g.group.IsLeader() {
+			g.svc.cfg.Logger.Warn("slots do not move in time, and are tried again later", "first", m.First,
+				"last", m.Last)
+			if _, err := g.propose(ctx, &dirstate.Thaw{Number: number}); err == nil {
+				continue
+			}
+		}
+		retry.Wait(ctx, changed, max(left, 50*time.Millisecond))
+	}
+}
+
+// maxReplicasPerNode bounds the Raft groups of a node: more groups divide the batch that shares an fsync.
+const maxReplicasPerNode = 64

@@ -1,0 +1,238 @@
+package dirservice
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"slices"
+
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Submit brings an encoded command to the directory's leader and returns the version after it.
+func (svc *Service) Submit(ctx context.Context, command []byte) (uint64, error) {
+	signers := svc.view.SignerNodes()
+	last := error(fault.New(fault.Unavailable, "submit directory command", "no other node has the directory"))
+	if g := svc.replica.Load(); g != nil && slices.Contains(signers, svc.id) {
+		v, err := svc.HandleSubmission(ctx, Submission{From: svc.id, Command: command, Expect: svc.cfg.BootstrapExpect})
+		if _, led := g.group.Leader(); led || fault.KindOf(err) != fault.Unavailable {
+			return v, err
+		}
+		last = err // a replica that was made anew knows no leader before others take it in
+	}
+	for i := range signers {
+		at := (int(svc.lastSigner.Load()) + i) % len(signers)
+		if signers[at] == svc.id {
+			continue
+		}
+		p, err := svc.peers.Peer(signers[at])
+		if err == nil {
+			var v uint64
+			if v, err = p.Submit(ctx, command, svc.cfg.BootstrapExpect); err == nil {
+				svc.lastSigner.Store(int64(at))
+				return v, nil
+			}
+		}
+		if last = err; fault.KindOf(err) != fault.Unavailable {
+			return 0, err
+		}
+	}
+	return 0, last
+}
+
+// Submission is a directory command on its way to the leader.
+type Submission struct {
+	From      ident.NodeID
+	Command   []byte
+	Expect    int // how many nodes found the cluster, for all that the sender knows
+	Forwarded bool
+}
+
+// HandleSubmission takes a directory command from a node. The leader proposes it; another member sends it on, once.
+func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64, error) {
+	g := svc.replica.Load()
+	if g == nil {
+		return 0, fault.New(fault.Unavailable, "submit directory command", "this node has no directory")
+	}
+	c, err := dirstate.Decode(q.Command)
+	if err != nil {
+		return 0, err
+	}
+	if !g.group.IsLeader() {
+		leader, ok := g.group.Leader()
+		if q.Forwarded || !ok || leader == svc.id {
+			return 0, fault.New(fault.Unavailable, "submit directory command",
+				"the directory has no leader here")
+		}
+		if err := svc.checkSubmitter(q.From, c); err != nil {
+			return 0, err
+		}
+		p, err := svc.peers.Peer(leader)
+		if err != nil {
+			return 0, err
+		}
+		return p.PassOn(ctx, q.Command, q.Expect)
+	}
+	if q.Forwarded {
+		if !svc.view.IsSigner(q.From) && !g.Has(q.From) {
+			return 0, fault.New(fault.Denied, "submit directory command", "node %s may not forward",
+				q.From.Short())
+		}
+	} else if err := svc.checkSubmitter(q.From, c); err != nil {
+		return 0, err
+	}
+	switch c := c.(type) {
+	case *dirstate.Register:
+		if err := g.admit(c, q.Expect); err != nil {
+			return 0, err
+		}
+		c.Now = unixms.Of(svc.now())
+	case *dirstate.Operate:
+		c.Now = unixms.Of(svc.now())
+	}
+	return g.propose(ctx, c)
+}
+
+// checkSubmitter says whether a node may submit a command: its own registration, and what proves itself.
+func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error {
+	switch c := c.(type) {
+	case *dirstate.Register:
+		d, err := dirstate.DecodeDescriptor(c.Descriptor)
+		if err != nil {
+			return err
+		}
+		if d.Node.ID != from && c.Ticket == nil { // a new node has others carry it: see AdmitJoiner
+			return fault.New(fault.Denied, "submit directory command", "node %s may not register node %s",
+				from.Short(), d.Node.ID.Short())
+		}
+		return nil
+	case *dirstate.Sign, *dirstate.Appoint, *dirstate.Operate, *dirstate.Report, *dirstate.Absent,
+		*dirstate.SlotReport:
+		return nil
+	}
+	return fault.New(fault.Denied, "submit directory command", "a %T comes from the leader only", c)
+}
+
+// admit checks the registration of a node that is not listed yet.
+func (g *Replica) admit(r *dirstate.Register, expect int) error {
+	d, err := r.Open()
+	if err != nil {
+		return err
+	}
+	listed, open, founders := false, false, 0
+	var uninvited error
+	g.fsm.with(func(s *dirstate.State) {
+		_, listed = s.Node(d.Node.ID)
+		founders, _ = s.Founded()
+		if open = s.Open(); !open {
+			uninvited = s.Invited(r, d.Node.ID, unixms.Of(g.svc.now()))
+		}
+	})
+	if listed {
+		return nil
+	}
+	if uninvited != nil { // anybody may ask: that is not for the log
+		return uninvited
+	}
+	op := "register node " + d.Node.ID.Short()
+	want := Proof(g.svc.cfg.Secret, g.svc.cfg.ClusterFile.ID, d.Node.Key)
+	if !hmac.Equal(want[:], r.Proof[:]) {
+		return fault.New(fault.Denied, op, "does not know the cluster secret")
+	}
+	if open && expect != founders && founders != 0 {
+		return ErrBootstrapMismatch(d.Node.ID, expect, g.svc.id, founders)
+	}
+	return nil
+}
+
+// ErrBootstrapMismatch is the error of two nodes that expect another number of founders.
+func ErrBootstrapMismatch(a ident.NodeID, expectsA int, b ident.NodeID, expectsB int) error {
+	return fault.New(fault.Invalid, "bootstrap cluster",
+		"node %s has bootstrap_expect %d, node %s has bootstrap_expect %d", a.Short(), expectsA,
+		b.Short(), expectsB)
+}
+
+// AdmitJoiner registers a node that shows a join token, and returns the cluster secret.
+func (svc *Service) AdmitJoiner(ctx context.Context, command []byte) (secret private.Key, err error) {
+	const op = "let node in"
+	current, _ := svc.view.Current()
+	if current == nil || len(current.Swarms) == 0 { // founders need no token
+		return secret, fault.New(fault.Unavailable, op, "the cluster is not founded yet")
+	}
+	c, err := dirstate.Decode(command)
+	if err != nil {
+		return secret, err
+	}
+	r, ok := c.(*dirstate.Register)
+	if !ok || r.Ticket == nil {
+		return secret, fault.New(fault.Invalid, op, "is no registration with a join token")
+	}
+	d, err := r.Open()
+	if err != nil {
+		return secret, err
+	}
+	if has, want := d.Node.Protocol(), current.Protocol(); has < want { // its features are in use
+		return secret, fault.Mismatch(op, "it runs protocol %d, the cluster %d: upgrade its swarmd", has, want)
+	}
+	r.Proof = Proof(svc.cfg.Secret, svc.cfg.ClusterFile.ID, d.Node.Key) // which it can make itself in a moment
+	ctx, cancel, err := svc.cfg.CallContext(ctx)
+	if err != nil {
+		return secret, err
+	}
+	defer cancel()
+	if _, err := svc.Submit(ctx, dirstate.Encode(r)); err != nil {
+		return secret, err
+	}
+	return svc.cfg.Secret, nil
+}
+
+// Operate brings a signed order to the directory and returns once it is in its log. What follows from it goes
+// on by itself, whoever waits for it.
+//
+// Errors: Unauthenticated (another key signed it), Denied (clocks are apart, or the node must not leave),
+// NotFound, Stale (a newer order was given), Invalid, Unavailable (no quorum; trying again is safe).
+func (svc *Service) Operate(ctx context.Context, order []byte) error {
+	const op = "give order"
+	c, err := dirstate.Decode(order)
+	if err != nil {
+		return err
+	}
+	if _, ok := c.(*dirstate.Operate); !ok {
+		return fault.New(fault.Invalid, op, "is a %T, want an order", c)
+	}
+	ctx, cancel, err := svc.cfg.CallContext(ctx)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	_, err = svc.Submit(ctx, order)
+	return err
+}
+
+// Tickets returns what still lets nodes join. Errors: Unavailable (this node does not sign the directory, and
+// does not know).
+func (svc *Service) Tickets() (out []dirstate.Ticket, err error) {
+	g := svc.replica.Load()
+	if g == nil {
+		return nil, fault.New(fault.Unavailable, "list join tokens", "this node does not sign the directory")
+	}
+	g.fsm.with(func(s *dirstate.State) { out = s.Tickets(unixms.Of(svc.now())) })
+	return out, nil
+}
+
+const labelProof = "starling/v1/cluster-proof\x00"
+
+// Proof shows that whoever made it knows the cluster secret: HMAC-SHA-256 over label, cluster and node key.
+func Proof(secret private.Key, cluster ident.ClusterID, key [32]byte) (p [32]byte) {
+	b := secret.Reveal()
+	h := hmac.New(sha256.New, b[:])
+	h.Write([]byte(labelProof))
+	h.Write(cluster[:])
+	h.Write(key[:])
+	h.Sum(p[:0])
+	return p
+}

@@ -1,0 +1,90 @@
+package dirservice
+
+import (
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/clock"
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Members implements consensus.Judge.
+func (g *Replica) Members(o consensus.Offer, had, want []consensus.Server) error {
+	var listed []consensus.ServerID
+	g.fsm.with(func(s *dirstate.State) { listed = g.members(s) })
+	unknown, err := supervisor.CheckMembers(listed, had, want)
+	if err == nil && !unknown {
+		return nil
+	}
+	// It may be from the time of earlier signers.
+	doubt := g.confirmEntry(o)
+	if applied, _ := g.fsm.Applied(); doubt != nil && err != nil && applied+1 >= o.Index {
+		return err // nothing comes before it that could say why
+	}
+	return doubt
+}
+
+// confirmEntry wants a majority of the signers, of the newest or of those before, to have an entry that this
+// replica cannot judge by itself. Errors: Unavailable.
+func (g *Replica) confirmEntry(o consensus.Offer) (err error) {
+	for _, signers := range [][]ident.NodeID{g.svc.view.SignerNodes(), g.svc.view.SignedBy()} {
+		if slices.Contains(signers, o.Leader) {
+			if err = g.svc.sup.CommittedElsewhere(ident.DirectoryGroup, signers, o); err == nil {
+				return nil
+			}
+		}
+	}
+	if err == nil {
+		err = fault.New(fault.Unavailable, "check members", "the leader %s is no signer", o.Leader.Short())
+	}
+	return err
+}
+
+// maxSkew is how far a command of the directory's leader may be dated from a member's clock.
+const maxSkew = statemachine.MaxSkew * time.Millisecond
+
+// Commands implements consensus.Judge for the directory's group. Nodes and signers sign their commands; what
+// the leader says by itself is the date, and how the cluster is founded.
+func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
+	for _, p := range commands {
+		c, err := dirstate.Decode(p)
+		if err != nil {
+			return err
+		}
+		if _, err := g.svc.sup.ValidateTime(ident.DirectoryGroup, g.svc.view.SignerNodes(), o, func(now unixms.Time) error {
+			at := dirstate.MadeAt(c)
+			if ahead := at.Sub(now); at != 0 && (ahead > maxSkew || o.Recent && ahead < -maxSkew) {
+				return fault.New(fault.Denied, "check directory command", "is %s this node's clock, want at most %d",
+					clock.FormatOffset(ahead), int64(maxSkew/time.Second))
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+		// An upgraded cluster has swarms already, which a leader that lost its directory would lay out anew.
+		_, signed := g.svc.view.Current()
+		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
+			return fault.New(fault.Denied, "found cluster", "it exists already")
+		} else if ok && *f != *g.BootstrapCommand(f.Now) {
+			if err := g.svc.sup.CommittedElsewhere(ident.DirectoryGroup, g.svc.view.SignerNodes(), o); err != nil {
+				return fault.New(fault.Unavailable, "found cluster",
+					"the leader's configuration is not this node's: %v", err)
+			}
+		}
+	}
+	return nil
+}
+
+// Snapshot implements consensus.Judge.
+func (g *Replica) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
+	if g.svc.replica.Load() != g {
+		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
+	}
+	return g.svc.sup.ConfirmSnapshot(ident.DirectoryGroup, g.group, g.svc.view.SignerNodes(), leader, index, term)
+}

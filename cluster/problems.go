@@ -1,0 +1,209 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// signerList shows who is away, and what to type if they are gone for good.
+const signerList = "swarmd signer list"
+
+// fewChanges is how many changes by the signers' own votes are left when an operator hears of it.
+const fewChanges = 10
+
+// signerRenewalProblems says when the admin key has to sign the signers again: they can replace each other only so often.
+func signerRenewalProblems(set *directory.SignerSet) []Problem {
+	left := directory.AdminSets - 1 - set.Number%directory.AdminSets
+	if left > fewChanges {
+		return nil
+	}
+	what := "signers that are lost can be replaced by the others " + strconv.Itoa(int(left)) +
+		" more times, then the admin key has to sign"
+	if left == 0 {
+		what = "signers that are lost are not replaced by themselves any more, until the admin key has signed"
+	}
+	return []Problem{{What: what, Try: "swarmd signer renew --admin-key admin.key"}}
+}
+
+// signerProblems says what signers that do not answer mean, before it is too late and after.
+func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, away []string) []Problem {
+	start, until := "; start "+strings.Join(away, " or "), d.ValidUntil.Time().Add(directory.Grace)
+	late := ": nodes cannot come, go or move, and after " + until.UTC().Format("2006-01-02 15:04") +
+		" UTC clients need answers of more than half of them"
+	switch spare := len(set.Signers) - int(set.T); {
+	case !led:
+		return []Problem{{What: "the directory has no leader" + late + start, Try: signerList}}
+	case len(away) > spare:
+		return []Problem{{What: "too few signers are left to sign the directory" + late + start, Try: signerList}}
+	case len(away) > 0 && len(away) == spare:
+		return []Problem{{What: "the directory cannot lose another signer" + start, Try: signerList}}
+	}
+	return nil
+}
+
+// problems says what a swarm lacks.
+func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.SignerSet) (out []Problem) {
+	var away []string
+	for _, r := range w.Replicas {
+		if r.Known {
+			continue
+		}
+		where := r.Node.Short()
+		if e, ok := d.Node(r.Node); ok {
+			where += " at " + e.PeerAddr
+		}
+		away = append(away, where)
+	}
+	if w.ID == ident.DirectoryGroup {
+		return signerProblems(signers, d, !w.Leader.IsZero(), away)
+	}
+	show := "swarmd swarm show " + w.ID.String()
+	if lost, ok := w.majorityLost(d); ok {
+		return append(out, lost)
+	}
+	if w.Leader.IsZero() {
+		what := "swarm " + w.ID.String() + " has no leader: it takes no stores"
+		if len(away) > 0 {
+			what += "; start " + strings.Join(away, " or ")
+		}
+		if len(away) > len(w.Replicas)/2 && len(away) < len(w.Replicas) {
+			what += "; if they are gone for good, run `swarmd swarm accept " + w.ID.String() +
+				" --dry-run` at a node that has a copy"
+		}
+		return append(out, Problem{What: what, Try: show})
+	}
+	return out
+}
+
+// majorityLost says so if most replicas of a swarm were damaged and are empty: then only the operator can say
+// what shall go on.
+func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) {
+	var empty []string
+	var best ReplicaStatus
+	for _, r := range w.Replicas {
+		e, listed := d.Node(r.Node)
+		if r.Known && r.Last == 0 && listed && e.ReplicaIncarnation(w.ID) != e.Incarnation<<16 {
+			empty = append(empty, r.Node.Short())
+		} else if r.Last > best.Last {
+			best = r
+		}
+	}
+	if !w.Leader.IsZero() || len(w.Replicas)-len(empty) > len(w.Replicas)/2 {
+		return p, false
+	}
+	left := "no other has anything"
+	if best.Last > 0 {
+		left = "node " + best.Node.Short() + " has all up to entry " + strconv.FormatUint(best.Last, 10)
+	}
+	return Problem{What: "swarm " + w.ID.String() + " takes no stores: most of its replicas, on " +
+		strings.Join(empty, " and ") + ", were damaged and set aside; " + left +
+		"; start what is down, or decide which copy goes on, at its node",
+		Try: "swarmd swarm accept " + w.ID.String() + " --dry-run"}, true
+}
+
+// blockedMoves says which replicas have to leave their node and cannot, because no other can take them.
+func blockedMoves(d *directory.Directory) (out []Problem) {
+	replicas := make(map[ident.NodeID]int)
+	for _, m := range dirstate.Waiting(d) {
+		replicas[m.From]++
+	}
+	for i := range d.Nodes {
+		e := &d.Nodes[i]
+		if n := replicas[e.ID]; n > 0 {
+			why := "is drained"
+			if e.State == directory.Dead {
+				why = "is dead"
+			}
+			what := fmt.Sprintf("node %s %s, and no other node can take its %d replicas: add one", e.ID.Short(), why, n)
+			out = append(out, Problem{What: what, Try: "swarmd join-token create"})
+		}
+	}
+	return out
+}
+
+// lagTime is how long a replica or a directory that is behind may take to get what others had.
+const lagTime = 500 * time.Millisecond
+
+// laggard is a part of a node that was behind when it was first asked.
+type laggard struct {
+	node  ident.NodeID
+	group ident.SwarmID // 0: the node's directory
+	want  uint64        // the version, or the entry, that others had
+}
+
+// lagProblems says what is behind on nodes that answer, and stays so: it asks them once more.
+func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
+	newest := s.DirectoryVersion
+	for _, e := range s.Nodes {
+		newest = max(newest, e.Version)
+	}
+	var found []laggard
+	var nodes []ident.NodeID
+	add := func(l laggard) {
+		found = append(found, l)
+		if !slices.Contains(nodes, l.node) {
+			nodes = append(nodes, l.node)
+		}
+	}
+	answers := make(map[ident.NodeID]bool)
+	for _, e := range s.Nodes {
+		if answers[e.ID] = e.Reachable; e.Reachable && e.Version < newest {
+			add(laggard{node: e.ID, want: newest})
+		}
+	}
+	for _, w := range s.Swarms {
+		if w.ID == ident.DirectoryGroup || w.Leader.IsZero() { // nobody could catch up
+			continue
+		}
+		for _, r := range w.Replicas {
+			empty := r.Known && r.Last == 0 // it is being rebuilt, which its node says
+			if r.Node != w.Joining && answers[r.Node] && !empty && (!r.Known || r.Lag > supervisor.CaughtUpLag) {
+				add(laggard{r.Node, w.ID, r.Applied + r.Lag})
+			}
+		}
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	retry.Wait(ctx, nil, lagTime)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	again := n.peers.Ask(ctx, nodes, wire.Peer.BriefStatus)
+	again[n.id] = n.briefStatus()
+	for _, l := range found {
+		a := again[l.node]
+		if a == nil {
+			continue // it is gone meanwhile
+		}
+		name := "node " + l.node.Short()
+		p := Problem{Try: "swarmd node show " + l.node.Short()}
+		switch applied, known := peers.AppliedIn(a, l.group); {
+		case l.group == 0 && a.DirectoryVersion < l.want:
+			p.What = fmt.Sprintf("%s has version %d of the directory, others have %d: it may not know who has a mailbox",
+				name, a.DirectoryVersion, l.want)
+		case l.group == 0:
+			continue
+		case !known && len(a.Problems) == 0:
+			p.What = fmt.Sprintf("%s runs, and its replica of swarm %s does not", name, l.group)
+		case known && applied < l.want:
+			p.What = fmt.Sprintf("%s: its replica of swarm %s is %d entries behind, and does not catch up: its disk or "+
+				"its network is too slow", name, l.group, l.want-applied)
+		default:
+			continue
+		}
+		out = append(out, p)
+	}
+	return out
+}
