@@ -69,7 +69,7 @@ func (h MessageHandle) react(ctx context.Context, r *bodyv1.Reaction) (Message, 
 	return h.change(ctx, "react to", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		if m.Deleted || m.Notice {
 			return nil, fault.New(fault.Invalid, "react to "+m.ID.Short(),
-				"the message was deleted, or nobody wrote it")
+				"the message was deleted or is a group notice")
 		}
 		return &bodyv1.Body{Kind: &bodyv1.Body_Reaction{Reaction: r}}, nil
 	})
@@ -85,7 +85,7 @@ func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 	return h.change(ctx, "edit", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		switch {
 		case !m.Mine:
-			return nil, fault.New(fault.Denied, "edit "+m.ID.Short(), "it is somebody else's message")
+			return nil, fault.New(fault.Denied, "edit "+m.ID.Short(), "the message has another author")
 		case m.Deleted:
 			return nil, fault.New(fault.Invalid, "edit "+m.ID.Short(), "the message was deleted")
 		}
@@ -124,10 +124,10 @@ func (h MessageHandle) DeleteForEveryone(ctx context.Context) (Message, error) {
 		switch {
 		case m.Notice:
 			return nil, fault.New(fault.Denied, "delete "+m.ID.Short()+" for everyone",
-				"it says what happened to the group: delete it here alone")
+				"a group notice can only be deleted locally")
 		case !m.Mine && !s.Moderates:
 			return nil, fault.New(fault.Denied, "delete "+m.ID.Short()+" for everyone",
-				"it is somebody else's message")
+				"the message has another author")
 		case !m.Mine:
 			d = &bodyv1.Deletion{Messages: conv.Refs(conv.Ref(h.ref))}
 		}
@@ -141,7 +141,7 @@ func (h MessageHandle) MarkPlayed(ctx context.Context) (Message, error) {
 	return h.change(ctx, "mark", func(_ *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		if m.Mine || !has(&m, HasVoice) {
 			return nil, fault.New(fault.Invalid, "mark "+m.ID.Short()+" as played",
-				"it is no voice message of somebody else")
+				"the message is not a received voice message")
 		}
 		return &bodyv1.Body{Kind: &bodyv1.Body_Played{Played: &bodyv1.Played{Messages: conv.Refs(
 			conv.Ref(h.ref))}}}, nil
@@ -165,7 +165,8 @@ func (h MessageHandle) change(ctx context.Context, op string,
 		}
 		peer, err := ident.ParsePeer(m.Conversation)
 		if err != nil {
-			return fault.New(fault.Invalid, op+" "+ref.ID.Short(), "not in a conversation of this version")
+			return fault.New(fault.Invalid, op+" "+ref.ID.Short(), "its conversation is of a kind that "+
+				"this version does not support")
 		}
 		s := conv.Origin{By: c.core.Me, Conversation: m.Conversation,
 			Stamp: store.Stamp{At: c.convs.StampAfter(tx, conv.Ref(ref))}}

@@ -131,7 +131,7 @@ func Open(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	if err := p.KeepUpgrade(); err != nil {
-		c.core.Log.Warn("the copy of the store from before its migration is not deleted", "error", err)
+		c.core.Log.Warn("pre-migration copy of the store not deleted", "error", err)
 	}
 	return c, nil
 }

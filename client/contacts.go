@@ -154,7 +154,7 @@ func (c *Client) checkNick(ctx context.Context, id ident.AccountID, nick string)
 		return "", err
 	}
 	if id == c.core.Me {
-		return "", fault.New(fault.Invalid, op, "that is this account")
+		return "", fault.New(fault.Invalid, op, "the ID is your own account")
 	}
 	if nick == "" {
 		return "", nil

@@ -36,7 +36,7 @@ func (h ConversationHandle) Get(ctx context.Context) (out Conversation, err erro
 		return tx.Err()
 	})
 	if err == nil && !found {
-		err = fault.New(fault.NotFound, "find conversation", "there is none with %s", h.peer.Short())
+		err = fault.New(fault.NotFound, "find conversation", "no conversation with %s", h.peer.Short())
 	}
 	return out, err
 }

@@ -241,7 +241,7 @@ func (c *Client) checkPeer(peer ident.Peer) error {
 		_, err := account.GroupMailboxOf(peer, c.core.Cluster.ID)
 		return err
 	}
-	return fault.New(fault.Invalid, "find peer", "neither an account nor a group")
+	return fault.New(fault.Invalid, "find peer", "the peer is neither an account nor a group")
 }
 
 // checkWrite says whether this device may write to an account.

@@ -149,7 +149,8 @@ func (c *Client) ResolveDevice(ctx context.Context, s string) (Device, error) {
 			for i, d := range found {
 				ids[i] = d.ID.String()
 			}
-			return Device{}, fault.New(fault.Invalid, "find device", "%q fits %d devices: use the ID: %s", s,
+			return Device{}, fault.New(fault.Invalid, "find device", "%q matches %d devices: use the ID: %s",
+				s,
 				len(found), strings.Join(ids, ", "))
 		}
 	}

@@ -231,7 +231,8 @@ func (s *Subscription) dequeue() (Event, bool, error) {
 	}
 	if s.behind {
 		s.behind = false
-		return Event{}, false, fault.New(fault.Limited, "next event", "events were dropped: read the store")
+		return Event{}, false, fault.New(fault.Limited, "next event", "events were dropped because the "+
+			"subscriber was too slow: read the current state again")
 	}
 	if s.closed {
 		return Event{}, false, fault.New(fault.NotFound, "next event", "the subscription is closed")

@@ -86,8 +86,8 @@ func (c *Client) checkFiles(m *Outgoing) error {
 		return fault.New(fault.Invalid, op, "%d files, want at most %d", n, MaxFiles)
 	}
 	if days := c.files.MostDays(); m.Keep != 0 && (m.Keep < time.Minute || m.Keep > time.Duration(days)*24*time.Hour) {
-		return fault.New(fault.Invalid, op, "to be kept for %.3g days: want a minute to %d days, the limit of this "+
-			"cluster", m.Keep.Hours()/24, days)
+		return fault.New(fault.Invalid, op, "retention of %.3g days, want 1 minute to %d days (the limit "+
+			"of this cluster)", m.Keep.Hours()/24, days)
 	}
 	for _, f := range m.Files {
 		switch limit := c.files.Limit(); {

@@ -36,7 +36,7 @@ func (c *Client) ImportContacts(ctx context.Context, book []ImportedContact) err
 			return err
 		}
 		if b.ID == c.core.Me {
-			return fault.New(fault.Invalid, "import contacts", "%s is this account", b.ID)
+			return fault.New(fault.Invalid, "import contacts", "%s is your own account", b.ID)
 		}
 		if b.Nick == "" {
 			continue

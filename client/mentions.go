@@ -21,7 +21,8 @@ func checkMentions(m *Outgoing) error {
 		}
 	}
 	if len(once) > content.MaxMentions {
-		return fault.New(fault.Invalid, "send message", "it mentions %d accounts, want at most %d", len(once),
+		return fault.New(fault.Invalid, "send message", "the message mentions %d accounts, want at most %d",
+			len(once),
 			content.MaxMentions)
 	}
 	m.Mentions = once

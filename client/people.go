@@ -54,7 +54,7 @@ func orNotFound(err error, id ident.AccountID) error {
 	if err != nil {
 		return err
 	}
-	return fault.New(fault.NotFound, "find contact", "nothing is known of %s", core.Short(id))
+	return fault.New(fault.NotFound, "find contact", "%s is not a known account", core.Short(id))
 }
 
 // ContactHandle is one account to act on. What is changed is the same on all devices. Errors of its methods,
@@ -93,7 +93,7 @@ func (h ContactHandle) Unblock(ctx context.Context) error {
 
 func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 	if h.id == h.c.core.Me {
-		return fault.New(fault.Invalid, "block", "that is this account")
+		return fault.New(fault.Invalid, "block", "the ID is your own account")
 	}
 	return h.change(ctx, "block", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		if p, err := h.c.people.Get(tx, h.id); err == nil && p.Approved && on {
@@ -111,7 +111,7 @@ func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 func (h ContactHandle) Remove(ctx context.Context) error {
 	c, id := h.c, h.id
 	if id == c.core.Me {
-		return fault.New(fault.Invalid, "remove contact", "that is this account")
+		return fault.New(fault.Invalid, "remove contact", "the ID is your own account")
 	}
 	c.tryConfirm(ctx, id)
 	return h.change(ctx, "remove contact", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
@@ -267,5 +267,5 @@ func (c *Client) requester(tx *store.Tx, id ident.AccountID) (people.Person, err
 	if len(rows) > 0 && rows[0].Request || !p.Approved && tx.HasUnverified(id) {
 		return p, nil
 	}
-	return p, fault.New(fault.NotFound, "find request", "none of %s is open", core.Short(id))
+	return p, fault.New(fault.NotFound, "find request", "%s has no open request", core.Short(id))
 }

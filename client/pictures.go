@@ -16,7 +16,8 @@ import (
 func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 	const op = "change picture"
 	if len(picture) > MaxPreview {
-		return fault.New(fault.Invalid, op, "it has %d bytes, want at most %d", len(picture), MaxPreview)
+		return fault.New(fault.Invalid, op, "the picture has %d bytes, want at most %d", len(picture),
+			MaxPreview)
 	}
 	return c.changeDocuments(ctx, op, c.core.Me, func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
 		if err := c.core.Docs.Set(now, devicesync.ProfilePicture, "", picture); err != nil {

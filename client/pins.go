@@ -26,13 +26,14 @@ func (h MessageHandle) pin(ctx context.Context, in ident.Peer, p *bodyv1.Pin) (M
 	return h.change(ctx, "pin", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		switch {
 		case in != nil && m.Conversation != in.String():
-			return nil, fault.New(fault.NotFound, "pin "+m.ID.Short(), "it is in another conversation")
+			return nil, fault.New(fault.NotFound, "pin "+m.ID.Short(), "the message is in another "+
+				"conversation")
 		case s.InGroup && !s.Moderates:
 			return nil, fault.New(fault.Denied, "pin "+m.ID.Short(),
-				"moderators and admins of the group pin messages")
+				"only moderators and admins of the group can pin messages")
 		case !p.Remove && (m.Deleted || m.Notice):
 			return nil, fault.New(fault.Invalid, "pin "+m.ID.Short(),
-				"the message was deleted, or nobody wrote it")
+				"the message was deleted or is a group notice")
 		}
 		p.Message = conv.Refs(conv.Ref(h.ref))[0]
 		return &bodyv1.Body{Kind: &bodyv1.Body_Pin{Pin: p}}, nil

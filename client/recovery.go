@@ -40,7 +40,8 @@ func (c *Client) KeepPhrase(words string) error {
 func (c *Client) KeptPhrase() (string, error) {
 	b, err := c.core.Profile.File("phrase").Load()
 	if errors.Is(err, fault.NotFound) {
-		return "", fault.New(fault.NotFound, "show recovery phrase", "it is not kept on this device")
+		return "", fault.New(fault.NotFound, "show recovery phrase", "the phrase is not stored on this "+
+			"device")
 	}
 	if err != nil {
 		return "", core.DamageOf("phrase", err)

@@ -132,9 +132,9 @@ func (c *Client) unsent(tx *store.Tx, op string, ref Ref) (m store.Message, peer
 func checkUnsent(op string, m *store.Message) error {
 	switch {
 	case !m.Mine:
-		return fault.New(fault.Denied, op, "it is somebody else's message")
+		return fault.New(fault.Denied, op, "the message has another author")
 	case m.Deleted || m.State != store.StateQueued && m.State != store.StateFailed:
-		return fault.New(fault.Invalid, op, "it does not wait to be sent: it is %s", State(m.State))
+		return fault.New(fault.Invalid, op, "the message is %s, not queued or failed", State(m.State))
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (e *UnclearError) Error() string {
 	for i, p := range e.Fits {
 		fits[i] = fmt.Sprintf("%q %s", p.Label(), p.ID)
 	}
-	return fmt.Sprintf("%q can mean %d: %s", e.Typed, len(fits), strings.Join(fits, ", "))
+	return fmt.Sprintf("%q is ambiguous, with %d matches: %s", e.Typed, len(fits), strings.Join(fits, ", "))
 }
 
 // pick returns whom s means. what is what all of them are.

@@ -65,9 +65,9 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 		return Scheduled{}, fault.New(fault.Invalid, op, "%s has passed", at.Format(time.RFC3339))
 	case files && at.Sub(now) > filesWithin:
 		return Scheduled{}, fault.New(fault.Invalid, op,
-			"with files it can leave within 7 days: nodes keep them for 14")
+			"a message with files can be scheduled at most 7 days ahead, because nodes keep files for 14")
 	case files && m.Keep != 0 && at.Sub(now) >= m.Keep:
-		return Scheduled{}, fault.New(fault.Invalid, op, "the nodes would have dropped its files by then")
+		return Scheduled{}, fault.New(fault.Invalid, op, "the message's files would have expired by then")
 	}
 	if err := c.checkOutgoing(peer, &m); err != nil {
 		return Scheduled{}, err
@@ -79,7 +79,8 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 		b, err = s.encode()
 	}
 	if err == nil && len(b) > devicesync.MaxValue {
-		err = fault.New(fault.Invalid, op, "%d bytes too long to leave later", len(b)-devicesync.MaxValue)
+		err = fault.New(fault.Invalid, op, "the message is %d bytes too long to be scheduled",
+			len(b)-devicesync.MaxValue)
 	}
 	if err == nil && len(m.Files)+len(m.Forward) > 0 {
 		if err = c.noteFiles(ctx, &s); err == nil {
@@ -115,12 +116,13 @@ func (c *Client) Scheduled(ctx context.Context) (out []Scheduled, err error) {
 
 // Unschedule takes a message back that was to leave later. Errors: NotFound (there is none, or it has left).
 func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
-	const op = "take back scheduled message"
+	const op = "cancel scheduled message"
 	var s Scheduled
 	err := c.changeDocuments(ctx, op, c.core.Me, func(_ *store.Tx, _ *core.Effects, now unixms.Time) error {
 		b, ok := c.core.Docs.Get(devicesync.ScheduledMessage, string(id[:]))
 		if !ok {
-			return fault.New(fault.NotFound, op, "none has the ID %s, or it has left", id.Short())
+			return fault.New(fault.NotFound, op, "no scheduled message has the ID %s; it may have been sent",
+				id.Short())
 		}
 		s, _ = decodeScheduled(id, b)
 		return c.core.Docs.Remove(now, devicesync.Scheduled, string(id[:]))
@@ -140,7 +142,7 @@ func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
 // noteFiles puts the files of a message into a note to self.
 func (c *Client) noteFiles(ctx context.Context, s *Scheduled) error {
 	sent, err := c.Send(ctx, c.core.Me, Outgoing{Files: s.out.Files, Forward: s.out.Forward, Keep: s.out.Keep,
-		Text: "files for a message that leaves at " + s.At.UTC().Format("2006-01-02 15:04 MST")})
+		Text: "files for a message scheduled at " + s.At.UTC().Format("2006-01-02 15:04 MST")})
 	if err != nil {
 		return err
 	}
@@ -310,7 +312,7 @@ func (c *Client) sendDue(ctx context.Context) error {
 func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 	refused := c.checkOutgoing(s.Peer, &s.out)
 	if s.lost {
-		refused = fault.New(fault.NotFound, "send files", "the note to yourself that had them is gone")
+		refused = fault.New(fault.NotFound, "send files", "the note to self that held the files was deleted")
 	}
 	for {
 		err := c.changeDocuments(ctx, "send scheduled message", s.Peer, func(tx *store.Tx, fx *core.Effects,
@@ -321,7 +323,7 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 			fx.Kick(s.Peer, c.core.Me)
 			if refused != nil {
 				fx.Emit(core.Event{Kind: core.EventNotice, Text: "a scheduled message was not sent: " +
-					refused.Error() + ". It said: " + s.Text})
+					refused.Error() + ". Its text: " + s.Text})
 				return nil
 			}
 			if _, sent := tx.MessageOf(c.core.Me, s.ID); !sent && len(s.out.files) > 0 {
@@ -332,7 +334,7 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 		})
 		if err == nil && refused == nil && s.note != (ident.MessageID{}) {
 			if _, err := c.Message(Ref{c.core.Me, s.note}).Delete(ctx); err != nil {
-				c.core.Log.Debug("the note with the files stays", "error", err)
+				c.core.Log.Debug("note with the files not deleted", "error", err)
 			}
 		}
 		if refused != nil || !isRefusal(err) {

@@ -127,7 +127,8 @@ func (c *Client) checkOutgoing(peer ident.Peer, m *Outgoing) error {
 		return fault.New(fault.Invalid, "send message", "the text is not UTF-8")
 	}
 	if m.Link != nil && !content.ValidLink(m.Link.body(), m.Text) {
-		return fault.New(fault.Invalid, "send message", "the preview is too large, or of no link in the text")
+		return fault.New(fault.Invalid, "send message", "the link preview is too large or matches no link "+
+			"in the text")
 	}
 	if err := checkMentions(m); err != nil {
 		return err

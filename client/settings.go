@@ -28,10 +28,10 @@ var settings = []struct {
 	name, about string
 	field       devicesync.Field
 }{
-	{"receipts", "tell approved contacts when their messages were read", devicesync.SettingReceipts},
-	{"requests", "announce messages of unknown senders; off: they only wait in the list of requests",
+	{"receipts", "send read receipts to approved contacts", devicesync.SettingReceipts},
+	{"requests", "announce messages from unknown senders; if off, they only appear in the list of requests",
 		devicesync.SettingRequests},
-	{"typing", "tell approved contacts when a message is being written to them", devicesync.SettingTyping},
+	{"typing", "send typing indicators to approved contacts", devicesync.SettingTyping},
 }
 
 // Settings returns the settings of the account.
@@ -58,7 +58,7 @@ func (c *Client) Set(ctx context.Context, name string, on bool) error {
 			})
 		}
 	}
-	return fault.New(fault.NotFound, "change setting", "there is none called %q: %s", name,
+	return fault.New(fault.NotFound, "change setting", "unknown setting %q, want one of: %s", name,
 		strings.Join(SettingNames(), ", "))
 }
 
@@ -114,9 +114,9 @@ func (h ConversationHandle) typing(ctx context.Context, t *bodyv1.Typing) error 
 	c := h.c
 	peer, direct := h.peer.(ident.AccountID)
 	if !direct {
-		return fault.New(fault.Invalid, "tell that we type", "a group is not told")
+		return fault.New(fault.Invalid, "send typing indicator", "groups have no typing indicators")
 	}
-	if err := c.checkWrite("tell that we type", peer); err != nil {
+	if err := c.checkWrite("send typing indicator", peer); err != nil {
 		return err
 	}
 	if err := c.core.WaitOnline(ctx); err != nil {

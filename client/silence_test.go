@@ -72,7 +72,7 @@ func TestWhatIsSaidOfAnUnreachableClusterIsTrue(t *testing.T) {
 		want  string
 	}{
 		{"no node answers", errSilent, "no node of cluster"},
-		{"nodes answer", nil, "answer, but none has brought anything through"},
+		{"nodes answer", nil, "answer, but no request gets through"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, m mailboxes) {

@@ -62,7 +62,7 @@ func (r Consumer) Replay(ctx context.Context, seq int64) error {
 	}
 	err := r.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		if !tx.Replay(r.name, seq) && tx.Err() == nil {
-			return fault.New(fault.NotFound, "replay event", "%d was not set aside", seq)
+			return fault.New(fault.NotFound, "replay event", "event %d was not set aside", seq)
 		}
 		return nil
 	})

@@ -119,8 +119,8 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		if n := tx.Number(store.MetaUnreadable); n > 0 {
 			tx.SetNumber(store.MetaUnreadable, 0)
 			fx.Emit(core.Event{Kind: core.EventNotice,
-				Text: "messages from before this device joined are here only as far as another device " +
-					"hands them over"})
+				Text: "messages from before this device was linked are available only if another device " +
+					"sends its history"})
 		}
 		return c.core.SaveDocuments(tx)
 	}))

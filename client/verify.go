@@ -29,7 +29,7 @@ type Safety struct {
 func (h ContactHandle) Safety(ctx context.Context) (Safety, error) {
 	c, id := h.c, h.id
 	if id == c.core.Me {
-		return Safety{}, fault.New(fault.Invalid, "verify contact", "that is this account")
+		return Safety{}, fault.New(fault.Invalid, "verify contact", "the ID is your own account")
 	}
 	if err := account.CheckID(id); err != nil {
 		return Safety{}, err
@@ -84,7 +84,7 @@ func (h ContactHandle) Verify(ctx context.Context, given string) (Contact, error
 	}
 	if given != "" && onlyDigits(given) != onlyDigits(want) {
 		return Contact{}, fault.New(fault.Denied, "verify contact",
-			"the numbers differ: this is not the account that the other side shows")
+			"the safety numbers differ: this is not the account that the other side shows")
 	}
 	return h.setVerified(ctx, h.c.core.NowMS())
 }

@@ -227,7 +227,7 @@ func pack(entries []entry) [][]byte {
 		_, err = w.Write(encodeEntries(versionSnapshot, entries))
 	}
 	if err != nil || w.Close() != nil {
-		panic("devicesync: a buffer refuses to be written") // it never does
+		panic("devicesync: write to buffer: ") // it never does
 	}
 	if half := len(entries) / 2; b.Len() > MaxDelta && half > 0 {
 		return append(pack(entries[:half]), pack(entries[half:])...)

@@ -78,7 +78,7 @@ func (s *State) Apply(now time.Time, b, slot []byte) error {
 	}
 	me := t.core.member(s.self)
 	if me == nil {
-		return fault.New(fault.Denied, "apply commit", "commit %d leaves this account out", c.Index)
+		return fault.New(fault.Denied, "apply commit", "commit %d excludes this account", c.Index)
 	}
 	if o == nil && me.Role > g.role && slot != nil { // a bad slot gives no keys, and harms nobody
 		if raised, err := s.openSlot(c, s.locatorOf(c), slot, ownLeaves(s.leaves)); err == nil &&
@@ -87,7 +87,7 @@ func (s *State) Apply(now time.Time, b, slot []byte) error {
 		}
 	} else if o != nil && t.why == nil && !o.of(t) {
 		return fault.New(fault.Corrupt, "apply commit",
-			"the slot is not the author's of commit %d, or of another time", c.Index)
+			"the slot is not signed by the author of commit %d, or has the wrong day", c.Index)
 	}
 	s.adopt(now, c, t, g, o)
 	return nil
@@ -121,10 +121,10 @@ func (at *place) checkSigned(c *commit, signer [32]byte, gen ident.GroupGenerati
 	}
 	if !c.Verify(at.mailbox, signer) {
 		return fault.New(fault.Unauthenticated, "read commit",
-			"commit %d is not signed by the key for it before it", c.Index)
+			"commit %d is not signed by the preceding admin or write key", c.Index)
 	}
 	if c.Form != form {
-		return fault.New(fault.Corrupt, "read commit", "commit %d is of form %d, the group of %d",
+		return fault.New(fault.Corrupt, "read commit", "commit %d has form %d, but the group has form %d",
 			c.Index, c.Form, form)
 	}
 	if c.Kind == KindJoin && c.Generation != gen {

@@ -287,12 +287,12 @@ func (c *Change) check() error {
 	case c.Kind < KindCreate || c.Kind > KindJoin:
 		return bad("kind is unknown")
 	case (c.Kind == KindCreate || c.Kind == KindJoin) && len(c.Adds) != 1:
-		return bad("a group begins with one member, and one comes in by itself")
+		return bad("a create or join adds exactly one member")
 	case len(c.Leaves) > MaxLeaves || len(c.Targets) > MaxMembers || len(c.Adds) > MaxAdds ||
 		len(c.Accounts) > MaxMembers:
 		return bad("too many members or leaf keys")
 	case c.Ban && c.Left, c.Return && (c.Ban || c.Left):
-		return bad("who left is not banned")
+		return bad("a member who left cannot be banned by that commit")
 	case c.Kind == KindRole && (c.Role < Plain || c.Role > Admin):
 		return bad("role is unknown")
 	case slices.ContainsFunc(c.Adds, func(a Addition) bool { return !a.whole() }):

@@ -163,7 +163,7 @@ func (at *place) take(c0 *core, c *commit, all *secret, past []secret) (*taken, 
 	}
 	out, err := at.tryTake(c0, c, all, past)
 	if err != nil && c.Index == 1 {
-		return nil, fault.New(fault.Denied, "take commit", "the group never began: %v", err)
+		return nil, fault.New(fault.Denied, "take commit", "the group's first commit is invalid: %v", err)
 	}
 	if err != nil {
 		next := c0.clone()
@@ -202,7 +202,7 @@ func (at *place) tryTake(c0 *core, c *commit, all *secret, past []secret) (*take
 	}
 	if next.gen != c.Generation || fresh != (c.Generation != c0.gen) || next.digest() != p.state {
 		return nil, fault.New(fault.Corrupt, "take commit",
-			"commit %d does not lead to the state that it says", c.Index)
+			"commit %d does not match its state hash", c.Index)
 	}
 	if !samePast(p.earlier, c0.owed(fresh, past)) {
 		return nil, fault.New(fault.Corrupt, "take commit", "commit %d breaks the chain of keys", c.Index)

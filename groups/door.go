@@ -32,15 +32,15 @@ func (c *core) lets(in *Invite, a *Addition) bool {
 // comeIn adds the author of a join.
 func (c *core) comeIn(ch *Change, author ident.AccountID, at unixms.Time) error {
 	if len(ch.Adds) != 1 || ch.Adds[0].Member.Account != author {
-		return denied("who lets itself in is its author")
+		return denied("the author of a join must be the new member")
 	}
 	a := ch.Adds[0]
 	if c.member(author) != nil {
-		return nothing("the account is a member already")
+		return nothing("the account is already a member")
 	}
 	in, err := c.findInvite(a.Serial)
 	if err != nil || !c.lets(in, &a) {
-		return denied("the invitation was withdrawn or used, or is for others")
+		return denied("the invitation was withdrawn or used, or is for other accounts")
 	}
 	a.ShareDays, a.Replaces, a.door = in.ShareDays, 0, true
 	err = c.join(&a, at)
@@ -141,7 +141,7 @@ func (sh *Shared) join(rng io.Reader, now time.Time, cluster ident.ClusterID, t 
 	none := secret{}
 	if in == nil || !t.byDoor() || t.index != 0 || len(credential) > MaxCredential {
 		return nil, none, fault.New(fault.Invalid, "join group",
-			"it takes an invitation that lets in at once, its ticket, and a credential of at most %d bytes",
+			"a self-join needs a suitable invitation, its ticket, and a credential of at most %d bytes",
 			MaxCredential)
 	}
 	mailbox, err := account.GroupMailboxOf(t.group, cluster)

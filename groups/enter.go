@@ -188,7 +188,7 @@ func (sh *Shared) Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *I
 	}
 	me := r.last.core.member(t.self)
 	if me == nil || me.Sign != sign {
-		return nil, fault.New(fault.Denied, "enter group", "the log does not have these keys as a member")
+		return nil, fault.New(fault.Denied, "enter group", "no member in the log has these keys")
 	}
 	if err := r.checkSlot(o); err != nil {
 		return nil, err
@@ -252,7 +252,7 @@ func (t *Ticket) checkHeads(in *Invitation, log []*commit) error {
 	}
 	if in != nil {
 		if in.Group != t.group {
-			return fault.New(fault.Invalid, "enter group", "the invitation is of another group")
+			return fault.New(fault.Invalid, "enter group", "the invitation is for another group")
 		}
 		if err := check(in.HeadIndex, in.HeadHash); err != nil {
 			return err
@@ -278,7 +278,7 @@ func (t *Ticket) find(at *place, log []*commit, slot []byte) (*opened, int, erro
 		}
 	}
 	return nil, 0, fault.New(fault.Denied, "enter group",
-		"the slot is of no commit in the log, or not for these keys")
+		"the slot belongs to no commit in the log, or to other keys")
 }
 
 // replay takes in a log whose last commit gave the slot o.
@@ -302,7 +302,7 @@ type replayed struct {
 func (r *replayed) checkSlot(o *opened) error {
 	if r.slot.why == nil && !r.slot.core.void && !o.of(r.slot) {
 		return fault.New(fault.Corrupt, "enter group",
-			"the slot is not the author's of its commit, or of another time")
+			"the slot is not signed by its commit's author, or has the wrong day")
 	}
 	return nil
 }
@@ -331,7 +331,7 @@ func (s *State) replayTo(log []*commit, at int, o *opened,
 		all, past := keys[c.Generation], t.past
 		if all == nil {
 			return nil, fault.New(fault.Unavailable, "enter group",
-				"no commit brings the keys of generation %d yet: an admin has to make one", c.Generation)
+				"no commit carries the keys of generation %d yet: an admin must make one", c.Generation)
 		}
 		if c.Generation > 1 && c.Generation != t.core.gen && c.Kind != KindDisband {
 			past = after(past, keys[c.Generation-1])
@@ -349,7 +349,7 @@ func (s *State) replayTo(log []*commit, at int, o *opened,
 		}
 	}
 	return nil, fault.New(fault.Denied, "enter group",
-		"the log does not have these keys as a member that let itself in with generation %d", o.g)
+		"no member with these keys joined in generation %d", o.g)
 }
 
 // forgetBefore forgets the days before a join that its invitation does not share. A guest keeps those since

@@ -20,7 +20,7 @@ func (s *State) openAsHanded(t *Ticket) error {
 	}
 	if len(past) > 0 && past[len(past)-1].g >= s.grant.g {
 		return fault.New(fault.Corrupt, "enter group",
-			"the handover has a day key of generation %d, which is not over", past[len(past)-1].g)
+			"the handover has a day key of generation %d, which has not ended", past[len(past)-1].g)
 	}
 	s.chains = append(past, s.chains...)
 	return nil
@@ -37,11 +37,11 @@ func (s *State) TakeHandover(b []byte) error {
 		return err
 	}
 	if t.group != s.group || t.self != s.self {
-		return fault.New(fault.Invalid, "take handover", "it is of another group or account")
+		return fault.New(fault.Invalid, "take handover", "the handover is for another group or account")
 	}
 	if t.sign.b != s.sign.b {
 		return fault.New(fault.Stale, "take handover",
-			"it has other keys of the account: one of the two is of an earlier stay")
+			"the handover has other member keys: one of the two sets is from an earlier membership")
 	}
 	for _, l := range ownLeaves(t.leaves) {
 		if !slices.ContainsFunc(s.leaves, func(o leafKey) bool { return o.key.b == l.key.b }) {

@@ -180,7 +180,8 @@ func (s *State) TakeHistory(t *Ticket, commit []byte, slots [][]byte) error {
 		return fault.New(fault.Invalid, "take group history",
 			"the commit is not the one that brought this account's slot")
 	case len(s.chains) != 1:
-		return fault.New(fault.Exists, "take group history", "there are keys of earlier generations already")
+		return fault.New(fault.Exists, "take group history", "keys of earlier generations are already "+
+			"present")
 	}
 	chains, last := []chain(nil), (*pastDay)(nil)
 	for k, body := range slots[:min(len(slots), maxHistory)] {
@@ -216,13 +217,13 @@ func (s *State) openHistory(c *commit, p *content, at Locator, sealed []byte) ([
 	}
 	if len(plain) != historySize {
 		return nil, fault.New(fault.Denied, "take group history",
-			"no leaf key opens it, or it has another size")
+			"no leaf key decrypts the slot, or its size is wrong")
 	}
 	content, sig := plain[:historySize-64], plain[historySize-64:]
 	if m := s.core.member(p.author); m == nil ||
 		!verify(m.Sign, sig, labelHistorySign, info, at[:], content) {
 		return nil, fault.New(fault.Unauthenticated, "take group history",
-			"it is not the author's of commit %d", c.Index)
+			"the slot is not signed by the author of commit %d", c.Index)
 	}
 	days, err := decodeDays(content)
 	if err != nil {
@@ -230,7 +231,8 @@ func (s *State) openHistory(c *commit, p *content, at Locator, sealed []byte) ([
 	}
 	for i := range days {
 		if days[i].g >= c.Generation || !near(days[i].day, p.at) {
-			return nil, fault.New(fault.Corrupt, "take group history", "it names day %d of generation %d",
+			return nil, fault.New(fault.Corrupt, "take group history", "the slot names day %d of "+
+				"generation %d",
 				days[i].day, days[i].g)
 		}
 	}

@@ -204,7 +204,7 @@ func (c *core) findInvite(serial uint64) (*Invite, error) {
 // Errors: Denied (the group has not begun), NotFound (no such invitation is open), Invalid (another's seed).
 func (s *State) Invitation(serial uint64, seed private.Key) (*Invitation, error) {
 	if s.grant == nil {
-		return nil, fault.New(fault.Denied, "make invitation", "the group has not begun")
+		return nil, fault.New(fault.Denied, "make invitation", "the group has no first commit yet")
 	}
 	in, err := s.core.findInvite(serial)
 	if err != nil {
@@ -218,7 +218,8 @@ func (s *State) Invitation(serial uint64, seed private.Key) (*Invitation, error)
 			serial)
 	}
 	if s.core.door(in) && !derive(key.b[:], nil, labelDoor).key().Equal(in.Intake) {
-		return nil, fault.New(fault.Invalid, "make invitation", "invitation %d is no door of that seed",
+		return nil, fault.New(fault.Invalid, "make invitation", "invitation %d is not a self-join "+
+			"invitation of that seed",
 			serial)
 	}
 	intake := in.intake()

@@ -110,7 +110,7 @@ func (s *secret) open(op string, aad, b []byte) ([]byte, error) {
 	}
 	out, err := a.Open(nil, b[:24], b[24:], aad)
 	if err != nil {
-		return nil, fault.New(fault.Denied, op, "does not open with the key at hand")
+		return nil, fault.New(fault.Denied, op, "cannot be decrypted with this key")
 	}
 	return out, nil
 }

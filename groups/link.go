@@ -85,7 +85,7 @@ func (l *Link) Seal(rng io.Reader, in *Invitation) ([]byte, error) {
 // what the link's maker put there).
 func (l *Link) Open(blob []byte) (in *Invitation, raw []byte, err error) {
 	bad := fault.New(fault.Corrupt, "open group link",
-		"what lies there is not what the link was made for: somebody replaced it. Ask for a new link")
+		"the stored invitation does not match the link, so somebody replaced it: ask for a new link")
 	if len(blob) != linkBlob || blob[0] != formatVersion {
 		return nil, nil, bad
 	}
@@ -133,11 +133,11 @@ func ParseLink(text string) (*Link, error) {
 	}
 	coded, ok := ident.PastedLink(text, LinkPrefix)
 	if !ok {
-		return invalid("it does not begin with %s", LinkPrefix)
+		return invalid("the link does not begin with %s", LinkPrefix)
 	}
 	for i, r := range []rune(coded) {
 		if !strings.ContainsRune(linkAlphabet, r) {
-			return invalid("character %d, %q, does not belong there: copy the link again",
+			return invalid("character %d, %q, is invalid: copy the link again",
 				len(LinkPrefix)+i+1, r)
 		}
 	}
@@ -146,9 +146,10 @@ func ParseLink(text string) (*Link, error) {
 	case err != nil || len(b) != linkSize:
 		return invalid("it has %d characters, want %d: copy all of it", len(LinkPrefix)+len(coded), linkChars)
 	case b[0] != formatVersion:
-		return invalid("it is of version %d, and this program knows %d: use a newer one", b[0], formatVersion)
+		return invalid("the link has version %d, and this program supports %d: upgrade it", b[0],
+			formatVersion)
 	case !bytes.Equal(linkSum(b[:linkSize-2]), b[linkSize-2:]):
-		return invalid("a character of it is wrong: copy the link again")
+		return invalid("the link's checksum does not match: copy the link again")
 	}
 	return NewLink(private.KeyOf([32]byte(b[1:33])), [pinSize]byte(b[33:33+pinSize])), nil
 }

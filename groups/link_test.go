@@ -80,9 +80,9 @@ func TestMalformedLinkSaysWhatToDo(t *testing.T) {
 		"one short":       {text[:len(text)-1], "it has 82 characters, want 83"},
 		"one more":        {text + "A", "it has 84 characters, want 83"},
 		"doubled":         {text + text[15:], "it has 151 characters, want 83"},
-		"a bad character": {text[:20] + "!" + text[21:], "character 21, '!', does not belong there"},
-		"not ASCII":       {text[:30] + "ä" + text[31:], "character 31, 'ä', does not belong there"},
-		"newer":           {LinkPrefix + "Ag" + text[17:], "it is of version 2"},
+		"a bad character": {text[:20] + "!" + text[21:], "character 21, '!', is invalid"},
+		"not ASCII":       {text[:30] + "ä" + text[31:], "character 31, 'ä', is invalid"},
+		"newer":           {LinkPrefix + "Ag" + text[17:], "has version 2"},
 	} {
 		_, err := ParseLink(c.text)
 		if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), c.want) {

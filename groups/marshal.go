@@ -130,7 +130,7 @@ func unmarshal(b []byte, sh *Shared) (*State, error) {
 		return nil, err
 	}
 	if !st.whole() {
-		return nil, bad("state: its parts do not fit")
+		return nil, bad("state: inconsistent contents")
 	}
 	return st, nil
 }

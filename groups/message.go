@@ -65,7 +65,8 @@ func (s *State) SealSent(rng io.Reader, now time.Time, sentAt unixms.Time, id id
 			sentAt, int64(maxTimeMS-1))
 	}
 	if s.grant == nil || s.core.over {
-		return nil, fault.New(fault.Denied, "seal group message", "the group has not begun or is disbanded")
+		return nil, fault.New(fault.Denied, "seal group message", "the group has no first commit yet, or "+
+			"is disbanded")
 	}
 	size, err := blobSize(prefixSize + messageHead + len(body) + 64 + 16)
 	if err != nil {
@@ -149,7 +150,7 @@ func (s *State) Open(blob []byte) (*Message, error) {
 	plain, err := a.Open(nil, prefix[9:], blob[prefixSize:], aad)
 	if err != nil {
 		return nil, fault.New(fault.Denied, "open group message",
-			"does not open with the key of generation %d, day %d", g, day)
+			"cannot be decrypted with the key of generation %d, day %d", g, day)
 	}
 	m, err := decodeMessage(plain)
 	if err != nil {
@@ -164,7 +165,7 @@ func (s *State) Open(blob []byte) (*Message, error) {
 	}
 	if known, ok := s.headAt(m.HeadIndex); ok && known != m.HeadHash {
 		return m, fault.New(fault.Stale, "open group message",
-			"its sender has another log: forked at or before commit %d", m.HeadIndex)
+			"the sender's log forks at or before commit %d", m.HeadIndex)
 	}
 	m.Behind = m.HeadIndex > s.core.index
 	return m, nil

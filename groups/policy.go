@@ -20,7 +20,7 @@ func nothing(format string, args ...any) error {
 // is the whole policy: fault.Denied if the author may not, fault.Exists if nothing would change.
 func (c *core) next(ch *Change, author ident.AccountID, at unixms.Time) (out *core, fresh bool, err error) {
 	if (ch.Kind == KindCreate) != (c.index == 0) {
-		return nil, false, denied("a group is created by its first commit and by no other")
+		return nil, false, denied("only the first commit may create the group")
 	}
 	if c.over {
 		return nil, false, denied("the group is disbanded")
@@ -34,18 +34,19 @@ func (c *core) next(ch *Change, author ident.AccountID, at unixms.Time) (out *co
 	if ch.Kind == KindJoin {
 		if c.gaps > 0 {
 			return nil, false, fault.New(fault.Unavailable, "join group",
-				"the next commit has to be an admin's: the keys of %d generations are owed", c.gaps)
+				"the next commit must be an admin's: the keys of %d generations are missing from the log",
+				c.gaps)
 		}
 		return out, false, out.comeIn(ch, author, at)
 	}
 	if m := c.member(author); m == nil || m.Role != Admin {
-		return nil, false, denied("its author is no admin")
+		return nil, false, denied("the author is not an admin")
 	}
 	if fresh, err = out.change(ch, author, at); err != nil {
 		return nil, false, err
 	}
 	if !fresh && len(ch.Leaves) > 0 {
-		return nil, false, denied("leaf keys change with a generation only")
+		return nil, false, denied("leaf keys may change only with a new generation")
 	}
 	if fresh {
 		out.gen++
@@ -73,10 +74,10 @@ func (c *core) change(ch *Change, author ident.AccountID, at unixms.Time) (fresh
 	switch ch.Kind {
 	case KindAdd:
 		if len(ch.Adds) == 0 {
-			return false, nothing("nobody is to be added")
+			return false, nothing("the change adds nobody")
 		}
 		if len(ch.Adds) > c.maxAdds() {
-			return false, denied("%d are to be added, %d at most can be", len(ch.Adds), c.maxAdds())
+			return false, denied("the change adds %d members, want at most %d", len(ch.Adds), c.maxAdds())
 		}
 		for i := range ch.Adds {
 			if err := c.join(&ch.Adds[i], at); err != nil {
@@ -89,7 +90,7 @@ func (c *core) change(ch *Change, author ident.AccountID, at unixms.Time) (fresh
 		return c.setRole(ch, author)
 	case KindInfo:
 		if c.info.Equal(&ch.Info) {
-			return false, nothing("the info is so already")
+			return false, nothing("the info is unchanged")
 		}
 		c.info = ch.Info
 	case KindRekey:
@@ -111,15 +112,16 @@ func (c *core) join(a *Addition, at unixms.Time) error {
 	i, found := c.find(a.Member.Account)
 	switch stay := c.lastStay(a.Member.Account); {
 	case found:
-		return nothing("the account is a member already")
+		return nothing("the account is already a member")
 	case slices.Contains(c.banned, a.Member.Account):
 		return nothing("the account is banned")
 	case len(c.members)+c.awaited(a.Member.Account, at) >= MaxMembers:
-		return fault.New(fault.Limited, "change group", "has %d members and invited, the most there can be",
+		return fault.New(fault.Limited, "change group", "the group has reached its limit of %d members and "+
+			"invitees",
 			MaxMembers)
 	case a.Serial == 0:
 		if stay == nil && a.Replaces != 0 || stay != nil && a.Replaces != stay.joined {
-			return nothing("the return is not of the account's last stay")
+			return nothing("the rejoin does not refer to the account's last membership")
 		}
 	default:
 		if err := c.use(a, stay, at); err != nil {
@@ -130,7 +132,7 @@ func (c *core) join(a *Addition, at unixms.Time) error {
 		return denied("the keys of a new member are malformed")
 	}
 	if c.form != FormShared && c.knows(a.Member.Sign) {
-		return nothing("the signing key is that of another stay")
+		return nothing("the signing key belongs to another membership")
 	}
 	c.release(func(id ident.AccountID) bool { return id == a.Member.Account }, 0)
 	m := *a.Member
@@ -148,7 +150,7 @@ func (c *core) use(a *Addition, stay *gone, at unixms.Time) error {
 	in := &c.invites[k]
 	switch {
 	case in.bound() && in.guest(a.Member.Account) == nil:
-		return nothing("the invitation is for others")
+		return nothing("the invitation is for other accounts")
 	case stay != nil && in.Gen < stay.removedGen:
 		return nothing("the invitation is older than the removal of the account: ask for a new one")
 	case a.ShareDays != in.ShareDays:
@@ -180,15 +182,15 @@ func (c *core) release(out func(ident.AccountID) bool, serial uint64) (any bool)
 
 func (c *core) remove(ch *Change, author ident.AccountID) error {
 	if len(ch.Targets) == 0 {
-		return nothing("nobody that is to be removed is there")
+		return nothing("none of the accounts to remove is a member")
 	}
 	for _, t := range ch.Targets {
 		i, ok := c.find(t.Account)
 		if !ok || c.members[i].Joined != t.Joined {
-			return nothing("a member that is to be removed is not there")
+			return nothing("an account to remove is not a member")
 		}
 		if t.Account == author {
-			return denied("nobody makes a generation that leaves them out")
+			return denied("an admin cannot remove themselves")
 		}
 		m := c.members[i]
 		c.members = slices.Delete(c.members, i, i+1)
@@ -214,19 +216,19 @@ func (c *core) ban(id ident.AccountID) bool {
 
 func (c *core) setRole(ch *Change, author ident.AccountID) (fresh bool, err error) {
 	if len(ch.Targets) != 1 {
-		return false, nothing("the member is not there")
+		return false, nothing("the account is not a member")
 	}
 	i, ok := c.find(ch.Targets[0].Account)
 	if !ok || c.members[i].Joined != ch.Targets[0].Joined {
-		return false, nothing("the member is not there")
+		return false, nothing("the account is not a member")
 	}
 	if c.members[i].Role == ch.Role {
-		return false, nothing("the member is %v already", ch.Role)
+		return false, nothing("the member is already %v", ch.Role)
 	}
 	m := *c.members[i]
 	fresh = ch.Role < m.Role
 	if fresh && m.Account == author {
-		return false, denied("nobody makes a generation that lowers their own role")
+		return false, denied("an admin cannot lower their own role")
 	}
 	m.Role = ch.Role
 	c.members[i] = m.seal()
@@ -258,19 +260,19 @@ func (c *core) invite(in Invite, by ident.AccountID, at unixms.Time) error {
 	}
 	switch {
 	case found:
-		return nothing("invitation %d is there already", in.Serial)
+		return nothing("invitation %d already exists", in.Serial)
 	case at > in.NotAfter:
-		return nothing("the invitation is over")
+		return nothing("the invitation has expired")
 	case slices.ContainsFunc(in.For, func(g Guest) bool { return c.member(g.Account) != nil }):
-		return nothing("an account that is to be invited is a member already")
+		return nothing("an invitee is already a member")
 	case slices.ContainsFunc(in.keyedGuests(), func(g Guest) bool { return !goodSign(g.Sign) || !goodLeaf(g.Leaf) }):
-		return denied("the keys of who is invited are malformed")
+		return denied("an invitee's keys are malformed")
 	case len(c.invites) >= MaxInvites:
-		return fault.New(fault.Limited, "change group", "has %d invitations, the most there can be",
+		return fault.New(fault.Limited, "change group", "the group has reached its limit of %d invitations",
 			MaxInvites)
 	case c.door(&in) && doors >= MaxDoors:
 		return fault.New(fault.Limited, "change group",
-			"has %d open links, the most a public group can have: revoke one", MaxDoors)
+			"the public group has reached its limit of %d open links: revoke one", MaxDoors)
 	case in.bound() && places+bound > MaxMembers:
 		return fault.New(fault.Limited, "change group", "would have %d members and invited, want at most %d",
 			len(c.members)+bound, MaxMembers)
@@ -299,7 +301,7 @@ func (c *core) revoke(ch *Change) error {
 	if ch.Ban {
 		for _, id := range ch.Accounts {
 			if c.member(id) != nil {
-				return denied("a member is banned by a removal")
+				return denied("a member can be banned only by a removal")
 			}
 			changed = c.ban(id) || changed
 		}
@@ -341,7 +343,7 @@ func (c *core) prune(ch Change, at unixms.Time) (*Change, error) {
 		ch.Invite.For = slices.DeleteFunc(slices.Clone(ch.Invite.For),
 			func(g Guest) bool { return c.member(g.Account) != nil })
 		if ch.Invite.Uses = uint32(len(ch.Invite.For)); ch.Invite.Uses == 0 {
-			return nil, nothing("all that are to be invited are members already")
+			return nil, nothing("all invitees are already members")
 		}
 	}
 	if ch.Kind != KindAdd {

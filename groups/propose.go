@@ -104,10 +104,10 @@ func Create(rng io.Reader, now time.Time, gen *Genesis, cluster ident.ClusterID,
 func (s *State) Propose(rng io.Reader, now time.Time, ch Change) (*Proposal, error) {
 	if !s.Admin() {
 		return nil, fault.New(fault.Denied, "change group",
-			"the own account is no admin, or its keys did not come")
+			"this account is not an admin, or has not received the admin keys")
 	}
 	if ch.Kind == KindJoin {
-		return nil, fault.New(fault.Denied, "change group", "who joins makes that commit, with Join")
+		return nil, fault.New(fault.Denied, "change group", "a join is made by the new member, with Join")
 	}
 	admin := s.grant.admin()
 	defer admin.wipe()

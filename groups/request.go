@@ -65,7 +65,7 @@ func (s *State) OpenRequest(b []byte) (Change, error) {
 	plain, err := boxOpen(intake.box(), concat(labelRequest, c), b[9:])
 	if err != nil {
 		return Change{}, fault.New(fault.Denied, "open join request",
-			"does not open with the key of invitation %d", serial)
+			"cannot be decrypted with the key of invitation %d", serial)
 	}
 	a := Addition{Serial: serial, ShareDays: in.ShareDays}
 	rest := cryptobyte.String(plain)
@@ -82,7 +82,7 @@ func (s *State) OpenRequest(b []byte) (Change, error) {
 			"not signed by the key that it names")
 	}
 	if in.bound() && in.guest(a.Member.Account) == nil {
-		return Change{}, fault.New(fault.Denied, "open join request", "the invitation is for others")
+		return Change{}, fault.New(fault.Denied, "open join request", "the invitation is for other accounts")
 	}
 	return Change{Kind: KindAdd, Adds: []Addition{a}}, nil
 }
@@ -115,10 +115,10 @@ func (s *State) OpenReturn(account ident.AccountID, b []byte) (remove, add Chang
 	}
 	m := s.core.member(account)
 	if m == nil {
-		return remove, add, fault.New(fault.Denied, "open return", "the account is no member")
+		return remove, add, fault.New(fault.Denied, "open return", "the account is not a member")
 	}
 	if m.Sign == a.Member.Sign {
-		return remove, add, fault.New(fault.Exists, "open return", "the account has these keys already")
+		return remove, add, fault.New(fault.Exists, "open return", "the account already has these keys")
 	}
 	a.Replaces = m.Joined
 	remove = Change{Kind: KindRemove, Return: true, Targets: []Target{{Account: account, Joined: m.Joined}}}
@@ -135,7 +135,7 @@ func (s *State) FinishReturn(account ident.AccountID, b []byte) (add Change, err
 	}
 	stay := s.core.lastStay(account)
 	if stay == nil || s.core.member(account) != nil {
-		return add, fault.New(fault.Denied, "finish return", "the account is in, or never was")
+		return add, fault.New(fault.Denied, "finish return", "the account is still a member, or never was")
 	}
 	a.Replaces = stay.joined
 	return Change{Kind: KindAdd, Adds: []Addition{a}}, nil
@@ -152,7 +152,7 @@ func (s *State) readReturn(account ident.AccountID, b []byte) (a Addition, err e
 	if a.Member.Account != account || !verify(a.Member.Sign, sig, labelReturn, s.core.group[:],
 		b[:len(b)-64]) {
 		return a, fault.New(fault.Unauthenticated, "open return",
-			"not of the account that sent it, or not signed by its new key")
+			"not from the account that sent it, or not signed by its new key")
 	}
 	return a, nil
 }

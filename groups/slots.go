@@ -148,7 +148,7 @@ func (o *opened) of(t *taken) bool {
 // at hand).
 func (at *place) openSlot(c *commit, where Locator, body []byte, leaves []leafKey) (*opened, error) {
 	if len(body) < 32 || [32]byte(body[:32]) != c.SlotsRoot {
-		return nil, fault.New(fault.Corrupt, "open slot", "it is not one of commit %d", c.Index)
+		return nil, fault.New(fault.Corrupt, "open slot", "the slot does not belong to commit %d", c.Index)
 	}
 	o := &opened{at: where, context: at.slotContext(c.Generation, c.Index, c.PrevHash)}
 	for i := len(leaves) - 1; i >= 0; i-- {
@@ -163,13 +163,14 @@ func (at *place) openSlot(c *commit, where Locator, body []byte, leaves []leafKe
 		}
 		pks := publicsOf(&c.CommitHeader)
 		if !k.publics().fit(&pks) {
-			return nil, fault.New(fault.Denied, "open slot", "its keys are not those of commit %d", c.Index)
+			return nil, fault.New(fault.Denied, "open slot", "the slot's keys are not those of commit %d",
+				c.Index)
 		}
 		if o.door = leaves[i].number == doorLeaf; o.door != k.next.zero() || o.door && k.role != Plain {
-			return nil, fault.New(fault.Denied, "open slot", "it gives more or less than it may")
+			return nil, fault.New(fault.Denied, "open slot", "the slot's keys do not match its role")
 		}
 		o.grant, o.signed, o.sig = k, content[:contentSize-64], content[contentSize-64:]
 		return o, nil
 	}
-	return nil, fault.New(fault.Denied, "open slot", "no leaf key opens it")
+	return nil, fault.New(fault.Denied, "open slot", "no leaf key decrypts the slot")
 }

@@ -95,8 +95,8 @@ func (p *Spare) Comeback(rng io.Reader, now time.Time, cluster ident.ClusterID,
 		return nil, err
 	}
 	if s.Spare() == nil {
-		return nil, fault.New(fault.Denied, "come back to group",
-			"this account is not its only admin, or it has ended")
+		return nil, fault.New(fault.Denied, "rejoin group",
+			"this account is not the only admin, or the group is disbanded")
 	}
 	unknown, err := newSecret(rng) // stands for the leaf key in the log, which is lost
 	if err != nil {
@@ -142,8 +142,8 @@ func (p *Spare) state(now time.Time, cluster ident.ClusterID, log [][]byte) (*St
 	g := &grant{group: p.group, g: p.g, role: Admin, day: Day(now), all: p.all, power: p.top}
 	if len(commits) == 0 || commits[len(commits)-1].Generation != p.g ||
 		g.publics() != publicsOf(&commits[len(commits)-1].CommitHeader) {
-		return nil, fault.New(fault.Denied, "come back to group",
-			"the generation of the spare keys, %d, is not the one in force", p.g)
+		return nil, fault.New(fault.Denied, "rejoin group",
+			"the spare keys are of generation %d, which is not the current one", p.g)
 	}
 	g.next = g.slotSecret(p.self)
 	last, err := s.replay(commits, &opened{grant: g})
@@ -152,8 +152,8 @@ func (p *Spare) state(now time.Time, cluster ident.ClusterID, log [][]byte) (*St
 	}
 	me := last.core.member(p.self)
 	if me == nil || me.Sign != p.sign.public() {
-		return nil, fault.New(fault.Denied, "come back to group",
-			"the log does not have these keys as a member")
+		return nil, fault.New(fault.Denied, "rejoin group",
+			"no member in the log has these keys")
 	}
 	for _, c := range commits[max(0, len(commits)-keptHeads) : len(commits)-1] {
 		s.heads = append(s.heads, c.hash)

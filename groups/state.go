@@ -219,7 +219,7 @@ func (s *State) follows(c *commit) (done bool, err error) {
 		return true, nil
 	case c.Index > index+1:
 		return false, &fault.Error{Kind: fault.Stale, Op: "apply commit",
-			Detail: "commits are missing before it", Head: index}
+			Detail: "earlier commits are missing", Head: index}
 	case c.PrevHash != sum:
 		return false, fault.New(fault.Corrupt, "apply commit", "the log is forked at %d", index)
 	}

@@ -54,7 +54,7 @@ func (s *State) Leave(rng io.Reader) ([]byte, error) {
 
 func (s *State) sealWord(rng io.Reader, word []byte) ([]byte, error) {
 	if s.grant == nil {
-		return nil, fault.New(fault.Denied, "write to the admins", "the group has not begun")
+		return nil, fault.New(fault.Denied, "write to the admins", "the group has no first commit yet")
 	}
 	key := memberKey(&s.grant.all, labelWord, s.group, s.grant.g)
 	b, err := key.seal(rng, concat(labelWord, context(s.group, s.grant.g)),
@@ -71,18 +71,19 @@ func (s *State) sealWord(rng io.Reader, word []byte) ([]byte, error) {
 // Errors: Stale (of a later or a much earlier generation), Exists (whoever said it is no member any more),
 // Denied, Unauthenticated (not signed by the member), Corrupt.
 func (s *State) ReadToAdmins(b []byte) (*Word, error) {
-	bad := fault.New(fault.Corrupt, "read word to the admins", "malformed")
+	bad := fault.New(fault.Corrupt, "read note to the admins", "malformed")
 	if len(b) != 5+wordSize+40 || b[0] != formatVersion {
 		return nil, bad
 	}
 	g := ident.GroupGeneration(binary.BigEndian.Uint32(b[1:]))
 	all, ok := s.keysOf(g)
 	if !ok {
-		return nil, fault.New(fault.Stale, "read word to the admins", "it is of generation %d, have %d", g,
+		return nil, fault.New(fault.Stale, "read note to the admins", "the note is of generation %d, have "+
+			"%d", g,
 			s.core.gen)
 	}
 	key := memberKey(all, labelWord, s.group, g)
-	plain, err := key.open("read word to the admins", concat(labelWord, context(s.group, g)), b[5:])
+	plain, err := key.open("read note to the admins", concat(labelWord, context(s.group, g)), b[5:])
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +110,7 @@ func (s *State) leafWord(u *LeafUpdate, urgent bool) (*Word, error) {
 	m := s.core.member(u.Account)
 	switch {
 	case m == nil || u.Number <= m.LeafNumber:
-		return nil, fault.New(fault.Exists, "read leaf update", "of no member, or taken in already")
+		return nil, fault.New(fault.Exists, "read leaf update", "not from a member, or already applied")
 	case !verify(m.Sign, u.Signature, labelLeaf, u.signed(s.group)):
 		return nil, fault.New(fault.Unauthenticated, "read leaf update", "not signed by its member")
 	}
@@ -120,7 +121,7 @@ func (s *State) leaveWord(t Target, sig, signed []byte) (*Word, error) {
 	m := s.core.member(t.Account)
 	switch {
 	case m == nil || m.Joined != t.Joined:
-		return nil, fault.New(fault.Exists, "read leave", "of no member any more")
+		return nil, fault.New(fault.Exists, "read leave", "not from a current member")
 	case !verify(m.Sign, sig, labelLeave, s.group[:], signed):
 		return nil, fault.New(fault.Unauthenticated, "read leave", "not signed by its member")
 	}

@@ -83,7 +83,7 @@ func (a *admin) commit(ctx context.Context, ch groups.Change, before func()) (c 
 		return c, err
 	}
 	if !ok {
-		return c, fault.New(fault.Denied, "change group", "the member is no admin")
+		return c, fault.New(fault.Denied, "change group", "the member is not an admin")
 	}
 	key := seed.Signing()
 	if c.bytes, err = a.stage(ctx, key, stage(p)); err != nil {
@@ -137,7 +137,7 @@ func (a *admin) add(ctx context.Context, last envelope.Seq) error {
 func (a *admin) remove(ctx context.Context, id ident.AccountID, before func()) (cost, error) {
 	m := a.state.Member(id)
 	if m == nil {
-		return cost{}, fault.New(fault.NotFound, "remove member", "the log does not have it")
+		return cost{}, fault.New(fault.NotFound, "remove member", "the commit is not in the log")
 	}
 	return a.commit(ctx, groups.Change{Kind: groups.KindRemove,
 		Targets: []groups.Target{{Account: id, Joined: m.Joined}}}, before)

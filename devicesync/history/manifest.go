@@ -200,7 +200,7 @@ func (m *Manifest) Open(account ident.AccountID, i uint32,
 		return nil, false, fault.New(fault.Corrupt, "open history chunk", "chunk %d %s", i, why)
 	}
 	if len(body) < overhead || len(body) > envelope.MaxBody || body[0] != version || body[1] > flagLast {
-		return bad("is no chunk of this version")
+		return bad("not a chunk of a supported version")
 	}
 	aead, nonce, aad := m.cipher(account, i, body)
 	plain, err := aead.Open(nil, nonce, body[2+prefixSize:], aad)

@@ -257,7 +257,7 @@ func Read(records []byte, f func(Record)) error {
 		var kind uint8
 		var b cryptobyte.String
 		if !s.ReadUint8(&kind) || !s.ReadUint24LengthPrefixed(&b) {
-			return fault.New(fault.Corrupt, "read history", "ends within a record")
+			return fault.New(fault.Corrupt, "read history", "truncated record")
 		}
 		r := newRecord(kind)
 		if r == nil {

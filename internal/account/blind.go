@@ -38,7 +38,7 @@ func point(id ident.AccountID) (*edwards25519.Point, error) {
 func primePoint(b []byte) (p *edwards25519.Point, wrong string) {
 	p, err := new(edwards25519.Point).SetBytes(b)
 	if err != nil {
-		return nil, "is no point of the curve"
+		return nil, "is not a point of the curve"
 	}
 	if string(p.Bytes()) != string(b) {
 		return nil, "is not canonical"

@@ -182,7 +182,7 @@ func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 	// direct successor it still need not name the pinned head: the phrase outranks whoever held ask_g.
 	if certs[0].G <= head.G || certs[0].Kind != CertRecover {
 		return nil, nil, fault.New(fault.Corrupt, "extend certificates",
-			"generation %d does not lead on from the pinned %d", certs[0].G, head.G)
+			"generation %d does not follow the pinned %d", certs[0].G, head.G)
 	}
 	next, err := VerifyChain(c.Account(), certs)
 	if err != nil {

@@ -70,7 +70,7 @@ func Create(rng io.Reader, root *Root, cluster ident.ClusterID, label string, no
 // is part of it), Internal (rng failed).
 func (s *State) Recover(rng io.Reader, root *Root, now time.Time) error {
 	if root.ID() != s.account {
-		return fault.New(fault.Denied, "recover account", "the phrase is of another account")
+		return fault.New(fault.Denied, "recover account", "the phrase belongs to another account")
 	}
 	if s.chain == nil {
 		return fault.New(fault.NotFound, "recover account", "no such account: it has no certificate")
@@ -157,7 +157,7 @@ func (s *State) Expel(rng io.Reader, root *Root, devices []ident.DeviceID,
 	const op = "expel device"
 	switch {
 	case root.ID() != s.account:
-		return nil, nil, fault.New(fault.Denied, op, "the phrase is of another account")
+		return nil, nil, fault.New(fault.Denied, op, "the phrase belongs to another account")
 	case s.gen == nil || s.revoked:
 		return nil, nil, fault.New(fault.Denied, op, "this device is not part of the account")
 	case s.chain.G() != s.gen.g:
@@ -370,7 +370,7 @@ func (s *State) Publish(rng io.Reader, have func(day uint32) bool, now time.Time
 		keys, ok := s.dayKeys(DayVersion{s.gen.g, day})
 		if !ok {
 			return nil, fault.New(fault.Invalid, "publish day records",
-				"day %d is out of reach: check the clock", day)
+				"day %d is out of range: check the clock", day)
 		}
 		op, err := recordOp(rng, s.gen, cert, day, keys, unixms.Of(now))
 		if err != nil {
@@ -413,7 +413,7 @@ func (s *State) LearnVault(root *Root, wrap []byte) error {
 	vault := root.vaultKey()
 	b, err := vault.open(groupContext(labelVaultWrap, s.account, k.gen), p)
 	if err != nil || len(b) != 32 {
-		return fault.New(fault.Corrupt, "open vault wrap", "does not open with this phrase")
+		return fault.New(fault.Corrupt, "open vault wrap", "cannot be decrypted with this phrase")
 	}
 	copy(k.key.b[:], b)
 	s.vault = mergeVaultKeys(s.vault, []vaultKey{k})

@@ -96,12 +96,13 @@ func (s *State) Contestable() (*Cert, bool) {
 func (s *State) Contest(rng io.Reader, now time.Time) (*Contest, *envelope.Request, error) {
 	c, ok := s.Contestable()
 	if !ok {
-		return nil, nil, fault.New(fault.NotFound, "contest recovery", "no recovery has left this device out")
+		return nil, nil, fault.New(fault.NotFound, "contest recovery", "no recovery has excluded this "+
+			"device")
 	}
 	by, ok := s.Cert()
 	if !ok {
 		return nil, nil, fault.New(fault.Internal, "contest recovery",
-			"the certificate of generation %d is not kept", s.gen.g)
+			"the certificate of generation %d is not stored", s.gen.g)
 	}
 	var b cryptobyte.Builder
 	hash := c.Hash()
@@ -138,7 +139,7 @@ func OpenContest(id ident.AccountID, e envelope.Envelope) (*Contest, error) {
 		return nil, err
 	}
 	if k.Account != id || GroupKey(k.G) != e.Key {
-		return nil, fault.New(fault.Corrupt, "read contest", "it is of another account or generation")
+		return nil, fault.New(fault.Corrupt, "read contest", "belongs to another account or generation")
 	}
 	return k, nil
 }
@@ -148,7 +149,7 @@ func OpenContest(id ident.AccountID, e envelope.Envelope) (*Contest, error) {
 // Seal; Denied also if no recovery has left this device out.
 func (s *State) SealContest(to Recipient, m Outgoing, now time.Time) ([]byte, error) {
 	if _, ok := s.Contestable(); !ok {
-		return nil, fault.New(fault.Denied, "seal contest", "no recovery has left this device out")
+		return nil, fault.New(fault.Denied, "seal contest", "no recovery has excluded this device")
 	}
 	if to.Chain == nil {
 		return nil, fault.New(fault.NotFound, "seal contest", "the recipient's certificates are unknown")

@@ -120,12 +120,12 @@ func openGroup(id ident.AccountID, g ident.Generation, body []byte,
 			}
 			if p.account != id || p.g != g {
 				return nil, 0, fault.New(fault.Corrupt, "open device group",
-					"it is of another account or generation")
+					"belongs to another account or generation")
 			}
 			return p, i, nil
 		}
 	}
-	return nil, 0, fault.New(fault.Denied, "open device group", "generation %d leaves this device out", g)
+	return nil, 0, fault.New(fault.Denied, "open device group", "generation %d excludes this device", g)
 }
 
 func splitGroup(b []byte, g ident.Generation) (slots [][]byte, sealed []byte, err error) {
@@ -139,7 +139,7 @@ func splitGroup(b []byte, g ident.Generation) (slots [][]byte, sealed []byte, er
 	for range n {
 		var slot []byte
 		if !s.ReadBytes(&slot, slotSize) {
-			return nil, nil, fault.New(fault.Corrupt, "decode device group", "ends in its slots")
+			return nil, nil, fault.New(fault.Corrupt, "decode device group", "truncated in its slots")
 		}
 		slots = append(slots, slot)
 	}

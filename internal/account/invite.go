@@ -65,7 +65,7 @@ func ParseInvite(s string) (i Invite, err error) {
 		return Invite{}, fault.New(fault.Invalid, "read invitation", format, args...)
 	}
 	if len(s) > 1<<10 {
-		return bad("it is far too long")
+		return bad("the invitation is too long")
 	}
 	s = strings.ToUpper(strings.ReplaceAll(ident.Pasted(s), "-", ""))
 	s = strings.TrimPrefix(s, strings.ReplaceAll(invitePrefix, "-", ""))
@@ -169,7 +169,7 @@ func (i Invite) OpenOffer(blob []byte) (*Offer, error) {
 		return nil, err
 	}
 	if h := offerHash(raw); [20]byte(h[:20]) != i.offer {
-		return nil, fault.New(fault.Denied, "read link offer", "it is not the one that the invitation names")
+		return nil, fault.New(fault.Denied, "read link offer", "the offer does not match the invitation")
 	}
 	return decodeOffer(raw)
 }
@@ -260,7 +260,7 @@ func NewJoiner(rng io.Reader, cluster ident.ClusterID, label string, now time.Ti
 	}
 	for _, b := range [][]byte{j.device[:], j.seed[:]} {
 		if err := readRandom(rng, b); err != nil {
-			return nil, fault.Wrap(fault.Internal, "draw a device ID", err)
+			return nil, fault.Wrap(fault.Internal, "generate a device ID", err)
 		}
 	}
 	j.sign = deviceKey{newSignKey(keys[0].b)}
@@ -318,7 +318,7 @@ func (j *Joiner) OpenAnswer(blob []byte) (*Answer, error) {
 	}
 	b, err := j.box.open(answerInfo(j.offer()), sealed)
 	if err != nil {
-		return nil, fault.New(fault.Corrupt, "read link answer", "it is not for this device")
+		return nil, fault.New(fault.Corrupt, "read link answer", "the answer is not for this device")
 	}
 	s := cryptobyte.String(b)
 	a := new(Answer)
@@ -355,7 +355,7 @@ func (j *Joiner) Join(a *Answer, certs []envelope.Envelope) (*State, error) {
 			return s, nil
 		}
 		return nil, fault.New(fault.Corrupt, "join account",
-			"generation %d has another certificate than the one that let this device in", a.G)
+			"the certificate of generation %d is not the one that admitted this device", a.G)
 	}
 	return nil, fault.New(fault.Stale, "join account", "generation %d is not in the certificate log yet", a.G)
 }
@@ -384,7 +384,7 @@ func UnmarshalJoiner(p []byte) (*Joiner, error) {
 	s := cryptobyte.String(p)
 	var mark, version uint8
 	if !s.ReadUint8(&mark) || mark != joinerMark {
-		return nil, fault.New(fault.NotFound, "read new device", "these are no bytes of one")
+		return nil, fault.New(fault.NotFound, "read new device", "malformed")
 	}
 	j := new(Joiner)
 	var label cryptobyte.String

@@ -75,7 +75,7 @@ func DecodeLinkRequest(id ident.AccountID, b []byte) (*LinkRequest, error) {
 // Exists (this device is part of the account), and for the day key those of Seal.
 func (s *State) LinkRequest(root *Root, to Recipient, now time.Time) (*LinkRequest, []byte, error) {
 	if root.ID() != s.account {
-		return nil, nil, fault.New(fault.Denied, "request link", "the phrase is of another account")
+		return nil, nil, fault.New(fault.Denied, "request link", "the phrase belongs to another account")
 	}
 	if s.gen != nil {
 		return nil, nil, fault.New(fault.Exists, "request link", "this device is part of the account")
@@ -138,7 +138,7 @@ func ParseCode(s string) (string, error) {
 			r = '1'
 		}
 		if r > 'Z' || strings.IndexByte(crockford, byte(r)) < 0 {
-			return "", fault.New(fault.Invalid, "read code", "%q is no character of a code", r)
+			return "", fault.New(fault.Invalid, "read code", "invalid character %q in the code", r)
 		}
 		out = append(out, byte(r))
 	}

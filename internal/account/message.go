@@ -36,10 +36,10 @@ type Recipient struct {
 func (r *Recipient) check(id ident.AccountID, now time.Time) error {
 	const op = "choose day key"
 	if r.Chain == nil || r.Record == nil {
-		return fault.New(fault.NotFound, op, "account %s has published none", id.String()[:10])
+		return fault.New(fault.NotFound, op, "account %s has published no day key", id.String()[:10])
 	}
 	if r.Chain.Account() != id {
-		return fault.New(fault.Corrupt, op, "the certificates are of another account")
+		return fault.New(fault.Corrupt, op, "the certificates belong to another account")
 	}
 	if err := r.Chain.CheckRecord(r.Record); err != nil {
 		return err
@@ -48,7 +48,7 @@ func (r *Recipient) check(id ident.AccountID, now time.Time) error {
 		return fault.New(fault.Stale, op, "the record of day %d is not valid now", r.Record.Day)
 	}
 	if r.Record.Version().Less(r.Floor) {
-		return fault.New(fault.Stale, op, "generation %d day %d is older than what was used before",
+		return fault.New(fault.Stale, op, "generation %d day %d is older than a key that was already used",
 			r.Record.G, r.Record.Day)
 	}
 	return nil

@@ -66,7 +66,7 @@ type Trial struct {
 func (s *State) Trial(e envelope.Envelope) *Trial {
 	t := &Trial{envelope: e}
 	if len(e.Body) < minBlob || len(e.Body) > MaxBlob || e.Body[0] != blobVersion {
-		t.err = fault.New(fault.Corrupt, "open message", "no blob of this version")
+		t.err = fault.New(fault.Corrupt, "open message", "unsupported version")
 		return t
 	}
 	for _, v := range s.candidates(e) {
@@ -102,7 +102,7 @@ func (s *State) Finish(t *Trial, chainOf func(ident.AccountID) *Chain) (*Incomin
 	case t.err != nil:
 		return nil, t.err
 	case t.opened == nil:
-		return nil, fault.New(fault.NotFound, "open message", "no key opens envelope %d", t.envelope.Seq)
+		return nil, fault.New(fault.NotFound, "open message", "no key decrypts envelope %d", t.envelope.Seq)
 	}
 	if err := s.decode(t.opened, t.plain); err != nil {
 		return nil, err
@@ -207,7 +207,7 @@ func (s *State) authenticate(o *opened, chainOf func(ident.AccountID) *Chain) (*
 		in.Chain = chainOf(o.sender)
 	}
 	if in.Chain == nil && CheckID(o.sender) != nil {
-		return nil, fault.New(fault.Corrupt, "open message", "no account can have sent it")
+		return nil, fault.New(fault.Corrupt, "open message", "the sender is not a valid account")
 	}
 	s.mergeSenderChain(o, in)
 	if in.Chain == nil {
@@ -251,7 +251,7 @@ func (s *State) authenticateLink(o *opened, in *Incoming) (*Incoming, error) {
 		return nil, fault.New(fault.Unauthenticated, "open link request", "%s", why)
 	}
 	if o.sender != s.account || len(o.certs) > 0 {
-		return bad("not from the own account")
+		return bad("not from this account")
 	}
 	if !hmac.Equal(o.tag, messageTag(nil, o.export, o.info, o.enc, o.plain)) {
 		return bad("wrong authentication")
@@ -261,7 +261,7 @@ func (s *State) authenticateLink(o *opened, in *Incoming) (*Incoming, error) {
 		return nil, err
 	}
 	if l.Mailbox != s.mailbox || l.G != o.version.G {
-		return bad("it is for another mailbox or generation")
+		return bad("the request is for another mailbox or generation")
 	}
 	in.Link, in.Body, in.Verified = l, nil, true
 	return in, nil

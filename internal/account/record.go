@@ -150,7 +150,7 @@ func OpenRecord(id ident.AccountID, e envelope.Envelope) (*EpochRecord, error) {
 		return nil, err
 	}
 	if r.Account != id || DayKey(r.Day) != e.Key {
-		return nil, fault.New(fault.Corrupt, "open day record", "it is of another account or day")
+		return nil, fault.New(fault.Corrupt, "open day record", "belongs to another account or day")
 	}
 	return r, nil
 }

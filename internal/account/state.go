@@ -70,7 +70,7 @@ func NewDevice(rng io.Reader, id ident.AccountID, cluster ident.ClusterID, label
 		}
 	}
 	if err := readRandom(rng, s.device[:]); err != nil {
-		return nil, fault.Wrap(fault.Internal, "draw a device ID", err)
+		return nil, fault.Wrap(fault.Internal, "generate a device ID", err)
 	}
 	if err := readRandom(rng, s.nonce[:]); err != nil {
 		return nil, fault.Wrap(fault.Internal, "draw a nonce", err)
@@ -237,7 +237,7 @@ type Adoption struct {
 func (s *State) Adopt(rng io.Reader, body []byte) (*Adoption, error) {
 	l, ok := s.nextCert()
 	if !ok {
-		return nil, fault.New(fault.NotFound, "adopt generation", "none is newer than %d", s.seen)
+		return nil, fault.New(fault.NotFound, "adopt generation", "no generation is newer than %d", s.seen)
 	}
 	g := l.Cert.G
 	p, _, err := openGroup(s.account, g, body, []*boxKey{&s.box})
@@ -302,7 +302,7 @@ func (s *State) takeBoxKeys(rng io.Reader, p *groupPayload) error {
 	}
 	d, ok := p.device(s.device)
 	if !ok || d.sign != s.sign.public() || string(d.box) != string(s.box.public()) {
-		return bad("the own entry is missing or not ours")
+		return bad("this device's entry is missing or has other keys")
 	}
 	switch string(d.next) {
 	case string(s.box.public()): // no announcement had arrived: both keys stay

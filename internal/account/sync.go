@@ -125,7 +125,7 @@ func (s *State) SealCopy(rng io.Reader, kind CopyKind, body []byte, now time.Tim
 	v := DayVersion{s.gen.g, max(Day(now), s.chain.Head().Day())}
 	keys, ok := s.dayKeys(v)
 	if !ok {
-		return nil, fault.New(fault.Invalid, "seal copy", "day %d is out of reach: check the clock", v.Day)
+		return nil, fault.New(fault.Invalid, "seal copy", "day %d is out of range: check the clock", v.Day)
 	}
 	plain, err := padded([]byte{byte(kind)}, body, copyOverhead)
 	if err != nil {
@@ -152,11 +152,12 @@ func (s *State) OpenCopy(blob []byte) (CopyKind, []byte, error) {
 	if len(blob) > MaxBlob || !p.ReadUint8(&version) || version != formatVersion ||
 		!p.ReadUint32((*uint32)(&v.G)) ||
 		!p.ReadUint32(&v.Day) {
-		return 0, nil, fault.New(fault.Corrupt, "open copy", "no copy of this version")
+		return 0, nil, fault.New(fault.Corrupt, "open copy", "unsupported version")
 	}
 	keys, ok := s.dayKeys(v)
 	if !ok {
-		return 0, nil, fault.New(fault.NotFound, "open copy", "the key of generation %d, day %d is not held",
+		return 0, nil, fault.New(fault.NotFound, "open copy", "this device lacks the key of generation %d, "+
+			"day %d",
 			v.G, v.Day)
 	}
 	b, err := openBytes("open copy", keys.sync.b, s.copyContext(v), p)
@@ -255,7 +256,7 @@ func (s *State) SealDocument(rng io.Reader, body []byte) ([]byte, error) {
 // DocumentGen returns the generation of the data key that a document blob is under. Errors: Corrupt.
 func DocumentGen(blob []byte) (ident.Generation, error) {
 	if len(blob) < documentHeader || len(blob) > MaxBlob || blob[0] != formatVersion {
-		return 0, fault.New(fault.Corrupt, "read document", "no document of this version")
+		return 0, fault.New(fault.Corrupt, "read document", "unsupported version")
 	}
 	return ident.Generation(binary.BigEndian.Uint32(blob[1:])), nil
 }
@@ -269,7 +270,8 @@ func (s *State) OpenDocument(blob []byte) ([]byte, error) {
 	}
 	i := slices.IndexFunc(s.vault, func(k vaultKey) bool { return k.gen == gen })
 	if i < 0 {
-		return nil, fault.New(fault.NotFound, "open document", "its data key of generation %d is not held",
+		return nil, fault.New(fault.NotFound, "open document", "this device lacks the data key of "+
+			"generation %d",
 			gen)
 	}
 	plain, err := openBytes("open document", s.vault[i].key.b, groupContext(labelDocument, s.account, gen),

@@ -73,7 +73,7 @@ func CheckStamp(admission []byte, m ident.MailboxID, h Hash, nowMS unixms.Time,
 	var hour uint32
 	var nonce uint64
 	if !s.ReadUint8(&kind) || !s.ReadUint16(&size) || int(size) != len(s) {
-		return refuse("a stamp is wanted")
+		return refuse("a stamp is required")
 	}
 	if kind != admissionStamp || !s.ReadUint32(&hour) || !s.ReadUint64(&nonce) || !s.Empty() {
 		return refuse("admission kind %d is malformed or unknown", kind)

@@ -110,7 +110,7 @@ func CheckOp(op Op) *fault.Error {
 			return refuse("namespace %d is unknown", op.Namespace)
 		}
 		if op.Before < 0 {
-			return refuse("instant %d lies before 1970", op.Before)
+			return refuse("time %d is before 1970", op.Before)
 		}
 	case SetAuthority:
 		if op.Change < Genesis || op.Change > Recover || !knownFlags(op.Change, op.Flags) {
@@ -180,11 +180,11 @@ func checkStore(op Store) *fault.Error {
 	case !r.Keyed && op.Key != [KeySize]byte{}:
 		return refuse("%s: has a key, but the namespace is not keyed", r.Name)
 	case r.Conditional && op.IfHead == nil:
-		return refuse("%s: stores here carry the head that they follow", r.Name)
+		return refuse("%s: stores in this namespace require if_head", r.Name)
 	case op.IfHead != nil && op.Namespace == Inbox:
-		return refuse("%s: names the head, which is for its owner to know", r.Name)
+		return refuse("%s: if_head is not allowed in this namespace", r.Name)
 	case op.IfGeneration != nil && !op.Namespace.IsGroup():
-		return refuse("%s: names a generation, but is no group's", r.Name)
+		return refuse("%s: if_generation is allowed only in a group's namespaces", r.Name)
 	case ttl == 0 && !r.Permanent:
 		return refuse("%s: ttl 0, want %v to %v", r.Name, r.MinTTL, r.MaxTTL)
 	case ttl != 0 && r.TTLOnly0:

@@ -143,7 +143,7 @@ func DecodeRequest(b []byte) (*Request, error) {
 	}
 	if !s.CopyBytes(r.Mailbox[:]) || !s.CopyBytes(r.Authority[:]) || !s.ReadUint64((*uint64)(&r.MinSeq)) ||
 		!s.ReadUint8(&mode) || !s.ReadUint8(&count) {
-		return bad("ends in its header")
+		return bad("truncated header")
 	}
 	if r.Mode = Mode(mode); r.Mode > Each {
 		return bad("mode %d is unknown", mode)
@@ -156,7 +156,7 @@ func DecodeRequest(b []byte) (*Request, error) {
 		var k uint8
 		var p cryptobyte.String
 		if !s.ReadUint8(&k) || !s.ReadUint24LengthPrefixed(&p) {
-			return bad("ends in operation %d", i)
+			return bad("truncated operation %d", i)
 		}
 		op, ok := decodeOp(opKind(k), &p)
 		if !ok || !p.Empty() {

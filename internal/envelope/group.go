@@ -129,7 +129,7 @@ func DecodeCommit(p []byte) (*Commit, error) {
 		!s.ReadUint8(&kind) || !s.ReadUint8(&form) ||
 		!s.CopyBytes(c.SlotsRoot[:]) || !s.CopyBytes(c.Read[:]) || !s.CopyBytes(c.Write[:]) ||
 		!s.CopyBytes(c.Mod[:]) || !s.CopyBytes(c.Admin[:]) {
-		return bad("ends in its header")
+		return bad("truncated header")
 	}
 	if c.Kind = CommitKind(kind); c.Kind < CommitCreate || c.Kind > CommitJoin {
 		return bad("kind %d is unknown", kind)

@@ -37,7 +37,7 @@ func DecodeSubscribe(b []byte) (*Subscribe, error) {
 		return nil, fault.New(fault.Invalid, "decode subscription", "version %d, want %d", version, Version)
 	}
 	if !p.CopyBytes(s.Mailbox[:]) || !p.CopyBytes(s.Authority[:]) {
-		return nil, fault.New(fault.Invalid, "decode subscription", "ends in its header")
+		return nil, fault.New(fault.Invalid, "decode subscription", "truncated header")
 	}
 	if s.Namespaces, ok = readNamespaces(&p); !ok || !p.ReadUint64((*uint64)(&s.Cursor)) || !p.Empty() {
 		return nil, fault.New(fault.Invalid, "decode subscription", "is malformed")

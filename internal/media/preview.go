@@ -54,7 +54,7 @@ func Preview(b []byte) (width, height int, small []byte) {
 func Shown(b []byte, side, most int) (*image.RGBA, error) {
 	size, up, ok := sizeOf(b)
 	if !ok {
-		return nil, fault.New(fault.Invalid, "show picture", "it is no JPEG, PNG, GIF or WebP")
+		return nil, fault.New(fault.Invalid, "show picture", "not a JPEG, PNG, GIF or WebP file")
 	}
 	if size.X*size.Y > most {
 		return nil, fault.New(fault.Invalid, "show picture", "it has %d x %d pixels, want at most %d in all",

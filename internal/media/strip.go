@@ -66,11 +66,11 @@ func Clean(b []byte) (Cleaned, error) {
 	strip := map[string]func() bool{"image/jpeg": s.jpeg, "image/png": s.png, "image/gif": s.gif,
 		"image/webp": s.webp}[kind]
 	if strip == nil || len(b) > MaxPicture || !strip() {
-		return Cleaned{}, fault.New(fault.Invalid, "clean picture", "it is no whole JPEG, PNG, GIF or WebP of "+
-			"at most %d MB", MaxPicture>>20)
+		return Cleaned{}, fault.New(fault.Invalid, "clean picture", "not a complete JPEG, PNG, GIF or WebP "+
+			"file of at most %d MB", MaxPicture>>20)
 	}
 	if len(s.in) > 0 {
-		s.note("what hides behind its end")
+		s.note("trailing data")
 	}
 	return Cleaned{Data: s.out, Type: kind, Found: s.found}, nil
 }

@@ -14,7 +14,7 @@ const Bars = 64
 // 0 to 255, evenly spaced. Opus spends more bytes on what is louder, so the sizes of its packets say that
 // without decoding any. Errors: Invalid.
 func Voice(b []byte) (time.Duration, []byte, error) {
-	bad := fault.New(fault.Invalid, "read voice message", "it is no Ogg file with Opus")
+	bad := fault.New(fault.Invalid, "read voice message", "not an Ogg file with Opus audio")
 	var sizes []int // of packets
 	var first []byte
 	var end uint64 // samples of 48 kHz

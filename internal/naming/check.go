@@ -103,14 +103,14 @@ func wrong(name string) string {
 	case utf8.RuneCountInString(name) > Max:
 		return "is too long: want 64 characters at most"
 	case isReserved(name):
-		return "is reserved: it stands for the one who uses the program"
+		return "is reserved for the user's own account"
 	case strings.HasPrefix(name, "#") || strings.HasPrefix(name, "@") || strings.HasPrefix(name, "-"):
-		return "could not be typed: want another first character"
+		return "cannot be typed as an argument: choose another first character"
 	case readsAsID(name):
-		return "reads as an ID or a link"
+		return "looks like an ID or a link"
 	}
 	if _, err := precis.Nickname.String(plain); err != nil || strings.ContainsFunc(plain, blank) {
-		return "has characters that cannot be seen"
+		return "contains invisible characters"
 	}
 	marks := maxMarks // none at the beginning: it would stand on what is printed before the name
 	for _, r := range plain {
@@ -118,12 +118,12 @@ func wrong(name string) string {
 			marks = 0
 		}
 		if marks > maxMarks {
-			return "has accents that cover what stands around them"
+			return "contains accents that overlap the surrounding text"
 		}
 	}
 	for _, word := range strings.Fields(name) {
 		if mixes(word) {
-			return "has letters in it that only look like the others"
+			return "mixes look-alike letters from different scripts"
 		}
 	}
 	return ""

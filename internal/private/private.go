@@ -73,7 +73,7 @@ type SigningKey struct {
 // SigningKeyOf returns the type for a private key of package ed25519. Errors: Invalid (the length).
 func SigningKeyOf(k ed25519.PrivateKey) (SigningKey, error) {
 	if len(k) != ed25519.PrivateKeySize {
-		return SigningKey{}, fault.New(fault.Invalid, "take a signing key", "has %d bytes, want %d", len(k),
+		return SigningKey{}, fault.New(fault.Invalid, "derive a signing key", "has %d bytes, want %d", len(k),
 			ed25519.PrivateKeySize)
 	}
 	return SigningKey{key: k}, nil

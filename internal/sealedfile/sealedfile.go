@@ -84,7 +84,7 @@ func Open(key private.Key, size uint64, i int, sealed []byte) ([]byte, error) {
 			return plain, nil
 		}
 	}
-	return nil, corrupt("chunk %d is not what was sent", i)
+	return nil, corrupt("chunk %d is corrupt (authentication failed)", i)
 }
 
 func corrupt(format string, args ...any) error {
@@ -109,7 +109,7 @@ func NewWriter(key private.Key, out io.Writer) *Writer {
 // Write takes more of the file. Errors: Invalid (it is larger than MaxSize), those of what it writes to.
 func (w *Writer) Write(p []byte) (int, error) {
 	if w.size += uint64(len(p)); w.size > MaxSize {
-		return 0, fault.New(fault.Invalid, "seal file", "it has more than %d bytes", uint64(MaxSize))
+		return 0, fault.New(fault.Invalid, "seal file", "the file has more than %d bytes", uint64(MaxSize))
 	}
 	w.digest.Write(p)
 	return len(p), w.add(p)
@@ -175,13 +175,13 @@ func (r *Reader) Read(p []byte) (int, error) {
 	for len(r.plain) == 0 {
 		if r.next == Chunks(r.size) {
 			if [sha256.Size]byte(r.digest.Sum(nil)) != r.want {
-				return 0, corrupt("it is not the file that was sent")
+				return 0, corrupt("the file's digest does not match the one that was sent")
 			}
 			return 0, io.EOF
 		}
 		sealed := r.buf[:Length(r.size, r.next)]
 		if _, err := io.ReadFull(r.in, sealed); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return 0, corrupt("it ends in chunk %d", r.next)
+			return 0, corrupt("the file is truncated in chunk %d", r.next)
 		} else if err != nil {
 			return 0, err
 		}
@@ -192,7 +192,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 		n := min(r.left, uint64(len(plain)))
 		for _, b := range plain[n:] {
 			if b != 0 {
-				return 0, corrupt("it is longer than was said")
+				return 0, corrupt("the file is longer than its declared size")
 			}
 		}
 		r.plain, r.left = plain[:n], r.left-n

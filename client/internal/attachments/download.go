@@ -146,8 +146,8 @@ func (d *fetching) read(ctx context.Context, mailbox ident.MailboxID, i int) (se
 			return err
 		})
 	if errors.Is(err, fault.NotFound) {
-		err = fault.New(fault.NotFound, "fetch file", "no node has it any more: ask its sender for it "+
-			"again, or type \"device history-send\" on a device of yours that has it")
+		err = fault.New(fault.NotFound, "fetch file", "no node has the file any more: ask the sender to "+
+			"send it again, or run \"device history-send\" on one of your devices that has it")
 	}
 	return sealed, err
 }

@@ -232,7 +232,8 @@ func boxOf(f store.SentFile, i int) onetime.Box {
 func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	in, err := os.Open(c.path(f.ID))
 	if errors.Is(err, os.ErrNotExist) {
-		return c.giveUp(f, fault.New(fault.NotFound, "send file", "it is gone from the profile: send it again"))
+		return c.giveUp(f, fault.New(fault.NotFound, "send file", "the file is gone from the profile: send "+
+			"it again"))
 	}
 	if err != nil {
 		return onDisk("send file", err)

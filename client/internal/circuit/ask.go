@@ -27,7 +27,8 @@ func (n *Network) Ask(ctx context.Context, mailbox ident.MailboxID, request []by
 	swarm, _ := v.dir.SwarmOf(mailbox)
 	others := n.others(mailbox, swarm.Replicas, besides)
 	if len(others) == 0 {
-		return nil, fault.New(fault.NotFound, "ask another replica", "swarm %s has none but the %d known",
+		return nil, fault.New(fault.NotFound, "ask another replica", "swarm %s has no replica besides the "+
+			"%d already asked",
 			swarm.ID, len(besides))
 	}
 	for _, id := range others {

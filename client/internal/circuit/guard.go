@@ -69,7 +69,7 @@ func (n *Network) pickGuard(v *view, own []ident.NodeID, period uint32,
 	}
 	if len(order) == 0 {
 		return nil, fault.New(fault.Unavailable, "pick guard",
-			"the directory lists no node that takes clients")
+			"the directory lists no node that accepts clients")
 	}
 	for _, id := range skip {
 		if i := slices.Index(order, id); i >= 0 && len(order) > 1 {

@@ -54,6 +54,6 @@ func (n *Network) savePenalties() {
 		return true
 	})
 	if err != nil {
-		n.log.Debug("failed guards not kept", "error", err)
+		n.log.Debug("guard penalties not saved", "error", err)
 	}
 }

@@ -241,7 +241,7 @@ func (n *Network) Status() Status {
 	d := n.view.dir
 	s.Nodes, s.Swarms, s.Version, s.Loopback = len(d.Nodes), len(d.Swarms), d.Version, paths.Loopback(d)
 	if stale, err := d.CheckTime(n.clock.now()); stale || err != nil {
-		s.Notes = append(s.Notes, "the directory is past its validity")
+		s.Notes = append(s.Notes, "the directory has expired")
 	}
 	var broken paths.Rules
 	for k, sl := range n.pool {

@@ -98,7 +98,7 @@ func (c *openCircuit) measured(rtt time.Duration) {
 	switch {
 	case c.slow < slowPings:
 	case c.purpose == PurposeInbox: // its subscription would go on for hours
-		c.end(fault.New(fault.Unavailable, "use circuit", "it has become slow"))
+		c.end(fault.New(fault.Unavailable, "use circuit", "the circuit has become slow"))
 	default:
 		c.retire()
 	}

@@ -61,7 +61,7 @@ func openState(dir string, cluster ident.ClusterID) (*stateFile, error) {
 		return s, nil // it is damaged: the network is learned anew
 	}
 	if k.Cluster != cluster {
-		return nil, fault.New(fault.Denied, op, "is of cluster %s, want %s", k.Cluster, cluster)
+		return nil, fault.New(fault.Denied, op, "directory is of cluster %s, want %s", k.Cluster, cluster)
 	}
 	s.k = k
 	return s, nil

@@ -108,7 +108,8 @@ func push(m onion.Received, handle func(envelope.Envelope) error) (seq envelope.
 	}
 	seq = envelope.Seq(binary.BigEndian.Uint64(m.Body))
 	if seq != e.Seq {
-		return 0, fault.New(fault.Corrupt, "read push", "number %d around envelope %d", seq, e.Seq)
+		return 0, fault.New(fault.Corrupt, "read push", "push has sequence number %d, but its envelope %d",
+			seq, e.Seq)
 	}
 	return seq, handle(e)
 }

@@ -40,7 +40,8 @@ func (n *Network) verify(s *directory.Signed) (*view, error) {
 		return nil, err
 	}
 	if s.Legacy() {
-		return nil, fault.New(fault.Unavailable, "check directory", "is from before the cluster's upgrade")
+		return nil, fault.New(fault.Unavailable, "check directory", "directory predates the cluster's "+
+			"upgrade")
 	}
 	if err := d.CheckNewer(n.state.seen()); err != nil && !n.restored(d) {
 		return nil, err
@@ -58,7 +59,7 @@ func (v *view) hopKey(id ident.NodeID, period uint32) (onion.HopKey, error) {
 	k, ok := node.OnionKey(period)
 	if !ok {
 		return onion.HopKey{}, fault.New(fault.Unavailable, "find onion key",
-			"node %s has none for period %d", id.Short(), period)
+			"node %s has no onion key for period %d", id.Short(), period)
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -316,7 +317,8 @@ func (n *Network) fetchFrom(ctx context.Context, s source) error {
 	}
 	if signed == nil {
 		if have == 0 {
-			return fault.New(fault.Unavailable, "fetch directory", "node %s has none yet", s.id.Short())
+			return fault.New(fault.Unavailable, "fetch directory", "node %s has no directory yet",
+				s.id.Short())
 		}
 		n.stillCurrent(s.id, nodeTime)
 		return nil

@@ -80,7 +80,7 @@ func (n *Network) confirm(ctx context.Context) error {
 	}
 	if len(agree) < need {
 		return fault.New(fault.Unavailable, "check directory",
-			"%v; %d nodes know of no newer one, want %d to go on with it", err, len(agree), need)
+			"%v; %d nodes confirm that there is no newer one, want %d", err, len(agree), need)
 	}
 	n.witnessed = witnessed{v.dir.Version, n.Now().Add(witnessedFor)}
 	n.announce(nil)

@@ -129,7 +129,7 @@ func extract(dir string, r io.Reader) error {
 		inside, isSealed := strings.CutPrefix(h.Name, FilesDir+"/")
 		if isSealed && (!filepath.IsLocal(inside) || filepath.Base(inside) != inside) ||
 			!isSealed && !slices.Contains(accountFiles, h.Name) || h.Typeflag != tar.TypeReg {
-			return fault.New(fault.Corrupt, op, "%q is no file of a profile", h.Name)
+			return fault.New(fault.Corrupt, op, "%q is not a profile file", h.Name)
 		}
 		if isSealed {
 			if err := os.MkdirAll(filepath.Join(dir, FilesDir), 0o700); err != nil {

@@ -50,7 +50,7 @@ func (c *Core) Confirmer(f Followed) *Confirmer {
 }
 
 // ErrReread ends a subscription whose replica gave something else than the others have.
-var ErrReread = errors.New("read again at another replica")
+var ErrReread = errors.New("reading again from another replica")
 
 // Aborted reports whether what the subscription of ctx gave is to be read again: none of it may be applied
 // any more.
@@ -179,7 +179,7 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
-		f.core.Log.Warn("a storage node gave something else than the others have; reading again elsewhere",
+		f.core.Log.Warn("a storage node disagrees with the other replicas; reading again from another",
 			"node", f.source().Short())
 		if err := f.rewind(verdict); err != nil {
 			return err
@@ -188,8 +188,8 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return fault.New(fault.Unavailable, "compare mailbox", "its replicas do not agree, or more comes than %d "+
-		"comparisons can follow", rounds)
+	return fault.New(fault.Unavailable, "compare mailbox", "the replicas disagree, or mail arrives faster "+
+		"than %d comparisons can follow", rounds)
 }
 
 // compare asks other replicas for their word on what was applied up to the cursor.

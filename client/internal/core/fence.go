@@ -208,7 +208,7 @@ func (c *Core) EnsureExclusive(ctx context.Context) error {
 	case f.turn <- struct{}{}:
 		defer func() { <-f.turn }()
 	case <-ctx.Done():
-		return fault.Wrap(fault.Unavailable, "look for copies of the profile", ctx.Err())
+		return fault.Wrap(fault.Unavailable, "check for copies of the profile", ctx.Err())
 	}
 	_, _, revoked := c.Keys.Summary()
 	switch {
@@ -268,7 +268,8 @@ func (c *Core) renew(ctx context.Context) error {
 			}
 		}
 	}
-	return fault.New(fault.Unavailable, "look for copies of the profile", "the nodes contradict themselves")
+	return fault.New(fault.Unavailable, "check for copies of the profile", "the nodes give contradictory "+
+		"answers")
 }
 
 // nextToken returns the token to send. fresh: nobody has sent it before.

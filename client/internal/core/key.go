@@ -62,7 +62,8 @@ func masterKey(dir, password string) (key private.Key, err error) {
 	}
 	had, err := holds(dir, "secrets", "secrets.new", "store.db", "joiner", "phrase")
 	if had {
-		err = fault.New(fault.Corrupt, op, "it is gone, and nothing else opens without it")
+		err = fault.New(fault.Corrupt, op, "the file is missing, and nothing else can be decrypted without "+
+			"it")
 	}
 	if err != nil {
 		return key, err
@@ -90,11 +91,12 @@ func encodeKey(key private.Key) []byte {
 func decodeKey(b []byte) (key private.Key, err error) {
 	const op = "open profile"
 	if len(b) != private.Size && len(b) != private.Size+keyCheckSize {
-		return key, fault.New(fault.Corrupt, op, "it has %d bytes, want %d", len(b), private.Size+keyCheckSize)
+		return key, fault.New(fault.Corrupt, op, "the file has %d bytes, want %d", len(b),
+			private.Size+keyCheckSize)
 	}
 	master := [private.Size]byte(b[:private.Size])
 	if sum := sha256.Sum256(master[:]); !bytes.HasPrefix(sum[:], b[private.Size:]) {
-		return key, fault.New(fault.Corrupt, op, "it is not what was written")
+		return key, fault.New(fault.Corrupt, op, "checksum mismatch")
 	}
 	return private.KeyOf(master), nil
 }

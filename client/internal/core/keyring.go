@@ -155,7 +155,7 @@ func (k *Keyring) CheckActive(op string) error {
 }
 
 func errRevoked(op string) error {
-	return fault.New(fault.Denied, op, "this device was revoked: the account went on without it")
+	return fault.New(fault.Denied, op, "this device was revoked")
 }
 
 func errCopied(op string) error {

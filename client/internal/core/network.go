@@ -334,7 +334,7 @@ func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
 		return fault.New(fault.Unavailable, "connect", "no node of cluster %q answers", c.Cluster.Name), false
 	}
 	return fault.New(fault.Unavailable, "connect",
-		"nodes of cluster %q answer, but none has brought anything through", c.Cluster.Name), true
+		"nodes of cluster %q answer, but no request gets through", c.Cluster.Name), true
 }
 
 // NetworkConfig is what a Network is made of.

@@ -135,7 +135,7 @@ func (s *Range) follows(page *envelope.Result) error {
 		last = e.Seq
 	}
 	if page.More && last == s.After {
-		return fault.New(fault.Corrupt, "read mailbox", "an empty page says that there is more")
+		return fault.New(fault.Corrupt, "read mailbox", "an empty page claims that more follows")
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func lock(key private.Key, password, entry string) []byte {
 
 // unlock reads the file that lock made. Errors: Locked, Corrupt.
 func unlock(b []byte, password string) (key private.Key, err error) {
-	bad := fault.New(fault.Corrupt, "open profile", "it is not what was written")
+	bad := fault.New(fault.Corrupt, "open profile", "checksum mismatch")
 	if len(b) < lockedHead || len(b) != lockedHead+int(b[lockedHead-1])+lockedTail || b[0] != lockedVersion {
 		return key, bad
 	}

@@ -67,7 +67,7 @@ func (c *Core) ScheduleRestoreCheck() {
 		}
 		return tx.Err()
 	}); err != nil {
-		c.Log.Debug("witnesses not set aside", "error", err)
+		c.Log.Debug("witnesses not saved", "error", err)
 	}
 	c.restore.due.Store(true)
 	notify.Wake(c.restore.woken)

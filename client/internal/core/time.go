@@ -81,7 +81,8 @@ func (c *Core) askTime(ctx context.Context,
 		return nil, time.Time{}, err
 	}
 	if len(times) < max(want, 1) {
-		return nil, time.Time{}, fault.New(fault.Unavailable, "ask time", "%d nodes gave theirs, want %d",
+		return nil, time.Time{}, fault.New(fault.Unavailable, "ask time", "%d nodes reported their time, "+
+			"want %d",
 			len(times), want)
 	}
 	var all []time.Time

@@ -20,7 +20,7 @@ type proof struct {
 }
 
 // errDisagree is the cause of an Unavailable error: every replica is doubted.
-var errDisagree = errors.New("no two replicas say the same")
+var errDisagree = errors.New("no two replicas agree")
 
 // requestVerified carries r to its mailbox and returns the answer once another replica bears it out: what one
 // storage node says alone does no lasting harm then. proofOf says what to ask about an answer; nil: nothing,

@@ -19,7 +19,7 @@ func (c *Manager) readOffer(ctx context.Context, i account.Invite) (*account.Off
 	blob, err := boxOf(i).Get(ctx, c.core, account.OfferKey)
 	if errors.Is(err, fault.NotFound) {
 		return nil, fault.New(fault.NotFound, "link device",
-			"no device waits with this invitation: it is used, or the new device was never online with it")
+			"no device is waiting with this invitation: it was used, or the new device never connected")
 	}
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func (c *Manager) answer(ctx context.Context, i account.Invite, o *account.Offer
 	err = boxOf(i).PutFirst(ctx, c.core, account.AnswerKey, blob)
 	if errors.Is(err, fault.Stale) {
 		return fault.New(fault.Exists, "link device",
-			"the invitation has been answered already. If the new device does not show up as yours, "+
+			"the invitation has already been answered: if the new device does not show your account, "+
 				"revoke %s", o.Device)
 	}
 	if errors.Is(err, fault.NotFound) {

@@ -41,7 +41,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 				return err
 			}
 			return fault.New(fault.Denied, "join account",
-				"who read the invitation is account %s, and this profile belongs to %s",
+				"account %s accepted the invitation, but this profile belongs to %s",
 				core.Short(a.Account), core.Short(of))
 		}
 		if c.core.Mailbox, err = account.MailboxOf(a.Account, c.core.Cluster.ID); err != nil {

@@ -126,9 +126,9 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 		case !told && info.Filled >= core.NearlyFull:
 			tx.SetNumber(store.MetaRoomTold, 1)
 			fx.Emit(core.Event{Kind: core.EventNotice,
-				Text: fmt.Sprintf("this account's mailbox is %d %% full. "+
-					"Once it is full, messages to you wait with those who wrote them. What is 14 days old leaves "+
-					"it, and what all your devices have; whoever runs the cluster can give it more room",
+				Text: fmt.Sprintf("this account's mailbox is %d %% full. When it is full, messages to you "+
+					"stay queued with their senders. Messages are removed after 14 days, or once all "+
+					"your devices have them; the cluster's operator can raise the quota",
 					info.Filled)})
 		}
 		return tx.Err()

@@ -104,7 +104,7 @@ func (c *Manager) recover(ctx context.Context, root *account.Root) error {
 		}
 	}
 	return fault.New(fault.Unavailable, "recover account",
-		"the account's devices keep changing it: try again")
+		"other devices keep changing the account: try again")
 }
 
 // askForLink puts a request to join into the account's inbox and waits until a device grants it. resumed: an
@@ -173,7 +173,7 @@ func (c *Manager) storeLinkRequest(ctx context.Context, root *account.Root,
 		minSeq = core.HeadOf(err)
 	}
 	return nil, fault.New(fault.Unavailable, "ask to join",
-		"the account's devices keep changing it: try again")
+		"other devices keep changing the account: try again")
 }
 
 // ownRecipient is the own account as somebody who writes to it sees it.
@@ -192,8 +192,8 @@ func (c *Manager) ownRecipient(ctx context.Context) (to account.Recipient, head 
 	}
 	if to.Record = people.BestRecord(c.core.Me, to.Chain, pub.Days, pub.Now); to.Record == nil {
 		return to, 0, fault.New(fault.Stale, "ask to join",
-			"no device of the account was online for two weeks, so none can be asked: recover the account "+
-				"instead (--no-wait)")
+			"no device of the account has been online for two weeks, so none can approve: recover the "+
+				"account instead (--no-wait)")
 	}
 	return to, pub.Head, nil
 }

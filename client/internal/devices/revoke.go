@@ -25,7 +25,7 @@ func (c *Manager) RootOf(words string) (*account.Root, error) {
 	if root.ID() != c.core.Me {
 		root.Wipe()
 		return nil, fault.New(fault.Denied, "read recovery phrase",
-			"it is the phrase of another account than %s", core.Short(c.core.Me))
+			"the phrase belongs to another account than %s", core.Short(c.core.Me))
 	}
 	return root, nil
 }
@@ -136,5 +136,6 @@ func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) er
 			return err
 		}
 	}
-	return fault.New(fault.Unavailable, "change devices", "other devices keep changing them: try again")
+	return fault.New(fault.Unavailable, "change devices", "other devices keep changing the device list: "+
+		"try again")
 }

@@ -60,7 +60,8 @@ func (c *Manager) Rotate(ctx context.Context, r account.Rotation, done func(*acc
 			return err // it was in the account and is no more
 		}
 	}
-	return fault.New(fault.Unavailable, "change devices", "other devices keep changing them: try again")
+	return fault.New(fault.Unavailable, "change devices", "other devices keep changing the device list: "+
+		"try again")
 }
 
 // tryRotate makes one attempt. The change is nil if it was not even sent.

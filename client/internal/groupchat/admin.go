@@ -51,7 +51,7 @@ func (w *worker) runAskReader(ctx context.Context) {
 	for ctx.Err() == nil {
 		retry.Sleep(ctx, retry.Jitter(asksEvery/2, asksEvery))
 		if err := w.readAsks(ctx, 1); err != nil && ctx.Err() == nil {
-			w.c.core.Log.Debug("what is asked of the admins not read", "error", err)
+			w.c.core.Log.Debug("requests to the admins not read", "error", err)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (w *worker) applyAsks(ctx context.Context, batch []envelope.Envelope) error
 				} else if err := w.c.applyAdminNote(tx, fx, g, e); err != nil && e.Seq != checked {
 					break // its sender may have joined just now
 				} else if err != nil {
-					w.c.core.Log.Debug("word to the admins not opened", "error", err)
+					w.c.core.Log.Debug("note to the admins not decrypted", "error", err)
 				}
 				g.AdminCursor = e.Seq
 			}
@@ -149,7 +149,7 @@ func (w *worker) waitLog(ctx context.Context, before envelope.Seq) error {
 		select {
 		case <-moved:
 		case <-ctx.Done():
-			return fault.New(fault.Unavailable, "follow group", "the group's log does not come")
+			return fault.New(fault.Unavailable, "follow group", "timed out waiting for the group's log")
 		}
 	}
 }
@@ -219,7 +219,7 @@ func (w *worker) answer(ctx context.Context) error {
 	case len(a.who) > 0:
 		return w.learn(ctx, a.who)
 	case rest:
-		return fault.New(fault.Unavailable, "answer requests", "they cannot be granted now")
+		return fault.New(fault.Unavailable, "answer requests", "the requests cannot be granted now")
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func (i *Info) check() error {
 	}
 	if t := i.Timer; t != nil && (t.AfterRead || t.Check() != nil) {
 		return fault.New(fault.Invalid, "set group info",
-			"the timer of a group is off or runs from when a message is sent")
+			"a group's timer must be off or start when a message is sent")
 	}
 	return nil
 }
@@ -137,10 +137,10 @@ func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, 
 		switch {
 		case g.state == nil || Status(g.Status) != Joined:
 			return fault.New(fault.Denied, "change group",
-				"this account is no member, or this device has no keys of the group")
+				"this account is not a member, or this device lacks the group's keys")
 		case by == byAdmin && !g.state.Admin():
 			return fault.New(fault.Denied, "change group",
-				"this account is no admin of the group: ask one of them")
+				"this account is not an admin of the group: ask an admin")
 		}
 		all, err := plan(tx, g)
 		if err != nil {
@@ -189,7 +189,7 @@ func (c *Groups) Add(ctx context.Context, id ident.GroupID, history int, account
 			}
 		}
 		if len(fresh) == 0 {
-			return nil, fault.New(fault.Exists, "add to group", "all of them are members")
+			return nil, fault.New(fault.Exists, "add to group", "all of them are already members")
 		}
 		for some := range slices.Chunk(fresh, groups.MaxGuests) {
 			ch, seed, err := groups.NewBoundInvite(rand.Reader, c.core.Net.Now().Add(inviteLife),
@@ -229,7 +229,7 @@ func (c *Groups) Remove(ctx context.Context, id ident.GroupID, how Removal,
 			switch {
 			case a == c.core.Me:
 				return nil, fault.New(fault.Denied, "remove from group",
-					"nobody removes themselves: leave the group")
+					"you cannot remove yourself: leave the group instead")
 			case m != nil:
 				remove.Targets = append(remove.Targets, groups.Target{Account: a, Joined: m.Joined})
 			case ban || slices.Contains(invited, a):
@@ -262,11 +262,12 @@ func (c *Groups) SetRole(ctx context.Context, id ident.GroupID, account ident.Ac
 		m := g.state.Member(account)
 		switch {
 		case m == nil:
-			return nil, fault.New(fault.NotFound, "set role", "%s is no member", core.Short(account))
+			return nil, fault.New(fault.NotFound, "set role", "%s is not a member", core.Short(account))
 		case m.Role == want:
 			return nil, nil
 		case account == c.core.Me:
-			return nil, fault.New(fault.Denied, "set role", "nobody lowers their own role: ask another admin")
+			return nil, fault.New(fault.Denied, "set role", "you cannot lower your own role: ask another "+
+				"admin")
 		}
 		return []pendingChange{wantChange(groups.Change{Kind: groups.KindRole,
 			Targets: []groups.Target{{Account: account, Joined: m.Joined}}, Role: want})}, nil
@@ -340,7 +341,7 @@ func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *group,
 			return err
 		}
 		if Status(g.Status) != Invited && Status(g.Status) != Waiting {
-			return fault.New(fault.NotFound, "answer invitation", "none of the group waits")
+			return fault.New(fault.NotFound, "answer invitation", "the group has no pending invitation")
 		}
 		in, err := groups.DecodeInvitation(g.Invitation)
 		if err != nil {
@@ -367,7 +368,7 @@ func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.Ac
 			}
 		}
 		if !found {
-			return nil, fault.New(fault.NotFound, "approve", "nothing of %s waits", core.Short(account))
+			return nil, fault.New(fault.NotFound, "approve", "%s has no pending request", core.Short(account))
 		}
 		return nil, tx.Err()
 	})

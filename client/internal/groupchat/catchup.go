@@ -22,7 +22,7 @@ func (c *Groups) catchUp(ctx context.Context, id ident.GroupID) error {
 	c.kick(id)
 	w := c.worker(id)
 	if w == nil {
-		return fault.New(fault.Unavailable, "fetch group", "the client does not run")
+		return fault.New(fault.Unavailable, "fetch group", "the client is not running")
 	}
 	if err := w.reachHead(ctx, w.memberSubscription, len(memberNamespaces)); err != nil {
 		return err
@@ -43,7 +43,7 @@ func (c *Groups) TryConfirm(ctx context.Context, id ident.GroupID) {
 func (c *Groups) catchUpAsks(ctx context.Context, id ident.GroupID) error {
 	w := c.worker(id)
 	if w == nil {
-		return fault.New(fault.Unavailable, "fetch group", "the client does not run")
+		return fault.New(fault.Unavailable, "fetch group", "the client is not running")
 	}
 	return w.reachHead(ctx, w.adminSubscription, len(adminNamespaces))
 }

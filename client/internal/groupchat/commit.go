@@ -40,7 +40,7 @@ type attempt struct {
 func (c *Groups) propose(tx *store.Tx, g *group, ch groups.Change) (*attempt, error) {
 	key, ok := g.state.AdminKey()
 	if !ok {
-		return nil, fault.New(fault.Denied, "change group", "this account is no admin")
+		return nil, fault.New(fault.Denied, "change group", "this account is not an admin")
 	}
 	p, err := g.state.Propose(rand.Reader, c.core.Net.Now(), ch)
 	if err != nil {
@@ -205,7 +205,7 @@ func (w *worker) waitIndex(ctx context.Context, index uint64) error {
 		select {
 		case <-moved:
 		case <-ctx.Done():
-			return fault.New(fault.Unavailable, "change group", "the group's log does not come")
+			return fault.New(fault.Unavailable, "change group", "timed out waiting for the group's log")
 		}
 	}
 }

@@ -96,7 +96,7 @@ func (c *Groups) checkGroupCredential(tx *store.Tx, id ident.GroupID, m *groups.
 		c.scheduler.want(k)
 		c.WakeScheduler()
 		return fault.New(fault.NotFound, "check member "+core.Short(m.Account),
-			"its certificates are not known yet")
+			"the account's certificates are not known yet")
 	case !good:
 		return errForged(m.Account)
 	}
@@ -111,7 +111,7 @@ func (c *Groups) checkNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member)
 	}
 	if chain == nil || !current {
 		return fault.New(fault.NotFound, "check member "+core.Short(m.Account),
-			"its newest certificates are not known")
+			"the account's newest certificates are not known")
 	}
 	err = chain.CheckVouch(groups.CredentialBytes(id, m.Account, m.Sign), m.Credential)
 	if errors.Is(err, fault.NotFound) {
@@ -139,7 +139,7 @@ func vouched(chain *account.Chain, id ident.GroupID, m *groups.Member) (good, kn
 
 func errForged(id ident.AccountID) error {
 	return fault.New(fault.Denied, "check member "+core.Short(id),
-		"the account does not answer for the member's key")
+		"the account has not certified the member's key")
 }
 
 // groupChain returns what is known of an account's certificates, and whether that is its newest. Denied: no

@@ -193,7 +193,7 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) e
 // Merged brings a group in step with what another device wrote into the document.
 func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
 	if err := c.applyMembership(tx, id); err != nil {
-		c.core.Log.Error("group not brought in step", "error", err)
+		c.core.Log.Error("group not synchronized", "error", err)
 	}
 	c.changed(fx, id)
 	c.WakeScheduler()

@@ -343,7 +343,7 @@ func (c *Groups) leave(tx *store.Tx, g *group, status Status) {
 	c.saveState(tx, g)
 	tx.DropGroupWork(g.ID)
 	for _, ch := range tx.GroupChanges(g.ID) {
-		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", "this account is no member any more"))
+		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", "this account is no longer a member"))
 	}
 }
 

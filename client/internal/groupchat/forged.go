@@ -98,7 +98,7 @@ func (c *Groups) forged(tx *store.Tx, fx *core.Effects, g *group, id ident.Accou
 			}
 		}
 	}
-	text := core.Short(id) + " is a member with a key that the account does not answer for"
+	text := core.Short(id) + " is a member with a key that their account has not certified"
 	if g.admin() {
 		text += ", and is removed"
 	}

@@ -26,7 +26,7 @@ const (
 )
 
 var errOtherLog = fault.New(fault.Unavailable, "follow group",
-	"the nodes show another log of the group than the one that this device knows")
+	"the nodes return a group log that differs from this device's")
 
 // compareLog reads the log from several replicas, beginning with the newest commit that was applied: each
 // commit names the one before, so what precedes it is the same if it is. missing are commits after it that
@@ -101,7 +101,7 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 		return false, err
 	}
 	for _, c := range missing {
-		w.c.core.Log.Debug("a node kept a commit back", "seq", c.Seq)
+		w.c.core.Log.Debug("a node withheld a commit", "seq", c.Seq)
 		if err := w.applyCommit(ctx, c); err != nil {
 			return false, err
 		}
@@ -114,8 +114,8 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 		return false, nil
 	case odd != nil:
 		return false, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
-			w.c.warn(tx, fx, g, "the nodes show this device another log of the group than "+w.c.people.Name(tx,
-				m.Sender)+" has: changes of the group may be kept from one of you. "+
+			w.c.warn(tx, fx, g, "the nodes return a different group log to this device than "+w.c.people.Name(tx,
+				m.Sender)+" has: group changes may be hidden from one of you. "+
 				"Ask other members what they see")
 		})
 	}
@@ -123,9 +123,9 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskDoubted + m.Sender.String(),
 			Due: store.Held})
 		w.c.emitNotice(fx, g, w.c.people.Name(tx, m.Sender)+
-			" writes as if the group's log were another one, but what the nodes have is what this device "+
-			"knows: "+
-			"a device of that member is at fault, or lies. What else it says of the log is passed over")
+			" writes with a different group log, but the nodes agree with this device: "+
+			"one of that member's devices is faulty or malicious. Its further claims about the log are "+
+			"ignored")
 	})
 }
 

@@ -45,7 +45,8 @@ func (f Form) core() (groups.Form, error) {
 	if i := slices.Index(forms, f); i >= 0 {
 		return groups.Form(i), nil
 	}
-	return 0, fault.New(fault.Invalid, "make group", "%q is no form, want %s, %s or %s", string(f), Shared,
+	return 0, fault.New(fault.Invalid, "make group", "unknown group form %q, want %s, %s or %s", string(f),
+		Shared,
 		OwnKeys, Public)
 }
 

@@ -146,7 +146,7 @@ func (c *Groups) applyHandover(ctx context.Context, h store.GroupHandover) error
 	s, place, err := w.enterWith(ctx, given)
 	switch fault.KindOf(err) {
 	case fault.Denied, fault.NotFound, fault.Corrupt, fault.Unauthenticated:
-		c.core.Log.Debug("handover is of no use", "error", err)
+		c.core.Log.Debug("handover is unusable", "error", err)
 		return c.dropHandover(h)
 	}
 	if err != nil {
@@ -203,14 +203,14 @@ func (w *worker) enterWith(ctx context.Context, given handed) (*groups.State, pl
 	}
 	if n := given.index; n > uint64(len(log)) {
 		return nil, placed{}, fault.New(fault.Unavailable, "enter group",
-			"the node has %d commits, want %d at least", len(log), n)
+			"the node has %d commits, want at least %d", len(log), n)
 	} else if n > 0 && envelope.CommitHash(log[n-1].Body) != given.hash {
 		return nil, placed{}, fault.New(fault.Corrupt, "enter group",
-			"commit %d is not the one that an admin knows", n)
+			"commit %d differs from the admin's", n)
 	}
 	bodies := bodies(log)
 	refused := error(fault.New(fault.NotFound, "enter group",
-		"none of its commits has a slot for this account"))
+		"no commit has a key slot for this account"))
 	for i := len(log) - 1; i >= 0; i-- {
 		at, ok := t.Locator(log[i].Body)
 		if !ok {

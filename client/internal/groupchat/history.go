@@ -30,7 +30,7 @@ func (w *worker) fetchHistoryKeys(ctx context.Context, key account.Signer, ticke
 		return nil
 	}
 	if err := s.TakeHistory(ticket, commit, slots); err != nil {
-		w.c.core.Log.Warn("history of a group not taken in", "error", err)
+		w.c.core.Log.Warn("group history not applied", "error", err)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func (c *Groups) invite(tx *store.Tx, fx *core.Effects, g *group, invite groups.
 	seed private.Key) error {
 	if len(invite.For) == 0 {
 		if _, err := g.state.Invitation(invite.Serial, seed); err != nil {
-			c.core.Log.Debug("invitation is over before it was sent", "error", err)
+			c.core.Log.Debug("invitation expired before it was sent", "error", err)
 			return nil
 		}
 		tx.AddGroupLink(g.ID, store.GroupLink{Serial: invite.Serial, Seed: seed})
@@ -27,7 +27,7 @@ func (c *Groups) invite(tx *store.Tx, fx *core.Effects, g *group, invite groups.
 	for _, id := range invite.Accounts() {
 		in, err := g.state.Invitation(invite.Serial, invite.SeedFor(seed, id))
 		if err != nil {
-			c.core.Log.Debug("invitation is over before it was sent", "error", err)
+			c.core.Log.Debug("invitation expired before it was sent", "error", err)
 			continue
 		}
 		if err := c.sendInvitation(tx, fx, id, in); err != nil {

@@ -198,7 +198,7 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 			return err
 		}
 		if gone { // revoked, or over
-			return w.c.joinEnded(tx, fx, g, "the invitation was revoked or is over")
+			return w.c.joinEnded(tx, fx, g, "the invitation was revoked or has expired")
 		}
 		g.Asked = true
 		w.c.save(tx, g)

@@ -47,7 +47,7 @@ func (c *Groups) MakeLink(ctx context.Context, id ident.GroupID, expires time.Ti
 	// The caller's clock may be off: a minute counts as none.
 	if !expires.After(now) || expires.After(now.Add(groups.LinkLife+time.Minute)) {
 		return out, fault.New(fault.Invalid, "make group link",
-			"it is to expire at %s, want a time within the next 30 days", expires.UTC().Format(time.DateTime))
+			"expiry %s, want a time within the next 30 days", expires.UTC().Format(time.DateTime))
 	}
 	var ch groups.Change
 	var seed private.Key
@@ -95,7 +95,7 @@ func (g *group) roomForLink(now time.Time) error {
 	}
 	if doors >= groups.MaxDoors {
 		return fault.New(fault.Limited, "make group link",
-			"a public group has %d links at once at most: close one first", groups.MaxDoors)
+			"a public group can have at most %d open links: close one first", groups.MaxDoors)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (g *group) roomForLink(now time.Time) error {
 var errOldLink = fault.New(fault.Denied, "join group",
 	"the link is older than the removal of this account: ask for a new one")
 
-var errLinkClosed = fault.New(fault.NotFound, "make group link", "another admin closed it at once")
+var errLinkClosed = fault.New(fault.NotFound, "make group link", "another admin closed the link immediately")
 
 // publishLink stores what a link leads to and keeps the link.
 func (c *Groups) publishLink(ctx context.Context, id ident.GroupID, serial uint64, seed private.Key) error {
@@ -125,8 +125,8 @@ func (c *Groups) publishLink(ctx context.Context, id ident.GroupID, serial uint6
 	link := in.Link()
 	if err := c.storeLink(ctx, link, in); err != nil {
 		return fault.New(fault.Unavailable, "make group link",
-			"invitation %d is open, but what its text leads to could not be stored. Close it, "+
-				"and make another: %v", serial, err)
+			"invitation %d is open, but its link could not be stored; close it and create another: %v",
+			serial, err)
 	}
 	kept := false
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
@@ -170,8 +170,7 @@ func (c *Groups) fetchLink(ctx context.Context,
 	blob, err := boxOf(link).Get(ctx, c.core, onetime.Key{})
 	if errors.Is(err, fault.NotFound) {
 		return nil, nil, fault.New(fault.NotFound, "join group",
-			"nothing lies at this link: it was closed, is used up or has expired, or is of another "+
-				"cluster. Ask for a new one")
+			"the link was closed, is used up, has expired, or belongs to another cluster: ask for a new one")
 	}
 	if err != nil {
 		return nil, nil, err

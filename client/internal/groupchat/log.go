@@ -56,7 +56,7 @@ func (l *heldLog) add(most int, all ...envelope.Envelope) error {
 	for _, e := range all {
 		if l.size += len(e.Body) + 128; l.size > most {
 			return fault.New(fault.Corrupt, "read group log",
-				"it has more than %d MB, which no group's log comes to", most>>20)
+				"the log exceeds %d MB", most>>20)
 		}
 		l.commits = append(l.commits, e)
 	}
@@ -80,7 +80,7 @@ func (w *worker) fetchLog(ctx context.Context, key account.Signer, after,
 			return log.commits, nil
 		}
 		if page.Seq <= after {
-			return nil, fault.New(fault.Corrupt, "read group log", "its pages do not go on")
+			return nil, fault.New(fault.Corrupt, "read group log", "a page does not advance")
 		}
 		after = page.Seq
 	}
@@ -170,7 +170,7 @@ func (w *worker) scout(ctx context.Context, head envelope.Seq) error {
 		return core.WrapStoreError(err)
 	}
 	if s == nil {
-		return fault.New(fault.Unavailable, "follow group", "there are no keys")
+		return fault.New(fault.Unavailable, "follow group", "this device lacks the group's keys")
 	}
 	was, key := s.Generation(), seedKey{s.ReadKey()}
 	log, err := w.fetchLog(ctx, key, cursor, head)

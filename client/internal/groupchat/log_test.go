@@ -23,7 +23,7 @@ func TestLogWithoutAnEndIsNotRead(t *testing.T) {
 		id := alice.group(t, "walkers").ID
 		alice.add(t, id, bob)
 		bob.in(t, id, "the log is too long", func(g View) bool {
-			return g.Status == Waiting && strings.Contains(g.Warning, "no group's log")
+			return g.Status == Waiting && strings.Contains(g.Warning, "the log exceeds")
 		})
 		if err := bob.readLog(patient(t), id); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("read the log: got %v, want corrupt", err)

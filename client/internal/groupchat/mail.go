@@ -67,11 +67,11 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 			case err != nil && groups.GenerationOf(e.Body) > g.state.Generation() && e.Seq != checked:
 				return n, new(groups.Message), c.saveCursor(tx, fx, g)
 			case err != nil:
-				c.core.Log.Debug("group message not opened", "error", err)
+				c.core.Log.Debug("group message not decrypted", "error", err)
 			case m.Generation != g.state.Generation() && e.Seq > g.HeadSeq:
 				// No node takes a message of a generation that is over: whoever was left out must not speak
 				// through one that lies.
-				c.core.Log.Debug("group message of a generation that is over")
+				c.core.Log.Debug("group message of a past generation dropped")
 			case m.Behind && e.Seq != checked:
 				return n, m, c.saveCursor(tx, fx, g)
 			default:

@@ -46,12 +46,11 @@ func (c *Groups) askAdmins(e store.GroupTask) error {
 			return tx.Err()
 		}
 		admins := c.groupAdmins(e.Group)
-		g.Warning = "the keys of the group are on none of the account's devices that answer: " +
-			"its admins were asked to let this account in again"
+		g.Warning = "no reachable device of this account has the group's keys: the admins were asked to " +
+			"admit the account again"
 		if len(admins) == 0 {
-			g.Warning = "the keys of the group are on none of the account's devices that answer, " +
-				"and it has no other admin who could let this account in again: only a device that still " +
-				"has them can"
+			g.Warning = "no reachable device of this account has the group's keys, and the group has no " +
+				"other admin: only a device that still has the keys can restore access"
 		}
 		keys, err := g.returnKeys()
 		if err != nil {
@@ -360,7 +359,7 @@ func (c *Groups) renewAsks(tx *store.Tx) error {
 			c.WakeScheduler()
 		case Status(g.Status) == Waiting && !g.selfJoining():
 			if err := c.makeRequest(g); err != nil {
-				c.core.Log.Debug("request to join not made anew", "error", err)
+				c.core.Log.Debug("join request not renewed", "error", err)
 				continue
 			}
 			c.save(tx, g)

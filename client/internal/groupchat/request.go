@@ -59,7 +59,7 @@ func (c *Groups) sealGroup(tx *store.Tx, id ident.GroupID, m outgoing) (out seal
 		return out, err
 	}
 	if g.state == nil || Status(g.Status) != Joined {
-		return out, fault.New(fault.Denied, "send to group", "this account is no member")
+		return out, fault.New(fault.Denied, "send to group", "this account is not a member")
 	}
 	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
 	if err != nil {

@@ -152,7 +152,8 @@ func (w *worker) learn(ctx context.Context, who map[ident.AccountID]bool) error 
 		}
 	}
 	if again && failed == nil {
-		failed = fault.New(fault.Unavailable, "answer requests", "the certificates of who asks are not known")
+		failed = fault.New(fault.Unavailable, "answer requests", "the requester's certificates are not "+
+			"known")
 	}
 	return failed
 }

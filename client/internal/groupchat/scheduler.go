@@ -75,7 +75,7 @@ func (c *Groups) runScheduler(ctx context.Context) error {
 		next, ok := c.nextTask()
 		switch {
 		case err != nil && ctx.Err() == nil:
-			c.core.Log.Debug("group errand not done", "error", err)
+			c.core.Log.Debug("group task failed", "error", err)
 			delay = retry.NextDelay(delay, err)
 			next, ok = delay, true
 		default:

@@ -125,7 +125,7 @@ func (w *worker) readJoinLog(ctx context.Context, k *joinAttempt) error {
 	if k.log = append(k.log, more...); uint64(len(k.log)) < k.in.HeadIndex {
 		w.selfJoin = nil // what a node made up does not add up
 		w.c.core.Net.Elsewhere(w.mailbox)
-		return fault.New(fault.Unavailable, "join group", "the node has %d commits, want %d at least",
+		return fault.New(fault.Unavailable, "join group", "the node has %d commits, want at least %d",
 			len(k.log), k.in.HeadIndex)
 	}
 	return nil

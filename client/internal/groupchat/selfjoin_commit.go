@@ -71,7 +71,7 @@ func (w *worker) joinLogMissing(k *joinAttempt, cause error) error {
 	if k.canceled {
 		return w.finishCanceledJoin()
 	}
-	return w.endJoin("the cluster has no such group, or no log for who has this invitation: " +
+	return w.endJoin("the cluster has no such group, or does not accept this invitation: " +
 		reasonOf(cause))
 }
 
@@ -146,8 +146,8 @@ func (w *worker) finishCanceledJoin() error {
 // awaitKeys waits for the keys: the account is a member, and not by this device.
 func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group) error {
 	g.Status, g.Invitation, g.Keys, g.Cause = string(Returning), nil, nil, ""
-	g.Warning = "the account is in the group already, with keys that this device waits for: if no other " +
-		"device of the account has them, an admin has to remove the account first"
+	g.Warning = "the account is already in the group, and this device is waiting for its keys: if no other " +
+		"device of the account has them, an admin must remove the account first"
 	c.save(tx, g)
 	c.addTask(tx, g.ID, taskAsk, c.core.Tunables.GroupAsk)
 	c.changed(fx, g.ID)

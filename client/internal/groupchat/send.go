@@ -53,9 +53,9 @@ func (g *group) mayWrite(op string) error {
 	case Joined, Waiting, Returning:
 		return nil
 	case Invited:
-		return fault.New(fault.Denied, op, "the invitation to the group is not answered yet: accept it first")
+		return fault.New(fault.Denied, op, "the invitation to the group is still open: accept it first")
 	}
-	return fault.New(fault.Denied, op, "this account is no member of the group")
+	return fault.New(fault.Denied, op, "this account is not a member of the group")
 }
 
 // opens reports whether the own account has the group's keys.
@@ -240,7 +240,8 @@ func (c *Groups) deliverErase(ctx context.Context, leg store.Delivery) (path ide
 	path, err = c.toGroup(ctx, &leg, func(tx *store.Tx, g *group) (envelope.Op, account.Signer, error) {
 		seed, ok := g.state.ModerateKey()
 		if !ok {
-			return nil, nil, fault.New(fault.Denied, "delete from group", "this account moderates it no more")
+			return nil, nil, fault.New(fault.Denied, "delete from group", "this account is no longer a "+
+				"moderator")
 		}
 		return envelope.Delete{Namespace: envelope.GroupMail,
 			Hashes: []envelope.Hash{envelope.Hash(leg.Body)}}, seedKey{seed}, nil
@@ -283,7 +284,7 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*s
 			return path, err
 		}
 	}
-	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "its keys keep changing")
+	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "the group's keys keep changing")
 }
 
 func (c *Groups) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store.Tx, *group) (envelope.Op,
@@ -301,7 +302,7 @@ func (c *Groups) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store
 			"this account is about to join; the message stays queued")
 	case Status(g.Status) == Waiting:
 		return nil, nil, fault.New(fault.Unavailable, "send to group",
-			"no admin has let this account in yet; the message stays queued")
+			"no admin has admitted this account yet; the message stays queued")
 	case !g.opens():
 		return nil, nil, fault.New(fault.Unavailable, "send to group",
 			"this device does not have the group's keys yet; the message stays queued")

@@ -125,7 +125,7 @@ func (c *Groups) comeBack(ctx context.Context, e store.GroupTask) error {
 		}
 		retry.Sleep(ctx, comebackPauses)
 	}
-	return fault.New(fault.Unavailable, "come back to group", "the log does not show the commit yet")
+	return fault.New(fault.Unavailable, "rejoin group", "the log does not show the commit yet")
 }
 
 // enterComeback enters the group with one of the handovers whose commit the log has. If there is none it
@@ -144,7 +144,7 @@ func (w *worker) enterComeback(ctx context.Context, all []*groups.Spare,
 		s, place, err := w.enterWith(ctx, handed{key: key, ticket: t})
 		if err != nil {
 			// it is the own commit: there is a way in
-			return false, log, fault.Wrap(fault.Unavailable, "come back to group", err)
+			return false, log, fault.Wrap(fault.Unavailable, "rejoin group", err)
 		}
 		// As the only admin the account let itself in.
 		err = w.c.enterHandedOver(store.GroupHandover{Group: w.id, Welcome: true}, s, place)
@@ -157,7 +157,7 @@ func (w *worker) enterComeback(ctx context.Context, all []*groups.Spare,
 func (c *Groups) unlessHopeless(e store.GroupTask, err error) error {
 	switch fault.KindOf(err) {
 	case fault.Denied, fault.NotFound, fault.Corrupt, fault.Unauthenticated:
-		c.core.Log.Debug("spare keys are of no use", "error", err)
+		c.core.Log.Debug("spare keys are unusable", "error", err)
 		return c.askInstead(e)
 	}
 	return err

@@ -63,7 +63,7 @@ func (w *worker) runChanges(ctx context.Context) error {
 			return err
 		case ctx.Err() != nil:
 		case err != nil:
-			w.c.core.Log.Debug("group change not done", "error", err)
+			w.c.core.Log.Debug("group change failed", "error", err)
 			delay = retry.NextDelay(delay, err)
 			w.sleepUntilWoken(ctx, delay)
 		default:

@@ -38,7 +38,7 @@ func (c *Groups) urgent(tx *store.Tx, when func(*group) (wait time.Duration, kno
 	for _, id := range tx.GroupIDs() {
 		g, err := c.get(tx, id)
 		if err != nil {
-			c.core.Log.Error("group not closed to a device that was shut out", "error", err)
+			c.core.Log.Error("group keys not rotated after a device was revoked", "error", err)
 			continue
 		}
 		if g.state == nil || Status(g.Status) != Joined {
@@ -102,8 +102,9 @@ func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident
 			}
 			fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID,
 				Text: "group " + g.state.Info().Name + ": " +
-					name + " makes everybody change keys again and again. That is now done less and less often for " +
-					"them; it ends if you remove them"})
+					name + " keeps forcing key changes in the group. They are now delayed more and more " +
+					"for " +
+					"this member; remove the member to stop them"})
 		}
 	}
 	note := binary.BigEndian.AppendUint64([]byte{byte(min(n, 255))}, uint64(unixms.Of(fx.Now.Add(pause))))

@@ -43,7 +43,7 @@ func TestUrgentKeysOfAMemberCountLessAndLess(t *testing.T) {
 		for range 24 * 6 {
 			urge(bob)
 		}
-		alice.isTold(t, "change keys again and again")
+		alice.isTold(t, "keeps forcing key changes")
 		if n := generation() - before; n < 3 || n > 5 {
 			t.Errorf("urgent keys all day long began %d generations, want one after 1, 2, 4, 8 hours", n)
 		}
@@ -73,7 +73,7 @@ func TestReturnsOfAMemberCountLessAndLess(t *testing.T) {
 			}))
 			time.Sleep(10 * time.Minute)
 		}
-		alice.isTold(t, "change keys again and again")
+		alice.isTold(t, "keeps forcing key changes")
 		after, err := alice.View(t.Context(), id)
 		ok(t, "look", err)
 		if n := after.Generation - before.Generation; n < 3 || n > 20 {

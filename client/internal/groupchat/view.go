@@ -35,7 +35,8 @@ func (r Role) core() (groups.Role, error) {
 	case RoleMember:
 		return groups.Plain, nil
 	}
-	return 0, fault.New(fault.Invalid, "set role", "%q is no role, want %s, %s or %s", string(r), RoleMember,
+	return 0, fault.New(fault.Invalid, "set role", "unknown role %q, want %s, %s or %s", string(r),
+		RoleMember,
 		RoleModerator, RoleAdmin)
 }
 

@@ -148,12 +148,12 @@ func (c *Histories) overAge(m *history.Manifest) bool {
 // otherDevice returns another active device of the account.
 func (c *Histories) otherDevice(op string, id ident.DeviceID) (d account.Device, err error) {
 	if id == c.core.Keys.Device() {
-		return d, fault.New(fault.Invalid, op, "that is this device")
+		return d, fault.New(fault.Invalid, op, "the device is this one")
 	}
 	found := false
 	c.core.Keys.Read(func(s *account.State) { d, found = core.FindDevice(s, id) })
 	if !found {
-		return d, fault.New(fault.NotFound, op, "no device %s is in the account", id)
+		return d, fault.New(fault.NotFound, op, "the account has no device %s", id)
 	}
 	return d, nil
 }
@@ -177,9 +177,8 @@ func (c *Histories) EmitRecovered() error {
 	})
 	if err == nil && tell {
 		c.core.Announce(core.Event{Kind: core.EventNotice,
-			Text: "this account was recovered with its phrase: contacts and settings are here; " +
-				"messages from before are not and cannot be fetched, because only the devices of then " +
-				"could read them"})
+			Text: "this account was recovered with its phrase: contacts and settings are restored, but " +
+				"earlier messages cannot be fetched, because only the earlier devices could decrypt them"})
 	}
 	return err
 }

@@ -82,7 +82,7 @@ type receiving struct {
 	stale    []envelope.Hash // of chunks that are here and can go
 }
 
-var errHistoryWhole = errors.New("the history is whole")
+var errHistoryWhole = errors.New("the history is complete")
 
 func (r *receiving) run(ctx context.Context, w *worker) error {
 	r.worker = w
@@ -199,8 +199,8 @@ func (r *receiving) giveUp() error {
 		return err
 	}
 	r.c.core.Announce(core.Event{Kind: core.EventNotice,
-		Text: "the history that another device sent is not there any more:" +
-			" ask for it again with \"device history-send\" on that device"})
+		Text: "the history that another device sent has expired: run \"device history-send\" on that device " +
+			"again"})
 	r.emitProgress()
 	return nil
 }

@@ -230,7 +230,7 @@ func (s *sending) chunks(ctx context.Context, numbers []int, all int) error {
 // chunk seals and stores chunk n of all. The wait of a full mailbox is the reader's time to empty it.
 func (s *sending) chunk(ctx context.Context, n, all int) error {
 	if s.obsolete() {
-		return fault.New(fault.Denied, "send history", "device %s is not in the account any more", s.m.To)
+		return fault.New(fault.Denied, "send history", "device %s is no longer part of the account", s.m.To)
 	}
 	files, told, err := s.bundle(ctx, n)
 	if err != nil {

@@ -46,7 +46,7 @@ func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 		tx.SetNumber(store.MetaUnopened, n)
 		if n == 1 {
 			fx.Emit(core.Event{Kind: core.EventNotice,
-				Text: "a message could not be opened: it was sealed to a key that this device does not " +
+				Text: "a message could not be opened: it was encrypted to a key that this device does not " +
 					"have or has erased"})
 		}
 	}

@@ -126,7 +126,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 			c.core.ScheduleRestoreCheck()
 			c.core.InvalidateFence()
 		}
-		c.core.Log.Debug("mailbox not followed any more", "error", err)
+		c.core.Log.Debug("mailbox subscription ended", "error", err)
 		c.core.WentOffline(err)
 		if errors.Is(err, fault.Stale) || errors.Is(err, fault.Denied) ||
 			errors.Is(err, fault.Unauthenticated) {
@@ -161,7 +161,7 @@ func (c *Inbox) syncAfter(ctx context.Context, back <-chan struct{}) {
 			return
 		}
 		if err := c.Sync(ctx); err != nil {
-			c.core.Log.Debug("not caught up after reading again", "error", err)
+			c.core.Log.Debug("sync after rewind failed", "error", err)
 		}
 	}
 }

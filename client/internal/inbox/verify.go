@@ -92,7 +92,7 @@ func (c *Inbox) runVerifier(ctx context.Context) {
 		moved := c.lookups.moved.Watch()
 		claimed, err := c.unverifiedSenders()
 		if err != nil {
-			c.core.Log.Debug("kept mail not read", "error", err)
+			c.core.Log.Debug("unverified mail not read", "error", err)
 		}
 		for _, id := range claimed {
 			if c.lookups.begin(id) {

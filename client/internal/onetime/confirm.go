@@ -14,7 +14,7 @@ import (
 // ErrUnconfirmed means that a replica acknowledged a store that the others lack. The next request avoids that
 // replica.
 var ErrUnconfirmed = fault.New(fault.Unavailable, "store chunk",
-	"a node acknowledged it, but no other has it: it is sent again")
+	"a node acknowledged the data, but no other replica has it: sending it again")
 
 // OpenConfirmed is Open that returns only once a second replica has the mailbox. Errors: those of Open and
 // Confirm.

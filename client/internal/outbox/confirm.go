@@ -139,7 +139,8 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 		}
 		for _, l := range missing {
 			tx.ResendDelivery(l.ID, unixms.Of(fx.Now))
-			o.markUnstored(tx, fx, l, "a node said that it was stored, but no other has it: it is sent again")
+			o.markUnstored(tx, fx, l, "a node acknowledged the message, but no other replica has it: "+
+				"sending it again")
 			fx.Then(func() { o.Kick(l.Peer) })
 		}
 		return tx.Err()

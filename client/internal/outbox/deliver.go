@@ -23,7 +23,7 @@ func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	defer stop()
 	d, ok := o.deliverers[leg.Kind]
 	if !ok {
-		return o.markFailed(leg, fault.New(fault.Invalid, "deliver leg", "kind %d is of another version",
+		return o.markFailed(leg, fault.New(fault.Invalid, "deliver leg", "unknown delivery kind %d",
 			leg.Kind))
 	}
 	if ok, err := o.checkSendable(ctx, leg); err != nil || !ok {
@@ -76,7 +76,7 @@ func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store
 	if dir := o.core.Net.Directory(); d.refused(err) && *by == first && dir != nil {
 		if swarm, _ := dir.SwarmOf(mailbox); len(swarm.Replicas) > 1 {
 			return path, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
-				"one node refuses it (%v), and no other answers", err)
+				"one node refuses the message (%v), and no other answers", err)
 		}
 	}
 	return path, err

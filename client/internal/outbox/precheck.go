@@ -87,7 +87,7 @@ func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 		if leg.Attempts < syncTries || ctx.Err() != nil {
 			return err
 		}
-		o.core.Log.Debug("sent without the news of other devices", "error", err)
+		o.core.Log.Debug("sending without syncing other devices' changes", "error", err)
 		return nil
 	}
 	o.syncedAt = now
@@ -127,7 +127,7 @@ func (o *Outbox) withdraw(leg store.Delivery) error {
 			tx.RemoveMessage(&m)
 		case marked:
 			o.noteAttempt(tx, fx, leg, store.StateFailed, fault.New(fault.NotFound,
-				"send message "+leg.Message.Short(), "it was deleted before it was stored"))
+				"send message "+leg.Message.Short(), "the message was deleted before it was stored"))
 		case tried:
 			return o.retract(tx, fx, leg)
 		}

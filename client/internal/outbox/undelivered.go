@@ -116,7 +116,7 @@ func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Delivery) {
 	leg.Due = conv.Due(tx, leg.Message)
 	tx.DropDelivered(leg.Message)
 	tx.AddDelivery(&leg)
-	o.markUnstored(tx, fx, leg, "the cluster no longer has it: it is sent again")
+	o.markUnstored(tx, fx, leg, "the cluster no longer has the message: sending it again")
 }
 
 // FailExpired marks the texts as failed that expired without a receipt, so that the user can resend them.
@@ -141,7 +141,7 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 				continue
 			}
 			m.State, m.Cause = store.StateFailed, causeText(fault.New(fault.Unavailable, "deliver message "+
-				m.ID.Short(), "it expired before the recipient confirmed it: resend it"))
+				m.ID.Short(), "the message expired before the recipient confirmed it: resend it"))
 			o.convs.SaveState(tx, fx, &m)
 			failed[ident.AccountID(u.Peer)]++
 		}

@@ -164,7 +164,7 @@ func (c *People) SetBlocked(tx *store.Tx, id ident.AccountID, on bool, now unixm
 
 // ErrBlocked is the error of op towards an account that the user has blocked: Denied.
 func ErrBlocked(op string, id ident.AccountID) error {
-	return fault.New(fault.Denied, op, "%s is blocked here: unblock them first", core.Short(id))
+	return fault.New(fault.Denied, op, "%s is blocked: unblock them first", core.Short(id))
 }
 
 // Contested reports whether an account must not be written to: its recovery was contested, and it has not
@@ -180,8 +180,8 @@ func (c *People) Contested(p *store.Peer) bool {
 // ErrContested is the error of writing to a contested account: Denied.
 func ErrContested(id ident.AccountID) error {
 	return fault.New(fault.Denied, "send to "+core.Short(id),
-		"the account is contested: one of its devices says that somebody else has restored it; compare the "+
-			"numbers first (contact verify)")
+		"the account is contested: one of its devices reports that somebody else has restored it; compare "+
+			"safety numbers first (contact verify)")
 }
 
 // Name is what to call an account: our petname for it, else its own.

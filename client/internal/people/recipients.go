@@ -239,7 +239,7 @@ func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID,
 		p.CertsHead = pub.Head // it may go back: the chain never does
 	}
 	if p.Certs == nil {
-		return fault.New(fault.NotFound, "look up "+core.Short(id), "no certificate of the account is there")
+		return fault.New(fault.NotFound, "look up "+core.Short(id), "the account has no certificate")
 	}
 	if r := BestRecord(id, p.Certs, pub.Days, pub.Now); r != nil && (p.DayKey == nil ||
 		!r.Version().Less(p.DayKey.Version())) {

@@ -204,23 +204,23 @@ func (f *File) read(path string) ([]byte, error) {
 		return nil, fault.Wrap(fault.Internal, "load secrets", err)
 	}
 	if len(blob) < headSize || len(blob) > maxSize {
-		return nil, fault.New(fault.Corrupt, "load secrets", "%q is of no size that such a file has", path)
+		return nil, fault.New(fault.Corrupt, "load secrets", "%q has an invalid size", path)
 	}
 	return decode(f.master, blob)
 }
 
 func decode(master private.Key, blob []byte) ([]byte, error) {
 	if len(blob) < headSize || blob[0] != version {
-		return nil, fault.New(fault.Corrupt, "load secrets", "is no version %d file", version)
+		return nil, fault.New(fault.Corrupt, "load secrets", "not a version %d file", version)
 	}
 	wrap := master.Reveal()
 	key, err := openWith(wrap[:], blob[1:headSize])
 	if err != nil || len(key) != 32 {
-		return nil, fault.New(fault.Corrupt, "load secrets", "the key does not open")
+		return nil, fault.New(fault.Corrupt, "load secrets", "cannot decrypt the file key")
 	}
 	secret, err := openWith(key, blob[headSize:])
 	if err != nil {
-		return nil, fault.New(fault.Corrupt, "load secrets", "the contents do not open")
+		return nil, fault.New(fault.Corrupt, "load secrets", "cannot decrypt the contents")
 	}
 	return secret, nil
 }

@@ -48,12 +48,12 @@ func classify(op string, err error) error {
 	}
 	switch {
 	case errors.Is(err, sqlite3.IOERR_DATA):
-		return fault.New(fault.Corrupt, op, "a page is not what was written")
+		return fault.New(fault.Corrupt, op, "a page is corrupt (checksum mismatch)")
 	case errors.Is(err, sqlite3.NOTADB), errors.Is(err, sqlite3.CORRUPT),
 		errors.Is(err, sqlite3.IOERR_BADKEY):
-		return fault.New(fault.Corrupt, op, "it is damaged, or of another key")
+		return fault.New(fault.Corrupt, op, "the file is damaged or encrypted with another key")
 	case errors.Is(err, sqlite3.IOERR_CORRUPTFS), errors.Is(err, syscall.EIO):
-		return fault.New(fault.Corrupt, op, "the disk does not give back what was written")
+		return fault.New(fault.Corrupt, op, "the disk returns other data than was written")
 	case errors.Is(err, sqlite3.FULL), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return &fault.Error{Kind: fault.Limited, Op: op, Detail: "the disk is full", Cause: syscall.ENOSPC}
 	}

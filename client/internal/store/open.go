@@ -119,7 +119,7 @@ func renew(conn *sqlite3.Conn, path string, key private.Key) error {
 	fresh := path + ".new"
 	s, err := Salvage(path, fresh, key)
 	if err == nil && len(s.Gaps) > 0 {
-		err = fault.New(fault.Corrupt, "open store", "not all of it can be read")
+		err = fault.New(fault.Corrupt, "open store", "part of the file is unreadable")
 	}
 	if err != nil {
 		return err
@@ -192,7 +192,8 @@ func (db *DB) complete(was mark) error {
 		return err
 	}
 	if least := was.least(thisBoot()); has < least {
-		return fault.New(fault.Corrupt, "open store", "its log is damaged or gone, and with it the last %d changes",
+		return fault.New(fault.Corrupt, "open store", "the write-ahead log is damaged or missing, and the "+
+			"last %d changes with it",
 			least-has)
 	}
 	db.least.commits, db.least.durable = has, min(was.durable, has)

@@ -46,7 +46,7 @@ func Salvage(from, to string, key private.Key) (s Salvaged, err error) {
 		return s, classify("salvage store", err)
 	}
 	if version == 0 {
-		return s, fault.New(fault.Corrupt, "salvage store", "it has no tables")
+		return s, fault.New(fault.Corrupt, "salvage store", "the file has no tables")
 	}
 	file := markFile{path: from + markEnding, key: key}
 	last, err := file.load()
@@ -96,7 +96,8 @@ func (db *DB) Check() error {
 	return db.View(func(tx *Tx) error {
 		tx.Query("PRAGMA integrity_check(1)", nil, func(s *sqlite3.Stmt) bool {
 			if found := s.ColumnText(0); found != "ok" {
-				tx.err = tx.db.fail(fault.New(fault.Corrupt, "check store", "its pages do not fit together"))
+				tx.err = tx.db.fail(fault.New(fault.Corrupt, "check store", "the file's pages are "+
+					"inconsistent"))
 			}
 			return false
 		})
