@@ -26,7 +26,7 @@ import (
 // and applied when both are there, so it does not matter which comes first. docs/formats.md, section 10.3,
 // has the rules.
 
-// Ref names a message: an ID counts for its author only.
+// Ref identifies a message. A message ID is unique only for its author.
 type Ref struct {
 	Author ident.AccountID
 	ID     ident.MessageID
@@ -35,20 +35,20 @@ type Ref struct {
 // String returns the message ID, "@" and the author's account ID. Commands accept this form.
 func (r Ref) String() string { return r.ID.String() + "@" + r.Author.String() }
 
-// Ref returns the name of m.
+// Ref returns the identifier of m.
 func (m *Message) Ref() Ref { return Ref{m.From, m.ID} }
 
-// MessageHandle is one message to act on.
+// MessageHandle provides operations on one message.
 type MessageHandle struct {
 	c   *Client
 	ref Ref
 }
 
-// Message returns the handle of a message, known or not.
+// Message returns a handle for ref without checking that the message exists.
 func (c *Client) Message(ref Ref) MessageHandle { return MessageHandle{c, ref} }
 
-// React puts an emoji of ours on the message. Errors: NotFound (no such message), Invalid, Denied (this
-// device was revoked, the other side is blocked, or the account is no member of the group).
+// React adds an emoji reaction to the message. Errors: NotFound, Invalid, Denied (this device was revoked,
+// the peer is blocked, or the account is not a member of the group).
 func (h MessageHandle) React(ctx context.Context, emoji string) (Message, error) {
 	if _, err := gomoji.GetInfo(emoji); err != nil {
 		return Message{}, fault.New(fault.Invalid, "react", "%q is not an emoji: want one, such as 👍", emoji)
@@ -56,7 +56,7 @@ func (h MessageHandle) React(ctx context.Context, emoji string) (Message, error)
 	return h.react(ctx, &bodyv1.Reaction{Emoji: emoji})
 }
 
-// Unreact takes an emoji of ours off the message. Errors: as for React.
+// Unreact removes this account's reaction with that emoji. Errors: as for React.
 func (h MessageHandle) Unreact(ctx context.Context, emoji string) (Message, error) {
 	return h.react(ctx, &bodyv1.Reaction{Emoji: emoji, Remove: true})
 }
@@ -75,8 +75,8 @@ func (h MessageHandle) react(ctx context.Context, r *bodyv1.Reaction) (Message, 
 	})
 }
 
-// Edit replaces the text of a message of ours, for everyone. Errors: NotFound, Invalid (limits, a deleted
-// message), Denied (somebody else's message, or the other side is blocked).
+// Edit replaces the text of an own message for everyone. Errors: NotFound, Invalid (limits, or a deleted
+// message), Denied (another author's message, or the peer is blocked).
 func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 	if plain.Blank(text) || len(text) > content.MaxText || !utf8.ValidString(text) {
 		return Message{}, fault.New(fault.Invalid, "edit message", "want a text of at most %d bytes of UTF-8",
@@ -106,8 +106,8 @@ func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 	})
 }
 
-// Delete removes the message from all devices of this account. One of ours that is still queued does not
-// leave. Errors: NotFound.
+// Delete removes the message from all devices of this account. A message that is still queued is not sent.
+// Errors: NotFound.
 func (h MessageHandle) Delete(ctx context.Context) (Message, error) {
 	return h.change(ctx, "delete", func(*conv.Origin, store.Message) (*bodyv1.Body, error) {
 		return &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: conv.Refs(
@@ -115,9 +115,9 @@ func (h MessageHandle) Delete(ctx context.Context) (Message, error) {
 	})
 }
 
-// DeleteForEveryone removes the message from the devices of its readers too, where a mark stays: one of ours,
-// and in a group that we moderate anybody's. Errors: NotFound, Denied (somebody else's message, or the other
-// side is blocked).
+// DeleteForEveryone also replaces the message with a deletion mark on its recipients' devices. It applies to
+// own messages, and for moderators of a group to all its messages. Errors: NotFound, Denied (another author's
+// message, or the peer is blocked).
 func (h MessageHandle) DeleteForEveryone(ctx context.Context) (Message, error) {
 	return h.change(ctx, "delete", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		d := &bodyv1.Deletion{MessageIds: [][]byte{h.ref.ID[:]}}
@@ -135,8 +135,8 @@ func (h MessageHandle) DeleteForEveryone(ctx context.Context) (Message, error) {
 	})
 }
 
-// MarkPlayed tells all devices of the account that the voice message has been heard; its sender is not told.
-// Errors: NotFound, Invalid (it is none of somebody else).
+// MarkPlayed marks a received voice message as played on all devices of the account. The sender is not
+// notified. Errors: NotFound, Invalid (not a received voice message).
 func (h MessageHandle) MarkPlayed(ctx context.Context) (Message, error) {
 	return h.change(ctx, "mark", func(_ *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		if m.Mine || !has(&m, HasVoice) {

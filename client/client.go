@@ -1,17 +1,17 @@
-// Package client is Starling's embedded messenger: an account on one device, its conversations, and the
-// engine that keeps them in step with the account's other devices and with the people it talks to.
+// Package client is Starling's embedded messenger. It holds one device of an account and synchronizes its
+// conversations with the cluster and the account's other devices.
 //
-// Create makes an account, Restore brings one back from its recovery phrase, Open opens the profile that
-// either left on disk. Everything a Client knows lives in the profile's directory; Run connects it to the
-// cluster and owns every goroutine until its context ends. Without Run the local calls (Messages, Contacts,
-// Send, which only writes the durable outbox) still work.
+// [Create] makes an account, [Restore] and [Join] add this device to an existing one, and [Open] opens the
+// resulting profile. All state is stored in the profile's directory. [Client.Run] connects to the cluster and
+// owns every goroutine until its context ends. Local calls such as Messages, Contacts and Send, which only
+// writes to the durable outbox, also work without Run.
 //
 //	c, err := client.Open(client.Config{Dir: dir})
 //	go c.Run(ctx)
 //	sent, err := c.Send(ctx, peer, client.Outgoing{Text: "hello"})
 //	receipt, err := c.Wait(ctx, sent.ID, client.StateStored)
 //
-// What there is to act on has a handle, made without asking anybody:
+// Operations on one object are methods of its handle. Creating a handle does no I/O:
 //
 //	c.Conversation(peer).MarkRead(ctx)
 //	c.Message(m.Ref()).React(ctx, "👍")
@@ -19,11 +19,11 @@
 //	c.Group(id).Add(ctx, 0, id)
 //	c.Device(id).Revoke(ctx)
 //
-// What happens is told as events, once it is on disk. The examples are a bot, a group, a second device.
+// Changes are published as events once they are on disk; see [Client.Events] and [Consumer].
 //
-// Errors match ErrNotFound and its like with errors.Is; docs call them NotFound and so on. Every call may
-// also meet the local store's, Limited (the disk is full), Corrupt and Internal, and its context's: what it
-// wrote before that stays.
+// Test errors with errors.Is against [ErrNotFound] and its siblings, which the docs abbreviate as NotFound
+// and so on. Any call may also return its context's error or one of the local store: Limited (the disk is
+// full), Corrupt or Internal. Changes that it committed before the error remain.
 package client
 
 import (
@@ -55,21 +55,21 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Config says where a profile lives and how it reaches its cluster.
+// Config specifies a profile's directory and how to reach its cluster.
 type Config struct {
 	Dir     string                 // the profile's directory; Create and Restore make it (0700)
 	Cluster *directory.ClusterFile // the cluster; nil: the one that the profile pinned when it was made
-	// Password opens a profile that has one: see SetPassword.
+	// Password unlocks a profile that has one; see SetPassword.
 	Password string
-	Label    string           // what other devices call this one; "": the host's name
+	Label    string           // the device's name on other devices; "": the host name
 	Logger   *slog.Logger     // nil: nothing is logged
 	Clock    func() time.Time // this machine's clock; nil: time.Now
 
 	// Dial opens the connections to nodes, at host:port, for example through a proxy; nil: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// Patience is how long the cluster may be silent before those who wait for it are told that it is out of
-	// reach; 0: a few seconds. A call whose context ends earlier tries until then.
+	// Patience is how long the cluster may be silent before waiting calls fail with Unavailable; 0 means a
+	// few seconds.
 	Patience time.Duration
 
 	// network and wall replace the onion network and the clock in tests; pace shortens delays and thresholds
@@ -79,7 +79,7 @@ type Config struct {
 	wall     func() time.Time // Clock, but not the network's idea of it
 }
 
-// Account is who this profile is.
+// Account describes the account and device of a profile.
 type Account struct {
 	ID          ident.AccountID
 	Name        string
@@ -90,8 +90,8 @@ type Account struct {
 	Generation  ident.Generation
 	Revoked     bool   // this device is no longer part of the account
 	Copied      bool   // another copy of this profile is in use: Join makes this one a device of its own
-	Replaced    bool   // by a recovery: Contest it, or Join again
-	Link        string // what others paste to add this account
+	Replaced    bool   // a recovery excluded this device: see Contest and Join
+	Link        string // the share link, with which others add this account
 }
 
 // Client is one open profile. Its methods may be called concurrently.
@@ -210,8 +210,8 @@ func (c *Client) Close() error {
 	return c.core.Profile.Close()
 }
 
-// Discard closes the client and removes its account from this machine: for one that nobody has seen the
-// recovery phrase of. Other files in the directory stay.
+// Discard closes the client and removes its account from this machine. Use it for a new account whose
+// recovery phrase could not be shown. Other files in the directory are kept.
 func (c *Client) Discard() error {
 	c.bus.close()
 	return c.core.Profile.Wipe()
@@ -275,7 +275,7 @@ func runEnded(err error) error {
 	return err
 }
 
-// Account returns who this profile is.
+// Account returns the account and device of the profile.
 func (c *Client) Account() Account {
 	a := Account{ID: c.core.Me, Device: c.core.Keys.Device(), Cluster: c.core.Cluster.ID,
 		ClusterName: c.core.Cluster.Name, Link: LinkOf(c.core.Me)}
@@ -289,10 +289,10 @@ func (c *Client) Account() Account {
 	return a
 }
 
-// Out returns why this device takes no part in its account any more, nil if it does. Errors: Denied.
+// Out returns nil while this device is part of its account, and otherwise a Denied error with the reason.
 func (c *Client) Out() error { return c.core.Keys.CheckActive("") }
 
-// Net describes the network.
+// Net returns the state of the connection to the cluster.
 func (c *Client) Net() NetStatus {
 	s := c.core.Net.Status()
 	out := NetStatus{Nodes: s.Nodes, Swarms: s.Swarms, Version: s.Version, ClockSkew: s.Skew,
@@ -304,7 +304,7 @@ func (c *Client) Net() NetStatus {
 	return out
 }
 
-// NetStatus is a view of the network.
+// NetStatus is the state of the connection to the cluster.
 type NetStatus struct {
 	Nodes     int
 	Swarms    int
@@ -315,7 +315,7 @@ type NetStatus struct {
 	Connected bool     // a node's client listener answers
 }
 
-// Circuit is one live circuit.
+// Circuit describes an open circuit.
 type Circuit struct {
 	Purpose string
 	Path    ident.Path
@@ -328,8 +328,8 @@ type Circuit struct {
 // proves to be out of reach; Denied if this device was revoked; ctx's.
 func (c *Client) WaitOnline(ctx context.Context) error { return c.core.WaitOnline(ctx) }
 
-// AnyNode asks at once whether the cluster can be reached at all, where WaitOnline is patient with one that
-// is being started. It needs Run. Errors: Unavailable if no node answers; ctx's.
+// AnyNode probes whether any node answers. Unlike WaitOnline, it does not wait for a cluster that is
+// starting. It needs Run. Errors: Unavailable if no node answers; ctx's.
 func (c *Client) AnyNode(ctx context.Context) error {
 	if why, answers := c.core.Diagnose(ctx); !answers && ctx.Err() == nil {
 		return why
@@ -339,9 +339,9 @@ func (c *Client) AnyNode(ctx context.Context) error {
 
 // Purposes of circuits: requests with different purposes never share one.
 const (
-	PurposeInbox = core.PurposeInbox // our own mailbox
-	PurposeSend  = core.PurposeSend  // somebody else's mailbox
-	PurposeFetch = core.PurposeFetch // somebody's public records
+	PurposeInbox = core.PurposeInbox // the account's own mailbox
+	PurposeSend  = core.PurposeSend  // another mailbox
+	PurposeFetch = core.PurposeFetch // another account's public records
 
 	PurposeHistory = histories.PurposeHistory // the one-time mailbox of a history
 )

@@ -17,22 +17,22 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// Contact is somebody this account knows.
+// Contact is another account that this one knows.
 type Contact struct {
 	ID       ident.AccountID
 	Name     string // from their profile
-	Nick     string // petname: what we call them
+	Nick     string // the nickname that the user gave them
 	Known    string // their name when they became a contact, or before they first changed it
 	Approved bool
 	Blocked  bool
 	Verified bool
-	// Contested: one of the account's devices says that somebody else has recovered it; nothing is written to
-	// it until it is verified again.
+	// Contested reports that one of the account's devices has disputed a recovery. Nothing is sent to the
+	// account until it is verified again.
 	Contested bool
 	Events    []PeerEvent
 }
 
-// PeerEvent is something that happened to a contact's account and that the user should see.
+// PeerEvent is a security-relevant change of a contact's account.
 type PeerEvent struct {
 	Kind string // "recovered", "moved", "contested"
 	At   time.Time
@@ -44,7 +44,7 @@ const linkPrefix = "starling:"
 // LinkOf returns the share link of an account.
 func LinkOf(id ident.AccountID) string { return linkPrefix + id.String() }
 
-// Contacts returns the people this account knows, by name.
+// Contacts returns the account's contacts, sorted by name.
 func (c *Client) Contacts(ctx context.Context) (out []Contact, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -101,10 +101,10 @@ func (c *Client) contact(tx *store.Tx, id ident.AccountID) Contact {
 	return out
 }
 
-// AddContact approves an account and gives it a petname (which may be empty). With Run it checks that the
-// account exists. Errors: NotFound (there is no such account), Invalid (the own account, or a petname that
-// is none or looks like another one), Denied (they are blocked), Unavailable (the account could not be looked
-// up; nothing was changed).
+// AddContact approves an account and gives it a nickname, which may be empty. With Run it checks that the
+// account exists. Errors: NotFound (no such account), Invalid (the own account, or a nickname that is invalid
+// or resembles another), Denied (the account is blocked), Unavailable (the lookup failed; nothing was
+// changed).
 func (c *Client) AddContact(ctx context.Context, id ident.AccountID, nick string) (Contact, error) {
 	if err := ctx.Err(); err != nil {
 		return Contact{}, err

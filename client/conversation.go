@@ -14,18 +14,17 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// ConversationHandle is the conversation with an account or a group, to act on. What is changed is the same
-// on all devices. Errors of its methods, besides those that they name: NotFound (no account or group can have
-// that ID), Denied (this device was revoked).
+// ConversationHandle provides operations on the conversation with an account or a group. Changes apply to all
+// devices. Any method may also return NotFound (the ID is invalid) or Denied (this device was revoked).
 type ConversationHandle struct {
 	c    *Client
 	peer ident.Peer
 }
 
-// Conversation returns the handle of the conversation with an account or a group, known or not.
+// Conversation returns a handle for the conversation with peer without checking that it exists.
 func (c *Client) Conversation(peer ident.Peer) ConversationHandle { return ConversationHandle{c, peer} }
 
-// Get returns what the list of conversations shows of it, hidden or not. Errors: NotFound.
+// Get returns the conversation's row of the list, even if it is hidden. Errors: NotFound.
 func (h ConversationHandle) Get(ctx context.Context) (out Conversation, err error) {
 	if err := ctx.Err(); err != nil {
 		return out, err
@@ -41,28 +40,27 @@ func (h ConversationHandle) Get(ctx context.Context) (out Conversation, err erro
 	return out, err
 }
 
-// Pin keeps the conversation on top of the list.
+// Pin keeps the conversation at the top of the list.
 func (h ConversationHandle) Pin(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvPinned, devicesync.Bool(true))
 }
 
-// Unpin lets it go.
+// Unpin undoes Pin.
 func (h ConversationHandle) Unpin(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvPinned, devicesync.Bool(false))
 }
 
-// Archive puts the conversation into the archive.
+// Archive moves the conversation to the archive.
 func (h ConversationHandle) Archive(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvArchived, devicesync.Bool(true))
 }
 
-// Unarchive takes it back.
+// Unarchive undoes Archive.
 func (h ConversationHandle) Unarchive(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvArchived, devicesync.Bool(false))
 }
 
-// Mute keeps notifications of the conversation quiet until an instant, Forever at most; the zero time ends
-// that.
+// Mute suppresses the conversation's notifications until a time, at most Forever. The zero time unmutes it.
 func (h ConversationHandle) Mute(ctx context.Context, until time.Time) error {
 	ms := uint64(0)
 	if !until.IsZero() {
@@ -71,17 +69,17 @@ func (h ConversationHandle) Mute(ctx context.Context, until time.Time) error {
 	return h.set(ctx, devicesync.ConvMuted, devicesync.Uint(ms))
 }
 
-// MarkUnread marks the conversation, which reading it ends.
+// MarkUnread marks the conversation as unread until it is next read.
 func (h ConversationHandle) MarkUnread(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvUnread, devicesync.Bool(true))
 }
 
-// Unmark takes the mark away.
+// Unmark undoes MarkUnread.
 func (h ConversationHandle) Unmark(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvUnread, devicesync.Bool(false))
 }
 
-// Hide leaves the conversation (notes to self, too) out of the list until a later message.
+// Hide removes the conversation from the list until its next message.
 func (h ConversationHandle) Hide(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -99,7 +97,7 @@ func (h ConversationHandle) Hide(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvHidden, hidden.Pack())
 }
 
-// Show puts a hidden conversation back into the list.
+// Show undoes Hide.
 func (h ConversationHandle) Show(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvHidden, devicesync.Hidden{}.Pack())
 }
@@ -111,8 +109,8 @@ func (h ConversationHandle) set(ctx context.Context, f devicesync.Field, value [
 	})
 }
 
-// MarkRead marks everything in the conversation as read, on all devices, and tells the sender if they are
-// approved and read receipts are on; in a group nobody is told. It returns how many messages were unread.
+// MarkRead marks the conversation as read on all devices and returns how many messages were unread. It sends
+// a read receipt if the peer is an approved contact and receipts are on; groups have none.
 func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 	c, peer := h.c, h.peer
 	c.tryConfirm(ctx, peer)
@@ -157,8 +155,8 @@ func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 	return n, err
 }
 
-// Clear removes all messages of the conversation that are there now from all devices of this account. What is
-// still queued does not leave.
+// Clear removes the conversation's current messages from all devices of this account. Queued messages are not
+// sent.
 func (h ConversationHandle) Clear(ctx context.Context) error {
 	c, peer := h.c, h.peer
 	c.tryConfirm(ctx, peer)
@@ -169,8 +167,7 @@ func (h ConversationHandle) Clear(ctx context.Context) error {
 	})
 }
 
-// Delete clears the conversation and takes it out of the list, with its marks, until there is a later
-// message.
+// Delete clears the conversation, resets its marks, and removes it from the list until its next message.
 func (h ConversationHandle) Delete(ctx context.Context) error {
 	c, peer := h.c, h.peer
 	c.tryConfirm(ctx, peer)

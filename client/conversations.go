@@ -48,27 +48,26 @@ type Conversation struct {
 // forever is the last millisecond of the year 9999.
 const forever = 253_402_300_799_999
 
-// Forever is as long as a conversation can be muted.
+// Forever is the latest time until which a conversation can be muted.
 func Forever() time.Time { return time.UnixMilli(forever) }
 
-// Conversations returns the conversation list: pinned ones first, then newest first, without those that are
-// hidden.
+// Conversations returns the conversations that are not hidden: pinned ones first, then the most recent.
 func (c *Client) Conversations(ctx context.Context) ([]Conversation, error) {
 	return c.ListConversations(ctx, ConversationFilter{})
 }
 
-// AllConversations is Conversations with the hidden ones.
+// AllConversations is like Conversations but includes hidden ones.
 func (c *Client) AllConversations(ctx context.Context) ([]Conversation, error) {
 	return c.ListConversations(ctx, ConversationFilter{Hidden: true})
 }
 
 // ConversationFilter selects a part of the conversation list.
 type ConversationFilter struct {
-	Hidden bool // hidden ones, too
-	Limit  int  // the first so many, and the messages of the others are not read; 0: all
+	Hidden bool // include hidden conversations
+	Limit  int  // the maximum number, which also bounds the work; 0: all
 }
 
-// ListConversations is Conversations for those that f selects.
+// ListConversations is like Conversations for those that f selects.
 func (c *Client) ListConversations(ctx context.Context, f ConversationFilter) ([]Conversation, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

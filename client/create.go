@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Create makes an account and its first device in the directory cfg.Dir, and publishes it. The phrase is
-// returned once and kept nowhere. Errors: Exists (the directory holds a profile), Unavailable (the cluster
-// cannot be reached; nothing is left behind), Invalid.
+// Create makes an account and its first device in the directory cfg.Dir, and publishes it. The recovery
+// phrase is returned once and not stored. Errors: Exists (the directory holds a profile), Unavailable (the
+// cluster is unreachable; nothing is left behind), Invalid.
 func Create(ctx context.Context, cfg Config, name string) (c *Client, words string, err error) {
 	if name != "" {
 		if name, err = naming.Check("create account", name); err != nil {

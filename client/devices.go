@@ -29,8 +29,8 @@ type Device struct {
 	Status   string    // "active" or "revoked" ("suspended" is for later versions)
 }
 
-// PendingLink is a device that has the phrase and asks to be let in. Code is what its screen shows; a person
-// must type it, so lists for people hide it.
+// PendingLink is a device that has the recovery phrase and requests to be linked. Code is shown on its
+// screen; the user must type it, so user interfaces should not display it.
 type PendingLink struct {
 	ID      ident.DeviceID
 	Code    string
@@ -46,8 +46,8 @@ type DeviceEvent struct {
 	By     *ident.DeviceID // the device that made it; nil if the phrase did, or if it is not known
 }
 
-// Devices returns the device list, requests to join and what happened. It needs no network; SyncToHeads first
-// makes it current.
+// Devices returns the account's devices, pending link requests and past changes from local state. Call
+// SyncToHeads first for current data.
 func (c *Client) Devices(ctx context.Context) (Devices, error) {
 	if err := ctx.Err(); err != nil {
 		return Devices{}, err
@@ -93,11 +93,10 @@ func deviceEvent(e store.DeviceEvent) DeviceEvent {
 	return DeviceEvent{Kind: e.Kind, Device: e.Device, At: e.At.Time(), By: e.By}
 }
 
-// Approve lets in the device whose screen shows code: one atomic batch makes a generation with it. Another
-// device that acts at the same time wins or loses the compare-and-set; the loser reads again and goes on. It
-// needs Run.
+// Approve links the device whose screen shows code, by starting a generation that includes it. If another
+// device changes the account at the same time, Approve retries. It needs Run.
 //
-// Errors: Invalid (no code), NotFound (no pending request has it), Denied (this device was revoked),
+// Errors: Invalid (malformed code), NotFound (no pending request has it), Denied (this device was revoked),
 // Unavailable.
 func (c *Client) Approve(ctx context.Context, code string) (Device, error) {
 	id, err := c.devices.Approve(ctx, code)
@@ -107,9 +106,9 @@ func (c *Client) Approve(ctx context.Context, code string) (Device, error) {
 	return c.deviceNow(id), nil
 }
 
-// Resume makes this copy of a profile the device again, whose other copy is in use or was: for a backup whose
-// original is gone. If it is not, that one stores nothing any more, and says so. Call it before Run. A
-// profile that was never copied stays as it is.
+// Resume makes this copy of a profile the active one, as for a backup whose original is lost. If the other
+// copy still runs, it stops writing and reports that. Resume has no effect on a profile that was never
+// copied. Call it before Run.
 func (c *Client) Resume() error { return c.core.TakeOverDevice() }
 
 // WaitAlone returns once it is certain that no other copy of this profile is in use. It needs Run. Errors:
@@ -121,7 +120,7 @@ func (c *Client) WaitAlone(ctx context.Context) error {
 	return c.core.EnsureExclusive(ctx)
 }
 
-// ResolveDevice finds a device of the account by its ID, the beginning of it, or its label. Errors: NotFound,
+// ResolveDevice finds a device of the account by its ID, a prefix of the ID, or its label. Errors: NotFound,
 // Invalid (several match).
 func (c *Client) ResolveDevice(ctx context.Context, s string) (Device, error) {
 	ds, err := c.Devices(ctx)
@@ -157,22 +156,22 @@ func (c *Client) ResolveDevice(ctx context.Context, s string) (Device, error) {
 	return Device{}, fault.New(fault.NotFound, "find device", "no device of the account is called %q", s)
 }
 
-// DeviceHandle is one device of the account to act on.
+// DeviceHandle provides operations on one device of the account.
 type DeviceHandle struct {
 	c  *Client
 	id ident.DeviceID
 }
 
-// Device returns the handle of a device, known or not.
+// Device returns a handle for id without checking that the device exists.
 func (c *Client) Device(id ident.DeviceID) DeviceHandle { return DeviceHandle{c, id} }
 
-// SendHistory hands everything that this device has to the device, in the background: it needs Run. A history
-// that is on its way to it goes on. Errors: Invalid (this device), NotFound (no such device), Denied (this
-// device was revoked).
+// SendHistory sends this device's history to the device in the background, or lets a running transfer
+// continue. It needs Run. Errors: Invalid (this device), NotFound (no such device), Denied (this device was
+// revoked).
 func (h DeviceHandle) SendHistory(ctx context.Context) error { return h.c.histories.Send(ctx, h.id) }
 
-// Rename gives the device another label, on all devices. It needs Run. Errors: Invalid (it is no
-// label), NotFound, Denied (this device was revoked), Unavailable.
+// Rename changes the device's label on all devices. It needs Run. Errors: Invalid (the label), NotFound,
+// Denied (this device was revoked), Unavailable.
 func (h DeviceHandle) Rename(ctx context.Context, label string) (Device, error) {
 	if err := h.c.devices.Rename(ctx, h.id, label); err != nil {
 		return Device{}, err
@@ -180,22 +179,20 @@ func (h DeviceHandle) Rename(ctx context.Context, label string) (Device, error) 
 	return h.c.deviceNow(h.id), nil
 }
 
-// Revoke makes a generation without the device, and gives the documents a new data key: from then on it can
-// neither fetch nor open anything new. Contacts notice nothing. It needs Run.
+// Revoke starts a generation without the device and replaces the documents' data key, so that the device can
+// neither fetch nor decrypt new data. Contacts are not alerted. It needs Run.
 //
-// Errors: Invalid (this device itself), NotFound (no such device), Denied (this device was revoked itself),
-// Unavailable.
+// Errors: Invalid (this device), NotFound (no such device), Denied (this device was revoked), Unavailable.
 func (h DeviceHandle) Revoke(ctx context.Context) error {
 	return h.c.devices.Revoke(ctx, h.id)
 }
 
-// Expel revokes the device that was lost or stolen with the recovery phrase, which outranks whoever holds the
-// account's keys. If the thief was faster and this device is out, it recovers the account for this device
-// alone. Contacts see it as a recovery. It needs Run; after it the client of a device that was out has to be
-// opened again.
+// Expel uses the recovery phrase, which outranks the account's keys, to revoke a lost or stolen device. If
+// the thief has already revoked this device, Expel recovers the account for this device alone, and the client
+// must then be opened again. Contacts see a recovery. It needs Run.
 //
-// Errors: Invalid (a mistyped phrase, or this device itself), Denied (the phrase of another account),
-// NotFound (no such device), Unavailable.
+// Errors: Invalid (a mistyped phrase, or this device), Denied (another account's phrase), NotFound (no such
+// device), Unavailable.
 func (h DeviceHandle) Expel(ctx context.Context, words string) error {
 	return h.c.devices.Expel(ctx, h.id, words)
 }

@@ -14,8 +14,9 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// SetDraft keeps the text that is being written ("": none) and tells own devices. The newest counts; what is
-// sent in the conversation ends it. A draft is never restored: it travels under the day's key only.
+// SetDraft stores the conversation's draft, or removes it if the text is empty, and shares it with the
+// account's other devices. The newest draft wins, and sending a message removes it. Drafts are encrypted with
+// a day key, so a recovery does not restore them.
 func (h ConversationHandle) SetDraft(ctx context.Context, text string) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -13,49 +13,49 @@ import (
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
-// EventKind says what an Event is about.
+// EventKind is the type of an Event.
 type EventKind string
 
 const (
-	// a message came, or one of our own was queued here or on another device; Event.Message
+	// A message was received, or queued on any device of the account; see Event.Message.
 	EventMessage EventKind = "message"
-	EventState   EventKind = "state" // a message of ours moved on or an attempt failed; Event.Receipt
-	// a message changed; Event.Message is what it is now, Event.Text what was done: UpdateEdit or another
-	// constant below, or "" for what no reader needs to see; Event.Contact who reacted
+	EventState   EventKind = "state" // an own message changed state, or an attempt failed; Event.Receipt
+	// A message changed. Event.Message is its new state. Event.Text is UpdateEdit or one of its siblings, or
+	// "" for a change that need not be shown. Event.Contact is the author of a reaction.
 	EventUpdate EventKind = "update"
-	// a contact types, or stopped; Event.Contact, Event.Text is "stopped" then
+	// Event.Contact is typing, or has stopped if Event.Text is "stopped".
 	EventTyping  EventKind = "typing"
 	EventLink    EventKind = "link"    // a device asks to be linked; Event.Link
 	EventDevice  EventKind = "device"  // the device list changed; Event.Device
 	EventContact EventKind = "contact" // a contact changed; Event.Contact
-	// EventConversation: what is known of a conversation changed; Event.Conversation.
+	// EventConversation reports that the state of Event.Conversation changed.
 	EventConversation EventKind = "conversation"
 	EventAccount      EventKind = "account" // the profile or the settings changed; Event.Text is the document
-	// a history came further on its way to or from another device; Event.History
+	// A history transfer progressed; see Event.History.
 	EventHistory EventKind = "history"
-	// a file came further on its way to the nodes or from them; Event.File
+	// An upload or download progressed; see Event.File.
 	EventFile    EventKind = "file"
-	EventGroup   EventKind = "group"   // what Group returns changed; Event.Group
+	EventGroup   EventKind = "group"   // the state of Event.Group changed
 	EventOnline  EventKind = "online"  // the inbox subscription is live
-	EventOffline EventKind = "offline" // it ended; Event.Cause
-	EventNotice  EventKind = "notice"  // something the user should be told once; Event.Text
-	// EventDisk: this machine's disk is full, which is Event.Cause, or has room again; what could not be
-	// written is tried again by itself.
+	EventOffline EventKind = "offline" // the subscription ended; Event.Cause
+	EventNotice  EventKind = "notice"  // a message to show to the user once; Event.Text
+	// EventDisk reports that the local disk is full (Event.Cause is set) or has space again. Failed writes
+	// are retried automatically.
 	EventDisk EventKind = "disk"
-	// EventGap: a Consumer came too late for some events; Event.Text says for which.
+	// EventGap reports that the log dropped events before a Consumer read them; Event.Text names them.
 	EventGap EventKind = store.EventGap
 )
 
-// What Event.Text says of an EventUpdate.
+// Values of Event.Text in an EventUpdate.
 const (
 	UpdateEdit     = core.UpdateEdit
-	UpdateDeletion = core.UpdateDeletion // its timer may have run out as well
-	UpdateReaction = core.UpdateReaction // put on or taken off: Message.Reactions has all
+	UpdateDeletion = core.UpdateDeletion // also when its timer expired
+	UpdateReaction = core.UpdateReaction // added or removed; see Message.Reactions
 )
 
-// Event is something that happened, after it is written to the store.
+// Event reports a change after it has been stored.
 type Event struct {
-	Seq     int64 // in the log, for Consumer.Ack; 0: it is not there
+	Seq     int64 // position in the log, for Consumer.Ack; 0: not logged
 	Kind    EventKind
 	At      time.Time
 	Message *Message
@@ -137,7 +137,7 @@ type Subscription struct {
 	closed bool
 }
 
-// Events starts a subscription. Close it.
+// Events starts a subscription, which the caller must close.
 func (c *Client) Events() *Subscription {
 	s := &Subscription{bus: &c.bus, wake: make(chan struct{}, 1)}
 	c.bus.mu.Lock()
@@ -180,8 +180,8 @@ func (s *Subscription) signal() {
 	notify.Wake(s.wake)
 }
 
-// Next returns the next event. Errors: ctx's, NotFound after Close (of the subscription or the client),
-// Limited if so many events waited that some were dropped (what they told of is in the store).
+// Next returns the next event. Errors: ctx's, NotFound after the subscription or the client is closed,
+// Limited if events were dropped because too many were waiting (read the current state again).
 func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	for {
 		e, ok, err := s.dequeue()

@@ -23,15 +23,15 @@ const (
 
 // File is a file to send.
 type File struct {
-	Name string    // as its readers see it; a path before it is cut off
-	Data io.Reader // what is in it
-	Size int64     // bytes, to refuse a file that is too large unread, or that changes; 0: not known
-	Type string    // media type; "": by the name's ending
+	Name string    // the name that recipients see; directories are removed
+	Data io.Reader // the contents
+	Size int64     // bytes, to reject a file that is too large or changes; 0: unknown
+	Type string    // media type; "": derived from the name's extension
 
 	Media
 }
 
-// Media is what is known of a picture or a sound before it is fetched. All of it may be missing.
+// Media describes a picture or a sound before it is downloaded. All fields are optional.
 type Media struct {
 	Width, Height int // pixels
 	Duration      time.Duration
@@ -39,11 +39,11 @@ type Media struct {
 	Waveform      []byte // of a voice message: loudness, 64 values evenly spaced
 }
 
-// Attachment is a file of a message.
+// Attachment is a file attached to a message.
 type Attachment struct {
-	ID   string // the message's ID (its Ref if IDReused), a dot, and which of its files it is, from 1 on
-	Name string // safe to be given to a file
-	Type string // media type, as its sender says
+	ID   string // the message's ID (its Ref if IDReused), a dot, and the file's position from 1
+	Name string // safe to use as a file name
+	Type string // media type, as declared by the sender
 	Size uint64 // bytes
 	Media
 
@@ -57,10 +57,10 @@ func (a Attachment) Message() ident.MessageID { return a.message.ID }
 // Ref returns the message that has the file.
 func (a Attachment) Ref() Ref { return a.message }
 
-// FileTransfer is how far a file has come on its way to the nodes or from them.
+// FileTransfer is the progress of an upload or download.
 type FileTransfer struct {
-	Message  ident.MessageID // that has it
-	Outgoing bool            // to the nodes
+	Message  ident.MessageID // the message that has the file
+	Outgoing bool            // an upload
 	Done     int64           // bytes
 	Total    int64
 }
@@ -134,23 +134,22 @@ func (c *Client) sealFiles(ctx context.Context, m *Outgoing) (taken []attachment
 	return taken, nil
 }
 
-// OpenAttachment returns the contents of a file, which it fetches from the nodes unless this device has it
-// already: they can be read while they come, until ctx ends. Every byte is checked as it is read, and io.EOF
-// comes only if the whole file is what was sent. Close it. Fetching needs Run. Errors, also of reading:
-// NotFound (no node has it any more), Corrupt (it is not what was sent), Limited (the disk is full),
-// Unavailable.
+// OpenAttachment returns the contents of a file, which the caller must close. If the file is not on this
+// device, it is downloaded as it is read, until ctx ends; that needs Run. Every chunk is authenticated, and
+// io.EOF is returned only if the whole file is intact. Errors, also from Read: NotFound (no node has it any
+// more), Corrupt, Limited (the disk is full), Unavailable.
 func (c *Client) OpenAttachment(ctx context.Context, a Attachment) (io.ReadCloser, error) {
 	return c.files.Open(ctx, a.message.ID, a.file)
 }
 
-// SaveAttachment writes a file into a directory under its name, and returns the path. The name appears once
-// the whole file is on disk; a file that has it already stays, and the new one gets a number. Errors: those
-// of OpenAttachment; NotFound and Denied also of the directory.
+// SaveAttachment writes a file into a directory and returns its path. The name appears only once the file is
+// complete. If the name is taken, a number is added. Errors: those of OpenAttachment; NotFound and Denied
+// also for the directory.
 func (c *Client) SaveAttachment(ctx context.Context, a Attachment, dir string) (path string, err error) {
 	return c.files.Save(ctx, a.message.ID, a.file, dir)
 }
 
-// FileTransfers returns the files that are on their way to the nodes or from them now.
+// FileTransfers returns the uploads and downloads in progress.
 func (c *Client) FileTransfers() (out []FileTransfer) {
 	for _, m := range c.files.Moving() {
 		out = append(out, FileTransfer(m))
@@ -158,5 +157,5 @@ func (c *Client) FileTransfers() (out []FileTransfer) {
 	return out
 }
 
-// FileLimit returns how large a file may be in this cluster, in bytes.
+// FileLimit returns the cluster's maximum file size in bytes.
 func (c *Client) FileLimit() int64 { return c.files.Limit() }

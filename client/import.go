@@ -19,10 +19,9 @@ type ImportedContact struct {
 	Nick string // may be empty
 }
 
-// ImportContacts approves everybody in an address book, all or nobody, on all devices. Unlike AddContact it
-// looks nobody up; the first message to somebody does. Petnames that exist already are not looked for.
-// Errors: NotFound (no account can have an ID), Invalid (the own account, a petname that is none), Denied
-// (this device was revoked).
+// ImportContacts approves all accounts in an address book atomically, on all devices. Unlike AddContact it
+// neither looks them up nor checks for duplicate nicknames. Errors: NotFound (an invalid ID), Invalid (the
+// own account, or an invalid nickname), Denied (this device was revoked).
 func (c *Client) ImportContacts(ctx context.Context, book []ImportedContact) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -13,22 +13,22 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// RestoreOptions say how Restore behaves.
+// RestoreOptions configures Restore.
 type RestoreOptions struct {
-	Name   string // the account's name, if the account's own documents do not say
-	NoWait bool   // do not ask a live device: recover at once, visibly to every contact
-	// OnPending is called once the request lies in the account's inbox, with the code that a live device must
-	// be told. It is not called when the account is recovered.
+	Name   string // the account's name, if its documents have none
+	NoWait bool   // recover at once without another device; contacts are alerted
+	// OnPending is called once the link request is stored, with the code that the user must enter on another
+	// device. It is not called for a recovery.
 	OnPending func(code string, device ident.DeviceID)
 }
 
-// Restore brings the account of a phrase to this device. It asks the account's live devices and waits until
-// one approves, or ctx ends; with NoWait it recovers the account instead, with this device alone. It resumes
-// what an earlier call left pending: keys and request are on disk before anything is sent.
+// Restore adds this device to the account of a recovery phrase. It asks the account's devices and waits until
+// one approves or ctx ends. With NoWait it recovers the account instead, with this device as its only one. An
+// interrupted call is resumed by the next.
 //
-// Errors: Invalid (a mistyped phrase, see package phrase; *phrase.WordError and the like are in the chain),
-// NotFound (the cluster has no such account), Stale (no day key of the account is valid, so no device can be
-// asked: NoWait is left), Exists (the directory holds a profile), Unavailable.
+// Errors: Invalid (a mistyped phrase; the chain holds *phrase.WordError or a sibling), NotFound (the cluster
+// has no such account), Stale (no device can be asked: use NoWait), Exists (the directory holds a profile),
+// Unavailable.
 func Restore(ctx context.Context, cfg Config, words string,
 	o RestoreOptions) (c *Client, recovered bool, err error) {
 	entropy, err := phrase.Decode(words)
@@ -57,20 +57,19 @@ func Restore(ctx context.Context, cfg Config, words string,
 	return c, recovered, nil
 }
 
-// JoinOptions say how Join behaves.
+// JoinOptions configures Join.
 type JoinOptions struct {
-	// OnInvite is called once the invitation can be read on another device. It is not called if an earlier
-	// call got an answer already.
+	// OnInvite is called with the invitation once another device can accept it. It is not called if an
+	// earlier call already received an answer.
 	OnInvite func(invite string, device ident.DeviceID)
 }
 
-// Join makes this device one of an account's, without the recovery phrase: it shows an invitation that a live
-// device of the account reads (Client.LinkDevice), and waits for the answer in a one-time mailbox until ctx
-// ends. A later call goes on with the same invitation. A profile whose device was removed from its account,
-// or is in use in another copy, joins it anew, with its history.
+// Join adds this device to an account without the recovery phrase. It creates an invitation for
+// [Client.LinkDevice] on another device, and waits for the answer until ctx ends. A later call continues with
+// the same invitation. A profile that was revoked or copied joins as a new device and keeps its history.
 //
-// Errors: Exists (the directory holds an account that works), Denied (who answered is not the account of this
-// profile), Unavailable.
+// Errors: Exists (the directory holds a working account), Denied (another account than the profile's
+// answered), Unavailable.
 func Join(ctx context.Context, cfg Config, o JoinOptions) (*Client, error) {
 	p, old, err := devices.ProfileForJoin(cfg.Dir, cfg.Password)
 	if err != nil {
@@ -90,13 +89,12 @@ func Join(ctx context.Context, cfg Config, o JoinOptions) (*Client, error) {
 	return nil, errors.Join(err, p.Close())
 }
 
-// LinkDevice reads an invitation that a new device shows and lets it into the account: one atomic batch makes
-// a generation with it, then the sealed answer is stored where the new device waits. Doing it again after a
-// failure goes on where it was. It needs Run.
+// LinkDevice accepts a new device's invitation: it starts a generation that includes the device and stores an
+// encrypted answer for it. After a failure, calling it again resumes. It needs Run.
 //
-// Errors: Invalid (no invitation, or a mistyped one), Denied (it is of another cluster; or what lies in its
-// mailbox is not the device that showed it; or this device was revoked), NotFound (nothing lies there: too
-// old, or used), Exists (somebody else has answered it), Unavailable.
+// Errors: Invalid (malformed invitation), Denied (another cluster's invitation, a forged offer, or this
+// device was revoked), NotFound (the invitation has expired or was used), Exists (another device answered
+// it), Unavailable.
 func (c *Client) LinkDevice(ctx context.Context, invite string) (Device, error) {
 	id, err := c.devices.Link(ctx, invite)
 	if err != nil {

@@ -11,10 +11,10 @@ const (
 	MaxAbout = content.MaxAbout
 )
 
-// Link is what a web page says of itself, as the sender of a message saw it: readers fetch nothing. Nothing
-// proves that the page says so.
+// Link is a preview of a web page, made by the sender of a message. Recipients fetch nothing, so its contents
+// are unverified.
 type Link struct {
-	URL     string // as it stands in the text
+	URL     string // as it appears in the text
 	Title   string
 	About   string
 	Picture []byte // a small JPEG, at most MaxPreview bytes; nil: none

@@ -12,40 +12,39 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Consumer is a named reader of the log of events, for programs that must miss nothing: what it has not
-// acknowledged is there after any crash, in the same order and with the same Event.Seq.
+// Consumer is a named reader of the event log, for programs that must not miss events. Unacknowledged events
+// are delivered again after a crash, in the same order and with the same Event.Seq.
 //
-// The log has every event that tells of more than a moment: typing, progress and the connection are told by
-// Client.Events alone. It keeps them for 30 days, and at most a million, about 100 MB. It names messages and
-// does not repeat them: a message is read as it is now, and not at all once it is gone from the profile.
+// The log omits transient events (typing, progress, connection state), which only Client.Events delivers. It
+// keeps events for 30 days, up to a million (about 100 MB). Events refer to messages and do not copy them: a
+// message is returned in its current state, and its events are skipped once it is removed.
 type Consumer struct {
 	c    *Client
 	name string
 }
 
-// Consumer returns the reader called name, of 1 to 64 bytes. It asks nobody: the first Read or Seek makes it.
+// Consumer returns the reader with a name of 1 to 64 bytes. The first Read or Seek creates it.
 func (c *Client) Consumer(name string) Consumer { return Consumer{c, name} }
 
-// ConsumerStatus is how far a consumer has come.
+// ConsumerStatus is the position of a consumer in the log.
 type ConsumerStatus struct {
 	Name    string
 	Seq     int64     // the last event that it acknowledged
-	Behind  int64     // events since
-	AckedAt time.Time // when it acknowledged one, or was made
+	Behind  int64     // events after Seq
+	AckedAt time.Time // time of its last acknowledgement, or of its creation
 }
 
 // Page selects events of the log.
 type Page struct {
-	After int64         // only events with a larger Seq, for who reads ahead of what it acknowledges
-	Max   int           // of events; 0 and more than 1,000: 1,000
-	Wait  time.Duration // for an event if there is none yet; 0: not at all
+	After int64         // only events with a larger Seq, for reading ahead of acknowledgements
+	Max   int           // maximum number of events; 0 means the limit of 1,000
+	Wait  time.Duration // how long to wait if there is no event
 }
 
 const maxPage = 1000
 
-// Read returns events behind the last one that was acknowledged, oldest first; none if none came in time. A
-// consumer that is new begins with what happens from now on: see Seek. An EventGap stands for events that
-// were cut before it came to them.
+// Read returns the events after the last acknowledged one, oldest first, or none if the wait times out. A new
+// consumer starts at the end of the log; see Seek. An EventGap stands for events that were dropped unread.
 //
 // Errors: Invalid (the name).
 func (r Consumer) Read(ctx context.Context, p Page) (events []Event, err error) {
@@ -112,10 +111,9 @@ func (r Consumer) logged(tx *store.Tx, after int64, most int) (out []Event) {
 	return out
 }
 
-// Ack says that everything up to the event with number seq has been dealt with. Numbers before the last one
-// that was acknowledged change nothing.
+// Ack acknowledges all events up to seq. A number below the last acknowledged one has no effect.
 //
-// Errors: Invalid (the name; there is no such event yet), NotFound (there is no such consumer).
+// Errors: Invalid (the name, or seq is beyond the log), NotFound (no such consumer).
 func (r Consumer) Ack(ctx context.Context, seq int64) error {
 	return r.move(ctx, "acknowledge event", seq, func(tx *store.Tx, now unixms.Time) error {
 		at, ok := tx.Consumer(r.name)
@@ -129,8 +127,8 @@ func (r Consumer) Ack(ctx context.Context, seq int64) error {
 	})
 }
 
-// Seek makes the event behind seq the next one, forth or back: 0 is the oldest that the log has. It makes the
-// consumer if there is none. Errors: Invalid (the name; there is no such event yet).
+// Seek positions the consumer after seq, creating it if necessary; 0 is the start of the log. Errors: Invalid
+// (the name, or seq is beyond the log).
 func (r Consumer) Seek(ctx context.Context, seq int64) error {
 	return r.move(ctx, "seek event", seq, func(tx *store.Tx, now unixms.Time) error {
 		if first := tx.Events(0, 1); len(first) > 0 {

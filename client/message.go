@@ -15,21 +15,21 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// State is how far a message has come. Later states include the earlier ones.
+// State is the delivery state of a message. Each state up to StateRead implies the earlier ones.
 type State uint8
 
 const (
-	StateReceived  = State(store.StateReceived)  // a message of somebody else
+	StateReceived  = State(store.StateReceived)  // another account's message
 	StateQueued    = State(store.StateQueued)    // in the durable outbox
 	StateStored    = State(store.StateStored)    // a majority of the recipient's swarm has it on disk
 	StateDelivered = State(store.StateDelivered) // a device of the recipient has it
 	StateRead      = State(store.StateRead)
-	StateFailed    = State(store.StateFailed) // it will not be sent; Receipt.Cause says why
+	StateFailed    = State(store.StateFailed) // not sent, or expired undelivered; see Receipt.Cause
 )
 
 var stateNames = [...]string{"received", "queued", "stored", "delivered", "read", "failed"}
 
-// String returns the state's word in JSON and tables.
+// String returns the state's name in JSON and tables.
 func (s State) String() string {
 	if int(s) >= len(stateNames) {
 		return "unknown"
@@ -47,39 +47,40 @@ func ParseState(s string) (State, error) {
 	return 0, fault.New(fault.Invalid, "parse state", "%q, want stored, delivered or read", s)
 }
 
-// Message is one message of a conversation, of others or of our own.
+// Message is a sent or received message.
 type Message struct {
 	Seq           int64 // local order of arrival: a cursor for Filter.After
 	ID            ident.MessageID
 	Conversation  string // the peer's account ID (our own: note to self) or the group ID
 	From          ident.AccountID
-	FromName      string // what contacts or the sender's profile call them; may be empty
+	FromName      string // the sender's nickname or profile name; may be empty
 	Mine          bool
 	Request       bool // the sender is not approved
-	Unverified    bool // of a group: the account's certificates were not compared with the member's key yet
-	Unsupported   bool // a newer version sent something that this one cannot show
+	Unverified    bool // in a group: the sender's key is not verified yet
+	Unsupported   bool // a kind of message that this version cannot show
 	Text          string
 	SentAt        time.Time // by the sender's clock
-	StoredAt      time.Time // of others: when the mailbox took it; zero if that is not known
+	StoredAt      time.Time // when the mailbox stored a received message; zero: unknown
 	ReceivedAt    time.Time // when this device fetched it
 	Edited        bool
 	Deleted       bool
 	ReplyTo       *ident.MessageID
 	ReplyToAuthor *ident.AccountID // of the message that ReplyTo names; nil if this one was deleted
-	// A message of another author with the same ID came to this device first. Only Ref names this one.
+	// IDReused reports that another author's message with the same ID arrived first. Only Ref identifies this
+	// one.
 	IDReused    bool
 	Reactions   []Reaction
 	Attachments []Attachment
-	Link        *Link     // what the sender saw behind a link in the text; nil: nothing
-	Played      bool      // a voice message of somebody else that a device of the account has played
-	State       State     // of our own messages; StateReceived otherwise
-	Cause       error     // StateFailed: why; StateQueued: what the last attempt met, if any
+	Link        *Link     // the sender's preview of a link in the text, or nil
+	Played      bool      // a received voice message that was played on any device
+	State       State     // of sent messages; otherwise StateReceived
+	Cause       error     // why it failed, or why the last attempt did while it is queued
 	ExpiresAt   time.Time // when it disappears; zero: never, or not before it is stored or read
-	HandedOut   bool      // receive or listen --ack has printed it
+	HandedOut   bool      // see Client.MarkHandedOut
 	Mentions    []ident.AccountID
 	MentionsMe  bool
 	Automatic   bool // the sender marked it as a reply written by a program
-	// not nil: nobody wrote it, it says what happened to the group; Text says it in words
+	// set for a group event that has no author; Text describes it
 	Notice *Notice
 }
 
@@ -93,20 +94,20 @@ type Reaction struct {
 type Filter struct {
 	Conversation string           // "": every conversation
 	After        int64            // only messages with a larger Seq
-	Since        time.Time        // only messages of then or later
+	Since        time.Time        // only messages from this time on
 	Limit        int              // 0: no limit
 	Newest       bool             // the Limit newest instead of the oldest; still returned oldest first
 	NotHandedOut bool             // only messages of others that were not handed out
 	ID           *ident.MessageID // only messages with this ID; each author can have one
 	From         *ident.AccountID // only messages of this author
 	IDPrefix     string           // only IDs that begin with these hex digits
-	Around       int64            // Seq of a message: it stands in the middle of the Limit that are returned
+	Around       int64            // Seq of a message to center the Limit messages on
 }
 
-// Messages returns the messages that f selects, oldest first, in one order on all devices of the account:
-// ours stand where they were sent, those of others where they reached the mailbox. A group's conversation has
-// the order of the group's mailbox, the same for all members. With f.After or f.NotHandedOut it is the order
-// in which they came to this device.
+// Messages returns the messages that f selects, oldest first, in the same order on all devices: sent messages
+// by their sending time, received ones by their arrival in the mailbox. Groups use the order of the group's
+// mailbox, which all members share. With f.After or f.NotHandedOut, the order is that of arrival on this
+// device.
 func (c *Client) Messages(ctx context.Context, f Filter) (out []Message, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -141,8 +142,7 @@ func (c *Client) Messages(ctx context.Context, f Filter) (out []Message, err err
 	return out, err
 }
 
-// LastSeq returns the Seq of the message that came to this device last: a place for Filter.After to follow
-// from.
+// LastSeq returns the highest Seq, as a starting point for Filter.After.
 func (c *Client) LastSeq(ctx context.Context) (seq int64, err error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err

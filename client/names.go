@@ -17,7 +17,7 @@ type (
 	ClusterID = ident.ClusterID // 32 bytes
 	Path      = ident.Path      // guard, middle and exit of a circuit
 
-	// ClusterFile says which cluster a profile belongs to and whom to trust about it.
+	// ClusterFile identifies a cluster and the keys that are trusted to sign its directory.
 	ClusterFile = directory.ClusterFile
 )
 
@@ -33,20 +33,19 @@ func ParsePeer(s string) (Peer, error) { return ident.ParsePeer(s) }
 // ParseMessageID reads a UUID or 32 hexadecimal digits. Errors: ErrInvalid.
 func ParseMessageID(s string) (MessageID, error) { return ident.ParseMessageID(s) }
 
-// ParseClusterFile reads the bytes of a cluster file, as a node's administrator hands it out. Errors:
-// ErrInvalid.
+// ParseClusterFile parses a cluster file, as distributed by the cluster's operator. Errors: ErrInvalid.
 func ParseClusterFile(b []byte) (*ClusterFile, error) { return directory.ParseClusterFile(b) }
 
-// What a caller can do about an error, for errors.Is.
+// Kinds of errors, for errors.Is.
 const (
-	ErrInvalid         = fault.Invalid         // it breaks a limit or a format: do not try again
+	ErrInvalid         = fault.Invalid         // a limit or format is violated; do not retry
 	ErrUnauthenticated = fault.Unauthenticated // no valid signature
 	ErrDenied          = fault.Denied          // not allowed
 	ErrNotFound        = fault.NotFound        // it does not exist
 	ErrExists          = fault.Exists          // it exists already, or nothing is left to do
-	ErrStale           = fault.Stale           // a race was lost: read again
-	ErrLimited         = fault.Limited         // a quota or a rate: later
-	ErrUnavailable     = fault.Unavailable     // the cluster cannot be reached now; trying again is safe
-	ErrCorrupt         = fault.Corrupt         // bytes fail their check
-	ErrInternal        = fault.Internal        // an error of this program
+	ErrStale           = fault.Stale           // a concurrent change won; read again
+	ErrLimited         = fault.Limited         // a quota or rate limit; retry later
+	ErrUnavailable     = fault.Unavailable     // the cluster is unreachable; retrying is safe
+	ErrCorrupt         = fault.Corrupt         // data failed an integrity check
+	ErrInternal        = fault.Internal        // a bug in this program
 )

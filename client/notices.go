@@ -5,18 +5,18 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// NoticeKind says what happened to a group.
+// NoticeKind is the type of a Notice.
 type NoticeKind string
 
-// What can happen to a group.
+// The kinds of notices.
 const (
 	NoticeCreated NoticeKind = NoticeKind(conv.NoticeCreated)
 	NoticeAdded   NoticeKind = NoticeKind(conv.NoticeAdded) // Members accepted an admin's invitation
-	// Members came by a link, or this account began its stay
+	// Members joined by a link, or this account joined.
 	NoticeJoined  NoticeKind = NoticeKind(conv.NoticeJoined)
 	NoticeRemoved NoticeKind = NoticeKind(conv.NoticeRemoved)
 	NoticeLeft    NoticeKind = NoticeKind(conv.NoticeLeft)
-	// Members are kept out until they are added again
+	// Members are banned until they are added again.
 	NoticeBanned    NoticeKind = NoticeKind(conv.NoticeBanned)
 	NoticeRole      NoticeKind = NoticeKind(conv.NoticeRole) // Notice.Text is the new GroupRole
 	NoticeRenamed   NoticeKind = NoticeKind(conv.NoticeRenamed)
@@ -25,14 +25,14 @@ const (
 	NoticeTimer     NoticeKind = NoticeKind(conv.NoticeTimer) // Notice.Text is the time, "" for off
 	NoticeDisbanded NoticeKind = NoticeKind(conv.NoticeDisbanded)
 	NoticeInvited   NoticeKind = NoticeKind(conv.NoticeInvited)
-	// Members lost their keys and are in again with new ones, as plain members
+	// Members lost their keys and rejoined as plain members.
 	NoticeReturned NoticeKind = NoticeKind(conv.NoticeReturned)
 )
 
-// Notice is what happened to a group.
+// Notice describes a change of a group.
 type Notice struct {
 	Kind    NoticeKind
-	By      ident.AccountID // who did it; zero: not known
+	By      ident.AccountID // the author of the change; zero: unknown
 	Members []ident.AccountID
 	Text    string // the new name, description, role or timer
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// Idle returns once nothing is due within the next seconds: every delivery is acknowledged, no document waits
-// to be shared, and nothing is wanted of a group. It needs Run.
+// Idle returns once all deliveries are acknowledged, all document changes are stored, and no group change is
+// pending. It needs Run.
 func (c *Client) Idle(ctx context.Context) error {
 	if err := c.storeLostDataNow(ctx); err != nil {
 		return err

@@ -14,17 +14,17 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Request is somebody unknown who wrote, or mail that only claims to be of somebody.
+// Request is a conversation started by an unapproved account, or mail whose sender is not verified.
 type Request struct {
 	Contact  Contact
 	Messages int
 	Last     Message
-	// Claimed: nothing proves yet that Contact wrote this, who may be an approved one. Once something does it
-	// moves into the conversation; what is forged goes.
+	// Claimed reports that the mail is not yet verified to be from Contact, who may be approved. It moves
+	// into the conversation once verified, and is deleted if forged.
 	Claimed bool
 }
 
-// Get returns what is known of the account. Errors: NotFound (it is neither a contact nor did it write).
+// Get returns the account's contact entry. Errors: NotFound (it is not a contact and has not written).
 func (h ContactHandle) Get(ctx context.Context) (out Contact, err error) {
 	c, id := h.c, h.id
 	if err := ctx.Err(); err != nil {
@@ -57,18 +57,18 @@ func orNotFound(err error, id ident.AccountID) error {
 	return fault.New(fault.NotFound, "find contact", "%s is not a known account", core.Short(id))
 }
 
-// ContactHandle is one account to act on. What is changed is the same on all devices. Errors of its methods,
-// besides those that they name: NotFound (no account can have that ID), Denied (this device was revoked).
+// ContactHandle provides operations on one account. Changes apply to all devices. Any method may also return
+// NotFound (the ID is invalid) or Denied (this device was revoked).
 type ContactHandle struct {
 	c  *Client
 	id ident.AccountID
 }
 
-// Contact returns the handle of an account, known or not.
+// Contact returns a handle for id without checking that the account exists.
 func (c *Client) Contact(id ident.AccountID) ContactHandle { return ContactHandle{c, id} }
 
-// SetNick gives the account a petname; "" takes it away. Errors: Invalid (the own account, or a petname that
-// is none or looks like another one).
+// SetNick sets the account's nickname; "" removes it. Errors: Invalid (the own account, or a nickname that is
+// invalid or resembles another).
 func (h ContactHandle) SetNick(ctx context.Context, nick string) error {
 	nick, err := h.c.checkNick(ctx, h.id, nick)
 	if err != nil {
@@ -79,14 +79,13 @@ func (h ContactHandle) SetNick(ctx context.Context, nick string) error {
 	})
 }
 
-// Block drops everything that the account sends from now on, and keeps this account from writing to it: what
-// is still queued for it does not leave.
+// Block drops all further messages from the account and stops sending to it, including queued messages.
 // Errors: Invalid (the own account).
 func (h ContactHandle) Block(ctx context.Context) error {
 	return h.setBlocked(ctx, true)
 }
 
-// Unblock takes Block back: what was sent meanwhile is gone. Errors: Invalid (the own account).
+// Unblock undoes Block. Messages dropped meanwhile are not recovered. Errors: Invalid (the own account).
 func (h ContactHandle) Unblock(ctx context.Context) error {
 	return h.setBlocked(ctx, false)
 }
@@ -106,8 +105,8 @@ func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 	})
 }
 
-// Remove forgets the contact and clears the conversation: what they write next is a request. Who is blocked
-// stays so. Errors: Invalid (the own account).
+// Remove deletes the contact and clears the conversation, so that their next message is a request. A block
+// remains. Errors: Invalid (the own account).
 func (h ContactHandle) Remove(ctx context.Context) error {
 	c, id := h.c, h.id
 	if id == c.core.Me {
@@ -160,8 +159,7 @@ func (h ContactHandle) change(ctx context.Context, op string, f func(tx *store.T
 	})
 }
 
-// Requests returns who wrote and is not approved (nor blocked), and what claims to be of somebody, newest
-// first.
+// Requests returns the open requests of accounts that are not blocked, newest first.
 func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -194,8 +192,8 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 	return out, err
 }
 
-// Accept approves an account that wrote, and lets them know. Errors: NotFound (there is no request), Denied
-// (they are blocked).
+// Accept approves the sender of a request and notifies them. Errors: NotFound (no request), Denied (they are
+// blocked).
 func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 	c := h.c
 	err = h.change(ctx, "accept request", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
@@ -221,8 +219,7 @@ func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 	return out, err
 }
 
-// Decline removes what an unknown account wrote, or what claims to be of a contact; they are not told.
-// Errors: NotFound (there is no request).
+// Decline deletes the messages of a request without notifying the sender. Errors: NotFound (no request).
 func (h ContactHandle) Decline(ctx context.Context) error {
 	h.c.tryConfirm(ctx, h.id)
 	return h.change(ctx, "decline request", func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
@@ -230,8 +227,7 @@ func (h ContactHandle) Decline(ctx context.Context) error {
 	})
 }
 
-// DeclineAndBlock is Decline that also drops what they send from now on. Errors: NotFound (there is no
-// request).
+// DeclineAndBlock is like Decline, and also blocks the sender. Errors: NotFound (no request).
 func (h ContactHandle) DeclineAndBlock(ctx context.Context) error {
 	h.c.tryConfirm(ctx, h.id)
 	return h.change(ctx, "decline request", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {

@@ -10,9 +10,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// SetPicture gives the account a picture, a small JPEG of at most MaxPreview bytes; an empty one takes it
-// away. Contacts and groups learn of it with the next message to them. Errors: Invalid (it is too large),
-// Denied (this device was revoked).
+// SetPicture sets the account's picture, a JPEG of at most MaxPreview bytes; an empty one removes it.
+// Contacts and groups receive it with the next message. Errors: Invalid (too large), Denied (this device was
+// revoked).
 func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 	const op = "change picture"
 	if len(picture) > MaxPreview {
@@ -28,8 +28,7 @@ func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 	})
 }
 
-// Picture returns the picture that an account gave itself, at most MaxPreview bytes that may be anything; nil
-// if it has none or has not told it yet.
+// Picture returns the account's picture, at most MaxPreview untrusted bytes, or nil if none is known.
 func (h ContactHandle) Picture(ctx context.Context) (picture []byte, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

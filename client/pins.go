@@ -10,13 +10,13 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Pin keeps the message at hand for everybody in its conversation. In a group moderators and admins do.
-// Errors: NotFound (no such message), Invalid (a deleted one), Denied (a plain member, or somebody blocked).
+// Pin pins the message for everyone in its conversation. In a group this needs a moderator or admin. Errors:
+// NotFound, Invalid (a deleted message), Denied (a plain member, or the peer is blocked).
 func (h MessageHandle) Pin(ctx context.Context) (Message, error) {
 	return h.pin(ctx, nil, &bodyv1.Pin{})
 }
 
-// Unpin lets the message go. Errors: as for Pin.
+// Unpin undoes Pin. Errors: as for Pin.
 func (h MessageHandle) Unpin(ctx context.Context) (Message, error) {
 	return h.pin(ctx, nil, &bodyv1.Pin{Remove: true})
 }
@@ -40,7 +40,7 @@ func (h MessageHandle) pin(ctx context.Context, in ident.Peer, p *bodyv1.Pin) (M
 	})
 }
 
-// Pinned returns the messages of the conversation that are pinned, the one that was pinned last first.
+// Pinned returns the conversation's pinned messages, most recently pinned first.
 func (h ConversationHandle) Pinned(ctx context.Context) (out []Message, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -10,8 +10,8 @@ import (
 
 const maxPreference = 64 << 10 // bytes
 
-// Preference returns what a program keeps in this profile under a name of its own choice, such as how it
-// shows pictures; "" if there is nothing. Other devices of the account do not know it.
+// Preference returns the value that a program has stored in this profile under name, or "". Preferences are
+// not shared with other devices.
 func (c *Client) Preference(ctx context.Context, name string) (value string, err error) {
 	if err := ctx.Err(); err != nil {
 		return "", err
@@ -23,7 +23,7 @@ func (c *Client) Preference(ctx context.Context, name string) (value string, err
 	return value, err
 }
 
-// SetPreference keeps value, at most 64 KiB, for Preference; "" keeps nothing. Errors: Invalid.
+// SetPreference stores a value of at most 64 KiB for Preference; "" removes it. Errors: Invalid.
 func (c *Client) SetPreference(ctx context.Context, name, value string) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -21,8 +21,8 @@ func (c *Client) CheckPhrase(words string) error {
 	return nil
 }
 
-// KeepPhrase keeps the recovery phrase in the profile, which no device does unless it is asked to. Errors are
-// those of CheckPhrase.
+// KeepPhrase stores the recovery phrase in the profile, which is not done by default. Errors: those of
+// CheckPhrase.
 func (c *Client) KeepPhrase(words string) error {
 	if err := c.CheckPhrase(words); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (c *Client) KeepPhrase(words string) error {
 	return c.core.Profile.File("phrase").Replace(b[:])
 }
 
-// KeptPhrase returns the recovery phrase that KeepPhrase kept. NotFound: it is not on this device.
+// KeptPhrase returns the phrase that KeepPhrase stored. Errors: NotFound.
 func (c *Client) KeptPhrase() (string, error) {
 	b, err := c.core.Profile.File("phrase").Load()
 	if errors.Is(err, fault.NotFound) {
@@ -53,7 +53,7 @@ func (c *Client) KeptPhrase() (string, error) {
 	return phrase.Encode(private.KeyOf([32]byte(b))), nil
 }
 
-// ForgetPhrase destroys what KeepPhrase kept, and reports whether there was anything.
+// ForgetPhrase erases the stored phrase and reports whether there was one.
 func (c *Client) ForgetPhrase() (had bool, err error) {
 	f := c.core.Profile.File("phrase")
 	if _, err := f.Load(); errors.Is(err, fault.NotFound) {
@@ -62,19 +62,18 @@ func (c *Client) ForgetPhrase() (had bool, err error) {
 	return true, f.Remove()
 }
 
-// ContestResult says who was told of a contest.
+// ContestResult reports how far a contest was published.
 type ContestResult struct {
-	Recorded bool // it lies beside the account's certificates, where every contact finds it
-	Told     int  // recent contacts whose inbox has it
-	Failed   int  // recent contacts who could not be told now
+	Recorded bool // it is stored beside the account's certificates, where all contacts find it
+	Told     int  // recent contacts that were notified
+	Failed   int  // recent contacts that could not be notified
 }
 
-// Contest objects to the recovery that left this device out: the owner did not make it. The objection is
-// stored once, where nobody can delete it, and goes to the inboxes of recent contacts, who stop writing to
-// the account until they have verified it again. It needs Run, and may be called again for those who were not
-// told.
+// Contest disputes the recovery that excluded this device. The objection is stored where it cannot be deleted
+// and is sent to recent contacts, who stop writing to the account until they verify it again. Calling it
+// again retries the contacts that failed. It needs Run.
 //
-// Errors: NotFound (no recovery has left this device out), Unavailable.
+// Errors: NotFound (no recovery has excluded this device), Unavailable.
 func (c *Client) Contest(ctx context.Context) (out ContestResult, err error) {
 	r, err := c.devices.Contest(ctx)
 	return ContestResult(r), err

@@ -6,17 +6,17 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 )
 
-// Repaired says what Repair found, and what it did.
+// Repaired is the result of Repair.
 type Repaired = core.Repaired
 
-// Repair makes a profile usable whose files are damaged or gone, and keeps the damaged ones. What the cluster
-// still has of what is lost comes with the next Run: see Client.Mend. A device whose keys are lost is no part
-// of its account any more: Restore and Join make it one again, with the messages that are here.
+// Repair makes a profile with damaged or missing files usable, and keeps the damaged files. The next Run
+// fetches the lost data that the cluster still has; see Client.Mend. If the device's keys are lost, Restore
+// or Join adds it to the account again and keeps its messages.
 //
-// Errors: NotFound (there is no profile), an error for which IsBusy or IsDiskFull is true, *Locked, Internal.
+// Errors: NotFound (no profile), an error for which IsBusy or IsDiskFull is true, *Locked, Internal.
 func Repair(dir, password string) (Repaired, error) { return core.RepairProfile(dir, password) }
 
-// Mend takes what a repaired profile has lost from the documents that the account's devices share: contacts,
-// settings, conversations and groups, whose keys are asked for then. It does nothing in any other profile.
-// Run does it by itself. Errors: Unavailable, ctx's.
+// Mend fetches the contacts, settings, conversations and groups of a repaired profile from the account's
+// shared documents. It does nothing in other profiles. Run calls it automatically. Errors: Unavailable,
+// ctx's.
 func (c *Client) Mend(ctx context.Context) error { return c.docs.Mend(ctx) }

@@ -18,8 +18,8 @@ import (
 )
 
 // Resend sends a failed or expired message again under the same ID, or retries a queued one at once. Errors:
-// NotFound (no such message, or a file of it is gone), Invalid (it is stored already, or no text), Denied
-// (somebody else's message, the other side is blocked or contested, or what Send refuses).
+// NotFound (no such message, or one of its files is gone), Invalid (already stored, or not a text), Denied
+// (another author's message, the peer is blocked or contested, or as for Send).
 func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 	if err := ctx.Err(); err != nil {
 		return sent, err
@@ -101,9 +101,9 @@ func (c *Client) resealFiles(ctx context.Context, op string, ref Ref) (taken []a
 	return taken, nil
 }
 
-// Cancel takes a message of ours back that is not stored yet, from all devices of this account. Should a node
-// have it by now, its readers are told to delete it. Errors: NotFound (no such message), Invalid (it is
-// stored already: see DeleteForEveryone), Denied (somebody else's message).
+// Cancel withdraws an own message that is not stored yet from all devices of this account. If a node has
+// stored it meanwhile, its recipients are asked to delete it. Errors: NotFound, Invalid (already stored: see
+// DeleteForEveryone), Denied (another author's message).
 func (h MessageHandle) Cancel(ctx context.Context) (Message, error) {
 	return h.change(ctx, "cancel", func(_ *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		if err := checkUnsent("cancel "+m.ID.Short(), &m); err != nil {

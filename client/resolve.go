@@ -13,13 +13,13 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// NamedPeer is somebody, or a group, and what they are called here.
+// NamedPeer is an account or a group with its local name.
 type NamedPeer struct {
 	ID ident.Peer
 	naming.Called
 }
 
-// UnclearError says whom a name can mean. It is the cause of an error of kind ErrInvalid.
+// UnclearError lists the peers that an ambiguous name matches. It is the cause of an ErrInvalid error.
 type UnclearError struct {
 	Typed string
 	Fits  []NamedPeer // at least two
@@ -56,7 +56,8 @@ func pick(s string, all []NamedPeer, what string) (ident.Peer, error) {
 // chosen reports whether the user has anything to do with somebody by their own choice.
 func (c *Contact) chosen() bool { return c.Approved || c.Nick != "" }
 
-// People returns the contacts that can be named: who only wrote, or was only blocked, cannot.
+// People returns the contacts that can be addressed by name. That excludes accounts that only sent a request
+// or are only blocked.
 func (c *Client) People(ctx context.Context) (out []NamedPeer, err error) {
 	contacts, err := c.Contacts(ctx)
 	for i := range contacts {
@@ -67,7 +68,7 @@ func (c *Client) People(ctx context.Context) (out []NamedPeer, err error) {
 	return out, err
 }
 
-// Peers returns People and the groups that this account is in, or asked to be in.
+// Peers returns People and the groups that this account has joined or asked to join.
 func (c *Client) Peers(ctx context.Context) ([]NamedPeer, error) {
 	out, err := c.People(ctx)
 	if err != nil {
@@ -92,8 +93,8 @@ func (c *Client) groupsThatAre(ctx context.Context, status ...GroupStatus) (out 
 	return out, err
 }
 
-// Strangers returns who waits for an answer of the user, or got one: who wrote and is no contact, who is
-// blocked and none, and groups that invite this account.
+// Strangers returns the senders of requests, blocked accounts that are not contacts, and groups that have
+// invited this account.
 func (c *Client) Strangers(ctx context.Context) (out []NamedPeer, err error) {
 	seen := map[ident.Peer]bool{}
 	add := func(id ident.Peer, nick, name string) {
@@ -125,10 +126,9 @@ func (c *Client) Strangers(ctx context.Context) (out []NamedPeer, err error) {
 	return out, err
 }
 
-// ResolvePeer reads "me", a name or the beginning of one, an account ID or a share link. What the user calls
-// somebody comes first; what contacts call themselves counts if it can mean nobody else, and the name of
-// somebody who is no contact never does. Errors: NotFound (nobody has it, or the ID is no account), Invalid
-// with an UnclearError.
+// ResolvePeer resolves "me", a name or its prefix, an account ID or a share link. Nicknames take precedence.
+// A contact's own name matches only if it is unambiguous, and a stranger's never does. Errors: NotFound (no
+// match, or an invalid ID), Invalid with an UnclearError.
 func (c *Client) ResolvePeer(ctx context.Context, s string) (ident.AccountID, error) {
 	s = strings.TrimSpace(s)
 	if strings.EqualFold(s, "me") {
@@ -148,8 +148,8 @@ func (c *Client) ResolvePeer(ctx context.Context, s string) (ident.AccountID, er
 	return ident.AccountID(found.Key()), nil
 }
 
-// ResolveConversation is ResolvePeer for accounts and groups: it also reads a group ID, and the name of a
-// group that this account is in, or else was in. Errors: as for ResolvePeer.
+// ResolveConversation is like ResolvePeer, and also resolves group IDs and the names of current groups, or
+// else past ones. Errors: as for ResolvePeer.
 func (c *Client) ResolveConversation(ctx context.Context, s string) (ident.Peer, error) {
 	p, err := c.resolve(ctx, s, c.Peers, "contact or group")
 	if errors.Is(err, fault.NotFound) {
@@ -160,8 +160,7 @@ func (c *Client) ResolveConversation(ctx context.Context, s string) (ident.Peer,
 	return p, err
 }
 
-// ResolveStranger reads an ID, a link, or what somebody is called who is no contact: see Strangers. Errors:
-// as for ResolvePeer.
+// ResolveStranger resolves an ID, a link, or the name of one of Strangers. Errors: as for ResolvePeer.
 func (c *Client) ResolveStranger(ctx context.Context, s string) (ident.Peer, error) {
 	return c.resolve(ctx, s, c.Strangers, "request or invitation")
 }

@@ -37,13 +37,13 @@ const filesWithin = 7 * 24 * time.Hour
 // othersAfter is how long the other devices leave a message to the one that it was written on.
 const othersAfter = time.Minute
 
-// Scheduled is a message that leaves later.
+// Scheduled is a message to be sent later.
 type Scheduled struct {
 	ID   ident.MessageID
 	Peer ident.Peer
 	At   time.Time
 	Text string
-	// Files go with it. Until then they lie in the account's notes to itself.
+	// Files are sent with the message. Until then they are stored in a note to self.
 	Files []Attachment
 
 	device ident.DeviceID  // that it was written on
@@ -52,9 +52,9 @@ type Scheduled struct {
 	out    Outgoing
 }
 
-// Schedule has a message leave at a time, or as soon after it as one of the account's devices runs. All of
-// them know it, and can take it back until then. With files that is within a week. Errors: those of Send;
-// Invalid (the time has passed, or is too far off for files; the text is over about 8,000 bytes).
+// Schedule sends a message at a time, or as soon afterwards as a device of the account runs. Any device can
+// cancel it until then. A message with files must be due within a week. Errors: those of Send; Invalid (the
+// time has passed or is too late for files, or the text exceeds about 8,000 bytes).
 func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at time.Time) (Scheduled, error) {
 	const op = "schedule message"
 	if err := ctx.Err(); err != nil {
@@ -102,7 +102,7 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	})
 }
 
-// Scheduled returns what is to leave later, the soonest first.
+// Scheduled returns the scheduled messages, earliest first.
 func (c *Client) Scheduled(ctx context.Context) (out []Scheduled, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (c *Client) Scheduled(ctx context.Context) (out []Scheduled, err error) {
 	return out, err
 }
 
-// Unschedule takes a message back that was to leave later. Errors: NotFound (there is none, or it has left).
+// Unschedule cancels a scheduled message. Errors: NotFound (no such message, or it was sent).
 func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
 	const op = "cancel scheduled message"
 	var s Scheduled

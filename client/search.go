@@ -17,24 +17,24 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Search says what to look for. Zero fields do not restrict.
+// Search is a search query. Zero fields match everything.
 type Search struct {
-	// Text is words that the message has, each anywhere in its text, also inside of a word. Case, accents and
-	// forms of the same character do not count.
+	// Text holds words that must all occur in the message, possibly inside longer words. Case, accents and
+	// variant forms of characters are ignored.
 	Text  string
-	Exact bool // the message has Text as it is written, spaces included
+	Exact bool // match Text literally, including spaces
 
 	Conversation string           // account or group ID
-	From         *ident.AccountID // who wrote it
-	Since        time.Time        // of then or later
-	Has          Content          // what it must have besides a text
+	From         *ident.AccountID // the author
+	Since        time.Time        // only messages from this time on
+	Has          Content          // required content besides text
 	Limit        int              // 0: no limit
 }
 
-// Content is something that a message can have besides words.
+// Content is a kind of message content other than text.
 type Content string
 
-// What Search.Has can ask for.
+// The values of Search.Has.
 const (
 	HasFile  Content = "file" // of any kind
 	HasImage Content = "image"

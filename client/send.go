@@ -31,18 +31,19 @@ type Outgoing struct {
 	ReplyTo *ident.MessageID // the message this one answers
 	Expire  *Timer           // nil: the conversation's timer
 
-	// who wrote the message that ReplyTo names; nil: whoever used its ID first in the conversation
+	// ReplyToAuthor is the author of the message in ReplyTo. If nil, the first message with that ID is meant.
 	ReplyToAuthor *ident.AccountID
 
-	// whom the text names, at most MaxMentions: they notice it even if the conversation is muted
+	// Mentions lists at most MaxMentions accounts, which are notified even if they muted the conversation.
 	Mentions []ident.AccountID
 
-	Files   []File       // the message leaves once the nodes have them
+	Files   []File       // uploaded before the message is sent
 	Forward []Attachment // files of other messages; at most MaxFiles in all
-	// how long the nodes keep Files, from a minute to the cluster's limit; 0: as long as the message, 14 days
+	// Keep is how long nodes keep Files, from a minute to the cluster's limit. 0 means as long as the
+	// message, 14 days.
 	Keep time.Duration
 
-	Link *Link // what a page says to which Text links; nil: nothing
+	Link *Link // preview of a link in Text, or nil
 
 	// Automatic marks a reply written by a program. Bots do not reply to such messages by default.
 	Automatic bool
@@ -50,7 +51,7 @@ type Outgoing struct {
 	files []*bodyv1.Attachment // as the body names them
 }
 
-// Sent is a message as Send left it: durable, not yet on its way.
+// Sent identifies a message that Send has stored in the outbox.
 type Sent struct {
 	ID           ident.MessageID
 	Conversation string
@@ -58,13 +59,13 @@ type Sent struct {
 	Existed      bool // the ID was sent before; nothing was queued
 }
 
-// Receipt is how far a message of ours has come.
+// Receipt is the delivery state of a sent message.
 type Receipt struct {
 	ID           ident.MessageID
 	Conversation string
 	State        State
 	Path         ident.Path // of the circuit that carried the acknowledged store; zero for notes to self
-	Replicas     int        // replicas that have it on disk at least
+	Replicas     int        // minimum number of replicas that have it on disk
 	Queued       time.Time
 	Stored       time.Time // zero: not yet
 	Delivered    time.Time
@@ -72,13 +73,13 @@ type Receipt struct {
 	// Request reports that the recipient has not shown that they accept this account. Their mailbox keeps
 	// only the newest requests; those that it drops are sent again once they accept.
 	Request bool
-	Cause   error // StateFailed: why; StateQueued: what the last attempt met, if any
+	Cause   error // why it failed, or why the last attempt did while it is queued
 }
 
-// Send writes m into the durable outbox and returns; it approves the peer. With the own account as peer it is
-// a note to self. Its files are read to their ends and kept, sealed, in the profile. Errors: Invalid (limits,
-// also the cluster's for files), NotFound (no account can have that ID, or the group is not known), Denied
-// (this device was revoked, or the account is no member of the group), those of reading a file.
+// Send stores m in the durable outbox, approves the peer, and returns. A message to the own account is a note
+// to self. Files are read to their end and stored, encrypted, in the profile. Errors: Invalid (limits,
+// including the cluster's for files), NotFound (an invalid account ID, or an unknown group), Denied (this
+// device was revoked, or the account is not a member of the group), errors from reading a file.
 func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, error) {
 	if err := ctx.Err(); err != nil {
 		return Sent{}, err
@@ -238,7 +239,7 @@ func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte
 	return out, nil
 }
 
-// Receipt returns how far a message of ours has come.
+// Receipt returns the delivery state of a sent message.
 func (c *Client) Receipt(ctx context.Context, id ident.MessageID) (r Receipt, err error) {
 	if err := ctx.Err(); err != nil {
 		return r, err
@@ -275,10 +276,10 @@ func causeOf(m *store.Message) error {
 	return fault.New(outbox.CauseKind(kind), "", "%s", text)
 }
 
-// Wait returns once message id has come as far as state. Errors: the cause if the message failed; Limited as
-// soon as there is no room for it (the recipient's mailbox is full), Unavailable as soon as the cluster
-// proves to be out of reach, or when ctx ends while the last attempt met that (the message stays queued, and
-// is tried again); ctx's error otherwise. The Receipt is filled in either way.
+// Wait returns once message id has reached state. The Receipt is valid even with an error. Errors: the cause
+// if the message failed; Limited if the recipient's mailbox is full; Unavailable if the cluster is
+// unreachable, or if ctx ends after an attempt failed for that reason; otherwise ctx's error. Unless it has
+// failed, the message stays queued and is retried.
 func (c *Client) Wait(ctx context.Context, id ident.MessageID, state State) (Receipt, error) {
 	sub := c.Events()
 	defer sub.Close()
@@ -312,5 +313,5 @@ func (c *Client) Wait(ctx context.Context, id ident.MessageID, state State) (Rec
 // Limits of a message. Larger things are attachments.
 const (
 	MaxText     = content.MaxText     // bytes of a text
-	MaxMentions = content.MaxMentions // accounts that a text names
+	MaxMentions = content.MaxMentions // mentioned accounts
 )

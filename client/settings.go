@@ -70,8 +70,8 @@ func SettingNames() (out []string) {
 	return slices.Clip(out)
 }
 
-// Rename gives the account another name. Contacts learn of it with the next message to them. Errors: Invalid
-// (it is no name), Denied (this device was revoked).
+// Rename changes the account's name. Contacts receive it with the next message. Errors: Invalid (the name),
+// Denied (this device was revoked).
 func (c *Client) Rename(ctx context.Context, name string) error {
 	name, err := naming.Check("rename account", name)
 	if err != nil {
@@ -98,14 +98,13 @@ func (c *Client) handleTyping(tx *store.Tx, fx *core.Effects, m *inbox.Mail) err
 	return tx.Err()
 }
 
-// Typing tells an approved contact that a message is being written; own devices are not told. It does nothing
-// if the account's setting says so. Errors: Invalid (a group), Denied (somebody blocked), Unavailable (it is
-// of no use later, so it is not queued while the cluster is out of reach).
+// Typing sends a typing indicator to an approved contact, unless the account's setting turns that off. It is
+// not queued while offline. Errors: Invalid (a group), Denied (the peer is blocked), Unavailable.
 func (h ConversationHandle) Typing(ctx context.Context) error {
 	return h.typing(ctx, &bodyv1.Typing{})
 }
 
-// StoppedTyping takes Typing back. Errors: as for Typing.
+// StoppedTyping ends the typing indicator. Errors: as for Typing.
 func (h ConversationHandle) StoppedTyping(ctx context.Context) error {
 	return h.typing(ctx, &bodyv1.Typing{Stopped: true})
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Aside is an event that a consumer could not deal with.
+// Aside is an event that a consumer could not process.
 type Aside struct {
 	Seq   int64
 	At    time.Time // when it was set aside
 	Cause string
-	Event *Event // nil: what it told of is gone
+	Event *Event // nil if its subject was removed
 }
 
-// SetAside notes that the consumer could not deal with an event, so that it can go on with the next: see
-// Replay. It acknowledges nothing. Errors: NotFound (the log has no such event).
+// SetAside records that the consumer could not process an event, for a later Replay. It does not acknowledge
+// the event. Errors: NotFound (the log has no such event).
 func (r Consumer) SetAside(ctx context.Context, seq int64, cause string) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -33,7 +33,7 @@ func (r Consumer) SetAside(ctx context.Context, seq int64, cause string) error {
 	})
 }
 
-// Aside returns what the consumer has set aside, the oldest event first.
+// Aside returns the events that the consumer has set aside, oldest first.
 func (r Consumer) Aside(ctx context.Context) (out []Aside, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -54,8 +54,8 @@ func (r Consumer) Aside(ctx context.Context) (out []Aside, err error) {
 	return out, err
 }
 
-// Replay gives an event that was set aside to the consumer again, and to no other, behind all that the log
-// has: with a number of its own. Errors: NotFound (it was not set aside).
+// Replay appends an event that was set aside to the log again, with a new Seq and for this consumer only.
+// Errors: NotFound (it was not set aside).
 func (r Consumer) Replay(ctx context.Context, seq int64) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// SyncStatus is how far the documents that all devices share have come.
+// SyncStatus is the synchronization state of the account's shared documents.
 type SyncStatus struct {
 	Documents []DocumentStatus
 	Devices   []DeviceStatus
@@ -22,20 +22,20 @@ type SyncStatus struct {
 // DocumentStatus is one document on this device.
 type DocumentStatus struct {
 	Name     string
-	Version  string // equal on devices that hold the same; "": nothing is there
+	Version  string // equal on devices with the same contents; "": empty
 	Pending  int    // changes that wait to be stored
 	MergedAt time.Time
 }
 
-// DeviceStatus is how many changes a device has not applied yet.
+// DeviceStatus reports how many changes a device has not applied yet.
 type DeviceStatus struct {
 	ID     ident.DeviceID
 	This   bool
 	Behind int  // of the changes that no snapshot contains yet
-	Known  bool // it said how far it is
+	Known  bool // the device has reported its position
 }
 
-// SyncStatus returns the state of the documents. It needs no network; SyncToHeads first makes it current.
+// SyncStatus returns the local state of the documents. Call SyncToHeads first for current data.
 func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 	if err := ctx.Err(); err != nil {
 		return out, err
@@ -63,8 +63,8 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 	return out, err
 }
 
-// Push returns once every change of the documents is stored. Errors: Unavailable as soon as the cluster
-// proves to be out of reach, ctx's. It needs Run.
+// Push returns once all document changes are stored. It needs Run. Errors: Unavailable as soon as the cluster
+// is found unreachable; ctx's.
 func (c *Client) Push(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
@@ -72,8 +72,8 @@ func (c *Client) Push(ctx context.Context) error {
 	return c.docs.Flush(ctx)
 }
 
-// Flush returns once everything that is due has left: messages, changes of messages, documents, what is
-// wanted of groups. Copies and receipts that wait for their time may stay. Errors: as Push.
+// Flush returns once all due messages, document changes and group changes are stored. Copies and receipts
+// that are deliberately delayed may remain. Errors: as for Push.
 func (c *Client) Flush(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err

@@ -4,8 +4,8 @@ import (
 	"context"
 )
 
-// SyncToHeads returns once everything that lay in the account's mailbox, and in those of its groups, when it
-// was called is fetched, opened and applied. It needs Run.
+// SyncToHeads fetches and applies everything that the mailboxes of the account and its groups held when it
+// was called. It needs Run.
 func (c *Client) SyncToHeads(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err

@@ -15,14 +15,14 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Timer makes messages disappear. The zero Timer does not.
+// Timer makes messages disappear. The zero Timer is off.
 type Timer struct {
 	After     time.Duration // whole seconds
-	AfterRead bool          // the time runs from when a message is read, not from when it was sent
+	AfterRead bool          // count from when a message is read instead of sent
 }
 
-// SetTimer sets the timer of a conversation, for everybody in it: messages from now on carry it. In a group
-// admins do, and the time runs from when a message was sent. Errors: Invalid (limits), Denied (no admin).
+// SetTimer sets the timer for new messages in the conversation, for all its participants. In a group this
+// needs an admin, and the time counts from sending. Errors: Invalid (limits), Denied (not an admin).
 func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 	c, to := h.c, h.peer
 	t := conv.Timer(timer)

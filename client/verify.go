@@ -13,19 +13,19 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Safety is what two people compare to know that nobody sits between them.
+// Safety holds the numbers that two people compare to rule out a man in the middle.
 type Safety struct {
-	Number    string    // 60 digits, the same on both sides, whatever devices come and go
-	Verified  bool      // they were found equal
-	Contested bool      // the peer's account is contested: Theirs is to be compared, not Number
+	Number    string    // 60 digits, equal on both sides and independent of devices
+	Verified  bool      // the numbers were compared
+	Contested bool      // compare Theirs instead of Number
 	Theirs    string    // 30 digits of the peer's chain as it is known here
-	Mine      string    // 30 digits of the own chain: what the peer's Theirs must be
-	Since     time.Time // the peer's account was made or recovered then
+	Mine      string    // 30 digits of the own chain, which the peer sees as Theirs
+	Since     time.Time // when the peer's account was created or recovered
 	Recovered bool      // Since is a recovery
 }
 
-// Safety returns what to compare with the account's owner. Errors: NotFound (there is no such account, or
-// nothing is known of it yet and it cannot be looked up), Invalid (the own account), Unavailable.
+// Safety returns the numbers to compare with the account's owner. Errors: NotFound (no such account, or it is
+// unknown and cannot be looked up), Invalid (the own account), Unavailable.
 func (h ContactHandle) Safety(ctx context.Context) (Safety, error) {
 	c, id := h.c, h.id
 	if id == c.core.Me {
@@ -70,9 +70,8 @@ func ownHead(s *account.State, chain *account.Chain) *account.Cert {
 	return chain.Head()
 }
 
-// Verify marks the account as verified: a person has compared the numbers. With given it compares them itself
-// (digits, spaces do not matter); "" trusts the person. Errors: Denied (given is another number), those of
-// Safety.
+// Verify marks the account as verified. If given is not empty, it must equal the safety number, ignoring
+// spaces. Errors: Denied (the numbers differ), those of Safety.
 func (h ContactHandle) Verify(ctx context.Context, given string) (Contact, error) {
 	s, err := h.Safety(ctx)
 	if err != nil {
@@ -89,7 +88,7 @@ func (h ContactHandle) Verify(ctx context.Context, given string) (Contact, error
 	return h.setVerified(ctx, h.c.core.NowMS())
 }
 
-// Unverify takes the mark back.
+// Unverify undoes Verify.
 func (h ContactHandle) Unverify(ctx context.Context) (Contact, error) { return h.setVerified(ctx, 0) }
 
 func (h ContactHandle) setVerified(ctx context.Context, at unixms.Time) (out Contact, err error) {
