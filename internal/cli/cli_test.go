@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -172,5 +173,24 @@ func TestExitCodesAreExplained(t *testing.T) {
 	if err != nil || !strings.Contains(string(page), ".SH EXIT STATUS") ||
 		!strings.Contains(string(page), "a bug of ours") {
 		t.Errorf("no exit codes in the man page (%v):\n%s", err, page)
+	}
+}
+
+func TestErrorsDoNotRepeatThemselves(t *testing.T) {
+	missing := &fs.PathError{Op: "open", Path: "/home/a/x.txt", Err: fs.ErrNotExist}
+	for _, tc := range []struct {
+		err  *Error
+		want string
+	}{
+		{Fail("send to bob", fault.New(fault.Invalid, "send message", "the text is empty")),
+			"send to bob: the text is empty"},
+		{Fail("send x.txt", missing), "send x.txt: file does not exist"},
+		{Fail("import", missing), "import: open /home/a/x.txt: file does not exist"},
+		{Fail("group show", fault.New(fault.NotFound, "group 03ab12", "unknown")), "group show: group 03ab12: unknown"},
+		{Fail("edit", fault.New(fault.Corrupt, "read store", "bad page")), "edit: read store: bad page"},
+	} {
+		if what, cause := tc.err.Parts(); tc.err.Error() != tc.want || what+": "+cause != tc.want {
+			t.Errorf("got %q, want %q", tc.err, tc.want)
+		}
 	}
 }

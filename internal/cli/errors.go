@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/internal/fault"
@@ -59,7 +62,53 @@ func (e *Error) Error() string {
 	case e.What == "":
 		return e.Cause.Error()
 	}
-	return e.What + ": " + e.Cause.Error()
+	return e.What + ": " + withoutRepetition(e.What, e.Cause)
+}
+
+// Parts splits the error's text into what failed and why.
+func (e *Error) Parts() (what, cause string) {
+	switch {
+	case e.Cause == nil:
+		return e.What, ""
+	case e.What == "":
+		what, cause, _ = strings.Cut(e.Cause.Error(), ": ")
+		return what, cause
+	}
+	return e.What, withoutRepetition(e.What, e.Cause)
+}
+
+// withoutRepetition returns the text of cause, leaving out its operation if what has already named it.
+func withoutRepetition(what string, cause error) string {
+	switch c := cause.(type) {
+	case *fs.PathError:
+		if strings.Contains(what+" ", " "+filepath.Base(c.Path)+" ") || strings.Contains(what, c.Path) {
+			return c.Err.Error()
+		}
+	case *fault.Error:
+		rest := *c
+		if rest.Op = ""; c.Detail == "" && c.Cause != nil && (c.Op == "" || repeats(what, c.Op)) {
+			return withoutRepetition(what, c.Cause)
+		}
+		if c.Detail != "" && repeats(what, c.Op) {
+			return rest.Error()
+		}
+	}
+	return cause.Error()
+}
+
+// repeats reports whether op shares a word with what and names no further object, such as a path or an ID.
+func repeats(what, op string) bool {
+	words := strings.Fields(strings.ReplaceAll(what, ":", " "))
+	shared := false
+	for _, word := range strings.Fields(op) {
+		switch {
+		case slices.Contains(words, word):
+			shared = shared || len(word) > 3
+		case strings.ContainsAny(word, `0123456789/\".`):
+			return false
+		}
+	}
+	return shared
 }
 
 // Unwrap returns the cause.
@@ -160,13 +209,7 @@ func Report(w io.Writer, asJSON bool, err error) int {
 	if e.Silent {
 		return e.Exit
 	}
-	what, cause := e.What, ""
-	if e.Cause != nil {
-		cause = e.Cause.Error()
-	}
-	if what == "" {
-		what, cause, _ = strings.Cut(cause, ": ")
-	}
+	what, cause := e.Parts()
 	if asJSON {
 		try := e.Try
 		if try == nil {

@@ -60,9 +60,24 @@ func sameFile(a, b string) bool {
 	return err == nil && os.SameFile(x, y)
 }
 
+// typedAs is the annotation of a root command that holds the result of Typed in another process.
+const typedAs = "typed-as"
+
+// SetTyped makes hints name the program as given, for a command that was typed in another process.
+func SetTyped(root *cobra.Command, program string) {
+	root.Annotations = map[string]string{typedAs: program}
+}
+
+func typedRoot(root *cobra.Command) string {
+	if program := root.Annotations[typedAs]; program != "" {
+		return program
+	}
+	return Typed(root.Name())
+}
+
 // Invocation is how the program of root is typed, with those of its flags that hints repeat.
 func Invocation(root *cobra.Command) string {
-	words := []string{Typed(root.Name())}
+	words := []string{typedRoot(root)}
 	root.PersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if _, repeated := f.Annotations[InHints]; f.Changed && repeated {
 			words = append(words, "--"+f.Name, plain.Arg(f.Value.String()))
@@ -75,7 +90,7 @@ func Invocation(root *cobra.Command) string {
 func (e *Error) complete(root *cobra.Command, args []string) {
 	var try []string
 	again := func(args []string, why string) {
-		line := Typed(root.Name())
+		line := typedRoot(root)
 		for _, a := range args {
 			if a != "--json" { // it says who asked, not what for
 				line += " " + plain.Arg(a)

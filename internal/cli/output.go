@@ -37,7 +37,8 @@ func NewOutput(w io.Writer) *Output {
 		return o
 	}
 	o := &Output{to: w}
-	o.coloured = term.IsTerminal(int(o.Fd()))
+	_, _, _, remote := o.RemoteTerminal()
+	o.coloured = remote || term.IsTerminal(int(o.Fd()))
 	return o
 }
 
@@ -79,7 +80,9 @@ func (o *Output) write(text string) error {
 		return o.failed
 	}
 	_, err := io.WriteString(o.to, text)
-	if err != nil {
+	if relayed, ok := errors.AsType[*Error](err); ok { // the Output of another process has failed
+		o.failed = relayed
+	} else if err != nil {
 		// Who reads a pipe and leaves has seen enough, as head does: the exit code says it.
 		left := errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe)
 		o.failed = &Error{What: "the answer could not be written", Cause: err, Code: "OUT-100",
@@ -112,4 +115,22 @@ func (o *Output) Fd() uintptr {
 		return f.Fd()
 	}
 	return ^uintptr(0)
+}
+
+// RemoteTerminal describes the terminal of another process that the output leads to, if any.
+func (o *Output) RemoteTerminal() (columns, lines int, colour, ok bool) {
+	if t, ok := o.to.(interface{ RemoteTerminal() (int, int, bool, bool) }); ok {
+		return t.RemoteTerminal()
+	}
+	return 0, 0, false, false
+}
+
+// Relay writes text that the Output of another process has already made safe. On a terminal it keeps the
+// progress lines and pictures in it.
+func (o *Output) Relay(b []byte) error {
+	if o.coloured {
+		return o.write(string(b))
+	}
+	_, err := o.Write(b)
+	return err
 }
