@@ -1,13 +1,10 @@
 package main
 
 import (
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
@@ -41,47 +38,6 @@ func between(least int, names ...string) cobra.PositionalArgs {
 	}
 }
 
-// parseAge reads a duration that may also be given in days, "2d".
-func parseAge(s string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 16)
-		if err != nil {
-			return 0, cli.Usage("--since %s: want a duration such as 90m, 12h or 2d", s)
-		}
-		return time.Duration(n) * 24 * time.Hour, nil
-	}
-	d, err := time.ParseDuration(s)
-	if err != nil || d < 0 {
-		return 0, cli.Usage("--since %s: want a duration such as 90m, 12h or 2d", s)
-	}
-	return d, nil
-}
-
-// parseSpan reads a positive duration that may also be given in days, "2d".
-func parseSpan(flag, s string) (time.Duration, error) {
-	d, err := parseAge(s)
-	if err != nil || d <= 0 {
-		return 0, cli.Usage("%s %s: want a duration such as 90m, 12h or 2d", flag, s)
-	}
-	return d, nil
-}
-
-// parseTimer reads "1h", "2d:read" or "off".
-func parseTimer(s string) (client.Timer, error) {
-	if s == "off" {
-		return client.Timer{}, nil
-	}
-	span, how, mode := strings.Cut(s, ":")
-	if mode && how != "read" && how != "send" {
-		return client.Timer{}, cli.Usage("timer %s: want off, or a duration such as 1h, 2d or 1h:read", s)
-	}
-	d, err := parseSpan("timer", span)
-	if err != nil {
-		return client.Timer{}, err
-	}
-	return client.Timer{After: d.Truncate(time.Second), AfterRead: how == "read"}, nil
-}
-
 // atLeast wants the named arguments and any number more of the last one.
 func atLeast(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
@@ -89,5 +45,15 @@ func atLeast(names ...string) cobra.PositionalArgs {
 			return exactly(names...)(cmd, args)
 		}
 		return nil
+	}
+}
+
+// lastUnless requires the named arguments, without the last one if a flag has set *flag.
+func lastUnless(flag *bool, names ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if *flag {
+			return exactly(names[:len(names)-1]...)(cmd, args)
+		}
+		return exactly(names...)(cmd, args)
 	}
 }

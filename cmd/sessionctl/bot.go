@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/creachadair/jrpc2"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/client/bot"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -21,149 +21,161 @@ import (
 func (a *app) botCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "bot",
-		Short:   "Answer messages with a program of yours",
+		Short:   "Answer messages with your own program",
 		GroupID: "bots",
 		Example: `  sessionctl -p bot bot run --exec 'jq -r .text | tr a-z A-Z'`,
 	}
-	var h handlers
-	log := remoteLog{app: a}
+	var r sessionapi.HookAddRequest
 	run := &cobra.Command{
 		Use:   "run --exec CMD|--webhook URL",
-		Short: "Hand each message to a command or a URL, and send back what it answers",
-		Long: `run hands each message that comes to a command, as one line of JSON on its standard input, or posts
-it to a URL. What the command prints, or the text that the URL answers with, is sent as the answer.
+		Short: "Pass each message to a command or a URL, and send its output as a reply",
+		Long: `run passes each incoming message to a command, as one line of JSON on stdin, or posts it to a URL.
+The command's output, or a text/plain response, is sent as the reply.
 
-Messages of one conversation are handled in order, those of several at the same time. If the command's exit
-code is not 0, or the URL does not answer with 2xx, the message is tried again after growing pauses, nine
-times in about four minutes, and then set aside: see "events aside" and "events replay". Each message is
-handled at least once, whatever is killed in between, and answered once.
+Messages of one conversation are handled in order, and different conversations concurrently. If the command
+fails or the URL's status is not 2xx, the message is tried nine times in about four minutes and then set aside;
+see "events aside" and "events replay". Even after a crash, each message is handled at least once and answered
+once.
 
-The webhook is signed as standardwebhooks.com says, with the secret in --secret-file. Only what contacts and
-members of groups write is handled, unless --strangers is given; an answer makes a stranger a contact. The bot
-uses the profile's daemon if one runs, and keeps the profile itself otherwise.`,
+Webhooks carry a Standard Webhooks signature made with the secret in --secret-file. The bot handles messages
+from contacts and group members; with --strangers also from others, whom a reply makes contacts. Its replies are
+marked as automatic, and it skips the automatic replies of other bots. It uses the profile's daemon if one is
+running, and otherwise acts as the daemon.`,
 		Example: `  sessionctl -p bot bot run --exec 'jq -r .text'
   sessionctl -p bot bot run --exec ./answer.py --name answers --strangers
   sessionctl -p bot bot run --webhook https://example.org/hook --secret-file hook.secret`,
 		Args: exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			secret, err := a.secretOf(h)
-			if err != nil {
-				return err
-			}
-			handle := a.handlerOf(sessionapi.KeptHook{
-				Hook: sessionapi.Hook{Exec: h.exec, Webhook: h.webhook}, Secret: secret})
-			ctx := cmd.Context()
-			if conn := a.DialHost(ctx); conn != nil {
-				_ = conn.Close()
-			} else {
-				ready, stop, err := a.startDaemon(ctx)
-				if err != nil {
-					return err
-				}
-				defer stop()
-				ctx = ready
-			}
-			a.Say("%s hears as consumer %s", a.Profile, log.name)
-			err = bot.Run(ctx, log, handle)
-			if ctx.Err() != nil {
-				return nil // Ctrl-C is how it ends
-			}
-			return err
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.runBot(cmd.Context(), r) },
 	}
-	f := run.Flags()
-	f.StringVar(&h.exec, "exec", "", "run `CMD` in a shell for each message")
-	f.StringVar(&h.webhook, "webhook", "", "post each message to `URL`")
-	f.StringVar(&h.secret, "secret-file", "", "`FILE` with the secret that signs what is posted")
-	f.StringVar(&log.name, "name", "bot", "`NAME` of the consumer, one for each bot of a profile")
-	f.BoolVar(&log.strangers, "strangers", false, "also handle what people write who are no contacts")
+	handlerFlags(run, &r)
+	run.Flags().StringVar(&r.Name, "name", "bot", "`NAME` of the consumer; each bot of a profile needs its own")
 	c.AddCommand(run)
 	return c
 }
 
-// remoteLog is the log of events as the process gives it that has the profile. While none does, it waits.
-type remoteLog struct {
-	app       *app
-	name      string
-	strangers bool
-	all       bool // every event is handled
+func (a *app) runBot(ctx context.Context, r sessionapi.HookAddRequest) error {
+	secret, err := a.webhookSecret(r)
+	if err != nil {
+		return err
+	}
+	hook := sessionapi.KeptHook{Secret: secret, Hook: sessionapi.Hook{Name: r.Name, Exec: r.Exec,
+		Webhook: r.Webhook, Answer: true, Strangers: r.Strangers, Automatic: r.Automatic}}
+	call := a.callHost
+	if conn := a.DialHost(ctx); conn != nil {
+		_ = conn.Close()
+	} else {
+		running, stop, err := a.startDaemon(ctx, false)
+		if err != nil {
+			return err
+		}
+		defer stop()
+		ctx, call = running, a.callService
+	}
+	a.Say("%s is listening as consumer %s", a.Profile, r.Name)
+	if err = bot.Run(ctx, botLog{hook.Hook, call, a.Warn}, a.handlerOf(hook)); ctx.Err() != nil {
+		return nil
+	}
+	return err
 }
 
-// redial is how often a bot looks for a daemon that is gone.
-const redial = time.Second
+// callService calls a method in this process.
+func (a *app) callService(ctx context.Context, method string, params map[string]any) (json.RawMessage, error) {
+	encoded, err := json.Marshal(params)
+	if err != nil {
+		return nil, err
+	}
+	out, err := a.svc.Call(ctx, service.Lookup(method), encoded, nil)
+	return out.Result, err
+}
 
-// call asks until there is an answer. Errors: the method's; ctx's.
-func (l remoteLog) call(ctx context.Context, method string, params map[string]any) (json.RawMessage, error) {
+// redialInterval is how often a bot looks for a daemon that has stopped.
+const redialInterval = time.Second
+
+// callHost calls a method in the process that holds the profile. It waits while there is none.
+func (a *app) callHost(ctx context.Context, method string, params map[string]any) (json.RawMessage, error) {
 	for {
-		if conn := l.app.DialHost(ctx); conn != nil {
-			result, err := daemon.Call(ctx, conn, method, params, func(json.RawMessage) error { return nil })
+		if conn := a.DialHost(ctx); conn != nil {
+			result, err := daemon.Call(ctx, conn, method, params)
 			_ = conn.Close()
-			var answer *jrpc2.Error
-			if err == nil || errors.As(err, &answer) && !isEnding(answer) {
-				return result, daemon.Explain(err)
+			if e, answered := errors.AsType[*cli.Error](err); err == nil || answered && e.Exit != cli.ExitCancelled {
+				return result, err
 			}
 		}
 		select {
-		case <-time.After(redial):
+		case <-time.After(redialInterval):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// isEnding reports whether a call failed only because the daemon ends.
-func isEnding(e *jrpc2.Error) bool { return e.Code == jrpc2.Cancelled || e.Code == cli.ExitCancelled }
+// botLog is the event log of a bot or a hook, read through the methods that any program can call.
+type botLog struct {
+	hook sessionapi.Hook
+	call func(ctx context.Context, method string, params map[string]any) (json.RawMessage, error)
+	warn func(format string, args ...any)
+}
 
-func (l remoteLog) Read(ctx context.Context, after int64) (out []bot.Item[json.RawMessage], err error) {
-	for len(out) == 0 {
+func (l botLog) Read(ctx context.Context, after int64) (items []bot.Item[json.RawMessage], err error) {
+	for len(items) == 0 {
 		result, err := l.call(ctx, "events.read",
-			map[string]any{"consumer": l.name, "after": after, "max": 200, "wait": "1m"})
+			map[string]any{"consumer": l.hook.Name, "after": after, "max": 200, "wait": "1m"})
 		if err != nil {
 			return nil, err
 		}
-		var read sessionapi.Events
-		if err := json.Unmarshal(result, &read); err != nil {
+		var page sessionapi.Events
+		if err := json.Unmarshal(result, &page); err != nil {
 			return nil, fault.Wrap(fault.Invalid, "read events", err)
 		}
-		for _, raw := range read.Events {
+		for _, raw := range page.Events {
 			var e sessionapi.Received
 			if err := json.Unmarshal(raw, &e); err != nil {
 				return nil, fault.Wrap(fault.Invalid, "read events", err)
 			}
-			it := bot.Item[json.RawMessage]{Seq: e.Seq, Message: raw}
-			switch {
-			case l.all:
-				it.Conversation = cmp.Or(e.Conversation, e.To, "-") // in order within each
-			case e.Kind == "message" && e.State == nil && e.Notice == nil && !e.Deleted &&
-				(l.strangers || !e.Request):
-				it.Conversation = e.Conversation
-			}
-			out = append(out, it)
+			items = append(items, bot.Item[json.RawMessage]{Seq: e.Seq, Message: raw, Conversation: l.queueOf(e)})
 		}
 	}
-	return out, nil
+	return items, nil
 }
 
-func (l remoteLog) Ack(ctx context.Context, seq int64) error {
-	_, err := l.call(ctx, "events.ack", map[string]any{"consumer": l.name, "seq": seq})
+// queueOf returns the conversation in whose order an event is handled, or "" if it is skipped.
+func (l botLog) queueOf(e sessionapi.Received) string {
+	switch h := l.hook; {
+	case h.All:
+		return cmp.Or(e.Conversation, e.To, "-")
+	case e.Kind != "message" || e.State != nil || e.Notice != nil || e.Deleted,
+		e.Request && !h.Strangers, e.Automatic && h.Answer && !h.Automatic:
+		return ""
+	}
+	return e.Conversation
+}
+
+func (l botLog) Ack(ctx context.Context, seq int64) error {
+	_, err := l.call(ctx, "events.ack", map[string]any{"consumer": l.hook.Name, "seq": seq})
 	return err
 }
 
-func (l remoteLog) SetAside(ctx context.Context, seq int64, cause error) error {
-	l.app.Warn("event %d is set aside: %v", seq, cause)
-	_, err := l.call(ctx, "events.set-aside", map[string]any{"consumer": l.name, "seq": seq,
-		"cause": fmt.Sprint(cause)})
+func (l botLog) SetAside(ctx context.Context, seq int64, cause error) error {
+	l.warn("event %d was set aside: %v", seq, cause)
+	_, err := l.call(ctx, "events.set-aside",
+		map[string]any{"consumer": l.hook.Name, "seq": seq, "cause": fmt.Sprint(cause)})
 	return err
 }
 
-func (l remoteLog) Answer(ctx context.Context, to bot.Item[json.RawMessage], text string) error {
+func (l botLog) Answer(ctx context.Context, to bot.Item[json.RawMessage], text string) error {
 	var m sessionapi.Received
-	err := json.Unmarshal(to.Message, &m)
-	ref, parseErr := m.Ref()
-	if err = errors.Join(err, parseErr); err != nil {
+	if err := json.Unmarshal(to.Message, &m); err != nil {
 		return err
 	}
-	_, err = l.call(ctx, "send", map[string]any{"to": to.Conversation, "text": text, "reply": ref.String(),
-		"id": bot.AnswerIDFor(l.name, ref).String()})
+	ref, err := m.Ref()
+	if err != nil {
+		return err
+	}
+	params := map[string]any{"to": to.Conversation, "text": text, "reply": ref.String(), "automatic": true,
+		"id": bot.AnswerIDFor(l.hook.Name, ref).String()}
+	if _, err = l.call(ctx, "send", params); err != nil && cli.Describe(err).Exit == cli.ExitNotFound {
+		delete(params, "reply") // the message expired or was removed while it was handled
+		_, err = l.call(ctx, "send", params)
+	}
 	return err
 }

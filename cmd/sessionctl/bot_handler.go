@@ -10,75 +10,46 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os/exec"
 	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/bot"
-	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// handlers say what answers a bot's messages.
-type handlers struct{ exec, webhook, secret string }
-
-// handlerTimeout bounds one try, unless the user says otherwise.
+// handlerTimeout is the default limit of one attempt to handle an event.
 const handlerTimeout = 5 * time.Minute
 
-// secretOf checks the flags, and returns the secret that they name.
-func (a *app) secretOf(h handlers) (string, error) {
-	switch {
-	case (h.exec == "") == (h.webhook == ""):
-		e := cli.Usage("want either --exec or --webhook")
-		e.Needs = []string{"--exec", "cat"}
-		return "", e
-	case h.exec != "":
-		return "", nil
-	}
-	if u, err := url.Parse(h.webhook); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return "", cli.Usage("--webhook %s: want a URL that begins with https:// or http://", h.webhook)
-	}
-	return a.ReadPassword("The webhook's secret", h.secret, "--secret-file")
-}
-
-// handlerOf is what runs the command of a hook, or posts to its URL.
-func (a *app) handlerOf(k sessionapi.KeptHook) bot.Handler[json.RawMessage] {
-	if k.Exec != "" {
-		return a.execHandler(k.Exec, k.Dir)
-	}
-	return a.post(k.Webhook, webhookKey(k.Secret))
-}
-
-// execHandler runs a command for each message, in dir if it is not ""; what it prints is the answer.
-func (a *app) execHandler(command, dir string) bot.Handler[json.RawMessage] {
-	return func(ctx context.Context, message json.RawMessage) (string, error) {
+// handlerOf returns the handler that runs a hook's command or posts to its URL.
+func (a *app) handlerOf(hook sessionapi.KeptHook) bot.Handler[json.RawMessage] {
+	return func(ctx context.Context, event json.RawMessage) (reply string, err error) {
 		ctx, cancel := a.Deadline(ctx, handlerTimeout)
 		defer cancel()
-		cmd := exec.CommandContext(ctx, "sh", "-c", command)
-		cmd.Dir = dir
-		cmd.Stdin, cmd.Stderr = bytes.NewReader(append(message, '\n')), a.Err
-		cmd.WaitDelay = time.Second // for those that it has started, and that keep its output open
-		out, err := cmd.Output()
-		if err != nil {
-			return "", err
+		out := &process.LimitedBuffer{Max: client.MaxText + 1, Truncate: true}
+		if hook.Exec != "" {
+			cmd := exec.CommandContext(ctx, "sh", "-c", hook.Exec)
+			cmd.Dir, cmd.Stdout, cmd.Stderr = hook.Dir, out, a.Err
+			cmd.Stdin = io.MultiReader(bytes.NewReader(event), strings.NewReader("\n"))
+			cmd.WaitDelay = time.Second // for its children, which can keep the output open
+			err = cmd.Run()
+		} else {
+			err = postWebhook(ctx, hook.Webhook, webhookKey(hook.Secret), event, out)
 		}
-		return answerIn(out)
+		switch {
+		case err != nil || !hook.Answer:
+			return "", err
+		case len(out.Bytes()) > client.MaxText:
+			return "", fault.New(fault.Invalid, "reply", "longer than %d bytes", client.MaxText)
+		}
+		return strings.TrimRight(string(out.Bytes()), "\r\n"), nil
 	}
 }
 
-// answerIn is the text of an answer, without the end of its last line.
-func answerIn(out []byte) (string, error) {
-	if len(out) > client.MaxText {
-		return "", fault.New(fault.Invalid, "answer", "%d bytes, want at most %d", len(out), client.MaxText)
-	}
-	return strings.TrimRight(string(out), "\r\n"), nil
-}
-
-// webhookKey is the key in a secret, which may be written as standardwebhooks.com has it: "whsec_" and
-// base64.
+// webhookKey returns the key in a secret, which can be in the Standard Webhooks form: "whsec_" and base64.
 func webhookKey(secret string) []byte {
 	if text, ok := strings.CutPrefix(secret, "whsec_"); ok {
 		if key, err := base64.StdEncoding.DecodeString(text); err == nil {
@@ -88,44 +59,45 @@ func webhookKey(secret string) []byte {
 	return []byte(secret)
 }
 
-// post posts each message to a URL, signed; the text that it answers with is the answer.
-func (a *app) post(to string, key []byte) bot.Handler[json.RawMessage] {
-	return func(ctx context.Context, message json.RawMessage) (string, error) {
-		ctx, cancel := a.Deadline(ctx, handlerTimeout)
-		defer cancel()
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(message))
-		if err != nil {
-			return "", err
-		}
-		var m sessionapi.Received
-		if err := json.Unmarshal(message, &m); err != nil {
-			return "", err
-		}
-		id, at := m.ID+"@"+m.From, fmt.Sprint(time.Now().Unix())
-		if m.Kind != "message" { // what happens to one has its ID too
-			id = fmt.Sprint("event-", m.Seq)
-		}
-		req.Header.Set("Content-Type", "application/json")
-		req.Header.Set("Webhook-Id", id)
-		req.Header.Set("Webhook-Timestamp", at)
-		req.Header.Set("Webhook-Signature", signature(key, id, at, message))
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return "", err
-		}
-		defer resp.Body.Close()
-		body, err := io.ReadAll(io.LimitReader(resp.Body, client.MaxText+1))
-		switch {
-		case resp.StatusCode/100 != 2:
-			return "", fault.New(fault.Unavailable, "post message", "%s answered %s", req.URL.Host, resp.Status)
-		case err != nil || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain"):
-			return "", err
-		}
-		return answerIn(body)
-	}
+// webhookClient follows no redirects: most turn a POST into an empty GET, and the others would send the
+// message to a host that the user did not name.
+var webhookClient = &http.Client{
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-// signature is that of standardwebhooks.com, version 1.
+// postWebhook posts a signed event to url, and copies a text/plain response to reply.
+func postWebhook(ctx context.Context, url string, key []byte, event json.RawMessage, reply io.Writer) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(event))
+	if err != nil {
+		return err
+	}
+	var e sessionapi.Received
+	if err := json.Unmarshal(event, &e); err != nil {
+		return err
+	}
+	id, at := e.ID+"@"+e.From, fmt.Sprint(time.Now().Unix())
+	if e.Kind != "message" { // changes of a message would share its ID
+		id = fmt.Sprint("event-", e.Seq)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Webhook-Id", id)
+	req.Header.Set("Webhook-Timestamp", at)
+	req.Header.Set("Webhook-Signature", signature(key, id, at, event))
+	resp, err := webhookClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		return fault.New(fault.Unavailable, "post to "+req.URL.Host, "got status %d, want 2xx", resp.StatusCode)
+	}
+	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
+		_, err = io.Copy(reply, io.LimitReader(resp.Body, client.MaxText+1))
+	}
+	return err
+}
+
+// signature returns a Standard Webhooks signature of version 1.
 func signature(key []byte, id, at string, body []byte) string {
 	mac := hmac.New(sha256.New, key)
 	fmt.Fprintf(mac, "%s.%s.%s", id, at, body)

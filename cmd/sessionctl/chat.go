@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"image"
@@ -19,7 +21,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/picture"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/media"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 func (a *app) chatCommand() *cobra.Command {
@@ -75,55 +76,60 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 	}
 	conversation := ""
 	if len(args) == 1 {
-		peer, err := a.find(c).AnyPeer(ctx, args[0])
+		peer, err := a.svc.FindPeer(ctx, args[0])
 		if err != nil {
 			return err
 		}
 		conversation = peer.String()
 	}
-	a.LongRunning = true
 	screen, ok := a.chatScreen()
 	if plain || !ok {
-		return a.plainChat(ctx, cmd, c, conversation)
+		return a.plainChat(ctx, c, conversation)
 	}
 	env := tea.EnvMsg(screen.Env)
+	asSlashCommands := strings.NewReplacer(a.Self()+" ", "/", cmp.Or(a.Program, "sessionctl")+" ", "/")
 	o := chat.Options{
-		Conversation: conversation,
-		Dir:          a.Dir,
-		Note:         a.note,
-		ASCII:        chat.ASCII(env.Getenv),
+		Conversation: conversation, Dir: a.Dir, Note: a.note, ASCII: chat.ASCII(env.Getenv), Now: a.now,
 		Alert: func(e client.Event) string {
-			text := a.alerts.Text(context.WithoutCancel(ctx), c, e)
-			return strings.ReplaceAll(text, a.Self()+" ", "/") // as the messenger takes it
+			return asSlashCommands.Replace(a.alerts.Text(context.WithoutCancel(ctx), c, e))
 		},
-		Execute: func(args ...string) string { return a.executeCaptured(cmd, args) },
-		Settings: func() ([]sessionapi.Setting, error) {
-			return settingsOf(context.WithoutCancel(ctx), c)
+		Execute: func(ctx context.Context, args []string) (string, int) {
+			var printed bytes.Buffer
+			out := cli.NewOutput(&printed) // serializes writes
+			exit := a.execute(ctx, args, out, out)
+			if exit != cli.ExitOK {
+				return asSlashCommands.Replace(printed.String()), exit
+			}
+			return printed.String(), exit
 		},
 	}
-	o.Picture, screen.Pictures = a.previews(ctx, env)
+	o.Picture, screen.Pictures = a.previews(env)
 	if o.Keys, o.Theme, err = a.chatConfig(); err != nil {
 		return err
 	}
-	a.OnEvent = nil // what must be told stands in the messenger
+	a.LongRunning, a.OnEvent = true, nil // chat shows alerts itself
 	a.Start(ctx, c)
-	defer a.host()()
-	return chat.Run(ctx, c, screen, o)
+	stop, err := a.host()
+	defer stop()
+	if err != nil {
+		o.Note = "other commands cannot use the profile meanwhile: " + err.Error()
+	}
+	return chat.Run(ctx, a.svc, screen, o)
 }
 
 // chatScreen returns the terminal that the messenger can fill: ours, or that of the one who asked us to play
 // it.
 func (a *app) chatScreen() (s chat.Screen, ok bool) {
-	if a.seat == nil {
+	if a.remote == nil {
 		in, out := a.Screen()
 		return chat.Screen{In: in, Out: out, Env: os.Environ()}, in != nil
 	}
-	there := a.seat.Screen
+	there := a.remote.Screen
 	if there == nil {
 		return s, false
 	}
-	return chat.Screen{In: a.seat, Out: a.seat.Out, Env: there.Env, Width: there.Width, Height: there.Height,
-		OnResize: func(resized func(int, int)) { a.seat.Resized = resized }}, true
+	return chat.Screen{In: a.remote, Out: a.remote.Out, Env: there.Env, Width: there.Width, Height: there.Height,
+		OnResize: func(resized func(int, int)) { a.remote.Resized = resized }}, true
 }
 
 // chatConfig reads the keys and colours of the messenger; nil are the usual ones.
@@ -152,11 +158,10 @@ var protocols = map[picture.Way]tea.ImageProtocol{picture.Blocks: tea.ImageProto
 // some 320.
 const previewPixels = 320
 
-// previews returns what reads pictures for the messenger, nil where none are wanted, and how they are shown.
-func (a *app) previews(ctx context.Context, env tea.EnvMsg) (func([]byte) image.Image, tea.ImageProtocol) {
-	p, _ := findPreference("pictures")
-	set, err := p.read(ctx, a.Client)
-	if err != nil || set.Value == string(picture.Off) || env.Getenv("NO_COLOR") != "" {
+// previews returns the function that decodes previews for chat, or nil if they are off, and their protocol.
+func (a *app) previews(env tea.EnvMsg) (func([]byte) image.Image, tea.ImageProtocol) {
+	way := a.pictureSetting()
+	if way == picture.Off || env.Getenv("NO_COLOR") != "" {
 		return nil, 0
 	}
 	return func(preview []byte) image.Image {
@@ -164,5 +169,5 @@ func (a *app) previews(ctx context.Context, env tea.EnvMsg) (func([]byte) image.
 			return img
 		}
 		return nil
-	}, protocols[picture.Way(set.Value)]
+	}, protocols[way]
 }

@@ -2,127 +2,121 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
+	"fmt"
 	"strings"
 	"sync"
 
-	"github.com/spf13/cobra"
-
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/chat"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// plainChat is the messenger without a screen: messages are printed as they come, lines are sent or are
-// commands. The end of what is typed ends it.
-func (a *app) plainChat(ctx context.Context, cmd *cobra.Command, c *client.Client,
-	conversation string) error {
+// plainChat is chat without a screen. It prints messages as they arrive, and sends or runs each typed line
+// until the input ends.
+func (a *app) plainChat(ctx context.Context, c *client.Client, conversation string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	after, err := c.LastSeq(ctx)
 	if err != nil {
 		return err
 	}
-	events := c.Events()
-	defer events.Close()
-	a.Start(ctx, c)
-	defer a.host()()
-	a.NoteOffline(ctx, c)
-	typist := &lineChat{app: a, ctx: ctx, cmd: cmd, to: conversation}
+	defer a.stayOnline(ctx)()
+	input := &lineChat{app: a, ctx: ctx, to: conversation}
 	if conversation == "" {
-		a.Say("/to PEER says whom you write to, /conv list who is there, /help the rest, /quit leaves.")
+		a.Say("%s", plainChatHelp)
 	} else {
-		typist.do("/log . -n 10")
+		input.handle("/log . -n 10")
 	}
-	ended := make(chan struct{})
+	ended := make(chan error, 1)
 	go func() {
-		defer close(ended)
 		defer stop()
-		typed := bufio.NewScanner(a.In)
-		typed.Buffer(nil, client.MaxText+1)
-		for ctx.Err() == nil && typed.Scan() && typist.do(typed.Text()) {
+		lines := bufio.NewScanner(a.In)
+		lines.Buffer(nil, client.MaxText+1)
+		for lines.Scan() && ctx.Err() == nil && input.handle(lines.Text()) {
 		}
+		ended <- lines.Err()
 	}()
-	err = a.follow(ctx, c, events, client.Filter{After: after}, func(m client.Message) error {
-		if _, typed := typist.sent.Load(m.ID); typed && m.Mine { // how it went is said below it
+	err = a.svc.Follow(ctx, client.Filter{After: after}, func(m client.Message) error {
+		if _, typed := input.sent.Load(m.ID); typed && m.Mine { // send has printed its status
 			return nil
 		}
 		return a.printMessage(m)
-	})
-	if ctx.Err() == nil {
-		return err
-	}
+	}, a.printChange)
 	select {
-	case <-ended:
+	case readErr := <-ended:
 		a.Linger(context.WithoutCancel(ctx), c)
-	default: // Ctrl-C: nobody waits for the end of a line
+		if errors.Is(readErr, bufio.ErrTooLong) {
+			return cli.Fail("chat", fault.New(fault.Invalid, "", "a line is longer than %d bytes", client.MaxText))
+		}
+	default: // interrupted while reading a line
 	}
-	return nil
+	return err
 }
 
-// lineChat does what is typed in the messenger without a screen.
+const plainChatHelp = `/to PEER selects a conversation, /conv list lists them, and /quit exits. Any other line
+that begins with / is a sessionctl command, in which . is the conversation; /help COMMAND explains one.`
+
+// lineChat handles the lines that are typed in plainChat.
 type lineChat struct {
 	app *app
-	ctx context.Context // ends with the messenger
-	cmd *cobra.Command
-	to  string // the conversation that is written to; "": none yet
+	ctx context.Context
+	to  string // the selected conversation; "": none
 
-	sent sync.Map // IDs of what was typed here
+	sent sync.Map // IDs of the messages that were typed here
 }
 
-// do sends a line or plays it as a command, and reports whether the messenger goes on.
-func (l *lineChat) do(line string) (goOn bool) {
+// handle sends a line or runs it as a command. It returns false if chat should end.
+func (l *lineChat) handle(line string) bool {
 	if strings.TrimSpace(line) == "" {
 		return true
 	}
+	a := l.app
 	args, text := chat.CommandIn(line, l.to)
 	switch {
 	case args == nil && l.to == "":
-		l.app.Warn("whom do you write to? /to PEER says it")
+		a.Warn("not sent: select a conversation with /to PEER")
 		return true
 	case args == nil:
-		var id ident.MessageID
-		_, _ = rand.Read(id[:])
-		l.sent.Store(id, true)
-		args = []string{"send", "--id", id.String(), "--", l.to, text}
-	case args[0] == "quit":
+		l.send(text)
+	case chat.IsQuit(args):
 		return false
+	case len(args) == 1 && args[0] == "help":
+		fmt.Fprintln(a.Out, plainChatHelp)
+		return true
 	case args[0] == "to" && len(args) > 1:
-		peer, err := l.app.find(l.app.Client).AnyPeer(l.ctx, strings.Join(args[1:], " "))
+		peer, err := a.svc.FindPeer(l.ctx, strings.Join(args[1:], " "))
 		if err != nil {
-			cli.Report(l.app.Err, false, err)
+			cli.Report(a.Err, false, err)
 			return true
 		}
 		l.to = peer.String()
-		args = []string{"log", l.to, "-n", "10"}
+		a.execute(l.ctx, []string{"log", l.to, "-n", "10"}, a.Out, a.Err)
+	default:
+		a.execute(l.ctx, args, a.Out, a.Err)
 	}
-	l.app.execute(l.ctx, sessionapi.CommandLine{Args: append(sameProfile(l.cmd), args...), Person: true,
-		Ends: true, Dir: l.app.Dir}, nil, l.app.Out, l.app.Err)
-	if id, err := ident.ParsePeer(l.to); err == nil && l.ctx.Err() == nil {
-		_, _ = l.app.Client.Conversation(id).MarkRead(l.ctx) // who answers has read
+	if l.to != "" && l.ctx.Err() == nil { // writing implies having read
+		_, _ = a.svc.Interactive(a.Terminal).MarkRead(l.ctx, sessionapi.PeerRequest{Peer: l.to})
 	}
 	return true
 }
 
-// sameProfile are the flags that a command needs to be about the profile of another one.
-func sameProfile(cmd *cobra.Command) (out []string) {
-	for flag, name := range map[string]string{"-p": "profile", "--home": "home", "--cluster": "cluster"} {
-		if f := cmd.Flags().Lookup(name); f != nil && f.Changed {
-			out = append(out, flag, f.Value.String())
-		}
+func (l *lineChat) send(text string) {
+	var id ident.MessageID
+	_, _ = rand.Read(id[:])
+	l.sent.Store(id, true)
+	a := l.app
+	sent, err := a.svc.Interactive(a.Terminal).Send(l.ctx, sessionapi.SendRequest{To: []string{l.to},
+		SendOptions: sessionapi.SendOptions{Text: text, ID: id.String(), Wait: "stored"}})
+	for _, s := range sent {
+		view.WriteSent(a.Out, render.StyleFor(a.Out), s.Receipt, s.To)
 	}
-	return out
-}
-
-// executeCaptured plays a command for the messenger, and returns what it prints.
-func (a *app) executeCaptured(cmd *cobra.Command, args []string) string {
-	var out bytes.Buffer
-	all := cli.NewOutput(&out) // it lets one write at a time
-	a.execute(context.WithoutCancel(cmd.Context()), sessionapi.CommandLine{Args: append(sameProfile(cmd), args...),
-		Person: true, Ends: true, Dir: a.Dir}, nil, all, all)
-	return out.String()
+	cli.Report(a.Err, false, err)
 }

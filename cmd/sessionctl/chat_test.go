@@ -215,11 +215,11 @@ func TestTwoPeopleTalkInTheMessenger(t *testing.T) {
 	alice.press(ctrlT)
 	alice.sees("New group")
 	alice.press(down, down, down, down, down, down, down, enter)
-	alice.sees("its name:")
+	alice.sees("group name:")
 	alice.press("Lunch club", enter)
-	alice.sees("is there, with you as its admin", "│ #Lunch club")
+	alice.sees("with you as its admin", "│ #Lunch club")
 	alice.press(ctrlO)
-	alice.sees("Add somebody")
+	alice.sees("Add a member")
 	alice.press(down, down, down, enter)
 	alice.sees("Add to the group")
 	alice.press("bob", enter)
@@ -287,7 +287,7 @@ func TestMessengersOfOneProfile(t *testing.T) {
 		t.Errorf("the messenger ended with exit code %d", code)
 	}
 	a.ended <- 0
-	beside.sees("goes on without it", "online as alice", "not yet sent")
+	beside.sees("continues without it", "online as alice", "not yet sent")
 	beside.press(" but now", enter)
 	b.sees("not yet sent but now")
 	if list := term.do("-p", "alice", "conv", "list"); list["conversations"] == nil {

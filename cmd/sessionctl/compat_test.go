@@ -2,8 +2,10 @@ package main
 
 import (
 	"io"
+	"slices"
 	"testing"
 
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/test/compat"
 )
 
@@ -13,9 +15,9 @@ func TestCompatibleCommands(t *testing.T) {
 
 func TestCompatibleMethods(t *testing.T) {
 	released, now := compat.Released(t, "rpc"), compat.Surface{}
-	for _, m := range methods() {
-		now.Add(m.Name, map[bool]string{true: "returns-array", false: "returns-document"}[m.Lines])
-		for _, p := range m.Params {
+	for _, m := range service.Methods() {
+		now.Add(m.Name, map[bool]string{true: "returns-array", false: "returns-document"}[m.ReturnsArray()])
+		for _, p := range slices.Concat(m.Params, service.CommonParams) {
 			entry := m.Name + " " + p.Name
 			now.Add(entry, p.Type)
 			if p.Many {

@@ -3,14 +3,17 @@ package main
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/internal/clictx"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // among lists whom a name can mean, from the local store.
@@ -24,12 +27,38 @@ func (a *app) complete(from among, begin string) ([]string, cobra.ShellCompDirec
 	a.Timeout = time.Second / 10 // who presses TAB does not wait for another command to end
 	a.NoInput = true             // nor answers
 	ctx := context.Background()  // a shell's request for completion has none
+	if names, ok := a.completeInHost(ctx); ok {
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
 	c, err := a.Open(ctx)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	all, _ := from(c, ctx)
 	return refs.Completions(all, begin), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeInHost forwards the request for completion to the process that holds the profile, if there is one.
+func (a *app) completeInHost(ctx context.Context) (names []string, ok bool) {
+	if a.Forwarded {
+		return nil, false
+	}
+	soon, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	conn := a.DialHost(soon)
+	if conn == nil {
+		return nil, false
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+	var out []byte
+	caller := daemon.Caller{Err: func([]byte) error { return nil }, Out: func(b []byte) error {
+		out = append(out, b...)
+		return nil
+	}}
+	_, _ = caller.Run(ctx, conn, sessionapi.CommandLine{Args: a.args}) // on an error there are no completions
+	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+	return lines[:len(lines)-1], true // the last line is cobra's directive
 }
 
 // completePeers completes names of contacts and groups.
@@ -44,6 +73,9 @@ func (a *app) completeAccounts(_ *cobra.Command, _ []string, begin string) ([]st
 }
 
 func withMe(names []string, d cobra.ShellCompDirective) ([]string, cobra.ShellCompDirective) {
+	if slices.Contains(names, "me") {
+		return names, d
+	}
 	return append(names, "me"), d // the shell drops what does not begin as it was typed
 }
 

@@ -74,12 +74,12 @@ func (a *app) noteEvents() {
 	}
 }
 
-// showNotes has a guest of the daemon told what waits, until stop. The messenger begins with it, and says
-// itself what comes.
-func (r *daemonState) showNotes(forwarded *app, fillsScreen bool) (stop func()) {
-	if !fillsScreen {
-		return r.notes.stream(forwarded.Warn)
+// showNotes passes the daemon's notes to a forwarded command until stop. Full-screen chat starts with the
+// waiting notes, and shows later events itself.
+func (d *daemonState) showNotes(forwarded *app) (stop func()) {
+	if forwarded.remote == nil || forwarded.remote.Screen == nil {
+		return d.notes.stream(forwarded.Warn)
 	}
-	forwarded.note = strings.Join(r.notes.drain(), "\n")
-	return func() { r.notes.drain() }
+	forwarded.note = strings.Join(d.notes.drain(), "\n")
+	return func() { d.notes.drain() }
 }

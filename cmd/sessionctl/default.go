@@ -35,7 +35,7 @@ func (a *app) runDefault(cmd *cobra.Command, _ []string) error {
 
 // isInteractive reports whether a person reads the answer.
 func (a *app) isInteractive() bool {
-	return !a.JSON && !a.NoInput && (a.CannotPrompt || render.IsTerminal(a.In) && render.IsTerminal(a.Out))
+	return !a.JSON && !a.NoInput && render.IsTerminal(a.In) && render.IsTerminal(a.Out)
 }
 
 func (a *app) printOverview(cmd *cobra.Command, c *client.Client) error {
@@ -52,9 +52,7 @@ func (a *app) printOverview(cmd *cobra.Command, c *client.Client) error {
 		fmt.Fprintf(w, "%s  %s  in cluster %s\n", st.Bold(refs.Say(acc.Name)), acc.Link,
 			render.Printable(acc.ClusterName))
 		fmt.Fprintln(w, unreadSummary(list, len(requests), time.Now()))
-		if !a.Forwarded {
-			a.printStartHint(cmd.Context(), w, acc)
-		}
+		a.printStartHint(cmd.Context(), w, acc)
 		fmt.Fprintln(w)
 		peer := "me"
 		for _, v := range list {

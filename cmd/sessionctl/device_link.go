@@ -11,44 +11,11 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
-
-func (a *app) deviceLinkCommand() *cobra.Command {
-	var what handover
-	c := &cobra.Command{
-		Use:   "link [INVITATION]",
-		Short: "Link a device without typing the recovery phrase: run it on both sides",
-		Long: `link without an argument, in a profile that has no account yet, is the new device's side: it shows an
-invitation as a QR code and as text, and waits. A device that was removed from the account can come back the
-same way.
-
-link INVITATION, on a device that is in the account, lets the new device in; - reads the invitation from
-stdin.
-
-An invitation is for one device and one use. Show it to nobody else: whoever reads it first decides whose
-account the new device joins, which it then says.
-
-The new device gets the messages of the one that lets it in, and files that the nodes have dropped or soon
-will, unless --no-history or --no-files is given there.`,
-		Example: `  sessionctl -p tablet device link                      # on the new device
-  sessionctl device link STARLING-LINK-04H2-...         # on a device of the account`,
-		Args: between(0, "INVITATION"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return a.join(cmd)
-			}
-			return a.linkDevice(cmd, args[0], &what)
-		},
-	}
-	a.labelFlag(c)
-	what.flags(c)
-	return c
-}
 
 // join is the new device's side of a link.
 func (a *app) join(cmd *cobra.Command) error {
@@ -90,7 +57,7 @@ func (a *app) join(cmd *cobra.Command) error {
 				st.Bold(acc.ID.String()))
 			a.Next("%s contact list", a.Self())
 		})
-	a.awaitHistory(cmd, c)
+	a.svc.AwaitHistory(cmd.Context())
 	return err
 }
 
@@ -109,34 +76,37 @@ func (a *app) joinError(err error) error {
 	return a.createError(err)
 }
 
-// linkDevice is the side of a device that is in the account.
-func (a *app) linkDevice(cmd *cobra.Command, invite string, what *handover) error {
-	if invite == "-" {
-		b, err := a.readInput(terminal.MaxPhraseBytes)
-		if err != nil {
-			return fault.Wrap(fault.Invalid, "read invitation", err)
-		}
-		invite = string(b)
+func (a *app) deviceResumeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "resume",
+		Short: "Go on with this copy of a profile, whose other copy is gone",
+		Long: `resume is for a profile that came back from a backup, or from the image of a disk, while the original
+has been used since: a device can be in one place only, so the copy neither fetches nor sends. If the
+original is lost, resume makes this copy the device. If it is not, it is the original that stops.
+
+To keep both, use "device link" instead: it makes this copy a device of its own.`,
+		Example: "  sessionctl device resume",
+		Args:    exactly(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := a.Open(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if err := c.Resume(); err != nil {
+				return err
+			}
+			a.Start(cmd.Context(), c)
+			ctx, cancel := a.Deadline(cmd.Context(), session.DefaultTimeout)
+			defer cancel()
+			stop := a.Waiting("taking the device over")
+			err = c.WaitAlone(ctx)
+			stop()
+			if err != nil {
+				return a.WrapError("device resume", err)
+			}
+			return a.Answer("account", sessionapi.AccountOf(c.Account()), func(w io.Writer, st render.Style) {
+				fmt.Fprintf(w, "%s this copy of the profile is the device now\n", st.Green("✓"))
+			})
+		},
 	}
-	c, err := a.OpenSynced(cmd.Context())
-	if err != nil {
-		return err
-	}
-	ctx, cancel := a.Deadline(cmd.Context(), session.DefaultTimeout)
-	defer cancel()
-	if err := what.apply(c); err != nil {
-		return err
-	}
-	stop := a.Waiting("linking")
-	d, err := c.LinkDevice(ctx, invite)
-	stop()
-	if err != nil {
-		return a.WrapError("device link", err)
-	}
-	err = a.Answer("device", sessionapi.DeviceOf(d), func(w io.Writer, st render.Style) {
-		fmt.Fprintf(w, "%s linked %s  %s\n", st.Green("✓"), render.Printable(d.Label), d.ID)
-	})
-	a.handHistory(cmd, c, d)
-	a.Linger(cmd.Context(), c)
-	return err
 }

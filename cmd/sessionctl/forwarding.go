@@ -1,11 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,11 +13,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muesli/cancelreader"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/internal/cli"
@@ -25,188 +27,247 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// localCommands are the commands that a process does not play for others while it has the profile: they need none, or
-// one that nobody has open, or read and write files of the one who types them.
+// A command whose profile is held by a long-running process is forwarded to that process, which runs it with
+// the caller's streams, files, environment and time zone.
+
+// localCommands are never forwarded: they need no profile, or one that no other process has open.
 var localCommands = []string{
-	"__complete", "__completeNoDesc", "bench", "bot", "completion", "context", "demo",
-	"e2e", "help", "init", "licenses", "man", "password", "profile", "recovery", "restore", "rpc",
-	"schema", "version", "conv export", "daemon install", "daemon run", "device resume",
-	"wait cluster", "account wipe",
+	"__complete", "__completeNoDesc", "bench", "bot", "completion", "context", "demo", "e2e", "help", "init",
+	"licenses", "man", "password", "profile", "restore", "rpc", "schema", "version", "daemon install",
+	"daemon run", "device resume", "wait cluster", "account wipe",
 }
 
-// endlessCommands are the commands that go on until their user stops them. They are no methods: events.read is.
+// harmlessCommands are the local commands that the holder of a profile also runs, for chat and completion.
+var harmlessCommands = []string{"__complete", "help", "licenses", "schema", "version"}
+
+// endlessCommands run until they are stopped. They are not methods; programs use events.read.
 var endlessCommands = []string{"chat", "listen", "sync watch"}
 
-func isForwardable(cmd *cobra.Command) bool {
-	for _, flag := range []string{"words-file", "lost"} {
-		if f := cmd.Flags().Lookup(flag); f != nil && f.Changed {
-			return false
-		}
-	}
-	if slices.Contains(attached(cmd), "-") { // a file that comes through a pipe may be of any size
-		return false
-	}
-	join := verb(cmd) == "device link" && cmd.Flags().NArg() == 0
-	return cmd.RunE != nil && !join && usesOpenProfile(verb(cmd))
-}
+// forwardedEnv lists the environment variables that forwarded commands read.
+var forwardedEnv = []string{"DISPLAY", "WAYLAND_DISPLAY", "TMPDIR"}
 
-// usesOpenProfile reports whether a verb is played for others.
-func usesOpenProfile(verb string) bool {
-	noun, _, _ := strings.Cut(verb, " ")
-	return !slices.Contains(localCommands, noun) && !slices.Contains(localCommands, verb)
+func isForwardable(cmd *cobra.Command) bool {
+	noun, _, _ := strings.Cut(verb(cmd), " ")
+	joins := verb(cmd) == "device link" && cmd.Flags().NArg() == 0
+	return cmd.RunE != nil && !joins && !slices.Contains(localCommands, noun) &&
+		!slices.Contains(localCommands, verb(cmd))
 }
 
 func isEndless(cmd *cobra.Command) bool {
-	follow := cmd.Flags().Lookup("follow")
-	return slices.Contains(endlessCommands, verb(cmd)) || follow != nil && follow.Changed
+	follow, _ := cmd.Flags().GetBool("follow")
+	return follow || slices.Contains(endlessCommands, verb(cmd))
 }
 
-// methods are the verbs as other programs call them.
-func methods() []daemon.Method {
-	root := newApp(nil, io.Discard, io.Discard).rootCommand()
-	return daemon.Methods(describe(root),
-		func(verb string) bool { return usesOpenProfile(verb) && !slices.Contains(endlessCommands, verb) })
-}
-
-// attached returns the files that a command is to send.
-func attached(cmd *cobra.Command) []string {
-	files, _ := cmd.Flags().GetStringArray("file") // none if it has no such flag
-	return files
-}
-
-// host answers other processes that want something of the profile until stop.
-func (a *app) host() (stop func()) {
+// host serves other processes until stop, and keeps the client caught up so that their reads are local. stop
+// must be called even after an error.
+func (a *app) host() (stop func(), err error) {
 	srv := a.server()
-	return a.Host(func(ctx context.Context, conn net.Conn) { srv.Serve(ctx, conn, conn) })
+	stopSync := a.KeepCurrent()
+	stopHost, err := a.Host(func(ctx context.Context, conn net.Conn) { srv.Serve(ctx, conn, conn) })
+	return func() {
+		stopHost()
+		stopSync()
+	}, err
 }
 
-// server answers other programs with what verbs say on the open profile.
-func (a *app) server() *daemon.Server { return &daemon.Server{Describe: methods, Execute: a.execute} }
-
-// execute plays one command on the profile that this process has, and returns its exit code.
-func (a *app) execute(ctx context.Context, cmd sessionapi.CommandLine, seat *daemon.RemoteTerminal,
-	stdout, stderr io.Writer) int {
-	forwarded := newApp(bytes.NewReader(cmd.In), cli.NewOutput(stdout), cli.NewOutput(stderr))
-	forwarded.Client, forwarded.Forwarded, forwarded.CannotPrompt, forwarded.Dir = a.Client, true, cmd.Person, cmd.Dir
-	forwarded.Profile, forwarded.Home, forwarded.daemon = a.Profile, a.Home, a.daemon
-	if forwarded.ends = cmd.Ends; seat != nil {
-		forwarded.seat, forwarded.In = seat, seat
+// hostOrWarn is host for commands that also work without a socket.
+func (a *app) hostOrWarn() (stop func()) {
+	stop, err := a.host()
+	if err != nil {
+		a.warnNoSocket(err)
 	}
-	defer forwarded.Close()
-	stop := func() {}
-	defer func() { stop() }()
-	if a.daemon != nil && !a.Forwarded && cmd.Person {
-		forwarded.begins = func() { stop = a.daemon.showNotes(forwarded, cmd.Screen != nil) }
-	}
-	return cli.Main(ctx, forwarded.rootCommand(), cmd.Args, forwarded.In, forwarded.Out, forwarded.Err)
+	return stop
 }
 
-// forwardOrRun has a command played by the process that has the profile, also if that takes it only after this
-// one has looked. Where there is none it is played here.
+func (a *app) warnNoSocket(err error) {
+	a.Warn("other commands cannot use the profile meanwhile: %v", err)
+}
+
+func (a *app) server() *daemon.Server {
+	return &daemon.Server{Service: a.newService(a.daemonProcess()),
+		Execute: func(ctx context.Context, cmd daemon.Command) int { return a.fork(cmd).run(ctx, cmd.Line.Args) }}
+}
+
+// daemonProcess opens the files that other programs name.
+func (a *app) daemonProcess() process.Local { return process.Local{Dir: a.Dir, Shared: true} }
+
+// fork returns the app that runs a forwarded command on the open profile.
+func (a *app) fork(cmd daemon.Command) *app {
+	f := newApp(cmd.In, cli.NewOutput(cmd.Out), cli.NewOutput(cmd.Err))
+	f.Session = a.Fork(f.Terminal)
+	f.Dir, f.daemon, f.remote, f.Process = cmd.Line.Dir, a.daemon, cmd.Terminal, cmd.Process
+	if p := cmd.Line.Process; p != nil {
+		f.typedAs, f.zone = p.Program, loadZone(p.Zone, p.Offset)
+		f.getenv = func(name string) string { return p.Env[name] }
+	} else {
+		f.CannotPrompt, f.Process = cmd.Line.Person, process.Local{Dir: f.Dir, Shared: true}
+	}
+	f.showsNotes = a.daemon != nil && !a.Forwarded && cmd.Line.Person
+	return f
+}
+
+// execute runs a command that was typed in chat, and returns its exit code.
+func (a *app) execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	f := a.fork(daemon.Command{Line: sessionapi.CommandLine{Dir: a.Dir}, In: strings.NewReader(""),
+		Out: stdout, Err: stderr})
+	f.Process, f.getenv, f.zone, f.typedAs = a.Process, a.getenv, a.zone, a.Program
+	f.inChat, f.CannotPrompt = true, true
+	return f.run(ctx, args)
+}
+
+// loadZone returns the time zone whose time.Location has the given name in another process on this machine. If
+// it cannot be loaded, the zone has the fixed offset.
+func loadZone(name string, offset int) *time.Location {
+	if name == time.Local.String() {
+		return time.Local
+	}
+	if name == "Local" { // the caller has no TZ, but this process has
+		name = "/etc/localtime"
+	}
+	zone, err := time.LoadLocation(name)
+	if data, readErr := readZoneFile(name); readErr == nil {
+		zone, err = time.LoadLocationFromTZData(name, data)
+	}
+	if err != nil {
+		return time.FixedZone("", offset)
+	}
+	return zone
+}
+
+func readZoneFile(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err != nil || !filepath.IsAbs(path) || !info.Mode().IsRegular() ||
+		info.Size() > 1<<20 {
+		return nil, fs.ErrNotExist
+	}
+	return os.ReadFile(path)
+}
+
+// forwardOrRun makes cmd run in the process that holds the profile, even if that process takes it while cmd
+// waits for the lock. Without one, cmd runs here.
 func (a *app) forwardOrRun(cmd *cobra.Command) {
-	here := cmd.RunE
+	runHere := cmd.RunE
 	a.Yields = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		for {
-			if asked, err := a.forward(cmd); asked {
+			if forwarded, err := a.forward(cmd); forwarded {
 				return err
 			}
 			a.Yielded = false
-			if err := here(cmd, args); !a.Yielded {
+			if err := runHere(cmd, args); !a.Yielded {
 				return err
 			}
 		}
 	}
 }
 
-// forward has a command played by the process that has the profile, if there is one.
-func (a *app) forward(cmd *cobra.Command) (asked bool, err error) {
+// restartDelay is how long a restarted daemon needs to take the profile.
+const restartDelay = time.Second
+
+// forward runs cmd in the process that holds the profile, if there is one.
+func (a *app) forward(cmd *cobra.Command) (forwarded bool, err error) {
 	conn := a.DialHost(cmd.Context())
 	if conn == nil {
 		return false, nil
 	}
 	defer conn.Close()
-	exit := 0
-	line, err := a.commandLine(cmd)
+	exit, err := a.runRemotely(cmd, conn)
 	switch {
-	case err != nil:
-	case line.Live:
-		exit, err = a.typeTo(cmd, conn, line)
-		if errors.Is(err, io.EOF) && verb(cmd) == "chat" {
-			a.note = "the daemon has ended; the messenger goes on without it"
-			time.Sleep(restarts)
-			return a.forward(cmd)
-		}
-	default:
-		exit, err = daemon.Run(cmd.Context(), conn, line, nil, a.Out, a.Err)
-	}
-	switch {
+	case errors.Is(err, io.EOF) && verb(cmd) == "chat":
+		a.note = "the daemon has stopped; chat continues without it"
+		time.Sleep(restartDelay)
+		return a.forward(cmd)
 	case err != nil && cmd.Context().Err() != nil && isEndless(cmd):
-		err = nil // Ctrl-C is how it ends
+		err = nil
 	case errors.Is(err, io.EOF):
-		err = cli.Fail("the answer broke off", fault.New(fault.Unavailable, "",
-			"the command that has the profile has ended"))
-	}
-	if err == nil && exit != cli.ExitOK {
+		err = cli.Fail("the command was interrupted",
+			fault.New(fault.Unavailable, "", "the process that held the profile has exited"))
+	case err == nil && exit != cli.ExitOK: // the error is already printed
 		err = &cli.Error{Code: "SYS-100", Exit: exit, Silent: true}
 	}
 	return true, err
 }
 
-// restarts is how soon a daemon that is started again has the profile.
-const restarts = time.Second
-
-// isLive reports whether people type to a command while it runs: to the messenger, and to end a recording.
-func isLive(cmd *cobra.Command) bool {
-	record := cmd.Flags().Lookup("record")
-	return verb(cmd) == "chat" || record != nil && record.Changed
+func (a *app) runRemotely(cmd *cobra.Command, conn net.Conn) (exit int, err error) {
+	line, err := a.commandLine(cmd)
+	if err != nil {
+		return 0, err
+	}
+	caller := daemon.Caller{Process: a.Process, In: a.In, Out: cli.NewOutput(a.Out).Relay,
+		Err: cli.NewOutput(a.Err).Relay}
+	if verb(cmd) != "chat" {
+		return caller.Run(cmd.Context(), conn, line)
+	}
+	plain, _ := cmd.Flags().GetBool("plain")
+	if _, screen := a.Screen(); screen != nil && !plain {
+		return a.runOnScreen(cmd.Context(), conn, caller, line, screen)
+	}
+	// If the daemon stops, a read that is still pending must not swallow the next line.
+	if in, err := cancelreader.NewReader(a.In); err == nil {
+		caller.In = in
+		defer in.Cancel()
+	}
+	return caller.Run(cmd.Context(), conn, line)
 }
 
-// typeTo has a command played that people type to while it runs. The messenger gets the whole terminal.
-// Errors: those of daemon.Run and of the terminal.
-func (a *app) typeTo(cmd *cobra.Command, conn net.Conn, line sessionapi.CommandLine) (exit int, err error) {
-	plain, _ := cmd.Flags().GetBool("plain")
-	_, screen := a.Screen()
-	out := a.Out
-	if screen != nil && verb(cmd) == "chat" && !plain {
-		line.Screen, out = &sessionapi.Screen{Env: os.Environ()}, screen
-		if line.Screen.Width, line.Screen.Height, err = term.GetSize(int(screen.Fd())); err != nil {
-			return 0, err
-		}
+// runOnScreen forwards a command that fills the terminal.
+func (a *app) runOnScreen(ctx context.Context, conn net.Conn, caller daemon.Caller, line sessionapi.CommandLine,
+	screen *os.File) (exit int, err error) {
+	line.Live, line.Screen = true, &sessionapi.Screen{Env: os.Environ()}
+	if line.Screen.Width, line.Screen.Height, err = term.GetSize(int(screen.Fd())); err != nil {
+		return 0, err
 	}
-	takeBack := func() {}
-	typing := func(typed func(sessionapi.CommandInput) error) {
-		if back, lendErr := a.ForwardInput(line.Screen != nil, typed); lendErr != nil {
-			err = errors.Join(lendErr, conn.Close())
+	restore := func() {}
+	caller.OnLive = func(send func(sessionapi.CommandInput) error) {
+		if stop, inputErr := a.ForwardInput(send); inputErr != nil {
+			err = errors.Join(inputErr, conn.Close())
 		} else {
-			takeBack = back
+			restore = stop
 		}
 	}
-	exit, runErr := daemon.Run(cmd.Context(), conn, line, typing, out, a.Err)
-	takeBack()
-	if runErr != nil && line.Screen != nil {
+	exit, runErr := caller.Run(ctx, conn, line)
+	if restore(); runErr != nil {
 		terminal.ResetModes(screen)
 	}
 	return exit, cmp.Or(err, runErr)
 }
 
-// commandLine is the command that was typed, with what it reads.
-func (a *app) commandLine(cmd *cobra.Command) (sessionapi.CommandLine, error) {
-	out := sessionapi.CommandLine{Args: a.args, Person: render.IsTerminal(a.In), Live: isLive(cmd)}
+// commandLine describes the typed command and this process.
+func (a *app) commandLine(cmd *cobra.Command) (line sessionapi.CommandLine, err error) {
+	_, offset := a.now().Zone()
+	p := &sessionapi.Process{Program: cli.Typed(cmd.Root().Name()), Env: map[string]string{},
+		Zone: a.zone.String(), Offset: offset,
+		Stdin: terminalOf(a.In), Stdout: terminalOf(a.Out), Stderr: terminalOf(a.Err)}
+	for _, name := range forwardedEnv {
+		p.Env[name] = a.getenv(name)
+	}
+	line = sessionapi.CommandLine{Args: a.args, Person: p.Stdin != nil, Process: p}
+	if line.Dir, err = filepath.Abs(a.Dir); err != nil {
+		return line, err
+	}
+	// Text from a pipe is sent in advance, because daemons of earlier releases cannot ask for it.
 	args := cmd.Flags().Args()
-	reads := slices.Contains(args, "-") || cmd.Name() == "send" && len(args) == 1 && len(attached(cmd)) == 0
-	var err error
-	if out.Dir, err = filepath.Abs(a.Dir); err != nil {
-		return out, err
+	piped := verb(cmd) == "send" && len(args) == 1 && !cmd.Flags().Changed("file") && !cmd.Flags().Changed("record")
+	if !line.Person && (piped || slices.Contains(args, "-")) {
+		_, err = a.readInput(2 * client.MaxText)
 	}
-	if reads && !out.Person && !out.Live {
-		out.In, err = a.readInput(2 * client.MaxText)
-	}
-	return out, err
+	line.In = a.input
+	return line, err
 }
 
-// readInput returns stdin up to its end, or limit bytes of it. It remembers them: another process may have to
-// execute the command after all.
+// terminalOf describes a stream that is a terminal, and returns nil for any other.
+func terminalOf(stream any) *sessionapi.Terminal {
+	if !render.IsTerminal(stream) {
+		return nil
+	}
+	t := &sessionapi.Terminal{}
+	if w, ok := stream.(io.Writer); ok {
+		t.Columns, t.Lines = render.Room(w)
+		t.Colour = render.StyleFor(w).Coloured()
+	}
+	return t
+}
+
+// readInput returns up to limit bytes of stdin. It keeps them in case the command is forwarded later.
 func (a *app) readInput(limit int) ([]byte, error) {
 	more, err := io.ReadAll(io.LimitReader(a.In, int64(limit-len(a.input))))
 	a.input = append(a.input, more...)

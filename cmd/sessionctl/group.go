@@ -1,37 +1,31 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"io"
-	"time"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 func (a *app) groupCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "group",
-		Short: "Closed and public groups: make them, join them, run them",
-		Long: `A closed group has members, who write, moderators, who also delete and pin, and admins, who also
-change the group. Every removal gives all who stay new keys; nodes see neither members nor names. In a public
-group whoever has a link is in at once (group create --help).
+		Short: "Create, join and manage groups",
+		Long: `A group has members, who write; moderators, who can also delete and pin messages; and admins, who can
+also change the group. After each removal the remaining members get new keys. Nodes see neither members nor
+names. Anyone with a link to a public group joins at once (see "group create --help").
 
-A group is named like a contact: by its name or a unique beginning of it, also with # in front (in quotes: the
-shell takes a bare # for a comment), or by its ID (03...). To write to it: sessionctl send NAME TEXT; @name in
-the text mentions a member.`,
+G is a group's name, a unique prefix of it, or its ID (03...). The name can begin with #, which needs quotes
+in a shell. To write to a group, use "send G TEXT"; @name in the text mentions a member.`,
 		GroupID: "talk",
 		Example: `  sessionctl group create team bob carol --describe "Who fixes what"
   sessionctl group create club --public
@@ -39,164 +33,154 @@ the text mentions a member.`,
   sessionctl group show team
   sessionctl group link team --uses 5`,
 	}
-	c.AddCommand(a.groupListCommand(), a.groupShowCommand(), a.groupCreateCommand())
-	c.AddCommand(a.groupMemberCommands()...)
-	c.AddCommand(a.groupInfoCommands()...)
-	c.AddCommand(a.groupLinkCommand(), a.groupJoinCommand(), a.groupDeclineCommand(), a.groupLeaveCommand(),
-		a.groupDisbandCommand())
-	c.AddCommand(a.groupPinCommands()...)
+	var r sessionapi.GroupListRequest
+	list := bind(a, listCommand("group"), (*service.Service).ListGroups, withArgs(&r),
+		func(w io.Writer, _ render.Style, l service.GroupList) { view.WriteGroups(w, l.Groups, l.Total) })
+	list.Flags().BoolVar(&r.All, "all", false, "include groups that you are no longer in")
+	decline := a.groupVerb("decline G", exactly("G"), "decline team")
+	decline.ValidArgsFunction = a.completeInvitations
+	c.AddCommand(list, a.groupCreateCommand(), a.groupJoinCommand(), a.groupLinkCommand(),
+		bind(a, a.groupVerb("show G", exactly("G"), "show team"), (*service.Service).ShowGroup, groupArg,
+			func(w io.Writer, st render.Style, g view.Group) {
+				a.drawSmall(w, g.Picture, avatarSize)
+				g.Write(w, st, a.now())
+			}),
+		bind(a, decline, (*service.Service).DeclineInvitation, groupArg, writeSummary),
+		bind(a, a.groupVerb("leave G", exactly("G"), "leave team"), (*service.Service).LeaveGroup, groupArg,
+			writeSummary),
+		bind(a, a.groupVerb("disband G", exactly("G"), "disband team", "disband team --yes"),
+			(*service.Service).DisbandGroup, groupArg, writeSummary))
+	c.AddCommand(slices.Concat(a.groupMemberCommands(), a.groupInfoCommands(), a.groupPinCommands())...)
 	return c
 }
 
-func (a *app) groupListCommand() *cobra.Command {
-	var all bool
+// groupVerb returns a subcommand of "group" whose first argument is a group.
+func (a *app) groupVerb(use string, args cobra.PositionalArgs, examples ...string) *cobra.Command {
+	return &cobra.Command{Use: use, Args: args, ValidArgsFunction: a.completeGroups,
+		Example: "  sessionctl group " + strings.Join(examples, "\n  sessionctl group ")}
+}
+
+func (a *app) groupCreateCommand() *cobra.Command {
+	var r sessionapi.GroupCreateRequest
 	c := &cobra.Command{
-		Use:     "list",
-		Aliases: []string{"ls"},
-		Short:   "List the groups of this account, and what it is to them",
-		Example: "  sessionctl group list --json",
-		Args:    exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.OpenCached(cmd.Context())
-			if err != nil {
-				return err
+		Use: "create NAME [MEMBER...] [--public | --own-keys]",
+		Long: `create makes a group with you as its admin, and invites the members. Someone who has you as a contact
+joins as soon as one of their devices is online, even if none of yours is. Others must accept the invitation.
+Invitees can read messages from the time of the invitation. "group show" lists the state of each invitation.
+
+The form of a group cannot be changed later:
+  (default)   Invitees join at once; an admin's device admits people with a link. Members share a write key,
+              so nodes cannot tell their messages apart.
+  --public    Anyone with a link joins at once, and can read the messages since the link was created. Each
+              member writes with a random key, so nodes can tell members apart, but not who they are.
+  --own-keys  For large groups. Each member writes with a random key, which nodes reject as soon as the member
+              is removed. Nodes can tell members apart, but not who they are.`,
+		Example: `  sessionctl group create team bob carol
+  sessionctl group create club --public
+  sessionctl group create "Friday lunch" --describe "Where we eat" --expire 7d`,
+		Args: atLeast("NAME"),
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string,
+			cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			groups, err := c.Groups(cmd.Context())
-			if err != nil {
-				return err
+			return a.completeGroups(cmd, args, prefix)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r.Name, r.Members = args[0], args[1:]
+			g, err := a.svc.CreateGroup(cmd.Context(), r)
+			switch err = show(a, cmd, g, err, writeSummary); {
+			case err != nil:
+			case r.Public:
+				a.Next("%s group link %s --uses 50", a.Self(), render.Quote(r.Name))
+			default:
+				a.Next("%s send %s \"hello\"", a.Self(), render.Quote(r.Name))
 			}
-			doc, shown := sessionapi.Groups{Groups: []sessionapi.Group{}}, groups[:0]
-			for _, g := range groups {
-				if all || !refs.IsOver(g.Status) {
-					doc.Groups = append(doc.Groups, sessionapi.GroupOf(g, refs.Names(cmd.Context(), c)))
-					shown = append(shown, g)
-				}
-			}
-			return a.Answer("group.list", doc,
-				func(w io.Writer, _ render.Style) { view.WriteGroups(w, shown, len(groups)) })
+			return err
 		},
 	}
-	c.Flags().BoolVar(&all, "all", false, "those that this account left or was removed from, too")
+	f := c.Flags()
+	f.StringVar(&r.Describe, "describe", "", "the group's description, as `TEXT`")
+	f.StringVar(&r.Expire, "expire", "", "delete messages `D` after they are sent, such as 12h or 7d")
+	f.BoolVar(&r.Public, "public", false, "anyone with a link joins without an admin")
+	f.BoolVar(&r.OwnKeys, "own-keys", false, "each member writes with their own key; for large groups")
 	return c
 }
 
-// opening is a way to open the profile: OpenSynced or OpenCached.
-type opening func(context.Context) (*client.Client, error)
-
-// openGroup opens the profile and finds a group.
-func (a *app) openGroup(ctx context.Context, open opening,
-	name string) (*client.Client, client.Group, error) {
-	c, err := open(ctx)
-	if err != nil {
-		return nil, client.Group{}, err
+func (a *app) groupJoinCommand() *cobra.Command {
+	var r sessionapi.GroupJoinRequest
+	c := a.groupVerb("join LINK|G", exactly("LINK|G"), "join starling:group/...", "join team",
+		"join team --wait joined --timeout 10m")
+	c.Long = `join accepts an invitation or follows a link. With an invitation, or a link to a public group, you
+join at once without an admin; if that fails, join says why and asks the admins. With any other link it always
+asks them. The request is stored until an admin's device is online, and your next command completes the join.`
+	c.ValidArgsFunction = a.completeInvitations
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		a.alerts.Joining = true
+		g, err := a.svc.JoinGroup(cmd.Context(), withArgs(&r, &r.Link)(args))
+		return show(a, cmd, g, err, func(w io.Writer, st render.Style, g view.Group) { view.WriteJoin(w, st, g.Group) })
 	}
-	g, err := a.find(c).Group(ctx, name)
-	return c, g, err
+	c.Flags().StringVar(&r.Wait, "wait", "asked", "wait until you have `STATE`: asked or joined")
+	choices(c, "wait", "asked", "joined")
+	return c
 }
 
-func (a *app) groupShowCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:               "show G",
-		Short:             "Show a group: members, what waits and for what, open links",
-		Example:           "  sessionctl group show team",
-		Args:              exactly("G"),
-		ValidArgsFunction: a.completeGroups,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, g, err := a.openGroup(cmd.Context(), a.OpenCached, args[0])
+// maxDescription limits a description that is read from stdin, in bytes.
+const maxDescription = 1 << 16
+
+func (a *app) groupInfoCommands() []*cobra.Command {
+	describe := a.groupVerb("describe G TEXT|-", exactly("G", "TEXT"), `describe team "Who fixes what"`,
+		"describe team - < about.txt")
+	describe.RunE = func(cmd *cobra.Command, args []string) error {
+		r := sessionapi.GroupDescribeRequest{Group: args[0], Text: args[1]}
+		if r.Text == "-" {
+			b, err := a.readInput(maxDescription)
 			if err != nil {
-				return err
+				return cli.Fail("read stdin", err)
 			}
-			return a.Answer("group", sessionapi.GroupOf(g, refs.Names(cmd.Context(), c)),
-				func(w io.Writer, st render.Style) {
-					a.drawSmall(w, g.Picture, besideName)
-					a.groupView(cmd.Context(), c, g).Write(w, st, time.Now())
-				})
-		},
-	}
-}
-
-func (a *app) groupView(ctx context.Context, c *client.Client, g client.Group) view.Group {
-	return view.Group{
-		Group: g, Me: c.Account().ID, Command: a.Self() + " group",
-		Called: refs.Names(ctx, c),
-	}
-}
-
-// changeGroup changes a group and returns a line for people.
-type changeGroup func(ctx context.Context, c *client.Client, g client.Group, args []string) (string, error)
-
-// groupVerb is a verb that changes one group: do makes the change and returns a line for people.
-type groupVerb struct {
-	use, short, long, example string
-
-	args    cobra.PositionalArgs
-	do      changeGroup
-	confirm func(g client.Group) (question, word string) // nil: the verb asks nothing
-}
-
-// onGroup brings the profile up to date first: who may do what depends on what others did.
-func (a *app) onGroup(v groupVerb) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: v.use, Short: v.short, Long: v.long, Example: v.example, Args: v.args,
-		ValidArgsFunction: a.completeGroups,
-	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := a.OpenSynced(cmd.Context())
-		if err != nil {
-			return err
+			r.Text = strings.TrimSpace(string(b))
 		}
-		ctx, cancel := a.Deadline(cmd.Context(), session.DefaultTimeout)
-		defer cancel()
-		g, err := a.find(c).Group(ctx, args[0])
-		if err != nil {
-			return err
-		}
-		if v.confirm != nil {
-			if err := a.Confirm(v.confirm(g)); err != nil {
-				return err
-			}
-		}
-		stop := a.Waiting("changing the group")
-		line, err := v.do(ctx, c, g, args[1:])
-		stop()
-		if err != nil {
-			return a.groupError(verb(cmd), g, err)
-		}
-		told := a.answerGroup(cmd, c, g.ID, line)
-		return cmp.Or(a.Flush(cmd.Context(), c, cmd.CommandPath()), told)
+		g, err := a.svc.DescribeGroup(cmd.Context(), r)
+		return show(a, cmd, g, err, writeSummary)
 	}
-	return cmd
+	var pic sessionapi.GroupPictureRequest
+	picture := bind(a, a.groupVerb("picture G FILE|--none", lastUnless(&pic.None, "G", "FILE"),
+		"picture team team.png", "picture team --none"),
+		(*service.Service).SetGroupPicture, withArgs(&pic, &pic.Group, &pic.File), writeSummary)
+	picture.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string,
+		cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return a.completeGroups(cmd, args, prefix)
+		}
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	picture.Flags().BoolVar(&pic.None, "none", false, "remove the picture")
+	var rename sessionapi.GroupRenameRequest
+	var expire sessionapi.GroupExpireRequest
+	return []*cobra.Command{
+		describe, picture,
+		bind(a, a.groupVerb("rename G NAME", exactly("G", "NAME"), `rename team "The team"`),
+			(*service.Service).RenameGroup, withArgs(&rename, &rename.Group, &rename.Name), writeSummary),
+		bind(a, a.groupVerb("expire G D|off", exactly("G", "D"), "expire team 7d", "expire team off"),
+			(*service.Service).SetGroupTimer, withArgs(&expire, &expire.Group, &expire.Timer), writeSummary),
+		bind(a, a.groupVerb("rekey G", exactly("G"), "rekey team"), (*service.Service).RekeyGroup, groupArg,
+			writeSummary),
+	}
 }
 
-// answerGroup prints a group as it is after a change.
-func (a *app) answerGroup(cmd *cobra.Command, c *client.Client, id ident.GroupID, line string) error {
-	g, err := c.Group(id).Get(cmd.Context())
-	if err != nil {
-		return err
+func (a *app) groupPinCommands() []*cobra.Command {
+	return []*cobra.Command{
+		bind(a, &cobra.Command{Use: "pin MESSAGE", Example: "  sessionctl group pin last:team",
+			Args: exactly("MESSAGE")}, (*service.Service).PinMessage, messageArg, a.writeMessage),
+		bind(a, &cobra.Command{Use: "unpin MESSAGE", Example: "  sessionctl group unpin 3f9a2c1b",
+			Args: exactly("MESSAGE")}, (*service.Service).UnpinMessage, messageArg, a.writeMessage),
+		bind(a, a.groupVerb("pinned G", exactly("G"), "pinned team"), (*service.Service).PinnedMessages, groupArg,
+			func(w io.Writer, st render.Style, pinned []client.Message) {
+				if len(pinned) == 0 {
+					fmt.Fprintln(w, "nothing is pinned")
+				}
+				a.oneConversation = true
+				a.writeMessages(w, st, pinned)
+			}),
 	}
-	return a.Answer("group", sessionapi.GroupOf(g, refs.Names(cmd.Context(), c)),
-		func(w io.Writer, st render.Style) {
-			fmt.Fprintf(w, "%s %s\n", st.Green("✓"), render.Printable(line))
-		})
-}
-
-// groupError says what to type when a change of a group was not made, or not yet: what was wanted stays in
-// the profile.
-func (a *app) groupError(what string, g client.Group, err error) error {
-	var e *cli.Error
-	me := a.Self() + " "
-	switch {
-	case errors.As(err, &e):
-		return err
-	case errors.Is(err, context.DeadlineExceeded):
-		return session.NetworkError(what+": the group does not have it yet, but it goes on with the next command",
-			err,
-			me+"group show "+render.Quote(refs.GroupArg(g)))
-	case errors.Is(err, fault.Denied):
-		return cli.Fail(what, err, me+"group show "+render.Quote(refs.GroupArg(g))+"   # who the admins are")
-	case errors.Is(err, fault.Limited) && what == "group link":
-		return cli.Fail(what, err, me+"group link list "+render.Quote(refs.GroupArg(g))+
-			"   # and revoke one that nobody needs")
-	}
-	return a.WrapError(what, err)
 }

@@ -1,99 +1,50 @@
 package main
 
 import (
-	"time"
+	"io"
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 func (a *app) logCommand() *cobra.Command {
-	var n int
-	var since, around string
+	var r sessionapi.LogRequest
 	var follow bool
 	c := &cobra.Command{
-		Use:   "log [PEER] [-n N] [--since D] [--follow]",
-		Short: "Print a conversation, oldest first; without PEER, all of them",
+		Use: "log [PEER] [-n N] [--since D] [--follow]",
 		Example: `  sessionctl log bob -n 20
   sessionctl log --since 2d
-  sessionctl log --around 3f9a2c1b     # what was said before and after a message
+  sessionctl log --around 3f9a2c1b     # the messages before and after one
   sessionctl log bob --follow --json`,
 		GroupID:           "talk",
 		Args:              between(0, "PEER"),
 		ValidArgsFunction: a.completePeers,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f := client.Filter{Limit: n, Newest: true}
-			if n < 1 {
-				return cli.Usage("-n %d: want 1 or more", n)
+			if r.Around != "" && follow {
+				return cli.Usage("--around cannot be combined with --follow")
 			}
-			if since != "" {
-				d, err := parseAge(since)
-				if err != nil {
-					return err
-				}
-				f.Since = time.Now().Add(-d)
-				if !cmd.Flags().Changed("number") {
-					f.Limit = 0
-				}
+			if len(args) > 0 && args[0] == "" { // an unset shell variable must not select every conversation
+				return cli.Usage("log: PEER is empty")
 			}
-			if around != "" && (follow || since != "" || len(args) > 0) {
-				return cli.Usage("--around says where and when: want neither PEER, --since nor --follow")
+			log, err := a.svc.Log(cmd.Context(), withArgs(&r, &r.Peer)(args))
+			a.oneConversation = log.Next.Conversation != ""
+			err = show(a, cmd, log, err,
+				func(w io.Writer, st render.Style, log service.Log) { a.writeMessages(w, st, log.Messages) })
+			if err != nil || !follow {
+				return err
 			}
-			return a.log(cmd, args, f, around, follow)
+			a.WarnIfStale()
+			defer a.hostOrWarn()()
+			return a.svc.Follow(cmd.Context(), log.Next, a.printMessage, a.printChange)
 		},
 	}
-	c.Flags().IntVarP(&n, "number", "n", 50, "print the newest `N` messages")
-	c.Flags().StringVar(&since, "since", "", "only what came in the last `D`: 90m, 12h, 2d")
-	c.Flags().StringVar(&around, "around", "", "what was said before and after `MESSAGE`")
-	c.Flags().BoolVar(&follow, "follow", false, "go on printing what comes, until stopped")
+	countFlag(c, &r.Number, "number", "n", 0, "print the newest `N` messages (default 50; with --since, all)")
+	c.Flags().StringVar(&r.Since, "since", "", "only messages of the last `D`: 90m, 12h, 2d")
+	c.Flags().StringVar(&r.Around, "around", "", "the messages before and after `MESSAGE`")
+	c.Flags().BoolVar(&follow, "follow", false, "keep printing new messages until stopped")
 	return c
-}
-
-func (a *app) log(cmd *cobra.Command, args []string, f client.Filter, around string, follow bool) error {
-	ctx := cmd.Context()
-	c, err := a.OpenCached(cmd.Context())
-	if err != nil {
-		return err
-	}
-	if len(args) == 1 {
-		id, err := a.find(c).AnyPeer(ctx, args[0])
-		if err != nil {
-			return err
-		}
-		f.Conversation, a.oneGroup = id.String(), true
-	}
-	if around != "" {
-		m, err := a.find(c).Message(ctx, around)
-		if err != nil {
-			return err
-		}
-		f.Conversation, f.Around, a.oneGroup = m.Conversation, m.Seq, true
-	}
-	events := c.Events()
-	defer events.Close()
-	after, err := c.LastSeq(ctx)
-	if err != nil {
-		return err
-	}
-	found, err := c.Messages(ctx, f)
-	if err != nil {
-		return err
-	}
-	for _, m := range found {
-		if err := a.printMessage(m); err != nil {
-			return err
-		}
-	}
-	if !follow {
-		return nil
-	}
-	a.WarnIfStale()
-	defer a.host()()
-	err = a.follow(ctx, c, events, client.Filter{Conversation: f.Conversation, After: after}, a.printMessage)
-	if ctx.Err() != nil {
-		return nil // Ctrl-C is how following ends
-	}
-	return err
 }

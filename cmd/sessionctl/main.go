@@ -46,5 +46,6 @@ func (a *app) run(ctx context.Context, args []string) (code int) {
 		}
 	}()
 	defer a.Close()
+	defer func() { a.stopNotes() }()
 	return cli.Main(ctx, a.rootCommand(), args, a.In, a.Out, a.Err)
 }

@@ -34,7 +34,7 @@ func TestNothingCountsAsShownThatNobodySaw(t *testing.T) {
 	term.do("-p", "bob", "init", "--name", "Bob")
 
 	code, errs = term.unseen(syscall.ENOSPC, "-p", "bob", "send", alice, "hello")
-	if code != 1 || !strings.Contains(errs, "sent, but the answer could not be written") {
+	if code != 1 || !strings.Contains(errs, "sent, but the result could not be written") {
 		t.Errorf("send: got exit code %d and %s, want 1 and that it was sent", code, errs)
 	}
 	for _, verb := range [][]string{{"receive"}, {"log"}, {"listen", "--ack", "--since", "0"},

@@ -20,8 +20,8 @@ const keyringService = "starling"
 // givenPassword takes the password that the command line or the environment names.
 func (a *app) givenPassword() (err error) {
 	a.Password = a.getenv("SESSIONCTL_PASSWORD")
-	if a.secret != "" && !a.Forwarded { // the profile of a guest is open, and the file is of another process
-		a.Password, err = a.ReadPassword("The password", a.secret, "--password-file")
+	if a.passwordFile != "" && !a.Forwarded { // the profile of a guest is open, and the file is of another process
+		a.Password, err = a.ReadPassword("The password", a.passwordFile, "--password-file")
 	}
 	return err
 }

@@ -4,102 +4,86 @@ import (
 	"context"
 	"image"
 	"io"
-	"os"
+	"runtime"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/picture"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/media"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// How much of a terminal pictures take, in cells.
+// The sizes of pictures in a terminal, in cells.
 var (
-	besideText = image.Pt(32, 10) // below a message
-	besideName = image.Pt(12, 6)  // of a person or a group
+	previewSize = image.Pt(32, 10) // below a message
+	avatarSize  = image.Pt(12, 6)  // of a person or a group
 )
 
-// screen returns how pictures are shown where answers go; the terminal is asked when the first one is there.
-func (a *app) screen(ctx context.Context) picture.Screen {
+// pictureSetting returns the value of the setting "pictures".
+func (a *app) pictureSetting() picture.Way {
+	set, err := a.svc.GetSetting(context.Background(), sessionapi.NameRequest{Name: "pictures"})
+	if err != nil {
+		return picture.Off
+	}
+	return picture.Way(set.Value)
+}
+
+// screen returns how stdout shows pictures. It queries the terminal on first use.
+func (a *app) screen() picture.Screen {
 	if a.pictures != nil {
 		return *a.pictures
 	}
-	s := picture.Screen{}
+	a.pictures = &picture.Screen{}
 	if !a.JSON && render.IsTerminal(a.Out) && a.Client != nil {
-		p, _ := findPreference("pictures")
-		set, err := p.read(ctx, a.Client)
-		if err == nil && set.Value != string(picture.Off) {
-			s = picture.Ask(os.Getenv)
-			if set.Value != p.usual {
-				s.Way = picture.Way(set.Value)
+		if way := a.pictureSetting(); way != picture.Off {
+			if *a.pictures = a.Process.Pictures(); way != "auto" {
+				a.pictures.Way = way
 			}
 		}
 	}
-	a.pictures = &s
-	return s
+	return *a.pictures
 }
 
-// drawSmall draws a picture that came inside of a message or a profile.
+// drawSmall draws a picture that is embedded in a message or a profile.
 func (a *app) drawSmall(w io.Writer, b []byte, box image.Point) {
 	if len(b) > 0 {
-		cli.NewOutput(w).DrawPicture(a.screen(context.Background()).Paint(b, box, picture.MaxSmall))
+		cli.NewOutput(w).DrawPicture(a.screen().Paint(b, box, picture.MaxSmall))
 	}
 }
 
-// drawPicture draws the picture that an account gave itself, if it has one.
-func (a *app) drawPicture(ctx context.Context, w io.Writer, id ident.AccountID) {
-	if b, err := a.Client.Contact(id).Picture(ctx); err == nil {
-		a.drawSmall(w, b, besideName)
+// drawAvatar draws an account's picture, if it has one.
+func (a *app) drawAvatar(w io.Writer, id ident.AccountID) {
+	if b, err := a.Client.Contact(id).Picture(context.Background()); err == nil {
+		a.drawSmall(w, b, avatarSize)
 	}
 }
 
-// smallPicture makes of a file what accounts and groups have for a picture: a small JPEG of its pixels and
-// nothing else.
-func (a *app) smallPicture(verb, path string) ([]byte, error) {
-	b, err := a.readPicture(path)
-	if err != nil {
-		return nil, cli.Fail(verb, err)
-	}
-	_, _, small := media.Preview(b)
-	if small == nil {
-		return nil, cli.Fail(verb, fault.New(fault.Invalid, "", "%s is no JPEG, PNG, GIF or WebP of at most %d "+
-			"million pixels", path, media.MaxPixels/1_000_000))
-	}
-	return small, nil
-}
-
-// readPicture reads a file that is not larger than pictures may be.
-func (a *app) readPicture(path string) ([]byte, error) {
-	f, err := os.Open(a.Path(path))
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, media.MaxPicture+1))
-	if err == nil && len(b) > media.MaxPicture {
-		err = fault.New(fault.Invalid, "", "%s is larger than %d MB", path, media.MaxPicture>>20)
-	}
-	return b, err
-}
-
-// drawPreviews returns what draws the previews of a message's files; nil if nobody asked for them: what
-// strangers send is not shown before they are contacts.
+// drawPreviews returns the function that draws a message's previews. It is nil for messages of strangers,
+// whose pictures are not shown.
 func (a *app) drawPreviews(m client.Message) func(io.Writer, []byte) {
 	if m.Request || m.Unverified {
 		return nil
 	}
-	return func(w io.Writer, b []byte) { a.drawSmall(w, b, besideText) }
+	return func(w io.Writer, b []byte) { a.drawSmall(w, b, previewSize) }
 }
 
-// drawFile draws a picture as large as the terminal has room for, and reports whether there was one.
-func (a *app) drawFile(w io.Writer, path string) bool {
-	b, err := a.readPicture(path)
+// drawWithoutDesktop draws a picture file at the size of the terminal if no window could show it. It reports
+// whether it did.
+func (a *app) drawWithoutDesktop(path string) bool {
+	if runtime.GOOS != "linux" || a.getenv("DISPLAY")+a.getenv("WAYLAND_DISPLAY") != "" {
+		return false
+	}
+	f, err := a.Process.Open(path)
 	if err != nil {
 		return false
 	}
-	columns, lines := render.Room(w)
-	box := image.Pt(columns-4, lines-3)
-	return cli.NewOutput(w).DrawPicture(a.screen(context.Background()).Paint(b, box, media.MaxPixels))
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, media.MaxPicture+1))
+	if err != nil || len(b) > media.MaxPicture {
+		return false
+	}
+	columns, lines := render.Room(a.Out)
+	return cli.NewOutput(a.Out).DrawPicture(a.screen().Paint(b, image.Pt(columns-4, lines-3), media.MaxPixels))
 }

@@ -110,7 +110,7 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 	})
 	a.Next("%s contact list", a.Self())
 	if !recovered {
-		a.awaitHistory(cmd, c)
+		a.svc.AwaitHistory(cmd.Context())
 	}
 	return err
 }

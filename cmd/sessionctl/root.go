@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/picture"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
@@ -23,40 +25,62 @@ import (
 	"github.com/starling-swarm/starling/internal/clictx"
 )
 
-// app is one run of the command: where it talks to people and scripts, and the profile that a verb works on.
+// app is one run of a command.
 type app struct {
 	*terminal.Terminal
 	*session.Session
+	svc *service.Service // set once the flags are parsed
 
-	args    []string               // the command line, without the program
-	getenv  func(string) string    // for the variables that stand in for flags
-	many    bool                   // the verb takes several profiles
-	ends    bool                   // only a verb that ends by itself is played
-	daemon  *daemonState           // that plays this command; nil: none does
-	begins  func()                 // called once the flags are read; nil: nothing
-	seat    *daemon.RemoteTerminal // of the user, if they type to this command in another process
-	note    string                 // what the messenger says first
-	input   []byte                 // what was read of stdin
-	verbose bool
-	secret  string        // file of the profile's password
-	timeout time.Duration // as the flag says; Session.Timeout is zero unless the user gave it
+	args    []string // the command line, without the program
+	getenv  func(string) string
+	zone    *time.Location
+	typedAs string // how the program was invoked, if that was in another process
+	input   []byte // what was read of stdin
 
-	groups   view.Places // what the groups of printed messages are called
-	oneGroup bool        // all messages that are printed are of one conversation
-	alerts   view.Alerts // what the user is told of events
+	verbose      bool
+	passwordFile string
+	timeout      time.Duration // the flag's value; Session.Timeout is zero unless the flag was given
+	manyProfiles bool          // the command accepts a list of profiles
 
-	pictures *picture.Screen // how they are shown; nil: not known yet
+	daemon     *daemonState           // nil unless a daemon runs this command
+	remote     *daemon.RemoteTerminal // nil unless the user types to this command in another process
+	inChat     bool                   // the command was typed in chat, so it must end by itself
+	showsNotes bool                   // the command shows the daemon's notes
+	stopNotes  func()
+	note       string // what chat shows first
+
+	groups          view.Places // caches the names in printed messages
+	oneConversation bool        // printed messages need no conversation name
+	alerts          view.Alerts
+	pictures        *picture.Screen // nil until the terminal was queried
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
-	a := &app{Terminal: &terminal.Terminal{In: stdin, Out: stdout, Err: stderr}, Session: &session.Session{}}
-	a.Report, a.Unlock, a.getenv = a.Terminal, a.askPassword, os.Getenv
+	a := &app{Terminal: &terminal.Terminal{In: stdin, Out: stdout, Err: stderr}, Session: &session.Session{},
+		getenv: os.Getenv, zone: time.Local, stopNotes: func() {}}
+	a.Report, a.Unlock = a.Terminal, a.askPassword
 	a.OnEvent = func(ctx context.Context, c *client.Client, e client.Event) {
 		if text := a.alerts.Text(ctx, c, e); text != "" {
 			a.Warn("%s", text)
 		}
 	}
 	return a
+}
+
+// newService returns the service for this command's profile, which opens files through p.
+func (a *app) newService(p process.Process) *service.Service {
+	cfg := service.Config{Session: a.Session, UI: a.Terminal, Process: p, Stdin: a.In, Zone: a.zone,
+		TempDir: a.getenv("TMPDIR"), Prompt: !a.NoInput && !a.inChat, ShowPicture: a.drawWithoutDesktop}
+	if cfg.TempDir != "" {
+		cfg.TempDir = a.Path(cfg.TempDir)
+	}
+	if a.inChat {
+		cfg.Stdin = nil
+	}
+	if a.daemon != nil {
+		cfg.Daemon = a.daemon
+	}
+	return service.New(cfg)
 }
 
 // The groups of the command overview, in the order in which a new user meets them.
@@ -87,56 +111,17 @@ Without a command it leads you to an account, and later says what is unread.`,
   sessionctl -p bob receive                      # wait for a message
   sessionctl -p alice log bob -n 20              # what was said`,
 	}
-	f := root.PersistentFlags()
-	f.StringVarP(&a.Profile, "profile", "p", cmp.Or(a.Profile, "default"),
-		"`NAME` of the profile (one account on this machine)")
-	f.StringVar(&a.Home, "home", a.Home,
-		"`DIR` of all profiles and contexts (env SESSIONCTL_HOME; default "+"the XDG data directory)")
-	f.StringVar(&a.Cluster, "cluster", "",
-		"cluster: a `FILE`, a link or a context (env SESSIONCTL_CLUSTER; default the current context)")
-	f.BoolVar(&a.JSON, "json", false, "print JSON: one document, or one line per item")
-	f.BoolVarP(&a.Quiet, "quiet", "q", false, "print only the answer")
-	f.BoolVarP(&a.verbose, "verbose", "v", false, "log what the client does on stderr")
-	f.BoolVar(&a.NoInput, "no-input", false, "never ask; fail instead")
-	f.BoolVarP(&a.Yes, "yes", "y", false, "answer yes to questions")
-	f.DurationVar(&a.timeout, "timeout", session.DefaultTimeout,
-		"how long to wait: for a cluster out of reach, for others, for another command of the profile")
-	f.StringVar(&a.secret, "password-file", "",
-		"`FILE` with the profile's password (env SESSIONCTL_PASSWORD: the password itself)")
-	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		if cmd.Flags().Changed("timeout") {
-			a.Timeout = a.timeout
-		}
-		a.Program, a.many = cli.Invocation(cmd.Root()), verb(cmd) == "daemon run"
-		if err := a.applyDefaults(); err != nil {
-			return err
-		}
-		if a.begins != nil {
-			a.begins()
-		}
-		switch {
-		case a.Forwarded && (!isForwardable(cmd) || a.ends && isEndless(cmd)):
-			return cli.Usage("%s: not while another command has the profile", cmd.CommandPath())
-		case !a.Forwarded && isForwardable(cmd):
-			a.forwardOrRun(cmd)
-		}
-		if cmd == root && a.isInteractive() && cmd.Flags().NArg() == 0 {
-			cmd.RunE = a.runDefault
-		}
-		return nil
-	}
-	for _, name := range []string{"home", "cluster", "password-file"} {
-		_ = f.SetAnnotation(name, cli.InHints, nil)
-	}
+	cli.SetTyped(root, a.typedAs)
+	a.globalFlags(root.PersistentFlags())
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) }
 	root.AddGroup(commandGroups...)
 	for _, c := range []*cobra.Command{
 		a.initCommand(), a.restoreCommand(), a.demoCommand(), a.chatCommand(),
 		a.sendCommand(), a.receiveCommand(), a.listenCommand(), a.logCommand(), a.searchCommand(),
 		a.convCommand(), a.attachmentCommand(), a.fileCommand(),
 		a.groupCommand(),
-		a.replyCommand(), a.forwardCommand(), a.messageCommand(), a.readCommand(), a.reactCommand(), a.unreactCommand(),
-		a.editCommand(), a.deleteCommand(), a.resendCommand(), a.cancelCommand(), a.scheduleCommand(),
-		a.typingCommand(),
+		a.replyCommand(), a.forwardCommand(), a.messageCommand(), a.readCommand(),
+		a.scheduleCommand(), a.typingCommand(),
 		a.contactCommand(), a.requestCommand(), a.blockCommand(), a.unblockCommand(),
 		a.accountCommand(), a.deviceCommand(), a.recoveryCommand(), a.settingsCommand(), a.syncCommand(),
 		a.profileCommand(), a.passwordCommand(),
@@ -146,6 +131,7 @@ Without a command it leads you to an account, and later says what is unread.`,
 	} {
 		root.AddCommand(c)
 	}
+	root.AddCommand(a.messageCommands()...)
 	root.SetHelpCommand(a.helpCommand())
 	root.SetHelpCommandGroupID("help")
 	root.SetCompletionCommandGroupID("help")
@@ -153,35 +139,92 @@ Without a command it leads you to an account, and later says what is unread.`,
 		c.GroupID = "help"
 		root.AddCommand(c)
 	}
-	a.wrapErrors(root)
+	a.finishCommands(root, "")
 	_ = root.RegisterFlagCompletionFunc("profile", a.completeProfiles)
 	_ = root.RegisterFlagCompletionFunc("cluster", a.completeContexts)
 	return root
 }
 
-// wrapErrors has every command below c end with the session's verdict.
-func (a *app) wrapErrors(c *cobra.Command) {
-	if run := c.RunE; run != nil {
-		c.RunE = func(cmd *cobra.Command, args []string) error {
-			return a.FinalError(cmd.Context(), run(cmd, args))
-		}
+func (a *app) globalFlags(f *pflag.FlagSet) {
+	profile, home := &a.Profile, &a.Home
+	if a.Forwarded { // the profile is already open, and a relative home would mean another directory here
+		profile, home = new(string), new(string)
 	}
-	for _, sub := range c.Commands() {
-		a.wrapErrors(sub)
+	f.StringVarP(profile, "profile", "p", cmp.Or(a.Profile, "default"),
+		"`NAME` of the profile (one account on this machine)")
+	f.StringVar(home, "home", "",
+		"`DIR` with all profiles and contexts (env SESSIONCTL_HOME; default the XDG data directory)")
+	f.StringVar(&a.Cluster, "cluster", "",
+		"the cluster, as a `FILE`, a link or a context (env SESSIONCTL_CLUSTER; default the current context)")
+	f.BoolVar(&a.JSON, "json", false, "print JSON: one document, or one line per item")
+	f.BoolVarP(&a.Quiet, "quiet", "q", false, "print only results and warnings")
+	f.BoolVarP(&a.verbose, "verbose", "v", false, "log the client's activity to stderr")
+	f.BoolVar(&a.NoInput, "no-input", false, "fail instead of prompting")
+	f.BoolVarP(&a.Yes, "yes", "y", false, "answer yes to all questions")
+	f.DurationVar(&a.timeout, "timeout", session.DefaultTimeout,
+		"how long to wait for the cluster, for other people, or for the profile's lock")
+	f.StringVar(&a.passwordFile, "password-file", "",
+		"`FILE` with the profile's password (env SESSIONCTL_PASSWORD: the password itself)")
+	for _, name := range []string{"home", "cluster", "password-file"} {
+		_ = f.SetAnnotation(name, cli.InHints, nil)
 	}
 }
 
-// applyDefaults fills in what the environment says where no flag does.
+// prepare runs after the flags are parsed, and decides in which process cmd runs.
+func (a *app) prepare(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("timeout") {
+		a.Timeout = a.timeout
+	}
+	a.Program, a.manyProfiles = cli.Invocation(cmd.Root()), verb(cmd) == "daemon run"
+	if err := a.applyDefaults(); err != nil {
+		return err
+	}
+	if a.showsNotes {
+		a.stopNotes = a.daemon.showNotes(a)
+	}
+	if !cmd.HasParent() && a.isInteractive() && cmd.Flags().NArg() == 0 {
+		cmd.RunE = a.runDefault
+	}
+	profile, _ := cmd.Flags().GetString("profile")
+	switch {
+	case !a.Forwarded:
+		if isForwardable(cmd) {
+			a.forwardOrRun(cmd)
+		}
+	case slices.Contains(harmlessCommands, verb(cmd)):
+	case a.inChat && (!isForwardable(cmd) || isEndless(cmd) || profile != a.Profile):
+		return cli.Usage("%s cannot run inside chat; run it in a shell", verb(cmd))
+	case !isForwardable(cmd):
+		return cli.Usage("%s cannot run in the process that holds the profile", verb(cmd))
+	}
+	return nil
+}
+
+// finishCommands gives each command below c the summary of its method, and makes it complete its operation and
+// report damage to the profile. prefix begins the names of their methods.
+func (a *app) finishCommands(c *cobra.Command, prefix string) {
+	for _, sub := range c.Commands() {
+		if m := service.Lookup(prefix + sub.Name()); m != nil {
+			sub.Short = m.Summary
+		}
+		if run := sub.RunE; run != nil {
+			sub.RunE = func(cmd *cobra.Command, args []string) error {
+				err := run(cmd, args)
+				return a.FinalError(cmd.Context(), cmp.Or(err, a.svc.Finish(cmd.Context())))
+			}
+		}
+		a.finishCommands(sub, prefix+sub.Name()+".")
+	}
+}
+
+// applyDefaults validates the global flags, fills in the missing ones from the environment, and creates the
+// service.
 func (a *app) applyDefaults() error {
-	if a.Home == "" {
-		a.Home = a.getenv("SESSIONCTL_HOME")
+	if a.Process == nil {
+		a.Process = process.Local{Dir: a.Dir, In: a.In, Err: a.Err}
 	}
-	if a.Home == "" {
-		a.Home = clictx.DefaultHome()
-	}
-	if a.Cluster == "" {
-		a.Cluster = a.getenv("SESSIONCTL_CLUSTER")
-	}
+	a.Home = cmp.Or(a.Home, a.getenv("SESSIONCTL_HOME"), clictx.DefaultHome())
+	a.Cluster = cmp.Or(a.Cluster, a.getenv("SESSIONCTL_CLUSTER"))
 	if err := a.givenPassword(); err != nil {
 		return err
 	}
@@ -189,20 +232,17 @@ func (a *app) applyDefaults() error {
 		return cli.Usage("profile %q: want 1 to 64 letters, digits, dots, hyphens and underscores", a.Profile)
 	}
 	if a.timeout <= 0 {
-		return cli.Usage("--timeout %s: want more than nothing", a.timeout)
+		return cli.Usage("--timeout %s: want a duration above zero", a.timeout)
 	}
 	if a.verbose {
 		a.Logger = slog.New(slog.NewTextHandler(a.Err, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
-	a.alerts.Self = a.Self()
+	a.alerts.Self, a.alerts.Zone, a.svc = a.Self(), a.zone, a.newService(a.Process)
 	return nil
 }
 
 // several reports whether s names several profiles, for a verb that takes them.
 func (a *app) several(s string) bool {
-	return a.many && !slices.ContainsFunc(strings.Split(s, ","),
+	return a.manyProfiles && !slices.ContainsFunc(strings.Split(s, ","),
 		func(name string) bool { return !session.ValidProfile(name) })
 }
-
-// find is how verbs find what the user typed for people, groups, devices and messages.
-func (a *app) find(c *client.Client) refs.Finder { return refs.Finder{Client: c, Self: a.Self()} }

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -19,8 +20,8 @@ func (a *app) rpcCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rpc METHOD [JSON]",
 		Short: "Call a method of the daemon and print its result",
-		Long: `rpc calls a method of the daemon as any program can, and prints the result as JSON. "sessionctl
-schema" lists the methods, "sessionctl schema METHOD" describes the parameters of one.`,
+		Long: `rpc calls a method of the running daemon and prints the result as JSON. "sessionctl schema" lists the
+methods, and "sessionctl schema METHOD" describes one.`,
 		GroupID: "bots",
 		Example: `  sessionctl rpc conv.list
   sessionctl rpc send '{"to": "bob", "text": "lunch?", "wait": "delivered"}'`,
@@ -35,17 +36,16 @@ schema" lists the methods, "sessionctl schema METHOD" describes the parameters o
 				params = json.RawMessage(args[1])
 			}
 			if !json.Valid(params) {
-				return cli.Usage("rpc %s: the parameters are no JSON", m.Name)
+				return cli.Usage("rpc %s: the parameters are not valid JSON", m.Name)
 			}
 			conn := a.DialHost(cmd.Context())
 			if conn == nil {
-				return a.noDaemon("rpc " + m.Name)
+				return a.svc.NoDaemon("rpc " + m.Name)
 			}
 			defer conn.Close()
-			result, err := daemon.Call(cmd.Context(), conn, m.Name, params,
-				func(json.RawMessage) error { return nil })
+			result, err := daemon.Call(cmd.Context(), conn, m.Name, params)
 			if err != nil {
-				return daemon.Explain(err)
+				return err
 			}
 			_, err = fmt.Fprintf(a.Out, "%s\n", result)
 			return err
@@ -56,29 +56,33 @@ schema" lists the methods, "sessionctl schema METHOD" describes the parameters o
 
 func (a *app) schemaCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "schema [METHOD]",
-		Short: "Describe the daemon's methods; of one, the parameters and the result as JSON Schema",
-		Long: `schema lists the methods of the daemon, in Markdown; with --json as one document with the schema of
-each. With a METHOD it prints the JSON Schema of its parameters, which has that of the result as "result".`,
+		Use:   "schema [METHOD|EVENT]",
+		Short: "Describe the daemon's methods and events",
+		Long: `schema prints the API reference in Markdown or, with --json, the JSON Schemas of all methods and
+events. With a METHOD it prints the schema of its parameters, whose key "result" describes the result. With a
+kind of EVENT it prints that event's schema.`,
 		GroupID: "bots",
 		Example: `  sessionctl schema
   sessionctl schema group.add
+  sessionctl schema message.changed
   sessionctl schema conv.list | jq .result`,
 		Args: between(0, "METHOD"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				all := methods()
-				doc := sessionapi.Methods{Methods: []any{}}
-				for _, m := range all {
+				var doc sessionapi.Methods
+				for _, m := range service.Methods() {
 					doc.Methods = append(doc.Methods, m.Schema())
 				}
-				return a.Answer("schema", doc, func(w io.Writer, _ render.Style) { daemon.WriteReference(w, all) })
+				for _, k := range sessionapi.EventKinds {
+					doc.Events = append(doc.Events, service.EventSchema(k))
+				}
+				return a.Answer("schema", doc, func(w io.Writer, _ render.Style) { service.WriteReference(w) })
 			}
-			m, err := a.method(args[0])
+			schema, err := a.schemaOf(args[0])
 			if err != nil {
 				return err
 			}
-			b, err := json.MarshalIndent(m.Schema(), "", "  ")
+			b, err := json.MarshalIndent(schema, "", "  ")
 			if err == nil {
 				_, err = fmt.Fprintf(a.Out, "%s\n", b)
 			}
@@ -88,24 +92,38 @@ each. With a METHOD it prints the JSON Schema of its parameters, which has that 
 	}
 }
 
+// schemaOf returns the schema of a method or a kind of event.
+func (a *app) schemaOf(name string) (any, error) {
+	for _, k := range sessionapi.EventKinds {
+		if k.Name == name {
+			return service.EventSchema(k), nil
+		}
+	}
+	m, err := a.method(name)
+	if err != nil {
+		return nil, err
+	}
+	return m.Schema(), nil
+}
+
 // method finds a method by its name.
-func (a *app) method(name string) (daemon.Method, error) {
+func (a *app) method(name string) (*service.Method, error) {
 	var all []string
-	for _, m := range methods() {
+	for _, m := range service.Methods() {
 		if m.Name == name {
 			return m, nil
 		}
 		all = append(all, m.Name)
 	}
-	e := cli.Fail("method "+name, fault.New(fault.NotFound, "", "there is none of this name"), a.Self()+" schema")
+	e := cli.Fail("method "+name, fault.New(fault.NotFound, "", "not found"), a.Self()+" schema")
 	e.Typed, e.Meant = name, cli.Words(refs.Nearest(name, all)...)
-	return daemon.Method{}, e
+	return nil, e
 }
 
 func completeMethods(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
-		for _, m := range methods() {
-			names = append(names, m.Name+"\t"+m.Verb.Short)
+		for _, m := range service.Methods() {
+			names = append(names, m.Name+"\t"+m.Summary)
 		}
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp

@@ -18,7 +18,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
@@ -77,8 +77,8 @@ func (s script) run(ctx context.Context, args []string, stdin io.Reader, stdout,
 	defer s.startDaemon(args)()
 	var out bytes.Buffer
 	code := s.newApp(stdin, io.MultiWriter(stdout, &out), stderr).run(ctx, args)
-	if m := methodOf(args); code == 0 && m != nil {
-		if err := fits(*m, out.Bytes()); err != nil {
+	if m := jsonMethod(args); code == 0 && m != nil {
+		if err := fits(m, out.Bytes()); err != nil {
 			fmt.Fprintf(stderr, "%s is not as its schema says: %v\n%s", m.Name, err, out.Bytes())
 			return 99
 		}
@@ -99,7 +99,7 @@ func (s script) startDaemon(args []string) (stop func()) {
 		return func() {}
 	}
 	a.Timeout = 0
-	_, leave, err := a.startDaemon(ctx)
+	_, leave, err := a.startDaemon(ctx, true)
 	if err != nil {
 		a.Close()
 		return func() {}
@@ -111,25 +111,25 @@ func (s script) startDaemon(args []string) (stop func()) {
 	}
 }
 
-// methodOf returns the method of a command line that answers in JSON; nil if there is none.
-func methodOf(args []string) *daemon.Method {
-	cmd, _, err := newApp(nil, io.Discard, io.Discard).rootCommand().Find(args)
-	if err != nil || !slices.Contains(args, "--json") || verb(cmd) == "device link" && cmd.Flags().NArg() == 0 {
+// jsonMethod returns the method of a command line that prints JSON, or nil.
+func jsonMethod(args []string) *service.Method {
+	cmd, rest, err := newApp(nil, io.Discard, io.Discard).rootCommand().Find(args)
+	if err != nil || !slices.Contains(args, "--json") || cmd.ParseFlags(rest) != nil || !isForwardable(cmd) {
 		return nil
 	}
-	for _, m := range methods() {
-		if m.Name == strings.ReplaceAll(verb(cmd), " ", ".") {
-			return &m
-		}
-	}
-	return nil
+	return methodOf(cmd)
 }
 
-func fits(m daemon.Method, out []byte) error {
-	b, err := json.Marshal(m.Answer(out))
+// fits checks the documents that a command printed against the schema of its method's result.
+func fits(m *service.Method, out []byte) error {
+	lines := bytes.Split(bytes.TrimSpace(out), []byte("\n"))
+	text := bytes.Join(lines, []byte(","))
+	if m.ReturnsArray() || len(lines) > 1 {
+		text = slices.Concat([]byte("["), text, []byte("]"))
+	}
 	var result any
-	schema, schemaErr := m.Result().Resolve(nil)
-	if err = cmp.Or(err, schemaErr, json.Unmarshal(b, &result)); err != nil {
+	schema, err := m.ResultSchema().Resolve(nil)
+	if err = cmp.Or(err, json.Unmarshal(text, &result)); err != nil {
 		return err
 	}
 	return schema.Validate(result)

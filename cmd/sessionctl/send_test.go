@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -18,23 +19,28 @@ func TestSendArguments(t *testing.T) {
 		name, stdin string
 		args        []string
 		peers, text string
-		fails       bool
 	}{
-		{"text", "", []string{"bob", "hi"}, "bob", "hi", false},
-		{"several peers", "", []string{"bob", "carol", "hi"}, "bob carol", "hi", false},
-		{"stdin by name", "from a pipe\n", []string{"bob", "-"}, "bob", "from a pipe", false},
-		{"stdin alone", "from a pipe", []string{"bob"}, "bob", "from a pipe", false},
-		{"nothing to say", "", []string{"bob", "-"}, "", "", true},
-		{"too long", strings.Repeat("x", client.MaxText+1), []string{"bob", "-"}, "", "", true},
+		{"text", "", []string{"bob", "hi"}, "bob", "hi"},
+		{"several peers", "", []string{"bob", "carol", "hi"}, "bob carol", "hi"},
+		{"stdin by name", "from a pipe\n", []string{"bob", "-"}, "bob", "from a pipe"},
+		{"stdin alone", "from a pipe", []string{"bob"}, "bob", "from a pipe"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			a := newApp(strings.NewReader(tc.stdin), io.Discard, io.Discard)
-			peers, text, err := a.sendArgs(tc.args)
-			if (err != nil) != tc.fails || strings.Join(peers, " ") != tc.peers || text != tc.text {
-				t.Errorf("got %q, %q, %v; want %q, %q, failure %v", peers, text, err, tc.peers,
-					tc.text, tc.fails)
+			peers, text, err := a.sendArgs(tc.args, nil, false)
+			if err != nil || strings.Join(peers, " ") != tc.peers || text != tc.text {
+				t.Errorf("got %q, %q, %v; want %q, %q", peers, text, err, tc.peers, tc.text)
 			}
 		})
+	}
+}
+
+func TestSendRefusesEmptyAndOverlongInput(t *testing.T) {
+	for stdin, want := range map[string]int{"": cli.ExitUsage, strings.Repeat("x", client.MaxText+1): cli.ExitFailed} {
+		args := []string{"--home", t.TempDir(), "send", "bob", "-"}
+		if got := run(t.Context(), args, strings.NewReader(stdin), io.Discard, io.Discard); got != want {
+			t.Errorf("%d bytes: got exit code %d, want %d", len(stdin), got, want)
+		}
 	}
 }
 

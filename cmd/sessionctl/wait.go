@@ -10,11 +10,10 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -40,18 +39,15 @@ func (a *app) waitCommand() *cobra.Command {
 			return a.waitCluster(ctx)
 		},
 	})
-	var state string
-	message := &cobra.Command{
-		Use:   "message ID --for stored|delivered|read",
-		Short: "Wait until a message of ours has come so far",
+	var r sessionapi.WaitMessageRequest
+	message := bind(a, &cobra.Command{
+		Use: "message ID --for stored|delivered|read",
 		Example: `  sessionctl wait message last --for delivered
   sessionctl wait message 3f9a2c1b --for stored --json`,
 		Args: exactly("ID"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.waitMessage(cmd, args[0], state)
-		},
-	}
-	message.Flags().StringVar(&state, "for", "stored", "`STATE`: stored, delivered or read")
+	}, (*service.Service).WaitMessage, withArgs(&r, &r.ID),
+		func(w io.Writer, st render.Style, r client.Receipt) { view.WriteSent(w, st, r, r.Conversation) })
+	message.Flags().StringVar(&r.For, "for", "stored", "`STATE`: stored, delivered or read")
 	c.AddCommand(message)
 	return c
 }
@@ -75,38 +71,4 @@ func (a *app) waitCluster(ctx context.Context) error {
 			render.Printable(cf.Name),
 			doc.Nodes, doc.Swarms)
 	})
-}
-
-func (a *app) waitMessage(cmd *cobra.Command, ref, word string) error {
-	state, err := client.ParseState(word)
-	if err != nil || state < client.StateStored || state > client.StateRead {
-		return cli.Usage("--for %s: want stored, delivered or read", word)
-	}
-	c, err := a.Online(cmd.Context())
-	if err != nil {
-		return err
-	}
-	ctx, cancel := a.Deadline(cmd.Context(), session.DefaultTimeout)
-	defer cancel()
-	m, err := a.find(c).OwnMessage(ctx, ref)
-	if err != nil {
-		return err
-	}
-	if !m.Mine {
-		return cli.Fail("wait message",
-			fault.New(fault.Invalid, "message "+m.ID.Short(), "is not ours: there is nothing to wait for"))
-	}
-	if peer, err := ident.ParsePeer(m.Conversation); err == nil {
-		if err := onlyStored([]ident.Peer{peer}, "--for", state); err != nil {
-			return err
-		}
-	}
-	stop := a.Waiting("waiting until it is " + word)
-	r, err := c.Wait(ctx, m.ID, state)
-	stop()
-	if err != nil {
-		return a.WrapError("wait message "+m.ID.Short(), err)
-	}
-	return a.Answer("message.sent", sessionapi.SentOf(r),
-		func(w io.Writer, st render.Style) { view.WriteSent(w, st, r, r.Conversation) })
 }

@@ -47,6 +47,7 @@ func (a *app) welcome(cmd *cobra.Command) error {
 		}
 		if slices.Contains(others, name) {
 			a.Profile = name
+			a.alerts.Self = a.Self()
 			return a.chat(cmd, nil, false)
 		}
 	}

@@ -25,7 +25,8 @@ var realTimeInGate = map[string][]string{
 
 	// The commands reach nodes and daemons only through sockets.
 	"cmd/sessionctl": {"testCluster", "runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
-		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensAllowWhatTheySay"},
+		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensAllowWhatTheySay",
+		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection"},
 	"cmd/swarmd": {"TestScripts", "TestCheckDiskSaysWhatIsDamagedOfAStoppedNode"},
 
 	// These run the go command.

@@ -3,6 +3,7 @@ package archtest
 import (
 	"go/ast"
 	"go/token"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -27,12 +28,15 @@ var sessionctlParts = []part{
 	{"refs", []string{"render"}, "names are found without knowing how a profile was opened or who asks"},
 	{"view", []string{"render", "refs"},
 		"a terminal messenger draws with it, so it neither asks nor connects"},
-	{"chat", []string{"render", "refs", "view"},
-		"the messenger is given an account: it knows neither profiles nor commands"},
 	{"export", []string{"render", "refs"}, "files are made of messages, whoever asks for them"},
-	{"terminal", []string{"render"}, "prompts and progress serve any command, whatever it is about"},
+	{"process", []string{"render", "picture"}, "files and programs are the same for every command"},
+	{"terminal", []string{"render", "process"}, "prompts and progress serve any command, whatever it is about"},
 	{"session", []string{"refs"}, "a daemon opens profiles with it, so it neither prints nor asks"},
-	{"daemon", nil, "it plays verbs without knowing them, or how a profile was opened"},
+	{"service", []string{"render", "picture", "webpage", "refs", "view", "export", "process", "session"},
+		"every interface uses it, so it neither prints nor prompts"},
+	{"chat", []string{"render", "refs", "view", "service", "session"},
+		"it calls the service; only its benchmark opens a profile"},
+	{"daemon", []string{"picture", "process", "service"}, "transports know no particular command or profile"},
 	{"bench", []string{"testuser"}, "figures are measured without knowing how they are printed"},
 	{"demo", []string{"render", "refs", "view", "terminal", "testuser"},
 		"the demo brings its own cluster and opens no profile"},
@@ -54,6 +58,63 @@ func TestSessionctlPartsPointDown(t *testing.T) {
 					p.rel(), imp, verbs)
 			}
 		}
+	}
+}
+
+// usesClient lists the files of sessionctl that may use the client directly, and why.
+var usesClient = map[string]string{
+	"init.go": "creates a profile", "restore.go": "creates a profile", "device_link.go": "creates a profile",
+	"welcome.go": "creates a profile", "profile.go": "needs the profile alone", "backup.go": "needs the profile alone",
+	"password.go": "needs the profile alone", "repair.go": "needs the profile alone",
+	"recovery.go": "handles the recovery phrase, which is never a parameter",
+	"listen.go":   "runs until stopped", "chat.go": "runs until stopped", "chat_plain.go": "runs until stopped",
+	"daemon_run.go": "runs until stopped", "daemon_notes.go": "runs until stopped",
+	"default.go": "prints the overview", "completion.go": "completes names",
+	"print.go": "looks up names to print", "pictures.go": "looks up pictures to draw",
+}
+
+// TestMethodsGoThroughTheService keeps the commands that are methods away from the client, so that a command
+// and its method cannot differ.
+func TestMethodsGoThroughTheService(t *testing.T) {
+	reachesClient := []string{"Client", "Open", "Online", "OpenSynced", "OpenCached", "Start"}
+	for _, p := range load(t) {
+		if p.rel() != verbs {
+			continue
+		}
+		eachFile(t, p, p.GoFiles, func(name string, f *ast.File, fset *token.FileSet) {
+			_, exempt := usesClient[filepath.Base(name)]
+			for n := range ast.Preorder(f) {
+				switch n := n.(type) {
+				case *ast.SelectorExpr:
+					if x, ok := n.X.(*ast.Ident); ok && x.Name == "a" && !exempt &&
+						slices.Contains(reachesClient, n.Sel.Name) {
+						t.Errorf("%s uses a.%s: add an operation to package service", fset.Position(n.Pos()), n.Sel.Name)
+					}
+				case *ast.CallExpr:
+					if fun, ok := n.Fun.(*ast.Ident); ok && exempt && (fun.Name == "bind" || fun.Name == "show") {
+						t.Errorf("%s: a method's command is in a file that uses the client", fset.Position(n.Pos()))
+					}
+				}
+			}
+		})
+	}
+}
+
+// TestTimesUseTheCallersZone forbids Time.Local: a forwarded command must use the zone of its caller.
+func TestTimesUseTheCallersZone(t *testing.T) {
+	for _, p := range load(t) {
+		if !under(p.rel(), verbs) {
+			continue
+		}
+		eachFile(t, p, p.GoFiles, func(_ string, f *ast.File, fset *token.FileSet) {
+			for n := range ast.Preorder(f) {
+				if call, ok := n.(*ast.CallExpr); ok && len(call.Args) == 0 {
+					if fun, ok := call.Fun.(*ast.SelectorExpr); ok && fun.Sel.Name == "Local" {
+						t.Errorf("%s calls Local: use In with the caller's zone", fset.Position(n.Pos()))
+					}
+				}
+			}
+		})
 	}
 }
 

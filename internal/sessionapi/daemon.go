@@ -2,55 +2,10 @@ package sessionapi
 
 import "encoding/json"
 
-// CommandLine is a command that one process has another one play: the parameters of command.run.
-type CommandLine struct {
-	Args   []string `json:"args"`
-	Dir    string   `json:"dir,omitempty"`    // where it was typed: names of files begin there
-	In     []byte   `json:"in,omitempty"`     // what it reads
-	Person bool     `json:"person,omitempty"` // sits before the process that asks: the other cannot ask them
-	Live   bool     `json:"live,omitempty"`   // what it reads comes while it runs, as command.input
-	Screen *Screen  `json:"screen,omitempty"` // a terminal that is all the command's
-	Ends   bool     `json:"-"`                // nobody could stop it: it must end by itself
-}
-
-// Screen is a terminal that a command fills from another process.
-type Screen struct {
-	Width  int      `json:"width"`
-	Height int      `json:"height"`
-	Env    []string `json:"env"` // what its user's environment says of it
-}
-
-// CommandInput is what a user types, or the new size of their terminal: the parameters of the notification
-// command.input. One with neither is the end of what a command reads.
-type CommandInput struct {
-	In     []byte `json:"in,omitempty"`
-	Width  int    `json:"width,omitempty"`
-	Height int    `json:"height,omitempty"`
-}
-
-// CommandOutput is a piece of what a command says: the parameters of the notification command.output.
-type CommandOutput struct {
-	Out []byte `json:"out,omitempty"`
-	Err []byte `json:"err,omitempty"`
-}
-
-// CommandExit is how a command ended: the result of command.run.
-type CommandExit struct {
-	Exit int `json:"exit"`
-}
-
-// Error is what failed, as package cli writes it; kind error.
-type Error struct {
-	Kind  string   `json:"kind"`
-	Code  string   `json:"code"`
-	What  string   `json:"what"`
-	Cause string   `json:"cause"`
-	Try   []string `json:"try"`
-}
-
 // Methods are the JSON Schemas of the parameters of a daemon's methods; kind schema.
 type Methods struct {
 	Methods []any `json:"methods"`
+	Events  []any `json:"events"` // the schema of each kind of event
 }
 
 // Call is a JSON-RPC 2.0 request; without an ID it is a notification.
@@ -106,7 +61,8 @@ type Hook struct {
 	All       bool   `json:"all"` // every event, not only what others write
 	Answer    bool   `json:"answer"`
 	Strangers bool   `json:"strangers"`
-	Behind    int64  `json:"behind"` // events that it has not dealt with
+	Automatic bool   `json:"automatic,omitempty"` // also replies to automatic replies
+	Behind    int64  `json:"behind"`              // events that it has not dealt with
 }
 
 // KeptHook is a hook as the profile keeps it: with the secret that signs what is posted.

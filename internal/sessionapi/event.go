@@ -8,10 +8,55 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Logged is what every event of the log has in front of its own fields.
+// Logged holds the fields that every event of the log has.
 type Logged struct {
-	Seq int64  `json:"seq"` // for events.ack
-	At  Millis `json:"at"`
+	Seq int64  `json:"seq" jsonschema:"position in the log, for events.ack"`
+	At  Millis `json:"at" jsonschema:"when this device logged it, in Unix milliseconds"`
+}
+
+// OtherEvent is an event that is not about a message. EventKinds says which fields each kind uses.
+type OtherEvent struct {
+	Logged
+	Change       string `json:"change,omitempty"`
+	AccountID    string `json:"account_id,omitempty"`
+	GroupID      string `json:"group_id,omitempty"`
+	Conversation string `json:"conversation,omitempty" jsonschema:"account ID or group ID"`
+	DeviceID     string `json:"device_id,omitempty"`
+	By           string `json:"by,omitempty" jsonschema:"ID of the device that made the change"`
+	Code         string `json:"code,omitempty" jsonschema:"compare it with the new device's screen"`
+	Label        string `json:"label,omitempty"`
+	Text         string `json:"text,omitempty" jsonschema:"for people; the wording can change"`
+}
+
+// An EventKind describes one kind of event in the log.
+type EventKind struct {
+	Name, About string
+	Document    any      // a zero value of its type
+	Fields      []string // those of the type that it uses, besides seq and at; nil: all
+}
+
+// EventKinds lists every kind that EventOf returns for an event of the log.
+var EventKinds = []EventKind{
+	{"message", "A message arrived, or one of the account's devices queued one (it has the field state), or " +
+		"something happened in a group (it has the field notice).", MessageEvent{}, nil},
+	{"message.changed", "A message was edited, deleted or expired, or its reactions changed. The fields show " +
+		"its current state.", ChangeEvent{}, nil},
+	{"message.sent", "One of the account's messages reached a new status.", SentEvent{}, nil},
+	{"conversation.changed", "A conversation's state changed, such as its pin, timer or draft.", OtherEvent{},
+		[]string{"conversation"}},
+	{"contact.changed", "A contact changed. The field change is verified, recovered or contested, or absent.",
+		OtherEvent{}, []string{"account_id", "change"}},
+	{"group.changed", "A group changed; group.show returns its state.", OtherEvent{}, []string{"group_id"}},
+	{"account.changed", "The account's profile or settings changed. The field change names the document.",
+		OtherEvent{}, []string{"change"}},
+	{"device.changed", "The device list changed. The field change is linked, revoked, recovered or contested.",
+		OtherEvent{}, []string{"device_id", "change", "by"}},
+	{"device.pending", "A device with the recovery phrase asks to be linked. Tokens need scope admin to see it.",
+		OtherEvent{}, []string{"device_id", "code", "label"}},
+	{"notice", "Something that the user should be told, such as that the mailbox is nearly full.", OtherEvent{},
+		[]string{"text", "account_id", "group_id", "conversation"}},
+	{"events.gap", "Events were dropped from the log before this consumer read them.", OtherEvent{},
+		[]string{"text"}},
 }
 
 // MessageEvent is a message that came, or that a device of the account has sent; kind message.
@@ -30,22 +75,6 @@ type ChangeEvent struct {
 type SentEvent struct {
 	Logged
 	Sent
-}
-
-// OtherEvent is anything else that happened: device.pending (a device asks to be linked), device.changed,
-// contact.changed, group.changed, conversation.changed, account.changed, notice, and events.gap, which stands
-// for events that were cut from the log before they were read.
-type OtherEvent struct {
-	Logged
-	Change       string `json:"change,omitempty"` // linked, revoked, recovered, contested, verified
-	AccountID    string `json:"account_id,omitempty"`
-	GroupID      string `json:"group_id,omitempty"`
-	Conversation string `json:"conversation,omitempty"`
-	DeviceID     string `json:"device_id,omitempty"`
-	By           string `json:"by,omitempty"`
-	Code         string `json:"code,omitempty"` // of a device that asks to be linked
-	Label        string `json:"label,omitempty"`
-	Text         string `json:"text,omitempty"`
 }
 
 // EventOf is the document of an event of the log, and its kind.
@@ -93,20 +122,6 @@ type Events struct {
 	Events []json.RawMessage `json:"events"`
 }
 
-// EventsOf is the document of several events. Errors are those of encoding them.
-func EventsOf(events []client.Event) (Events, error) {
-	d := Events{Events: []json.RawMessage{}}
-	for _, e := range events {
-		kind, doc := EventOf(e)
-		b, err := json.Marshal(doc)
-		if err != nil {
-			return d, err
-		}
-		d.Events = append(d.Events, append(fmt.Appendf(nil, `{"kind":%q,`, kind), b[1:]...))
-	}
-	return d, nil
-}
-
 // Consumers are the named readers of the log of events; kind events.list.
 type Consumers struct {
 	Consumers []Consumer `json:"consumers"`
@@ -138,23 +153,6 @@ type AsideEvent struct {
 	Event json.RawMessage `json:"event,omitempty"` // missing: what it told of is gone
 }
 
-// AsidesOf is the document of events that were set aside. Errors are those of encoding them.
-func AsidesOf(all []client.Aside) (Asides, error) {
-	d := Asides{Events: []AsideEvent{}}
-	for _, a := range all {
-		one := AsideEvent{Seq: a.Seq, At: Millis(a.At), Cause: a.Cause}
-		if a.Event != nil {
-			events, err := EventsOf([]client.Event{*a.Event})
-			if err != nil {
-				return d, err
-			}
-			one.Event = events.Events[0]
-		}
-		d.Events = append(d.Events, one)
-	}
-	return d, nil
-}
-
 // Received is what a bot must know of an event: whether it is a message for it, and where to answer.
 type Received struct {
 	Kind         string  `json:"kind"`
@@ -166,6 +164,7 @@ type Received struct {
 	State        *string `json:"state"` // of our own messages
 	Request      bool    `json:"request"`
 	Deleted      bool    `json:"deleted"`
+	Automatic    bool    `json:"automatic"`
 	Notice       *Notice `json:"notice"`
 }
 
@@ -177,4 +176,29 @@ func (r Received) Ref() (client.Ref, error) {
 	}
 	author, err := ident.ParseAccountID(r.From)
 	return client.Ref{Author: author, ID: id}, err
+}
+
+// EventsOf returns the document for a page of events.
+func EventsOf(events []client.Event) Events {
+	return Events{Events: convertAll(events, encodeEvent)}
+}
+
+func encodeEvent(e client.Event) json.RawMessage {
+	kind, doc := EventOf(e)
+	b, err := json.Marshal(doc)
+	if err != nil {
+		panic(err) // event documents hold only strings, numbers and times
+	}
+	return append(fmt.Appendf(nil, `{"kind":%q,`, kind), b[1:]...)
+}
+
+// AsidesOf returns the document for events that were set aside.
+func AsidesOf(all []client.Aside) Asides {
+	return Asides{Events: convertAll(all, func(a client.Aside) AsideEvent {
+		d := AsideEvent{Seq: a.Seq, At: Millis(a.At), Cause: a.Cause}
+		if a.Event != nil {
+			d.Event = encodeEvent(*a.Event)
+		}
+		return d
+	})}
 }

@@ -7,37 +7,38 @@ import (
 
 // Message is a message of a conversation; kind message.
 type Message struct {
-	ID           string       `json:"id"`
-	Short        string       `json:"short"`
-	Conversation string       `json:"conversation"`
-	From         string       `json:"from"`
+	ID           string       `json:"id" jsonschema:"unique only together with from"`
+	Short        string       `json:"short" jsonschema:"a short reference for commands"`
+	Conversation string       `json:"conversation" jsonschema:"account ID or group ID"`
+	From         string       `json:"from" jsonschema:"the author's account ID"`
 	FromName     string       `json:"from_name"`
-	Request      bool         `json:"request"`
-	Unverified   bool         `json:"unverified,omitempty"`
-	Text         string       `json:"text"`
+	Request      bool         `json:"request" jsonschema:"the author is not a contact"`
+	Unverified   bool         `json:"unverified,omitempty" jsonschema:"the author's key is not checked yet"`
+	Text         string       `json:"text" jsonschema:"empty if it is deleted or has only files"`
 	SentAt       Millis       `json:"sent_at"`
 	ReceivedAt   Millis       `json:"received_at"`
 	Edited       bool         `json:"edited"`
 	Deleted      bool         `json:"deleted"`
-	ReplyTo      *string      `json:"reply_to"`
-	ReplyToFrom  string       `json:"reply_to_from,omitempty"` // the author of that message
+	ReplyTo      *string      `json:"reply_to" jsonschema:"ID of the quoted message"`
+	ReplyToFrom  string       `json:"reply_to_from,omitempty" jsonschema:"author of the quoted message"`
 	Reactions    []Reaction   `json:"reactions"`
 	Attachments  []Attachment `json:"attachments"`
-	Link         *Link        `json:"link,omitempty"`   // what its sender saw behind a link in the text
-	Played       bool         `json:"played,omitempty"` // a voice message of others, on any device of the account
-	State        *string      `json:"state,omitempty"`  // of our own messages
-	Cause        string       `json:"cause,omitempty"`  // why it failed, or still waits
-	Cursor       int64        `json:"cursor"`           // for listen --since
-	Mentions     []string     `json:"mentions"`
+	Link         *Link        `json:"link,omitempty" jsonschema:"a preview supplied by the author"`
+	Played       bool         `json:"played,omitempty" jsonschema:"this voice message was played"`
+	State        *string      `json:"state,omitempty" jsonschema:"the status, of your own messages only"`
+	Cause        string       `json:"cause,omitempty" jsonschema:"why it failed or is still queued"`
+	Cursor       int64        `json:"cursor" jsonschema:"for listen --since"`
+	Mentions     []string     `json:"mentions" jsonschema:"account IDs"`
 	MentionsMe   bool         `json:"mentions_me,omitempty"`
-	Notice       *Notice      `json:"notice,omitempty"` // nobody wrote it: it says what happened to a group
+	Automatic    bool         `json:"automatic,omitempty" jsonschema:"a bot's reply; do not answer it"`
+	Notice       *Notice      `json:"notice,omitempty" jsonschema:"set if it reports a change of a group"`
 }
 
-// MessageChange is a message after something was done to it; kind message.changed.
+// MessageChange is a message after a change; kind message.changed.
 type MessageChange struct {
 	Message
-	Change string `json:"change"`       // edit, deletion or reaction
-	By     string `json:"by,omitempty"` // who edited or reacted
+	Change string `json:"change" jsonschema:"edit, deletion or reaction"`
+	By     string `json:"by,omitempty" jsonschema:"the account that edited or reacted"`
 }
 
 // MessageChangeOf is the document of a message's change.
@@ -106,6 +107,7 @@ func MessageOf(m client.Message) Message {
 		Deleted:   m.Deleted,
 		Reactions: []Reaction{}, Attachments: []Attachment{}, Cursor: m.Seq,
 		Mentions: accountStrings(m.Mentions), MentionsMe: m.MentionsMe, Notice: noticeOf(m.Notice),
+		Automatic: m.Automatic,
 	}
 	if m.Link != nil {
 		d.Link = &Link{URL: m.Link.URL, Title: m.Link.Title, About: m.Link.About}
@@ -137,16 +139,16 @@ func causeOf(err error) string {
 	return err.Error()
 }
 
-// Sent is how far a message of ours has come; kind message.sent.
+// Sent is the delivery status of one of the account's messages; kind message.sent.
 type Sent struct {
 	ID       string    `json:"id"`
 	Short    string    `json:"short"`
-	To       string    `json:"to"`
-	Status   string    `json:"status"`
-	Cause    string    `json:"cause,omitempty"`   // why it failed, or still waits
-	Request  bool      `json:"request,omitempty"` // the recipient has not accepted this account yet
-	Replicas int       `json:"replicas"`
-	Path     []string  `json:"path,omitempty"`
+	To       string    `json:"to" jsonschema:"account ID or group ID"`
+	Status   string    `json:"status" jsonschema:"queued, stored, delivered, read or failed"`
+	Cause    string    `json:"cause,omitempty" jsonschema:"why it failed or is still queued"`
+	Request  bool      `json:"request,omitempty" jsonschema:"the recipient has not accepted this account yet"`
+	Replicas int       `json:"replicas" jsonschema:"how many nodes have it on disk, at least"`
+	Path     []string  `json:"path,omitempty" jsonschema:"the three relays"`
 	Times    SentTimes `json:"times"`
 }
 

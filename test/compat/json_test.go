@@ -14,8 +14,9 @@ import (
 func TestCompatibleJSON(t *testing.T) { Check(t, "json", documents(tree(t))) }
 
 // documents returns the JSON documents of the commands with all their fields. It finds a document wherever a
-// value named "kind" is followed by another value: in the arguments of a call, the fields of a struct literal
-// and the results of a function. Bodies without a kind, such as those of HTTP routes, are listed by type name.
+// value named "kind" is followed by another value, or by a function that returns one: in the arguments of a
+// call, the fields of a struct literal and the results of a function. Bodies without a kind, such as those of
+// HTTP routes, are listed by type name.
 func documents(pkgs []*packages.Package) Surface {
 	d := &jsonReader{out: Surface{}, reached: map[types.Type]bool{}, assigned: map[types.Object][]string{},
 		described: map[ast.Expr]bool{}}
@@ -64,12 +65,21 @@ func (d *jsonReader) noteAssignment(p *packages.Package, n ast.Node) {
 func (d *jsonReader) findDocument(p *packages.Package, n ast.Node) {
 	pair := func(names []*types.Var, values []ast.Expr) {
 		i := slices.IndexFunc(names, func(v *types.Var) bool { return v.Name() == "kind" })
-		if i < 0 || i+1 >= min(len(names), len(values)) || !types.IsInterface(names[i+1].Type()) {
+		if i < 0 || i+1 >= min(len(names), len(values)) {
+			return
+		}
+		convert, _ := names[i+1].Type().(*types.Signature)
+		if !types.IsInterface(names[i+1].Type()) && (convert == nil || convert.Results().Len() != 1) {
 			return
 		}
 		for _, kind := range d.kinds(p, values[i]) {
-			if kind != "" && kind != "*" {
-				d.out.Add(program(p) + " " + kind)
+			if kind == "" || kind == "*" {
+				continue
+			}
+			d.out.Add(program(p) + " " + kind)
+			if convert != nil {
+				d.addType(program(p)+" "+kind+" ", convert.Results().At(0).Type(), nil)
+			} else {
 				d.addValue(p, program(p)+" "+kind+" ", values[i+1])
 			}
 		}

@@ -13,8 +13,8 @@ func (m *Model) press(msg tea.KeyPressMsg) tea.Cmd {
 		m.ahead = append(m.ahead, msg)
 		return nil
 	}
-	if went(m.note) && does != actBack {
-		m.note = "" // only what went wrong stays until it is taken away
+	if m.noteFades && does != actBack {
+		m.note = ""
 	}
 	switch does {
 	case actQuit:
@@ -131,7 +131,7 @@ func (m *Model) open(id string, around int64) tea.Cmd {
 	if around != 0 {
 		m.thread.chosen, m.thread.bottom, m.thread.under, m.focus = around, around, 0, choosing
 	}
-	return tea.Batch(saved, m.thread.load(m.acct, around), m.loadMembers())
+	return tea.Batch(saved, m.thread.load(m, around), m.loadMembers())
 }
 
 // step opens the next conversation of the list.
@@ -170,7 +170,7 @@ func (m *Model) more(near bool) tea.Cmd {
 	if !near {
 		return m.markRead()
 	}
-	return m.thread.load(m.acct, m.thread.messages[m.thread.last()].Seq)
+	return m.thread.load(m, m.thread.messages[m.thread.last()].Seq)
 }
 
 func (m *Model) scroll(by int) tea.Cmd {

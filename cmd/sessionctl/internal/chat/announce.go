@@ -13,7 +13,7 @@ type ringMsg string
 
 // announce tells of a message that nobody sees coming, as the settings say.
 func (m *Model) announce(e client.Event) tea.Cmd {
-	if e.Kind != client.EventMessage || e.Message.Mine || e.Message.Notice != nil || m.settings == nil {
+	if e.Kind != client.EventMessage || e.Message.Mine || e.Message.Notice != nil {
 		return nil
 	}
 	msg := *e.Message
@@ -25,12 +25,12 @@ func (m *Model) announce(e client.Event) tea.Cmd {
 		return nil
 	}
 	return func() tea.Msg {
-		all, err := m.settings()
+		all, err := m.svc.ListSettings(m.ctx, none)
 		if err != nil {
 			return nil
 		}
 		out := ""
-		for _, s := range all {
+		for _, s := range all.Settings {
 			switch {
 			case s.Name == "requests" && !s.On && msg.Request:
 				return nil

@@ -11,6 +11,8 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 )
 
 var profile = flag.String("profile", "", "directory of the `PROFILE` to measure with: see docs/benchmarks.md")
@@ -55,8 +57,9 @@ func BenchmarkMessenger(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+	svc := service.New(service.Config{Session: &session.Session{Client: c}}).Interactive(service.Unattended{})
 	newTester := func(width, height int) reader {
-		m := New(Of(context.Background(), c), Options{Conversation: list[0].ID})
+		m := New(b.Context(), svc, Options{Conversation: list[0].ID})
 		m.after = func(time.Duration, tea.Msg) tea.Cmd { return nil }
 		r := reader{m}
 		r.tell(tea.WindowSizeMsg{Width: width, Height: height})

@@ -1,14 +1,16 @@
 package chat
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	tea "charm.land/bubbletea/v2"
-)
 
-// What the messenger has no keys for is done by commands of sessionctl: menus put them together, and people
-// type them behind a slash. So both have the same words, the same answers and the same errors.
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/internal/cli"
+)
 
 // CommandIn returns the words of a line that is a command, or else the text that it is. A command begins with
 // one /, and its first word has no other, as the name of a file would; two begin a text with one. A word that
@@ -43,106 +45,60 @@ func words(line string) (out []string) {
 	return out
 }
 
-// commandMsg is what a command has printed.
-type commandMsg struct {
-	title, printed string
-	open           string // the conversation that it has begun; "": none
-	failed         func() // nil: what it printed is shown also if all went well
+// IsQuit reports whether a command ends chat.
+func IsQuit(args []string) bool {
+	return len(args) == 1 && slices.Contains([]string{"quit", "exit", "q"}, args[0])
 }
 
-// went reports whether a command says that it did what it was to do.
-func went(printed string) bool { return strings.HasPrefix(printed, "✓") }
-
-// perform plays a command beside the model. What it prints is shown when it ends.
-func (m *Model) perform(args ...string) tea.Cmd {
-	execute, title := m.execute, strings.Join(args[:min(len(args), 2)], " ")
-	m.working = title
-	return func() tea.Msg { return commandMsg{title: title, printed: execute(args...)} }
+// commandHelp lists the commands for the help page.
+var commandHelp = [][2]string{
+	{"/help", "this page; /help COMMAND explains a command"},
+	{"/to PEER", "open a conversation"},
+	{"/quit", "exit"},
+	{"/COMMAND", "run a sessionctl command; . is this conversation, as in /log . -n 5"},
+	{"//TEXT", "send a text that begins with /"},
 }
 
-// commandDone shows what a command has printed: a few lines as a note, more in a menu.
-func (m *Model) commandDone(msg commandMsg) tea.Cmd {
-	m.working = ""
-	text := strings.Trim(msg.printed, "\n")
+// runCommand runs a line that begins with a slash. If it fails, undo puts the line back.
+func (m *Model) runCommand(args []string, undo func()) tea.Cmd {
+	m.note = "" // it would be mistaken for the result
 	switch {
-	case msg.open != "":
-		m.note = text
-		return m.open(msg.open, 0)
-	case msg.failed != nil && went(text):
-		return nil
-	case msg.failed != nil:
-		msg.failed()
-	}
-	if strings.Count(text, "\n") < 3 {
-		if m.note = text; m.menu != nil {
-			return m.menu.refill()
-		}
-		return nil
-	}
-	m.menu = nil
-	var rows []row
-	for _, line := range m.screen.text(text, min(m.width, readable)-2) {
-		rows = append(rows, row{left: line})
-	}
-	return m.show(&menu{title: msg.title, wide: true, hint: "esc closes",
-		fill: func(string) ([]row, error) { return rows, nil }})
-}
-
-// does is a row that plays a command.
-func (m *Model) does(left, right string, args ...string) row {
-	return row{left: left, right: right, choose: func() tea.Cmd { return m.perform(args...) }}
-}
-
-// closes is does for what ends what the menu is about.
-func (m *Model) closes(left, right string, args ...string) row {
-	return row{left: left, right: right, choose: func() tea.Cmd {
-		m.menu = nil
-		return m.perform(args...)
-	}}
-}
-
-// asks is a row that asks for the last words of a command.
-func (m *Model) asks(left, right, prompt string, args ...string) row {
-	return m.asksFor(left, right, prompt, func(typed string) tea.Cmd {
-		return m.perform(append(slices.Clip(args), typed)...)
-	})
-}
-
-// begins is asks for what leads to a conversation, which is opened: the last word names it.
-func (m *Model) begins(left, right, prompt string, args ...string) row {
-	return m.asksFor(left, right, prompt, func(typed string) tea.Cmd {
-		perform := m.perform(append(slices.Clip(args), typed)...)
-		return func() tea.Msg {
-			msg := perform().(commandMsg)
-			if went(msg.printed) {
-				msg.open, _ = m.acct.Find(typed) // "" if others are called so too: the list has it
+	case IsQuit(args):
+		return m.quit()
+	case len(args) == 1 && args[0] == "help":
+		return m.show(m.commandHelpMenu())
+	case args[0] == "to" && len(args) > 1:
+		return m.start("to", func(ctx context.Context) (outcome, error) {
+			peer, err := m.svc.FindPeer(ctx, strings.Join(args[1:], " "))
+			if err != nil {
+				return outcome{}, err
 			}
-			return msg
+			return outcome{open: peer.String()}, nil
+		}, func(error) { undo() })
+	}
+	return m.start(strings.Join(args[:min(len(args), 2)], " "), func(ctx context.Context) (outcome, error) {
+		output, exit := m.execute(ctx, args)
+		if exit == cli.ExitOK {
+			return outcome{text: output}, nil
+		}
+		return outcome{}, &cli.Error{What: strings.TrimSpace(strings.TrimPrefix(output, "error: ")), Exit: exit}
+	}, func(err error) {
+		// With other exit codes the command may have taken effect, as a queued message has.
+		if exit := cli.Describe(err).Exit; exit == cli.ExitUsage || exit == cli.ExitNotFound {
+			undo()
 		}
 	})
 }
 
-func (m *Model) asksFor(title, right, prompt string, do func(typed string) tea.Cmd) row {
-	fill := func(typed string) ([]row, error) {
-		if typed == "" {
-			return []row{{left: "type it and press enter"}}, nil
+// commandHelpMenu is the help page with the commands in front.
+func (m *Model) commandHelpMenu() *menu {
+	width := min(m.width, readable)
+	rows := []row{{left: "Commands", head: true}}
+	for _, c := range commandHelp {
+		for _, line := range render.Wrap(c[1], max(width-14, 10)) {
+			rows, c[0] = append(rows, row{left: fmt.Sprintf(" %-9s  %s", c[0], line)}), ""
 		}
-		return []row{{left: typed, right: "enter does it", choose: func() tea.Cmd {
-			m.menu = nil
-			return do(typed)
-		}}}, nil
 	}
-	return row{left: title, right: right, choose: func() tea.Cmd {
-		return m.show(&menu{title: title, ask: asking(prompt + ": "), hint: "esc leaves it", fill: fill})
-	}}
-}
-
-// warns is a row that asks back before it plays a command that loses something.
-func (m *Model) warns(left, right, question string, args ...string) row {
-	return row{left: left, right: right, paint: paintWarning, choose: func() tea.Cmd {
-		yes := m.closes("yes, "+strings.ToLower(left[:1])+left[1:], "", append(slices.Clip(args), "--yes")...)
-		return m.show(&menu{title: question, fill: func(string) ([]row, error) {
-			return []row{{left: "no", choose: m.back}, yes}, nil
-		}})
-	}}
+	rows = append(append(rows, row{}), m.keys.rows(width)...)
+	return &menu{title: "Help", wide: true, hint: "esc closes", fill: func(string) ([]row, error) { return rows, nil }}
 }

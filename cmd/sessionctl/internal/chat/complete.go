@@ -7,6 +7,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // offered is how many completions are shown.
@@ -29,9 +30,9 @@ func (m *Model) loadMembers() tea.Cmd {
 	}
 	return func() tea.Msg {
 		out := membersMsg{id: id}
-		g, _ := m.acct.Group(id)
+		g, _ := m.svc.ShowGroup(m.ctx, sessionapi.GroupRequest{Group: id})
 		for _, p := range g.Members {
-			if p.Name != "" && p.Account != m.acct.Account().ID {
+			if p.Name != "" && p.Account != m.account().ID {
 				out.names = append(out.names, p.Name)
 			}
 		}

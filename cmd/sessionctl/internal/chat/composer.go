@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 const (
@@ -91,7 +93,9 @@ func (m *Model) saveDraft() tea.Cmd {
 		return nil
 	}
 	m.write.saved, m.drafts[id] = text, text
-	return m.do("keep draft", func() error { return m.acct.SetDraft(id, text) })
+	return m.do("save draft", func(ctx context.Context) (outcome, error) {
+		return outcome{}, m.svc.SetDraft(ctx, id, text)
+	})
 }
 
 // compose does what a key means in the composer.
@@ -132,57 +136,76 @@ func (m *Model) typed(msg tea.Msg) tea.Cmd {
 		m.write.typingSentAt = now
 		id := m.thread.id
 		cmds = append(cmds, func() tea.Msg {
-			_ = m.acct.Typing(id) // of no use later
+			_, _ = m.svc.Typing(m.ctx, sessionapi.TypingRequest{Peer: id}) // not worth retrying
 			return nil
 		})
 	}
 	return tea.Batch(cmds...)
 }
 
-// send sends what is written, or the edit, or plays the command that it is.
+// send sends the composed message or edit, or runs it as a command.
 func (m *Model) send() tea.Cmd {
-	text, id, w := strings.TrimRight(m.write.Value(), " \n"), m.thread.id, &m.write
-	if len(w.files) > 0 && w.edits == nil {
-		send := m.sendFiles(id, text)
-		w.drop()
-		w.Reset()
-		return send
+	typed, id, w := strings.TrimRight(m.write.Value(), " \n"), m.thread.id, &m.write
+	files, replyTo := w.files, w.replyTo
+	undo := func() {
+		if m.thread.id == id && w.Value() == "" && w.files == nil && w.edits == nil {
+			w.files, w.replyTo = files, replyTo
+			w.SetValue(typed)
+		}
 	}
-	if plain.Blank(text) {
+	switch {
+	case plain.Blank(typed) && (files == nil || w.edits != nil):
 		w.Reset()
 		return nil
+	case w.edits != nil:
+		return m.sendEdit(typed)
 	}
-	if m.execute != nil && w.edits == nil {
-		args, rest := CommandIn(text, id)
-		if args != nil {
+	r := sessionapi.SendRequest{To: []string{id}, SendOptions: sessionapi.SendOptions{Text: typed, Files: files}}
+	if m.execute != nil && files == nil {
+		var args []string
+		if args, r.Text = CommandIn(typed, id); args != nil {
 			w.Reset()
-			return m.perform(args...)
+			return tea.Batch(m.saveDraft(), m.runCommand(args, undo))
 		}
-		text = rest
 	}
-	if w.edits != nil {
-		old := *w.edits
-		w.drop()
-		if old.Text == text {
-			return nil
-		}
-		return m.do("edit", func() error { return m.acct.Edit(old.Ref(), text) })
-	}
-	out := client.Outgoing{Text: text}
-	if w.replyTo != nil {
-		out.ReplyTo, out.ReplyToAuthor = &w.replyTo.ID, &w.replyTo.From
+	if replyTo != nil {
+		r.Reply = replyTo.Ref().String()
 	}
 	w.drop()
 	w.Reset()
-	w.saved, w.typingSentAt, m.drafts[id] = "", time.Time{}, "" // sending ends the draft
+	w.saved, w.typingSentAt, m.drafts[id] = "", time.Time{}, "" // sending deletes the draft
 	m.thread.bottom, m.thread.under, m.thread.chosen, m.thread.fresh = 0, 0, 0, 0
-	send := m.doOr("send", func() error { return m.acct.Send(id, out) }, func() {
-		if m.thread.id == id && w.Value() == "" {
-			w.SetValue(text) // nothing that was written is lost
-		}
-	})
+	cmd := m.submit(r, undo)
 	if m.thread.newer {
-		return tea.Batch(send, m.thread.load(m.acct, 0))
+		return tea.Batch(cmd, m.thread.load(m, 0))
 	}
-	return send
+	return cmd
+}
+
+// submit sends a message. undo is called only if it was not queued, so that it cannot be sent twice.
+func (m *Model) submit(r sessionapi.SendRequest, undo func()) tea.Cmd {
+	queued := false
+	send := func(ctx context.Context) (outcome, error) {
+		sent, err := m.svc.Send(ctx, r)
+		queued = len(sent) > 0
+		return outcome{}, err
+	}
+	failed := func(error) {
+		if !queued {
+			undo()
+		}
+	}
+	if r.Files != nil { // reading them must not delay other messages
+		return m.start("send", send, failed)
+	}
+	return m.enqueue(job{"send", send, failed})
+}
+
+func (m *Model) sendEdit(text string) tea.Cmd {
+	old := *m.write.edits
+	m.write.drop()
+	if old.Text == text {
+		return nil
+	}
+	return m.do("edit", call(m.svc.Edit, sessionapi.EditRequest{Message: old.Ref().String(), Text: text}))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // redrawMsg has the screen drawn again: something on it was true for a while only.
@@ -42,9 +43,9 @@ func (m *Model) event(e client.Event) tea.Cmd {
 	}
 	cmds := []tea.Cmd{m.showAlert(e), m.announce(e)}
 	if here != "" {
-		cmds = append(cmds, loadRow(m.acct, here, false))
+		cmds = append(cmds, m.loadRow(here, false))
 	} else {
-		cmds = append(cmds, m.list.load(m.acct)) // somebody may be called otherwise now
+		cmds = append(cmds, m.list.load(m)) // somebody may be called otherwise now
 	}
 	if here == m.thread.id || here == "" {
 		cmds = append(cmds, m.refresh())
@@ -101,7 +102,7 @@ func (m *Model) refresh() tea.Cmd {
 	if around == 0 && t.bottom != 0 && t.index(t.bottom) < ahead {
 		around = t.bottom // what comes would push it out of the window
 	}
-	return t.load(m.acct, around)
+	return t.load(m, around)
 }
 
 func (m *Model) applyRow(msg rowMsg) tea.Cmd {
@@ -122,7 +123,7 @@ func (m *Model) applyList(msg listMsg) tea.Cmd {
 	l := &m.list
 	l.busy = false
 	if msg.err != nil {
-		m.note = "read conversations: " + msg.err.Error()
+		m.fail("read conversations", msg.err)
 		return nil
 	}
 	l.rows, l.read = msg.rows, true
@@ -137,7 +138,7 @@ func (m *Model) applyList(msg listMsg) tea.Cmd {
 	}
 	var cmds []tea.Cmd
 	if l.again {
-		cmds = append(cmds, l.load(m.acct))
+		cmds = append(cmds, l.load(m))
 	}
 	return tea.Batch(append(cmds, m.markRead())...)
 }
@@ -150,10 +151,10 @@ func (m *Model) applyWindow(w windowMsg) tea.Cmd {
 	t.loading = false
 	switch {
 	case w.err != nil:
-		m.note = "read messages: " + w.err.Error()
+		m.fail("read messages", w.err)
 		return nil
 	case w.around != 0 && len(w.messages) == 0: // it was deleted
-		return t.load(m.acct, 0)
+		return t.load(m, 0)
 	}
 	t.setWindow(w)
 	if t.chosen == 0 && m.focus == choosing {
@@ -163,7 +164,7 @@ func (m *Model) applyWindow(w windowMsg) tea.Cmd {
 		t.reveal(m.painter(), m.threadHeight())
 	}
 	if t.stale {
-		return t.load(m.acct, t.around)
+		return t.load(m, t.around)
 	}
 	return m.markRead()
 }
@@ -185,5 +186,5 @@ func (m *Model) markRead() tea.Cmd {
 	}
 	m.about.Unread, m.about.Marked = 0, false
 	id := m.thread.id
-	return m.do("mark as read", func() error { return m.acct.MarkRead(id) })
+	return m.do("mark as read", call(m.svc.MarkRead, sessionapi.PeerRequest{Peer: id}))
 }

@@ -1,9 +1,8 @@
 package chat
 
 import (
-	"errors"
+	"context"
 	"flag"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,8 +14,10 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 var update = flag.Bool("update", false, "write the frames into testdata")
@@ -32,9 +33,11 @@ var (
 
 // fake is an account in memory, Alice's. What is done to it is told as events, as a client does.
 type fake struct {
+	Service       // nil: an operation that no test expects panics
 	conversations []client.Conversation
 	messages      map[string][]client.Message
 	refuse        error // of everything that changes something
+	failSent      error // returned by Send along with a queued message
 	done          []string
 	events        []client.Event
 	read          int // messages that were handed out
@@ -72,17 +75,20 @@ func (f *fake) conversation(peer ident.Peer) *client.Conversation {
 	return &f.conversations[i]
 }
 
-func (f *fake) Account() client.Account { return client.Account{ID: alice, Name: "Alice"} }
-func (f *fake) Conversations() ([]client.Conversation, error) {
+func (f *fake) Account(context.Context, sessionapi.NoParams) (client.Account, error) {
+	return client.Account{ID: alice, Name: "Alice"}, nil
+}
+
+func (f *fake) ListConversations(context.Context, sessionapi.ConvListRequest) ([]client.Conversation, error) {
 	return slices.Clone(f.conversations), nil
 }
 
-func (f *fake) Conversation(id string) (client.Conversation, error) {
-	peer, _ := ident.ParsePeer(id)
+func (f *fake) ShowConversation(_ context.Context, r sessionapi.PeerRequest) (client.Conversation, error) {
+	peer, _ := ident.ParsePeer(r.Peer)
 	return *f.conversation(peer), nil
 }
 
-func (f *fake) Messages(q client.Filter) (out []client.Message, _ error) {
+func (f *fake) Messages(_ context.Context, q client.Filter) (out []client.Message, _ error) {
 	all := f.messages[q.Conversation]
 	defer func() { f.read += len(out) }()
 	switch {
@@ -100,114 +106,44 @@ func (f *fake) Messages(q client.Filter) (out []client.Message, _ error) {
 	return slices.Clone(all[max(len(all)-q.Limit, 0):]), nil
 }
 
-func (f *fake) Search(q client.Search) (out []client.Message, _ error) {
+func (f *fake) Search(_ context.Context, q sessionapi.SearchRequest) (out []client.Message, _ error) {
 	for _, v := range f.conversations {
 		for _, m := range f.messages[v.ID] {
-			if strings.Contains(m.Text, q.Text) && (q.Conversation == "" || q.Conversation == v.ID) {
-				out = append(out, m)
+			if strings.Contains(m.Text, q.Words[0]) && (q.In == "" || q.In == v.ID) {
+				out = slices.Insert(out, 0, m)
 			}
 		}
 	}
 	return out, nil
 }
 
-func (f *fake) Peers() ([]client.NamedPeer, error) {
+func (f *fake) Peers(context.Context) ([]client.NamedPeer, error) {
 	return []client.NamedPeer{{ID: bob, Called: naming.Called{Name: "Bob"}},
 		{ID: carol, Called: naming.Called{Name: "Carol"}}}, nil
 }
 
-func (f *fake) Requests() ([]client.Request, error) {
+func (f *fake) ListRequests(context.Context, sessionapi.NoParams) ([]client.Request, error) {
 	return []client.Request{{Contact: client.Contact{ID: carol, Name: "Carol"},
 		Last: client.Message{Text: "we met at the lake", SentAt: noon}}}, nil
 }
 
-func (f *fake) Contacts() ([]client.Contact, error) {
+func (f *fake) ListContacts(context.Context, sessionapi.NoParams) ([]client.Contact, error) {
 	return []client.Contact{{ID: bob, Name: "Bob", Verified: true},
 		{ID: carol, Name: "Carol", Blocked: true}}, nil
 }
 
-func (f *fake) Devices() (client.Devices, error) {
+func (f *fake) ListDevices(context.Context, sessionapi.NoParams) (client.Devices, error) {
 	return client.Devices{Devices: []client.Device{{ID: ident.DeviceID{1}, Label: "laptop", This: true},
 		{ID: ident.DeviceID{2}, Label: "phone", Status: "active", LastSeen: noon}},
 		Pending: []client.PendingLink{{Label: "tablet", AskedAt: noon}}}, nil
 }
 
-func (f *fake) Group(string) (client.Group, error) {
-	return client.Group{ID: team, Name: "team", Role: client.RoleAdmin, Status: client.GroupJoined,
+func (f *fake) ShowGroup(context.Context, sessionapi.GroupRequest) (view.Group, error) {
+	return view.Group{Group: client.Group{ID: team, Name: "team", Role: client.RoleAdmin, Status: client.GroupJoined,
 		Members: []client.GroupMember{
 			{Account: alice, Name: "Alice", Role: client.RoleAdmin, Status: "member"},
-			{Account: bob, Name: "Bob", Role: client.RoleMember, Status: "member"}}}, nil
+			{Account: bob, Name: "Bob", Role: client.RoleMember, Status: "member"}}}}, nil
 }
-
-func (f *fake) Find(typed string) (string, error) {
-	if id, err := ident.ParsePeer(typed); err == nil {
-		return id.String(), nil
-	}
-	return "", errors.New("nobody")
-}
-
-// change notes what was done, does it to a message, and tells of it.
-func (f *fake) change(ref client.Ref, change func(*client.Message), format string, args ...any) error {
-	if f.refuse != nil {
-		return f.refuse
-	}
-	f.done = append(f.done, fmt.Sprintf(format, args...))
-	for _, all := range f.messages {
-		for i := range all {
-			if all[i].Ref() == ref {
-				change(&all[i])
-				f.events = append(f.events, client.Event{Kind: client.EventUpdate, Message: &all[i]})
-			}
-		}
-	}
-	return nil
-}
-
-func (f *fake) Send(id string, o client.Outgoing) error {
-	if f.refuse != nil {
-		return f.refuse
-	}
-	peer, _ := ident.ParsePeer(id)
-	m := f.say(peer, alice, o.Text, 0)
-	m.ReplyTo, m.State = o.ReplyTo, client.StateQueued
-	f.events = append(f.events, client.Event{Kind: client.EventMessage, Message: m})
-	f.done = append(f.done, "send "+o.Text)
-	return nil
-}
-
-func (f *fake) Edit(ref client.Ref, text string) error {
-	return f.change(ref, func(m *client.Message) { m.Text, m.Edited = text, true }, "edit %s", text)
-}
-
-func (f *fake) React(ref client.Ref, emoji string, on bool) error {
-	return f.change(ref, func(m *client.Message) {
-		if m.Reactions = nil; on {
-			m.Reactions = []client.Reaction{{Emoji: emoji, From: alice}}
-		}
-	}, "react %s %t", emoji, on)
-}
-
-func (f *fake) Delete(ref client.Ref, everyone bool) error {
-	return f.change(ref, func(m *client.Message) { m.Text, m.Deleted = "", true }, "delete %t", everyone)
-}
-
-func (f *fake) Resend(ref client.Ref) error { return f.change(ref, func(*client.Message) {}, "resend") }
-
-func (f *fake) MarkRead(id string) error {
-	peer, _ := ident.ParsePeer(id)
-	v := f.conversation(peer)
-	v.Unread, v.Mentions = 0, 0
-	f.done = append(f.done, "read")
-	return f.refuse
-}
-
-func (f *fake) SetDraft(id, text string) error {
-	peer, _ := ident.ParsePeer(id)
-	f.conversation(peer).Draft = text
-	return f.refuse
-}
-
-func (f *fake) Typing(string) error { return nil }
 
 // tester is a person in front of the messenger.
 type tester struct {
@@ -220,7 +156,7 @@ type tester struct {
 func newTester(t *testing.T, acct *fake, o Options, width, height int) *tester {
 	t.Helper()
 	o.Now = func() time.Time { return noon }
-	d := &tester{Model: New(acct, o), t: t, acct: acct}
+	d := &tester{Model: New(t.Context(), acct, o), t: t, acct: acct}
 	d.after = func(time.Duration, tea.Msg) tea.Cmd { return nil }
 	d.tell(tea.WindowSizeMsg{Width: width, Height: height}, client.Event{Kind: client.EventOnline})
 	d.run(d.Init())

@@ -73,7 +73,7 @@ type fileMsg string
 // it, adds the file.
 func (m *Model) paste(msg tea.PasteMsg) tea.Cmd {
 	path, ok := pastedPath(msg.Content)
-	if !ok || m.execute == nil {
+	if !ok {
 		return m.typed(msg)
 	}
 	return func() tea.Msg {
@@ -105,31 +105,4 @@ func pastedPath(text string) (path string, ok bool) {
 		text = filepath.Join(home, rest)
 	}
 	return text, filepath.IsAbs(text)
-}
-
-// sendFiles sends what is written with its files: the command for it takes out of pictures what others need
-// not know.
-func (m *Model) sendFiles(id, text string) tea.Cmd {
-	args := []string{"send"}
-	for _, path := range m.write.files {
-		args = append(args, "--file", path)
-	}
-	if m.write.replyTo != nil {
-		args = append(args, "--reply", m.write.replyTo.ID.String())
-	}
-	args = append(args, "--", id)
-	if text != "" {
-		args = append(args, text)
-	}
-	perform, files, replyTo := m.perform(args...), m.write.files, m.write.replyTo
-	return func() tea.Msg {
-		msg := perform().(commandMsg)
-		msg.failed = func() { // nothing that was written is lost
-			if m.thread.id == id && m.write.Value() == "" && m.write.files == nil {
-				m.write.files, m.write.replyTo = files, replyTo
-				m.write.SetValue(text)
-			}
-		}
-		return msg
-	}
 }

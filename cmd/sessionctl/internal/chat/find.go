@@ -9,9 +9,9 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/forPelevin/gomoji"
 
-	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // found is how many messages a search shows.
@@ -36,7 +36,7 @@ func (m *Model) jumpMenu() *menu {
 	return &menu{title: "Jump to", ask: asking("name, ID or link: "), hint: "enter opens",
 		fill: func(typed string) (out []row, err error) {
 			open := func(id string) func() tea.Cmd { return func() tea.Cmd { return m.open(id, 0) } }
-			all, err := m.acct.Conversations()
+			all, err := m.svc.ListConversations(m.ctx, sessionapi.ConvListRequest{})
 			if err != nil {
 				return nil, err
 			}
@@ -51,7 +51,7 @@ func (m *Model) jumpMenu() *menu {
 					out = append(out, row{left: titleOf(&v), right: right, choose: open(v.ID)})
 				}
 			}
-			people, err := m.acct.Peers()
+			people, err := m.svc.Peers(m.ctx)
 			for _, p := range people {
 				if id := p.ID.String(); !listed[id] && matches(p.Label(), typed) {
 					begin := func() tea.Cmd {
@@ -65,12 +65,12 @@ func (m *Model) jumpMenu() *menu {
 			if len(out) > 0 || typed == "" {
 				return out, err
 			}
-			id, err := m.acct.Find(typed)
+			id, err := m.svc.FindPeer(m.ctx, typed)
 			if err != nil {
 				return []row{{left: "nobody is known as " + refs.Say(typed),
 					right: "paste an ID or a link to write to somebody new"}}, nil
 			}
-			return []row{{left: "write to " + id, choose: open(id)}}, nil
+			return []row{{left: "write to " + id.String(), choose: open(id.String())}}, nil
 		}}
 }
 
@@ -96,8 +96,8 @@ func (m *Model) searchMenu() *menu {
 			if typed == "" {
 				return []row{{left: "type what was written"}}, nil
 			}
-			all, err := m.acct.Search(client.Search{Text: typed, Conversation: here, Limit: found})
-			for _, hit := range all {
+			all, err := m.svc.Search(m.ctx, sessionapi.SearchRequest{Words: []string{typed}, In: here, Number: found})
+			for _, hit := range slices.Backward(all) {
 				who := refs.Say(hit.FromName)
 				if hit.Mine {
 					who = "me"

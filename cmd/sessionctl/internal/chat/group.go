@@ -1,81 +1,121 @@
 package chat
 
 import (
+	"cmp"
+	"fmt"
+	"io"
+
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// groupRows are what can be done with a group, for who this account is in it.
+// groupRows returns the actions that the account's role allows in a group.
 func (m *Model) groupRows(id string) (out []row, err error) {
-	g, err := m.acct.Group(id)
+	group := sessionapi.GroupRequest{Group: id}
+	g, err := m.svc.ShowGroup(m.ctx, group)
 	if err != nil {
 		return nil, err
 	}
 	if g.Status == client.GroupInvited {
-		return []row{m.closes("Join", "accept the invitation", "group", "join", id),
-			m.closes("Decline", "", "group", "decline", id), {}}, nil
+		return []row{m.closes("Join", "accept the invitation", m.join(id)),
+			m.closes("Decline", "", change(m.svc.DeclineInvitation, group)), {}}, nil
 	}
 	members := func() tea.Cmd { return m.show(m.membersMenu(id)) }
 	out = append(out, row{left: "Members", right: render.Count(len(g.Members), "member"), choose: members},
-		m.does("About the group", g.Description, "group", "show", id),
-		m.does("Pinned messages", "", "group", "pinned", id))
+		m.does("About the group", g.Description, report(m.svc.ShowGroup, group,
+			func(w io.Writer, st render.Style, g view.Group) { g.Write(w, st, m.now()) })),
+		m.does("Pinned messages", "", report(m.svc.PinnedMessages, group, m.writePinned)))
 	if g.Role == client.RoleAdmin {
-		out = append(out, row{left: "Add somebody", choose: func() tea.Cmd { return m.show(m.addMenu(id)) }},
-			m.does("Make a link", "who has it can ask to join", "group", "link", id),
-			m.asks("Rename", g.Name, "name", "group", "rename", id),
-			m.asks("Describe", g.Description, "text", "group", "describe", id))
+		out = append(out, row{left: "Add a member", choose: func() tea.Cmd { return m.show(m.addMenu(id)) }},
+			m.does("Create a link", "anyone with it can ask to join",
+				report(m.svc.CreateLink, sessionapi.GroupLinkRequest{Group: id}, m.writeLink)),
+			m.asks("Rename", g.Name, "name", func(name string) task {
+				return change(m.svc.RenameGroup, sessionapi.GroupRenameRequest{Group: id, Name: name})
+			}),
+			m.asks("Describe", g.Description, "text", func(text string) task {
+				return change(m.svc.DescribeGroup, sessionapi.GroupDescribeRequest{Group: id, Text: text})
+			}))
 	}
-	return append(out, m.warns("Leave the group", "", "Leave the group?", "group", "leave", id), row{}), nil
+	return append(out, m.confirms("Leave the group", "", "Leave the group?", change(m.svc.LeaveGroup, group)),
+		row{}), nil
+}
+
+func (m *Model) join(link string) task {
+	return report(m.svc.JoinGroup, sessionapi.GroupJoinRequest{Link: link},
+		func(w io.Writer, st render.Style, g view.Group) { view.WriteJoin(w, st, g.Group) })
+}
+
+func (m *Model) writePinned(w io.Writer, st render.Style, pinned []client.Message) {
+	if len(pinned) == 0 {
+		fmt.Fprintln(w, "nothing is pinned")
+	}
+	for _, msg := range pinned {
+		view.WriteMessage(w, st, msg, view.Place{}, m.now())
+	}
+}
+
+// writeLink prints enough lines for a page, which stays open while the link is copied.
+func (m *Model) writeLink(w io.Writer, _ render.Style, l service.NewLink) {
+	fmt.Fprintf(w, "Link to %s:\n\n%s\n\n%s\n", refs.SayGroup(l.Group), l.Link.Link,
+		view.LinkTerms(l.Group, l.Link, "/", m.now()))
 }
 
 func (m *Model) membersMenu(id string) *menu {
 	return &menu{title: "Members", hint: "enter writes  p promote  d demote  x remove  a approve",
 		fill: func(string) (out []row, err error) {
-			g, err := m.acct.Group(id)
+			g, err := m.svc.ShowGroup(m.ctx, sessionapi.GroupRequest{Group: id})
 			if err != nil {
 				return nil, err
 			}
 			for _, p := range g.Members {
-				who, name := p.Account.String(), p.Name
-				if name == "" {
-					name = refs.ShortAccount(p.Account)
-				}
-				about := string(p.Role)
-				if p.Status != "member" {
-					about = p.Status
-				}
-				keys := map[string]func() tea.Cmd{}
-				if g.Role == client.RoleAdmin && p.Account != m.acct.Account().ID {
-					keys["p"] = m.does("", "", "group", "promote", id, who).choose
-					keys["d"] = m.does("", "", "group", "demote", id, who).choose
-					keys["x"] = m.warns("Remove "+name, "", "Remove "+name+"? The group gets new keys.",
-						"group", "remove", id, who).choose
-				}
-				out = append(out, row{left: name, right: about, keys: keys,
-					choose: func() tea.Cmd { return m.open(who, 0) }})
+				out = append(out, m.memberRow(g, p))
 			}
 			for _, p := range g.Pending {
 				if p.Kind == "request" || p.Kind == "return" {
-					approve := m.does("", "", "group", "approve", id, p.Account.String()).choose
-					out = append(out, row{left: refs.ShortAccount(p.Account), right: "asks to be let in",
-						keys: map[string]func() tea.Cmd{"a": approve}})
+					approve := m.does("Approve", "", change(m.svc.ApproveMember,
+						sessionapi.GroupMemberRequest{Group: id, Member: p.Account.String()}))
+					out = append(out, row{left: refs.ShortAccount(p.Account), right: "asks to join",
+						keys: map[string]func() tea.Cmd{"a": approve.choose}})
 				}
 			}
 			return out, nil
 		}}
 }
 
-// addMenu lists who can be invited to a group.
+func (m *Model) memberRow(g view.Group, p client.GroupMember) row {
+	id, who, name := g.ID.String(), p.Account.String(), cmp.Or(p.Name, refs.ShortAccount(p.Account))
+	r := row{left: name, right: string(p.Role), choose: func() tea.Cmd { return m.open(who, 0) }}
+	if p.Status != "member" {
+		r.right = p.Status
+	}
+	if g.Role == client.RoleAdmin && p.Account != m.account().ID {
+		promote := change(m.svc.Promote, sessionapi.GroupPromoteRequest{Group: id, Member: who})
+		demote := change(m.svc.Demote, sessionapi.GroupDemoteRequest{Group: id, Member: who})
+		remove := change(m.svc.RemoveMembers, sessionapi.GroupRemoveRequest{Group: id, Members: []string{who}})
+		r.keys = map[string]func() tea.Cmd{
+			"p": m.does("Promote", "", promote).choose,
+			"d": m.does("Demote", "", demote).choose,
+			"x": m.confirms("Remove "+name, "", "Remove "+name+"? The group gets new keys.", remove).choose,
+		}
+	}
+	return r
+}
+
+// addMenu lists the contacts that can be invited to a group.
 func (m *Model) addMenu(id string) *menu {
 	return &menu{title: "Add to the group", ask: asking("name: "), hint: "enter invites",
 		fill: func(typed string) (out []row, err error) {
-			all, err := m.acct.Contacts()
+			all, err := m.svc.ListContacts(m.ctx, none)
 			for _, p := range all {
 				if name := refs.ContactName(p); matches(name, typed) && !p.Blocked {
-					out = append(out, m.closes(name, "", "group", "add", id, p.ID.String()))
+					out = append(out, m.closes(name, "", change(m.svc.AddMembers,
+						sessionapi.GroupAddRequest{Group: id, Members: []string{p.ID.String()}})))
 				}
 			}
 			return out, err

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // list is the conversations of the account.
@@ -30,14 +31,14 @@ type listMsg struct {
 }
 
 // load reads the list, once at a time.
-func (l *list) load(acct Account) tea.Cmd {
+func (l *list) load(m *Model) tea.Cmd {
 	if l.busy {
 		l.again = true
 		return nil
 	}
 	l.busy, l.again = true, false
 	return func() tea.Msg {
-		rows, err := acct.Conversations()
+		rows, err := m.svc.ListConversations(m.ctx, sessionapi.ConvListRequest{})
 		rows = slices.DeleteFunc(rows, isUnlisted)
 		return listMsg{rows, err}
 	}
@@ -51,9 +52,9 @@ type rowMsg struct {
 }
 
 // loadRow reads one conversation: that takes a hundredth of what the list does.
-func loadRow(acct Account, id string, open bool) tea.Cmd {
+func (m *Model) loadRow(id string, open bool) tea.Cmd {
 	return func() tea.Msg {
-		v, err := acct.Conversation(id)
+		v, err := m.svc.ShowConversation(m.ctx, sessionapi.PeerRequest{Peer: id})
 		v.ID = id
 		return rowMsg{v, err, open}
 	}
@@ -126,7 +127,7 @@ func titleOf(v *client.Conversation) string {
 
 // when is the time of a conversation's last message, as short as it can be.
 func when(t, now time.Time) string {
-	t, now = t.Local(), now.Local()
+	t = t.In(now.Location())
 	switch day := t.Format(time.DateOnly); {
 	case t.Unix() <= 0:
 		return ""

@@ -1,6 +1,8 @@
 package chat
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"image"
 	"os"
@@ -12,26 +14,61 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/internal/cli"
 )
 
-// shell notes the commands that the messenger plays.
-type shell struct{ commandDone []string }
-
-func (s *shell) options(o Options) Options {
-	o.Execute = func(args ...string) string {
-		s.commandDone = append(s.commandDone, strings.Join(args, " "))
-		return "✓ done"
-	}
-	o.Settings = func() ([]sessionapi.Setting, error) {
-		return []sessionapi.Setting{{Name: "receipts", On: true, About: "tell when messages were read"},
-			{Name: "bell", Here: true, Value: "off", About: "ring"},
-			{Name: "notify", Here: true, On: true, Value: "name", About: "tell the desktop"}}, nil
-	}
-	return o
+// withCommands returns a tester whose slash commands are recorded. The command "bad" fails.
+func withCommands(t *testing.T, conversation string) *tester {
+	f := busy()
+	return newTester(t, f, Options{Conversation: conversation,
+		Execute: func(_ context.Context, args []string) (string, int) {
+			if args[0] == "bad" {
+				return "✓ looks fine\nerror: unknown command", cli.ExitUsage
+			}
+			f.done = append(f.done, strings.Join(args, " "))
+			return "note: a warning comes first\n✓ done", cli.ExitOK
+		}}, 80, 30)
 }
 
-func TestMenusPlayCommands(t *testing.T) {
+func TestSlashCommands(t *testing.T) {
+	d := withCommands(t, bob.String())
+	if d.press("/help", "enter"); !strings.Contains(d.frame(), "/quit") || !strings.Contains(d.frame(), "ctrl+k") {
+		t.Errorf("/help does not list commands and keys:\n%s", d.frame())
+	}
+	if d.press("esc", "/sync pull", "enter"); d.write.Value() != "" {
+		t.Errorf("a command with exit code 0 is back in the composer: %q", d.write.Value())
+	}
+	if d.press("/to "+carol.String(), "enter"); d.thread.id != carol.String() {
+		t.Errorf("/to opened %s, want Carol", d.thread.id)
+	}
+	d.write.Reset() // her draft
+	if d.press("/bad", "enter"); d.write.Value() != "/bad" || !strings.Contains(d.frame(), "unknown command") {
+		t.Errorf("after a mistyped command the composer has %q in\n%s", d.write.Value(), d.frame())
+	}
+	d.write.Reset()
+	if d.press("/quit", "enter"); !d.left || d.acct.conversation(carol).Draft != "" {
+		t.Errorf("/quit: left %t, with the draft %q", d.left, d.acct.conversation(carol).Draft)
+	}
+	d.did("sync pull")
+}
+
+func TestQueuedMessageDoesNotReturnToTheComposer(t *testing.T) {
+	d := open(t)
+	d.acct.failSent = errors.New("queued until an admin lets this account in")
+	d.attach("a.heic")
+	if d.press("look", "enter", "enter"); !strings.Contains(d.frame(), "queued until") {
+		t.Errorf("the error is not shown:\n%s", d.frame())
+	}
+	d.did("send look + a.heic")
+
+	d.acct.refuse = errors.New("no such file")
+	d.attach("b.heic")
+	if d.press("again", "enter"); d.write.Value() != "again" || !slices.Equal(d.write.files, []string{"b.heic"}) {
+		t.Errorf("a message that was not queued is lost: the composer has %q, %q", d.write.Value(), d.write.files)
+	}
+}
+
+func TestMenusCallTheService(t *testing.T) {
 	b, c, g := bob.String(), carol.String(), team.String()
 	for _, tt := range []struct {
 		open string
@@ -40,26 +77,24 @@ func TestMenusPlayCommands(t *testing.T) {
 	}{
 		{b, []string{"/react last 👍", "enter"}, "react last 👍"},
 		{b, []string{"/conv mute .", "enter"}, "conv mute " + b},
-		{b, []string{"ctrl+o", "down", "down", "enter"}, "conv pin " + b},
-		{b, []string{"f3", "enter", "a"}, "request accept " + c},
-		{b, []string{"f3", "enter", "b"}, "request decline " + c + " --block"},
+		{b, []string{"ctrl+o", "down", "down", "enter"}, "PinConversation {" + b + " false}"},
+		{b, []string{"f3", "enter", "a"}, "AcceptRequest {" + c + "}"},
+		{b, []string{"f3", "enter", "b"}, "DeclineRequest {" + c + " true}"},
 		{b, []string{"f3", "down", "enter", "b", "enter", "down", "enter", "Bobby", "enter"},
-			"contact nick " + b + " Bobby"},
+			"SetNick {" + b + " Bobby}"},
 		{b, []string{"f3", "down", "down", "enter", "enter", "7K2M-9QXD", "enter"},
-			"device approve 7K2M-9QXD"},
+			"ApproveDevice {7K2M-9QXD false {false <nil>}}"},
 		{b, []string{"f3", "down", "down", "enter", "end", "up", "x", "down", "enter"},
-			"device revoke 02000000000000000000000000000000 --yes"},
-		{b, []string{"f3", "down", "down", "down", "enter", "enter"}, "settings set receipts off"},
-		{b, []string{"f3", "down", "down", "down", "enter", "down", "enter"}, "settings set bell on"},
-		{g, []string{"f2", "enter", "down", "p"}, "group promote " + g + " " + b},
-		{g, []string{"f2", "down", "down", "down", "enter", "bob", "enter"}, "group add " + g + " " + b},
+			"RevokeDevice {02000000000000000000000000000000}"},
+		{b, []string{"f3", "down", "down", "down", "enter", "enter"}, "SetSetting {receipts off}"},
+		{b, []string{"f3", "down", "down", "down", "enter", "down", "enter"}, "SetSetting {bell on}"},
+		{g, []string{"f2", "enter", "down", "p"}, "Promote {" + g + " " + b + " false}"},
+		{g, []string{"f2", "down", "down", "down", "enter", "bob", "enter"},
+			"AddMembers {" + g + " [" + b + "] 0 }"},
 	} {
-		var s shell
-		d := newTester(t, busy(), s.options(Options{Conversation: tt.open}), 80, 30)
+		d := withCommands(t, tt.open)
 		d.press(tt.keys...)
-		if got := strings.Join(s.commandDone, "; "); got != tt.want {
-			t.Errorf("%q played %q, want %q in\n%s", tt.keys, got, tt.want, d.frame())
-		}
+		d.did(tt.want)
 	}
 }
 
@@ -76,7 +111,7 @@ func TestCommandsMayHaveQuotes(t *testing.T) {
 }
 
 func TestBackLeadsThroughMenus(t *testing.T) {
-	d := newTester(t, busy(), (&shell{}).options(Options{Conversation: bob.String()}), 80, 30)
+	d := withCommands(t, bob.String())
 	d.press("f3", "down", "enter", "enter", "esc", "esc")
 	if d.menu == nil || d.menu.title != "Account" {
 		t.Errorf("two steps back from a contact is not the first menu:\n%s", d.frame())
@@ -110,7 +145,7 @@ func TestKeysMayComeFasterThanRows(t *testing.T) {
 
 // TestMenusBelowStayFresh leaves a menu while it is being read, and comes back.
 func TestMenusBelowStayFresh(t *testing.T) {
-	d := newTester(t, busy(), (&shell{}).options(Options{Conversation: bob.String()}), 80, 30)
+	d := withCommands(t, bob.String())
 	d.press("f3", "down")
 	refill := d.menu.refill()
 	d.press("enter")
@@ -128,8 +163,7 @@ func TestFilesAreChosenOrPasted(t *testing.T) {
 		}
 	}
 	t.Chdir(dir)
-	var s shell
-	d := newTester(t, busy(), s.options(Options{Conversation: bob.String()}), 80, 30)
+	d := withCommands(t, bob.String())
 	d.press("ctrl+u", "beach", "enter")
 	d.tell(tea.PasteMsg{Content: strings.ReplaceAll(filepath.Join(dir, "a b.txt"), " ", `\ `)},
 		tea.PasteMsg{Content: "/no/such/file"})
@@ -137,11 +171,7 @@ func TestFilesAreChosenOrPasted(t *testing.T) {
 		t.Errorf("the files are not shown:\n%s", d.frame())
 	}
 	d.press("enter")
-	want := "send --file " + filepath.Join(dir, "beach.jpg") + " --file " + filepath.Join(dir, "a b.txt") +
-		" -- " + bob.String() + " /no/such/file"
-	if len(s.commandDone) != 1 || s.commandDone[0] != want {
-		t.Errorf("got %q, want %q", s.commandDone, want)
-	}
+	d.did("send /no/such/file + " + filepath.Join(dir, "beach.jpg") + " + " + filepath.Join(dir, "a b.txt"))
 }
 
 func TestWordsAreCompleted(t *testing.T) {

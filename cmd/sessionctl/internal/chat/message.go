@@ -37,7 +37,7 @@ type painter struct {
 // message returns the lines of a message, and the pictures that stand over empty ones among them; before is
 // what stands above it, nil if nothing does.
 func (p *painter) message(before, m *client.Message) (lines []string, pictures []tea.Image) {
-	date := func(m *client.Message) string { return m.SentAt.Local().Format(time.DateOnly) }
+	date := func(m *client.Message) string { return m.SentAt.In(p.now.Location()).Format(time.DateOnly) }
 	day := before == nil || date(before) != date(m)
 	if day {
 		lines = append(lines, p.rule(dayOf(m.SentAt, p.now), paintDim))
@@ -46,7 +46,7 @@ func (p *painter) message(before, m *client.Message) (lines []string, pictures [
 		lines = append(lines, p.rule("new", paintUnread))
 	}
 	if m.Notice != nil {
-		return append(lines, p.remark("·", m.SentAt.Local().Format("15:04")+" "+m.Text, paintDim)...), nil
+		return append(lines, p.remark("·", m.SentAt.In(p.now.Location()).Format("15:04")+" "+m.Text, paintDim)...), nil
 	}
 	marks := p.marks(m)
 	if day || len(marks) > 0 || m.Seq == p.fresh || before.Notice != nil || before.From != m.From ||
@@ -126,7 +126,7 @@ func (p *painter) heading(m *client.Message, marks []string) string {
 	case m.FromName == "":
 		name = refs.ShortAccount(m.From)
 	}
-	line := p.theme.paint(paint, p.line(name)) + p.theme.paint(paintDim, " "+m.SentAt.Local().Format("15:04"))
+	line := p.theme.paint(paint, p.line(name)) + p.theme.paint(paintDim, " "+m.SentAt.In(p.now.Location()).Format("15:04"))
 	if m.MentionsMe {
 		line += " " + p.theme.paint(paintMention, "mentions you")
 	}
@@ -215,7 +215,7 @@ func (p *painter) rule(word, paint string) string {
 
 // dayOf names a day as people do.
 func dayOf(t, now time.Time) string {
-	t, now = t.Local(), now.Local()
+	t = t.In(now.Location())
 	switch t.Format(time.DateOnly) {
 	case now.Format(time.DateOnly):
 		return "today"

@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"context"
 	"image"
 	"time"
 
@@ -9,27 +10,23 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Options say how the messenger behaves. Zero fields have the defaults.
+// Options configure a Model. Zero fields select the defaults.
 type Options struct {
-	Conversation string           // ID of the one to begin with
-	Now          func() time.Time // nil: time.Now
-	ASCII        bool             // the terminal draws nothing else
-	Dir          string           // where files are looked for first; "": in the process's directory
-	Note         string           // what the user must be told first
+	Conversation string           // ID of the conversation to open
+	Now          func() time.Time // in the user's time zone; nil: time.Now
+	ASCII        bool             // the terminal can show only ASCII
+	Dir          string           // where the file menu starts; "": the working directory
+	Note         string           // shown at the start
 	Keys         Keys
 	Theme        Theme
-	// Alert says in a person's words what must be told of an event; "": nothing. It may take its time.
+	// Alert returns the text to show for an event, or "". It can block.
 	Alert func(client.Event) string
-	// Execute plays a command of sessionctl on the account, and returns what it prints. nil: nothing is a
-	// command.
-	Execute func(args ...string) (printed string)
-	// Picture reads the preview of a picture, nil if it is none; nil: none is shown.
+	// Execute runs a sessionctl command on the profile. If it is nil, a slash does not start a command.
+	Execute func(ctx context.Context, args []string) (output string, exit int)
+	// Picture decodes a preview, or returns nil. If it is nil, no previews are shown.
 	Picture func(preview []byte) image.Image
-	// Settings lists those of the account and of this device; nil: there are none.
-	Settings func() ([]sessionapi.Setting, error)
 }
 
 // pane is where keys go.
@@ -43,13 +40,13 @@ const (
 
 // Model is what the messenger shows.
 type Model struct {
-	acct     Account
+	ctx      context.Context // of all calls to the service
+	svc      Service
 	keys     Keys
 	theme    Theme
 	screen   screen
 	alert    func(client.Event) string
-	execute  func(args ...string) string
-	settings func() ([]sessionapi.Setting, error)
+	execute  func(ctx context.Context, args []string) (output string, exit int)
 	picture  func(preview []byte) image.Image
 	pictures map[string]image.Image // that were read, by file
 	cells    tea.ImageSupportMsg    // how large the terminal's are
@@ -69,20 +66,24 @@ type Model struct {
 	menu          *menu             // in place of the thread; nil: none
 	ahead         []tea.KeyPressMsg // typed behind an Enter that the menu still has to do
 
-	working  string // the command that is under way
-	note     string // what the user must be told; stays until it is taken away
-	online   bool
-	offline  string // why, once that is known
-	away     bool   // the terminal has not the user's attention
-	typists  map[ident.AccountID]time.Time
-	jobs     []job // what is to be done, in its order
-	quitting bool
+	tasks     int      // that are running
+	working   string   // title of the newest of them
+	note      string   // shown above the status line
+	noteFades bool     // the next key removes the note
+	warnings  []string // of operations that have not ended yet
+	online    bool
+	offline   string // why, once that is known
+	away      bool   // the terminal has not the user's attention
+	typists   map[ident.AccountID]time.Time
+	jobs      []job // what is to be done, in its order
+	quitting  bool
+	signalled bool // quitting cannot be cancelled
 }
 
-// New returns the messenger of an account. Errors come later, on the screen.
-func New(acct Account, o Options) *Model {
-	m := &Model{acct: acct, first: o.Conversation, dir: o.Dir, note: o.Note, keys: o.Keys, theme: o.Theme, now: o.Now, alert: o.Alert,
-		execute: o.Execute, settings: o.Settings, picture: o.Picture, screen: screen{ascii: o.ASCII},
+// New returns the chat for a service, which it calls with ctx.
+func New(ctx context.Context, svc Service, o Options) *Model {
+	m := &Model{ctx: ctx, svc: svc, first: o.Conversation, dir: o.Dir, note: o.Note, keys: o.Keys, theme: o.Theme,
+		now: o.Now, alert: o.Alert, execute: o.Execute, picture: o.Picture, screen: screen{ascii: o.ASCII},
 		pictures: map[string]image.Image{}, typists: map[ident.AccountID]time.Time{}, drafts: map[string]string{}}
 	if m.keys == nil {
 		m.keys = DefaultKeys()
@@ -103,45 +104,48 @@ func New(acct Account, o Options) *Model {
 // Init reads what is shown first.
 func (m *Model) Init() tea.Cmd {
 	if m.first == "" {
-		return m.list.load(m.acct)
+		return m.list.load(m)
 	}
-	return tea.Batch(loadRow(m.acct, m.first, true), m.list.load(m.acct))
+	return tea.Batch(m.loadRow(m.first, true), m.list.load(m))
 }
 
-// job is something that changes the account. Jobs are done one after the other: what was sent first is first.
+// A job is a task that changes the account. Jobs run one at a time, so messages keep their order.
 type job struct {
 	what   string
-	run    func() error
-	failed func()
+	run    task
+	failed func(error) // can be nil
 }
 
 // doneMsg is the end of the first job.
 type doneMsg struct{ err error }
 
-func (m *Model) do(what string, run func() error) tea.Cmd { return m.doOr(what, run, func() {}) }
+func (m *Model) do(what string, run task) tea.Cmd { return m.enqueue(job{what: what, run: run}) }
 
-func (m *Model) doOr(what string, run func() error, failed func()) tea.Cmd {
-	m.jobs = append(m.jobs, job{what, run, failed})
-	if len(m.jobs) > 1 {
+func (m *Model) enqueue(j job) tea.Cmd {
+	if m.jobs = append(m.jobs, j); len(m.jobs) > 1 {
 		return nil
 	}
-	return func() tea.Msg { return doneMsg{run()} }
+	return m.nextJob()
+}
+
+func (m *Model) nextJob() tea.Cmd {
+	run := m.jobs[0].run
+	return func() tea.Msg {
+		_, err := run(m.ctx)
+		return doneMsg{err}
+	}
 }
 
 func (m *Model) done(msg doneMsg) tea.Cmd {
-	if j := m.jobs[0]; msg.err != nil {
-		m.note = j.what + ": " + msg.err.Error()
-		j.failed()
+	if j := m.jobs[0]; msg.err == nil {
+		m.inform("")
+	} else if m.fail(j.what, msg.err); j.failed != nil {
+		j.failed(msg.err)
 	}
-	m.jobs = m.jobs[1:]
-	switch {
-	case len(m.jobs) > 0:
-		run := m.jobs[0].run
-		return func() tea.Msg { return doneMsg{run()} }
-	case m.quitting:
-		return tea.Quit
+	if m.jobs = m.jobs[1:]; len(m.jobs) > 0 {
+		return m.nextJob()
 	}
-	return nil
+	return m.quitIfIdle()
 }
 
 // Update takes in what happened.
@@ -196,7 +200,7 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if msg.menu != m.menu {
 			msg.menu.enter = false // whoever pressed it has left
 		} else if msg.err != nil {
-			m.note = msg.err.Error()
+			m.warn(msg.err.Error())
 		}
 		cmds := []tea.Cmd{msg.menu.setRows(msg)}
 		ahead := m.ahead
@@ -213,12 +217,15 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 	case ringMsg:
 		return m, tea.Raw(string(msg))
-	case commandMsg:
-		return m, m.commandDone(msg)
+	case taskMsg:
+		return m, m.taskDone(msg)
+	case warningMsg:
+		m.warnings = append(m.warnings, string(msg))
 	case endMsg:
+		m.signalled = true
 		return m, m.quit()
 	case noteMsg:
-		m.note = string(msg)
+		m.warn(string(msg))
 	}
 	return m, nil
 }
@@ -226,15 +233,19 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 // noteMsg is something that the user must be told.
 type noteMsg string
 
-// quit ends the messenger once everything that was asked for is done.
+// quit exits once all jobs and tasks have ended. A second call exits at once.
 func (m *Model) quit() tea.Cmd {
-	if m.quitting { // again: whatever hangs stays in the store
+	if m.quitting {
 		return tea.Quit
 	}
-	cmd := m.saveDraft()
 	m.quitting = true
-	if len(m.jobs) == 0 {
+	save := m.saveDraft()
+	return tea.Batch(save, m.quitIfIdle())
+}
+
+func (m *Model) quitIfIdle() tea.Cmd {
+	if m.quitting && len(m.jobs) == 0 && (m.tasks == 0 || m.signalled) {
 		return tea.Quit
 	}
-	return cmd
+	return nil
 }

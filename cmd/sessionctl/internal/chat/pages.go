@@ -1,118 +1,154 @@
 package chat
 
 import (
+	"fmt"
+	"io"
+	"time"
+
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// accountMenu is about the account, its people, devices and network.
+// accountMenu leads to requests, contacts, devices, settings and the network.
 func (m *Model) accountMenu() *menu {
 	page := func(left, right string, u func() *menu) row {
 		return row{left: left, right: right, choose: func() tea.Cmd { return m.show(u()) }}
 	}
 	return &menu{title: "Account", hint: "enter opens", fill: func(string) (out []row, err error) {
-		requests, err := m.acct.Requests()
+		requests, err := m.svc.ListRequests(m.ctx, none)
 		if err != nil {
 			return nil, err
 		}
-		devices, err := m.acct.Devices()
+		devices, err := m.svc.ListDevices(m.ctx, none)
 		if err != nil {
 			return nil, err
 		}
-		wrote := "nobody waits for an answer"
-		if n := len(requests); n > 0 {
-			wrote = render.Count(n, "stranger") + " wrote"
-		}
-		waiting := "approve, rename, revoke"
+		aboutDevices := "approve, rename, revoke"
 		if n := len(devices.Pending); n > 0 {
-			waiting = render.Count(n, "device") + " asks to be let in"
+			aboutDevices = render.Count(n, "link request")
 		}
-		return []row{
-			page("Requests", wrote, m.requestsMenu),
+		return append([]row{
+			page("Requests", render.Count(len(requests), "request"), m.requestsMenu),
 			page("Contacts", "names, safety numbers, blocking", m.contactsMenu),
-			page("Devices", waiting, m.devicesMenu),
+			page("Devices", aboutDevices, m.devicesMenu),
 			page("Settings", "receipts, typing, bell, notifications", m.settingsMenu),
 			{},
-			m.begins("Add a contact", "by their link or ID", "link or ID", "contact", "add"),
-			m.does("My link as a code", "for others to scan", "account", "qr"),
-			m.asks("Change my name", m.acct.Account().Name, "name", "account", "rename"),
-			m.begins("New group", "", "its name", "group", "create"),
-			m.asks("Join a group", "by its link", "link", "group", "join"),
-			{},
-			m.does("Network", "the path of each circuit", "net", "path"),
-			m.does("Network in figures", "", "net", "status"),
-			m.does("Sync", "how far documents and devices are", "sync", "status"),
-		}, nil
+		}, m.accountRows()...), nil
 	}}
+}
+
+func (m *Model) accountRows() []row {
+	return []row{
+		m.asks("Add a contact", "by their link or ID", "link or ID", func(id string) task {
+			return opening(m.svc.AddContact, sessionapi.ContactAddRequest{ID: id},
+				func(p client.Contact) ident.Peer { return p.ID })
+		}),
+		m.does("My link as a QR code", "for others to scan", report(m.svc.Account, none,
+			func(w io.Writer, _ render.Style, acc client.Account) {
+				render.WriteQR(w, acc.Link)
+				fmt.Fprintln(w, acc.Link)
+			})),
+		m.asks("Change my name", m.account().Name, "name", func(name string) task {
+			return change(m.svc.RenameAccount, sessionapi.NameRequest{Name: name})
+		}),
+		m.asks("New group", "", "group name", func(name string) task {
+			return opening(m.svc.CreateGroup, sessionapi.GroupCreateRequest{Name: name},
+				func(g view.Group) ident.Peer { return g.ID })
+		}),
+		m.asks("Join a group", "by its link", "link", m.join),
+		{},
+		m.does("Network paths", "the relays of each circuit", report(m.svc.NetStatus, none, view.WritePaths)),
+		m.does("Network status", "", report(m.svc.NetStatus, none, view.WriteNetStatus)),
+		m.does("Sync status", "documents and devices", report(m.svc.SyncStatus, none,
+			func(w io.Writer, _ render.Style, s client.SyncStatus) { view.WriteSync(w, s, m.now()) })),
+	}
+}
+
+// requestRows returns the rows that accept, decline, and decline and block a request. newRow is does or closes.
+func (m *Model) requestRows(id string, newRow func(left, right string, t task) row) []row {
+	return []row{
+		newRow("Accept", "they become a contact", change(m.svc.AcceptRequest, sessionapi.PeerRequest{Peer: id})),
+		newRow("Decline", "they are not notified",
+			change(m.svc.DeclineRequest, sessionapi.DeclineRequest{Peer: id})),
+		newRow("Decline and block", "",
+			change(m.svc.DeclineRequest, sessionapi.DeclineRequest{Peer: id, Block: true})),
+	}
 }
 
 func (m *Model) requestsMenu() *menu {
 	now := m.now()
-	return &menu{title: "Requests", hint: "enter reads it  a accept  d decline  b decline and block",
+	return &menu{title: "Requests", hint: "enter opens  a accept  d decline  b decline and block",
 		fill: func(string) (out []row, err error) {
-			all, err := m.acct.Requests()
+			all, err := m.svc.ListRequests(m.ctx, none)
 			for _, r := range all {
-				id := r.Contact.ID.String()
-				name := refs.Say(refs.ContactName(r.Contact))
+				id, name := r.Contact.ID.String(), refs.Say(refs.ContactName(r.Contact))
 				if r.Claimed {
 					name = "claims to be " + name
 				}
-				execute := func(args ...string) func() tea.Cmd {
-					return func() tea.Cmd { return m.perform(args...) }
-				}
+				do := m.requestRows(id, m.does)
 				out = append(out, row{left: name + ": " + r.Last.Text, right: when(r.Last.SentAt, now),
 					choose: func() tea.Cmd { return m.open(id, 0) },
-					keys: map[string]func() tea.Cmd{"a": execute("request", "accept", id),
-						"d": execute("request", "decline", id), "b": execute("request", "decline", id, "--block")}})
+					keys:   map[string]func() tea.Cmd{"a": do[0].choose, "d": do[1].choose, "b": do[2].choose}})
 			}
 			return out, err
 		}}
 }
 
 func (m *Model) contactsMenu() *menu {
-	return &menu{title: "Contacts", ask: asking("name: "), hint: "enter shows what can be done",
+	return &menu{title: "Contacts", ask: asking("name: "), hint: "enter shows actions",
 		fill: func(typed string) (out []row, err error) {
-			all, err := m.acct.Contacts()
+			all, err := m.svc.ListContacts(m.ctx, none)
 			for _, p := range all {
-				name, about := refs.ContactName(p), ""
+				r := row{left: refs.ContactName(p), choose: func() tea.Cmd { return m.show(m.contactMenu(p)) }}
 				switch {
 				case p.Contested:
-					about = "contested: compare numbers"
+					r.right = "contested: compare safety numbers"
 				case p.Blocked:
-					about = "blocked"
+					r.right = "blocked"
 				case p.Verified:
-					about = "verified"
+					r.right = "verified"
 				}
-				if !matches(name, typed) {
-					continue
+				if matches(r.left, typed) {
+					out = append(out, r)
 				}
-				out = append(out, row{left: name, right: about, choose: func() tea.Cmd {
-					return m.show(m.contactMenu(p))
-				}})
 			}
 			return out, err
 		}}
 }
 
 func (m *Model) contactMenu(p client.Contact) *menu {
-	id := p.ID.String()
-	return &menu{title: refs.ContactName(p), fill: func(string) ([]row, error) {
-		block := m.does("Block", "nothing comes or goes any more", "block", id)
+	id, name := p.ID.String(), refs.ContactName(p)
+	peer := sessionapi.PeerRequest{Peer: id}
+	return &menu{title: name, fill: func(string) ([]row, error) {
+		block := m.closes("Block", "discard their messages", change(m.svc.Block, peer))
 		if p.Blocked {
-			block = m.does("Unblock", "", "unblock", id)
+			block = m.closes("Unblock", "", change(m.svc.Unblock, peer))
 		}
 		return []row{
 			{left: "Write", choose: func() tea.Cmd { return m.open(id, 0) }},
-			m.asks("Call them by another name", "only you see it", "name", "contact", "nick", id),
-			m.does("Safety number", "compare it in person", "contact", "verify", id),
-			m.closes("Mark as verified", "you have compared the numbers", "contact", "verify", id, "--yes"),
+			m.asks("Set a nickname", "only you see it", "name", func(nick string) task {
+				return change(m.svc.SetNick, sessionapi.ContactNickRequest{Peer: id, Name: nick})
+			}),
+			m.does("Safety number", "compare it in person",
+				report(m.svc.VerifyContact, sessionapi.ContactVerifyRequest{Peer: id},
+					func(w io.Writer, st render.Style, s service.Safety) {
+						view.WriteSafety(w, st, s.Safety, name, m.now().Location())
+					})),
+			m.closes("Mark as verified", "you have compared the numbers",
+				report(m.svc.VerifyContact, sessionapi.ContactVerifyRequest{Peer: id, Confirmed: true},
+					func(w io.Writer, _ render.Style, _ service.Safety) {
+						fmt.Fprintf(w, "✓ %s is verified", refs.Say(name))
+					})),
 			block,
-			m.warns("Remove", "with the conversation", "Remove the contact and the conversation?", "contact",
-				"remove", id),
+			m.confirms("Remove", "with the conversation", "Remove the contact and the conversation?",
+				change(m.svc.RemoveContact, peer)),
 		}, nil
 	}}
 }
@@ -120,107 +156,118 @@ func (m *Model) contactMenu(p client.Contact) *menu {
 func (m *Model) devicesMenu() *menu {
 	now := m.now()
 	return &menu{title: "Devices", hint: "r rename  x revoke", fill: func(string) (out []row, err error) {
-		all, err := m.acct.Devices()
+		all, err := m.svc.ListDevices(m.ctx, none)
 		if err != nil {
 			return nil, err
 		}
 		for _, p := range all.Pending {
-			out = append(out, m.asks(p.Label+" asks to be let in", "since "+render.Clock(p.AskedAt, now),
-				"code on its screen", "device", "approve"))
+			out = append(out, m.asks(p.Label+" asks to be linked", "since "+render.Clock(p.AskedAt, now),
+				"code on its screen", func(code string) task {
+					return change(m.svc.ApproveDevice, sessionapi.DeviceApproveRequest{Code: code})
+				}))
 		}
 		for _, d := range all.Devices {
-			about := d.Status + ", seen " + render.Day(d.LastSeen, now)
-			if d.This {
-				about = "this device"
-			}
-			id := d.ID.String()
-			keys := map[string]func() tea.Cmd{
-				"r": m.asks("Rename "+d.Label, "", "name", "device", "rename", id).choose}
-			if !d.This && d.Status == "active" {
-				keys["x"] = m.warns("Revoke "+d.Label, "",
-					"Revoke "+d.Label+"? It reads nothing new from then on.", "device", "revoke", id).choose
-			}
-			out = append(out, row{left: d.Label, right: about, keys: keys})
+			out = append(out, m.deviceRow(d, now))
 		}
-		return append(out, row{}, m.asks("Link a new device", "there: sessionctl device link",
-			"what it shows", "device", "link")), nil
+		return append(out, row{}, m.asks("Link a new device", "run there: sessionctl device link", "invitation",
+			func(text string) task {
+				return change(m.svc.LinkDevice, sessionapi.DeviceLinkRequest{Invitation: text})
+			})), nil
 	}}
+}
+
+func (m *Model) deviceRow(d client.Device, now time.Time) row {
+	id := d.ID.String()
+	rename := m.asks("Rename "+d.Label, "", "name", func(label string) task {
+		return change(m.svc.RenameDevice, sessionapi.DeviceRenameRequest{Device: id, Label: label})
+	})
+	r := row{left: d.Label, right: d.Status + ", seen " + render.Day(d.LastSeen, now),
+		keys: map[string]func() tea.Cmd{"r": rename.choose}}
+	if d.This {
+		r.right = "this device"
+	} else if d.Status == "active" {
+		r.keys["x"] = m.confirms("Revoke "+d.Label, "", "Revoke "+d.Label+"? It cannot read new messages then.",
+			change(m.svc.RevokeDevice, sessionapi.DeviceRequest{Device: id})).choose
+	}
+	return r
 }
 
 func (m *Model) settingsMenu() *menu {
 	return &menu{title: "Settings", hint: "enter changes it", fill: func(string) (out []row, err error) {
-		if m.settings == nil {
-			return nil, nil
-		}
-		all, err := m.settings()
-		for _, s := range all {
-			set := func(value string) func() tea.Cmd {
-				return func() tea.Cmd { return m.perform("settings", "set", s.Name, value) }
+		all, err := m.svc.ListSettings(m.ctx, none)
+		for _, s := range all.Settings {
+			set := func(value string) task {
+				return change(m.svc.SetSetting, sessionapi.SettingRequest{Name: s.Name, Value: value})
 			}
-			r := row{right: s.About}
-			switch {
+			switch label := s.Name + ": " + service.SettingText(s); {
 			case !s.Here && s.On, s.Value == "on":
-				r.left, r.choose = s.Name+": on", set("off")
-			case !s.Here, s.Value == "off" && s.Name == "bell":
-				r.left, r.choose = s.Name+": off", set("on")
+				out = append(out, m.does(label, s.About, set("off")))
+			case !s.Here, s.Name == "bell", s.Name == "links":
+				out = append(out, m.does(label, s.About, set("on")))
 			default:
-				r = m.asks(s.Name+": "+s.Value, s.About, s.Name, "settings", "set", s.Name)
+				out = append(out, m.asks(label, s.About, s.Name, set))
 			}
-			out = append(out, r)
 		}
 		return out, err
 	}}
 }
 
-// timers are how long messages can stay, as a menu has them.
+// timers are the choices for disappearing messages.
 var timers = []struct{ name, value string }{{"an hour", "1h"}, {"a day", "1d"}, {"a week", "7d"}}
 
-// aboutMenu is what can be done with the open conversation.
+// aboutMenu lists the actions for the open conversation.
 func (m *Model) aboutMenu() *menu {
-	v, now := m.about, m.now()
+	v := m.about
 	if m.thread.id == "" {
 		return m.accountMenu()
 	}
-	return &menu{title: titleOf(&v), hint: "enter does it", fill: func(string) (out []row, err error) {
-		if v.Request && v.Type == "direct" {
-			out = append(out, m.closes("Accept", "they become a contact", "request", "accept", v.ID),
-				m.closes("Decline", "they are not told", "request", "decline", v.ID),
-				m.closes("Decline and block", "", "request", "decline", v.ID, "--block"), row{})
-		}
-		if v.Type == "group" {
-			more, err := m.groupRows(v.ID)
-			if err != nil {
+	return &menu{title: titleOf(&v), hint: "enter selects", fill: func(string) (out []row, err error) {
+		switch {
+		case v.Request && v.Type == "direct":
+			out = append(m.requestRows(v.ID, m.closes), row{})
+		case v.Type == "group":
+			if out, err = m.groupRows(v.ID); err != nil {
 				return nil, err
 			}
-			out = append(out, more...)
 		}
-		either := func(on bool, yes, no row) row {
-			if on {
-				return yes
-			}
-			return no
-		}
-		out = append(out, row{left: "Send a file", right: "or paste its path", choose: func() tea.Cmd {
-			return m.show(m.fileMenu(""))
-		}},
-			m.does("Files", "that were sent here", "attachment", "list", v.ID),
-			either(v.Pinned, m.closes("Unpin", "", "conv", "pin", v.ID, "--off"),
-				m.closes("Pin", "it stays on top of the list", "conv", "pin", v.ID)),
-			either(v.MutedUntil.After(now), m.closes("Unmute", "", "conv", "mute", v.ID, "--off"),
-				m.closes("Mute", "until you take it back", "conv", "mute", v.ID)),
-			m.closes("Mark as unread", "", "conv", "mark-unread", v.ID),
-			m.closes("Archive", "until something new comes", "conv", "archive", v.ID))
-		for _, t := range timers {
-			out = append(out, m.closes("Messages disappear after "+t.name, "for everybody here",
-				"conv", "expire", v.ID, t.value))
-		}
-		if v.Timer.After > 0 {
-			out = append(out, m.closes("Messages stay", "now they go after "+sessionapi.FormatTimer(v.Timer),
-				"conv", "expire", v.ID, "off"))
-		}
-		return append(out,
-			m.asks("Export", "a page for a browser", "directory", "conv", "export", v.ID, "--out"),
-			m.warns("Clear it", "on all my devices", "Remove all messages here, on all your devices?", "conv",
-				"clear", v.ID)), nil
+		return append(out, m.conversationRows(v)...), nil
 	}}
+}
+
+func (m *Model) conversationRows(v client.Conversation) []row {
+	on, muted := sessionapi.ConvSwitchRequest{Peer: v.ID}, v.MutedUntil.After(m.now())
+	pin := m.closes("Pin", "keep it at the top of the list",
+		change(m.svc.PinConversation, sessionapi.ConvSwitchRequest{Peer: v.ID, Off: v.Pinned}))
+	if v.Pinned {
+		pin.left, pin.right = "Unpin", ""
+	}
+	mute := m.closes("Mute", "until you unmute it",
+		change(m.svc.Mute, sessionapi.ConvMuteRequest{Peer: v.ID, Off: muted}))
+	if muted {
+		mute.left, mute.right = "Unmute", ""
+	}
+	out := []row{
+		{left: "Send a file", right: "or paste its path", choose: func() tea.Cmd { return m.show(m.fileMenu("")) }},
+		m.does("Files", "in this conversation",
+			report(m.svc.ListAttachments, sessionapi.AttachmentListRequest{Peer: v.ID},
+				func(w io.Writer, _ render.Style, all []client.Message) { view.WriteAttachmentTable(w, all, m.now()) })),
+		pin, mute,
+		m.closes("Mark as unread", "", change(m.svc.MarkUnread, on)),
+		m.closes("Archive", "until the next message", change(m.svc.Archive, on)),
+	}
+	expire := func(timer string) task {
+		return change(m.svc.SetTimer, sessionapi.ConvExpireRequest{Peer: v.ID, Timer: timer})
+	}
+	for _, t := range timers {
+		out = append(out, m.closes("Messages disappear after "+t.name, "for everyone", expire(t.value)))
+	}
+	if v.Timer.After > 0 {
+		out = append(out, m.closes("Keep messages", "the timer is "+sessionapi.FormatTimer(v.Timer), expire("off")))
+	}
+	return append(out,
+		m.asks("Export", "as a web page", "directory", func(dir string) task {
+			return change(m.svc.Export, sessionapi.ConvExportRequest{Peer: v.ID, Out: dir})
+		}),
+		m.confirms("Clear", "on all my devices", "Delete all messages here, on all your devices?",
+			change(m.svc.Clear, sessionapi.PeerRequest{Peer: v.ID})))
 }

@@ -3,14 +3,12 @@ package chat
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"strings"
 
 	tea "charm.land/bubbletea/v2"
 
-	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 )
 
 // endMsg is a signal to leave.
@@ -30,40 +28,27 @@ type Screen struct {
 	OnResize      func(func(width, height int))
 }
 
-// Run shows the messenger on a terminal until the user leaves, or ctx ends: then it leaves as if the user had
-// asked. The client may run already, or be started later. Errors: those of the terminal.
-func Run(ctx context.Context, c *client.Client, s Screen, o Options) error {
-	alive, stop := context.WithCancel(context.WithoutCancel(ctx))
+// Run shows the chat on a terminal until the user quits or ctx ends. The service's client must be running.
+// Errors: those of the terminal.
+func Run(ctx context.Context, svc *service.Service, s Screen, o Options) error {
+	alive, stop := context.WithCancel(context.WithoutCancel(ctx)) // drafts are saved after ctx has ended
 	defer stop()
 	if s.OnResize != nil {
-		s.Env, s.Out = append(s.Env, "TTY_FORCE=1"), crlfWriter{s.Out} // TTY_FORCE brings its colours
+		s.Env, s.Out = append(s.Env, "TTY_FORCE=1"), crlfWriter{s.Out} // TTY_FORCE enables colours
 	}
-	p := tea.NewProgram(New(Of(alive, c), o), tea.WithInput(s.In), tea.WithOutput(s.Out),
+	var p *tea.Program
+	svc = svc.Interactive(service.Unattended{Yes: true, OnWarn: func(text string) { p.Send(warningMsg(text)) }})
+	p = tea.NewProgram(New(alive, svc, o), tea.WithInput(s.In), tea.WithOutput(s.Out),
 		tea.WithEnvironment(s.Env), tea.WithWindowSize(s.Width, s.Height),
 		tea.WithImageProtocol(s.Pictures), tea.WithoutSignalHandler())
 	if s.OnResize != nil {
 		s.OnResize(func(width, height int) { p.Send(tea.WindowSizeMsg{Width: width, Height: height}) })
 	}
-	events := c.Events()
-	defer events.Close()
+	events := svc.Subscribe(alive)
 	go func() {
-		for {
-			e, err := events.Next(alive)
-			switch {
-			case errors.Is(err, fault.Limited): // too many came at once: the store has them all
-				e = client.Event{Kind: client.EventConversation}
-			case err != nil:
-				return
-			}
+		for e := range events {
 			p.Send(e)
 		}
-	}()
-	go func() {
-		e := client.Event{Kind: client.EventOnline}
-		if err := c.WaitOnline(alive); err != nil {
-			e.Kind, e.Cause = client.EventOffline, err
-		}
-		p.Send(e)
 	}()
 	defer context.AfterFunc(ctx, func() { p.Send(endMsg{}) })()
 	_, err := p.Run()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // quickEmoji are the emoji that one key puts on a message.
@@ -34,7 +35,7 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 	case actBottom:
 		m.thread.chosen, m.thread.bottom, m.thread.under = 0, 0, 0
 		m.toComposer()
-		return m.thread.load(m.acct, 0)
+		return m.thread.load(m, 0)
 	}
 	chosen, ok := m.thread.message()
 	if !ok || chosen.Notice != nil {
@@ -55,7 +56,7 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 		m.toComposer()
 	case actEdit:
 		if !chosen.Mine || chosen.Deleted {
-			m.note = "only what you wrote yourself can be edited"
+			m.warn("you can edit only your own messages")
 			return nil
 		}
 		m.write.edit(chosen)
@@ -66,7 +67,7 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 	case actDelete:
 		return m.show(m.deleteMenu(chosen))
 	case actResend:
-		return m.do("send again", func() error { return m.acct.Resend(chosen.Ref()) })
+		return m.do("resend", call(m.svc.Resend, sessionapi.MessageRequest{Message: chosen.Ref().String()}))
 	case actCopy:
 		return tea.SetClipboard(chosen.Text)
 	}
@@ -75,11 +76,15 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 
 // react puts an emoji on a message, or takes it off if it is there.
 func (m *Model) react(on client.Message, emoji string) tea.Cmd {
-	me := m.acct.Account().ID
+	me := m.account().ID
 	there := slices.ContainsFunc(on.Reactions, func(r client.Reaction) bool {
 		return r.From == me && r.Emoji == emoji
 	})
-	return m.do("react", func() error { return m.acct.React(on.Ref(), emoji, !there) })
+	toggle := m.svc.React
+	if there {
+		toggle = m.svc.Unreact
+	}
+	return m.do("react", call(toggle, sessionapi.ReactRequest{Message: on.Ref().String(), Emoji: emoji}))
 }
 
 func (m *Model) emojiMenu(on client.Message) *menu {
@@ -119,7 +124,8 @@ func (m *Model) deleteMenu(chosen client.Message) *menu {
 	way := func(text, about string, everyone bool) row {
 		return row{left: text, right: about, choose: func() tea.Cmd {
 			m.menu = nil
-			return m.do("delete", func() error { return m.acct.Delete(chosen.Ref(), everyone) })
+			return m.do("delete", call(m.svc.Delete,
+				sessionapi.DeleteRequest{Message: chosen.Ref().String(), ForEveryone: everyone}))
 		}}
 	}
 	_, err := ident.ParseGroupID(chosen.Conversation)

@@ -49,7 +49,7 @@ type windowMsg struct {
 
 // load reads the window around a message, or the newest for 0. One is read at a time: what changes meanwhile
 // has it read again.
-func (t *thread) load(acct Account, around int64) tea.Cmd {
+func (t *thread) load(model *Model, around int64) tea.Cmd {
 	t.around = around
 	if t.loading || t.id == "" {
 		t.stale = true
@@ -59,7 +59,7 @@ func (t *thread) load(acct Account, around int64) tea.Cmd {
 	id := t.id
 	return func() tea.Msg {
 		f := client.Filter{Conversation: id, Limit: window, Newest: around == 0, Around: around}
-		found, err := acct.Messages(f)
+		found, err := model.svc.Messages(model.ctx, f)
 		out := windowMsg{id: id, around: around, messages: found, err: err,
 			quoted: map[client.Ref]client.Message{}}
 		for _, m := range found {
@@ -72,7 +72,8 @@ func (t *thread) load(acct Account, around int64) tea.Cmd {
 			if _, here := out.quoted[answered(m)]; here {
 				continue
 			}
-			one, err := acct.Messages(client.Filter{Conversation: id, ID: m.ReplyTo, From: m.ReplyToAuthor, Limit: 1})
+			one, err := model.svc.Messages(model.ctx,
+				client.Filter{Conversation: id, ID: m.ReplyTo, From: m.ReplyToAuthor, Limit: 1})
 			if err == nil && len(one) == 1 {
 				out.quoted[answered(m)] = one[0]
 			}

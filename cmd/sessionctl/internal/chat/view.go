@@ -56,7 +56,7 @@ func (m *Model) notes() []string {
 	for i, line := range lines {
 		lead := "  "
 		switch {
-		case i == 0 && strings.HasPrefix(line, "✓"):
+		case i == 0 && m.noteFades:
 			lead = ""
 		case i == 0:
 			lead = "! "
@@ -76,7 +76,7 @@ func (m *Model) threadHeight() int {
 }
 
 func (m *Model) painter() *painter {
-	return &painter{screen: m.screen, theme: m.theme, now: m.now(), me: m.acct.Account().ID,
+	return &painter{screen: m.screen, theme: m.theme, now: m.now(), me: m.account().ID,
 		width: m.threadWidth(), quoted: m.thread.quoted, chosen: m.thread.chosen,
 		fresh: m.thread.fresh, picture: m.preview}
 }
@@ -147,7 +147,7 @@ func (m *Model) View() tea.View {
 
 // title tells in the terminal's title what is new.
 func (m *Model) title() string {
-	name := m.screen.frame(m.screen.line(m.acct.Account().Name))
+	name := m.screen.frame(m.screen.line(m.account().Name))
 	if n := m.list.unread(m.now(), m.watched()); n > 0 {
 		return strings.TrimSpace(fmt.Sprintf("(%d) Starling %s", n, name))
 	}
@@ -180,7 +180,7 @@ func (m *Model) right(height int) (lines []string, pictures []tea.Image, cursor 
 	if m.thread.id == "" {
 		text := "\nChoose a conversation."
 		if m.list.read && len(m.list.rows) == 0 {
-			text = "\nGive others your link:\n\n" + m.acct.Account().Link + "\n\n" +
+			text = "\nGive others your link:\n\n" + m.account().Link + "\n\n" +
 				m.keys.first(everywhere, actAccount) + " has it as a code, and adds theirs."
 		}
 		return exactly(m.screen.text(text, width), height), nil, nil
@@ -286,7 +286,7 @@ func (m *Model) status() string {
 	}
 	if m.working != "" {
 		left = " … " + m.screen.line(m.working)
-	} else if name := m.acct.Account().Name; name != "" && m.online {
+	} else if name := m.account().Name; name != "" && m.online {
 		left += " as " + refs.Say(name)
 	}
 	k := func(where int, does action, what string) string { return m.keys.first(where, does) + " " + what }

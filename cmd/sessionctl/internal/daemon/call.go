@@ -1,100 +1,207 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"net"
+	"sync"
 	"syscall"
+	"time"
 
-	"github.com/creachadair/jrpc2"
-
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Call asks one thing on a connection of its own, and hands notifications that come before the answer to
-// notify in their order, which jrpc2's client does not keep. Errors: *jrpc2.Error as the daemon's answer;
-// ctx's; io.EOF if the answer broke off; those of notify.
-func Call(ctx context.Context, conn net.Conn, method string, params any,
-	notify func(json.RawMessage) error) (json.RawMessage, error) {
-	l := newLines(conn, conn, maxReply)
-	if err := l.ask(1, method, params); err != nil {
-		return nil, brokenOff(ctx, err)
+// cancelTimeout is how long a cancelled command has to report its outcome before its connection is closed.
+const cancelTimeout = 2 * time.Second
+
+// Call makes one call on a new connection. Errors: the method's, as *cli.Error; ctx's; io.EOF if the
+// connection ended first.
+func Call(ctx context.Context, conn net.Conn, method string, params any) (json.RawMessage, error) {
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	l := newLines(conn, conn, maxResponse)
+	if err := l.request(1, method, params); err != nil {
+		return nil, connError(ctx, err)
 	}
-	return l.answer(ctx, conn, notify)
+	return l.await(ctx, func(sessionapi.Reply) {})
 }
 
-// ask sends a request, or without an ID a notification.
-func (l lines) ask(id int, method string, params any) error {
-	b, err := json.Marshal(sessionapi.Call{Version: "2.0", ID: id, Method: method, Params: params})
-	if err != nil {
-		return err
-	}
-	return l.Send(b)
-}
-
-// brokenOff is the error of a connection on which nothing can be read or written any more.
-func brokenOff(ctx context.Context, err error) error {
+// connError is the error of a connection that can no longer be used.
+func connError(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE): // it has not read all that we said
+	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return io.EOF
 	}
 	return err
 }
 
-func (l lines) answer(ctx context.Context, conn net.Conn, notify func(json.RawMessage) error) (json.RawMessage,
-	error) {
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+// await returns the result of the one open call. It passes the daemon's own requests to handle, in order.
+func (l *lines) await(ctx context.Context, handle func(sessionapi.Reply)) (json.RawMessage, error) {
 	for {
-		b, err := l.Recv()
+		b, err := l.read()
 		if err != nil {
-			return nil, brokenOff(ctx, err)
+			return nil, connError(ctx, err)
 		}
-		var answer sessionapi.Reply
-		if err := json.Unmarshal(b, &answer); err != nil {
+		var reply sessionapi.Reply
+		switch err := json.Unmarshal(b, &reply); {
+		case err != nil && !bytes.HasSuffix(b, []byte("\n")): // cut off
+			return nil, connError(ctx, io.EOF)
+		case err != nil:
 			return nil, err
+		case reply.Error != nil:
+			return nil, errorOf(reply.Error)
+		case reply.Method == "":
+			return reply.Result, nil
 		}
-		switch {
-		case answer.Error != nil:
-			return nil, &jrpc2.Error{Code: jrpc2.Code(answer.Error.Code), Message: answer.Error.Message,
-				Data: answer.Error.Data}
-		case answer.Method == "":
-			return answer.Result, nil
-		}
-		if err := notify(answer.Params); err != nil {
-			return nil, err
-		}
+		handle(reply)
 	}
 }
 
-// Run has a command line played on a connection of its own, and returns its exit code. If it is Live, typing
-// is called once it is, with what takes the input. Errors: those of Call.
-func Run(ctx context.Context, conn net.Conn, cmd sessionapi.CommandLine,
-	typing func(func(sessionapi.CommandInput) error), stdout, stderr io.Writer) (int, error) {
-	l := newLines(conn, conn, maxReply)
-	if err := l.ask(1, runMethod, cmd); err != nil {
-		return 0, brokenOff(ctx, err)
+// A Caller is the process in which a forwarded command was typed.
+type Caller struct {
+	Process  process.Process
+	In       io.Reader
+	Out, Err func([]byte) error
+	// OnLive is called once a live command has been sent, with the function that forwards input.
+	OnLive func(send func(sessionapi.CommandInput) error)
+}
+
+// Run forwards a command line on a new connection, answers its callbacks, and returns its exit code. When ctx
+// ends, it cancels the command. Errors: those of Call.
+func (c Caller) Run(ctx context.Context, conn net.Conn, line sessionapi.CommandLine) (exit int, err error) {
+	l := newLines(conn, conn, maxResponse)
+	if err := l.request(1, runMethod, line); err != nil {
+		return 0, connError(ctx, err)
 	}
-	if cmd.Live {
-		typing(func(in sessionapi.CommandInput) error { return l.ask(0, inputMethod, in) })
+	defer context.AfterFunc(ctx, func() {
+		time.AfterFunc(cancelTimeout, func() { _ = conn.Close() })
+		_ = l.request(0, cancelMethod, nil)
+	})()
+	if line.Live {
+		c.OnLive(func(in sessionapi.CommandInput) error { return l.request(0, inputMethod, in) })
 	}
-	result, err := l.answer(ctx, conn, func(params json.RawMessage) error {
-		var said sessionapi.CommandOutput
-		err := json.Unmarshal(params, &said)
-		if err == nil && said.Out != nil {
-			_, err = stdout.Write(said.Out)
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	cb := &callbacks{Caller: c, files: map[int]io.ReadCloser{0: io.NopCloser(c.In)}}
+	defer cb.closeFiles()
+	result, err := l.await(ctx, func(req sessionapi.Reply) {
+		answer := func() {
+			result, err := cb.handle(running, req)
+			var failure *sessionapi.ReplyError
+			if err != nil {
+				failure = replyError(err, service.Outcome{})
+			}
+			if req.ID != nil {
+				_ = l.write(encodeResponse(string(*req.ID), result, failure)) // await notices a broken connection
+			}
 		}
-		if err == nil && said.Err != nil {
-			_, err = stderr.Write(said.Err)
+		if req.Method == outputMethod {
+			answer() // keeps the order
+		} else {
+			go answer() // can block on the user
 		}
-		return err
 	})
 	if err != nil {
 		return 0, err
 	}
 	var end sessionapi.CommandExit
-	return end.Exit, json.Unmarshal(result, &end)
+	err = json.Unmarshal(result, &end)
+	return end.Exit, err
+}
+
+// callbacks answers the callbacks of one command.
+type callbacks struct {
+	Caller
+
+	mu         sync.Mutex
+	files      map[int]io.ReadCloser
+	lastHandle int
+}
+
+func (c *callbacks) handle(ctx context.Context, req sessionapi.Reply) (result any, err error) {
+	var out sessionapi.CallbackResult
+	if req.Method == outputMethod {
+		var piece sessionapi.CommandOutput
+		if err = json.Unmarshal(req.Params, &piece); piece.Out != nil {
+			err = c.Out(piece.Out)
+		} else if piece.Err != nil {
+			err = c.Err(piece.Err)
+		}
+		return out, err
+	}
+	var p sessionapi.Callback
+	if err := json.Unmarshal(req.Params, &p); err != nil {
+		return nil, err
+	}
+	switch req.Method {
+	case openMethod:
+		f, err := c.Process.Open(p.Path)
+		if e, ok := errors.AsType[*fs.PathError](err); ok {
+			err = e.Err // the daemon adds the path
+		}
+		return c.add(f), err
+	case recordMethod:
+		f, err := c.Process.Record(ctx, p.Program, p.Prompt)
+		return c.add(f), err
+	case readMethod, closeMethod:
+		return c.useFile(p, req.Method == closeMethod)
+	case launchMethod:
+		return out, c.Process.Launch(ctx, p.Program, p.Path)
+	case passwordMethod:
+		out.Data, err = c.Process.ReadPassword()
+		return out, err
+	case picturesMethod:
+		return c.Process.Pictures(), nil
+	}
+	return nil, fmt.Errorf("the daemon is a newer version and needs %s", req.Method)
+}
+
+// add gives an open file a handle. It does nothing for nil.
+func (c *callbacks) add(f *process.File) (out sessionapi.CallbackResult) {
+	if f == nil {
+		return out
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastHandle++
+	c.files[c.lastHandle] = f
+	return sessionapi.CallbackResult{File: c.lastHandle, Size: f.Size, IsDir: f.IsDir}
+}
+
+// useFile reads from a file, or closes it.
+func (c *callbacks) useFile(p sessionapi.Callback, closing bool) (out sessionapi.CallbackResult, err error) {
+	c.mu.Lock()
+	f, ok := c.files[p.File]
+	if closing {
+		delete(c.files, p.File)
+	}
+	c.mu.Unlock()
+	switch {
+	case !ok:
+		return out, fs.ErrClosed
+	case closing:
+		return out, f.Close()
+	}
+	b := make([]byte, min(max(p.Max, 1), chunkSize))
+	n, err := f.Read(b)
+	if out.Data, out.EOF = b[:n], err == io.EOF; out.EOF {
+		err = nil
+	}
+	return out, err
+}
+
+func (c *callbacks) closeFiles() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, f := range c.files {
+		_ = f.Close()
+	}
 }

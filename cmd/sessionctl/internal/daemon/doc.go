@@ -1,10 +1,7 @@
-// Package daemon is how other programs use a profile that a process has open: JSON-RPC 2.0, one object a
-// line, over any connection.
+// Package daemon contains the transports through which other programs use an open profile: JSON-RPC 2.0 over a
+// socket, standard input and output, or HTTP. The methods themselves are those of package service.
 //
-// Every verb of the command line that can be played beside others is a method: "group add" is group.add, and
-// its flags and arguments are the fields of the parameters. The table of methods is made of the same
-// description of the verbs as the help, so nothing is listed twice. A method is answered by playing its verb:
-// the result is the document that it prints with --json, the error is its error.
-//
-// The method command.run plays a whole command line, for sessionctl itself.
+// The additional method command.run is for sessionctl itself. It runs a whole command line in the process that
+// holds the profile. The command reaches the streams, files and programs of the process in which it was typed
+// through callbacks on the same connection, so it behaves as it would there.
 package daemon

@@ -6,174 +6,154 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
 	"github.com/creachadair/jrpc2"
 
-	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// HTTP answers calls that carry one of the tokens: POST / is JSON-RPC, GET /events the log of events as
-// server-sent events.
-func (s *Server) HTTP(tokens Tokens) http.Handler {
+const (
+	// keepAlive is the longest silence on an event stream.
+	keepAlive = 20 * time.Second
+	// revocationPoll is how often an open request checks that its token still exists.
+	revocationPoll = time.Second
+)
+
+// exchange is one authenticated HTTP request.
+type exchange struct {
+	server *Server
+	ctx    context.Context // ends with the server, or when the token is revoked
+	w      http.ResponseWriter
+	r      *http.Request
+	secret string
+	token  *sessionapi.Token
+}
+
+// HTTP returns the handler for programs with a token: POST / is JSON-RPC, and GET /events streams the event
+// log as server-sent events. Calls are cancelled when ctx ends.
+func (s *Server) HTTP(ctx context.Context) http.Handler {
 	mux := http.NewServeMux()
-	for path, handle := range map[string]func(http.ResponseWriter, *http.Request, sessionapi.Token){
-		"POST /{$}": s.post, "GET /events": s.stream,
-	} {
-		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-			text, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-			t, ok := tokens.find(text)
-			if !ok {
-				w.Header().Set("WWW-Authenticate", "Bearer")
-				http.Error(w, "want a token: sessionctl daemon token create", http.StatusUnauthorized)
+	for route, handle := range map[string]func(exchange){"POST /{$}": exchange.post, "GET /events": exchange.stream} {
+		mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			x := exchange{server: s, ctx: ctx, w: w, r: r}
+			x.secret, _ = strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+			if x.token = s.Service.Authenticate(x.secret); x.token == nil {
+				unauthorized(w)
 				return
 			}
-			handle(w, r, t)
+			go x.cancelIfRevoked(cancel)
+			handle(x)
 		})
 	}
-	return mux
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !isLoopback(r.Host) { // a web page can reach the port through DNS rebinding
+			http.Error(w, "the Host header must be localhost or a loopback address", http.StatusForbidden)
+			return
+		}
+		mux.ServeHTTP(w, r)
+	})
 }
 
-func (s *Server) post(w http.ResponseWriter, r *http.Request, t sessionapi.Token) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxCall))
-	if err != nil {
-		http.Error(w, "the request is too long", http.StatusRequestEntityTooLarge)
-		return
-	}
-	calls, err := jrpc2.ParseRequests(body)
-	if err != nil || len(calls) != 1 || calls[0].Batch {
-		http.Error(w, "want one JSON-RPC 2.0 request", http.StatusBadRequest)
-		return
-	}
-	answer := sessionapi.Answer{Version: "2.0", ID: json.RawMessage("null")}
-	if calls[0].ID != "" {
-		answer.ID = json.RawMessage(calls[0].ID)
-	}
-	if answer.Result, err = s.allowed(r.Context(), t, calls[0].Method, calls[0].Params); err != nil {
-		answer.Error = replyError(err)
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer)
+func isLoopback(hostport string) bool {
+	host := (&url.URL{Host: hostport}).Hostname()
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
-func replyError(err error) *sessionapi.ReplyError {
-	var e *jrpc2.Error
-	if errors.As(err, &e) {
-		return &sessionapi.ReplyError{Code: int(e.Code), Message: e.Message, Data: e.Data}
-	}
-	return &sessionapi.ReplyError{Code: cli.Describe(err).Exit, Message: err.Error()}
+func unauthorized(w http.ResponseWriter) {
+	w.Header().Set("WWW-Authenticate", "Bearer")
+	http.Error(w, "missing or revoked token; see sessionctl daemon token create", http.StatusUnauthorized)
 }
 
-// allowed calls a method if the token may.
-func (s *Server) allowed(ctx context.Context, t sessionapi.Token, method string,
-	params json.RawMessage) (any, error) {
-	m, ok := s.method(method)
-	if !ok {
-		return nil, jrpc2.Errorf(jrpc2.MethodNotFound, "no method %q", method)
-	}
-	fields := map[string]any{}
-	if len(params) > 0 && json.Unmarshal(params, &fields) != nil {
-		return nil, jrpc2.Errorf(jrpc2.InvalidParams, "want an object of parameters by name")
-	}
-	if err := allow(t, method, fields); err != nil {
-		return nil, err
-	}
-	if method == "events.read" {
-		return s.events(ctx, t, m, fields)
-	}
-	return s.with(ctx, m, fields)
-}
+func (x exchange) revoked() bool { return x.server.Service.Authenticate(x.secret) == nil }
 
-func (s *Server) with(ctx context.Context, m Method, fields map[string]any) (any, error) {
-	params, err := json.Marshal(fields)
-	if err != nil {
-		return nil, err
-	}
-	return s.call(ctx, m, params)
-}
-
-// events reads the log without what the token may not see.
-func (s *Server) events(ctx context.Context, t sessionapi.Token, read Method,
-	fields map[string]any) (out sessionapi.Events, err error) {
-	ack, _ := s.method("events.ack")
-	_, ahead := fields["after"]
+func (x exchange) cancelIfRevoked(cancel func()) {
+	defer cancel()
 	for {
-		result, err := s.with(ctx, read, fields)
-		doc, ok := result.(json.RawMessage)
-		if err != nil || !ok {
-			return out, err
-		}
-		var page sessionapi.Events
-		if err := json.Unmarshal(doc, &page); err != nil {
-			return out, fault.Wrap(fault.Internal, "read events", err)
-		}
-		var last sessionapi.Received
-		out.Events = []json.RawMessage{}
-		for _, raw := range page.Events {
-			_ = json.Unmarshal(raw, &last)
-			if sees(t, raw) {
-				out.Events = append(out.Events, raw)
-			}
-		}
-		if len(out.Events) > 0 || len(page.Events) == 0 {
-			return out, nil
-		}
-		if fields["after"] = last.Seq; !ahead { // nothing of this is for the token's consumer, now or later
-			over := map[string]any{"consumer": fields["consumer"], "seq": last.Seq}
-			if _, err := s.with(ctx, ack, over); err != nil {
-				return out, err
+		select {
+		case <-x.ctx.Done():
+			return
+		case <-time.After(revocationPoll):
+			if x.revoked() {
+				return
 			}
 		}
 	}
 }
 
-// stream sends the events that the token's consumer has not acknowledged, and those that come. Whoever
-// connects again says with Last-Event-ID what has arrived, which acknowledges it.
-func (s *Server) stream(w http.ResponseWriter, r *http.Request, t sessionapi.Token) {
-	ctx, out := r.Context(), http.NewResponseController(w)
-	consumer := map[string]any{"consumer": t.Name}
-	if id := r.Header.Get("Last-Event-ID"); id != "" {
-		consumer["seq"] = id
-		if _, err := s.allowed(ctx, t, "events.ack", encoded(consumer)); err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
+// call runs a method. The result of a method that waits is withheld if the token was revoked meanwhile.
+func (x exchange) call(req *jrpc2.ParsedRequest) (json.RawMessage, *sessionapi.ReplyError) {
+	if !x.revoked() {
+		result, failure := x.server.call(x.ctx, x.r.Context(), req, x.token)
+		if m := service.Lookup(req.Method); m == nil || !m.Waits || !x.revoked() {
+			return result, failure
+		}
+	}
+	return nil, replyError(fault.New(fault.Unauthenticated, "token "+x.token.Name, "revoked"), service.Outcome{})
+}
+
+func (x exchange) post() {
+	body, err := io.ReadAll(http.MaxBytesReader(x.w, x.r.Body, maxRequest))
+	status, response := http.StatusOK, []byte(nil)
+	if _, long := errors.AsType[*http.MaxBytesError](err); long {
+		status, response = http.StatusRequestEntityTooLarge, tooLong()
+	} else if err != nil {
+		status, response = http.StatusBadRequest, errorResponse(jrpc2.ParseError, "read request: %v", err)
+	} else if requests, invalid := parse(body); invalid != nil {
+		response = invalid
+	} else if response = respond(requests, x.call); response == nil {
+		x.w.WriteHeader(http.StatusNoContent)
+		return
+	}
+	x.w.Header().Set("Content-Type", "application/json")
+	x.w.WriteHeader(status)
+	_, _ = x.w.Write(append(response, '\n'))
+}
+
+// callWith runs a method of the event log for the token's consumer.
+func (x exchange) callWith(method string, params map[string]any) (json.RawMessage, *sessionapi.ReplyError) {
+	params["consumer"] = x.token.Name
+	encoded, _ := json.Marshal(params) // strings and numbers
+	return x.call(&jrpc2.ParsedRequest{Method: method, Params: encoded})
+}
+
+// stream sends the unacknowledged events of the token's consumer, and then new ones. The header Last-Event-ID
+// acknowledges events.
+func (x exchange) stream() {
+	if id := x.r.Header.Get("Last-Event-ID"); id != "" {
+		if _, failure := x.callWith("events.ack", map[string]any{"seq": id}); failure != nil {
+			http.Error(x.w, failure.Message, http.StatusBadRequest)
 			return
 		}
 	}
-	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("Cache-Control", "no-store")
-	page := map[string]any{"consumer": t.Name, "wait": keepAlive.String()}
-	for ctx.Err() == nil {
-		result, err := s.allowed(ctx, t, "events.read", encoded(page))
-		read, ok := result.(sessionapi.Events)
-		if err != nil || !ok {
+	x.w.Header().Set("Content-Type", "text/event-stream")
+	x.w.Header().Set("Cache-Control", "no-store")
+	// The first read does not wait, so the response begins as soon as the consumer exists.
+	for page := (map[string]any{}); ; page["wait"] = keepAlive.String() {
+		result, failure := x.callWith("events.read", page)
+		var read sessionapi.Events
+		if failure != nil || json.Unmarshal(result, &read) != nil {
 			return
 		}
 		if len(read.Events) == 0 {
-			fmt.Fprint(w, ":\n\n") // so that both sides notice when the other has gone
+			fmt.Fprint(x.w, ":\n\n") // lets both sides notice a dead connection
 		}
 		for _, raw := range read.Events {
 			var e sessionapi.Received
 			_ = json.Unmarshal(raw, &e)
-			fmt.Fprintf(w, "id: %d\nevent: %s\ndata: %s\n\n", e.Seq, e.Kind, raw)
+			fmt.Fprintf(x.w, "id: %d\nevent: %s\ndata: %s\n\n", e.Seq, e.Kind, raw)
 			page["after"] = e.Seq
 		}
-		if out.Flush() != nil {
+		if http.NewResponseController(x.w).Flush() != nil {
 			return
 		}
 	}
-}
-
-// keepAlive is how long a stream is silent at most.
-const keepAlive = 20 * time.Second
-
-func encoded(fields map[string]any) json.RawMessage {
-	b, err := json.Marshal(fields)
-	if err != nil {
-		panic(err) // they are words and numbers
-	}
-	return b
 }

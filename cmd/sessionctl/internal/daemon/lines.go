@@ -2,96 +2,71 @@ package daemon
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
-	"slices"
 	"sync"
-
-	"github.com/creachadair/jrpc2"
 
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Bounds of one object, in bytes: what is asked, and what is answered, which the asker has asked for.
-const (
-	maxCall  = 1 << 20
-	maxReply = 256 << 20
-)
+// maxResponse limits what a caller reads for one response, in bytes.
+const maxResponse = 256 << 20
 
-// lines are objects on a connection, one a line; a channel.Channel that bounds what it reads.
+var errTooLong = errors.New("line too long")
+
+// lines carries JSON messages, one per line. It is safe to write concurrently.
 type lines struct {
-	in *bufio.Scanner
-	to io.WriteCloser
+	in    *bufio.Reader
+	limit int
+
+	mu  sync.Mutex
+	out io.Writer
 }
 
-func newLines(from io.Reader, to io.WriteCloser, most int) lines {
-	in := bufio.NewScanner(from)
-	in.Buffer(nil, most)
-	return lines{in, to}
+func newLines(in io.Reader, out io.Writer, limit int) *lines {
+	return &lines{in: bufio.NewReaderSize(in, 64<<10), out: out, limit: limit}
 }
 
-func (l lines) Send(object []byte) error {
-	_, err := l.to.Write(append(object, '\n'))
+// read returns the next line that is not blank. It skips a line over the limit and returns errTooLong.
+func (l *lines) read() ([]byte, error) {
+	var line []byte
+	for size := 0; ; {
+		piece, err := l.in.ReadSlice('\n')
+		if size += len(bytes.TrimSuffix(piece, []byte("\n"))); size <= l.limit {
+			line = append(line, piece...)
+		}
+		switch {
+		case errors.Is(err, bufio.ErrBufferFull):
+		case size > l.limit:
+			return nil, errTooLong
+		case len(bytes.TrimSpace(line)) > 0:
+			return line, nil
+		case err != nil:
+			return nil, err
+		default:
+			line, size = nil, 0
+		}
+	}
+}
+
+// write sends a message. It does nothing for nil.
+func (l *lines) write(message []byte) error {
+	if message == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, err := l.out.Write(append(message, '\n'))
 	return err
 }
 
-func (l lines) Recv() ([]byte, error) {
-	for l.in.Scan() {
-		if b := l.in.Bytes(); len(b) > 0 {
-			return append([]byte(nil), b...), nil
-		}
-	}
-	if err := l.in.Err(); err != nil {
-		return nil, err
-	}
-	return nil, io.EOF
-}
-
-func (l lines) Close() error { return l.to.Close() }
-
-// piped are lines whose end is told once all calls are answered: who pipes calls in closes the pipe at once,
-// and the end of a connection cancels what is under way.
-type piped struct {
-	lines
-	mu       sync.Mutex
-	open     int        // calls without an answer
-	answered *sync.Cond // open is less
-}
-
-func newPiped(l lines) *piped {
-	p := &piped{lines: l}
-	p.answered = sync.NewCond(&p.mu)
-	return p
-}
-
-// Recv implements channel.Channel.
-func (p *piped) Recv() ([]byte, error) {
-	b, err := p.lines.Recv()
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// request sends a request, or a notification if id is 0.
+func (l *lines) request(id int, method string, params any) error {
+	b, err := json.Marshal(sessionapi.Call{Version: "2.0", ID: id, Method: method, Params: params})
 	if err != nil {
-		for p.open > 0 {
-			p.answered.Wait()
-		}
-		return nil, err
+		return err
 	}
-	calls, _ := jrpc2.ParseRequests(b) // those of a batch have one answer
-	if slices.ContainsFunc(calls, func(c *jrpc2.ParsedRequest) bool { return c.ID != "" }) {
-		p.open++
-	}
-	return b, nil
-}
-
-// Send implements channel.Channel.
-func (p *piped) Send(object []byte) error {
-	err := p.lines.Send(object)
-	var said sessionapi.Reply
-	isAnswer := json.Unmarshal(object, &said) != nil || said.Method == "" && said.ID != nil
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if isAnswer && p.open > 0 {
-		p.open--
-		p.answered.Signal()
-	}
-	return err
+	return l.write(b)
 }

@@ -1,188 +1,209 @@
 package daemon
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
+	"net"
+	"slices"
+	"strconv"
 	"sync"
+	"time"
 
 	"github.com/creachadair/jrpc2"
-	"github.com/creachadair/jrpc2/channel"
 
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// runMethod plays a whole command line; outputMethod is what it says meanwhile, inputMethod what is typed.
 const (
-	runMethod    = "command.run"
-	outputMethod = "command.output"
-	inputMethod  = "command.input"
+	// maxConcurrent is how many messages of one connection are answered at a time. Further ones are not read.
+	maxConcurrent = 64
+	// hangupPoll is how often a connection whose input has ended is checked for being closed altogether.
+	hangupPoll = 50 * time.Millisecond
 )
 
-// atOnce is how many calls of one connection are answered at the same time: most of them wait.
-const atOnce = 64
-
-// Server answers the calls of other programs. Its fields are set before it serves.
-type Server struct {
-	// Execute runs a command line and returns its exit code. It is called concurrently. seat is nil, unless the
-	// command is to read what comes while it runs.
-	Execute func(ctx context.Context, cmd sessionapi.CommandLine, seat *RemoteTerminal, stdout, stderr io.Writer) int
-	// Describe returns the methods; it is asked once.
-	Describe func() []Method
-
-	once    sync.Once
-	methods map[string]Method
-}
-
-// Serve answers on a connection until the other side closes it or ctx ends; calls that are under way then end
-// with their context.
-func (s *Server) Serve(ctx context.Context, from io.Reader, to io.WriteCloser) {
-	s.serve(ctx, newLines(from, to, maxCall))
-}
-
-// ServePipe is Serve for calls that come through a pipe: those that were read before its end are answered.
-func (s *Server) ServePipe(ctx context.Context, from io.Reader, to io.WriteCloser) {
-	ended := make(chan struct{})
+// Serve answers calls on a connection until its input ends or ctx does. Calls that were read before the end of
+// the input are still answered. The caller closes the connection afterwards.
+func (s *Server) Serve(ctx context.Context, in io.Reader, out io.Writer) {
+	caller, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	c := &connection{server: s, lines: newLines(in, out, maxRequest), ctx: ctx, caller: caller, hangUp: hangUp,
+		pending: map[int]chan sessionapi.Reply{}}
+	done := make(chan struct{})
 	go func() {
-		defer close(ended)
-		s.serve(ctx, newPiped(newLines(from, to, maxCall)))
+		defer close(done)
+		c.readRequests()
+		c.drain(out)
 	}()
 	select {
-	case <-ended:
-	case <-ctx.Done(): // nothing wakes who reads from a terminal
+	case <-done:
+	case <-ctx.Done(): // a read from stdin cannot be interrupted
+		c.mu.Lock()
+		c.closed = true
+		c.mu.Unlock()
+		c.calls.Wait()
 	}
 }
 
-func (s *Server) serve(ctx context.Context, on channel.Channel) {
-	srv := jrpc2.NewServer(caller{s, make(chan sessionapi.CommandInput)}, &jrpc2.ServerOptions{AllowPush: true, Concurrency: atOnce,
-		NewContext: func() context.Context { return ctx }})
-	srv.Start(on)
-	stop := context.AfterFunc(ctx, srv.Stop)
-	defer stop()
-	_ = srv.Wait()
+// connection is the state of one call of Serve.
+type connection struct {
+	server *Server
+	lines  *lines
+	ctx    context.Context // ends with the server
+	caller context.Context // also ends when the caller has disconnected
+	hangUp func()
+	calls  sync.WaitGroup
+
+	mu      sync.Mutex
+	closed  bool     // no further call starts
+	command *command // the last forwarded command, if any
+	lastID  int
+	pending map[int]chan sessionapi.Reply // callbacks by ID
 }
 
-// caller is one connection.
-type caller struct {
-	*Server
-	typed chan sessionapi.CommandInput
+func (c *connection) readRequests() {
+	slots := make(chan struct{}, maxConcurrent)
+	for {
+		message, err := c.lines.read()
+		switch {
+		case errors.Is(err, errTooLong):
+			c.send(tooLong())
+			continue
+		case err != nil:
+			return
+		case c.resolveCallback(message):
+			continue
+		}
+		requests, response := parse(message)
+		if response != nil {
+			c.send(response)
+			continue
+		}
+		handle := c.handlerFor(requests)
+		slots <- struct{}{}
+		answered := make(chan struct{})
+		if !c.start(func() {
+			defer close(answered)
+			c.send(respond(requests, handle))
+			<-slots
+		}) {
+			return
+		}
+		if !slices.ContainsFunc(requests, func(r *jrpc2.ParsedRequest) bool { return r.ID != "" }) {
+			<-answered // a notification takes effect before the next message
+		}
+	}
 }
 
-// Assign implements jrpc2.Assigner.
-func (s caller) Assign(_ context.Context, name string) jrpc2.Handler {
-	switch name {
-	case runMethod:
-		return s.run
-	case inputMethod:
-		return s.input
+// start runs f in a goroutine, unless the connection is closed.
+func (c *connection) start(f func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.calls.Go(f)
 	}
-	m, ok := s.method(name)
-	if !ok {
-		return nil
+	return !c.closed
+}
+
+func (c *connection) send(message []byte) {
+	if c.lines.write(message) != nil {
+		c.hangUp()
 	}
-	return func(ctx context.Context, req *jrpc2.Request) (any, error) {
-		var params json.RawMessage
-		if req.HasParams() {
-			if err := req.UnmarshalParams(&params); err != nil {
-				return nil, err
+}
+
+// drain waits for the open calls after the input has ended. The caller may have closed only its writing side.
+// An empty write tells the cases apart: it fails once a Unix socket is closed altogether.
+func (c *connection) drain(out io.Writer) {
+	c.mu.Lock()
+	if c.command != nil && c.command.line.Process != nil {
+		c.hangUp() // it can no longer answer callbacks
+	}
+	c.mu.Unlock()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		c.calls.Wait()
+	}()
+	for socket, ok := out.(*net.UnixConn); ok && c.caller.Err() == nil; {
+		if _, err := socket.Write(nil); err != nil {
+			c.hangUp()
+		}
+		select {
+		case <-done:
+			return
+		case <-time.After(hangupPoll):
+		}
+	}
+	<-done
+}
+
+// handlerFor returns the handler of a message. It registers a forwarded command at once, so that the
+// notifications that follow it find it.
+func (c *connection) handlerFor(requests []*jrpc2.ParsedRequest) handler {
+	commands := map[*jrpc2.ParsedRequest]*command{}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, req := range requests {
+		if req.Method == runMethod && req.Error == nil {
+			if cmd := newCommand(c, req.Params); cmd != nil {
+				c.command, commands[req] = cmd, cmd
 			}
 		}
-		return s.call(ctx, m, params)
 	}
-}
-
-func (s *Server) method(name string) (Method, bool) {
-	s.once.Do(func() {
-		s.methods = map[string]Method{}
-		for _, m := range s.Describe() {
-			s.methods[m.Name] = m
+	current := c.command
+	return func(req *jrpc2.ParsedRequest) (json.RawMessage, *sessionapi.ReplyError) {
+		switch {
+		case commands[req] != nil:
+			return commands[req].run(), nil
+		case req.Method == runMethod:
+			return nil, &sessionapi.ReplyError{Code: int(jrpc2.InvalidParams), Message: "want a command line"}
+		case req.Method == inputMethod && current != nil:
+			current.input(req.Params)
+		case req.Method == cancelMethod && current != nil:
+			current.cancel()
+		default:
+			return c.server.call(c.ctx, c.caller, req, nil)
 		}
-	})
-	m, ok := s.methods[name]
-	return m, ok
+		return json.RawMessage("null"), nil
+	}
 }
 
-// call plays the verb of a method.
-func (s *Server) call(ctx context.Context, m Method, params json.RawMessage) (any, error) {
-	args, in, err := m.Line(params)
-	if err != nil {
-		return nil, jrpc2.Errorf(jrpc2.InvalidParams, "%v", err)
+// callback calls a method of the caller and waits for its result.
+func (c *connection) callback(ctx context.Context, method string, params, result any) error {
+	replied := make(chan sessionapi.Reply, 1)
+	c.mu.Lock()
+	c.lastID++
+	id := c.lastID
+	c.pending[id] = replied
+	c.mu.Unlock()
+	if err := c.lines.request(id, method, params); err != nil {
+		return err
 	}
-	var out, errs bytes.Buffer
-	exit := s.Execute(ctx, sessionapi.CommandLine{Args: args, In: in}, nil, &out, &errs)
-	if exit != 0 {
-		return nil, failure(exit, documents(errs.Bytes()))
-	}
-	return m.Answer(out.Bytes()), nil
-}
-
-// Answer is the result of the method in what its verb printed.
-func (m Method) Answer(out []byte) any {
-	docs := documents(out)
-	switch {
-	case m.Lines || len(docs) > 1:
-		return docs
-	case len(docs) == 0:
-		return struct{}{}
-	}
-	return docs[0]
-}
-
-// documents are the lines of JSON in what a verb printed.
-func documents(b []byte) []json.RawMessage {
-	docs := []json.RawMessage{}
-	for line := range bytes.Lines(b) {
-		if line = bytes.TrimSpace(line); json.Valid(line) {
-			docs = append(docs, line)
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case reply := <-replied:
+		if reply.Error != nil {
+			return errorOf(reply.Error)
 		}
+		return json.Unmarshal(reply.Result, result)
 	}
-	return docs
 }
 
-// failure is the error of a verb: its exit code, and its document as data.
-func failure(exit int, said []json.RawMessage) error {
-	for _, doc := range said {
-		var e sessionapi.Error
-		if json.Unmarshal(doc, &e) == nil && e.Kind == "error" {
-			text := e.What
-			if e.Cause != "" {
-				text += ": " + e.Cause
-			}
-			return &jrpc2.Error{Code: jrpc2.Code(exit), Message: text, Data: doc}
-		}
+// resolveCallback reports whether message is the response to a callback, and delivers it if so.
+func (c *connection) resolveCallback(message []byte) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var reply sessionapi.Reply
+	if len(c.pending) == 0 || json.Unmarshal(message, &reply) != nil || reply.Method != "" || reply.ID == nil {
+		return false
 	}
-	return jrpc2.Errorf(jrpc2.Code(exit), "exit code %d", exit)
-}
-
-// run plays a command line; what it says comes as notifications.
-func (s caller) run(ctx context.Context, req *jrpc2.Request) (any, error) {
-	var cmd sessionapi.CommandLine
-	if err := req.UnmarshalParams(&cmd); err != nil {
-		return nil, err
+	id, _ := strconv.Atoi(string(*reply.ID))
+	replied, ok := c.pending[id]
+	if ok {
+		delete(c.pending, id)
+		replied <- reply
 	}
-	srv := jrpc2.ServerFromContext(ctx)
-	say := func(piece func(b []byte) sessionapi.CommandOutput) writer {
-		return func(b []byte) error { return srv.Notify(ctx, outputMethod, piece(b)) }
-	}
-	out := say(func(b []byte) sessionapi.CommandOutput { return sessionapi.CommandOutput{Out: b} })
-	errs := say(func(b []byte) sessionapi.CommandOutput { return sessionapi.CommandOutput{Err: b} })
-	var seat *RemoteTerminal
-	if cmd.Live {
-		ctx, end := context.WithCancel(ctx)
-		defer end()
-		seat = &RemoteTerminal{Screen: cmd.Screen, Out: out, typed: s.typed, ended: ctx.Done()}
-	}
-	exit := s.Execute(ctx, cmd, seat, out, errs)
-	return sessionapi.CommandExit{Exit: exit}, nil
-}
-
-// writer hands on what is written.
-type writer func([]byte) error
-
-func (f writer) Write(b []byte) (int, error) {
-	if err := f(b); err != nil {
-		return 0, err
-	}
-	return len(b), nil
+	return ok
 }

@@ -4,6 +4,7 @@ package export
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"encoding/base64"
 	"errors"
@@ -32,6 +33,7 @@ import (
 type Conversation struct {
 	Name     string
 	Messages []client.Message // in the order in which they are written
+	Zone     *time.Location   // nil: time.Local
 	Called   func(ident.AccountID) string
 	Picture  func(ident.AccountID) []byte // that an account gave itself; empty: none
 
@@ -39,6 +41,8 @@ type Conversation struct {
 	// only
 	Save func(f client.Attachment, dir string) string
 }
+
+func (v Conversation) zone() *time.Location { return cmp.Or(v.Zone, time.Local) }
 
 // Formats are the formats and the names of their files: a page for a browser, text for people, and a message
 // as JSON on each line.
@@ -114,7 +118,7 @@ type saved struct {
 func (v Conversation) entries() (out []entry) {
 	day := ""
 	for _, m := range v.Messages {
-		at := m.SentAt.Local()
+		at := m.SentAt.In(v.zone())
 		e := entry{Message: m, Time: at.Format("15:04"), Who: render.Printable(v.Called(m.From)),
 			Text: render.PrintableText(m.Text)}
 		if d := at.Format("Monday, 2 January 2006"); d != day {
@@ -159,7 +163,7 @@ var page = template.Must(template.New("page").Parse(pageText))
 func writeHTML(w io.Writer, v Conversation) error {
 	entries := v.entries()
 	return page.Execute(w, map[string]any{"Name": render.Printable(v.Name), "Entries": entries,
-		"Faces": v.faces(entries), "At": time.Now().Format("2 January 2006, 15:04")})
+		"Faces": v.faces(entries), "At": time.Now().In(v.zone()).Format("2 January 2006, 15:04")})
 }
 
 // face is the picture of an author.

@@ -2,19 +2,25 @@ package refs
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Device finds what a person typed for a device of the account.
 func (f Finder) Device(ctx context.Context, s string) (client.Device, error) {
 	d, err := f.Client.ResolveDevice(ctx, s)
+	if errors.Is(err, fault.NotFound) {
+		return d, cli.Fail("no such device "+render.Printable(s),
+			fault.New(fault.NotFound, "", "no label or ID of this account matches"), f.Self+" device list")
+	}
 	if err != nil {
-		return d, cli.Fail("no such device "+render.Printable(s), err, f.Self+" device list")
+		return d, cli.Fail("device "+render.Printable(s), err, f.Self+" device list")
 	}
 	return d, nil
 }

@@ -45,14 +45,14 @@ func (f Finder) group(ctx context.Context, s string, order ...func(client.Group)
 	switch len(found) {
 	case 0:
 		e := cli.Fail("no such group "+render.Printable(s),
-			fault.New(fault.NotFound, "find group", "this account is in none of that name"))
+			fault.New(fault.NotFound, "", "not among your groups or invitations"))
 		e.Typed, e.Meant = name, cli.Words(Nearest(name, liveNames(all))...)
 		e.Try = []string{f.Self + " group list"}
 		return client.Group{}, e
 	case 1:
 		return found[0], nil
 	}
-	e := cli.Usage("group %s: %d groups can be meant", render.Printable(s), len(found))
+	e := cli.Usage("group %s is ambiguous: %d groups match", render.Printable(s), len(found))
 	e.Typed = name
 	for _, g := range found {
 		e.Meant = append(e.Meant, cli.Meant{Word: g.ID.String(), Why: g.Name})

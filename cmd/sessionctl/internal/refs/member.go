@@ -32,7 +32,7 @@ func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.Acc
 	case 1:
 		return found[0].ID, nil
 	default:
-		e := cli.Usage("%s: %d people can be meant", render.Printable(s), len(found))
+		e := cli.Usage("%s is ambiguous: %d people match", render.Printable(s), len(found))
 		e.Typed = s
 		for _, p := range found {
 			e.Meant = append(e.Meant, cli.Meant{Word: p.ID.String(), Why: p.Label()})
@@ -41,7 +41,8 @@ func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.Acc
 	}
 	id, err := f.Client.ResolvePeer(ctx, s) // an ID, a link, or "me"
 	if errors.Is(err, fault.NotFound) {
-		e := cli.Fail("nobody in "+SayGroup(g)+" is called "+render.Printable(s), err)
+		e := cli.Fail("nobody in "+SayGroup(g)+" is called "+render.Printable(s),
+			fault.New(fault.NotFound, "", "no contact has that name either"))
 		names := make([]string, len(people))
 		for i, p := range people {
 			names[i] = p.Label()

@@ -90,7 +90,9 @@ func (f Finder) messages(ctx context.Context, typed string) ([]client.Message, e
 	if err != nil {
 		return nil, err
 	}
-	found = slices.DeleteFunc(found, func(m client.Message) bool { return !strings.HasPrefix(m.From.String(), digits) })
+	found = slices.DeleteFunc(found, func(m client.Message) bool {
+		return !strings.HasPrefix(m.From.String(), digits) || f.checkAllowed(m.Conversation) != nil
+	})
 	slices.SortFunc(found, func(a, b client.Message) int { return cmp.Compare(a.Seq, b.Seq) })
 	switch {
 	case len(found) == 0:
@@ -105,7 +107,7 @@ func isHex(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
 
 // ambiguous is the error of a reference that fits several messages. It lists exact references to the first few.
 func ambiguous(ref string, found []client.Message) error {
-	e := cli.Usage("message %s: more than one begins like this", render.Printable(ref))
+	e := cli.Usage("message %s: the ID is ambiguous; use one of these", render.Printable(ref))
 	for _, m := range found[:min(len(found), 8)] {
 		e.List = append(e.List, m.Ref().String())
 	}
@@ -121,6 +123,10 @@ func (f Finder) lastMessage(ctx context.Context, ref string) (client.Message, er
 			return client.Message{}, err
 		}
 		newest.Conversation = id.String()
+	} else if len(f.Only) == 1 {
+		newest.Conversation = f.Only[0]
+	} else if len(f.Only) > 1 {
+		return client.Message{}, cli.Usage("message last: name the conversation, as in last:%s", f.Only[0])
 	}
 	for _, newest.Limit = range []int{8, 0} {
 		found, err := f.Client.Messages(ctx, newest)
@@ -137,7 +143,6 @@ func (f Finder) lastMessage(ctx context.Context, ref string) (client.Message, er
 }
 
 func (f Finder) noMessage(ref string) error {
-	return cli.Fail("no such message", fault.New(fault.NotFound, "find message", "nothing here matches %q",
-		ref),
-		f.Self+" log")
+	return cli.Fail("no such message "+render.Printable(ref),
+		fault.New(fault.NotFound, "", "it is not stored on this device"), f.Self+" log")
 }

@@ -1,8 +1,10 @@
 package refs
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
@@ -18,11 +20,26 @@ import (
 type Finder struct {
 	Client *client.Client
 	Self   string // how the profile is called on the command line: "sessionctl -p alice"
+
+	// Only, if not empty, lists the IDs of the conversations in which peers and messages can be found. Peers
+	// must then be given by full ID, and errors reveal nothing about other conversations.
+	Only []string
+}
+
+// checkAllowed returns Denied if the Finder is limited to conversations other than s.
+func (f Finder) checkAllowed(s string) error {
+	if len(f.Only) == 0 || slices.Contains(f.Only, s) {
+		return nil
+	}
+	return fault.New(fault.Denied, "", "%q is not the full ID of one of the token's conversations", s)
 }
 
 // Peer reads what a person typed for a conversation to write to: me, the name of a contact or of a group that
 // this account is in, an ID, a link. Who is not found is answered with the nearest names.
 func (f Finder) Peer(ctx context.Context, s string) (ident.Peer, error) {
+	if err := f.checkAllowed(s); err != nil {
+		return nil, err
+	}
 	if strings.HasPrefix(s, "#") {
 		g, err := f.Group(ctx, s)
 		return g.ID, err
@@ -36,7 +53,7 @@ func (f Finder) Peer(ctx context.Context, s string) (ident.Peer, error) {
 
 // Account is Peer for verbs that are about people.
 func (f Finder) Account(ctx context.Context, s string) (ident.AccountID, error) {
-	if err := f.noGroup(s); err != nil {
+	if err := cmp.Or(f.checkAllowed(s), f.noGroup(s)); err != nil {
 		return ident.AccountID{}, err
 	}
 	id, err := f.Client.ResolvePeer(ctx, s)
@@ -73,7 +90,7 @@ func (f Finder) AnyAccount(ctx context.Context, s string) (ident.AccountID, erro
 // Requester reads what a person typed for somebody who wrote and is no contact: first as the list of requests
 // has it.
 func (f Finder) Requester(ctx context.Context, s string) (ident.AccountID, error) {
-	if err := f.noGroup(s); err != nil {
+	if err := cmp.Or(f.checkAllowed(s), f.noGroup(s)); err != nil {
 		return ident.AccountID{}, err
 	}
 	other, unclear := f.stranger(ctx, s)
@@ -107,7 +124,7 @@ func (f Finder) noGroup(s string) error {
 	if !strings.HasPrefix(s, "#") && !isGroupID(s) {
 		return nil
 	}
-	e := cli.Usage("%s is a group: this verb is about people", render.Printable(s))
+	e := cli.Usage("%s is a group: this command needs a person", render.Printable(s))
 	e.Try = []string{f.Self + " group --help"}
 	return e
 }
@@ -126,11 +143,17 @@ func (f Finder) noPeer(ctx context.Context, s string, err error,
 	case IsGroupLink(s):
 		e.Try = []string{f.Self + " group join " + render.Printable(s)}
 	case errors.Is(err, fault.NotFound):
+		e.Cause = fault.New(fault.NotFound, "", "not among your contacts or groups")
+		if len(f.Only) > 0 {
+			return e
+		}
 		switch p, _ := f.Client.ResolveStranger(ctx, s); p.(type) {
 		case ident.AccountID:
+			e.Cause = fault.New(fault.NotFound, "", "that name belongs to someone who is not a contact")
 			e.Try = []string{f.Self + " request accept " + p.String()}
 			return e
 		case ident.GroupID:
+			e.Cause = fault.New(fault.NotFound, "", "you have not joined that group")
 			e.Try = []string{f.Self + " group join " + p.String()}
 			return e
 		}
@@ -138,7 +161,7 @@ func (f Finder) noPeer(ctx context.Context, s string, err error,
 		e.Typed, e.Meant = s, cli.Words(Nearest(s, labels(known))...)
 		e.Try = []string{f.Self + " contact list"}
 	case errors.As(err, &unclear):
-		e = cli.Usage("%s: %d can be meant: say which by the ID", render.Printable(s), len(unclear.Fits))
+		e = cli.Usage("%s is ambiguous: %d names match; use an ID", render.Printable(s), len(unclear.Fits))
 		e.Typed = s
 		for _, p := range unclear.Fits {
 			e.Meant = append(e.Meant, cli.Meant{Word: p.ID.String(), Why: p.Label()})

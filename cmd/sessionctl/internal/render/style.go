@@ -9,12 +9,26 @@ import (
 
 // IsTerminal reports whether w (or r) is a terminal that may be drawn on.
 func IsTerminal(stream any) bool {
+	if _, _, _, ok := remoteTerminal(stream); ok {
+		return true
+	}
 	f, ok := stream.(interface{ Fd() uintptr })
 	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb"
 }
 
+// remoteTerminal describes the terminal of another process that a stream leads to, if any.
+func remoteTerminal(stream any) (columns, lines int, colour, ok bool) {
+	if t, ok := stream.(interface{ RemoteTerminal() (int, int, bool, bool) }); ok {
+		return t.RemoteTerminal()
+	}
+	return 0, 0, false, false
+}
+
 // Room is how many cells a line of the terminal w has, and how many lines; 0 if it is none.
 func Room(w io.Writer) (columns, lines int) {
+	if columns, lines, _, ok := remoteTerminal(w); ok {
+		return columns, lines
+	}
 	f, ok := w.(interface{ Fd() uintptr })
 	if !ok {
 		return 0, 0
@@ -29,8 +43,14 @@ type Style struct{ on bool }
 
 // StyleFor returns the style for w: colour only on a terminal, and never with NO_COLOR.
 func StyleFor(w io.Writer) Style {
+	if _, _, colour, ok := remoteTerminal(w); ok {
+		return Style{on: colour}
+	}
 	return Style{on: IsTerminal(w) && os.Getenv("NO_COLOR") == ""}
 }
+
+// Coloured reports whether the style adds colours.
+func (s Style) Coloured() bool { return s.on }
 
 func (s Style) wrap(code, text string) string {
 	if !s.on || text == "" {

@@ -29,7 +29,7 @@ func Ago(t, now time.Time) string {
 	case d < 48*time.Hour:
 		return fmt.Sprintf("%d h ago", int(d.Hours()))
 	default:
-		return t.Local().Format("2006-01-02")
+		return t.In(now.Location()).Format(time.DateOnly)
 	}
 }
 
@@ -47,7 +47,7 @@ func Day(t, now time.Time) string {
 
 // Clock prints the time of a message: the hour today, the date before.
 func Clock(t, now time.Time) string {
-	t, now = t.Local(), now.Local()
+	t = t.In(now.Location())
 	if t.YearDay() == now.YearDay() && t.Year() == now.Year() {
 		return t.Format("15:04:05")
 	}
@@ -56,12 +56,15 @@ func Clock(t, now time.Time) string {
 
 // Until prints a time to come: the hour today, the date later.
 func Until(t, now time.Time) string {
-	t = t.Local()
-	if t.Format(time.DateOnly) == now.Local().Format(time.DateOnly) {
+	t = t.In(now.Location())
+	if t.Format(time.DateOnly) == now.Format(time.DateOnly) {
 		return t.Format("15:04")
 	}
 	return t.Format("2006-01-02 15:04")
 }
+
+// Minute formats t as a date and time of day in the given zone.
+func Minute(t time.Time, zone *time.Location) string { return t.In(zone).Format("2006-01-02 15:04") }
 
 // Milliseconds prints milliseconds for people.
 func Milliseconds(ms float64) string { return Seconds(time.Duration(ms * float64(time.Millisecond))) }

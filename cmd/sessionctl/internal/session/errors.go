@@ -28,9 +28,13 @@ func (s *Session) NoProfile() error {
 // OpenError is the error of a profile that does not open.
 func (s *Session) OpenError(err error) error {
 	if client.IsBusy(err) {
-		return &cli.Error{
-			What: "profile " + s.Profile + " is in use: another command has not ended in time; " +
-				"--timeout waits longer", Cause: err, Code: "STO-101", Exit: cli.ExitBusy}
+		e := &cli.Error{What: "profile " + s.Profile + " is in use", Code: "STO-101", Exit: cli.ExitBusy,
+			Cause: errors.New("another command still holds it; --timeout waits longer")}
+		if s.isHosted() {
+			e.Cause = errors.New("this command needs it alone; stop the daemon, chat or listen that holds it")
+			e.Try = []string{s.Self() + " daemon stop"}
+		}
+		return e
 	}
 	if _, serr := os.Lstat(filepath.Join(s.ProfileDir(), "key")); errors.Is(err, fault.NotFound) &&
 		errors.Is(serr, fs.ErrNotExist) {
@@ -101,7 +105,8 @@ func (s *Session) WrapError(what string, err error) error {
 	if err == nil || errors.As(err, &e) {
 		return err
 	}
-	if errors.Is(err, context.DeadlineExceeded) && s.offline() {
+	if errors.Is(err, context.DeadlineExceeded) && s.Client != nil && (s.ran != nil || s.Forwarded) &&
+		!isOnline(s.Client) {
 		return NetworkError(what, err, s.NetworkHints()...)
 	}
 	if !errors.Is(err, fault.Unavailable) {
@@ -111,13 +116,6 @@ func (s *Session) WrapError(what string, err error) error {
 		return cli.Fail(what, err)
 	}
 	return cli.Fail(what, err, s.NetworkHints()...)
-}
-
-// offline reports whether the cluster has not answered the open client yet, or not any more.
-func (s *Session) offline() bool {
-	now, cancel := context.WithCancel(context.Background())
-	cancel()
-	return s.ran != nil && s.Client != nil && s.Client.WaitOnline(now) != nil
 }
 
 // RemovedHints says what to type on a device that is no longer part of its account, or is it in another copy

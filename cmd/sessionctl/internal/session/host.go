@@ -2,46 +2,50 @@ package session
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// A profile belongs to one process at a time. One that keeps it for long answers others meanwhile, through a
-// socket in the profile's directory, which only the owner of the profile can enter.
+// A profile belongs to one process at a time. A long-running process serves the others through a socket in the
+// profile's directory, which only its owner can enter.
 
-// Socket is where the process that has the profile answers others.
+// Socket returns the path of the profile's socket.
 func (s *Session) Socket() string { return filepath.Join(s.ProfileDir(), "socket") }
 
-// Host serves the connections that other processes make while this one has the profile, until stop, which
-// waits for those under way. Where there can be no socket, others wait for their turn.
-func (s *Session) Host(serve func(context.Context, net.Conn)) (stop func()) {
+// Host serves connections to the profile's socket until stop, which waits for them to end. It does nothing in
+// a forwarded session.
+func (s *Session) Host(serve func(context.Context, net.Conn)) (stop func(), err error) {
 	if s.Forwarded {
-		return func() {} // the profile is another process's
+		return func() {}, nil
 	}
-	_ = os.Remove(s.Socket()) // of a process that died: the profile is ours
-	l, err := net.Listen("unix", s.Socket())
-	if err == nil {
-		err = os.Chmod(s.Socket(), 0o600)
-	}
+	l, err := s.listen()
 	if err != nil {
-		return func() {}
+		return func() {}, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
 	all.Go(func() {
 		for {
 			conn, err := l.Accept()
-			if err != nil {
+			if errors.Is(err, net.ErrClosed) {
 				return
+			}
+			if err != nil { // for example, out of descriptors
+				time.Sleep(hostPoll)
+				continue
 			}
 			all.Go(func() {
 				defer conn.Close()
-				// Who reads no more, as a terminal that is stopped, holds nobody up.
+				// A caller that has stopped reading must not delay the shutdown.
 				defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 				serve(ctx, conn)
 			})
@@ -51,17 +55,34 @@ func (s *Session) Host(serve func(context.Context, net.Conn)) (stop func()) {
 		cancel()
 		_ = l.Close()
 		all.Wait()
-	}
+	}, nil
 }
 
-// hostPoll and hostPatience are how often and how long a command looks whether the process that has the
-// profile answers others: it does so a moment after it has it, if ever.
+func (s *Session) listen() (net.Listener, error) {
+	path := s.Socket()
+	if limit := len(syscall.RawSockaddrUnix{}.Path) - 1; len(path) > limit {
+		return nil, cli.Fail("create socket "+path, fault.New(fault.Invalid, "",
+			"the path has %d bytes, but the system allows %d; use a shorter --home, such as a symbolic link",
+			len(path), limit))
+	}
+	_ = os.Remove(path) // left by a process that died, since this one holds the lock
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, cli.Fail("create socket", err)
+	}
+	if err := os.Chmod(path, 0o600); err != nil {
+		return nil, cli.Fail("create socket", errors.Join(err, l.Close()))
+	}
+	return l, nil
+}
+
+// A process creates the socket shortly after it locks the profile, if at all. Others poll for it that long.
 const (
-	hostPoll     = 10 * time.Millisecond
-	hostPatience = 2 * time.Second
+	hostPoll    = 10 * time.Millisecond
+	hostTimeout = 2 * time.Second
 )
 
-// isHosted reports whether a process answers others now.
+// isHosted reports whether a process is serving the socket.
 func (s *Session) isHosted() bool {
 	conn, err := net.Dial("unix", s.Socket())
 	if err == nil {
@@ -70,9 +91,9 @@ func (s *Session) isHosted() bool {
 	return err == nil
 }
 
-// DialHost returns a connection to the process that has the profile, nil if none answers others.
+// DialHost connects to the process that holds the profile. It returns nil if none serves the socket.
 func (s *Session) DialHost(ctx context.Context) net.Conn {
-	for deadline := time.Now().Add(hostPatience); ctx.Err() == nil; time.Sleep(hostPoll) {
+	for deadline := time.Now().Add(hostTimeout); ctx.Err() == nil; time.Sleep(hostPoll) {
 		conn, err := net.Dial("unix", s.Socket())
 		if err == nil {
 			return conn

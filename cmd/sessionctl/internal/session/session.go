@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -69,9 +70,19 @@ type Session struct {
 	// Yields lets a wait for the profile end once the process that has it answers others; Yielded is set then.
 	Yields, Yielded bool
 
-	stopRun context.CancelFunc
-	ran     chan error // receives the end of client.Run
-	stale   error      // why the answer is what the profile knew last
+	SyncMode SyncMode
+
+	stopRun  context.CancelFunc
+	ran      chan error   // receives the result of client.Run
+	caughtUp *atomic.Bool // set by KeepCurrent, and shared with forks
+	synced   bool         // this session has fetched
+	stale    error        // why fetching failed
+}
+
+// Fork returns a forwarded session for one command on the running client of s.
+func (s *Session) Fork(report Reporter) *Session {
+	return &Session{Home: s.Home, Profile: s.Profile, Program: s.Program, Dir: s.Dir, Report: report,
+		Client: s.Client, Forwarded: true, caughtUp: s.caughtUp}
 }
 
 // Path is where a file lies that the user named.
@@ -213,7 +224,9 @@ func (s *Session) retryWhileBusy(ctx context.Context, open func() error) error {
 	for client.IsBusy(err) {
 		select {
 		case <-poll.C:
-			if s.Yielded = s.Yields && s.isHosted(); s.Yielded {
+			// A process that serves the socket does not release the profile soon.
+			if (s.Yields || s.Timeout == 0) && s.isHosted() {
+				s.Yielded = s.Yields
 				return err
 			}
 			err = open()
@@ -236,7 +249,7 @@ func (s *Session) Close() {
 	if s.stopRun != nil {
 		s.stopRun()
 		<-s.ran
-		s.stopRun = nil
+		s.stopRun, s.synced = nil, false
 	}
 	if s.Client != nil {
 		_ = s.Client.Close()

@@ -122,7 +122,7 @@ func TestWhoReadsNoMoreHoldsNoProcessUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	wrote := make(chan bool, 1)
-	stop := s.Host(func(_ context.Context, conn net.Conn) {
+	stop, err := s.Host(func(_ context.Context, conn net.Conn) {
 		for _, err := conn.Write(make([]byte, 1<<16)); err == nil; {
 			select {
 			case wrote <- true:
@@ -131,6 +131,9 @@ func TestWhoReadsNoMoreHoldsNoProcessUp(t *testing.T) {
 			_, err = conn.Write(make([]byte, 1<<16))
 		}
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	conn := s.DialHost(t.Context())
 	if conn == nil {
 		t.Fatal("nobody answers")

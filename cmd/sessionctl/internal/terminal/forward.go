@@ -21,39 +21,29 @@ func (t *Terminal) Screen() (in, out *os.File) {
 	return in, out
 }
 
-// ForwardInput hands what is typed to another process until the terminal is taken back; with fill, key by key, with
-// every new size. Errors: those of the terminal.
-func (t *Terminal) ForwardInput(fill bool, typed func(sessionapi.CommandInput) error) (takeBack func(), err error) {
-	keys, err := cancelreader.NewReader(t.In)
+// ForwardInput puts the terminal into raw mode and passes keys and new sizes to send, until restore is called.
+func (t *Terminal) ForwardInput(send func(sessionapi.CommandInput) error) (restore func(), err error) {
+	in, out := t.Screen()
+	keys, err := cancelreader.NewReader(in)
 	if err != nil {
 		return nil, err
 	}
-	restore := func() {}
-	if in, out := t.Screen(); fill {
-		before, err := term.MakeRaw(int(in.Fd()))
-		if err != nil {
-			return nil, err
-		}
-		unwatch := watchSize(func() {
-			if width, height, err := term.GetSize(int(out.Fd())); err == nil {
-				_ = typed(sessionapi.CommandInput{Width: width, Height: height})
-			}
-		})
-		restore = func() {
-			unwatch()
-			_ = term.Restore(int(in.Fd()), before)
-		}
+	before, err := term.MakeRaw(int(in.Fd()))
+	if err != nil {
+		return nil, err
 	}
+	unwatch := watchSize(func() {
+		if width, height, err := term.GetSize(int(out.Fd())); err == nil {
+			_ = send(sessionapi.CommandInput{Width: width, Height: height})
+		}
+	})
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		for b := make([]byte, 4096); ; {
 			n, err := keys.Read(b)
-			if n > 0 {
-				err = typed(sessionapi.CommandInput{In: b[:n]})
-			}
-			if err == io.EOF {
-				err = typed(sessionapi.CommandInput{})
+			if n > 0 || err == io.EOF {
+				err = send(sessionapi.CommandInput{In: b[:n]})
 			}
 			if err != nil || n == 0 {
 				return
@@ -65,7 +55,8 @@ func (t *Terminal) ForwardInput(fill bool, typed func(sessionapi.CommandInput) e
 			<-ended
 		}
 		_ = keys.Close()
-		restore()
+		unwatch()
+		_ = term.Restore(int(in.Fd()), before)
 	}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -15,6 +16,7 @@ import (
 type Terminal struct {
 	In       io.Reader
 	Out, Err io.Writer
+	Process  process.Process // opens the files that the user names
 
 	JSON         bool // print documents and nothing for people
 	Quiet        bool // print only answers and warnings

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
@@ -36,7 +35,7 @@ func (t *Terminal) ReadPhrase(file string) (string, error) {
 	case file == "-" && !asks:
 		return readWords(t.In)
 	case file != "" && file != "-":
-		f, err := os.Open(file)
+		f, err := t.Process.Open(file)
 		if err != nil {
 			return "", fault.Wrap(fault.Invalid, "read recovery phrase", err)
 		}

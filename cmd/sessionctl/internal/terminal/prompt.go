@@ -37,7 +37,7 @@ func (t *Terminal) Agree(question string) error {
 		return nil
 	}
 	if t.CannotPrompt {
-		return cli.Usage("%s Another command has the profile and cannot ask: say so with --yes", question)
+		return cli.Usage("%s Add --yes to confirm", question)
 	}
 	fmt.Fprint(t.Err, question+" [y/N] ")
 	lines := bufio.NewScanner(t.In)

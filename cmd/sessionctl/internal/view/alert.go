@@ -1,11 +1,12 @@
 package view
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
@@ -16,8 +17,9 @@ import (
 // Alerts says what a person must be told of events, each thing once. The zero value but for Self is ready to
 // use.
 type Alerts struct {
-	Self    string // how the profile is called on the command line: "sessionctl -p alice"
-	Joining bool   // the command itself answers why a group cannot be joined
+	Self    string         // how the profile is called on the command line: "sessionctl -p alice"
+	Zone    *time.Location // nil: time.Local
+	Joining bool           // the command itself answers why a group cannot be joined
 
 	told sync.Map // of groupAlert
 }
@@ -81,7 +83,7 @@ func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) str
 	switch {
 	case e.Kind == client.EventNotice && e.Message != nil:
 		return a.invited(ctx, c, e.Message) // else a line of a group's conversation
-	case e.Kind == client.EventNotice && a.Joining && strings.Contains(e.Text, ": cannot join: "):
+	case e.Kind == client.EventNotice && a.Joining && e.Group != nil && !isMember(ctx, c, *e.Group):
 		return ""
 	case e.Kind == client.EventNotice:
 		return render.PrintableText(e.Text) // it can quote what others are called
@@ -114,7 +116,7 @@ func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) str
 
 func (a *Alerts) deviceWarning(ctx context.Context, c *client.Client, e *client.DeviceEvent) string {
 	acc, me := c.Account(), a.Self
-	when := e.At.Local().Format("2006-01-02 15:04")
+	when := e.At.In(cmp.Or(a.Zone, time.Local)).Format("2006-01-02 15:04 MST")
 	switch e.Kind {
 	case "recovered":
 		if acc.Revoked {
@@ -167,4 +169,9 @@ func (a *Alerts) nameOf(ctx context.Context, c *client.Client, e client.Event) s
 		}
 	}
 	return refs.ShortAccount(*e.Contact)
+}
+
+func isMember(ctx context.Context, c *client.Client, id ident.GroupID) bool {
+	g, err := c.Group(id).Get(context.WithoutCancel(ctx))
+	return err == nil && g.Status == client.GroupJoined
 }

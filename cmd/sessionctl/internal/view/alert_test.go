@@ -26,7 +26,7 @@ func TestAlertsOfNotices(t *testing.T) {
 		want    string
 	}{
 		{"why a group cannot be joined", cannot, false, "group #\ufffdclub: cannot join: it is full"},
-		{"the same while the command says so itself", cannot, true, ""},
+		{"a notice of no group during a join", cannot, true, "group #\ufffdclub: cannot join: it is full"},
 		{"a line of a conversation", line, false, ""},
 	} {
 		if got := (&Alerts{Joining: tc.joining}).Text(t.Context(), nil, tc.event); got != tc.want {

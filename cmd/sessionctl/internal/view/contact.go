@@ -12,7 +12,7 @@ import (
 )
 
 // WriteContacts lists contacts.
-func WriteContacts(w io.Writer, contacts []client.Contact) {
+func WriteContacts(w io.Writer, contacts []client.Contact, zone *time.Location) {
 	if len(contacts) == 0 {
 		fmt.Fprintln(w, "no contacts yet")
 		return
@@ -38,7 +38,7 @@ func WriteContacts(w io.Writer, contacts []client.Contact) {
 			status = append(status, "not written to")
 		}
 		if n := len(p.Events); n > 0 {
-			status = append(status, p.Events[n-1].Kind+" "+p.Events[n-1].At.Local().Format("2006-01-02"))
+			status = append(status, p.Events[n-1].Kind+" "+p.Events[n-1].At.In(zone).Format("2006-01-02"))
 		}
 		if status == nil {
 			status = []string{"contact"}
@@ -72,7 +72,7 @@ func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.
 }
 
 // WriteSafety shows what to compare.
-func WriteSafety(w io.Writer, st render.Style, s client.Safety, who string) {
+func WriteSafety(w io.Writer, st render.Style, s client.Safety, who string, zone *time.Location) {
 	if s.Contested {
 		fmt.Fprintf(w, "%s\n", st.Red("One of "+render.Printable(who)+
 			"'s devices says that somebody else has restored the account."))
@@ -88,8 +88,8 @@ func WriteSafety(w io.Writer, st render.Style, s client.Safety, who string) {
 	fmt.Fprintf(w, "\nown number, if this account is contested: %s\n", s.Mine)
 	if s.Recovered {
 		fmt.Fprintf(w, "%s\n", st.Yellow("restored from the recovery phrase on "+
-			s.Since.Local().Format("2006-01-02")))
+			s.Since.In(zone).Format("2006-01-02")))
 		return
 	}
-	fmt.Fprintf(w, "no recovery since %s\n", s.Since.Local().Format("2006-01-02"))
+	fmt.Fprintf(w, "no recovery since %s\n", s.Since.In(zone).Format("2006-01-02"))
 }

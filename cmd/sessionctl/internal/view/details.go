@@ -11,11 +11,11 @@ import (
 )
 
 // WriteDetails prints what else is known of a message; r is of one of ours.
-func WriteDetails(w io.Writer, m client.Message, r client.Receipt) {
+func WriteDetails(w io.Writer, m client.Message, r client.Receipt, zone *time.Location) {
 	row := func(what, value string) { fmt.Fprintf(w, "%-13s %s\n", what, render.Printable(value)) }
 	at := func(what string, when time.Time) {
 		if !when.IsZero() {
-			row(what, when.Local().Format(time.RFC3339))
+			row(what, when.In(zone).Format(time.RFC3339))
 		}
 	}
 	row("ID", m.ID.String())

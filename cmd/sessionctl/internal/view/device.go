@@ -35,7 +35,7 @@ func WriteDevices(w io.Writer, st render.Style, ds client.Devices, self string, 
 			if e.By != nil {
 				by = e.By.String()
 			}
-			t.Row(e.At.Local().Format("2006-01-02 15:04"), e.Kind, by)
+			t.Row(render.Minute(e.At, now.Location()), e.Kind, by)
 		}
 		t.Write(w)
 	}

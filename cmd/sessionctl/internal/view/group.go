@@ -302,3 +302,36 @@ func JoinCause(g client.Group) (why string, held bool) {
 	}
 	return "", true
 }
+
+// WriteJoin prints the outcome of an attempt to join a group.
+func WriteJoin(w io.Writer, st render.Style, g client.Group) {
+	name := refs.SayGroup(g)
+	switch g.Status {
+	case client.GroupJoined:
+		fmt.Fprintf(w, "%s you are in %s, with %s\n", st.Green("✓"), name,
+			render.Count(CountMembers(g.Members), "member"))
+	case client.GroupWaiting:
+		why, held := JoinCause(g)
+		if why != "" {
+			fmt.Fprintf(w, "%s could not join %s directly: %s\n", st.Yellow("!"), name, render.Printable(why))
+		}
+		if held {
+			fmt.Fprintf(w, "%s asked to join %s: one of its admins must be online to let you in\n",
+				st.Yellow("…"), name)
+		} else {
+			fmt.Fprintf(w, "%s this device will join %s when the cluster responds\n", st.Yellow("…"), name)
+		}
+	default:
+		fmt.Fprintf(w, "%s %s: %s\n", st.Yellow("…"), name, StatusText(g.Status))
+	}
+}
+
+// LinkTerms says what a new link allows and how to revoke it. prefix is what is typed before a command.
+func LinkTerms(g client.Group, l client.GroupLink, prefix string, now time.Time) string {
+	text := fmt.Sprintf("valid for %s until %s; to revoke it: %sgroup link revoke %s %s", render.Count(l.Uses, "use"),
+		render.Until(l.Expires, now), prefix, render.Quote(refs.GroupArg(g)), ShortSerial(l.Serial))
+	if g.Form == client.GroupPublic {
+		return "anyone with the link can join at once, and can read the group until it is revoked\n" + text
+	}
+	return text
+}

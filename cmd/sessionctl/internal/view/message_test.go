@@ -96,7 +96,7 @@ func TestListsTellNamesApart(t *testing.T) {
 		{ID: id(1), Nick: "bobby", Approved: true}, {ID: id(2), Name: "Bоbby", Approved: true},
 		{ID: id(3), Name: "Carol (verified)", Approved: true},
 		{ID: id(4), Name: "Dave  contact", Approved: true},
-	})
+	}, time.UTC)
 	for _, want := range []string{"bobby (0501000000…) ", "Bоbby (0502000000…) ", "“Carol (verified)” ",
 		"Dave contact  "} {
 		if !strings.Contains(out.String(), want) {

@@ -1,0 +1,175 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/sessionapi"
+)
+
+// DeviceChange is the result of changing a device.
+type DeviceChange = Change[client.Device]
+
+func deviceChanged(verb string, d client.Device) (DeviceChange, error) {
+	return changed(d, "%s %s  %s", verb, d.Label, d.ID)
+}
+
+// ListDevices returns the account's devices, open link requests and past device events.
+func (s *Service) ListDevices(ctx context.Context, _ sessionapi.NoParams) (client.Devices, error) {
+	c, err := s.sess.OpenCached(ctx)
+	if err != nil {
+		return client.Devices{}, err
+	}
+	return c.Devices(ctx)
+}
+
+// ApproveDevice links the device that shows the given code. Finish transfers the history to it.
+func (s *Service) ApproveDevice(ctx context.Context, r sessionapi.DeviceApproveRequest) (DeviceChange, error) {
+	return s.addDevice(ctx, "device approve", r.NoHistory, r.HistoryFiles,
+		func(ctx context.Context, c *client.Client) (client.Device, error) {
+			d, err := c.Approve(ctx, refs.PlainCode(r.Code))
+			if errors.Is(err, fault.NotFound) {
+				err = cli.Fail("device approve", fault.New(fault.NotFound, "",
+					"no device is waiting with the code %s", render.Printable(r.Code)), s.hint("device list"))
+			}
+			return d, err
+		})
+}
+
+// LinkDevice links the device that shows the given invitation. Finish transfers the history to it.
+func (s *Service) LinkDevice(ctx context.Context, r sessionapi.DeviceLinkRequest) (DeviceChange, error) {
+	if r.Invitation == "" {
+		return DeviceChange{}, cli.Usage("device link: missing INVITATION")
+	}
+	return s.addDevice(ctx, "device link", r.NoHistory, r.HistoryFiles,
+		func(ctx context.Context, c *client.Client) (client.Device, error) {
+			return c.LinkDevice(ctx, r.Invitation)
+		})
+}
+
+func (s *Service) addDevice(ctx context.Context, what string, noHistory bool, files sessionapi.HistoryFiles,
+	link func(context.Context, *client.Client) (client.Device, error)) (DeviceChange, error) {
+	c, err := s.sess.OpenSynced(ctx)
+	if err != nil {
+		return DeviceChange{}, err
+	}
+	if err := configureHistory(c, noHistory, files); err != nil {
+		return DeviceChange{}, err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	defer s.ui.Waiting("linking")()
+	d, err := link(ctx, c)
+	if err != nil {
+		return DeviceChange{}, s.sess.WrapError(what, err)
+	}
+	s.later(func(ctx context.Context) error {
+		s.reportHistoryUpload(ctx, c, d)
+		return nil
+	})
+	s.lingerLater(c)
+	return deviceChanged("linked", d)
+}
+
+func (s *Service) findDevice(ctx context.Context, name string) (*client.Client, client.Device, error) {
+	c, err := s.sess.OpenSynced(ctx)
+	if err != nil {
+		return nil, client.Device{}, err
+	}
+	d, err := s.find(c).Device(ctx, name)
+	return c, d, err
+}
+
+// RenameDevice changes a device's label.
+func (s *Service) RenameDevice(ctx context.Context, r sessionapi.DeviceRenameRequest) (DeviceChange, error) {
+	c, d, err := s.findDevice(ctx, r.Device)
+	if err != nil {
+		return DeviceChange{}, err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	defer s.ui.Waiting("renaming")()
+	if d, err = c.Device(d.ID).Rename(ctx, r.Label); err != nil {
+		return DeviceChange{}, s.sess.WrapError("device rename", err)
+	}
+	s.lingerLater(c)
+	return deviceChanged("renamed", d)
+}
+
+// RevokeDevice removes another device from the account, if the user agrees.
+func (s *Service) RevokeDevice(ctx context.Context, r sessionapi.DeviceRequest) (DeviceChange, error) {
+	c, d, err := s.findDevice(ctx, r.Device)
+	if err != nil {
+		return DeviceChange{}, err
+	}
+	label := render.Printable(d.Label)
+	if d.This {
+		return DeviceChange{}, cli.Usage("device revoke: %s is this device; revoke it from another one", label)
+	}
+	if err := s.ui.Agree("Remove " + label + " from the account?"); err != nil {
+		return DeviceChange{}, err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	defer s.ui.Waiting("removing the device")()
+	if err := c.Device(d.ID).Revoke(ctx); err != nil {
+		return DeviceChange{}, s.sess.WrapError("device revoke", err)
+	}
+	d.Status = "revoked"
+	s.lingerLater(c)
+	return deviceChanged("removed", d)
+}
+
+// RevokeLostDevice removes a device with the authority of the recovery phrase. It also works on a device that
+// was revoked itself. It is not in the method table, because phrases are not accepted as parameters.
+func (s *Service) RevokeLostDevice(ctx context.Context, r sessionapi.DeviceRequest,
+	phrase string) (DeviceChange, error) {
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return DeviceChange{}, err
+	}
+	ctx, cancel := s.sess.Deadline(ctx, 2*session.DefaultTimeout)
+	defer cancel()
+	if err := c.SyncToHeads(ctx); err != nil && !errors.Is(err, fault.Denied) {
+		return DeviceChange{}, s.sess.WrapError("device revoke", err)
+	}
+	d, err := s.find(c).Device(ctx, r.Device)
+	if err != nil {
+		return DeviceChange{}, err
+	}
+	defer s.ui.Waiting("removing the device")()
+	if err := c.Device(d.ID).Expel(ctx, phrase); err != nil {
+		return DeviceChange{}, s.sess.WrapError("device revoke", err)
+	}
+	d.Status = "revoked"
+	s.lingerLater(c)
+	return changed(d, "removed %s  %s; contacts see that the account was restored", d.Label, d.ID)
+}
+
+// Contest tells the cluster and recent contacts that someone else has restored the account.
+func (s *Service) Contest(ctx context.Context, _ sessionapi.NoParams) (out sessionapi.DeviceContest, err error) {
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return out, err
+	}
+	if err := s.ui.Agree("Tell your contacts that someone else has taken over this account?"); err != nil {
+		return out, err
+	}
+	ctx, cancel := s.sess.Deadline(ctx, time.Minute)
+	defer cancel()
+	defer s.ui.Waiting("notifying contacts")()
+	r, err := c.Contest(ctx)
+	if errors.Is(err, fault.NotFound) {
+		return out, cli.Fail("device contest",
+			fault.New(fault.NotFound, "", "nobody has restored this account without this device"))
+	}
+	return sessionapi.DeviceContest{Recorded: r.Recorded, Told: r.Told, Failed: r.Failed},
+		s.sess.WrapError("device contest", err)
+}

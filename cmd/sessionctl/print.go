@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
+)
+
+// now returns the current time in the user's time zone.
+func (a *app) now() time.Time { return time.Now().In(a.zone) }
+
+func (a *app) writeMessage(w io.Writer, st render.Style, m client.Message) {
+	if m.Notice != nil {
+		a.groups.Forget() // names may have changed
+	}
+	view.WriteMessage(w, st, m, a.placeOf(m), a.now())
+	view.WriteAttachments(w, st, m, a.drawPreviews(m))
+	view.WriteReactions(w, st, m, a.displayName)
+}
+
+func (a *app) writeMessages(w io.Writer, st render.Style, all []client.Message) {
+	for _, m := range all {
+		a.writeMessage(w, st, m)
+	}
+}
+
+// printMessage prints one message of a stream.
+func (a *app) printMessage(m client.Message) error {
+	return a.Answer("message", sessionapi.MessageOf(m),
+		func(w io.Writer, st render.Style) { a.writeMessage(w, st, m) })
+}
+
+// printChange prints an edit, a deletion or a reaction.
+func (a *app) printChange(e client.Event) error {
+	return a.Answer("message.changed", sessionapi.MessageChangeOf(e), func(w io.Writer, st render.Style) {
+		view.WriteChange(w, st, e, a.placeOf(*e.Message), a.displayName, a.now())
+	})
+}
+
+// writeEvent prints an event of the log. It prints nothing for events that only programs need.
+func (a *app) writeEvent(w io.Writer, st render.Style, e client.Event) {
+	switch {
+	case e.Kind == client.EventUpdate:
+		view.WriteChange(w, st, e, a.placeOf(*e.Message), a.displayName, a.now())
+	case e.Message != nil:
+		a.writeMessage(w, st, *e.Message)
+	default:
+		text := e.Text
+		if e.Kind != client.EventGap {
+			text = (&view.Alerts{Self: a.Self(), Zone: a.zone}).Text(context.Background(), a.Client, e)
+		}
+		if text != "" {
+			fmt.Fprintln(w, render.Clock(e.At, a.now()), st.Dim(render.PrintableText(text)))
+		}
+	}
+}
+
+// displayName returns the name that is printed for an account.
+func (a *app) displayName(id ident.AccountID) string {
+	if a.Client == nil || a.Client.Account().ID == id {
+		return "me"
+	}
+	return refs.Called(context.Background(), a.Client, id)
+}
+
+func (a *app) peerLabel(id ident.Peer) string {
+	return refs.PeerLabel(context.Background(), a.Client, id)
+}
+
+// isNamesake reports whether an account has chosen the name of another contact.
+func (a *app) isNamesake(id ident.AccountID, name string) bool {
+	return a.groups.IsNamesake(context.Background(), a.Client, id, name)
+}
+
+// placeOf returns the context in which a message is printed.
+func (a *app) placeOf(m client.Message) (p view.Place) {
+	if a.Client == nil {
+		return p
+	}
+	if id, err := ident.ParseGroupID(m.Conversation); err == nil {
+		p = a.groups.Of(context.Background(), a.Client, id)
+		p.Hidden = a.oneConversation
+	}
+	p.Namesake = !m.Mine && !m.Request && a.isNamesake(m.From, m.FromName)
+	return p
+}

@@ -1,0 +1,146 @@
+package sessionapi
+
+// SendOptions are the parameters that send and reply share.
+type SendOptions struct {
+	Text      string   `json:"text"`
+	Files     []string `json:"files" help:"paths of files to attach"`
+	Name      string   `json:"name" help:"file name that recipients see, for a single file"`
+	ID        string   `json:"id" help:"a UUID of your choice; a repeated ID sends nothing"`
+	Expire    string   `json:"expire" help:"off, or a timer such as 1h or 1h:read"`
+	Wait      string   `json:"wait" help:"queued (default), stored, delivered or read"`
+	Automatic bool     `json:"automatic" help:"mark it as a bot's reply, which bots do not answer"`
+}
+
+// SendRequest sends or schedules a message.
+type SendRequest struct {
+	To []string `json:"to" required:"true" help:"the recipients"`
+	SendOptions
+	Reply    string `json:"reply" help:"the message that this one replies to"`
+	At       string `json:"at" help:"send later: 18:30, 2d, 2026-12-24 18:30, or RFC 3339"`
+	Keep     string `json:"keep" help:"how long nodes store the files (default 14d)"`
+	Original bool   `json:"original" help:"keep the metadata of pictures"`
+	Voice    bool   `json:"voice" help:"the file is a voice message (Ogg Opus)"`
+	Record   bool   `json:"record" help:"record a voice message with the configured recorder"`
+}
+
+// Peers implements ConversationRequest.
+func (r SendRequest) Peers() []string { return r.To }
+
+// ReplyRequest replies to a message in its conversation.
+type ReplyRequest struct {
+	Message string `json:"message" required:"true"`
+	SendOptions
+}
+
+// ForwardRequest sends a message's text and files to other conversations.
+type ForwardRequest struct {
+	Message string   `json:"message" required:"true"`
+	To      []string `json:"peer" required:"true" help:"the recipients"`
+}
+
+// MessageRequest names a message.
+type MessageRequest struct {
+	Message string `json:"message" required:"true"`
+}
+
+// ReactRequest adds or removes a reaction.
+type ReactRequest struct {
+	Message string `json:"message" required:"true"`
+	Emoji   string `json:"emoji" required:"true"`
+}
+
+// EditRequest replaces the text of a message.
+type EditRequest struct {
+	Message string `json:"message" required:"true"`
+	Text    string `json:"text" required:"true"`
+}
+
+// DeleteRequest deletes a message.
+type DeleteRequest struct {
+	Message     string `json:"message" required:"true"`
+	ForEveryone bool   `json:"for_everyone" help:"also delete it for the recipients"`
+}
+
+// TypingRequest sends a typing indicator.
+type TypingRequest struct {
+	Peer string `json:"peer" required:"true"`
+	Stop bool   `json:"stop" help:"typing has stopped"`
+}
+
+// Peers implements ConversationRequest.
+func (r TypingRequest) Peers() []string { return []string{r.Peer} }
+
+// WaitMessageRequest waits for a sent message to reach a state.
+type WaitMessageRequest struct {
+	ID  string `json:"id" required:"true" help:"the message"`
+	For string `json:"for" help:"stored (default), delivered or read"`
+}
+
+// LogRequest selects stored messages.
+type LogRequest struct {
+	Peer   string `json:"peer" help:"the conversation (default all)"`
+	Number int    `json:"number" help:"the newest N messages (default 50; with since, all)"`
+	Since  string `json:"since" help:"maximum age, such as 90m, 12h or 2d"`
+	Around string `json:"around" help:"the messages before and after this one"`
+}
+
+// Peers implements ConversationRequest.
+func (r LogRequest) Peers() []string { return []string{r.Peer} }
+
+// SearchRequest searches stored messages.
+type SearchRequest struct {
+	Words  []string `json:"words" required:"true"`
+	In     string   `json:"in" help:"only this conversation"`
+	From   string   `json:"from" help:"only this author; me for your own messages"`
+	Since  string   `json:"since" help:"maximum age, such as 90m, 12h or 2d"`
+	Has    string   `json:"has" help:"only messages with a file, image, voice or link"`
+	Exact  bool     `json:"exact" help:"match case, accents and spaces"`
+	Number int      `json:"number" help:"the newest N matches (default 50)"`
+}
+
+// ReceiveRequest waits for incoming messages.
+type ReceiveRequest struct {
+	Max    int    `json:"max" help:"return after N messages (default 1)"`
+	Expect string `json:"expect" help:"only messages whose text matches this regular expression"`
+}
+
+// AttachmentListRequest lists the files of a conversation.
+type AttachmentListRequest struct {
+	Peer     string `json:"peer" required:"true"`
+	Pictures bool   `json:"pictures" help:"draw previews; only affects terminals"`
+}
+
+// AttachmentRequest names an attachment, or all attachments of a message.
+type AttachmentRequest struct {
+	ID string `json:"id" required:"true" help:"an attachment ID such as 3f9a2c1b.2, or a message"`
+}
+
+// AttachmentGetRequest downloads an attachment, or all attachments of a message.
+type AttachmentGetRequest struct {
+	ID  string `json:"id" required:"true" help:"an attachment ID such as 3f9a2c1b.2, or a message"`
+	Out string `json:"out" help:"directory, created if needed"`
+}
+
+// AttachmentSaveAllRequest downloads all attachments of a conversation.
+type AttachmentSaveAllRequest struct {
+	Peer string `json:"peer" required:"true"`
+	Out  string `json:"out" help:"directory, created if needed"`
+}
+
+// FilePutRequest stores files in the conversation with oneself.
+type FilePutRequest struct {
+	Files []string `json:"file" required:"true" help:"paths"`
+	Name  string   `json:"name" help:"name to store a single file under"`
+	Keep  string   `json:"keep" help:"how long nodes store the files (default 14d)"`
+}
+
+// FileRequest names a personal file.
+type FileRequest struct {
+	File string `json:"file" required:"true" help:"name or attachment ID"`
+}
+
+// FileGetRequest downloads a personal file.
+type FileGetRequest struct {
+	File string `json:"file" required:"true" help:"name or attachment ID"`
+	Out  string `json:"out" help:"directory, created if needed"`
+}
