@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// The names that programs outside of this module use for what this package takes and returns.
+// Aliases for the types in this package's API, for programs outside this module.
 type (
 	AccountID = ident.AccountID // 33 bytes; as text 05 and 64 hexadecimal digits
 	GroupID   = ident.GroupID   // 33 bytes; as text 03 and 64 hexadecimal digits

@@ -111,8 +111,8 @@ func (r *Replica) Delta() []byte {
 	return encodeEntries(versionDelta, out)
 }
 
-// Acked settles the changes of an own delta that the node stored at storedAt. Changes made since stay dirty.
-// Errors: Corrupt.
+// Acked marks the changes of an own delta as stored at storedAt. Changes made since stay dirty. Errors:
+// Corrupt.
 func (r *Replica) Acked(delta []byte, storedAt unixms.Time) error {
 	entries, err := decodeEntries("settle delta", versionDelta, delta)
 	if err != nil {
@@ -139,10 +139,10 @@ func (r *Replica) Acked(delta []byte, storedAt unixms.Time) error {
 type Touched struct {
 	Doc     Doc
 	Subject string
-	Removed bool // another device removed it; what this one changed since may be left
+	Removed bool // another device removed it; later local changes may remain
 }
 
-// MergeDelta takes in a delta that the node stored at storedAt, from any device of the account. Errors:
+// MergeDelta merges a delta from any device of the account, which the node stored at storedAt. Errors:
 // Corrupt.
 func (r *Replica) MergeDelta(delta []byte, storedAt unixms.Time) ([]Touched, error) {
 	entries, err := decodeEntries("merge delta", versionDelta, delta)
@@ -197,8 +197,8 @@ func (r *Replica) merge(entries []entry, limit unixms.Time) (touched []Touched) 
 	return touched
 }
 
-// Snapshot encodes everything that is settled, in packed parts of at most MaxDelta bytes, each of which
-// stands alone. Equal replicas have equal snapshots.
+// Snapshot encodes all acknowledged state in independent parts of at most MaxDelta bytes. Equal replicas have
+// equal snapshots.
 func (r *Replica) Snapshot() [][]byte {
 	var parts [][]byte
 	var part []entry
@@ -246,8 +246,8 @@ func unpack(part []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// MergeSnapshot takes in one part of a snapshot that the node stored at storedAt. Its clocks are settled:
-// what is past that time all the same was made up. Errors: Corrupt.
+// MergeSnapshot merges one part of a snapshot that the node stored at storedAt. Clocks later than that are
+// treated as forged. Errors: Corrupt.
 func (r *Replica) MergeSnapshot(part []byte, storedAt unixms.Time) ([]Touched, error) {
 	plain, err := unpack(part)
 	if err != nil {
@@ -260,8 +260,8 @@ func (r *Replica) MergeSnapshot(part []byte, storedAt unixms.Time) ([]Touched, e
 	return r.merge(entries, storedAt+maxAheadMS), nil
 }
 
-// Collect drops settled tombstones that are older than 45 days, and what is left of a subject that has not
-// come back since: no message that its numbers speak of exists any more.
+// Collect drops acknowledged tombstones that are older than 45 days, with the remains of their subjects. By
+// then no message exists that their sequence numbers refer to.
 func (r *Replica) Collect(now unixms.Time) {
 	for k, s := range r.subjects {
 		t := get(s.settled, tombKey(k))
@@ -276,7 +276,7 @@ func (r *Replica) Collect(now unixms.Time) {
 	}
 }
 
-// Row is a subject as it lies on disk. Value nil: delete the row.
+// Row is the stored form of a subject. A nil Value deletes the row.
 type Row struct{ Key, Value []byte }
 
 // Changed returns the rows that changed since the last call, to be written before anything is sent or

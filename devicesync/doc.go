@@ -1,14 +1,13 @@
-// Package devicesync holds the documents that all devices of an account share, and the join that makes them
-// equal: profile, contacts, conversations, groups, settings and names.
+// Package devicesync implements the documents that all devices of an account share (profile, contacts,
+// conversations, groups, settings and names) and their merge. It exists for Starling's own commands;
+// applications use package client.
 //
-// A Replica is one device's copy. Local changes (Set, Remove, Raise, Add, Discard) are dirty until the delta
-// that carries them is acknowledged: Delta encodes them, Acked settles them. MergeDelta and MergeSnapshot
-// take in what other devices stored. The join is commutative, associative and idempotent: replicas that saw
-// the same entries are equal, whatever the order, and what was removed stays removed. Changed gives the rows
-// to write to disk, Load reads them back.
+// A Replica is one device's copy. Local changes (Set, Remove, Raise, Add, Discard) are dirty until their
+// delta is stored: Delta encodes them and Acked marks them as stored. MergeDelta and MergeSnapshot apply
+// other devices' changes. The merge is commutative, associative and idempotent, so replicas that saw the same
+// entries in any order are equal, and removals persist. Changed returns the rows to write to disk, and Load
+// reads them back.
 //
-// Who the devices are, how one is linked and what the bytes are sealed with need keys: see internal/account.
-//
-// The package is pure: time is an argument (Unix milliseconds), and bytes are neither encrypted nor sent
-// here. Layouts and rules of the join: docs/formats.md, section 7.
+// The package is pure: time is an argument in Unix milliseconds, and it neither encrypts nor sends. Device
+// lists, linking and encryption are in internal/account. Formats and merge rules: docs/formats.md, section 7.
 package devicesync

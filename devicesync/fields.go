@@ -19,7 +19,7 @@ const (
 	Scheduled     Doc = 7 // subject: message ID, 16 bytes
 )
 
-// Shape says how two values of one field join.
+// Shape determines how two values of a field merge.
 type Shape uint8
 
 const (
@@ -43,7 +43,8 @@ var (
 	ProfilePicture = Field{Profile, 2, Latest}
 	ProfileAccess  = Field{Profile, 3, Latest} // seed of the access key that contacts get
 
-	ContactName     = Field{Contacts, 1, Latest} // as the contact called itself when it was approved, or first
+	// the contact's own name when it was approved, or its first one
+	ContactName     = Field{Contacts, 1, Latest}
 	ContactNick     = Field{Contacts, 2, Latest} // petname
 	ContactApproved = Field{Contacts, 3, Latest}
 	ContactBlocked  = Field{Contacts, 4, Latest}  // Block.Pack
@@ -53,14 +54,15 @@ var (
 	ContactMuted    = Field{Contacts, 8, Latest} // until, Unix milliseconds
 	ContactAddedAt  = Field{Contacts, 9, Latest}
 
-	ConvReadUpTo   = Field{Conversations, 1, Highest} // mailbox sequence number of the newest message read
-	ConvPinned     = Field{Conversations, 2, Latest}
-	ConvArchived   = Field{Conversations, 3, Latest}
-	ConvHidden     = Field{Conversations, 4, Latest} // Hidden.Pack
-	ConvUnread     = Field{Conversations, 5, Latest}
-	ConvMuted      = Field{Conversations, 6, Latest}  // until, Unix milliseconds
-	ConvClearedSeq = Field{Conversations, 7, Highest} // mailbox sequence number of the newest message of others that is gone
-	ConvClearedAt  = Field{Conversations, 8, Highest} // sent_at up to which own messages are gone
+	ConvReadUpTo = Field{Conversations, 1, Highest} // mailbox sequence number of the newest message read
+	ConvPinned   = Field{Conversations, 2, Latest}
+	ConvArchived = Field{Conversations, 3, Latest}
+	ConvHidden   = Field{Conversations, 4, Latest} // Hidden.Pack
+	ConvUnread   = Field{Conversations, 5, Latest}
+	ConvMuted    = Field{Conversations, 6, Latest} // until, Unix milliseconds
+	// mailbox sequence number of the newest cleared message of others
+	ConvClearedSeq = Field{Conversations, 7, Highest}
+	ConvClearedAt  = Field{Conversations, 8, Highest} // sent_at of the newest cleared own message
 	ConvStartedAt  = Field{Conversations, 9, Latest}
 	ConvReadMarks  = Field{Conversations, 10, Latest}  // PackReadMarks
 	ConvReadAt     = Field{Conversations, 11, Highest} // when it was read last, Unix milliseconds
@@ -68,12 +70,12 @@ var (
 	GroupStanding = Field{Groups, 1, Latest} // Standing.Pack
 	GroupName     = Field{Groups, 2, Latest}
 	GroupJoinedAt = Field{Groups, 3, Latest} // Unix milliseconds
-	GroupAdmins   = Field{Groups, 4, Set}    // account IDs, at most MaxGroupAdmins: whom to ask to be let in again
-	GroupSpare    = Field{Groups, 5, Latest} // secret: keys that an only admin comes back with; empty: there are none
-	GroupKnown    = Field{Groups, 6, Latest} // its name when the stay began, or as the user set it
+	GroupAdmins   = Field{Groups, 4, Set}    // account IDs to ask for a rejoin, at most MaxGroupAdmins
+	GroupSpare    = Field{Groups, 5, Latest} // secret recovery keys of a sole admin; empty: none
+	GroupKnown    = Field{Groups, 6, Latest} // its name when the account joined, or as the user set it
 
-	ScheduledMessage = Field{Scheduled, 1, Latest} // when, to whom and what: package client
-	ScheduledPicture = Field{Scheduled, 2, Latest} // of the page that it links to
+	ScheduledMessage = Field{Scheduled, 1, Latest} // time, recipient and contents, encoded by package client
+	ScheduledPicture = Field{Scheduled, 2, Latest} // picture of the link preview
 
 	SettingReceipts = Field{Settings, 1, Latest}
 	SettingTyping   = Field{Settings, 2, Latest}

@@ -12,8 +12,8 @@ import (
 // MaxParts is the number of parts that a snapshot may have: enough for 100,000 contacts.
 const MaxParts = 250
 
-// Manifest names the parts of a snapshot and what it contains. Parts are stored first, unreferenced; then one
-// batch stores the manifest and deletes the deltas that it contains.
+// Manifest lists the parts of a snapshot. The parts are stored first; one atomic request then stores the
+// manifest and deletes the deltas that the snapshot contains.
 type Manifest struct {
 	ID    [8]byte      // of the snapshot, random; its parts are keyed by it
 	UpTo  envelope.Seq // sequence number in the mailbox up to which every delta is contained
@@ -33,7 +33,7 @@ func (m *Manifest) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeManifest reads what Encode wrote. Errors: Corrupt.
+// DecodeManifest parses the output of Encode. Errors: Corrupt.
 func DecodeManifest(p []byte) (*Manifest, error) {
 	s := cryptobyte.String(p)
 	var version, n uint8

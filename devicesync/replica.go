@@ -11,11 +11,10 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Replica is one device's copy of all documents. Not safe for concurrent use.
+// Replica is one device's copy of all documents. It is not safe for concurrent use.
 //
-// It keeps two layers: what is settled, which only ever holds clocks that every device sees alike, and what
-// is dirty, whose clocks may still be lowered when the node says what time it was. What callers read is the
-// join of both.
+// It has two layers. Acknowledged entries have clocks that all devices agree on. Dirty entries have clocks
+// that may still be lowered to the time at which a node stores them. Reads return the merge of both.
 type Replica struct {
 	device   ident.DeviceID
 	subjects map[subjectKey]*subject
@@ -151,7 +150,7 @@ func (r *Replica) note(k subjectKey) {
 	r.revision++
 }
 
-// Revision is another number after everything that changed what the documents say.
+// Revision returns a number that changes whenever the documents' contents do.
 func (r *Replica) Revision() uint64 { return r.revision }
 
 // Set gives a Latest field a value; an equal value changes nothing. Errors: Invalid (not such a field, or
@@ -206,8 +205,8 @@ func (r *Replica) Add(f Field, subject string, element []byte) error {
 	return nil
 }
 
-// Discard takes an element out of a Set field: the additions that this device has seen, not those it has not.
-// Errors: Invalid (not such a field, or over a limit).
+// Discard removes an element from a Set field, undoing only the additions that this device has seen. Errors:
+// Invalid (not such a field, or over a limit).
 func (r *Replica) Discard(f Field, subject string, element []byte) error {
 	e, err := r.element(f, subject, element)
 	if err != nil || !e.present() {
@@ -237,8 +236,8 @@ func (r *Replica) element(f Field, subject string, element []byte) (*entry, erro
 	return &entry{key: k}, nil
 }
 
-// Remove deletes a subject with all its Latest fields. Highest and Set fields stay, unseen, for its return.
-// Errors: Invalid (over a limit).
+// Remove deletes a subject with its Latest fields. Highest and Set fields are kept, hidden, in case it is
+// added again. Errors: Invalid (over a limit).
 func (r *Replica) Remove(now unixms.Time, doc Doc, subject string) error {
 	if doc == 0 || len(subject) > MaxSubject {
 		return fault.New(fault.Invalid, "change document", "document %d, subject of %d bytes",
@@ -311,7 +310,7 @@ func (r *Replica) Number(f Field, subject string) uint64 {
 	return 0
 }
 
-// Elements returns what a Set field holds, sorted.
+// Elements returns the elements of a Set field, sorted.
 func (r *Replica) Elements(f Field, subject string) [][]byte {
 	s := r.subjects[subjectKey{f.Doc, subject}]
 	if s == nil || f.Shape != Set {
@@ -335,7 +334,7 @@ func (r *Replica) Elements(f Field, subject string) [][]byte {
 	return out
 }
 
-// Subjects returns the subjects of a document, sorted. A subject is there if it has a Latest field.
+// Subjects returns the sorted subjects of a document that have a Latest field.
 func (r *Replica) Subjects(doc Doc) []string {
 	var out []string
 	for k := range r.subjects {
@@ -350,5 +349,5 @@ func (r *Replica) Subjects(doc Doc) []string {
 // Has reports whether Subjects lists a subject.
 func (r *Replica) Has(doc Doc, subject string) bool { return r.exists(subjectKey{doc, subject}) }
 
-// Dirty is how many changes wait for an acknowledgement.
+// Dirty returns the number of unacknowledged changes.
 func (r *Replica) Dirty() int { return r.dirty }

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Version names the settled state of a document: replicas whose versions are equal hold the same. "": nothing
-// is there.
+// Version identifies the acknowledged state of a document: equal versions mean equal contents. It is "" for
+// an empty document.
 func (r *Replica) Version(doc Doc) string {
 	var keys []subjectKey
 	for _, k := range slices.Collect(maps.Keys(r.subjects)) {
@@ -28,7 +28,7 @@ func (r *Replica) Version(doc Doc) string {
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// Pending is how many changes of a document wait for an acknowledgement.
+// Pending returns the number of unacknowledged changes of a document.
 func (r *Replica) Pending(doc Doc) (n int) {
 	for k, s := range r.subjects {
 		if k.doc == doc {

@@ -22,7 +22,7 @@ func (d Doc) String() string {
 	return docNames[d]
 }
 
-// TimerMode says when a message's time begins to run.
+// TimerMode determines when a message's timer starts.
 type TimerMode uint8
 
 const (
@@ -31,23 +31,23 @@ const (
 	TimerAfterRead TimerMode = 2
 )
 
-// MaxTimer is the longest timer in seconds, and what its encoding holds.
+// MaxTimer is the longest timer that the encoding holds, in seconds.
 const MaxTimer = 1<<30 - 1
 
-// Timer is the timer of disappearing messages of a conversation. Both sides may set it: the newest setting is
-// the largest number, so a field of shape Highest settles it for all devices of both.
+// Timer is a conversation's timer for disappearing messages. Both sides may set it. The newest setting packs
+// to the largest number, so a Highest field merges it on all devices of both.
 type Timer struct {
 	SetAt   uint32 // Unix seconds
 	Mode    TimerMode
 	Seconds uint32
 }
 
-// Pack returns the value of a field; what does not fit is cut.
+// Pack returns the field's value, truncating values that are out of range.
 func (t Timer) Pack() uint64 {
 	return uint64(t.SetAt)<<32 | uint64(t.Mode&3)<<30 | uint64(t.Seconds&MaxTimer)
 }
 
-// UnpackTimer reads what Pack wrote. An unknown mode reads as off.
+// UnpackTimer parses the output of Pack. An unknown mode is off.
 func UnpackTimer(n uint64) Timer {
 	t := Timer{SetAt: uint32(n >> 32), Mode: TimerMode(n >> 30 & 3), Seconds: uint32(n) & MaxTimer}
 	if t.Mode > TimerAfterRead || t.Seconds == 0 {
@@ -56,7 +56,7 @@ func UnpackTimer(n uint64) Timer {
 	return t
 }
 
-// Hidden says since when a conversation is hidden: a later message shows it again.
+// Hidden records since when a conversation is hidden. A later message shows it again.
 type Hidden struct {
 	At  unixms.Time  // own messages sent after it are later
 	Seq envelope.Seq // messages of others with a larger sequence number in the mailbox are later
@@ -70,7 +70,7 @@ func (h Hidden) Pack() []byte {
 	return binary.BigEndian.AppendUint64(Uint(uint64(h.At)), uint64(h.Seq))
 }
 
-// UnpackHidden reads what Pack wrote; anything else reads as not hidden.
+// UnpackHidden parses the output of Pack; other input means not hidden.
 func UnpackHidden(b []byte) (h Hidden, hidden bool) {
 	if len(b) != 16 || AsUint(b[:8]) > maxWall {
 		return Hidden{}, false
@@ -78,11 +78,11 @@ func UnpackHidden(b []byte) (h Hidden, hidden bool) {
 	return Hidden{At: unixms.Time(AsUint(b[:8])), Seq: envelope.Seq(AsUint(b[8:]))}, true
 }
 
-// Block says when an account was blocked, in the time that nodes stamp on what they store: what they stored
-// then counts on no device, whenever the device learns of it.
+// Block records when an account was blocked, in the nodes' time. Every device drops the messages stored in
+// that interval, whenever it learns of the block.
 type Block struct {
 	From  unixms.Time // 0: never
-	Until unixms.Time // 0: it still is
+	Until unixms.Time // 0: still blocked
 }
 
 // blockedEver is the From of earlier versions, which kept none: nothing that is there already goes.
@@ -96,7 +96,7 @@ func (b Block) Pack() []byte {
 	return binary.BigEndian.AppendUint64(Uint(uint64(b.From)), uint64(b.Until))
 }
 
-// UnpackBlock reads what Pack wrote; anything else reads as never blocked.
+// UnpackBlock parses the output of Pack; other input means never blocked.
 func UnpackBlock(p []byte) Block {
 	if IsTrue(p) {
 		return Block{From: blockedEver}
@@ -110,16 +110,15 @@ func UnpackBlock(p []byte) Block {
 // Holds reports whether the account is blocked now.
 func (b Block) Holds() bool { return b.From > 0 && b.Until == 0 }
 
-// Covers reports whether what was stored at an instant was stored while the account was blocked.
+// Covers reports whether an instant falls into the block.
 func (b Block) Covers(at unixms.Time) bool {
 	return b.From > 0 && at > b.From && (b.Until == 0 || at <= b.Until)
 }
 
-// Cuts reports whether what came before a device learned of b may have to go.
+// Cuts reports whether messages received before a device learned of b may have to be deleted.
 func (b Block) Cuts() bool { return b.From > blockedEver }
 
-// ReadMark says since when messages up to one are read: those that disappear after reading do so from then
-// on.
+// ReadMark records when messages up to a sequence number were read, which starts their after-read timers.
 type ReadMark struct {
 	UpTo envelope.Seq
 	At   unixms.Time
@@ -137,7 +136,7 @@ func PackReadMarks(marks []ReadMark) (b []byte) {
 	return b
 }
 
-// UnpackReadMarks reads what PackReadMarks wrote; anything else reads as none.
+// UnpackReadMarks parses the output of PackReadMarks; other input means no marks.
 func UnpackReadMarks(b []byte) (marks []ReadMark) {
 	if len(b)%16 != 0 || len(b) > 16*maxReadMarks {
 		return nil
@@ -151,22 +150,22 @@ func UnpackReadMarks(b []byte) (marks []ReadMark) {
 	return marks
 }
 
-// GroupStatus is what the account is to a group.
+// GroupStatus is the account's relation to a group.
 type GroupStatus uint8
 
 const (
 	GroupJoined    GroupStatus = 1
 	GroupLeft      GroupStatus = 2
 	GroupRemoved   GroupStatus = 3
-	GroupDeclined  GroupStatus = 4 // an invitation was
+	GroupDeclined  GroupStatus = 4 // the account declined an invitation
 	GroupDisbanded GroupStatus = 5 // it ended for all
 )
 
-// Standing is what the account is to a group, and of which stay that is said: a device that reads the group's
-// log late reports the end of a stay when another one has begun.
+// Standing is the account's status in one membership of a group. It names the membership because a device
+// that reads the log late may report its end after another has begun.
 type Standing struct {
 	Status GroupStatus
-	Joined uint64 // index of the commit that began the stay; GroupDeclined: the invitation's serial
+	Joined uint64 // index of the commit that began the membership; GroupDeclined: the invitation's serial
 }
 
 // Pack returns the value of a field.
@@ -174,7 +173,7 @@ func (s Standing) Pack() []byte {
 	return binary.BigEndian.AppendUint64([]byte{byte(s.Status)}, s.Joined)
 }
 
-// UnpackStanding reads what Pack wrote; false for anything else.
+// UnpackStanding parses the output of Pack; false for other input.
 func UnpackStanding(b []byte) (s Standing, ok bool) {
 	if len(b) != 9 || b[0] < byte(GroupJoined) || b[0] > byte(GroupDisbanded) {
 		return Standing{}, false

@@ -8,8 +8,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Needs returns the locator of the own slot that stands beside a commit upon the head, and whether there must
-// be one: then fetch it, and give Apply nil only if the nodes do not have it. Errors: Corrupt.
+// Needs returns the locator of this account's key slot for the commit after the head, and whether the commit
+// must have one. If so, fetch the slot, and pass nil to Apply only if the nodes do not have it. Errors:
+// Corrupt.
 func (s *State) Needs(b []byte) (at Locator, must bool, err error) {
 	c, err := decodeCommit(b)
 	if err != nil {
@@ -38,16 +39,16 @@ func (s *State) raises(c *commit) bool {
 	return err == nil && len(ch.Targets) == 1 && ch.Targets[0].Account == s.self && ch.Role > s.grant.role
 }
 
-// Apply takes in the commit that follows the head, with what is stored as the own slot beside it, or nil. A
-// commit that was taken in before changes nothing. Apply changes all of s or nothing.
+// Apply applies the commit that follows the head, given this account's key slot for it or nil. It is atomic,
+// and applying a commit twice has no effect.
 //
-// A commit that was properly made but whose content is malformed or breaks the policy is void: it moves the
-// head, and the generation, and nothing else, for all members alike. A member whose role a commit raises but
-// who has no good slot of it has the role in name only, until the next generation.
+// A correctly signed commit whose content is malformed or violates the policy is void: for all members it
+// advances only the head and the generation. A promoted member without a valid slot gains the role's keys
+// only with the next generation.
 //
-// Errors: Stale (it does not follow the head: fetch what lies between), Corrupt (another history than the one
-// known, malformed, or the slot is not the commit's), Unauthenticated (not signed by the admin key in force),
-// Denied (it begins a generation that leaves this account out).
+// Errors: Stale (earlier commits are missing), Corrupt (a fork, a malformed commit, or another commit's
+// slot), Unauthenticated (not signed by the current admin key), Denied (it starts a generation that excludes
+// this account).
 func (s *State) Apply(now time.Time, b, slot []byte) error {
 	c, err := decodeCommit(b)
 	if err != nil {
@@ -177,18 +178,18 @@ func (s *State) adopt(now time.Time, c *commit, t *taken, g *grant, o *opened) {
 	}
 }
 
-// Described is what a commit did.
+// Described summarizes a commit.
 type Described struct {
 	Index  uint64
 	Kind   Kind
 	Hash   [32]byte
-	Void   bool            // it changed nothing; who made it is not known
+	Void   bool            // it changed nothing, and its author is unknown
 	Author ident.AccountID // of a commit that is not void
-	At     unixms.Time     // the author's word
+	At     unixms.Time     // as claimed by the author
 	Change *Change
 }
 
-// Describe reads the commit that was taken in last. fault.Invalid: it is another one.
+// Describe summarizes the commit that was applied last. Errors: Invalid (it is another commit).
 func (s *State) Describe(b []byte) (*Described, error) {
 	c, err := decodeCommit(b)
 	if err != nil {

@@ -108,7 +108,7 @@ func (c *chain) erase(day uint32) {
 	}
 }
 
-// Since returns the first day whose messages the state may open.
+// Since returns the first day whose messages the state can decrypt.
 func (s *State) Since() uint32 {
 	day := uint32(0)
 	for i := range s.chains {
@@ -119,8 +119,8 @@ func (s *State) Since() uint32 {
 	return day
 }
 
-// Erase forgets the keys of all days before day; messages of those days do not open any more. Leaf keys go 16
-// days after they were superseded.
+// Erase deletes the keys of all days before day, so that their messages can no longer be decrypted. Leaf keys
+// are deleted 16 days after they were superseded.
 func (s *State) Erase(day uint32, now time.Time) {
 	kept := s.chains[:0]
 	for i := range s.chains {

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Form says whose key members store with, and whether a link lets its holder in at once; it is fixed when a
-// group is made.
+// Form determines which key members write with and whether links need an admin's approval. It is fixed at
+// creation.
 type Form = envelope.GroupForm
 
 // The forms of groups.
@@ -22,7 +22,7 @@ const (
 	FormPublic = envelope.FormPublic
 )
 
-// Kind is what a commit does; nodes see it.
+// Kind is the type of a commit. It is visible to nodes.
 type Kind = envelope.CommitKind
 
 // The kinds of commits.
@@ -39,7 +39,7 @@ const (
 	KindJoin         = envelope.CommitJoin
 )
 
-// Target names one stay of a member: a removal meant for an earlier stay does not touch a later one.
+// Target identifies one membership of an account, so that a removal does not affect a later one.
 type Target struct {
 	Account ident.AccountID
 	Joined  uint64
@@ -49,37 +49,37 @@ func (t *Target) read(s *cryptobyte.String) bool {
 	return s.CopyBytes(t.Account[:]) && s.ReadUint64(&t.Joined)
 }
 
-// Addition is somebody who is to be added. OpenRequest and OpenReturn make it.
+// Addition describes a member to add. OpenRequest and OpenReturn create it.
 type Addition struct {
 	Member    *Member // Account, Sign, Leaf and Credential; the rest is filled in
-	Serial    uint64  // the invitation that it asks with; 0: none, it returns
-	Replaces  uint64  // Joined of the stay that a return follows
-	ShareDays uint16  // days of history that it opens besides today, as far as the admin keeps them
+	Serial    uint64  // the invitation that it uses; 0 for a rejoin
+	Replaces  uint64  // Joined of the membership that a rejoin replaces
+	ShareDays uint16  // days of history before today, as far as the admin has their keys
 
 	slot  secret // locates the first slot; not in the commit
 	door  bool   // it lets itself in
 	proof []byte // by a bound invitation: signed by the key that it came with
 }
 
-// Change is what an admin wants. It outlives lost races: the same Change is proposed again upon the new head.
+// Change is an intended change of a group. After a lost race, propose the same Change again on the new head.
 type Change struct {
 	Kind    Kind
 	Info    Info       // create, info
-	Adds    []Addition // add; create: the creator; join: who comes in, its author
+	Adds    []Addition // add; create: the creator; join: the author
 	Targets []Target   // remove; role: exactly one
-	// remove, revoke_invite with accounts: keeps them out until they are invited again
+	// remove, revoke_invite with accounts: ban until invited again
 	Ban      bool
-	Left     bool              // remove: they said that they leave; not with Ban
+	Left     bool              // remove: they asked to leave; not with Ban
 	Return   bool              // remove: an addition with new keys follows; not with Ban or Left
 	Role     Role              // role
-	Leaves   []LeafUpdate      // remove, rekey, role that falls
+	Leaves   []LeafUpdate      // remove, rekey, demotion
 	Invite   Invite            // invite
 	Serial   uint64            // revoke_invite; 0: every invitation that is bound
 	Accounts []ident.AccountID // revoke_invite: only these; empty: all
 }
 
-// JoinAdds puts the additions of several changes into one, as many as a commit takes (State.MaxAdds); the
-// rest is what is left over.
+// JoinAdds merges the additions of several changes into one, up to the limit of a commit (State.MaxAdds), and
+// returns the remainder.
 func JoinAdds(most int, changes ...Change) (one Change, left []Change) {
 	one.Kind = KindAdd
 	for i, ch := range changes {
@@ -101,7 +101,7 @@ func (c *Change) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeChange reads what Encode wrote. Errors: Corrupt.
+// DecodeChange parses the output of Encode. Errors: Corrupt.
 func DecodeChange(b []byte) (Change, error) {
 	s, c := cryptobyte.String(b), Change{}
 	var version uint8

@@ -18,7 +18,7 @@ const (
 	MaxAbout      = 2048
 	MaxPicture    = 16 << 10
 	MaxInvites    = 128
-	MaxDoors      = 8  // invitations of a public group that are bound to nobody
+	MaxDoors      = 8  // open links of a public group
 	MaxAdds       = 48 // members that one commit adds
 	maxOwnAdds    = 16 // the same where each has a key at the nodes
 	MaxLeaves     = 64 // leaf keys that one commit replaces
@@ -29,14 +29,14 @@ const (
 	maxTimeMS     = 1 << 48
 )
 
-// Info is what all members see of the group itself.
+// Info is the group's description, shared by all members.
 type Info struct {
 	Name, About string
 	Picture     []byte // a small image; not to be changed in place
-	Timer       uint32 // seconds that a message lives; 0: for good
+	Timer       uint32 // lifetime of a message in seconds; 0: unlimited
 }
 
-// Equal reports whether both say the same.
+// Equal reports whether both have the same contents.
 func (i *Info) Equal(o *Info) bool {
 	return i.Name == o.Name && i.About == o.About && i.Timer == o.Timer &&
 		string(i.Picture) == string(o.Picture)

@@ -86,9 +86,8 @@ func (c *core) openEntrances(at unixms.Time) (out []entrance) {
 	return out
 }
 
-// DoorTicket returns what somebody joins and enters a group with by an invitation that lets in at once, with
-// keys that were drawn for it. Its slots are those of the invitation: of the newest generation that there is,
-// or of the commit that opened it.
+// DoorTicket returns the ticket for a self-join with an invitation and newly generated keys. It uses the
+// invitation's key slots: that of the newest generation, or of the commit that opened the invitation.
 func (i *Invitation) DoorTicket(self ident.AccountID, k *Keys) *Ticket {
 	t := &Ticket{group: i.Group, self: self, sign: k.sign, from: i.Generation, opened: i.HeadIndex}
 	key := guestLeaf(i.seed)
@@ -116,16 +115,16 @@ func ownLeaves(leaves []leafKey) []leafKey {
 	return leaves
 }
 
-// Join makes the commit by which an account lets itself in, and returns the seed of the key that stores it:
-// the write key, or that of a bound invitation. t is the DoorTicket of in, log all of the log, slot what is
-// stored as its slot of the newest generation. Its Ops follow the commit in its request. Once the nodes have
-// taken it, Enter with the same ticket and slot makes the state.
+// Join makes the commit of a self-join, and returns the seed of the key that must store it: the write key, or
+// that of a bound invitation. t is the DoorTicket of in, log the whole log, and slot the invitation's key
+// slot of the newest generation. The proposal's Ops follow the commit in its request. Once it is stored, call
+// Enter with the same ticket and slot.
 //
-// Errors: Denied (banned; the invitation is over, used up, withdrawn, for others or of before the account's
-// removal; the slot is not its own), Exists (a member already, perhaps by an earlier try: Enter), Limited
-// (the group is full), Stale (the log is shorter than the inviter knew it, or the slot is of an earlier
-// generation), Unavailable (an admin has to make a commit first), Corrupt, Unauthenticated and Invalid as
-// Enter has them.
+// Errors: Denied (the account is banned; the invitation has expired, is used up, withdrawn, for others or
+// older than the account's removal; or the slot is another's), Exists (already a member, perhaps from an
+// earlier attempt: call Enter), Limited (the group is full), Stale (the log is shorter than the inviter's, or
+// the slot is of an earlier generation), Unavailable (an admin must commit first), and Corrupt,
+// Unauthenticated and Invalid as for Enter.
 func (sh *Shared) Join(rng io.Reader, now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation,
 	credential []byte,
 	log [][]byte, slot []byte) (*Proposal, private.Key, error) {

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Ticket is what a device enters a group with, besides its log and a slot: the keys of an account, as
-// somebody who was added has them, or as another device of the account hands them over.
+// Ticket holds the account's keys with which a device enters a group: those of a newly added member, or those
+// that another device of the account handed over.
 type Ticket struct {
 	private.Redacted
 	group  ident.GroupID
@@ -37,15 +37,15 @@ type Ticket struct {
 	days  []pastDay // of generations that are over
 }
 
-// Ticket returns the ticket of a member that an admin added with keys k: what it enters the group with.
+// Ticket returns the ticket of a member that an admin added with the keys k.
 func (k *Keys) Ticket(group ident.GroupID, self ident.AccountID) *Ticket {
 	return &Ticket{group: group, self: self, sign: k.sign, leaves: []leafKey{{number: 1, key: k.leaf}},
 		slot: k.slot}
 }
 
-// Handover returns what another device of the account needs to enter the group and to open the messages that
-// this one opens: of those of generations that are over, the newest 60 days' keys. It has at most 4 KiB, for
-// which more than 33 leaf keys displace the oldest days. It is as secret as the state.
+// Handover returns the data with which another device of the account enters the group and decrypts the same
+// messages, including the newest 60 day keys of past generations. It has at most 4 KiB, so more than 33 leaf
+// keys displace the oldest days. It is as secret as the state.
 func (s *State) Handover() []byte {
 	c := &s.chains[len(s.chains)-1]
 	t := &Ticket{group: s.group, self: s.self, sign: s.sign, leaves: s.leaves, at: s.at, index: s.grant.index,
@@ -65,12 +65,12 @@ func (t *Ticket) Self() ident.AccountID { return t.self }
 // ReadKey returns the seed of the key that fetches log and slots; of a handover only.
 func (t *Ticket) ReadKey() private.Key { return t.read.key() }
 
-// Head returns how far the device that made a handover knew the log: which of two handovers is newer.
+// Head returns the head of the log as the author of a handover knew it, which orders two handovers.
 func (t *Ticket) Head() (index uint64, sum [32]byte) { return t.head, t.sum }
 
-// Locator reports whether a commit may have brought the slot to enter with, and where that slot lies. For a
-// handover exactly one commit does; for a new member any addition may; for a door, any commit that begins a
-// generation, and the one that opened it.
+// Locator reports whether a commit may carry the key slot to enter with, and returns its locator. For a
+// handover exactly one commit does. For a new member any addition may. For a self-join, any commit that
+// starts a generation may, and the one that opened the invitation.
 func (t *Ticket) Locator(b []byte) (at Locator, ok bool) {
 	c, err := decodeCommit(b)
 	if err != nil || !t.candidate(c) {
@@ -121,7 +121,7 @@ func (t *Ticket) encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeHandover reads what Handover returned. Errors: Corrupt.
+// DecodeHandover parses the output of Handover. Errors: Corrupt.
 func DecodeHandover(b []byte) (*Ticket, error) {
 	s, t := cryptobyte.String(b), new(Ticket)
 	var version uint8
@@ -143,22 +143,21 @@ func DecodeHandover(b []byte) (*Ticket, error) {
 	return t, nil
 }
 
-// Enter makes the state of a device from a ticket, the log from its first commit on, and what is stored as
-// the slot that Ticket.Locator finds. It takes in the log up to that slot's commit, of a door up to the own
-// join; the rest is for Needs and Apply. in is the invitation that was used, or nil. Who came through a door
-// has no day before its join but those that the invitation shares, a guest also those since it was invited;
-// who was handed over opens what the other device does.
+// Enter builds a device's state from a ticket, the whole log, and the key slot that Ticket.Locator finds. It
+// applies the log up to that slot's commit, or up to the account's self-join; use Needs and Apply for the
+// rest. in is the invitation that was used, or nil. After a self-join the state decrypts only the days that
+// the invitation shares and, for a guest, those since it was invited. After a handover it decrypts the same
+// days as the other device.
 //
-// Errors: Denied (the slot is of no such commit, or not for these keys; or the log does not have them as a
-// member), Stale (the log is shorter than the inviter or the other device knew it), Unavailable (a commit
-// that brings keys of the past is missing: an admin has to make one), Corrupt and Unauthenticated (it is not
-// the group's).
+// Errors: Denied (the slot belongs to no such commit or to other keys, or no member has these keys), Stale
+// (the log is shorter than the inviter's or the other device's), Unavailable (keys of past generations are
+// missing until an admin commits), Corrupt and Unauthenticated (the log is not the group's).
 func Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation, log [][]byte,
 	slot []byte) (*State, error) {
 	return (*Shared)(nil).Enter(now, cluster, t, in, log, slot)
 }
 
-// Enter is the function of that name, with its errors, for several accounts in one process.
+// Enter is like the function Enter, for several accounts in one process.
 func (sh *Shared) Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation, log [][]byte,
 	slot []byte) (*State, error) {
 	mailbox, err := account.GroupMailboxOf(t.group, cluster)
@@ -371,8 +370,8 @@ func (s *State) forgetBefore(now time.Time, join *commit, r *replayed) {
 	}
 }
 
-// Given returns how many days of earlier messages the invitation shares through whose door the account came,
-// right after Enter; 0 for all others.
+// Given returns how many days of history the invitation of a self-join shares. It is valid right after Enter,
+// and 0 for other ways of joining.
 func (s *State) Given() int { return int(s.given) }
 
 // walkBack collects what members held in each generation: commits carry what was held before them. Each is

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// MaxGuests is how many accounts one invitation is bound to at most: nodes are told a key of each.
+// MaxGuests is the maximum number of accounts that one invitation is bound to; nodes store a key for each.
 const MaxGuests = maxOps
 
-// Guest is an account that a bound invitation lets in, with the public halves of what it alone was sent.
+// Guest is an account that a bound invitation admits, with the public keys of its own invitation.
 type Guest struct {
 	Account ident.AccountID
-	Sign    [32]byte // of the key that its join is stored with, and that answers for it
+	Sign    [32]byte // authorizes and signs its join
 	Leaf    []byte   // X-Wing key that its slots are sealed to; not to be changed in place
 }
 
-// GuestSeed returns the seed of an account's own invitation, of the one that NewBoundInvite drew.
+// GuestSeed derives the seed of one account's invitation from the seed that NewBoundInvite generated.
 func GuestSeed(seed private.Key, id ident.AccountID) private.Key {
 	key := secretOf(seed)
 	return derive(key.b[:], nil, labelGuest, id[:]...).key()
@@ -44,7 +44,7 @@ func (i *Invite) guest(id ident.AccountID) *Guest {
 	return nil
 }
 
-// Accounts returns whom a bound invitation is for.
+// Accounts returns the accounts that a bound invitation is for.
 func (i *Invite) Accounts() (out []ident.AccountID) {
 	for k := range i.For {
 		out = append(out, i.For[k].Account)

@@ -26,11 +26,11 @@ func (s *State) openAsHanded(t *Ticket) error {
 	return nil
 }
 
-// TakeHandover adds the leaf keys that another own device handed over to those of s, so that s opens slots
-// sealed to them. The days that it brings are of use to a device that enters, and to no other.
+// TakeHandover adds the leaf keys from another device's handover to s, so that s can decrypt slots encrypted
+// to them. It ignores the handover's day keys, which only Enter uses.
 //
-// Errors: Invalid (of another group or account), Stale (the account's keys in the group were replaced: this
-// state, or the handover, is of an earlier stay), Corrupt.
+// Errors: Invalid (another group or account), Stale (s and the handover belong to different memberships),
+// Corrupt.
 func (s *State) TakeHandover(b []byte) error {
 	t, err := DecodeHandover(b)
 	if err != nil {

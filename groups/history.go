@@ -118,7 +118,7 @@ func decodeDays(b []byte) ([]pastDay, error) {
 	return out, nil
 }
 
-// SlotIndex returns which commit brought the newest own slot.
+// SlotIndex returns the index of the commit that carried this account's newest key slot.
 func (s *State) SlotIndex() uint64 { return s.grant.index }
 
 // givenBy reads the commit that brought the first slot of somebody who was added, or came in by an
@@ -152,9 +152,9 @@ func (s *State) givenBy(t *Ticket, b []byte) (c *commit, p *content, days uint16
 	return c, p, ch.Adds[i].ShareDays
 }
 
-// HistorySlots returns where keys for days of earlier generations may lie, in order, right after Enter with
-// the ticket of somebody who was added or came in by an invitation: nowhere if no days were given. commit is
-// the one of SlotIndex. TakeHistory takes what lies there.
+// HistorySlots returns the locators at which day keys of earlier generations may be stored, in order, or none
+// if no history was granted. Call it right after Enter with a new member's ticket, with the commit of
+// SlotIndex, and pass the slots to TakeHistory.
 func (s *State) HistorySlots(t *Ticket, commit []byte) (out []Locator) {
 	c, _, days := s.givenBy(t, commit)
 	if c == nil || days == 0 || c.Generation == 1 {
@@ -166,13 +166,12 @@ func (s *State) HistorySlots(t *Ticket, commit []byte) (out []Locator) {
 	return out
 }
 
-// TakeHistory takes in what is stored at HistorySlots, in that order, up to the first place where nothing of
-// the commit lies: messages of those days then open. Who lacks some of it reads less of what was written
-// earlier, and nothing else.
+// TakeHistory adds the day keys from the slots at HistorySlots, in order, up to the first that is missing.
+// Missing slots only shorten the readable history.
 //
-// Errors: Invalid (the commit did not bring the own slot), Exists (taken in already). Of one of the slots,
-// where those before it count: Denied (not sealed to the own keys),
-// Unauthenticated (not by the author of the commit), Corrupt.
+// Errors: Invalid (the commit did not carry this account's slot), Exists (already applied). For a bad slot,
+// after applying those before it: Denied (encrypted to other keys), Unauthenticated (not by the commit's
+// author), Corrupt.
 func (s *State) TakeHistory(t *Ticket, commit []byte, slots [][]byte) error {
 	c, p, _ := s.givenBy(t, commit)
 	switch {

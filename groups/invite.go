@@ -21,15 +21,15 @@ const (
 	maxSmall   = 2048
 )
 
-// Invite is an open invitation. Any admin can serve the requests made with it.
+// Invite is an open invitation. Any admin can grant the requests made with it.
 type Invite struct {
 	Serial    uint64
 	Public    [32]byte    // of the invite key; zero if each guest has its own
 	Intake    private.Key // seed of the key that requests are sealed to; all members know it
 	NotAfter  unixms.Time
-	Uses      uint32  // left; if it is bound, len(For)
+	Uses      uint32  // remaining; if it is bound, len(For)
 	ShareDays uint16  // days of history that a joiner gets
-	For       []Guest // who may use it, by account; empty: whoever has it
+	For       []Guest // the accounts that may use it; empty: anyone who has it
 
 	// filled in
 	Commit uint64                // that opened it
@@ -124,7 +124,7 @@ func (i *Invite) delegates() (out []envelope.Op) {
 	return out
 }
 
-// Invitation is what somebody gets who may ask to join: in a message, or from a link.
+// Invitation is the secret that an invitee receives in a message or through a link.
 type Invitation struct {
 	private.Redacted
 	Group      ident.GroupID
@@ -134,7 +134,7 @@ type Invitation struct {
 	Serial     uint64
 	NotAfter   unixms.Time
 	Bound      bool // to the account that it was made for
-	Door       bool // lets its holder in at once (DoorTicket)
+	Door       bool // a self-join invitation, which needs no admin; see DoorTicket
 	Name       string
 	Inviter    ident.AccountID
 
@@ -146,9 +146,8 @@ func serialContext(group ident.GroupID, serial uint64) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte(nil), group[:]...), serial)
 }
 
-// NewInvite draws an invitation to a group of a form, for a number of joiners until notAfter: the change that
-// opens it and its seed, from which Invitation makes what is sent. In a public group it is a door. Errors:
-// Internal (rng failed).
+// NewInvite generates an invitation for a number of uses until notAfter. It returns the change that opens it,
+// and the seed for State.Invitation. In a public group it allows a self-join. Errors: Internal (rng failed).
 func NewInvite(rng io.Reader, form Form, notAfter time.Time, uses uint32,
 	shareDays uint16) (ch Change, seed private.Key, err error) {
 	ch, key, err := newInvite(rng, notAfter, uses, shareDays)
@@ -173,9 +172,9 @@ func newInvite(rng io.Reader, notAfter time.Time, uses uint32,
 	}}, seed, nil
 }
 
-// NewBoundInvite draws an invitation that only these accounts can use, at most MaxGuests, each once and with
-// what GuestSeed gives it. It lifts their ban, and takes the place of what they were invited with before.
-// Errors: Invalid (no account, or too many), Internal (rng failed).
+// NewBoundInvite generates an invitation that each of at most MaxGuests accounts can use once, with the seed
+// from GuestSeed. It lifts their bans and replaces their earlier invitations. Errors: Invalid (no account, or
+// too many), Internal (rng failed).
 func NewBoundInvite(rng io.Reader, notAfter time.Time, shareDays uint16,
 	accounts []ident.AccountID) (ch Change, seed private.Key, err error) {
 	accounts = sorted(accounts)
@@ -200,8 +199,9 @@ func (c *core) findInvite(serial uint64) (*Invite, error) {
 	return nil, fault.New(fault.NotFound, "find invitation", "no invitation %d", serial)
 }
 
-// Invitation makes the content of an open invitation from its seed, of a bound one from that of a guest.
-// Errors: Denied (the group has not begun), NotFound (no such invitation is open), Invalid (another's seed).
+// Invitation builds the secret of an open invitation from its seed, or from a guest's seed if it is bound.
+// Errors: Denied (the group has no first commit), NotFound (no such open invitation), Invalid (the wrong
+// seed).
 func (s *State) Invitation(serial uint64, seed private.Key) (*Invitation, error) {
 	if s.grant == nil {
 		return nil, fault.New(fault.Denied, "make invitation", "the group has no first commit yet")
@@ -235,7 +235,7 @@ func (s *State) Invitation(serial uint64, seed private.Key) (*Invitation, error)
 // ReadKey returns the seed of the key that fetches log and slots.
 func (i *Invitation) ReadKey() private.Key { return i.read.key() }
 
-// RequestSigner returns the seed of the key that stores a request, and of a bound invitation the join, too.
+// RequestSigner returns the seed of the key that stores a join request and, for a bound invitation, the join.
 func (i *Invitation) RequestSigner() private.Key { return derive(i.seed.b[:], nil, labelInvite).key() }
 
 // how is 0 for an invitation to ask with, 1 for one of an account, 2 for a door of whoever has it.
@@ -265,7 +265,7 @@ func (i *Invitation) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeInvitation reads what Encode wrote. Errors: Corrupt, Invalid (the name).
+// DecodeInvitation parses the output of Encode. Errors: Corrupt, Invalid (the name).
 func DecodeInvitation(b []byte) (*Invitation, error) {
 	s, i := cryptobyte.String(b), new(Invitation)
 	var version, how uint8

@@ -136,14 +136,14 @@ func boxOpen(key hpke.PrivateKey, info, ciphertext []byte) ([]byte, error) {
 	return hpke.Open(key, hpke.HKDFSHA256(), hpke.ChaCha20Poly1305(), info, ciphertext)
 }
 
-// Keys are what an account is in one group: its signing key and the first of its leaf keys, and the secret
-// that finds its first slot. All devices of the account share them.
+// Keys are an account's keys in one group: its signing key, its first leaf key, and the secret that locates
+// its first slot. All devices of the account share them.
 type Keys struct {
 	private.Redacted
 	sign, leaf, slot secret
 }
 
-// NewKeys draws the keys of an account for one group. Errors: Internal (rng failed).
+// NewKeys generates an account's keys for one group. Errors: Internal (rng failed).
 func NewKeys(rng io.Reader) (k *Keys, err error) {
 	k = new(Keys)
 	for _, s := range []*secret{&k.sign, &k.leaf, &k.slot} {
@@ -154,7 +154,7 @@ func NewKeys(rng io.Reader) (k *Keys, err error) {
 	return k, nil
 }
 
-// SignPublic returns the signing key, to make a credential for (CredentialBytes).
+// SignPublic returns the public signing key, for CredentialBytes.
 func (k *Keys) SignPublic() [32]byte { return k.sign.public() }
 
 // Marshal returns the secret bytes of k; UnmarshalKeys reads them.
@@ -162,7 +162,7 @@ func (k *Keys) Marshal() []byte {
 	return append(append(append([]byte{formatVersion}, k.sign.b[:]...), k.leaf.b[:]...), k.slot.b[:]...)
 }
 
-// UnmarshalKeys reads what Marshal wrote. Errors: Corrupt.
+// UnmarshalKeys parses the output of Marshal. Errors: Corrupt.
 func UnmarshalKeys(b []byte) (*Keys, error) {
 	if len(b) != 97 || b[0] != formatVersion {
 		return nil, fault.New(fault.Corrupt, "read group keys", "has %d bytes or another version, want 97",
@@ -175,7 +175,7 @@ func UnmarshalKeys(b []byte) (*Keys, error) {
 	return k, nil
 }
 
-// CredentialBytes is what an account signs to say that a signing key of a group is its own.
+// CredentialBytes returns the statement that an account signs to certify its signing key in a group.
 func CredentialBytes(group ident.GroupID, account ident.AccountID, sign [32]byte) []byte {
 	return concat(labelCredential, group[:], account[:], sign[:])
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// LeafUpdate is a member's new leaf key, signed. It travels to the admins in a message and counts from the
-// commit that takes it in.
+// LeafUpdate is a member's signed new leaf key. It is sent to the admins and takes effect with the commit
+// that includes it.
 type LeafUpdate struct {
 	Account   ident.AccountID
 	Number    uint32
@@ -40,7 +40,7 @@ func (u *LeafUpdate) read(s *cryptobyte.String) bool {
 	return ok
 }
 
-// DecodeLeafUpdate reads what Encode wrote; the signature is verified where it is applied. Errors: Corrupt.
+// DecodeLeafUpdate parses the output of Encode without verifying the signature. Errors: Corrupt.
 func DecodeLeafUpdate(b []byte) (*LeafUpdate, error) {
 	s, u := cryptobyte.String(b), new(LeafUpdate)
 	if !u.read(&s) || !s.Empty() {

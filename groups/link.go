@@ -16,7 +16,7 @@ import (
 // LinkPrefix begins the text of a link.
 const LinkPrefix = "starling:group/"
 
-// LinkLife is how long a link can live: what it leads to lies in a mailbox for no longer.
+// LinkLife is the maximum lifetime of a link, which is that of the stored invitation.
 const LinkLife = 30 * 24 * time.Hour
 
 const (
@@ -30,19 +30,19 @@ const (
 	linkBlob  = 1 + 24 + linkPlain + 16
 )
 
-// Link leads to an invitation that lies sealed in a mailbox of its own: mailbox and keys come from the
-// invitation's seed. The pin holds the invitation to what its maker put there, since everybody with the link
-// can replace it.
+// Link locates and decrypts an invitation that is stored in a mailbox of its own. The mailbox and keys derive
+// from the invitation's seed. Anyone with the link can overwrite the invitation, so the link also holds a pin
+// of its contents.
 type Link struct {
 	private.Redacted
 	seed secret
 	pin  [pinSize]byte
 }
 
-// NewLink makes a link anew from the seed of an invitation and the link's pin.
+// NewLink rebuilds a link from the invitation's seed and the pin.
 func NewLink(seed private.Key, pin [16]byte) *Link { return &Link{seed: secretOf(seed), pin: pin} }
 
-// Link returns the link that leads to these very bytes of an invitation: to no other with the same seed.
+// Link returns a link that is pinned to exactly this invitation.
 func (i *Invitation) Link() *Link { return NewLink(i.seed.key(), pinOf(i.Encode())) }
 
 func pinOf(invitation []byte) (pin [pinSize]byte) {
@@ -51,7 +51,7 @@ func pinOf(invitation []byte) (pin [pinSize]byte) {
 	return pin
 }
 
-// Pin is what a link is made of besides the seed.
+// Pin returns the link's pin, a hash of the invitation.
 func (l *Link) Pin() [16]byte { return l.pin }
 
 // MailboxKey returns the seed of the key that signs the genesis of the link's mailbox.
@@ -60,14 +60,14 @@ func (l *Link) MailboxKey() private.Key { return derive(l.seed.b[:], nil, labelL
 // Authority returns the seed of the key that signs everything else in the mailbox.
 func (l *Link) Authority() private.Key { return derive(l.seed.b[:], nil, labelLinkAuthority).key() }
 
-// Mailbox is where the invitation lies.
+// Mailbox returns the mailbox that stores the invitation.
 func (l *Link) Mailbox() ident.MailboxID {
 	k := secretOf(l.MailboxKey())
 	return ident.MailboxID(k.public())
 }
 
-// Seal encrypts the invitation that the link leads to. All blobs have one size. Errors: Invalid (the link
-// leads to another invitation), Internal (rng failed).
+// Seal encrypts the link's invitation, padded to a fixed size. Errors: Invalid (the link is for another
+// invitation), Internal (rng failed).
 func (l *Link) Seal(rng io.Reader, in *Invitation) ([]byte, error) {
 	b := in.Encode()
 	if pinOf(b) != l.pin || !in.seed.equal(&l.seed) {
@@ -81,8 +81,8 @@ func (l *Link) Seal(rng io.Reader, in *Invitation) ([]byte, error) {
 	return append([]byte{formatVersion}, box...), err
 }
 
-// Open opens what lies in the link's mailbox. raw is the invitation's encoding. Errors: Corrupt (it is not
-// what the link's maker put there).
+// Open decrypts the invitation from the link's mailbox; raw is its encoding. Errors: Corrupt (it does not
+// match the pin).
 func (l *Link) Open(blob []byte) (in *Invitation, raw []byte, err error) {
 	bad := fault.New(fault.Corrupt, "open group link",
 		"the stored invitation does not match the link, so somebody replaced it: ask for a new link")
@@ -113,7 +113,7 @@ func (l *Link) bound() []byte {
 	return concat(labelLinkBlob, m[:])
 }
 
-// Text returns the link as people pass it on, 83 characters. It is secret.
+// Text returns the link in the secret, 83-character form that people share.
 func (l *Link) Text() string {
 	b := append([]byte{formatVersion}, l.seed.b[:]...)
 	b = append(b, l.pin[:]...)
@@ -125,8 +125,7 @@ func linkSum(b []byte) []byte {
 	return sum[:2]
 }
 
-// ParseLink reads what Text wrote, also as it is copied out of a text: see ident.Pasted. Errors: Invalid,
-// saying what is wrong.
+// ParseLink parses the output of Text, tolerating what ident.Pasted does. Errors: Invalid.
 func ParseLink(text string) (*Link, error) {
 	invalid := func(format string, args ...any) (*Link, error) {
 		return nil, fault.New(fault.Invalid, "read group link", format, args...)

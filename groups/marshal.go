@@ -90,7 +90,7 @@ func (s *State) addChains(b *cryptobyte.Builder) {
 	}
 }
 
-// Unmarshal reads what Marshal wrote. fault.Corrupt if it is malformed or of another version.
+// Unmarshal parses the output of Marshal. Errors: Corrupt (malformed, or an unsupported version).
 func Unmarshal(b []byte) (*State, error) { return unmarshal(b, nil) }
 
 func unmarshal(b []byte, sh *Shared) (*State, error) {

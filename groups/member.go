@@ -10,10 +10,10 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Role is what a member may do. Each includes those below it.
+// Role determines a member's rights. Each role includes those below it.
 type Role uint8
 
-// The roles. Moderators may delete what others wrote; admins make commits.
+// The roles. Moderators may delete others' messages; admins make commits.
 const (
 	Plain     Role = 1
 	Moderator Role = 2
@@ -27,14 +27,14 @@ func (r Role) String() string {
 // Member is one account in the group. It is never changed in place.
 type Member struct {
 	Account    ident.AccountID
-	Sign       [32]byte // verifies what the member writes
+	Sign       [32]byte // verifies the member's messages
 	Leaf       []byte   // X-Wing key that slots are sealed to
 	LeafNumber uint32
 	Role       Role
-	Joined     uint64 // commit that added the member; tells one stay from the next
+	Joined     uint64 // index of the commit that added the member; identifies the membership
 	JoinedGen  ident.GroupGeneration
-	Door       bool   // it let itself in
-	Credential []byte // the account's word for Sign (CredentialBytes); for the caller to check
+	Door       bool   // it joined without an admin
+	Credential []byte // the account's signature over CredentialBytes; the caller must verify it
 
 	sum [32]byte
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// MaxBlob is the largest message, sealed.
+// MaxBlob is the maximum size of an encrypted message.
 const MaxBlob = 98_304
 
 const (
@@ -22,15 +22,15 @@ const (
 	minBlob     = 256
 )
 
-// Message is what a member wrote, opened and verified.
+// Message is a decrypted and verified group message.
 type Message struct {
 	Sender ident.AccountID
 	ID     ident.MessageID
-	SentAt unixms.Time // the sender's word
+	SentAt unixms.Time // as claimed by the sender
 	Body   []byte
 
 	Generation ident.GroupGeneration
-	HeadIndex  uint64 // the log as its sender knew it
+	HeadIndex  uint64 // the sender's head of the log
 	HeadHash   [32]byte
 	Behind     bool // the sender knows commits that the reader does not: fetch the log
 }
@@ -50,14 +50,14 @@ func blobSize(n int) (int, error) {
 	return size, nil
 }
 
-// Seal makes a message of the own account under today's key. Errors: Invalid (too long), Denied (the group
-// has not begun, or is disbanded), Internal (rng failed).
+// Seal encrypts a message from this account with today's key. Errors: Invalid (too long), Denied (the group
+// has no first commit, or is disbanded), Internal (rng failed).
 func (s *State) Seal(rng io.Reader, now time.Time, id ident.MessageID, body []byte) ([]byte, error) {
 	return s.SealSent(rng, now, unixms.Of(now), id, body)
 }
 
-// SealSent is Seal of a message that was written at sentAt: it may have waited since.
-// Errors: those of Seal; Invalid also for a time that no message has.
+// SealSent is like Seal for a message that was written at sentAt. Errors: those of Seal; Invalid also for a
+// time out of range.
 func (s *State) SealSent(rng io.Reader, now time.Time, sentAt unixms.Time, id ident.MessageID,
 	body []byte) ([]byte, error) {
 	if sentAt < 0 || sentAt >= maxTimeMS {
@@ -116,8 +116,7 @@ func (s *State) cipher(day *secret, g ident.GroupGeneration, d uint32, prefix []
 	return a, concat(labelMessage, s.core.group[:], prefix), nil
 }
 
-// GenerationOf returns the generation that a message says it is sealed for; anybody who may store messages
-// can write any.
+// GenerationOf returns the generation in a message's header, which is not authenticated.
 func GenerationOf(blob []byte) ident.GroupGeneration {
 	if len(blob) < minBlob || blob[0] != formatVersion {
 		return 0
@@ -125,12 +124,11 @@ func GenerationOf(blob []byte) ident.GroupGeneration {
 	return ident.GroupGeneration(binary.BigEndian.Uint32(blob[1:]))
 }
 
-// Open opens a message. Whether its mailbox sequence precedes the commit that ended its generation is for the
-// caller to see.
+// Open decrypts and verifies a message. The caller must check that it was stored before its generation ended.
 //
-// Errors: Denied (its key is erased, was never held, or is not yet: apply the log first), Unauthenticated
-// (not written by a member of its generation), Stale (its sender has another log: a fork; the message comes
-// with it), Corrupt (malformed).
+// Errors: Denied (the key is erased or unknown; the log may have to be applied first), Unauthenticated (not
+// written by a member of its generation), Stale (the sender's log has forked; the message is returned too),
+// Corrupt (malformed).
 func (s *State) Open(blob []byte) (*Message, error) {
 	if len(blob) < minBlob || len(blob) > MaxBlob || blob[0] != formatVersion {
 		return nil, fault.New(fault.Corrupt, "open group message", "has %d bytes or another version",

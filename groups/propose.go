@@ -13,12 +13,12 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Slot is a slot as it is staged: under its locator lies envelope.SlotBody of the proposal's root and its
-// sealed bytes.
+// Slot is a member's encrypted keys for a commit. It is stored under its locator as envelope.SlotBody of the
+// proposal's root and the sealed bytes.
 type Slot = envelope.Slot
 
-// Proposal is a commit that is ready to be stored. Its slots are staged before it; nothing of it counts until
-// the log has it. Whoever made it takes it in with Apply, like all others.
+// Proposal is a commit that is ready to be stored after its slots. It has no effect until it is in the log;
+// its author then applies it with Apply like everyone else.
 type Proposal struct {
 	Commit []byte
 	Slots  []Slot // by locator
@@ -27,10 +27,10 @@ type Proposal struct {
 	Ops    []envelope.Op // follow the commit in its request
 }
 
-// Body returns what is stored for a slot.
+// Body returns the stored form of slot i.
 func (p *Proposal) Body(i int) []byte { return envelope.SlotBody(p.Root, p.Slots[i].Sealed) }
 
-// Find returns what is stored at a locator, or nil.
+// Find returns the stored form of the slot at a locator, or nil.
 func (p *Proposal) Find(at Locator) []byte {
 	for i := range p.Slots {
 		if p.Slots[i].Locator == at {
@@ -40,14 +40,14 @@ func (p *Proposal) Find(at Locator) []byte {
 	return nil
 }
 
-// Genesis is the key that a group begins with. It signs the mailbox's genesis and is wiped then: a group has
-// no owner.
+// Genesis is the key from which a group's ID derives. It signs the creation of the mailbox and has no power
+// afterwards: a group has no owner.
 type Genesis struct {
 	private.Redacted
 	seed secret
 }
 
-// NewGenesis draws the key of a new group. Errors: Internal (rng failed).
+// NewGenesis generates the key of a new group. Errors: Internal (rng failed).
 func NewGenesis(rng io.Reader) (*Genesis, error) {
 	seed, err := newSecret(rng)
 	if err != nil {
@@ -56,7 +56,7 @@ func NewGenesis(rng io.Reader) (*Genesis, error) {
 	return &Genesis{seed: seed}, nil
 }
 
-// Group returns the ID of the group that begins with g.
+// Group returns the group's ID.
 func (g *Genesis) Group() (id ident.GroupID) {
 	p := g.seed.public()
 	id[0] = ident.GroupType
@@ -72,12 +72,12 @@ func (g *Genesis) MailboxKey(cluster ident.ClusterID) *account.MailboxKey {
 // Seed returns the secret from which MailboxKey is derived. It has no power once the mailbox exists.
 func (g *Genesis) Seed() private.Key { return g.seed.key() }
 
-// Wipe forgets the key; g is of no use afterwards.
+// Wipe erases the key.
 func (g *Genesis) Wipe() { g.seed.wipe() }
 
-// Create makes the first commit of a group, which the mailbox key signs, and the state of its first admin
-// before it, who takes it in with Apply once it is stored. The form is for good. Errors: Invalid (the form,
-// the name or the credential), Internal (rng failed).
+// Create makes a group's first commit, signed by the mailbox key, and the creator's state before it. Apply
+// the commit once it is stored. Errors: Invalid (the form, the name or the credential), Internal (rng
+// failed).
 func Create(rng io.Reader, now time.Time, gen *Genesis, cluster ident.ClusterID, self ident.AccountID,
 	k *Keys, credential []byte, info Info, form Form) (*State, *Proposal, error) {
 	if form > FormPublic {
@@ -97,10 +97,10 @@ func Create(rng io.Reader, now time.Time, gen *Genesis, cluster ident.ClusterID,
 	return s, p, nil
 }
 
-// Propose makes the commit for a change upon the head. What no longer applies of the change is left out.
+// Propose makes the commit for a change on the current head, omitting the parts that no longer apply.
 //
-// Errors: Exists (nothing is left to do: drop the change), Denied (the own account may not), Limited (too
-// many members or invitations), Invalid.
+// Errors: Exists (nothing is left to do: drop the change), Denied (this account lacks the right), Limited
+// (too many members or invitations), Invalid.
 func (s *State) Propose(rng io.Reader, now time.Time, ch Change) (*Proposal, error) {
 	if !s.Admin() {
 		return nil, fault.New(fault.Denied, "change group",

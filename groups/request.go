@@ -27,8 +27,8 @@ func (a *Addition) readNewcomer(s *cryptobyte.String) bool {
 	return a.Member.readKeys(s) && s.CopyBytes(a.slot.b[:]) && !a.slot.zero() && a.Member.goodKeys()
 }
 
-// Request makes a request to join by an invitation, for the group's namespace of requests. All have one size.
-// Errors: Invalid (the credential is too long).
+// Request makes a join request for an invitation, padded to a fixed size. Errors: Invalid (the credential is
+// too long).
 func (i *Invitation) Request(self ident.AccountID, k *Keys, credential []byte) ([]byte, error) {
 	if len(credential) > MaxCredential {
 		return nil, fault.New(fault.Invalid, "make join request", "credential has %d bytes, want at most %d",
@@ -45,11 +45,11 @@ func (i *Invitation) Request(self ident.AccountID, k *Keys, credential []byte) (
 	return append(binary.BigEndian.AppendUint64([]byte{formatVersion}, i.Serial), box...), nil
 }
 
-// OpenRequest opens a request to join and returns the change that grants it. Any admin can. Whether the
-// credential is the account's is for the caller to check before it proposes.
+// OpenRequest decrypts a join request and returns the change that grants it. The caller must verify the
+// credential before proposing it.
 //
-// Errors: NotFound (no such invitation, or no longer), Denied (for others, or not sealed to it),
-// Unauthenticated, Corrupt.
+// Errors: NotFound (no such open invitation), Denied (the invitation is for others, or the request is not
+// encrypted to it), Unauthenticated, Corrupt.
 func (s *State) OpenRequest(b []byte) (Change, error) {
 	bad := fault.New(fault.Corrupt, "open join request", "malformed")
 	if len(b) < 9+encSize || len(b) > maxRequest || b[0] != formatVersion {
@@ -87,8 +87,8 @@ func (s *State) OpenRequest(b []byte) (Change, error) {
 	return Change{Kind: KindAdd, Adds: []Addition{a}}, nil
 }
 
-// CheckAdd answers nil if an addition would count now: fault.Exists if it will not any more (a member
-// already, banned, the invitation is over), fault.Limited if the group is full.
+// CheckAdd returns nil if an addition is valid now. Errors: Exists (already a member, banned, or the
+// invitation has ended), Limited (the group is full).
 func (s *State) CheckAdd(ch Change, now time.Time) error {
 	if ch.Kind != KindAdd || ch.check() != nil {
 		return fault.New(fault.Invalid, "check addition", "it is none")
@@ -97,17 +97,17 @@ func (s *State) CheckAdd(ch Change, now time.Time) error {
 	return err
 }
 
-// NewReturn makes what a device says to an admin, in a direct message, whose account is a member but which
-// has none of its keys: new ones. Nobody reads it if the credential is longer than MaxCredential.
+// NewReturn makes a rejoin request with new keys, which a member that has lost its keys sends to an admin in
+// a direct message. The credential must not exceed MaxCredential.
 func NewReturn(group ident.GroupID, self ident.AccountID, k *Keys, credential []byte) []byte {
 	plain := append([]byte{formatVersion}, k.newcomer(self, credential)...)
 	return append(plain, k.sign.sign(labelReturn, group[:], plain)...)
 }
 
-// OpenReturn reads what a member said with NewReturn and returns the two changes that renew its membership: a
-// removal, and an addition that counts after it. account is who sent the message. A member loses its role so.
+// OpenReturn parses a rejoin request from account and returns the two changes that renew its membership: a
+// removal, and an addition to follow it. The member loses its role.
 //
-// Errors: Denied (no member), Exists (done already), Unauthenticated, Corrupt.
+// Errors: Denied (not a member), Exists (already done), Unauthenticated, Corrupt.
 func (s *State) OpenReturn(account ident.AccountID, b []byte) (remove, add Change, err error) {
 	a, err := s.readReturn(account, b)
 	if err != nil {
@@ -125,9 +125,9 @@ func (s *State) OpenReturn(account ident.AccountID, b []byte) (remove, add Chang
 	return remove, Change{Kind: KindAdd, Adds: []Addition{a}}, nil
 }
 
-// FinishReturn is OpenReturn for an account whose removal is in the log and was made for its return
-// (Change.Return), which whoever calls this has to know: it gives the addition alone, for when the admin who
-// removed it does no more. Errors: Denied (it is a member, or never was one), Unauthenticated, Corrupt.
+// FinishReturn returns only the addition of OpenReturn, for when another admin has committed the removal. The
+// caller must know that the removal was made for this rejoin (Change.Return). Errors: Denied (the account is
+// still a member, or never was), Unauthenticated, Corrupt.
 func (s *State) FinishReturn(account ident.AccountID, b []byte) (add Change, err error) {
 	a, err := s.readReturn(account, b)
 	if err != nil {
@@ -157,7 +157,7 @@ func (s *State) readReturn(account ident.AccountID, b []byte) (a Addition, err e
 	return a, nil
 }
 
-// Welcome tells somebody who was let in again where the group's log is.
+// Welcome is the answer to a rejoin request. It gives access to the group's log.
 type Welcome struct {
 	private.Redacted
 	Group      ident.GroupID
@@ -168,7 +168,7 @@ type Welcome struct {
 	read secret
 }
 
-// Welcome makes the answer to a return, secret bytes that DecodeWelcome reads.
+// Welcome returns the secret answer to a rejoin request, for DecodeWelcome.
 func (s *State) Welcome() []byte {
 	w := &Welcome{Group: s.core.group, Generation: s.core.gen, read: s.grant.read()}
 	w.HeadIndex, w.HeadHash = s.Head()
@@ -185,7 +185,7 @@ func (w *Welcome) encode() []byte {
 	return append(append(b, w.HeadHash[:]...), w.read.b[:]...)
 }
 
-// DecodeWelcome reads what State.Welcome returned. Errors: Corrupt.
+// DecodeWelcome parses the output of State.Welcome. Errors: Corrupt.
 func DecodeWelcome(b []byte) (*Welcome, error) {
 	s, w := cryptobyte.String(b), new(Welcome)
 	var version uint8

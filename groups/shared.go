@@ -3,14 +3,14 @@ package groups
 // keptTaken is how many commits a Shared remembers.
 const keptTaken = 64
 
-// Shared lets the states of many accounts in one process share what all members have, and the work of
-// computing it: a commit's hash stands for the whole log up to it, and what that leads to is the same for all
-// who hold its keys. The zero Shared is ready; nil shares nothing.
+// Shared lets the states of many accounts in one process share the data that all members have in common, and
+// the work of computing it. A commit's hash identifies that data. The zero Shared is ready to use; nil shares
+// nothing.
 type Shared struct {
 	Locker interface {
 		Lock()
 		Unlock()
-	} // for states that are used at once, a mutex; nil: they are not
+	} // a mutex if states are used concurrently; otherwise nil
 
 	known map[[32]byte]*taken
 	order [][32]byte // oldest first
@@ -66,7 +66,8 @@ func (sh *Shared) take(at *place, c0 *core, c *commit, all *secret, past []secre
 // Share makes s share with the other states of sh.
 func (s *State) Share(sh *Shared) { s.shared = sh }
 
-// Unmarshal reads what Marshal wrote, and shares it with those who have the same head. Errors: Corrupt.
+// Unmarshal is like the function Unmarshal, and shares data with states that have the same head. Errors:
+// Corrupt.
 func (sh *Shared) Unmarshal(b []byte) (*State, error) {
 	s, err := unmarshal(b, sh)
 	if err == nil {

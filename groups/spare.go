@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Spare is what the only admin of a group keeps aside for when its devices are lost: the keys that begin the
-// next generation after the one that they are of. It has no day key and no leaf key, so it opens no message.
+// Spare holds a sole admin's recovery keys, which can start the next generation if all its devices are lost.
+// It contains no day key or leaf key, so it decrypts no message.
 type Spare struct {
 	private.Redacted
 	group ident.GroupID
@@ -28,8 +28,8 @@ type Spare struct {
 // SpareSize is the length of spare keys.
 const SpareSize = 1 + 33 + 33 + 32 + 4 + 32 + 32
 
-// Spare returns the account's spare keys, SpareSize bytes that are the same on all of its devices for as long
-// as the generation lasts; nil unless it is the only admin and has the keys of one.
+// Spare returns the account's recovery keys: SpareSize bytes that are equal on all its devices within a
+// generation. It returns nil unless the account is the only admin and has the admin keys.
 func (s *State) Spare() []byte {
 	me := s.core.member(s.self)
 	if !s.Admin() || s.core.over || me == nil || me.Role != Admin || s.core.admins() != 1 {
@@ -46,7 +46,7 @@ func (s *State) Spare() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeSpare reads what State.Spare returned. Errors: Corrupt.
+// DecodeSpare parses the output of State.Spare. Errors: Corrupt.
 func DecodeSpare(b []byte) (*Spare, error) {
 	s, p := cryptobyte.String(b), new(Spare)
 	var version uint8
@@ -67,15 +67,14 @@ func (p *Spare) Group() ident.GroupID { return p.group }
 // Self returns the account.
 func (p *Spare) Self() ident.AccountID { return p.self }
 
-// Generation returns the generation that the keys are of: which of two spares is newer.
+// Generation returns the generation of the keys, which orders two spares.
 func (p *Spare) Generation() ident.GroupGeneration { return p.g }
 
 // ReadKey returns the seed of the key that fetches log and slots.
 func (p *Spare) ReadKey() private.Key { return memberKey(&p.all, labelRead, p.group, p.g).key() }
 
-// Comeback is a commit that begins a generation with a new leaf key of the account, so that the devices
-// before have no part in it. Handover enters the group once the log has the commit, and must be kept before
-// that is sent.
+// Comeback is a commit that starts a generation with a new leaf key of the account, excluding its lost
+// devices. Store Handover before sending the commit; it enters the group once the commit is in the log.
 type Comeback struct {
 	private.Redacted
 	Proposal *Proposal
@@ -84,10 +83,10 @@ type Comeback struct {
 	Index    uint64      // of the commit
 }
 
-// Comeback makes the commit with which the account comes back, upon the last of a log.
+// Comeback makes the commit with which the account rejoins, on the head of log.
 //
-// Errors: Denied (the generation is over, the account is not its only admin any more, or the group has
-// ended), Corrupt and Unauthenticated (the log is not the group's).
+// Errors: Denied (the generation has ended, the account is no longer the only admin, or the group is
+// disbanded), Corrupt and Unauthenticated (the log is not the group's).
 func (p *Spare) Comeback(rng io.Reader, now time.Time, cluster ident.ClusterID,
 	log [][]byte) (*Comeback, error) {
 	s, err := p.state(now, cluster, log)
@@ -162,7 +161,7 @@ func (p *Spare) state(now time.Time, cluster ident.ClusterID, log [][]byte) (*St
 	return s, nil
 }
 
-// InLog reports whether a log, from its first commit on, has the newest commit of a ticket.
+// InLog reports whether a complete log contains the ticket's newest commit.
 func (t *Ticket) InLog(log [][]byte) bool {
 	return t.head > 0 && t.head <= uint64(len(log)) && envelope.CommitHash(log[t.head-1]) == t.sum
 }

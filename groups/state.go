@@ -25,7 +25,7 @@ type leafKey struct {
 	key    secret
 }
 
-// State is what one account holds of one group. The zero State is of no use: Create and Enter make one.
+// State is one account's secret state of one group. Use Create or Enter to make one.
 type State struct {
 	private.Redacted
 	place
@@ -50,7 +50,7 @@ func newState(at place, self ident.AccountID, sign secret, leaves []leafKey) *St
 	return &State{place: at, self: self, sign: sign, leaves: leaves, core: &core{group: at.group}}
 }
 
-// Clone returns a state of its own that shares what all members have.
+// Clone returns an independent copy, which shares the immutable data.
 func (s *State) Clone() *State {
 	out := *s
 	out.leaves, out.heads, out.chains = slices.Clone(s.leaves), slices.Clone(s.heads), slices.Clone(s.chains)
@@ -70,10 +70,10 @@ func (s *State) Group() ident.GroupID { return s.group }
 // MailboxID returns the group's mailbox.
 func (s *State) MailboxID() ident.MailboxID { return s.mailbox }
 
-// Self returns the account that the state is of.
+// Self returns the state's account.
 func (s *State) Self() ident.AccountID { return s.self }
 
-// Head returns index and hash of the newest commit taken in; zero before the first.
+// Head returns the index and hash of the last applied commit; zero before the first.
 func (s *State) Head() (index uint64, sum [32]byte) {
 	if len(s.heads) > 0 {
 		sum = s.heads[len(s.heads)-1]
@@ -81,13 +81,13 @@ func (s *State) Head() (index uint64, sum [32]byte) {
 	return s.core.index, sum
 }
 
-// Slot returns where the newest own slot lies that was opened.
+// Slot returns the locator of this account's newest decrypted slot.
 func (s *State) Slot() Locator { return s.at }
 
-// Generation returns the number of the generation in force.
+// Generation returns the current generation.
 func (s *State) Generation() ident.GroupGeneration { return s.core.gen }
 
-// Form returns whose key members store with, and whether links let in at once.
+// Form returns the group's form.
 func (s *State) Form() Form { return s.core.form }
 
 // MaxAdds returns how many members one commit adds (JoinAdds).
@@ -99,13 +99,13 @@ func (s *State) Disbanded() bool { return s.core.over }
 // Info returns name, text, picture and timer.
 func (s *State) Info() Info { return s.core.info }
 
-// Members returns who is in the group, by account. What it points to must not be changed.
+// Members returns the members, sorted by account. The caller must not modify them.
 func (s *State) Members() []*Member { return slices.Clone(s.core.members) }
 
-// Member returns one of them, or nil.
+// Member returns the member with an account, or nil.
 func (s *State) Member(id ident.AccountID) *Member { return s.core.member(id) }
 
-// WasMember reports whether an account had a stay that has ended, as far back as the state remembers.
+// WasMember reports whether an account is among the former members that the state remembers.
 func (s *State) WasMember(id ident.AccountID) bool { return s.core.lastStay(id) != nil }
 
 // Invites returns the open invitations, by serial. Their accounts must not be changed.
@@ -120,13 +120,13 @@ func (s *State) Invited() []ident.AccountID {
 	return sorted(out)
 }
 
-// Banned returns the accounts that are kept out, the longest first.
+// Banned returns the banned accounts, oldest ban first.
 func (s *State) Banned() []ident.AccountID { return slices.Clone(s.core.banned) }
 
-// Digest is the state hash: equal for all who have taken in the same log.
+// Digest returns the state hash, which is equal for all members that applied the same log.
 func (s *State) Digest() [32]byte { return s.core.digest() }
 
-// Admin reports whether the own account may make commits: it is an admin and has the keys of one.
+// Admin reports whether this account is an admin and has the admin keys.
 func (s *State) Admin() bool { return s.grant != nil && s.grant.role == Admin }
 
 // MayDelete reports whether actor may delete a message of author: its own, or anybody's as moderator or
@@ -136,13 +136,12 @@ func (s *State) MayDelete(actor, author ident.AccountID) bool {
 	return m != nil && (actor == author || m.Role >= Moderator)
 }
 
-// ReadKey returns the seed of the Ed25519 key that fetches from the group's mailbox; WriteKey stores messages
-// and words to the admins, ModerateKey deletes others' (false for those who may not). There are none before
-// the first commit is taken in.
+// ReadKey returns the seed of the Ed25519 key that reads the group's mailbox. The state has no keys before
+// the first commit is applied.
 func (s *State) ReadKey() private.Key { return s.grant.read().key() }
 
-// WriteKey is described at ReadKey. It is the generation's, or, in the other forms, the account's own signing
-// key.
+// WriteKey returns the seed of the key that stores messages and notes to the admins: the generation's shared
+// key or, in the other forms, the account's signing key.
 func (s *State) WriteKey() private.Key {
 	if s.core.form != FormShared {
 		return s.sign.key()
@@ -150,13 +149,13 @@ func (s *State) WriteKey() private.Key {
 	return s.grant.write().key()
 }
 
-// ModerateKey is described at ReadKey.
+// ModerateKey returns the seed of the key that deletes others' messages; false if this account lacks the
+// right.
 func (s *State) ModerateKey() (seed private.Key, ok bool) {
 	return s.grant.mod().key(), s.grant.role >= Moderator
 }
 
-// AdminKey returns the seed of the key that signs commits and their storing; false for those who are no
-// admin.
+// AdminKey returns the seed of the key that signs and stores commits; false if this account is not an admin.
 func (s *State) AdminKey() (seed private.Key, ok bool) {
 	return s.grant.admin().key(), s.grant.role == Admin
 }
@@ -184,9 +183,9 @@ func (s *State) keysOf(g ident.GroupGeneration) (*secret, bool) {
 	return &s.past[len(s.past)-int(back)], true
 }
 
-// NewLeaf draws the account's next leaf key. It counts from the commit that takes the update in; slots for
-// the keys before it still open for 16 days. Hand the state over to the account's other devices before the
-// update goes out. Errors: Internal (rng failed).
+// NewLeaf generates the account's next leaf key, which takes effect with the commit that includes the update.
+// Slots for earlier keys can be decrypted for 16 more days. Hand the state over to the account's other
+// devices before sending the update. Errors: Internal (rng failed).
 func (s *State) NewLeaf(rng io.Reader) (*LeafUpdate, error) {
 	key, err := newSecret(rng)
 	if err != nil {
@@ -196,8 +195,8 @@ func (s *State) NewLeaf(rng io.Reader) (*LeafUpdate, error) {
 	return s.LeafUpdate(), nil
 }
 
-// LeafUpdate returns the update of the account's newest leaf key, the same bytes each time: for a device to
-// which another one handed the key over, and which cannot know whether that one told the admins.
+// LeafUpdate returns the update for the account's newest leaf key, always with the same bytes. A device uses
+// it for a key that another device handed over and may not have sent to the admins.
 func (s *State) LeafUpdate() *LeafUpdate {
 	newest := s.leaves[len(s.leaves)-1]
 	u := &LeafUpdate{Account: s.self, Number: newest.number, Leaf: newest.key.box().PublicKey().Bytes()}

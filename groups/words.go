@@ -20,28 +20,28 @@ const (
 	wordGenerations = 32   // that a word may lag
 )
 
-// Word is what a member said to the admins.
+// Word is a member's note to the admins.
 type Word struct {
 	Account ident.AccountID
 	Leaf    *LeafUpdate // the member's new leaf key, for the next commit that begins a generation
-	Urgent  bool        // somebody else has the keys before Leaf: that commit is due now
-	Leave   *Change     // finishes the member's leaving
+	Urgent  bool        // the old keys are compromised: start that generation now
+	Leave   *Change     // the removal that completes the member's leaving
 }
 
-// SealLeaf makes the word that brings the admins a leaf update of the own account. Errors: Denied (the group
-// has not begun), Internal (rng failed).
+// SealLeaf encrypts a leaf update of this account as a note to the admins. Errors: Denied (the group has no
+// first commit), Internal (rng failed).
 func (s *State) SealLeaf(rng io.Reader, u *LeafUpdate) ([]byte, error) {
 	return s.sealWord(rng, append([]byte{wordLeaf}, u.Encode()...))
 }
 
-// SealUrgentLeaf is SealLeaf for when a device that has the account's keys in the group was shut out of the
-// account: any admin who reads it begins a generation at once. Errors: those of SealLeaf.
+// SealUrgentLeaf is like SealLeaf, and asks the admins to start a generation at once because a device with
+// the account's keys was revoked. Errors: those of SealLeaf.
 func (s *State) SealUrgentLeaf(rng io.Reader, u *LeafUpdate) ([]byte, error) {
 	return s.sealWord(rng, append([]byte{wordUrgent}, u.Encode()...))
 }
 
-// Leave makes the word of the own account that it leaves; any admin finishes it with a removal. fault.Denied
-// for the last admin, who makes another one first, or disbands.
+// Leave makes the note that this account leaves; any admin completes that with a removal. Errors: Denied for
+// the last admin, who must promote another member or disband the group.
 func (s *State) Leave(rng io.Reader) ([]byte, error) {
 	me := s.core.member(s.self)
 	if me == nil || me.Role == Admin && s.core.admins() == 1 {
@@ -65,11 +65,11 @@ func (s *State) sealWord(rng io.Reader, word []byte) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint32([]byte{formatVersion}, uint32(s.grant.g)), b...), nil
 }
 
-// ReadToAdmins reads what a member said with SealLeaf, SealUrgentLeaf or Leave, in this generation or one of
-// the last 32.
+// ReadToAdmins decrypts a note from SealLeaf, SealUrgentLeaf or Leave, of this generation or one of the last
+// 32.
 //
-// Errors: Stale (of a later or a much earlier generation), Exists (whoever said it is no member any more),
-// Denied, Unauthenticated (not signed by the member), Corrupt.
+// Errors: Stale (another generation), Exists (the sender is no longer a member), Denied, Unauthenticated (not
+// signed by the member), Corrupt.
 func (s *State) ReadToAdmins(b []byte) (*Word, error) {
 	bad := fault.New(fault.Corrupt, "read note to the admins", "malformed")
 	if len(b) != 5+wordSize+40 || b[0] != formatVersion {

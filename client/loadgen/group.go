@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// MaxMembers is the most that a group can have.
+// MaxMembers is the maximum size of a group.
 const MaxMembers = groups.MaxMembers
 
 // MinGroupText and MaxGroupText bound the texts that a run sends, bytes: each holds its number.
@@ -40,7 +40,7 @@ type Group struct {
 	OwnKeys  bool   // members store with keys of their own
 }
 
-// GroupResult is what a run measured.
+// GroupResult holds the measurements of a run.
 type GroupResult struct {
 	Circuits time.Duration // until every device had its circuit to the group's mailbox
 	Fill     time.Duration // from the founding until the last member was in the log, by requests to join
@@ -53,14 +53,14 @@ type GroupResult struct {
 	Removal  Removal
 }
 
-// Removal is what a removal with new keys for all who stay cost.
+// Removal is the cost of removing a member and rekeying the group.
 type Removal struct {
 	Make        time.Duration   // commit and slots, on one core
 	Store       time.Duration   // from then on until a majority had all of it on disk
 	AdminBytes  int             // of requests
 	CommitBytes int             // of the commit, which every member fetches
-	SlotBytes   int             // of the slot that a member fetches; the most
-	Renewed     []time.Duration // from the commit's store until a member had the new keys; all who stay
+	SlotBytes   int             // the largest slot that a member fetches
+	Renewed     []time.Duration // from storing the commit until each remaining member had the new keys
 }
 
 // Messages runs the group. Errors are those of the first member that fails.

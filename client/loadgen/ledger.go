@@ -32,15 +32,15 @@ const (
 // ledgerLife is how long a ledger's stores stay, in seconds: longer than any run.
 const ledgerLife = 7 * 24 * 3600
 
-// Ledger is a load that remembers every answer, so that what a cluster has in the end can be held against
-// what it acknowledged: for tests that break the cluster meanwhile.
+// Ledger is a load that records every answer, so that tests which inject faults can compare the cluster's
+// final state with its acknowledgements.
 type Ledger struct {
 	Pause time.Duration // of a writer after each store; set before Write
 	books []*book
 }
 
-// Entry is a store whose answer is known. A store on a condition, Chain, wants the chain's head to be After:
-// either it was Stored as Seq, or Seq is the head that was there instead.
+// Entry is an answered store. A conditional store (Chain) requires the head After; it was either Stored as
+// Seq, or Seq is the head that it found.
 type Entry struct {
 	Writer       int
 	Chain        bool
@@ -62,7 +62,7 @@ type book struct {
 	progress *sync.Cond
 }
 
-// NewLedger prepares a number of mailboxes with three writers each, whose state lies below dir.
+// NewLedger prepares a number of mailboxes with three writers each, and keeps their state in dir.
 func NewLedger(cluster *directory.ClusterFile, dir string, mailboxes int) (*Ledger, error) {
 	l := new(Ledger)
 	for i := range mailboxes {
@@ -101,10 +101,9 @@ func (l *Ledger) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Write stores until stop is closed, each writer one thing at a time, and then brings what is under way to
-// its end. What finds no room is tried again, since an
-// answer to an earlier try may have got lost. Errors: a refusal that none of this should meet, and
-// Unavailable when ctx ends.
+// Write has each writer store one envelope at a time until stop is closed, and then completes the stores in
+// flight. It retries when a mailbox is full, because an earlier attempt may have succeeded. Errors: any
+// unexpected refusal; Unavailable when ctx ends.
 func (l *Ledger) Write(ctx context.Context, stop <-chan struct{}) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, b := range l.books {
@@ -183,7 +182,7 @@ func (l *Ledger) Await(ctx context.Context, n int) error {
 	return ctx.Err()
 }
 
-// Entries returns what each mailbox's writers were answered, in the order of the answers.
+// Entries returns the answers for each mailbox, in the order in which they arrived.
 func (l *Ledger) Entries() [][]Entry {
 	out := make([][]Entry, len(l.books))
 	for i, b := range l.books {
@@ -194,9 +193,9 @@ func (l *Ledger) Entries() [][]Entry {
 	return out
 }
 
-// Check reads all mailboxes and returns the first thing that does not fit what was acknowledged: a store that
-// is gone, is there twice, has another place or other bytes, or was never made; and a replica that differs
-// from the others. It waits for replicas that do not answer or lag, until ctx ends.
+// Check reads all mailboxes and returns the first inconsistency: an acknowledged store that is missing,
+// duplicated, moved or altered, a store that was never made, or replicas that differ. It waits for silent or
+// lagging replicas until ctx ends.
 func (l *Ledger) Check(ctx context.Context) error {
 	for i, b := range l.books {
 		if err := b.check(ctx); err != nil {

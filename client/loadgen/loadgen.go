@@ -1,10 +1,10 @@
-// Package loadgen puts measured load on a cluster through the onion network, below the level of messages:
-// stores into mailboxes of its own, with no account, database or sealing in the way.
+// Package loadgen generates measured load on a cluster through the onion network, without accounts, a
+// database or message encryption. It exists for Starling's own benchmarks and tests.
 //
-// Stores runs a number of clients, each with a mailbox, guards and circuits of its own and one store under
-// way at a time, and returns how long each acknowledged store took. Messages runs a group whose members are
-// all online, and returns how long messages and a removal took to reach them. The mailboxes stay behind until
-// their entries expire.
+// Stores runs clients that each have their own mailbox, guards and circuits and one store in flight, and
+// returns the latency of each acknowledged store. Messages runs a group whose members are all online, and
+// returns how long messages and a removal took to reach them. The mailboxes remain until their entries
+// expire.
 package loadgen
 
 import (
@@ -48,11 +48,11 @@ type Config struct {
 	Spent func(context.Context) (time.Duration, error)
 }
 
-// Result is what a run measured.
+// Result holds the measurements of a run.
 type Result struct {
 	Times []time.Duration // of each acknowledged store
 	Took  time.Duration   // from the first store to the end of the last
-	Spent time.Duration   // processor time that went by meanwhile
+	Spent time.Duration   // processor time used meanwhile
 }
 
 // Stores runs the load. Errors are those of the first client that fails.

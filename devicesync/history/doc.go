@@ -1,6 +1,6 @@
-// Package history holds the bytes in which a live device hands what it has (messages, what it knows of
-// people) to a device that joined the account: the manifest, which travels sealed between own devices, and
-// chunks of records, which lie in a one-time mailbox under a key that only the manifest gives.
+// Package history defines the format in which a device sends its messages and contacts' state to a new device
+// of the account. It exists for Starling's own commands. A manifest is sent encrypted between the devices;
+// chunks of records are stored in a one-time mailbox, under a key that only the manifest provides.
 //
 // A sender makes a Manifest, fills a Packer with records until it is full, and seals each body as a chunk:
 //
@@ -8,6 +8,6 @@
 //	p.Message(&m) // false: full
 //	body, err := m.Seal(rand.Reader, account, index, last, p.Bytes())
 //
-// A reader opens chunks with the same Manifest and walks over the records with Read. The package is pure:
-// randomness is an argument. Layouts: docs/formats.md, section 7.5.
+// A receiver opens chunks with the same Manifest and iterates over the records with Read. The package is
+// pure: randomness is an argument. Formats: docs/formats.md, section 7.5.
 package history

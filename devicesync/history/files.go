@@ -2,17 +2,16 @@ package history
 
 import "golang.org/x/crypto/cryptobyte"
 
-// Files tells that files, or parts of some, lie in the mailbox that Manifest.Files gives for the chunk with
-// this record.
+// Files announces file data in the mailbox that Manifest.Files returns for this record's chunk.
 type Files struct {
 	Chunks uint32 // in that mailbox, from 0 on, each with pieces
 	Size   uint64 // bytes of all pieces
 }
 
-// Piece is a part of a file as it lies on the disk of a device, sealed under the key that its message has.
+// Piece is a part of a file in its stored form, encrypted with the key from its message.
 type Piece struct {
-	File [16]byte // names it, by its key
-	At   uint64   // where in the sealed file Data belongs
+	File [16]byte // derived from its key
+	At   uint64   // offset of Data in the encrypted file
 	Data []byte
 }
 

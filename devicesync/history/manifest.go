@@ -35,20 +35,19 @@ const (
 // TTL is how long the mailbox, its chunks and the manifest live, in seconds.
 const TTL = 14 * 24 * 3600
 
-// Manifest tells one device of the account where its history lies and what opens it. It must reach own
-// devices only.
+// Manifest locates and decrypts a history. It must be sent only to the account's own devices.
 type Manifest struct {
 	To            ident.DeviceID // the device that joined
 	From          ident.DeviceID
 	Transfer      [16]byte    // random
-	Seed          private.Key // random: mailbox and key come from it
+	Seed          private.Key // random; the mailbox and key derive from it
 	MadeAt        unixms.Time
-	Messages      uint32 // how many the sender means to hand over
+	Messages      uint32 // the number that the sender plans to send
 	Conversations uint32
 	People        uint32
 	Top           uint64 // no message has a higher Order
-	FileBytes     uint64 // of sealed files that come along
-	FilesLeft     uint32 // how many do not, as they would be too much
+	FileBytes     uint64 // bytes of encrypted files included
+	FilesLeft     uint32 // files omitted because of the limit
 }
 
 // Format keeps the seed out of logs.
@@ -56,7 +55,7 @@ func (m Manifest) Format(f fmt.State, _ rune) {
 	fmt.Fprintf(f, "history %x for device %s, %d messages", m.Transfer[:4], m.To, m.Messages)
 }
 
-// Encode returns the bytes of m. Without files they are those that earlier versions know.
+// Encode returns the bytes of m. Without files, earlier versions can parse them.
 func (m *Manifest) Encode() []byte {
 	var b cryptobyte.Builder
 	files := m.FileBytes > 0 || m.FilesLeft > 0
@@ -82,7 +81,7 @@ func (m *Manifest) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeManifest reads what Encode wrote. Errors: Corrupt.
+// DecodeManifest parses the output of Encode. Errors: Corrupt.
 func DecodeManifest(p []byte) (*Manifest, error) {
 	s := cryptobyte.String(p)
 	var v uint8
@@ -109,11 +108,11 @@ func (m *Manifest) MailboxKey() private.SigningKey { return m.signer(labelMailbo
 // Authority signs everything after the genesis.
 func (m *Manifest) Authority() private.SigningKey { return m.signer(labelAuthority) }
 
-// Mailbox is where the chunks lie.
+// Mailbox returns the mailbox that stores the chunks.
 func (m *Manifest) Mailbox() ident.MailboxID { return ident.MailboxID(m.MailboxKey().Public()) }
 
-// Files returns what leads to the files that chunk i tells of: they lie in a mailbox of their own, and their
-// chunks are sealed as those of a history.
+// Files returns the manifest of the files that chunk i announces. They have their own mailbox and are
+// encrypted like a history.
 func (m *Manifest) Files(i uint32) *Manifest {
 	files := *m
 	files.Seed = private.KeyOf(m.derive(labelFiles + string(binary.BigEndian.AppendUint32(nil, i))))
@@ -134,13 +133,12 @@ func (m *Manifest) derive(label string) (out [32]byte) {
 	return out
 }
 
-// Sizes of a chunk: what is around the records, and the least and the largest padded length.
+// Sizes of a chunk: the overhead, and the smallest and largest padded length.
 const (
 	prefixSize = chacha20poly1305.NonceSizeX - 4 - 1
 	overhead   = 1 + 1 + prefixSize + chacha20poly1305.Overhead + 3
 	minChunk   = 1_024
-	// MaxRecords is the most bytes of records that fit one chunk: its envelope's body is the largest there
-	// is.
+	// MaxRecords is the maximum size of a chunk's records, which fills the largest envelope.
 	MaxRecords = envelope.MaxBody - overhead
 	// PiecesTarget is how many bytes of pieces of files make a chunk that fills large cells.
 	PiecesTarget = 61_440 - overhead
@@ -156,7 +154,7 @@ func ChunkKey(i uint32) (k [envelope.KeySize]byte) {
 	return k
 }
 
-// ChunkIndex reads what ChunkKey wrote; false for any other key.
+// ChunkIndex parses the output of ChunkKey; false for any other key.
 func ChunkIndex(k [envelope.KeySize]byte) (uint32, bool) {
 	i := binary.BigEndian.Uint32(k[12:])
 	return i, k == ChunkKey(i) && i < MaxChunks
@@ -165,7 +163,7 @@ func ChunkIndex(k [envelope.KeySize]byte) (uint32, bool) {
 // Chunk is a part of a history.
 type Chunk struct {
 	Index   uint32 // below MaxChunks
-	Last    bool   // none comes after it
+	Last    bool   // the final chunk
 	Records []byte // at most MaxRecords
 }
 

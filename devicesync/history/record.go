@@ -30,8 +30,8 @@ const (
 	maxEventKind    = 32
 )
 
-// ChunkTarget is how many bytes of records a chunk is planned with. The rest up to MaxRecords is room for
-// what changes until it is sealed.
+// ChunkTarget is the planned size of a chunk's records. The space up to MaxRecords absorbs changes made
+// before the chunk is sealed.
 const ChunkTarget = 72 << 10
 
 // Flags of a message.
@@ -43,8 +43,7 @@ const (
 	Deleted    = 1 << 4
 )
 
-// Message is a message of any conversation, with what became of it. Times are Unix milliseconds; 0: not yet,
-// or never.
+// Message is a message with its state. Times are Unix milliseconds; 0 means unset.
 type Message struct {
 	Order        uint64 // the sender's local order
 	ID           ident.MessageID
@@ -64,7 +63,7 @@ type Message struct {
 	Body         []byte
 }
 
-// Change is what was done to a message, which need not be there.
+// Change is an edit, deletion or other change of a message, which may be absent.
 type Change struct {
 	Message      ident.MessageID
 	Author       ident.AccountID
@@ -87,20 +86,20 @@ type Reaction struct {
 	Removed      bool
 }
 
-// Person is what is known of another account beyond the shared documents.
+// Person is the state of another account that the shared documents do not hold.
 type Person struct {
 	Account ident.AccountID
 	Named   bool // an own device wrote to them
 	Name    string
 	NameAt  unixms.Time
 	Chain   []byte // pinned certificates (account.Chain.Marshal); empty: none are known
-	Before  []byte // what was pinned before their last recovery
+	Before  []byte // the chain that was pinned before their last recovery
 
 	ContestedAt unixms.Time // when that was contested; 0: it was not
 	Events      []PersonEvent
 }
 
-// PersonEvent is something that happened to an account.
+// PersonEvent is a security-relevant change of an account.
 type PersonEvent struct {
 	Kind string
 	G    ident.Generation
@@ -154,7 +153,7 @@ func (p *Packer) Change(c *Change) bool {
 // Reaction adds r and reports whether it fits.
 func (p *Packer) Reaction(r *Reaction) bool { return p.add(kindReaction, r.encode()) }
 
-// Len is how many bytes the records have.
+// Len returns the size of the records in bytes.
 func (p *Packer) Len() int { return len(p.out) }
 
 // Cut drops the records beyond the first n bytes, which Len once returned.
@@ -246,11 +245,11 @@ func addText(b *cryptobyte.Builder, s string, most int) {
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(s)) })
 }
 
-// Record is what Read finds: a *Message, *Person, *Change or *Reaction.
+// Record is a *Message, *Person, *Change or *Reaction.
 type Record interface{ decode(cryptobyte.String) bool }
 
-// Read calls f for the records of a chunk, in order. Bytes in them alias records. Kinds that this version
-// does not know are passed over. Errors: Corrupt.
+// Read calls f for each record of a chunk, in order, skipping unknown kinds. Byte slices in them alias
+// records. Errors: Corrupt.
 func Read(records []byte, f func(Record)) error {
 	s := cryptobyte.String(records)
 	for !s.Empty() {

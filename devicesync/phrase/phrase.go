@@ -1,8 +1,9 @@
-// Package phrase turns 256 bits of entropy into the 24 words of a recovery phrase and back.
+// Package phrase converts between 256 bits of entropy and the 24 words of a recovery phrase. It exists for
+// Starling's own commands.
 //
-// The words are those of BIP39 (English); the entropy is used as it is, without BIP39's seed derivation.
-// Decode answers a mistyped phrase with where the mistake is and what was probably meant: see WordError and
-// ChecksumError. The package is pure. See docs/formats.md, section 5.1.
+// The words are those of BIP39 (English); the entropy is used directly, without BIP39's seed derivation. For
+// a mistyped phrase, Decode reports the position and likely corrections; see WordError and ChecksumError. The
+// package is pure. Format: docs/formats.md, section 5.1.
 package phrase
 
 import (
@@ -85,7 +86,7 @@ func join(index []int) (entropy [32]byte, ok bool) {
 	return entropy, sum[0] == b[32]
 }
 
-// CountError says that there are not 24 words.
+// CountError reports that a phrase does not have 24 words.
 type CountError struct{ Got int } // -1: far too much text
 
 func (e *CountError) Error() string {
@@ -110,7 +111,7 @@ func (e *WordError) Error() string {
 	return s
 }
 
-// ChecksumError says that every word exists but they do not belong together.
+// ChecksumError reports that all words are valid but the checksum does not match.
 type ChecksumError struct {
 	Fixes []Fix // single replacements by a word at edit distance 1 that make the phrase valid
 }
