@@ -1,3 +1,3 @@
-// Package archtest holds the rules of ARCHITECTURE.md as tests: who may import whom, which packages are pure,
-// where foreign types stop. It has no code of its own; each failure says the reason beside the rule.
+// Package archtest enforces the rules of ARCHITECTURE.md as tests: allowed imports, pure packages, and where
+// generated types may appear. Each failure states the reason for its rule.
 package archtest

@@ -1,10 +1,9 @@
-// Package envelope is the vocabulary of what a mailbox holds and of what can be asked of it: namespaces and
-// their rules, envelopes, operations, and the exact bytes that requests are signed over.
+// Package envelope defines the contents of a mailbox and the operations on it: namespaces and their rules,
+// envelopes, requests, and the exact bytes that are signed.
 //
-// The package knows formats and limits only. Who may do what at a given moment is decided by
-// cluster/internal/statemachine, which replays these bytes on every replica. All layouts are big-endian and
-// are written down in docs/formats.md, section 3; every decoder checks sizes before it allocates and rejects
-// what it does not know.
+// It covers formats and limits only; cluster/internal/statemachine authorizes and applies requests. All
+// layouts are big-endian and specified in docs/formats.md, section 3. Every decoder checks sizes before it
+// allocates and rejects unknown input.
 package envelope
 
 import "time"

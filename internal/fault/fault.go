@@ -1,8 +1,7 @@
-// Package fault holds the one error type that crosses package and node boundaries in Starling.
+// Package fault defines the error type that crosses package and node boundaries.
 //
-// A Kind says what a caller can do about an error; everything else is text for people. Kinds are errors
-// themselves, so callers test them with errors.Is(err, fault.Stale). Their numbers travel on the wire and are
-// append-only.
+// A Kind tells the caller how to react; the rest is text for people. Kinds are errors themselves, so callers
+// test them with errors.Is(err, fault.Stale). Their numbers are part of the wire format and are append-only.
 package fault
 
 import (

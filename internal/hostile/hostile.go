@@ -1,10 +1,10 @@
-// Package hostile is the storage end of a node that lies to clients: what it answers and pushes passes a lie
-// on its way into the circuit, while the node behind it, and all others, are honest. Tests play what people
-// do beside it; in the end everything must be as if that node had only been slow.
+// Package hostile makes a node's storage end lie to clients, for tests. It alters responses and pushes on
+// their way into the circuit, while the node behind it and all others stay honest. Clients must end in the
+// same state as if that node had only been slow.
 //
-// A Liar stands in every node of an embedded cluster (node.EmbeddedConfig.Storage) and is honest until Lie
-// names the node that lies. Every returns lies about each field of each message that a client reads, found by
-// reflection, so that a new field is lied about from the day it is there.
+// Every node of an embedded cluster has a Liar (node.EmbeddedConfig.Storage), which is honest until Lie
+// selects its node. Every returns a lie for each field of each message that a client reads. It finds them by
+// reflection, so new fields are covered automatically.
 package hostile
 
 import (

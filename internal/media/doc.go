@@ -1,6 +1,6 @@
-// Package media reads what pictures and sounds say of themselves, and takes out of pictures what their pixels
-// do not need: where, when and with what they were made, comments, and what hides behind their end.
+// Package media reads the properties of pictures and sounds, and strips metadata from pictures: location,
+// time, camera, comments and trailing data.
 //
-// The package is pure. Everything it reads may come from anybody: sizes are checked before memory is taken,
-// and every reader has a fuzz target.
+// The package is pure. All input is untrusted: sizes are checked before allocation, and every parser has a
+// fuzz target.
 package media

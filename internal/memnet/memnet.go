@@ -1,24 +1,24 @@
-// Package memnet is a network in memory: hosts with addresses of their own, streams and packets between them,
-// and faults as methods. Tests run whole clusters on it, mostly inside a testing/synctest bubble, where
-// delays and timeouts pass in fake time.
+// Package memnet is an in-memory network of hosts, streams and packets, with methods that inject faults.
+// Tests run whole clusters on it, mostly in a testing/synctest bubble, where delays and timeouts pass in fake
+// time.
 //
 //	n := memnet.New(1)
 //	a, b := n.Host("a"), n.Host("b")
 //	l, err := b.Listen("tcp", ":7000")
 //	c, err := a.DialContext(ctx, "tcp", "b:7000")
 //	n.Shape(memnet.Quality{Delay: 20 * time.Millisecond, Loss: 0.01})
-//	n.Partition("b") // b on one side, everybody else on the other
+//	n.Partition("b") // b on one side, all other hosts on the other
 //	n.Heal()
 //
-// A stream behaves as TCP does. What is sent across a partition is kept and arrives after Heal, unless
-// somebody gives up before; a dial across one waits. A lost segment costs the time until it is sent again, a
-// lost packet is gone. A writer whose peer does not read blocks when the buffer between them is full.
-// Addresses are *net.TCPAddr and *net.UDPAddr; an address to dial names its host by name or by IP.
+// Streams behave like TCP. Data sent across a partition arrives after Heal unless a side has closed, and a
+// dial across one blocks. A lost segment costs a retransmission delay; a lost packet is dropped. Writes block
+// when the peer's buffer is full. Addresses are *net.TCPAddr and *net.UDPAddr, and a dialed host may be given
+// by name or IP.
 //
-// The package starts no goroutine, and everything that waits in it waits on channels and timers, which is
-// what a bubble needs: a Network belongs to the bubble that it was made in. Chance comes from the seed, one
-// source for each direction between two hosts, so that what other hosts send does not shift it. What is not
-// repeated is the order in which goroutines that run at the same instant reach the network.
+// The package starts no goroutines and blocks only on channels and timers, as a bubble requires; a Network
+// belongs to the bubble that created it. Each direction between two hosts has its own seeded random source,
+// so other traffic does not affect it. The order in which concurrent goroutines reach the network is not
+// deterministic.
 package memnet
 
 import (

@@ -1,11 +1,10 @@
-// Package naming says what people, groups and devices may be called, and whom a typed name means.
+// Package naming validates the names of people, groups and devices, and resolves typed names.
 //
-// A name that is chosen here passes Check, one that others chose goes through Clean before it is kept or
-// shown. Both follow RFC 8266, which was made for nicknames in messengers: what can be seen is allowed, what
-// cannot is not. The same rules hold for all kinds of names, since all of them are typed and printed in the
-// same places.
+// Names chosen by the user must pass Check; names chosen by others go through Clean before they are stored or
+// shown. Both follow RFC 8266 for nicknames, which allows visible characters only. All kinds of names have
+// the same rules, because they are typed and printed in the same places.
 //
-// Find is the one rule by which names lead to people: what others choose never beats what the user chose.
+// Find resolves a name. A name chosen by someone else never takes precedence over one that the user chose.
 //
 // The package is pure.
 package naming

@@ -1,5 +1,5 @@
-// Package plain makes text that others wrote safe to print: what a terminal would act on, and what nobody can
-// see, becomes a mark in its place, or in JSON an escape.
+// Package plain makes untrusted text safe to print. It replaces terminal control sequences and invisible
+// characters with visible marks, or with escapes in JSON.
 //
 // The package is pure.
 package plain

@@ -1,12 +1,12 @@
-// Package private holds the types of keys and of the seeds they are made from, so that none of them gets into
-// a log, an error or a file by accident.
+// Package private defines the types of keys and seeds, so that they cannot end up in a log, an error or a
+// file by accident.
 //
-// A Key is 32 secret bytes, a SigningKey an Ed25519 private key. Neither can be compared with ==; Equal takes
-// the same time for all keys. Both print as "[redacted]" in fmt, slog and JSON, and Reveal is the one way to
-// their bytes: what leaves this package in the clear is found by searching for it. A struct that keeps one in
-// an unexported field embeds Redacted, as fmt prints the bytes of such fields without asking their type.
+// A Key is 32 secret bytes and a SigningKey an Ed25519 private key. Neither supports ==; Equal runs in
+// constant time. Both print as "[redacted]" in fmt, slog and JSON. Only Reveal returns their bytes, so a
+// search for it finds every use. A struct with one in an unexported field must embed Redacted, because fmt
+// prints such fields without calling their methods.
 //
-// The package is a leaf. Layouts that contain keys belong to the packages that write them.
+// The package is a leaf. Formats that contain keys belong to the packages that write them.
 package private
 
 import (

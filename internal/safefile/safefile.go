@@ -1,9 +1,9 @@
-// Package safefile replaces files so that a crash, a power cut or a full disk leaves the old contents or the
-// new, never a mixture and never a file that is missing.
+// Package safefile replaces files atomically: a crash, a power loss or a full disk leaves either the old or
+// the new contents.
 //
-// Replace writes beside the file, syncs what it wrote, renames it over the file and syncs the directory. A
-// process that dies on the way leaves a file NAME.new with a random ending, which nothing reads. Errors are
-// those of package os: the caller knows what the file is, and classifies them.
+// Replace writes and syncs a temporary file, renames it over the target and syncs the directory. A crash may
+// leave a file NAME.new with a random suffix, which nothing reads. Errors are those of package os, for the
+// caller to classify.
 package safefile
 
 import (

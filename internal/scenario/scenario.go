@@ -1,17 +1,15 @@
-// Package scenario plays what people do with several devices of one account, and checks that all of them end
-// in the same state: linking, recovery, revocation, every change that devices share, changes made apart,
-// crashes, wrong clocks. The devices are real clients (package client) that reach a real cluster through its
-// onion network; sessionctl e2e and the tests of test/e2e play the same list.
+// Package scenario runs multi-device scenarios and checks that all devices of an account converge: linking,
+// recovery, revocation, every shared change, concurrent changes, crashes and wrong clocks. The devices are
+// real clients on a real cluster. sessionctl e2e and test/e2e run the same list.
 //
 //	for _, s := range scenario.All() {
 //		r := scenario.Play(ctx, s, scenario.Config{Cluster: file, Dir: dir, Devices: 2})
 //		...
 //	}
 //
-// Each play makes accounts of its own. Package clients keep no state here; nothing is removed from the
-// cluster, where what was stored expires. A change counts as arrived when the other device has told its user
-// (an Event), and its convergence time runs from the moment when the change was acknowledged where it was
-// made: on that device's disk.
+// Each run creates its own accounts and leaves their data in the cluster to expire. A change has arrived when
+// the other device publishes an event for it. Its convergence time starts when the change is on the first
+// device's disk.
 package scenario
 
 import (

@@ -1,5 +1,4 @@
-// Package scratch makes temporary directories that a killed process does not leave behind for good: whoever
-// makes the next one removes those whose owner is gone.
+// Package scratch creates temporary directories, and removes those that killed processes have left behind.
 package scratch
 
 import (

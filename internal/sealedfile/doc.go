@@ -1,13 +1,13 @@
-// Package sealedfile seals a file in chunks that nobody opens without its key, and opens it again.
+// Package sealedfile encrypts and decrypts files in authenticated chunks.
 //
-// A Writer takes the file as it is read and writes sealed chunks one after the other; they can be stored and
-// fetched one by one, in any order, and Open says of each whether it is the one that belongs there. Over all
-// of them together a Reader gives the file back, and at its end says whether it is the one that was sent:
+// A Writer turns a stream into encrypted chunks, which can be stored and fetched individually and in any
+// order. Open authenticates one chunk and its position. A Reader returns the whole file and verifies its
+// digest at the end.
 //
 //	w := sealedfile.NewWriter(key, out)
 //	io.Copy(w, file)
 //	size, digest, err := w.Finish()
 //
-// What is sealed has a padded length, so that chunks tell little of the file's size. A key seals one file
-// once: nonces are numbers of chunks. The package is pure. Layouts: docs/formats.md, section 7.7.
+// Files are padded, so the chunks reveal little about their size. Nonces are chunk numbers, so a key must
+// encrypt only one file. The package is pure. Format: docs/formats.md, section 7.7.
 package sealedfile

@@ -1,4 +1,4 @@
-// Package unixms is time as it is stored, signed and sent: Unix milliseconds.
+// Package unixms represents time as it is stored, signed and sent: in Unix milliseconds.
 package unixms
 
 import "time"

@@ -1,12 +1,12 @@
-// Package wire turns generated protobuf messages into the vocabulary and back, and checks what comes in.
+// Package wire converts between generated protobuf messages and Starling's own types, and validates incoming
+// messages.
 //
-// It is the only package besides internal/rpc and the files named grpc.go that knows both sides: everything
-// else speaks ident, envelope, directory and fault. A reader here answers Invalid for what a correct peer
-// never sends; sizes are bounded by the transport's message limit and checked again where a format has its
-// own.
+// Only this package, internal/rpc and files named grpc.go use the generated types. Decoders return Invalid
+// for anything that a correct peer never sends. Sizes are bounded by the transport's message limit, and again
+// by each format's own.
 //
-// Next to the conversions are the typed clients of the peer listener's services (clients.go). Message layouts
-// are in proto/starling/v1; the bytes inside them in docs/formats.md, sections 3 and 4.
+// The package also has the typed clients of the peer services (clients.go). Messages are defined in
+// proto/starling/v1, and the bytes inside them in docs/formats.md, sections 3 and 4.
 package wire
 
 import (

@@ -1,12 +1,12 @@
-// Command bench stores bodies of 1 KiB with Starling, etcd and NATS JetStream, in turn on one machine, and
-// prints how many each acknowledged a second. All of them answer when a body is on the disks of a majority:
-// etcd and JetStream with three members and one log, synced always, Starling directly and through three
-// relays, on clusters of several sizes.
+// Command bench measures acknowledged stores of 1 KiB per second for Starling, etcd and NATS JetStream, in
+// turn on one machine. Each acknowledges once a majority has the data on disk: etcd and JetStream with three
+// members and one log that is always synced, Starling directly and through three relays, on clusters of
+// several sizes.
 //
 //	cd test/bench && go run . --rounds 3
 //
-// It is a module of its own, so that nobody who builds Starling needs the others. All runs in processes
-// on loopback, with files below --dir: a directory that lies in memory would say nothing about disks.
+// It is a separate module, so that building Starling does not need the other two. Everything runs in
+// processes on loopback, with files below --dir, which must be on a real disk.
 package main
 
 import (

@@ -1,12 +1,12 @@
-// Package attachments brings files to and from the one-time mailboxes where they lie sealed.
+// Package attachments uploads and downloads encrypted files through one-time mailboxes.
 //
-// A file that is sent is sealed into the profile first (Take), so that it may change or go afterwards; its
-// message waits until the nodes have all of it, in a majority of each mailbox's replicas (upload.go). A file
-// that came is fetched when it is asked for, and then stays in the profile, sealed (fetch.go, download.go);
-// Open and Save read it from there, also while it comes. Both go on where they were interrupted.
+// Seal first copies a file into the profile, encrypted, so the original may change afterwards. Its message
+// waits until a majority of replicas has every chunk (upload.go). A received file is downloaded on demand and
+// then cached in the profile, encrypted (fetch.go, download.go); Open and Save can read it during the
+// download. Both directions resume after an interruption.
 //
-// It owns the directory of sealed files, and the rows that say what of them lies on the nodes. Run owns the
-// uploads; whoever fetches waits for it. docs/formats.md, sections 7.7 and 10, has the bytes.
+// The package owns the directory of encrypted files and the rows that track uploads. Run owns the uploads.
+// Formats: docs/formats.md, sections 7.7 and 10.
 package attachments
 
 import (

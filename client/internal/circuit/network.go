@@ -1,14 +1,13 @@
-// Package circuit is the client's side of the onion network: it keeps guards, builds and reuses circuits, and
-// carries requests, answers, subscriptions and pushes over them.
+// Package circuit is the client side of the onion network. It selects guards, builds and reuses circuits, and
+// carries requests and subscriptions over them.
 //
-// A Network serves one profile. New loads what the profile keeps (guards, the newest directory seen) and
-// starts nothing; Run owns every goroutine. Do and Subscribe wait for the first directory, pick or build a
-// circuit to a replica of the mailbox's swarm, and never share a circuit between destinations. Requests are
-// repeated on another circuit after an attempt whose outcome is unknown, until their context ends: every
-// operation of the protocol is idempotent.
+// A Network serves one profile. New loads the saved guards and directory, and Run owns every goroutine. Do
+// and Subscribe wait for the first directory and use a circuit to a replica of the mailbox's swarm;
+// destinations never share a circuit. Every operation is idempotent, so a request with an unknown outcome is
+// retried on another circuit until its context ends.
 //
-// What the package trusts: the cluster file, and directories signed as it demands, never older than the
-// newest one seen. Formats: docs/formats.md, section 2; path rules: package paths.
+// The package trusts only the cluster file and directories signed as it requires, and never accepts an older
+// directory than the newest it has seen. Formats: docs/formats.md, section 2. Path rules: package paths.
 package circuit
 
 import (

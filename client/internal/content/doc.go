@@ -1,5 +1,4 @@
-// Package content is what the body of a message may say: decoding with every length checked, limits,
-// mentions, excerpts.
+// Package content decodes and validates message bodies, and extracts mentions and excerpts from them.
 //
-// The package is pure. Layouts: proto/starling/body/v1.
+// The package is pure. Formats: proto/starling/body/v1.
 package content

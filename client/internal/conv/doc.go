@@ -1,9 +1,9 @@
-// Package conv is the rows of conversations and what changes them, in whatever order it comes: texts, edits,
-// reactions, deletions, pins, timers, drafts, the account's own removals, and notices of groups.
+// Package conv stores conversations and applies changes to them in any order of arrival: texts, edits,
+// reactions, deletions, pins, timers, drafts and group notices.
 //
-// A change is kept under its message's author and ID and applied when both are there: docs/formats.md,
-// section 10.3, has the rules. It owns the rows of messages, changes, reactions and drafts, and starts and
-// ends the timers of messages that disappear. It has no lock: all of it runs inside transactions.
+// A change is stored under its message's author and ID, and applied once both are present; see
+// docs/formats.md, section 10.3. The package owns the rows of messages, changes, reactions and drafts, and
+// runs the timers of disappearing messages. It needs no lock, because it only works inside transactions.
 package conv
 
 import (

@@ -1,11 +1,10 @@
-// Package core is what every room of the client stands on: the one door to the store, the device's keys, the
-// documents that the account's devices share, the account's own certificates, and the line to the cluster.
+// Package core provides what all parts of the client share: transactions on the store, the device's keys, the
+// shared documents, the account's certificates, and verified requests to the cluster.
 //
-// Update runs a transaction with a Batch. What the transaction did is told to the Batch as events, and wakes
-// others only once it is on disk. If it fails, everything that memory knew better than the disk is forgotten:
-// see OnRollback.
+// Update runs a transaction with an Effects value, which collects events and wake-ups and releases them once
+// the transaction is on disk. If it fails, in-memory caches are discarded; see OnRollback.
 //
-// Locks: the store serialises transactions, and they guard Docs. A Keyring may be entered inside a
-// transaction, never the other way round. core owns the rows of the profile (stage, cluster), of the
-// documents and the own cursor.
+// The store serializes transactions, which also guard Docs. A Keyring may be locked inside a transaction,
+// never the other way around. The package owns the profile's metadata, the rows of the documents, the journal
+// and the cursor of the own mailbox.
 package core

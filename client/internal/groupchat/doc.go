@@ -1,28 +1,24 @@
-// Package groupchat is closed groups on one device: it follows the mailbox of each, makes the changes that
-// this device wants, answers what others ask of the admins, and keeps the account's devices in step about
-// them. What a group is, and which change follows which, package groups says; this one moves the bytes and
-// keeps the store.
+// Package groupchat runs closed groups on one device. It follows each group's mailbox, commits this device's
+// changes, answers requests to the admins, and synchronizes the account's devices. Package groups defines the
+// protocol; this package does the I/O.
 //
-// Groups owns a worker for every group that may change. Its three loops follow the mailbox, serve the admins'
-// part, and carry out what is wanted. A group's state is touched only inside a transaction, which serialises
-// all of it; Groups.mu guards the workers and those who wait for changes, worker.mu what one loop of a worker
-// finds for the others. The package owns the rows of groups, their changes, asks, links, tasks and
-// handovers.
+// Groups has a worker for every active group, with three loops: one follows the mailbox, one reads requests
+// to the admins, and one commits pending changes. A group's state is accessed only inside transactions.
+// Groups.mu guards the workers and waiters, and worker.mu the data that a worker's loops share. The package
+// owns the rows of groups and of their changes, requests, links, tasks and handovers.
 //
-// Where to look:
+// Files:
 //
-//	engine.go, turns.go, request.go          workers, which groups are followed when there are many, requests
-//	follow.go, log.go, mail.go, catchup.go   what a mailbox gives, in its order
-//	doubt.go, left_out.go                    what several replicas must agree on before it is believed
-//	changes.go, commit.go, work.go, aside.go what this device wants, durable until it is in the log
-//	admin.go, requests.go                    what others ask of the admins
-//	invite.go, link.go, join.go, door.go, door_commit.go
-//	                                         coming in; a door lets in at once: an invitation of an account,
-//	                                         or the link of a public group
-//	sent.go                                  how far invitations have come
-//	send.go, messages.go, notices.go         messages, and what is told of the log in words
-//	keeper.go, devices.go, handover.go, return.go, spare.go, schedule.go, urgent.go
-//	                                         errands: what own devices owe each other, and what time brings
-//	credential.go, forged.go, strangers.go   whether members are who they say, and bounds on who is not known
-//	api.go, view.go, groups.go               what package client asks for
+//	engine.go, pool.go, request.go               workers, the limit on subscriptions, requests
+//	follow.go, log.go, mail.go, catchup.go       reading the mailbox in order
+//	forkcheck.go, left_out.go                    findings that several replicas must confirm
+//	changes.go, commit.go, steps.go, backoff.go  this device's pending changes
+//	admin.go, requests.go                        requests to the admins
+//	invite.go, sent.go, link.go, join.go         invitations, their delivery, and joining
+//	selfjoin.go, selfjoin_commit.go              joining without an admin
+//	send.go, messages.go, notices.go             messages, and notices made from commits
+//	scheduler.go, schedule.go, urgent.go         timed tasks and key rotation
+//	devices.go, handover.go, rejoin.go, spare.go keys for the account's other devices
+//	credential.go, forged.go, strangers.go       verifying members, and limits on strangers
+//	api.go, view.go, groups.go                   the interface to package client
 package groupchat

@@ -1,13 +1,11 @@
-// Package histories hands the messages of an account over to a device that joins it.
+// Package histories transfers an account's messages to a new device.
 //
-// Such a device gets from the account's documents who the contacts are and how conversations are kept, but no
-// message: those were sealed to keys that it never had. The device that let it in hands over its own store
-// (send.go) through a one-time mailbox; the new one takes it in while it already works (receive.go).
-// docs/formats.md, section 10, has the bytes.
+// A new device gets contacts and settings from the shared documents, but cannot decrypt earlier messages. The
+// device that linked it therefore sends its own store (send.go) through a one-time mailbox, and the new
+// device applies it while already in use (receive.go). Files that have expired on the nodes, or soon will,
+// follow the messages (files.go). Formats: docs/formats.md, sections 7.5 and 10.
 //
-// Files that the nodes do not have for much longer follow the messages (files.go).
-//
-// It owns the rows of histories on their way; each has a worker, which ends with Run (workers.go).
+// The package owns the rows of transfers. Each has a worker that ends with Run (workers.go).
 package histories
 
 import (

@@ -1,10 +1,8 @@
-// Package inbox is what comes: the subscription to the account's own mailbox, opening what lies there, and
-// handing it, in order and with the cursor in the same transaction, to the room that registered for its kind
-// (table.go).
+// Package inbox receives mail. It subscribes to the account's mailbox, decrypts envelopes, and passes them in
+// order to the handler registered for their kind (handlers.go). The cursor advances in the same transaction.
 //
-// Who is not verified is a stranger: mail that its sender's certificates do not bear out is in no
-// conversation. It is kept apart, as a claim, until they do (verify.go); the inbox never waits for that. The
-// package owns the cursor of the own mailbox and the rows of claims.
+// A message whose sender's certificates are not known yet is held outside any conversation until they are
+// fetched (verify.go), and delays no other mail. The package owns the rows of those unverified messages.
 package inbox
 
 import (

@@ -1,9 +1,8 @@
-// Package onetime is mailboxes that are made for one use: an invitation to link a device, what a group's link
-// leads to, the history for a device that joins, a file. Nothing in the cluster ties one to an account; it
-// expires by itself, and who used it empties it.
+// Package onetime implements single-use mailboxes for device invitations, group links, histories and files.
+// Nothing in the cluster ties one to an account. It expires by itself, or is emptied after use.
 //
-// A Box has two keys: one signs its genesis alone, so that its mailbox's ID tells nothing of the other, which
-// signs everything after it. The package keeps no state. docs/formats.md, section 9, has the uses.
+// A Box has two keys. The first signs only the genesis, so that the mailbox's ID reveals nothing about the
+// second, which signs everything else. The package keeps no state. Formats: docs/formats.md, section 7.
 package onetime
 
 import (

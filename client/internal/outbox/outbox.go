@@ -1,10 +1,9 @@
-// Package outbox is what leaves this device: one durable delivery for every envelope that is to be stored
-// somewhere, delivered until a majority of the mailbox's swarm has it on disk or it is clear that it never
-// will.
+// Package outbox sends mail. Every envelope to be stored is a durable delivery, which is retried until a
+// majority of replicas has it or it has failed permanently.
 //
-// Deliveries to one mailbox leave first in, first out, one request in flight, which takes several messages if
-// they wait. What a delivery carries is delivered by the Deliverer of its kind; other packages register
-// theirs. The package owns the rows of deliveries, and how far messages of ours have come.
+// Deliveries to one mailbox are sent in order, with one request in flight, which may carry several messages.
+// Other packages register a Deliverer for their kinds. The package owns the rows of deliveries and of
+// undelivered messages, and the delivery state of sent messages.
 package outbox
 
 import (

@@ -1,10 +1,9 @@
-// Package people is what is known of other accounts: their certificates and day keys, whether they are
-// approved, blocked or contested, and what to call them.
+// Package people stores the state of other accounts: their certificates, day keys and names, and whether they
+// are approved, blocked or contested.
 //
-// It reads an account's public records through the cluster, checks every one, and keeps decoded persons in
-// memory, under a lock of its own; a transaction that fails makes it forget them. It owns the rows of peers,
-// their events and the looks that are still to be taken at accounts. A Person must not be kept beyond its
-// transaction.
+// It fetches and verifies an account's public records, and caches decoded persons under its own lock; a
+// failed transaction clears the cache. It owns the rows of peers, their events and pending certificate
+// refreshes. A Person must not be used after its transaction.
 package people
 
 import (

@@ -1,13 +1,12 @@
-// Package secrets keeps one small secret on disk so that replacing it destroys what it said before.
+// Package secrets stores a small secret on disk so that replacing it destroys the previous contents.
 //
-// A File is encrypted under a key of its own that lies, wrapped under the profile's master key, in the file's
-// first block. Replace writes a new file with a fresh key and syncs it, then overwrites the old file's key
-// block and syncs that, then renames: once that block is gone nothing opens the old contents any more
-// (crypto-erase), and a process that dies, or a power cut, at any point leaves one complete file. Load
-// finishes a replacement that was interrupted.
+// A File is encrypted with its own key, which is stored in the file's first block, wrapped with the profile's
+// master key. Replace writes and syncs a new file with a fresh key, overwrites and syncs the old file's key
+// block, and then renames. Without that block the old contents cannot be decrypted (crypto-erase), and a
+// crash or power loss at any point leaves one complete file. Load completes an interrupted replacement.
 //
-// What this cannot promise: a disk that keeps overwritten blocks (flash, copy-on-write file systems) keeps
-// the old key block too. Layout: docs/formats.md, section 10.
+// Storage that retains overwritten blocks, such as flash or a copy-on-write file system, also retains the old
+// key block. Format: docs/formats.md, section 10.
 package secrets
 
 import (

@@ -1,16 +1,16 @@
-// Package store is a profile's local database: messages, the durable outbox, what is known of other accounts,
-// sync documents and cursors, in one SQLite file encrypted at rest (adiantum, page by page).
+// Package store is a profile's local database of messages, the outbox, peers, documents and cursors. It is
+// one SQLite file, encrypted page by page with Adiantum.
 //
-// Every page has a checksum (pages.go), and a mark beside the database says how much it has to hold
-// (mark.go). Once anything turns out to be damaged the database is not used any more: every call fails with
-// Corrupt, and Damaged says so to whoever waits. Salvage makes a new database of what can be read.
+// Every page has a checksum (pages.go), and a mark file records how many transactions the database must hold
+// (mark.go). After any damage is detected, every call fails with Corrupt and Damaged is signaled. Salvage
+// copies the readable rows into a new database.
 //
-// One connection serves the whole process behind a mutex; the profile's lock (package client) keeps other
-// processes out, so the database runs in exclusive locking mode without shared memory. Update runs a
-// transaction and returns when it is on disk; UpdateLazy returns when it would survive the death of the
-// process but perhaps not a power cut: right for everything that the account's mailbox still holds, because
-// the cursor rolls back together with it. View reads. Errors are of package fault: Corrupt for a wrong key or
-// a damaged file, Limited for a full disk, Internal otherwise; the operating system's error is in the chain.
+// One connection serves the whole process behind a mutex. The profile's lock keeps other processes out, so
+// SQLite runs in exclusive locking mode without shared memory. Update returns once its transaction is on
+// disk. UpdateLazy survives a crash of the process but not necessarily a power loss; use it for data that the
+// mailbox still holds, because the cursor rolls back with it. Errors are of package fault: Corrupt for a
+// wrong key or a damaged file, Limited for a full disk, and otherwise Internal, with the operating system's
+// error in the chain.
 package store
 
 import (
