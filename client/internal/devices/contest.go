@@ -21,17 +21,17 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// recentFor is how far back a conversation counts as recent: its other side is told of a contest.
+// recentFor is the maximum age of a conversation whose peer is notified of a contest.
 const recentFor = 90 * 24 * time.Hour
 
-// isRecorded reports whether the contest of a recovery lies in the own mailbox.
+// isRecorded reports whether the own mailbox holds a contest of the recovery.
 func (c *Manager) isRecorded(ctx context.Context, g ident.Generation) bool {
 	found, err := c.people.ReadContest(ctx, core.PurposeInbox, c.core.Me, c.core.Mailbox, g)
 	return err == nil && found != nil
 }
 
-// CheckOwnContest tells the devices of an account that was recovered when one that was left out objects:
-// contacts stop writing then, and whoever recovered it has to know why.
+// CheckOwnContest alerts the user if a device that the recovery excluded has contested it, because contacts
+// then stop writing.
 func (c *Manager) CheckOwnContest(ctx context.Context) error {
 	var first *account.Cert
 	c.core.Keys.Read(func(s *account.State) {
@@ -67,7 +67,7 @@ func (c *Manager) noteContested(at unixms.Time) error {
 	})
 }
 
-// recentPeers are the approved contacts with whom there was a message lately.
+// recentPeers returns the approved contacts with a recent message.
 func (c *Manager) recentPeers() (out []ident.AccountID, err error) {
 	since := unixms.Of(c.core.Net.Now().Add(-recentFor))
 	err = c.core.View(func(tx *store.Tx) error {
@@ -118,9 +118,8 @@ func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, k *accoun
 	return fault.New(fault.Unavailable, "tell contact", "the recipient's keys keep changing")
 }
 
-// handleContest applies what a message says about its sender's recovery. It verifies by itself, so it may
-// come unverified: who has heard of the recovery already holds the sender's new chain, and the message is of
-// the old one.
+// handleContest applies a contest from its sender. The contest has its own signature, so the message may be
+// unverified: it uses the old chain, which this device may already have replaced.
 func (c *Manager) handleContest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error {
 	storedAt, body := in.Envelope.StoredAt, in.Body.GetContest()
 	k, err := account.DecodeContest(body.GetEntry())
@@ -173,8 +172,8 @@ func (c *Manager) Contest(ctx context.Context) (out ContestResult, err error) {
 	case err == nil:
 		out.Recorded = true
 	case core.Superseded(err):
-		// Its one entry is spent: by this device or another of the replaced ones, or the account was
-		// recovered twice.
+		// The single entry is used up, by this or another excluded device, or the account was recovered
+		// twice.
 		out.Recorded = c.isRecorded(ctx, k.G)
 	default:
 		return out, err

@@ -15,15 +15,14 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// probeTimeout is how long the cluster may take to answer at all when an account is made or restored, and
-// four times as long once more if its nodes took slowAnswer for a word: then it is the way to them that is
-// long.
+// probeTimeout bounds the first request when an account is created or restored. If the nodes then take
+// slowAnswer to answer a probe, the link is slow, and the request is retried with four times the timeout.
 const (
 	probeTimeout = 8 * time.Second
 	slowAnswer   = time.Second
 )
 
-// markReady ends an init or restore: the profile opens from now on.
+// markReady completes an init or restore, after which the profile can be opened.
 func (c *Manager) markReady() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		var first envelope.Seq
@@ -45,7 +44,7 @@ func (c *Manager) connected(ctx context.Context, f func(context.Context) error) 
 	return c.core.Reconnect()
 }
 
-// connectedOnce is connected that leaves it to its caller to make the next network.
+// connectedOnce is like connected but does not create the next network.
 func (c *Manager) connectedOnce(ctx context.Context, f func(context.Context) error) error {
 	run, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
@@ -62,8 +61,7 @@ func (c *Manager) connectedOnce(ctx context.Context, f func(context.Context) err
 	return err
 }
 
-// probe asks the own mailbox's swarm for its limits: it shows that the cluster answers, and brings the
-// client's clock in step with it.
+// probe requests the own mailbox's limits, to check that the cluster answers and to synchronize the clock.
 func (c *Manager) probe(ctx context.Context) error {
 	var why error
 	for _, within := range []time.Duration{probeTimeout, 4 * probeTimeout} {
@@ -87,7 +85,7 @@ func (c *Manager) probe(ctx context.Context) error {
 	return why
 }
 
-// askOwn asks for the limits of the own mailbox, which there need not be yet.
+// askOwn requests the limits of the own mailbox, which need not exist yet.
 func (c *Manager) askOwn(ctx context.Context, within time.Duration) error {
 	ctx, stop := context.WithTimeout(ctx, within)
 	defer stop()
@@ -99,7 +97,7 @@ func (c *Manager) askOwn(ctx context.Context, within time.Duration) error {
 	return err
 }
 
-// submitPending stores the genesis or recover batch that the state holds, and takes part in its generation.
+// submitPending stores the state's pending genesis or recover, and adopts its generation.
 func (c *Manager) submitPending(ctx context.Context) error {
 	var p *account.Pending
 	c.core.Keys.Read(func(s *account.State) { p, _ = s.Pending() })
@@ -109,7 +107,7 @@ func (c *Manager) submitPending(ctx context.Context) error {
 	return c.storeChange(ctx, p.Change, p.Signer)
 }
 
-// Label is the given label, or the host's name. Errors: Invalid.
+// Label validates a device label, or returns the host name for an empty one. Errors: Invalid.
 func Label(label string) (string, error) {
 	if label != "" {
 		return checkLabel("name device", label)
@@ -121,7 +119,7 @@ func Label(label string) (string, error) {
 	return "device", nil
 }
 
-// checkLabel returns a device's label as it is kept.
+// checkLabel validates and normalizes a device label.
 func checkLabel(op, label string) (string, error) {
 	label, err := naming.Check(op, label)
 	if err == nil && len(label) > account.MaxLabel {

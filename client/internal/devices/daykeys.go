@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-// PublishDayKeys keeps day records published ahead: senders have no other key to seal to.
+// PublishDayKeys keeps day records published in advance, because senders have no other key to encrypt to.
 func (c *Manager) PublishDayKeys(ctx context.Context) error {
 	now := c.core.Net.Now()
 	today := account.Day(now)
@@ -44,7 +44,7 @@ func (c *Manager) PublishDayKeys(ctx context.Context) error {
 	})
 }
 
-// publishedDays returns the days that have a record of the generation this device takes part in.
+// publishedDays returns the days that have a record of this device's generation.
 func (c *Manager) publishedDays(ctx context.Context) (map[uint32]bool, error) {
 	_, g, _ := c.core.Keys.Summary()
 	have := map[uint32]bool{}

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Numbers of the store that erasure goes by, in Unix milliseconds.
+// Keys in the store's table meta; the values are Unix milliseconds.
 const (
 
 	// fetchedKey is the instant up to which this device has fetched and opened everything.
 	fetchedKey = "fetched"
 )
 
-// FetchedKey is the key of what another device acknowledged.
+// FetchedKey is the key of the instant up to which another device has fetched.
 func FetchedKey(d ident.DeviceID) string { return fetchedKey + "/" + d.String() }
 
-// RotateIfDue makes the next generation when it is this device's turn, without the devices that fell silent.
+// RotateIfDue starts the next generation when it is this device's turn, and removes silent devices.
 func (c *Manager) RotateIfDue(ctx context.Context) error {
 	var was ident.Generation
 	due := func(t time.Time) (is bool) {
@@ -38,7 +38,7 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 	if err != nil || !due(t) {
 		return err
 	}
-	// What the other devices said of themselves comes first; one of them may have been faster, too.
+	// Apply the other devices' announcements first; one of them may also have rotated already.
 	if err := c.syncAll(ctx); err != nil || !due(t) {
 		return err
 	}
@@ -57,9 +57,8 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 	return c.Rotate(ctx, r, func(s *account.State) bool { return s.G() > was })
 }
 
-// EraseSeeds drops day keys by the rule of docs/formats.md, section 5.10: first everything sealed to them is
-// fetched and opened, and on disk; then the other devices are told; then keys go that all devices are done
-// with.
+// EraseSeeds erases day keys by the rule in docs/formats.md, section 5.10. It first fetches and stores all
+// mail encrypted to them, then notifies the other devices, and erases the keys that no device needs.
 func (c *Manager) EraseSeeds(ctx context.Context) error {
 	c.core.Advance()
 	over, due, err := c.overDays(c.core.EstimatedTime())
@@ -81,8 +80,8 @@ func (c *Manager) EraseSeeds(ctx context.Context) error {
 	if _, due, err = c.overDays(t); err != nil || !due {
 		return err
 	}
-	// Messages are committed without a sync while the mailbox has them: it must not be the only one when the
-	// keys go. An Update that writes nothing syncs what came before it, too.
+	// Received messages are committed without a sync, but must be on disk before their keys are erased. An
+	// empty Update syncs the earlier transactions.
 	if err := c.core.Update(func(_ *store.Tx, _ *core.Effects) error { return nil }); err != nil {
 		return err
 	}
@@ -96,8 +95,8 @@ func (c *Manager) EraseSeeds(ctx context.Context) error {
 	})
 }
 
-// overDays reports whether, at t, the mail of a day is complete and this device has not fetched it since, and
-// whether a day key may go.
+// overDays reports whether, at t, a day has ended that this device has not fetched since, and whether a day
+// key may be erased.
 func (c *Manager) overDays(t time.Time) (over, due bool, err error) {
 	acked, err := c.ackedTime()
 	if err != nil {
@@ -132,13 +131,13 @@ func (c *Manager) ackedTime() (t time.Time, err error) {
 	return t, err
 }
 
-// fetchUpTo fetches and opens all that was stored up to t, makes that durable, and tells the other devices.
+// fetchUpTo fetches and durably stores all mail up to t, and notifies the other devices.
 func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	if err := c.syncAll(ctx); err != nil {
 		return err
 	}
-	// Keys go on more than one node's word that there is nothing more for them. Without it they go when their
-	// time is over in any case (account.MayErase).
+	// A second replica must confirm that there is no more mail. Otherwise keys are erased only at their hard
+	// limit (account.MayErase).
 	if err := c.in.Confirm(ctx); err != nil {
 		return err
 	}
@@ -156,7 +155,7 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	return nil
 }
 
-// applyFetched applies how far another device has fetched.
+// applyFetched records how far another device has fetched.
 func (c *Manager) applyFetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	var f account.Fetched
 	var refused error

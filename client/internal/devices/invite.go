@@ -27,8 +27,8 @@ func (c *Manager) readOffer(ctx context.Context, i account.Invite) (*account.Off
 	return i.OpenOffer(blob)
 }
 
-// answer stores the sealed answer. It is on disk before: a device that dies after the answer is stored, and
-// before it knows, stores the same bytes again, which changes nothing.
+// answer stores the encrypted answer. It is saved locally first, so that a retry after a crash sends the same
+// bytes.
 func (c *Manager) answer(ctx context.Context, i account.Invite, o *account.Offer) error {
 	blob, err := c.sealAnswer(i, o)
 	if err != nil {
@@ -46,7 +46,7 @@ func (c *Manager) answer(ctx context.Context, i account.Invite, o *account.Offer
 	return err
 }
 
-// answerKey is where the newest answer to an invitation is kept: the mailbox, the device, the sealed bytes.
+// answerKey is the meta key of the last answer to an invitation: mailbox, device ID and encrypted bytes.
 const answerKey = "link_answer"
 
 // sealAnswer seals the answer to an invitation, once.
@@ -67,7 +67,7 @@ func (c *Manager) sealAnswer(i account.Invite, o *account.Offer) (blob []byte, e
 	return blob, err
 }
 
-// answered returns the device that this one has let in by an invitation before.
+// answered returns the device that this one has already linked with an invitation.
 func (c *Manager) answered(i account.Invite) (d ident.DeviceID, ok bool) {
 	mailbox := i.Rendezvous().Mailbox
 	c.core.View(func(tx *store.Tx) error {
@@ -101,7 +101,7 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 	if err != nil {
 		return id, err
 	}
-	// The new device begins with what is in the mailbox: what this one has not shared yet goes first.
+	// The new device loads the documents from the mailbox, so store local changes first.
 	if err := c.docs.Flush(ctx); err != nil {
 		return id, err
 	}

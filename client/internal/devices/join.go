@@ -15,12 +15,11 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// rendezvousTTL is how long an invitation waits in its mailbox, in seconds; a device that still waits renews
-// it.
+// rendezvousTTL is the lifetime of an offer in seconds. A waiting device renews it.
 const rendezvousTTL = 3_600
 
-// exchangeInvite shows the invitation, waits for the answer and leaves the device's state on disk. of is
-// whose profile it is; zero: nobody's yet.
+// exchangeInvite shows the invitation, waits for the answer and saves the device's state. of is the profile's
+// account, or zero.
 func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o JoinOptions) error {
 	j, err := c.newJoiner()
 	if err != nil {
@@ -37,7 +36,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 			return err
 		}
 		if of != (ident.AccountID{}) && of != a.Account {
-			if err := c.core.Profile.Joiner().Remove(); err != nil { // the invitation is spent
+			if err := c.core.Profile.Joiner().Remove(); err != nil { // the invitation is used up
 				return err
 			}
 			return fault.New(fault.Denied, "join account",
@@ -63,7 +62,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 	return c.core.SetAccount(state.Account())
 }
 
-// newJoiner makes the keys of the new device, or finds those of an earlier call.
+// newJoiner generates the new device's keys, or loads those of an earlier call.
 func (c *Manager) newJoiner() (*account.Joiner, error) {
 	b, err := c.core.Profile.Joiner().Load()
 	if err == nil {
@@ -79,10 +78,10 @@ func (c *Manager) newJoiner() (*account.Joiner, error) {
 	return j, c.core.Profile.Joiner().Replace(j.Marshal())
 }
 
-// errAnswered ends a subscription whose purpose is fulfilled.
+// errAnswered ends the subscription once the answer has arrived.
 var errAnswered = errors.New("answered")
 
-// awaitAnswer puts the offer where the invitation leads and waits for who answers it.
+// awaitAnswer stores the offer in the invitation's mailbox and waits for an answer.
 func (c *Manager) awaitAnswer(ctx context.Context, j *account.Joiner,
 	o JoinOptions) (answer *account.Answer, err error) {
 	box := boxOf(j.Invite())
@@ -100,7 +99,7 @@ func (c *Manager) awaitAnswer(ctx context.Context, j *account.Joiner,
 				var aerr error
 				if answer, aerr = j.OpenAnswer(e.Body); aerr != nil {
 					c.core.Log.Debug("answer not opened", "error", aerr)
-					return nil // not for this device: somebody disturbs
+					return nil // junk, or meant for another device
 				}
 				return errAnswered
 			})
@@ -118,16 +117,14 @@ func (c *Manager) awaitAnswer(ctx context.Context, j *account.Joiner,
 	}
 }
 
-// boxOf is the one-time mailbox of an invitation: the new device reaches it by its own circuits, so does who
-// answers.
+// boxOf returns the one-time mailbox of an invitation.
 func boxOf(i account.Invite) onetime.Box {
 	r := i.Rendezvous()
 	return onetime.Box{Mailbox: r.Mailbox, Key: r.Key, Authority: r.Authority, Purpose: core.PurposeFetch,
 		TTL: rendezvousTTL}
 }
 
-// putOffer makes the one-time mailbox and stores the offer. Doing so again changes nothing but the time it
-// has.
+// putOffer creates the one-time mailbox and stores the offer. Repeating it extends the offer's lifetime.
 func (c *Manager) putOffer(ctx context.Context, box onetime.Box, j *account.Joiner) error {
 	if err := box.Open(ctx, c.core); err != nil {
 		return err
@@ -157,8 +154,7 @@ func (c *Manager) joinLog(ctx context.Context, j *account.Joiner, a *account.Ans
 	}
 }
 
-// finishJoin takes part in the account and reads what its devices share; then the rendezvous mailbox can
-// go.
+// finishJoin adopts the generation, loads the shared documents and empties the one-time mailbox.
 func (c *Manager) finishJoin(ctx context.Context) error {
 	for delay := time.Duration(0); ; {
 		err := c.core.CatchUpOwn(ctx, 0)
@@ -209,7 +205,7 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 			of = old.Account()
 		}
 		err = c.exchangeInvite(ctx, of, o)
-	} else { // an earlier call got the answer; what is left is to take part
+	} else { // an earlier call received the answer, but did not finish
 		c.core.Keys = old
 		err = c.core.SetAccount(old.Account())
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// linkLife is how long a request to join is shown: its envelope lives no longer either.
+// linkLife is how long a link request is listed, which is the lifetime of its envelope.
 const linkLife = content.MailTTL * time.Second
 
 func (c *Manager) otherDevices() (out []ident.DeviceID) {
@@ -40,9 +40,9 @@ func (c *Manager) PendingLinks(tx *store.Tx) (out []store.Link) {
 	return out
 }
 
-// RecordChanges brings the recorded history of the device list in step with the device group: what the group
-// says is the truth, so a process that died between the two makes up for it here. by is the adoption that
-// just changed it, if one did: it says who let a device in.
+// RecordChanges adds the device events that the current device group implies and the store lacks, which also
+// repairs a crash between the two writes. by, if not nil, is the adoption that caused them and names their
+// author.
 func (c *Manager) RecordChanges(tx *store.Tx, fx *core.Effects, by *account.Adoption) {
 	var devices []account.Device
 	var tombs []account.Tombstone
@@ -83,7 +83,7 @@ func (c *Manager) RecordChanges(tx *store.Tx, fx *core.Effects, by *account.Adop
 	}
 }
 
-// handleLinkRequest keeps a request to join, unless the device is or was part of the account.
+// handleLinkRequest stores a link request, unless the device is or was part of the account.
 func (c *Manager) handleLinkRequest(tx *store.Tx, fx *core.Effects, l *account.LinkRequest) {
 	known := false
 	c.core.Keys.Read(func(s *account.State) {
@@ -129,7 +129,7 @@ func (c *Manager) Approve(ctx context.Context, code string) (id ident.DeviceID, 
 	if err != nil {
 		return id, err
 	}
-	// The new device begins with what is in the mailbox: what this one has not shared yet goes first.
+	// The new device loads the documents from the mailbox, so store local changes first.
 	if err := c.docs.Flush(ctx); err != nil {
 		return id, err
 	}

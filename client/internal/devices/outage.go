@@ -57,7 +57,7 @@ func outageAt(tx *store.Tx, t time.Time) time.Duration {
 }
 
 // silenceEnd returns the instant up to which other devices' silence counts at t. Time after the last
-// directory that noteOutage saw does not: the cluster may just have started and not have signed a new one
+// directory that NoteOutage saw does not: the cluster may just have started and not have signed a new one
 // yet.
 func silenceEnd(tx *store.Tx, t time.Time) time.Time {
 	end := t

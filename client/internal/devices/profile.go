@@ -8,10 +8,10 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Which directories Create, Restore and Join may put an account in. Nothing that somebody could miss is ever
-// overwritten or removed, and a profile that is damaged may hold anything.
+// These functions decide whether Create, Restore and Join may use a directory. They never overwrite or remove
+// a user's data, and assume that a damaged profile has some.
 
-// ProfileForCreate locks a directory without an account; what an init left that died is removed.
+// ProfileForCreate locks a directory that has no account, and removes the remains of an interrupted init.
 func ProfileForCreate(dir, password string) (*core.Profile, error) {
 	p, err := core.MakeProfile(dir, password)
 	if err != nil {
@@ -30,8 +30,8 @@ func ProfileForCreate(dir, password string) (*core.Profile, error) {
 	return nil, errors.Join(err, p.Close())
 }
 
-// reset returns the profile without what an unfinished account left in it, and closes it if somebody could
-// miss that. Errors: Exists, Damage.
+// reset removes the remains of an unfinished account from a profile. If they include a user's data, it closes
+// the profile instead. Errors: Exists, Damage.
 func reset(p *core.Profile, op string) (*core.Profile, error) {
 	stage, err := p.Stage()
 	vacant := false
@@ -52,7 +52,7 @@ func reset(p *core.Profile, op string) (*core.Profile, error) {
 	return core.MakeProfile(p.Dir, "")
 }
 
-// errOccupied is the error of a profile that is to get an account and holds something already.
+// errOccupied returns the error for a profile that is already in use.
 func errOccupied(op string, p *core.Profile, stage string) error {
 	switch stage {
 	case core.StageReady:
@@ -64,7 +64,7 @@ func errOccupied(op string, p *core.Profile, stage string) error {
 	return fault.New(fault.Exists, op, "a device is being linked in %q: finish it", p.Dir)
 }
 
-// Abandon closes a profile in which nothing began, and removes what was made for that.
+// Abandon closes a profile, and removes it if it is still empty.
 func Abandon(p *core.Profile) error {
 	if vacant, err := p.Vacant(); err != nil || !vacant {
 		return errors.Join(err, p.Close())
@@ -72,8 +72,8 @@ func Abandon(p *core.Profile) error {
 	return p.Wipe()
 }
 
-// ProfileForRestore locks a directory that is empty, holds an unfinished restore of the same account, or its
-// messages with keys that are out of it, or with none.
+// ProfileForRestore locks a directory that is empty, holds an unfinished restore of the same account, or
+// holds its messages without usable keys.
 func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile, error) {
 	p, err := core.MakeProfile(dir, password)
 	if err != nil {
@@ -98,15 +98,14 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile,
 	return reset(p, "restore account")
 }
 
-// inactive reports whether the keys of a finished profile are of no use any more, or not yet.
+// inactive reports whether the keys are revoked, copied, or not part of the account yet.
 func inactive(k *core.Keyring) bool {
 	_, g, _ := k.Summary()
 	return g == 0 || k.CheckActive("") != nil
 }
 
-// ProfileForJoin locks a directory that is empty, holds an unfinished Join, an account that left this device
-// out, a copy of a profile that is in use elsewhere, or messages without the keys. old is the device's state
-// if it has one.
+// ProfileForJoin locks a directory that is empty, or holds an unfinished Join, a revoked device, a copy of a
+// profile that is in use elsewhere, or messages without keys. old is its keyring, if it has one.
 func ProfileForJoin(dir, password string) (p *core.Profile, old *core.Keyring, err error) {
 	if p, err = core.MakeProfile(dir, password); err != nil {
 		return nil, nil, err

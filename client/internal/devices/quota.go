@@ -12,22 +12,20 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// The own mailbox is looked at now and then, and again after so much mail: somebody may write a thousand
-// messages in minutes.
+// The mailbox's quota is checked periodically, and after many messages, which can arrive within minutes.
 const (
 	quotaCheckEvery    = 6 * time.Hour
 	QuotaCheckMessages = 1_000
 )
 
-// crowded is how full the mailbox may be, in percent, before mail leaves it that still has keys. All devices
-// have that, and would get it from there once more after damage to a disk; new mail is worth more.
+// crowded is the fill level in percent from which mail that all devices have is deleted early. It would only
+// serve to repair a damaged profile, and room for new mail matters more.
 const crowded = 50
 
-// clockSkew is by how much the times at which devices fetched may differ from the nodes'.
+// clockSkew is the allowed difference between the devices' fetch times and the nodes' clocks.
 const clockSkew = 5 * time.Minute
 
-// erasableBefore returns the instant before which the inbox holds nothing that is of use to any device: all
-// of them have fetched it, and its keys are gone.
+// erasableBefore returns the instant before which all devices have fetched the inbox and erased its keys.
 func (c *Manager) erasableBefore() (unixms.Time, error) {
 	acked, err := c.ackedTime()
 	if err != nil || acked.IsZero() {
@@ -38,8 +36,7 @@ func (c *Manager) erasableBefore() (unixms.Time, error) {
 	return at, nil
 }
 
-// fetchedByAll fetches what is there, and returns an instant before which all devices have what the inbox
-// held.
+// fetchedByAll fetches new mail, and returns an instant before which all devices have all mail.
 func (c *Manager) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
 	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {
@@ -52,8 +49,8 @@ func (c *Manager) fetchedByAll(ctx context.Context) (at unixms.Time, err error) 
 	if err != nil || acked.IsZero() {
 		return 0, err
 	}
-	// What this device has not seen yet is younger than what it has, whatever the clocks say. More may have
-	// come since it fetched: an Update syncs that, too, before the nodes forget it.
+	// Unseen mail is newer than seen mail, whatever the clocks say. The Update also syncs the mail that
+	// arrived since the fetch, before the nodes delete it.
 	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		confirmed, _ := core.UnconfirmedOf(tx)
 		at = tx.NewestMail(confirmed.From)
@@ -65,8 +62,8 @@ func (c *Manager) fetchedByAll(ctx context.Context) (at unixms.Time, err error) 
 	return at, err
 }
 
-// emptyInbox deletes what the inbox held before an instant, unless that was done, and returns what a node
-// says of the mailbox then; nil: nothing.
+// emptyInbox deletes the inbox's mail before an instant, unless that is done already, and returns the
+// mailbox's info, which may be nil.
 func (c *Manager) emptyInbox(ctx context.Context, before unixms.Time) (*envelope.MailboxInfo, error) {
 	emptied := unixms.Time(0)
 	if err := c.core.View(func(tx *store.Tx) error {
@@ -89,8 +86,8 @@ func (c *Manager) emptyInbox(ctx context.Context, before unixms.Time) (*envelope
 	})
 }
 
-// CheckQuota deletes what is of no use in the account's mailbox, and tells the user when it fills up all the
-// same: once it is full it applies nothing more from contacts, and only they see that.
+// CheckQuota deletes mail that no device needs, and warns the user if the mailbox still fills up. Otherwise
+// only senders would notice a full mailbox.
 func (c *Manager) CheckQuota(ctx context.Context) error {
 	now, due, cursor := c.core.NowMS(), false, uint64(c.core.Cursor())
 	err := c.core.View(func(tx *store.Tx) error {
@@ -118,7 +115,7 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 		tx.SetNumber(store.MetaRoomAt, uint64(now))
 		tx.SetNumber(store.MetaRoomSeq, cursor)
 		if info == nil {
-			return tx.Err() // a node that does not say; the next time another one may
+			return tx.Err() // the node gave no info; another may next time
 		}
 		switch told := tx.Number(store.MetaRoomTold) == 1; {
 		case told && info.Filled < core.RoomAgain:

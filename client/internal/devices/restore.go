@@ -51,12 +51,12 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 		return false, err
 	}
 	switch {
-	case g > 0: // an earlier call got this far
+	case g > 0: // an earlier call has joined already
 	case pending || o.NoWait:
 		if err := c.recover(ctx, root); err != nil {
 			return false, err
 		}
-		// Other devices read it in the certificate log; this one wrote it.
+		// Other devices find the recovery in the certificate log; this one made it.
 		if err := c.core.NoteOwn([]account.Event{{Kind: account.EventRecovered,
 			At: c.core.LastCertAt()}}); err != nil {
 			return false, err
@@ -72,7 +72,7 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 	return c.core.Keys.WasRecovered(), c.loadAccountState(ctx, root, o.Name)
 }
 
-// beginRestore makes the device's keys, or finds those of an earlier call.
+// beginRestore generates the device's keys, or loads those of an earlier call.
 func (c *Manager) beginRestore(resumed bool) error {
 	if resumed {
 		return c.core.Resume()
@@ -100,15 +100,15 @@ func (c *Manager) recover(ctx context.Context, root *account.Root) error {
 			return err
 		}
 		if err = c.submitPending(ctx); !core.Superseded(err) {
-			return err // else the account went on meanwhile: recover it from there
+			return err // otherwise the account changed meanwhile: retry from its new head
 		}
 	}
 	return fault.New(fault.Unavailable, "recover account",
 		"other devices keep changing the account: try again")
 }
 
-// askForLink puts a request to join into the account's inbox and waits until a device grants it. resumed: an
-// earlier call may have put it there, and it may have been granted since.
+// askForLink stores a link request in the account's inbox and waits until a device approves it. If resumed is
+// set, an earlier request may already be approved.
 func (c *Manager) askForLink(ctx context.Context, root *account.Root, resumed bool, onPending func(string,
 	ident.DeviceID)) error {
 	req, err := c.storeLinkRequest(ctx, root, resumed)
@@ -176,7 +176,7 @@ func (c *Manager) storeLinkRequest(ctx context.Context, root *account.Root,
 		"other devices keep changing the account: try again")
 }
 
-// ownRecipient is the own account as somebody who writes to it sees it.
+// ownRecipient returns the own account's public records, as a sender sees them.
 func (c *Manager) ownRecipient(ctx context.Context) (to account.Recipient, head envelope.Seq, err error) {
 	pub, err := c.people.FetchPublic(ctx, core.PurposeInbox, c.core.Mailbox, 0, 0)
 	if err != nil {
@@ -198,8 +198,7 @@ func (c *Manager) ownRecipient(ctx context.Context) (to account.Recipient, head 
 	return to, pub.Head, nil
 }
 
-// watchCerts sends the sequence number of every certificate that comes to the account, and first 0, until the
-// subscription ends.
+// watchCerts sends 0 and then the sequence number of each new certificate, until the subscription ends.
 func (c *Manager) watchCerts(ctx context.Context, news chan<- envelope.Seq) error {
 	signal := func(seq envelope.Seq) {
 		select {
@@ -221,7 +220,7 @@ func (c *Manager) watchCerts(ctx context.Context, news chan<- envelope.Seq) erro
 	})
 }
 
-// joinFrom tries to take part in the account at every signal, until it does or the subscription ends.
+// joinFrom tries to adopt a generation at every signal, until it succeeds or the subscription ends.
 func (c *Manager) joinFrom(ctx context.Context, news <-chan envelope.Seq,
 	ended <-chan error) (joined bool, err error) {
 	for {
@@ -243,8 +242,7 @@ func (c *Manager) joinFrom(ctx context.Context, news <-chan envelope.Seq,
 	}
 }
 
-// loadAccountState reads what the account's devices share and counts the mail that came too early for this
-// device.
+// loadAccountState loads the shared documents and counts the mail that predates this device.
 func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name string) error {
 	if err := c.docs.Load(ctx, root); err != nil {
 		return err
@@ -262,7 +260,7 @@ func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name
 			}
 		}
 		if recovered {
-			return c.docs.RenewAccess(tx, fx) // the devices that are left out have the old one
+			return c.docs.RenewAccess(tx, fx) // the excluded devices have the old one
 		}
 		return nil
 	})

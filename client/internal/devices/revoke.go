@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// RootOf reads the phrase of this account.
+// RootOf returns the root key of a phrase, which must be this account's.
 func (c *Manager) RootOf(words string) (*account.Root, error) {
 	entropy, err := phrase.Decode(words)
 	if err != nil {
@@ -46,7 +46,7 @@ func (c *Manager) tryExpel(ctx context.Context, root *account.Root, id ident.Dev
 	return c.noteRecovery()
 }
 
-// noteRecovery records a recovery that this device made, and takes the access key from those it left out.
+// noteRecovery records a recovery by this device, and replaces the access key that the excluded devices know.
 func (c *Manager) noteRecovery() error {
 	if err := c.core.Update(c.docs.RenewAccess); err != nil {
 		return err
@@ -54,8 +54,7 @@ func (c *Manager) noteRecovery() error {
 	return c.core.NoteOwn([]account.Event{{Kind: account.EventRecovered, At: c.core.LastCertAt()}})
 }
 
-// storeChange stores a generation that the phrase signs, and takes part in it. It may have been stored by a
-// process that died: the same bytes change nothing then.
+// storeChange stores and adopts a generation that the phrase signs. Repeating it after a crash is harmless.
 func (c *Manager) storeChange(ctx context.Context, change *account.Change, key account.Signer) error {
 	if put, ok := change.Request.Ops[0].(envelope.Store); ok {
 		c.core.Admit(c.core.Mailbox, &put)
@@ -64,7 +63,7 @@ func (c *Manager) storeChange(ctx context.Context, change *account.Change, key a
 	return c.core.Begin(ctx, change, key)
 }
 
-// recoverThis recovers the account for this device, which others have removed from it.
+// recoverThis recovers the account for this device after others have revoked it.
 func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
 	unshared := func(n uint64) error {
 		return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
@@ -117,7 +116,7 @@ func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) er
 	if _, _, revoked := c.core.Keys.Summary(); revoked {
 		return c.recoverThis(ctx, root)
 	}
-	if err != nil && !core.Superseded(err) { // superseded without a word: the phrase outranks that, too
+	if err != nil && !core.Superseded(err) { // the phrase also outranks an unknown newer authority
 		return err
 	}
 	for attempt := range 8 {

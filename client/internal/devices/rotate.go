@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// provision gives devices that were let in what they need besides: the keys of groups, and the history.
+// provision sends newly linked devices the group keys, the journal and the history.
 func (c *Manager) provision(ctx context.Context, r account.Rotation) {
 	var added []ident.DeviceID
 	for _, l := range r.Add {
@@ -32,8 +32,8 @@ func (c *Manager) provision(ctx context.Context, r account.Rotation) {
 	c.histories.HandOver(ctx, added)
 }
 
-// Rotate makes the next generation. done reports, after a lost race, that another device did what was to be
-// done.
+// Rotate starts the next generation. After a lost race, done reports whether another device has made the same
+// change.
 func (c *Manager) Rotate(ctx context.Context, r account.Rotation, done func(*account.State) bool) error {
 	for range 8 {
 		change, err := c.tryRotate(ctx, r)
@@ -57,7 +57,7 @@ func (c *Manager) Rotate(ctx context.Context, r account.Rotation, done func(*acc
 			return nil
 		}
 		if errors.Is(err, fault.Exists) {
-			return err // it was in the account and is no more
+			return err // the device was removed from the account earlier
 		}
 	}
 	return fault.New(fault.Unavailable, "change devices", "other devices keep changing the device list: "+

@@ -12,9 +12,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// RenewAccess makes another access key, because somebody has the old one who should not: to the nodes they
-// are a stranger once upkeep has told the mailbox. Contacts get it with the next message. Only inside a
-// transaction.
+// RenewAccess replaces the access key, so that a holder of the old one is a stranger to the nodes after
+// PublishAccess. Contacts receive the new key with the next message. Call it inside a transaction.
 func (c *Syncer) RenewAccess(tx *store.Tx, fx *core.Effects) error {
 	var seed [private.Size]byte
 	rand.Read(seed[:])
@@ -25,8 +24,8 @@ func (c *Syncer) RenewAccess(tx *store.Tx, fx *core.Effects) error {
 	return c.core.SaveDocuments(tx)
 }
 
-// PublishAccess sees to it that the own mailbox knows the account's access key and no other. What this device
-// saw there last is remembered, so that it asks again only when the key has changed.
+// PublishAccess makes the current access key the only one in the mailbox. It remembers the last published key
+// and sends nothing if that is unchanged.
 func (c *Syncer) PublishAccess(ctx context.Context) error {
 	var want [32]byte
 	known := false

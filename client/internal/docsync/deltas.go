@@ -17,11 +17,10 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// The sync documents (contacts, profile, settings) live in core.Core.Docs, which is only touched inside a
-// transaction of the store: the store's lock serialises it, and SaveDocuments writes what changed in the same
-// transaction.
+// The documents are in core.Core.Docs. Access them only inside a transaction, whose lock guards them, and
+// call SaveDocuments in the same transaction.
 
-// SetName names the account. Only inside a transaction.
+// SetName sets the account's name. Call it inside a transaction.
 func (c *Syncer) SetName(tx *store.Tx, name string, now unixms.Time) error {
 	if err := c.core.Docs.Set(now, devicesync.ProfileName, "", devicesync.Text(name)); err != nil {
 		return err
@@ -30,16 +29,15 @@ func (c *Syncer) SetName(tx *store.Tx, name string, now unixms.Time) error {
 	return c.core.SaveDocuments(tx)
 }
 
-// NoteProfile notes when the name or the picture of the account changed last: the same number on all devices,
-// so that contacts take the newest whoever tells them.
+// NoteProfile records when the account's name or picture last changed. All devices get the same time, so that
+// contacts keep the newest profile whichever device sends it.
 func (c *Syncer) NoteProfile(tx *store.Tx) {
 	tx.SetNumber(store.MetaProfileChanged, uint64(max(c.core.Docs.ChangedAt(devicesync.ProfileName, ""),
 		c.core.Docs.ChangedAt(devicesync.ProfilePicture, ""))))
 }
 
-// Push stores one delta of what waits to be shared. It reports whether there was anything. Dirty
-// entries are on disk and stay dirty until the store is acknowledged; a delta that was stored twice changes
-// nothing.
+// Push stores one delta of local changes and reports whether there were any. Entries stay dirty until the
+// store is acknowledged; storing a delta twice is harmless.
 func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 	var delta []byte
 	err = c.core.View(func(*store.Tx) error {
@@ -110,14 +108,14 @@ func (c *Syncer) ApplyDelta(tx *store.Tx, fx *core.Effects, delta []byte, e enve
 	touched, err := c.core.Docs.MergeDelta(delta, e.StoredAt)
 	if err != nil {
 		c.core.Log.Debug("delta dropped", "error", err)
-		return nil // malformed: no other device can do anything with it either
+		return nil // malformed for every device, so there is nothing to retry
 	}
 	tx.AddDelta(c.deltaOf(e.Seq, e.Body, e.StoredAt))
 	return c.ApplyMerged(tx, fx, touched)
 }
 
-// afterRemoval settles what this device did to a contact that another one had removed: whom it wrote to since
-// is a contact again, and any other change goes with the removal.
+// afterRemoval resolves local changes to a contact that another device removed. If this device has written to
+// the contact since, it is approved again; other changes are dropped.
 func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) error {
 	id := p.Account
 	if _, ok := c.core.Docs.Get(devicesync.ContactApproved, string(id[:])); ok || c.people.Blocked(id) {
@@ -138,7 +136,7 @@ func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) e
 	return nil
 }
 
-// ApplyMerged writes what a merge changed and brings the rest of the store in step with it.
+// ApplyMerged saves the result of a merge and updates the rows that depend on it.
 func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesync.Touched) error {
 	for _, t := range touched {
 		tx.SetNumber(MergedKey(t.Doc), uint64(fx.Now.UnixMilli()))
@@ -171,7 +169,7 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 				fx.Then(c.in.Verify)
 			}
 			if c.people.Blocked(id) {
-				fx.Kick(id) // what waits for them ends
+				fx.Kick(id) // fails the deliveries that are queued for them
 			}
 			if b := c.people.Block(id); b.Cuts() && tx.ForgetSince(id, b.From, b.Until) > 0 {
 				c.convs.ConversationChanged(fx, id.String())

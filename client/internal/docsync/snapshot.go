@@ -15,12 +15,11 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// A snapshot replaces the deltas that it contains when they get many. Its parts are staged in the vault,
-// keyed and unreferenced; then one batch swaps the manifest and deletes those deltas and the parts of the
-// snapshot before. Manifest.Parts holds the envelope hashes of the parts, which verify them and are what a
-// delete names.
+// A snapshot replaces accumulated deltas. Its parts are first stored in the vault; one atomic request then
+// replaces the manifest and deletes those deltas and the previous parts. Manifest.Parts holds the parts'
+// envelope hashes, which serve to verify and to delete them.
 
-// CatchUp applies a snapshot that another device wrote while this one was away.
+// CatchUp applies a snapshot that another device wrote while this one was offline.
 func (c *Syncer) CatchUp(ctx context.Context) error {
 	if !c.core.Keys.ManyDevices() {
 		return nil
@@ -29,7 +28,8 @@ func (c *Syncer) CatchUp(ctx context.Context) error {
 	return err
 }
 
-// SnapshotIfDue writes a snapshot if there are many deltas, or if some documents lie under an older data key.
+// SnapshotIfDue writes a snapshot if there are many deltas, or if documents are encrypted with an old data
+// key.
 func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	n, size := 0, 0
 	var gen, vaultGen ident.Generation
@@ -46,10 +46,10 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	return c.WriteSnapshot(ctx)
 }
 
-// WriteSnapshot writes a snapshot of everything that is settled. Merging the newest one first keeps it from
-// losing what only that one holds.
+// WriteSnapshot writes a snapshot of all acknowledged state. It merges the newest snapshot first, which may
+// hold entries that this device lacks.
 func (c *Syncer) WriteSnapshot(ctx context.Context) error {
-	// It contains what a second replica has confirmed, and the next one may not be due for long.
+	// A snapshot covers only confirmed deltas, and the next one may not be due for a long time.
 	if err := c.in.Confirm(ctx); err != nil {
 		return err
 	}
@@ -59,9 +59,9 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 	old, was, err := c.readManifest(ctx, nil)
 	switch {
 	case unreadable(err) && !c.lacksShared():
-		old = nil // nobody can read it
+		old = nil // no device can read it
 	case err != nil, old != nil && !c.hasSnapshot(old):
-		return err // one more was written meanwhile: the next round sees whether another is due
+		return err // another was written meanwhile; the next round decides again
 	}
 	head := envelope.Seq(0)
 	if was != nil {
@@ -91,7 +91,7 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 	for i, part := range parts {
 		hash, err := c.stagePart(ctx, devicesync.PartKey(m.ID, i), part)
 		if errors.Is(err, fault.Limited) && c.sweepDue() {
-			// A device that was removed wrote a snapshot that leaves no room for another.
+			// A removed device has filled the vault with its snapshot.
 			if err = c.sweepVault(ctx, m); err == nil {
 				hash, err = c.stagePart(ctx, devicesync.PartKey(m.ID, i), part)
 			}
@@ -114,7 +114,7 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 		return &envelope.Request{Ops: append(ops, deletes(deltas, old)...)}, err
 	})
 	if errors.Is(err, fault.Stale) {
-		return nil // another device wrote one meanwhile, as good as this
+		return nil // another device wrote an equivalent one meanwhile
 	}
 	if err != nil {
 		return err
@@ -167,10 +167,9 @@ func (c *Syncer) stagePart(ctx context.Context, key [envelope.KeySize]byte,
 	return hash, err
 }
 
-// readManifest returns the current manifest and its envelope, nil if there is none. root opens data keys from
-// before a recovery; nil: without. Whoever has recovered may be the account's only device, which looks for no
-// newer snapshot later: it wants two replicas to say that there is none. What is new, and dates all that it
-// holds, two replicas show in any case.
+// readManifest returns the current manifest and its envelope, or nil. root, if not nil, decrypts data keys
+// from before a recovery. Two replicas must confirm a new manifest, because its time dates all its entries.
+// After a recovery they must also confirm its absence, because a sole device never looks again.
 func (c *Syncer) readManifest(ctx context.Context,
 	root *account.Root) (*devicesync.Manifest, *envelope.Envelope, error) {
 	read := func(e *envelope.Envelope) (*devicesync.Manifest, error) {
@@ -194,8 +193,7 @@ func (c *Syncer) readManifest(ctx context.Context,
 	return m, e, err
 }
 
-// openDocument opens a document. With the phrase it also finds data keys that only their wraps in the vault
-// still hold.
+// openDocument decrypts a document. With root it also unwraps data keys from the vault.
 func (c *Syncer) openDocument(ctx context.Context, root *account.Root,
 	blob []byte) (plain []byte, err error) {
 	c.core.Keys.Read(func(s *account.State) { plain, err = s.OpenDocument(blob) })
@@ -220,8 +218,7 @@ func (c *Syncer) openDocument(ctx context.Context, root *account.Root,
 	return plain, err
 }
 
-// Load reads the documents that the account's devices share: the newest snapshot and the deltas after
-// it.
+// Load reads the shared documents: the newest snapshot and the deltas after it.
 func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 	oldest, err := c.mergeSnapshot(ctx, root)
 	if err != nil {
@@ -230,7 +227,7 @@ func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 	if oldest, err = c.loadDeltas(ctx, root, oldest); err != nil {
 		return err
 	}
-	if oldest == math.MaxUint32 { // nothing is there
+	if oldest == math.MaxUint32 { // there are no documents
 		c.core.Keys.Read(func(s *account.State) { oldest = s.VaultGen() })
 	}
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
@@ -239,22 +236,21 @@ func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 	})
 }
 
-// FetchSnapshot applies the newest snapshot: it may contain deltas that were deleted while this device was
-// away.
+// FetchSnapshot applies the newest snapshot, which may contain deltas that were deleted while this device was
+// offline.
 func (c *Syncer) FetchSnapshot(ctx context.Context) error {
 	_, err := c.mergeSnapshot(ctx, nil)
 	return err
 }
 
-// mergeSnapshot applies the newest snapshot unless it was applied before: it may contain deltas that were
-// deleted while this device was away. It returns the generation of the oldest data key that a part lies
-// under.
+// mergeSnapshot applies the newest snapshot unless it is already applied. It returns the generation of the
+// oldest data key that a part uses.
 func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root) (oldest ident.Generation, err error) {
 	var last *devicesync.Manifest
 	for range 4 {
 		m, e, rerr := c.readManifest(ctx, root)
 		if unreadable(rerr) {
-			// From before a recovery, or written by a device that lied.
+			// From before a recovery, or written by a malicious device.
 			c.core.Log.Debug("snapshot not opened", "error", rerr)
 			return math.MaxUint32, nil
 		}
@@ -266,7 +262,7 @@ func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root) (oldest 
 		}
 		oldest, err = c.mergeParts(ctx, root, m, e)
 		switch {
-		case errors.Is(err, fault.Stale): // replaced while it was read, or its parts are not there
+		case errors.Is(err, fault.Stale): // replaced while it was read, or parts are missing
 			last = m
 		case unreadable(err) && !c.lacksShared():
 			return math.MaxUint32, c.skipSnapshot(m, err)
@@ -339,12 +335,12 @@ func olderGen(g ident.Generation, blob []byte) ident.Generation {
 	return g
 }
 
-// loadDeltas merges every delta that lies in the mailbox.
+// loadDeltas merges all deltas in the mailbox.
 func (c *Syncer) loadDeltas(ctx context.Context, root *account.Root,
 	oldest ident.Generation) (ident.Generation, error) {
 	err := c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
 		for _, e := range page {
-			if e.Expiry == 0 { // no copy
+			if e.Expiry == 0 { // a delta; copies expire
 				oldest = olderGen(oldest, e.Body)
 			}
 		}
@@ -375,8 +371,7 @@ func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []env
 	return nil
 }
 
-// ReadAhead applies what the account's other devices changed after the place that this one has reached in
-// the mailbox.
+// ReadAhead applies other devices' deltas that are beyond this device's cursor.
 func (c *Syncer) ReadAhead(ctx context.Context) error {
 	if err := c.FetchSnapshot(ctx); err != nil {
 		return err

@@ -13,17 +13,18 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// A device of the account may store in its mailbox whatever it likes, until there is room for nothing else.
-// Once it is removed the one that did so sweeps out what no other device would look for: a little before it
-// writes the snapshot that the removal makes due, the rest after it.
+// A malicious device can fill the account's mailbox with junk. The device that removes it deletes everything
+// that the other devices do not use: part of the vault before it writes the next snapshot, and the rest
+// afterwards.
 
-// wrapSize is more than a data key takes that is wrapped to the phrase.
+// wrapSize is an upper bound on the size of a wrapped data key.
 const wrapSize = 2 << 10
 
-// groupsKept is how many generations' device groups stay, for devices that were away.
+// groupsKept is the number of generations whose device groups are kept for offline devices.
 const groupsKept = 16
 
-// NoteRemoval notes that this device removed others, or recovered the account. Only inside a transaction.
+// NoteRemoval schedules a sweep if this device removed others or recovered the account. Call it inside a
+// transaction.
 func (c *Syncer) NoteRemoval(tx *store.Tx, a *account.Adoption) {
 	if a.By == c.core.Keys.Device() && (len(a.Removed) > 0 || c.core.Keys.WasRecovered()) {
 		tx.SetNumber(store.MetaSweep, 1)
@@ -32,12 +33,12 @@ func (c *Syncer) NoteRemoval(tx *store.Tx, a *account.Adoption) {
 
 func (c *Syncer) sweepDue() bool { return c.core.Number(store.MetaSweep) > 0 }
 
-// lacksShared reports whether this device has not read yet what the account's devices share.
+// lacksShared reports whether this device has yet to load the shared documents.
 func (c *Syncer) lacksShared() bool {
 	return c.core.Number(store.MetaUnshared)+c.core.Number(store.MetaMend) > 0
 }
 
-// sweepVault makes room for a snapshot: of the vault the one before stays, and the keys that open it.
+// sweepVault makes room for a snapshot. It keeps the previous snapshot and the wrapped data keys.
 func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest) error {
 	if !c.sweepDue() {
 		return nil
@@ -55,8 +56,8 @@ func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest) error
 	}, envelope.Vault)
 }
 
-// newest returns the newest generation that is known, and where its certificate lies. What came after that is
-// not of a device that was removed: it may belong to a generation that begins while this device sweeps.
+// newest returns the newest known generation and the sequence number of its certificate. Later envelopes are
+// not from a removed device, and may belong to a generation that starts during the sweep.
 func (c *Syncer) newest() (g ident.Generation, last envelope.Seq) {
 	c.core.Keys.Read(func(s *account.State) {
 		if chain, ok := s.Chain(); ok {
@@ -66,8 +67,8 @@ func (c *Syncer) newest() (g ident.Generation, last envelope.Seq) {
 	return g, last
 }
 
-// sweepRest clears the rest once a snapshot contains all deltas up to a number. Copies of what was sent stay
-// for devices that are away, unless there is no room even so.
+// sweepRest sweeps the other namespaces once a snapshot contains all deltas up to upTo. Copies of sent
+// messages are kept for offline devices, unless the mailbox is still nearly full.
 func (c *Syncer) sweepRest(ctx context.Context, upTo envelope.Seq) error {
 	if !c.sweepDue() {
 		return nil
@@ -92,7 +93,7 @@ func (c *Syncer) sweepRest(ctx context.Context, upTo envelope.Seq) error {
 	})
 }
 
-// KeepAfterSnapshot says what sweepRest leaves, as this device knows the account now.
+// KeepAfterSnapshot returns the predicate for the envelopes that sweepRest keeps.
 func (c *Syncer) KeepAfterSnapshot(upTo envelope.Seq) func(*envelope.Envelope) bool {
 	g, last := c.newest()
 	first := max(g, groupsKept) - groupsKept + 1
@@ -123,7 +124,7 @@ func (c *Syncer) hashOf(e *envelope.Envelope) envelope.Hash {
 	return envelope.HashOf(c.core.Mailbox, e.Namespace, e.Key, e.Body)
 }
 
-// Sweep deletes from namespaces of the own mailbox what is not to be kept.
+// Sweep deletes the envelopes in namespaces of the own mailbox for which keep returns false.
 func (c *Syncer) Sweep(ctx context.Context, keep func(*envelope.Envelope) bool,
 	namespaces ...envelope.Namespace) error {
 	junk := map[envelope.Namespace][]envelope.Hash{}
@@ -148,12 +149,12 @@ func (c *Syncer) Sweep(ctx context.Context, keep func(*envelope.Envelope) bool,
 	return err
 }
 
-// unreadable reports whether a document is none, or lies under a data key that this device does not have.
+// unreadable reports whether a document is malformed or uses a data key that this device lacks.
 func unreadable(err error) bool {
 	return errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt)
 }
 
-// skipSnapshot takes note of a snapshot that nobody can read: the next one takes its place.
+// skipSnapshot marks an unreadable snapshot as applied, so that the next one replaces it.
 func (c *Syncer) skipSnapshot(m *devicesync.Manifest, why error) error {
 	c.core.Log.Debug("snapshot passed over", "error", why)
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
