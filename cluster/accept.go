@@ -9,24 +9,24 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// When most replicas of a swarm are lost, no majority can say what was acknowledged. The replicas that are
-// left wait, and those that were set aside stay where they are, until the operator accepts one node's copy.
+// When most replicas of a swarm are lost, no majority knows which writes were acknowledged. The swarm then
+// waits until the operator accepts one node's copy.
 
-// Copy is what a node has left of a swarm.
+// Copy describes the data that a node still has of a swarm.
 type Copy struct {
 	Swarm     ident.SwarmID
-	Aside     bool   // it was set aside as damaged
-	Entry     uint64 // the newest of its log; of a damaged one, what its mailboxes are at
-	Mailboxes uint64 // as of its last flush, as are the envelopes: the log may have more
+	Aside     bool   // the copy was set aside as damaged
+	Entry     uint64 // the last index in its log; for a damaged copy, the applied index
+	Mailboxes uint64 // as of the last flush, like Envelopes; the log may hold more
 	Envelopes uint64
-	Others    []ReplicaStatus // of the other replicas that answer
+	Others    []ReplicaStatus // the last index of each other replica that answers
 }
 
-// AcceptCopy makes this node's copy of a swarm the swarm, if the swarm has no leader: the other replicas are
-// filled from it, and what it does not have is lost. With dryRun it only says what the copy has.
+// AcceptCopy restarts a swarm that has no leader from this node's copy. The other replicas are rebuilt from
+// it, so anything that it lacks is lost. With dryRun it only describes the copy.
 //
-// Errors: NotFound (no replica here), Denied (the swarm has a leader), Corrupt (nothing can be read of the
-// copy), Unavailable.
+// Errors: NotFound (no replica here), Denied (the swarm has a leader), Corrupt (the copy is unreadable),
+// Unavailable.
 func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*Copy, error) {
 	op := "accept copy of swarm " + id.String()
 	if d, _ := n.view.Current(); d == nil || !n.view.IsReplica(id, n.id) {

@@ -14,16 +14,16 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Checked is a part of a node's data that was read, or is being read.
+// Checked reports the progress or the result of checking one part of a node's data.
 type Checked struct {
-	Part    string `json:"part"` // a directory below the data directory
+	Part    string `json:"part"` // a path relative to the data directory
 	Bytes   uint64 `json:"bytes"`
 	Done    bool   `json:"done"`
 	Damage  string `json:"damage,omitempty"`
-	Skipped string `json:"skipped,omitempty"` // why it was not read: it is too busy, or is being rebuilt
+	Skipped string `json:"skipped,omitempty"` // why the part was not read: it is busy or being rebuilt
 }
 
-// parts are what a running node has on disk. Damage that is found is healed as if somebody had met it.
+// parts lists the data of a running node. Damage that a check finds starts the usual repair.
 func (n *Node) parts() (out []supervisor.Part) {
 	add := func(id ident.SwarmID, g *consensus.Group) {
 		dir, err := filepath.Rel(n.cfg.Dir, n.sup.RaftDir(id))
@@ -45,14 +45,14 @@ func (n *Node) parts() (out []supervisor.Part) {
 	return out
 }
 
-// CheckDisk reads everything that the running node has on disk, and tells of each part when it is read, and
-// every second meanwhile. What is damaged is healed from the other replicas. Errors: that of ctx.
+// CheckDisk verifies all data of the running node and repairs damage from other replicas. It reports each
+// part when it is done, and its progress once a second. Errors: ctx's.
 func (n *Node) CheckDisk(ctx context.Context, report func(Checked)) error {
 	return checkParts(ctx, n.parts(), report)
 }
 
-// CheckDir does the same with the data directory of a node that does not run, and changes nothing. Errors:
-// that of ctx, Invalid (fault.ErrVersion: the data is of another release), Internal.
+// CheckDir verifies the data directory of a stopped node without changing it. Errors: ctx's, Invalid
+// (fault.ErrVersion: another release wrote the data), Internal.
 func CheckDir(ctx context.Context, dir string, report func(Checked)) error {
 	if isLegacy(dir) {
 		return errLegacy("check " + dir)

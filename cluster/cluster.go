@@ -1,19 +1,25 @@
-// Package cluster is a node's share of a Starling cluster: it finds the other nodes, takes part in the
-// directory, hosts the replicas that the directory gives it, and answers requests on mailboxes.
+// Package cluster implements a node's part in a Starling cluster. It discovers other nodes, takes part in the
+// directory, hosts the replicas that the directory assigns to the node, and serves mailbox requests. The
+// package exists for Starling's own commands.
 //
-// New validates a Config and starts nothing; Run joins or founds the cluster and owns every goroutine until
-// it returns. Do carries out one signed request on a mailbox and Subscribe follows a mailbox; both accept any
-// mailbox of any swarm that this node hosts and go to the swarm's leader themselves where that is needed, one
-// hop. Directory and WatchDirectory give the newest signed view of the cluster.
+// New validates a Config and starts nothing. Run joins or bootstraps the cluster and owns every goroutine
+// until it returns. Do executes a signed mailbox request and Subscribe follows a mailbox; both forward to the
+// swarm's leader if necessary, in one hop. Directory and WatchDirectory return the newest signed view of the
+// cluster.
 //
-// How it hangs together: gossip (cluster/internal/gossip) finds addresses and decides nothing. The signers,
-// first those of the cluster file, form the directory's Raft group, whose state machine is
-// cluster/internal/dirstate; each of them signs what it computed itself. Every node keeps the newest
-// directory with enough signatures on disk and follows the signers for newer ones; stores and deliveries go
-// on without them. A swarm is a Raft group (cluster/internal/consensus) over a mailbox store
-// (cluster/internal/mailstore).
+// Node only wires its parts together and serves gRPC and status. The parts are internal packages, and each
+// imports only those before it:
 //
-// The package is impure. Layouts: docs/formats.md, sections 4 and 8.
+//   - dirview holds the newest verified directory.
+//   - peers holds the connections to other nodes.
+//   - clock follows the time of a majority of the nodes.
+//   - supervisor opens, watches, reconfigures and rebuilds replicas.
+//   - swarm runs the mailbox replicas, and dirservice the directory's Raft group.
+//
+// Gossip only discovers addresses and decides nothing. Each node stores the newest directory on disk, so mail
+// is stored and delivered while the signers are down.
+//
+// Layouts: docs/formats.md, sections 4 and 8.
 package cluster
 
 import (
@@ -43,15 +49,15 @@ import (
 
 const peerCacheFile = "peers.json"
 
-// Node is one node of a cluster. Its methods may be called from any goroutine; those that need the cluster
-// answer Unavailable before Run has joined it and after it ended.
+// Node is one node of a cluster. It is safe for concurrent use. Methods that need the cluster return
+// Unavailable before Run has joined it and after Run has returned.
 type Node struct {
 	cfg      Config
 	id       ident.NodeID
 	identity *rpc.Identity
 	health   *health.Server
 	view     *dirview.View
-	disk     *disk.Disk // below Config.Dir
+	disk     *disk.Disk // monitors Config.Dir
 	dir      *dirservice.Service
 	swarms   *swarm.Service
 	sup      *supervisor.Supervisor
@@ -62,24 +68,24 @@ type Node struct {
 	dialer     *rpc.PeerDialer
 
 	peerCache *peers.Cache
-	instance  uint64 // random; tells this process from a clone
+	instance  uint64 // random; distinguishes this process from a clone
 	clone     atomic.Pointer[cloneSighting]
 
-	changed *notify.Broadcast // fired when something that Ready looks at changes
+	changed *notify.Broadcast // fired when the result of Ready may have changed
 	started atomic.Bool
 	ended   chan struct{} // closed when Run has returned
 	crash   chan struct{} // closed by Crash
 	crashed sync.Once
 
 	mu       sync.Mutex
-	running  context.Context // of Run while it serves; nil before and after
+	running  context.Context // Run's context while it serves, otherwise nil
 	abort    context.CancelCauseFunc
 	listener *rpc.PeerListener
 }
 
-// New checks cfg, reads the directory that an earlier run left, and returns a node that does nothing yet.
-// Errors: Invalid (of cfg, every problem at once; data that needs Upgrade), Denied (the directory is of
-// another cluster), Internal (the disk).
+// New validates cfg, loads the stored directory, and returns a node that is not yet running. Errors: Invalid
+// (all problems of cfg at once; data that needs Upgrade), Denied (the data belongs to another cluster),
+// Internal (I/O).
 func New(cfg Config) (*Node, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -93,7 +99,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, errLegacy("open " + cfg.Dir)
 	}
 	below := newDisk(&cfg)
-	below.Measure() // on a full disk even the start needs the reserve
+	below.Measure() // on a full disk, starting needs the reserve too
 	v, err := dirview.Open(cfg.ClusterFile, filepath.Join(cfg.Dir, viewFile), cfg.Logger)
 	if err != nil {
 		return nil, err
@@ -135,20 +141,18 @@ func (n *Node) ID() ident.NodeID { return n.id }
 // Identity returns the node's key and certificate, for its listeners.
 func (n *Node) Identity() *rpc.Identity { return n.identity }
 
-// Directory returns the newest directory with enough signatures, with its signed form; nil before the first
-// one. Callers must not change either.
+// Directory returns the newest verified directory and its signed encoding, or nil before the first. Callers
+// must not modify either.
 func (n *Node) Directory() (*directory.Directory, *directory.Signed) { return n.view.Current() }
 
-// WatchDirectory waits for a directory newer than the version after, and returns it. Errors: ctx's, once it
-// ends.
+// WatchDirectory waits for a directory with a version greater than after and returns it. Errors: ctx's.
 func (n *Node) WatchDirectory(ctx context.Context,
 	after uint64) (*directory.Directory, *directory.Signed, error) {
 	return n.view.Wait(ctx, after)
 }
 
-// Ready returns nil once the node has a directory in which it is listed and swarms exist, every replica that
-// it hosts has a leader and has caught up since it was opened, and the disk answers. Otherwise the error,
-// Unavailable, says what is missing.
+// Ready returns nil once the directory lists the node and some swarms, each of the node's replicas has a
+// leader and has caught up, and the disk responds. Otherwise it returns Unavailable with the reason.
 func (n *Node) Ready() error {
 	const op = "node is not ready"
 	if err := n.sup.ErrIfDiskHung(op); err != nil {
@@ -194,8 +198,8 @@ func (n *Node) Ready() error {
 	return nil
 }
 
-// WaitReady waits until Ready returns nil, or returns its last answer, Unavailable, when ctx ends or the node
-// stops.
+// WaitReady waits until Ready returns nil. If ctx ends or the node stops first, it returns Ready's last
+// error.
 func (n *Node) WaitReady(ctx context.Context) error {
 	for {
 		changed := n.changed.Watch()
@@ -215,13 +219,12 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-// Claim marks dir as the data directory of a node that has no replicas there. Call it before anything else is
-// written to dir. ran says that the node had replicas elsewhere or earlier; otherwise it asks other nodes.
-// Errors: Internal.
+// Claim marks dir as a data directory without replicas. Call it before writing anything else to dir. Set ran
+// if the node has had replicas before; otherwise the node asks its peers. Errors: Internal.
 func Claim(dir string, ran bool) error { return supervisor.Claim(dir, ran) }
 
-// now is the time, as far as this node knows.
+// now returns the cluster's time.
 func (n *Node) now() time.Time { return n.clock.Now() }
 
-// Now returns the time as a majority of the nodes has it, or as this machine does as long as none has agreed.
+// Now returns the time according to a majority of the nodes, or this machine's until a majority has agreed.
 func (n *Node) Now() time.Time { return n.now() }

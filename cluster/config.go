@@ -16,14 +16,14 @@ import (
 
 // Config configures a Node. Zero values take the defaults in parentheses.
 type Config struct {
-	Name            string                 // what the node is called in a status, cut at 64 bytes
+	Name            string                 // shown in status; truncated to 64 bytes
 	Identity        private.SigningKey     // required
 	ClusterFile     *directory.ClusterFile // required
 	Secret          private.Key            // required: shared by all nodes of the cluster
-	BootstrapExpect int                    // nodes that found the cluster, the same on all; 0: it exists
+	BootstrapExpect int                    // number of founding nodes, equal on all; 0: the cluster exists
 	Ticket          private.Key            // secret of a join token; zero: none
-	Dir             string                 // required: directory document, logs and mailboxes live below it
-	// (storage and relay; signers of the cluster file add directory by themselves)
+	Dir             string                 // required: holds the directory, logs and mailboxes
+	// (storage and relay; signers add directory themselves)
 	Roles           directory.Role
 	Zone, Operator  string           // for placement and path choice; at most 64 bytes each
 	Weight          uint16           // capacity for placement and path choice (100)
@@ -39,26 +39,25 @@ type Config struct {
 	WALSegmentBytes int              // preallocated size of a log segment (32 MiB; 4 MiB suits tests)
 	Faults          *netfault.Switch // nil: none
 	Logger          *slog.Logger     // nil discards
-	// a disk failed under the node: the process should exit; nil ignores
+	// called when the disk fails; the process should exit
 	OnFatal func(error)
-	// the disk has not answered for 20 s: the process should exit at once, because Run cannot return; nil
-	// ignores
+	// called when the disk hangs for 20 s; Run cannot return, so exit at once
 	OnHung func(error)
 	Disk   DiskConfig // tests only: a disk that hangs, is slow or full
 	// tests only: added to the machine's clock
 	ClockOffset time.Duration
 
-	roomEvery   time.Duration // tests only: how often a leader asks how full its followers are
-	retainBytes int64         // tests only: log kept behind a snapshot
-	tidyAfter   time.Duration // tests only: how long a swarm keeps slots that it gave away (1 min)
-	// tests only: between two tallies (1 min), and from one to the comparison (3 s)
+	roomEvery   time.Duration // tests only: interval between polls of the followers' free space
+	retainBytes int64         // tests only: log entries kept behind a snapshot
+	tidyAfter   time.Duration // tests only: how long rows of moved slots are kept (1 min)
+	// tests only: consistency check interval (1 min) and delay (3 s)
 	tallyAge, compareAfter time.Duration
 }
 
 // wallClock reads the machine's clock, with the offsets that tests set.
 func (c Config) wallClock() time.Time { return c.Faults.Now().Add(c.ClockOffset) }
 
-// DiskConfig is how a node's disk is watched.
+// DiskConfig configures the monitoring of a node's disk.
 type DiskConfig = disk.Config
 
 // Defaults of the zero Params.
@@ -68,7 +67,7 @@ const (
 	DefaultMaxFileBytes    = 100 << 20
 )
 
-// withDefaults reports every problem at once.
+// withDefaults fills in defaults and validates the result. It reports all problems at once.
 func (c Config) withDefaults() (Config, error) {
 	var errs []error
 	bad := func(format string, args ...any) {
@@ -107,7 +106,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Roles = directory.RoleStorage | directory.RoleRelay
 	}
 	if c.Roles != directory.RoleDirectory {
-		c.Roles &^= directory.RoleDirectory // the directory says who has it
+		c.Roles &^= directory.RoleDirectory // the directory assigns this role
 	}
 	if c.Weight == 0 {
 		c.Weight = 100
@@ -139,7 +138,7 @@ func (c *Config) id() ident.NodeID {
 	return ident.NodeIDOf(key[:])
 }
 
-// entry is what the configuration says of the node.
+// entry returns the configured fields of the node's directory entry.
 func (c *Config) entry() directory.Node {
 	return directory.Node{
 		ID: c.id(), Key: c.Identity.Public(), Roles: c.Roles, State: directory.Alive, Incarnation: c.Incarnation,

@@ -8,15 +8,15 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// newDisk watches what lies below the data directory.
+// newDisk returns the monitor of the data directory's disk.
 func newDisk(cfg *Config) *disk.Disk {
 	c := cfg.Disk
 	c.Dir, c.Segment, c.OnGiveUp = cfg.Dir, cfg.WALSegmentBytes, cfg.OnHung
 	return disk.New(c)
 }
 
-// watchDisk ends what this node leads when its disk hangs: whoever serves may wait for the disk itself, and
-// would not notice.
+// watchDisk gives up the node's leaderships when its disk hangs. A leader's own loop may be blocked on the
+// disk and would not notice.
 func (n *Node) watchDisk(ctx context.Context) error {
 	for {
 		changes := n.disk.Changes()
@@ -24,7 +24,7 @@ func (n *Node) watchDisk(ctx context.Context) error {
 			for _, r := range n.swarms.Replicas() {
 				r.StopServing()
 			}
-			// The log may lie on the same disk.
+			// The log file may be on the same disk.
 			go n.cfg.Logger.Error("the disk hangs, other nodes take over", "err", err)
 		}
 		n.changed.Fire()
@@ -36,14 +36,13 @@ func (n *Node) watchDisk(ctx context.Context) error {
 	}
 }
 
-// measureEvery is how often a node looks at the room on its disk, and roomEvery how often a leader asks its
-// followers for theirs.
+// measureEvery is the interval between measurements of free space.
 const (
 	measureEvery = time.Second
-	touchEvery   = 10 // measurements between two signs of life that a disk at rest must give
+	touchEvery   = 10 // measurements between two test writes to an idle disk
 )
 
-// measureDisk keeps the figures of the disk fresh.
+// measureDisk measures the disk until ctx ends.
 func (n *Node) measureDisk(ctx context.Context) error {
 	for i := 0; ctx.Err() == nil; i++ {
 		n.disk.Measure()
@@ -55,7 +54,7 @@ func (n *Node) measureDisk(ctx context.Context) error {
 	return nil
 }
 
-// diskProblems says that little room is left, or that the disk is slow.
+// diskProblems reports a disk that is nearly full or slow.
 func (n *Node) diskProblems() (out []string) {
 	if p := roomProblem(n.disk.Room(), n.cfg.Dir); p != "" {
 		out = append(out, p)

@@ -37,7 +37,7 @@ func (n *Node) RegisterClient(s grpc.ServiceRegistrar) {
 	grpc_health_v1.RegisterHealthServer(s, n.health)
 }
 
-// newHealth returns a health service that says "not serving" until setHealth.
+// newHealth returns a health service that reports "not serving" until setHealth is called.
 func newHealth() *health.Server {
 	h := health.NewServer()
 	h.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
@@ -114,7 +114,7 @@ func (s directoryServer) Watch(q *pb.WatchRequest, out grpc.ServerStreamingServe
 	defer cancel()
 	for have := q.GetNewerThan(); ; {
 		changed := s.n.view.Changes()
-		// Signers who have signed nothing yet are news too: the caller may be one of them.
+		// Also send a new signer set that has signed nothing yet: the caller may be in it.
 		if d, signed := s.n.view.Current(); d != nil && (d.Version > have || signed.NewSigners(d.Version)) {
 			if err := out.Send(&pb.WatchResponse{SignedDirectory: signed.Encode()}); err != nil {
 				return err
@@ -155,10 +155,10 @@ type swarmServer struct {
 	n *Node
 }
 
-// maxForwards bounds the requests of one peer that are worked on at a time; beyond it the stream is not read.
+// maxForwards limits the concurrent requests of one peer. At the limit the stream is not read.
 const maxForwards = 1024
 
-// Forward answers the requests of one peer as they are done.
+// Forward serves the requests of one peer and answers each as soon as it is done.
 func (s swarmServer) Forward(stream grpc.BidiStreamingServer[pb.ForwardRequest, pb.ForwardResponse]) error {
 	from, _ := rpc.PeerOf(stream.Context())
 	ctx, cancel, err := s.n.callContext(stream.Context())
@@ -196,7 +196,7 @@ func (s swarmServer) Forward(stream grpc.BidiStreamingServer[pb.ForwardRequest, 
 	}
 }
 
-// Export gives another swarm rows of the slots that move there.
+// Export returns rows of moving slots to the swarm that receives them.
 func (s swarmServer) Export(ctx context.Context, q *pb.ExportRequest) (*pb.ExportResponse, error) {
 	from, _ := rpc.PeerOf(ctx)
 	e, err := wire.ReadExport(q)
@@ -256,7 +256,7 @@ type followStream struct {
 	subs map[uint64]*forwardedSub
 }
 
-// handle does what one message of the follower asks for.
+// handle processes one message from the follower.
 func (f *followStream) handle(ctx context.Context, q *wire.Follow) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -269,20 +269,20 @@ func (f *followStream) handle(ctx context.Context, q *wire.Follow) error {
 		sub = &forwardedSub{cancel: cancel, credit: make(chan uint32, swarm.Window)}
 		f.subs[q.ID] = sub
 		f.group.Go(func() { f.serve(ctx, q.ID, sub, q.Open) })
-	case sub == nil: // ended meanwhile
+	case sub == nil: // the subscription has ended
 	case q.Close:
 		sub.cancel()
 	default:
 		select {
 		case sub.credit <- q.Credit:
-		default: // more credits than envelopes: nonsense
+		default: // more credit than envelopes sent
 			sub.cancel()
 		}
 	}
 	return nil
 }
 
-// serve runs one subscription within the follower's credit, and says why it ended.
+// serve runs one subscription within the follower's credit, and reports why it ended.
 func (f *followStream) serve(ctx context.Context, id uint64, sub *forwardedSub, w *wire.Subscription) {
 	defer sub.cancel()
 	left := uint32(swarm.Window)
@@ -295,7 +295,7 @@ func (f *followStream) serve(ctx context.Context, id uint64, sub *forwardedSub, 
 				return ctx.Err()
 			}
 		}
-		for more := true; more && left < swarm.Window; { // take what credit has come meanwhile
+		for more := true; more && left < swarm.Window; { // collect the credit that has arrived
 			select {
 			case c := <-sub.credit:
 				left = min(left+min(c, swarm.Window), swarm.Window)
@@ -310,12 +310,12 @@ func (f *followStream) serve(ctx context.Context, id uint64, sub *forwardedSub, 
 	delete(f.subs, id)
 	f.mu.Unlock()
 	if ctx.Err() != nil {
-		return // closed by the follower, or the stream ends
+		return // the follower closed it, or the stream ended
 	}
 	f.end(id, err)
 }
 
-// end tells the follower why a subscription ended.
+// end sends the follower the reason why a subscription ended.
 func (f *followStream) end(id uint64, err error) {
 	_ = f.push(&wire.Push{ID: id, End: f.n.swarms.PublicError("follow", err)})
 }
@@ -326,7 +326,7 @@ func (f *followStream) push(m *wire.Push) error {
 	return f.stream.Send(wire.PushProto(m))
 }
 
-// ended is nil for a stream that its client closed.
+// ended returns nil if the client closed the stream.
 func ended(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
@@ -334,7 +334,7 @@ func ended(err error) error {
 	return err
 }
 
-// withDetail returns err with its causes in Detail, which is what travels.
+// withDetail copies the causes of err into Detail, the only text that is sent on the wire.
 func withDetail(err error) error {
 	if e := swarm.AsFault(err); e != nil {
 		return e

@@ -13,16 +13,16 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// A join token does not hold the cluster secret, without which nodes do not speak with each other. A new node
-// registers with it on the client listener of another, where it knows who answers, and gets the secret once
-// the directory has let it in. By then the token is used up.
+// A join token does not contain the cluster secret, which nodes need to talk to each other. A new node
+// therefore registers through another node's client listener, which it can authenticate, and receives the
+// secret once the directory has admitted it. That uses up the token.
 
-// Join registers the node of cfg, which has a Ticket and no Secret, with the node at the other end of conn, a
-// connection to its client listener, and returns the cluster secret. It may be repeated.
+// Join registers the node of cfg, which has a Ticket but no Secret, and returns the cluster secret. conn is a
+// connection to another node's client listener. Join is safe to retry.
 //
-// Errors: Unauthenticated (the token was used, revoked or is over), Unavailable, Invalid.
+// Errors: Unauthenticated (the token was used, revoked or has expired), Unavailable, Invalid.
 func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secret private.Key, err error) {
-	cfg.Secret = cfg.Ticket // it has none yet, and says nothing here that would need one
+	cfg.Secret = cfg.Ticket // a placeholder: nothing here uses the secret
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return secret, err
 	}
@@ -39,5 +39,5 @@ func Join(ctx context.Context, cfg Config, conn grpc.ClientConnInterface) (secre
 	if err != nil {
 		return secret, err
 	}
-	return secret, m.SetLost(false) // the directory lists the node, though it has had no replica
+	return secret, m.SetLost(false) // the directory lists the node, but it has had no replicas
 }

@@ -6,26 +6,24 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-// Do carries out one request on a mailbox that this node hosts. signed is an encoded envelope.Signed whose
-// signature covers this node's ID and tag; the answer is an encoded envelope.Response, in which a refusal of
-// the whole request is one result with an error. A write is answered once a majority of the swarm has it on
+// Do executes one request on a mailbox that this node hosts. signed is an encoded envelope.Signed whose
+// signature covers this node's ID and tag. The result is an encoded envelope.Response; if the whole request
+// is rejected, it has a single result with the error. A write returns once a majority of the swarm has it on
 // disk.
 //
-// Errors in the response: Invalid (format), Unauthenticated (signature, or time more than 60 s off), Denied,
-// Stale, NotFound, Limited, WrongSwarm (refresh the directory), Unavailable (no leader before ctx ended, or
-// the outcome is unknown; retrying the same bytes is safe).
+// Errors in the response: Invalid (format), Unauthenticated (signature, or a time more than 60 s off),
+// Denied, Stale, NotFound, Limited, WrongSwarm (refresh the directory), Unavailable (no leader before ctx
+// ended, or the outcome is unknown; retrying the same bytes is safe).
 func (n *Node) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
 	return n.swarms.Do(ctx, tag, signed)
 }
 
-// Subscribe follows a mailbox: it gives handle what came after the subscription's cursor and then every
-// envelope as it is stored, in order of sequence numbers, without a gap or a duplicate, across changes of the
-// swarm's leader. handle may block; that holds back this subscription alone. signed is as in Do, with an
-// encoded envelope.Subscribe.
+// Subscribe calls handle with each envelope of a mailbox after the subscription's cursor, and then with each
+// new one. Envelopes arrive in sequence order, without gaps or duplicates, across changes of leader. If
+// handle blocks, it delays only this subscription. signed is as in Do, with an encoded envelope.Subscribe.
 //
-// It returns when ctx ends (ctx's error), when handle fails (its error), or with a *fault.Error: Stale with
-// the certificate log's head when the mailbox's authority changed, Unavailable when the node stops, and the
-// refusals of Do.
+// Errors: ctx's, handle's, Stale (the mailbox's authority changed; the error has the head of the certificate
+// log), Unavailable (the node is stopping), and those of Do.
 func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	handle func(envelope.Envelope) error) error {
 	return n.swarms.Subscribe(ctx, tag, signed, handle)

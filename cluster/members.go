@@ -17,8 +17,8 @@ import (
 
 const metaVersion = 1
 
-// meta is what a node says of itself in gossip: enough to dial it and to admit it during bootstrap.
-// Everything else about a node is in the descriptor that it registers.
+// meta is a node's gossip metadata: enough to dial the node and to admit it during bootstrap. Everything else
+// is in the descriptor that it registers.
 type meta struct {
 	key         [32]byte
 	proof       [32]byte
@@ -55,14 +55,14 @@ func decodeMeta(p []byte) (*meta, error) {
 	return m, nil
 }
 
-// neighbour is a node that gossip vouches for.
+// neighbour is a node that was discovered by gossip.
 type neighbour struct {
 	meta
 	alive bool
 	since time.Time
 }
 
-// neighbours is what gossip says of the other nodes, verified.
+// neighbours holds the verified gossip metadata of the other nodes.
 type neighbours struct {
 	mu sync.RWMutex
 	m  map[ident.NodeID]neighbour
@@ -75,8 +75,8 @@ func (n *neighbours) get(id ident.NodeID) (neighbour, bool) {
 	return v, ok
 }
 
-// update takes over a list of members. It drops what carries no proof, and returns a node that expects
-// another number of founders than want, if there is one.
+// update replaces the list of members and drops those without a valid proof. It returns a node that expects a
+// number of founders other than want, if there is one.
 func (n *neighbours) update(members []gossip.Member, secret private.Key, cluster ident.ClusterID,
 	want int) (diverged ident.NodeID, expects int) {
 	m := make(map[ident.NodeID]neighbour, len(members))
@@ -99,7 +99,7 @@ func (n *neighbours) update(members []gossip.Member, secret private.Key, cluster
 	return diverged, expects
 }
 
-// ids are the nodes that gossip sees.
+// ids returns the nodes that gossip sees.
 func (n *neighbours) ids() (out []ident.NodeID) {
 	n.mu.RLock()
 	defer n.mu.RUnlock()

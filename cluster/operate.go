@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// What operators order. The cluster's admin key signs an order; any node takes it.
+// Operators change the cluster with orders. The admin key signs an order, and any node accepts it.
 type (
 	Verb   = dirstate.Verb
 	Order  = dirstate.Order
@@ -21,7 +21,7 @@ type (
 	Transfer = dirstate.Transfer
 )
 
-// The verbs: the first three are about a node, the next two about a ticket, Limit about all, the others about
+// Verbs of orders. The first three concern a node, the next two a ticket, Limit the cluster, and the rest
 // slots.
 const (
 	Drain   = dirstate.Drain
@@ -37,16 +37,16 @@ const (
 	Halt      = dirstate.Halt
 )
 
-// MaxTicketLife is how long a ticket may hold.
+// MaxTicketLife is the longest lifetime of a ticket (join token).
 const MaxTicketLife = dirstate.MaxTicketLife
 
-// SignOrder returns what Operate takes.
+// SignOrder signs an order and encodes it for Operate.
 func SignOrder(admin private.SigningKey, o Order) []byte {
 	return dirstate.Encode(dirstate.NewOperate(admin, &o))
 }
 
-// Foresee returns which replicas an order about a node would move, and which would wait because no node can
-// take them. Errors: Unavailable (there is no directory yet), NotFound.
+// Foresee is the dry run of an order about a node. It returns the replicas that would move, and those that
+// would wait because no node has room for them. Errors: Unavailable (no directory yet), NotFound.
 func (n *Node) Foresee(verb Verb, id ident.NodeID) (moves, waiting []Move, err error) {
 	const op = "foresee moves"
 	d, _ := n.view.Current()
@@ -60,65 +60,62 @@ func (n *Node) Foresee(verb Verb, id ident.NodeID) (moves, waiting []Move, err e
 	return moves, waiting, nil
 }
 
-// SignerChange says which nodes shall sign the directory, and which no longer. Recover founds the directory
-// anew, for when too few of its signers are left to change anything. Renew changes nobody: the admin key
-// signs who signs now, who can then go on replacing each other.
+// SignerChange lists the nodes to add to and remove from the directory's signers. Recover creates a new
+// directory group, for when too few signers are left to commit a change. Renew keeps the set and has the
+// admin key sign it, which resets the number of changes that the signers can make by their own votes.
 type SignerChange struct {
 	Add, Remove    []ident.NodeID
 	Recover, Renew bool
 }
 
-// Operate brings a signed order to the directory and returns once it is in its log. What follows from it goes
-// on by itself, whoever waits for it.
+// Operate submits a signed order and returns once the directory has committed it. The cluster then carries
+// out the order in the background.
 //
-// Errors: Unauthenticated (another key signed it), Denied (clocks are apart, or the node must not leave),
-// NotFound, Stale (a newer order was given), Invalid, Unavailable (no quorum; trying again is safe).
+// Errors: Unauthenticated (another key signed it), Denied (clock skew, or the node must not leave), NotFound,
+// Stale (a newer order exists), Invalid, Unavailable (no quorum; retrying is safe).
 func (n *Node) Operate(ctx context.Context, order []byte) error {
 	return n.dir.Operate(ctx, order)
 }
 
-// Tickets returns what still lets nodes join. Errors: Unavailable (this node does not sign the directory, and
-// does not know).
+// Tickets returns the join tokens that are still valid. Errors: Unavailable (this node is not a signer).
 func (n *Node) Tickets() (out []Ticket, err error) {
 	return n.dir.Tickets()
 }
 
-// Signers returns the newest set of signers, and those that have been proposed but have too few votes; the
-// latter only on a node that is a signer.
+// Signers returns the newest signer set. On a signer it also returns proposed sets that lack votes.
 func (n *Node) Signers() (now *directory.SignerSet, proposed []directory.SignerSet) {
 	return n.dir.Signers()
 }
 
-// NextSigners returns the set that a change leads to, for the admin key to sign. For a recovery it first
-// looks for the newest directory on all nodes that answer, and this node comes first: it will found the
-// group.
+// NextSigners returns the signer set that results from a change, for the admin key to sign. For a recovery it
+// first fetches the newest directory from all reachable nodes, and lists this node first because it will
+// create the group.
 //
-// Errors: Invalid (no signer or too many would be left, or nothing changes), NotFound (a node that is not in
-// the directory), Unavailable (no directory).
+// Errors: Invalid (no signers or too many would result, or nothing changes), NotFound (a node is not in the
+// directory), Unavailable (no directory).
 func (n *Node) NextSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
 	return n.dir.NextSigners(ctx, dirservice.SignerChange(c))
 }
 
-// VoteSigners casts this node's vote, as a signer, for a change, and returns the set with the votes that it
-// has. Errors: those of NextSigners, Denied (this node is no signer, or the admin key must sign), Unavailable
-// (the directory has no leader).
+// VoteSigners casts this signer's vote for a change, and returns the set with its votes so far. Errors: those
+// of NextSigners, Denied (this node is not a signer, or the admin key must sign), Unavailable (the directory
+// has no leader).
 func (n *Node) VoteSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
 	return n.dir.VoteSigners(ctx, dirservice.SignerChange(c))
 }
 
-// AppointSigners brings a set with votes to the directory. One that founds the directory anew is taken over
-// by this node at once, and all others learn of it from each other. Errors: Denied (too few votes for that,
-// or of nobody who has one), Stale (the signers changed meanwhile), Unavailable (the directory has no
-// leader).
+// AppointSigners submits a signer set with its votes. This node adopts a recovery set at once, and it spreads
+// from node to node. Errors: Denied (too few votes, or none from a voter), Stale (the signers have changed),
+// Unavailable (the directory has no leader).
 func (n *Node) AppointSigners(ctx context.Context, set *directory.SignerSet) error {
 	return n.dir.AppointSigners(ctx, set)
 }
 
-// PublishOnionKeys makes keys the node's onion keys in the directory and returns once they are in its log.
-// Before Run it only remembers them for the node's first registration, which saves a version.
+// PublishOnionKeys sets the node's onion keys and returns once the directory has committed them. Before Run
+// it only records them for the first registration, which saves a version.
 //
-// Errors: Invalid (more than directory.MaxOnionKeys, or periods that do not rise), Unavailable (ctx ended
-// first; the node goes on trying), and what the directory refuses with.
+// Errors: Invalid (more than directory.MaxOnionKeys, or periods that do not increase), Unavailable (ctx
+// ended; the node keeps trying), and the directory's rejections.
 func (n *Node) PublishOnionKeys(ctx context.Context, keys []directory.OnionKey) error {
 	return n.dir.PublishOnionKeys(ctx, keys)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// Trust says what another node may call here; it is the PeerListener's. Members are the nodes of the
-// directory and its signers; nodes that gossip vouches for may ask to join.
+// Trust returns what another node may call on the peer listener. The directory's nodes and signers are
+// members; nodes that gossip has verified may only ask to join.
 func (n *Node) Trust(id ident.NodeID) rpc.Trust {
 	d, _ := n.view.Current()
 	if d != nil {
@@ -22,7 +22,7 @@ func (n *Node) Trust(id ident.NodeID) rpc.Trust {
 			if e.State != directory.Removed {
 				return rpc.Member
 			}
-			return rpc.Applicant // it may ask, and is told that it was removed
+			return rpc.Applicant // so that it learns that it was removed
 		}
 	}
 	if n.view.IsSigner(id) {
@@ -34,8 +34,7 @@ func (n *Node) Trust(id ident.NodeID) rpc.Trust {
 	return rpc.Stranger
 }
 
-// admitRaft refuses a Raft connection of a node that has no part in the group: being a member of the cluster
-// is not enough to speak in a swarm.
+// admitRaft rejects a Raft connection from a node outside the group. Cluster membership is not enough.
 func (n *Node) admitRaft(c net.Conn, group ident.SwarmID) error {
 	p, ok := c.(interface{ Peer() ident.NodeID })
 	if !ok {
@@ -54,8 +53,8 @@ func (n *Node) admitRaft(c net.Conn, group ident.SwarmID) error {
 	return nil
 }
 
-// addrOf returns where a node's peer listener is now: gossip knows of a move first, the directory knows nodes
-// that gossip has not met.
+// addrOf returns a node's current peer address. Gossip learns of a move first, but the directory also lists
+// nodes that gossip has not seen.
 func (n *Node) addrOf(id ident.NodeID) (string, error) {
 	g, known := n.neighbours.get(id)
 	if known && g.alive {
@@ -72,8 +71,8 @@ func (n *Node) addrOf(id ident.NodeID) (string, error) {
 	return "", fault.New(fault.Unavailable, "dial node "+id.Short(), "address is not known")
 }
 
-// DialPeer returns the warm connection to another node's peer listener; it is shared and must not be closed.
-// Calls on it return *fault.Error.
+// DialPeer returns the shared connection to another node's peer listener. The caller must not close it. Calls
+// on it return *fault.Error.
 func (n *Node) DialPeer(_ context.Context, id ident.NodeID) (grpc.ClientConnInterface, error) {
 	if id == n.id {
 		return nil, fault.New(fault.Invalid, "dial node "+id.Short(), "is this node")
@@ -81,7 +80,7 @@ func (n *Node) DialPeer(_ context.Context, id ident.NodeID) (grpc.ClientConnInte
 	return n.peers.Conn(id)
 }
 
-// DialLink makes a link of circuits to another node. Errors: Unavailable, Denied.
+// DialLink opens a link for circuits to another node. Errors: Unavailable, Denied.
 func (n *Node) DialLink(ctx context.Context, id ident.NodeID) (net.Conn, error) {
 	n.mu.Lock()
 	listener := n.listener

@@ -17,13 +17,14 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// signerList shows who is away, and what to type if they are gone for good.
+// signerList is the command that shows which signers are down and how to replace them.
 const signerList = "swarmd signer list"
 
-// fewChanges is how many changes by the signers' own votes are left when an operator hears of it.
+// fewChanges is the number of remaining changes by vote at which status warns.
 const fewChanges = 10
 
-// signerRenewalProblems says when the admin key has to sign the signers again: they can replace each other only so often.
+// signerRenewalProblems warns when the admin key must sign the signer set again. Signers can replace each
+// other only a limited number of times.
 func signerRenewalProblems(set *directory.SignerSet) []Problem {
 	left := directory.AdminSets - 1 - set.Number%directory.AdminSets
 	if left > fewChanges {
@@ -37,7 +38,7 @@ func signerRenewalProblems(set *directory.SignerSet) []Problem {
 	return []Problem{{What: what, Try: "swarmd signer renew --admin-key admin.key"}}
 }
 
-// signerProblems says what signers that do not answer mean, before it is too late and after.
+// signerProblems reports unreachable signers, both before and after the directory can no longer be signed.
 func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, away []string) []Problem {
 	start, until := "; start "+strings.Join(away, " or "), d.ValidUntil.Time().Add(directory.Grace)
 	late := ": nodes cannot come, go or move, and after " + until.UTC().Format("2006-01-02 15:04") +
@@ -53,7 +54,7 @@ func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, 
 	return nil
 }
 
-// problems says what a swarm lacks.
+// problems returns the problems of a swarm.
 func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.SignerSet) (out []Problem) {
 	var away []string
 	for _, r := range w.Replicas {
@@ -87,8 +88,8 @@ func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.Signer
 	return out
 }
 
-// majorityLost says so if most replicas of a swarm were damaged and are empty: then only the operator can say
-// what shall go on.
+// majorityLost reports a swarm whose replicas are mostly damaged and empty. Only the operator can choose the
+// copy to continue from.
 func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) {
 	var empty []string
 	var best ReplicaStatus
@@ -113,7 +114,7 @@ func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) 
 		Try: "swarmd swarm accept " + w.ID.String() + " --dry-run"}, true
 }
 
-// blockedMoves says which replicas have to leave their node and cannot, because no other can take them.
+// blockedMoves reports replicas that must leave their node and have no destination.
 func blockedMoves(d *directory.Directory) (out []Problem) {
 	replicas := make(map[ident.NodeID]int)
 	for _, m := range dirstate.Waiting(d) {
@@ -133,17 +134,17 @@ func blockedMoves(d *directory.Directory) (out []Problem) {
 	return out
 }
 
-// lagTime is how long a replica or a directory that is behind may take to get what others had.
+// lagTime is how long a lagging replica or directory gets to catch up before status reports it.
 const lagTime = 500 * time.Millisecond
 
-// laggard is a part of a node that was behind when it was first asked.
+// laggard is a replica or directory that was behind at the first poll.
 type laggard struct {
 	node  ident.NodeID
 	group ident.SwarmID // 0: the node's directory
-	want  uint64        // the version, or the entry, that others had
+	want  uint64        // the version or index that the others had
 }
 
-// lagProblems says what is behind on nodes that answer, and stays so: it asks them once more.
+// lagProblems polls lagging nodes a second time, and reports those that have not caught up.
 func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 	newest := s.DirectoryVersion
 	for _, e := range s.Nodes {
@@ -164,11 +165,11 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 		}
 	}
 	for _, w := range s.Swarms {
-		if w.ID == ident.DirectoryGroup || w.Leader.IsZero() { // nobody could catch up
+		if w.ID == ident.DirectoryGroup || w.Leader.IsZero() { // no replica can catch up without a leader
 			continue
 		}
 		for _, r := range w.Replicas {
-			empty := r.Known && r.Last == 0 // it is being rebuilt, which its node says
+			empty := r.Known && r.Last == 0 // its node reports the rebuild
 			if r.Node != w.Joining && answers[r.Node] && !empty && (!r.Known || r.Lag > supervisor.CaughtUpLag) {
 				add(laggard{r.Node, w.ID, r.Applied + r.Lag})
 			}
@@ -185,7 +186,7 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 	for _, l := range found {
 		a := again[l.node]
 		if a == nil {
-			continue // it is gone meanwhile
+			continue // the replica was removed
 		}
 		name := "node " + l.node.Short()
 		p := Problem{Try: "swarmd node show " + l.node.Short()}

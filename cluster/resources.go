@@ -10,12 +10,12 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// What a node runs out of besides its disk.
+// This file monitors file descriptors and memory.
 
-// nearly is the share of a resource from which on an operator hears of it.
+// nearly is the share of a resource at which status warns.
 const nearly = 0.9
 
-// descriptorProblem says that few file descriptors are left; "": there are enough.
+// descriptorProblem describes a shortage of file descriptors, or returns "".
 func descriptorProblem(open, limit int) string {
 	if limit == 0 || float64(open) < nearly*float64(limit) {
 		return ""
@@ -24,8 +24,8 @@ func descriptorProblem(open, limit int) string {
 		"(ulimit -n, or LimitNOFILE= of the service)", open, limit)
 }
 
-// memoryProblem says that little memory is left for this process, as the kernel counts it below root; "":
-// there is enough, or nobody knows.
+// memoryProblem describes a shortage of memory according to the kernel's files below root. It returns "" if
+// there is enough or the files are missing.
 func memoryProblem(root fs.FS) string {
 	used, limit := groupMemory(root)
 	if limit == 0 {
@@ -38,8 +38,8 @@ func memoryProblem(root fs.FS) string {
 		"or end what else runs there", used>>20, limit>>20)
 }
 
-// groupMemory is what the control group of this process uses, caches of files aside, and may use; 0: it has
-// no limit.
+// groupMemory returns the memory use of this process's control group, without file caches, and its limit. The
+// limit is 0 if there is none.
 func groupMemory(root fs.FS) (used, limit uint64) {
 	_, group, ok := strings.Cut(read(root, "proc/self/cgroup"), "0::")
 	if !ok {
@@ -53,7 +53,7 @@ func groupMemory(root fs.FS) (used, limit uint64) {
 	return figure(read(root, path.Join(dir, "memory.stat")), "anon"), limit
 }
 
-// machineMemory is what the machine cannot give any more, and has.
+// machineMemory returns the machine's used and total memory.
 func machineMemory(root fs.FS) (used, total uint64) {
 	info := read(root, "proc/meminfo")
 	total = figure(info, "MemTotal:") << 10
@@ -61,11 +61,11 @@ func machineMemory(root fs.FS) (used, total uint64) {
 }
 
 func read(root fs.FS, name string) string {
-	b, _ := fs.ReadFile(root, name) // what is not there says nothing
+	b, _ := fs.ReadFile(root, name) // a missing file reads as empty
 	return string(b)
 }
 
-// figure returns the number behind a name at the beginning of a line.
+// figure returns the number that follows name at the start of a line.
 func figure(text, name string) uint64 {
 	for line := range strings.Lines(text) {
 		if f := strings.Fields(line); len(f) > 1 && f[0] == name {
@@ -76,7 +76,7 @@ func figure(text, name string) uint64 {
 	return 0
 }
 
-// resourceProblems says what is nearly used up.
+// resourceProblems reports resources that are nearly exhausted.
 func resourceProblems(root fs.FS) (out []string) {
 	for _, p := range []string{descriptorProblem(rpc.Descriptors()), memoryProblem(root)} {
 		if p != "" {

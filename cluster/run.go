@@ -18,15 +18,15 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// ErrDisk is in the chain of the error for a disk that failed under the node.
+// ErrDisk is in the chain of the error that Run returns after a disk failure.
 var ErrDisk = errors.New("the disk failed")
 
-// errCrash ends a run that Crash was called on.
+// errCrash ends Run after a call of Crash.
 var errCrash = errors.New("crashed")
 
-// Run joins the cluster and takes part in it until ctx ends; then it hands over what it leads, leaves gossip,
-// closes its stores and returns nil. It uses peer for Raft; the caller serves peer beside Run and closes it
-// after Run has returned.
+// Run joins the cluster and takes part in it until ctx ends. It then transfers its leaderships, leaves
+// gossip, closes its stores and returns nil. Raft uses peer: the caller must serve peer while Run runs and
+// close it afterwards.
 //
 // Errors: Invalid (the nodes disagree about bootstrap_expect), Corrupt or Internal (a disk failed: the
 // process should exit), Unavailable (an address cannot be bound), ErrClone.
@@ -44,10 +44,10 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 		n.peers.Close()
 		return err
 	}
-	// The base outlives ctx: handing over needs the network.
+	// base outlives ctx because transferring leadership needs the network.
 	base, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
-	var background sync.WaitGroup // what ends with base
+	var background sync.WaitGroup // goroutines that end with base
 	defer background.Wait()
 	defer n.swarms.Wait()
 	defer abort(nil)
@@ -79,7 +79,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	n.mu.Lock()
 	n.running, n.abort, n.listener = loops, abort, peer
 	n.mu.Unlock()
-	n.changed.Fire() // a node without replicas has no other
+	n.changed.Fire() // a node without replicas makes no other writes
 	done := make(chan error, 1)
 	go func() { done <- n.loops(loops, gossiper, mux) }()
 
@@ -117,7 +117,7 @@ func (n *Node) stopServing(stop context.CancelFunc) {
 	n.changed.Fire()
 }
 
-// closeGroups closes every replica: gracefully with leadership handed over, or as a kill would.
+// closeGroups closes every replica, either gracefully or as a kill would.
 func (n *Node) closeGroups(hard bool) {
 	var wg sync.WaitGroup
 	wg.Go(func() { n.swarms.Close(hard) })
@@ -125,7 +125,7 @@ func (n *Node) closeGroups(hard bool) {
 	wg.Wait()
 }
 
-// loops runs everything that follows the cluster, until ctx ends or one part fails for good.
+// loops runs the node's background loops until ctx ends or one of them fails permanently.
 func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip, mux *consensus.Mux) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.watchGossip(ctx, gossiper) })
@@ -149,22 +149,22 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip, mux *consensu
 	g.Go(func() error { return n.peerCache.Run(ctx) })
 	g.Go(func() error { return n.sup.RunSalvage(ctx, n.swarms.SalvageMail) })
 	g.Go(func() error { return n.finishUpgrade(ctx) })
-	// Two, so that a signer that is cut off from the others does not hold this node back.
+	// Follow two nodes, so that one partitioned signer does not hold this node back.
 	g.Go(func() error { n.peers.Follow(ctx, false); return nil })
 	g.Go(func() error { n.peers.Follow(ctx, true); return nil })
 	return g.Wait()
 }
 
-// Crash makes a running Run return at once, without handing over, flushing or leaving: what kill -9 does, for
-// tests and demonstrations. It returns when Run has. The Node cannot be used again; a new one on the same Dir
-// goes on where this one was.
+// Crash simulates kill -9, for tests and demonstrations: Run returns without transferring leadership,
+// flushing or leaving gossip. Crash waits for that. The Node cannot be reused; create a new one on the same
+// Dir.
 func (n *Node) Crash() {
 	n.crashed.Do(func() {
 		n.mu.Lock()
 		listener := n.listener
 		n.mu.Unlock()
 		if listener != nil {
-			listener.Close() // silent at once
+			listener.Close() // stop sending at once
 		}
 		close(n.crash)
 	})
@@ -173,7 +173,7 @@ func (n *Node) Crash() {
 	}
 }
 
-// fail ends Run after a disk failed under a group: what was not written must not be acknowledged.
+// fail ends Run after a disk failure, so that no unwritten entry is acknowledged.
 func (n *Node) fail(err error) {
 	err = fmt.Errorf("%w: %w", ErrDisk, err)
 	n.mu.Lock()
@@ -182,11 +182,11 @@ func (n *Node) fail(err error) {
 	if abort != nil {
 		abort(err)
 	}
-	// The caller is a part of the node: it must not wait for what the owner does to the node.
+	// The caller is part of the node, so it must not wait for a callback that stops the node.
 	go n.cfg.OnFatal(err)
 }
 
-// callContext returns a context for a call that others make on this node: it ends with the call and with Run.
+// callContext returns a context for an incoming call that also ends when Run does.
 func (n *Node) callContext(ctx context.Context) (context.Context, context.CancelFunc, error) {
 	n.mu.Lock()
 	running := n.running
@@ -199,7 +199,7 @@ func (n *Node) callContext(ctx context.Context) (context.Context, context.Cancel
 	return ctx, func() { stop(); cancel() }, nil
 }
 
-// meta is what this node announces in gossip.
+// meta returns the node's gossip metadata.
 func (n *Node) meta() []byte {
 	e := n.dir.Entry(nil)
 	m := meta{
@@ -210,7 +210,7 @@ func (n *Node) meta() []byte {
 	return m.encode()
 }
 
-// watchGossip keeps the neighbours as gossip tells them.
+// watchGossip updates the neighbours whenever gossip's members change.
 func (n *Node) watchGossip(ctx context.Context, gossiper *gossip.Gossip) error {
 	for {
 		changed := gossiper.Changes()
@@ -227,7 +227,7 @@ func (n *Node) watchGossip(ctx context.Context, gossiper *gossip.Gossip) error {
 	}
 }
 
-// updateConnections brings the node's connections in line with a directory. It fails if the node was removed.
+// updateConnections opens and closes connections to match a directory. It fails if the node was removed.
 func (n *Node) updateConnections(d *directory.Directory) error {
 	n.mu.Lock()
 	listener := n.listener

@@ -22,8 +22,8 @@ type Status struct {
 	DirectoryVersion uint64
 	ValidUntil       time.Time // zero: no directory yet
 	Nodes            []NodeStatus
-	Swarms           []SwarmStatus       // in order of their numbers; 0 is the directory
-	Moving           *directory.SlotMove // slots on their way to another swarm; nil: none
+	Swarms           []SwarmStatus       // sorted by ID; 0 is the directory
+	Moving           *directory.SlotMove // the slots that are moving, or nil
 	DiskBytes        uint64              // used by this node
 	Problems         []Problem
 	Params           directory.Params
@@ -32,7 +32,7 @@ type Status struct {
 // NodeStatus is one node in a Status.
 type NodeStatus struct {
 	ID          ident.NodeID
-	Name        string // "": not known here
+	Name        string // empty if unknown
 	PeerAddr    string
 	ClientAddrs []string
 	Roles       directory.Role
@@ -40,8 +40,8 @@ type NodeStatus struct {
 	Zone        string
 	Operator    string
 	Reachable   bool   // it answered
-	DiskBytes   uint64 // 0: not known here
-	Version     uint64 // of its directory; 0: not known here
+	DiskBytes   uint64 // 0 if unknown
+	Version     uint64 // of its directory; 0 if unknown
 }
 
 // SwarmStatus is one Raft group in a Status; ID 0 is the directory.
@@ -50,30 +50,30 @@ type SwarmStatus struct {
 	Config uint64
 	Slots  []directory.SlotRange
 	Leader ident.NodeID // zero: none known
-	// of a replica that moves, as in directory.Swarm
+	// set while a replica moves, as in directory.Swarm
 	Joining, Leaving ident.NodeID
 	Replicas         []ReplicaStatus
-	Differ           bool // two replicas have other states after the same entry of the log
+	Differ           bool // two replicas have different states at the same log index
 }
 
 // ReplicaStatus is one replica in a SwarmStatus.
 type ReplicaStatus struct {
 	Node    ident.NodeID
 	Known   bool   // the node answered
-	Leads   bool   // by its own word
+	Leads   bool   // as it reports itself
 	Applied uint64 // position in the swarm's log
-	Last    uint64 // the newest entry that it has; 0: it is empty
+	Last    uint64 // the last index in its log; 0 if it is empty
 	Lag     uint64 // behind the furthest replica
 }
 
-// Problem is something an operator should look at, with what to type.
+// Problem describes something that needs an operator's attention, and a command to run.
 type Problem struct {
 	What string
 	Try  string
 }
 
-// Status asks the other nodes what they host, for at most two seconds, and puts the answers together. Those
-// that are behind it asks twice.
+// Status polls the other nodes for at most two seconds and combines their answers. It polls lagging nodes
+// twice.
 func (n *Node) Status(ctx context.Context) Status {
 	own := n.ownStatus()
 	s := Status{Node: n.id, Cluster: n.cfg.ClusterFile.Name, DirectoryVersion: own.DirectoryVersion,
@@ -141,7 +141,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	return s
 }
 
-// groupStatus puts together what the members of a group say of it.
+// groupStatus combines the reports of a group's members.
 func groupStatus(id ident.SwarmID, members []ident.NodeID,
 	answers map[ident.NodeID]*wire.NodeStatus) SwarmStatus {
 	w := SwarmStatus{ID: id}
@@ -177,7 +177,7 @@ func groupStatus(id ident.SwarmID, members []ident.NodeID,
 	return w
 }
 
-// ownStatus is what this node says of itself.
+// ownStatus returns this node's own status.
 func (n *Node) ownStatus() *wire.NodeStatus {
 	s := n.briefStatus()
 	if n.disk.Hung() == nil {
@@ -189,11 +189,11 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 	return s
 }
 
-// briefStatus leaves out what takes long to find out: nodes ask each other for it all the time.
+// briefStatus is ownStatus without the expensive fields. Nodes poll it frequently.
 func (n *Node) briefStatus() *wire.NodeStatus {
 	s := &wire.NodeStatus{Name: n.cfg.Name[:min(len(n.cfg.Name), wire.MaxNodeName)],
 		DirectoryVersion: n.view.Version(), Now: n.cfg.wallClock(), Instance: n.instance}
-	if err := n.disk.Hung(); err != nil { // what follows may wait for it
+	if err := n.disk.Hung(); err != nil { // the calls below could block on the disk
 		s.Problems = []string{err.Error() + ", other nodes took over: see what dmesg says of it"}
 		return s
 	}
@@ -222,11 +222,11 @@ func (n *Node) addEntry(s *wire.NodeStatus, id ident.SwarmID, index uint64) {
 	}
 }
 
-// diskBytes adds up the files below a directory.
+// diskBytes returns the total size of the files below a directory.
 func diskBytes(dir string) (total uint64) {
 	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
-			return nil // files come and go
+			return nil // files may be deleted during the walk
 		}
 		if info, err := e.Info(); err == nil {
 			total += uint64(info.Size())

@@ -34,35 +34,35 @@ func New(cfg Config) *Clock {
 }
 
 const (
-	Tolerance = 30 * time.Second // how far clocks may lie apart that agree
-	MinStep   = time.Second      // by how much a clock was set, at least
-	// Between two comparisons of clocks: while some differ or this one was set, and otherwise.
+	Tolerance = 30 * time.Second // the largest difference between clocks that agree
+	MinStep   = time.Second      // the smallest change that counts as setting a clock
+	// Intervals between comparisons: while clocks differ or this one was just set, and otherwise.
 	MinInterval, MaxInterval = 5 * time.Second, time.Minute
 )
 
-// Clock is what a node takes for the time. Its machine's clock may be wrong, and be set at any moment; so it
-// goes by the median of a majority of the cluster's nodes that agree, and between two comparisons by its
-// monotonic clock.
+// Clock is a node's time. The machine's clock may be wrong or be set at any moment, so Clock follows the
+// median of a majority of agreeing nodes, and advances by the monotonic clock between comparisons.
 type Clock struct {
 	cfg  Config
-	wall func() time.Time // the machine's
+	wall func() time.Time // the machine's clock
 
 	mu       sync.Mutex
-	at       time.Time        // of the last comparison in which a majority agreed, with its monotonic reading
-	time     time.Time        // of the majority then; zero: there was none
-	ahead    time.Duration    // of this machine's clock then
-	leapt    time.Time        // when the majority's clocks were set, last
+	at       time.Time        // when a majority last agreed, with a monotonic reading
+	time     time.Time        // the majority's time then; zero if there has been none
+	ahead    time.Duration    // this machine's offset then
+	leapt    time.Time        // when the majority's clocks were last set
 	leap     time.Duration    // by how much
-	agreeing []ident.NodeID   // whose clocks agreed
-	differ   error            // why the last comparison came to nothing; nil: it did not
-	all      bool             // those that answered agreed
-	begun    int              // the number of the comparison under way, or of the last one
-	done     int              // and of the last one that ended; 0: none yet
-	last     time.Time        // when that was
-	compared notify.Broadcast // fired then
-	wanted   chan struct{}    // asks for one
+	agreeing []ident.NodeID   // the nodes whose clocks agreed
+	differ   error            // why the last comparison failed, or nil
+	all      bool             // all nodes that answered agreed
+	begun    int              // the number of the current or last comparison
+	done     int              // the number of the last finished one; 0 if none
+	last     time.Time        // when it finished
+	compared notify.Broadcast // fired when a comparison finishes
+	wanted   chan struct{}    // requests a comparison
 }
 
+// Now returns the majority's time, or the machine's until a majority has agreed.
 func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,15 +76,15 @@ func (c *Clock) nowLocked() time.Time {
 	return c.time.Add(time.Since(c.at))
 }
 
-// Offset returns how far the machine's clock is ahead of a majority's; known: there was one.
+// Offset returns how far the machine's clock is ahead of the majority's, and whether a majority has agreed.
 func (c *Clock) Offset() (ahead time.Duration, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.wall().Sub(c.nowLocked()), !c.time.IsZero()
 }
 
-// Times returns the time and, where clocks were set a moment ago, what it was before: other nodes may not
-// have noticed yet.
+// Times returns the current time. If clocks were just set it also returns the time on the old setting, which
+// other nodes may still use.
 func (c *Clock) Times() []unixms.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,14 +101,14 @@ func (c *Clock) IsWrong() bool {
 	return ahead.Abs() > Tolerance
 }
 
-// wasSet reports whether somebody set the machine's clock since the last comparison.
+// wasSet reports whether the machine's clock was set since the last comparison.
 func (c *Clock) wasSet() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.time.IsZero() && (c.wall().Sub(c.nowLocked())-c.ahead).Abs() > MinStep
 }
 
-// Wait returns once a majority has agreed about the time or, if that need not be, clocks were compared.
+// Wait waits until a majority agrees on the time or, if that is not required, for the first comparison.
 func (c *Clock) Wait(ctx context.Context, majority bool) error {
 	for {
 		c.mu.Lock()
@@ -125,8 +125,8 @@ func (c *Clock) Wait(ctx context.Context, majority bool) error {
 	}
 }
 
-// Recompare waits for a comparison of clocks that begins from now on, at the earliest rest after the last one:
-// somebody has another time than this node, and any clock may just have been set.
+// Recompare starts a new comparison, no sooner than rest after the last, and waits for it. Use it when a
+// timestamp disagrees with this node's time, because any clock may just have been set.
 func (c *Clock) Recompare(ctx context.Context, rest time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, rest+2*peers.Timeout)
 	defer cancel()
@@ -149,8 +149,8 @@ func (c *Clock) Recompare(ctx context.Context, rest time.Duration) {
 	}
 }
 
-// update notes how far the clocks of nodes are ahead of this machine's, which showed wall at an instant. It
-// reports whether all agree.
+// update records the nodes' offsets from this machine's clock, which read wall at the given instant. It
+// reports whether all nodes agree.
 func (c *Clock) update(ahead map[ident.NodeID]time.Duration, nodes int, at, wall time.Time) bool {
 	var sorted []time.Duration
 	for _, d := range ahead {
@@ -181,7 +181,7 @@ func (c *Clock) update(ahead map[ident.NodeID]time.Duration, nodes int, at, wall
 	return c.differ == nil && c.all
 }
 
-// waitNextRound returns when it is time for another comparison, after one in which all clocks agreed.
+// waitNextRound waits until the next comparison is due after one in which all clocks agreed.
 func (c *Clock) waitNextRound(ctx context.Context) {
 	for began := time.Now(); time.Since(began) < MaxInterval && !c.wasSet(); {
 		select {
@@ -194,7 +194,7 @@ func (c *Clock) waitNextRound(ctx context.Context) {
 	}
 }
 
-// FormatOffset says how far a clock is off, for "... the others'".
+// FormatOffset formats an offset as "N s ahead of" or "N s behind".
 func FormatOffset(d time.Duration) string {
 	if d < 0 {
 		return fmt.Sprintf("%d s behind", int64(-d.Round(time.Second)/time.Second))

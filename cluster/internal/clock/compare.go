@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// Run compares clocks for as long as the node runs.
+// Run compares clocks until ctx ends.
 func (c *Clock) Run(ctx context.Context) error {
 	pause := 10 * time.Millisecond
 	for ctx.Err() == nil {
@@ -32,14 +32,13 @@ func (c *Clock) Run(ctx context.Context) error {
 	return nil
 }
 
-// compare asks the other nodes for the time, and reports whether all nodes of the cluster have the
-// same.
+// compare asks the other nodes for the time, and reports whether all nodes of the cluster agree.
 func (c *Clock) compare(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	nodes, complete := c.cfg.View.SignerNodes(), false
 	if d, _ := c.cfg.View.Current(); d != nil {
-		complete = len(d.Swarms) > 0 // before that more nodes are to come
+		complete = len(d.Swarms) > 0 // until then, more nodes are expected
 		for i := range d.Nodes {
 			if id := d.Nodes[i].ID; d.Nodes[i].State != directory.Removed && !slices.Contains(nodes, id) {
 				nodes = append(nodes, id)
@@ -53,7 +52,7 @@ func (c *Clock) compare(ctx context.Context) bool {
 	answers := c.cfg.Peers.Ask(ctx, nodes, func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
 		asked := time.Since(at)
 		a, err := p.BriefStatus(ctx)
-		if err == nil { // it looked at its clock half way between question and answer
+		if err == nil { // assume that the peer read its clock halfway through the call
 			a.Now = a.Now.Add(-(asked + time.Since(at)) / 2)
 		}
 		return a, err
@@ -65,14 +64,14 @@ func (c *Clock) compare(ctx context.Context) bool {
 	return c.update(ahead, len(nodes), at, wall) && complete
 }
 
-// Agreeing returns the nodes whose clocks agreed when there last was a majority.
+// Agreeing returns the nodes in the last majority.
 func (c *Clock) Agreeing() []ident.NodeID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.agreeing
 }
 
-// Problems reports a machine's clock that is wrong, or the lack of a majority.
+// Problems reports a wrong machine clock, or the lack of a majority.
 func (c *Clock) Problems() []string {
 	c.mu.Lock()
 	differ, all := c.differ, c.all

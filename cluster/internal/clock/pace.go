@@ -8,26 +8,27 @@ import (
 )
 
 const (
-	// PaceSlack is by how much a swarm's clock may go on for longer than this machine measured.
+	// PaceSlack is how much further a swarm's clock may advance than this machine has measured.
 	PaceSlack = 2 * time.Second
-	// believeAfter is when a leap of the majority's clocks counts as time that has passed.
+	// believeAfter is how long a jump of the majority's clocks must last to count as elapsed time.
 	believeAfter = 24 * time.Hour
 )
 
-// Pace keeps a swarm's clock from running away, by which mail ends: since a process saw it show the time, no
-// more can have passed than its monotonic clock measured, whatever the clocks of all nodes say, and however
-// often the leader changed.
+// Pace keeps a swarm's clock, by which mail expires, from jumping ahead. Once the process has seen that clock
+// show the right time, it may advance no faster than the monotonic clock, regardless of the nodes' wall
+// clocks and of changes of leader.
 type Pace struct {
 	mu    sync.Mutex
-	clock unixms.Time // the swarm's
-	at    time.Time   // when it was that, with its monotonic reading
-	sure  bool        // and it was the time; otherwise nodes were down for nobody knows how long
-	leapt time.Time   // since when more is said to have passed than did; zero: it is not
+	clock unixms.Time // the swarm's clock
+	at    time.Time   // when it was observed, with a monotonic reading
+	sure  bool        // it was right then; if not, the downtime is unknown
+	leapt time.Time   // when the wall clocks jumped ahead; zero if they have not
 }
 
+// NewPace returns a Pace for a swarm whose clock reads clock.
 func NewPace(clock unixms.Time) *Pace { return &Pace{clock: clock, at: time.Now()} }
 
-// Observe takes the swarm's clock after a command.
+// Observe records the swarm's clock after a command.
 func (p *Pace) Observe(clock, now unixms.Time) {
 	if clock.Sub(now).Abs() > PaceSlack {
 		return
@@ -37,7 +38,8 @@ func (p *Pace) Observe(clock, now unixms.Time) {
 	p.clock, p.at, p.sure, p.leapt = clock, time.Now(), true, time.Time{}
 }
 
-// Limit returns how far the swarm's clock may come now; known says that a majority has agreed about the time.
+// Limit returns the latest time to which the swarm's clock may advance now. known is true if a majority has
+// agreed on the time.
 func (p *Pace) Limit(now unixms.Time, known bool) unixms.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,7 +58,7 @@ func (p *Pace) Limit(now unixms.Time, known bool) unixms.Time {
 	return measured
 }
 
-// Leap returns how much more time is said to have passed than did.
+// Leap returns how far the wall clocks have run ahead of measured time.
 func (p *Pace) Leap(now unixms.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

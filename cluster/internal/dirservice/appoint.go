@@ -12,16 +12,13 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// SignerChange says which nodes shall sign the directory, and which no longer. Recover founds the directory
-// anew, for when too few of its signers are left to change anything. Renew changes nobody: the admin key
-// signs who signs now, who can then go on replacing each other.
+// SignerChange describes a change of the directory's signers. See cluster.SignerChange.
 type SignerChange struct {
 	Add, Remove    []ident.NodeID
 	Recover, Renew bool
 }
 
-// Signers returns the newest set of signers, and those that have been proposed but have too few votes; the
-// latter only on a node that is a signer.
+// Signers returns the newest signer set. On a signer it also returns proposed sets that lack votes.
 func (svc *Service) Signers() (now *directory.SignerSet, proposed []directory.SignerSet) {
 	if g := svc.replica.Load(); g != nil {
 		g.fsm.with(func(s *dirstate.State) { proposed = slices.Clone(s.Proposed()) })
@@ -29,12 +26,7 @@ func (svc *Service) Signers() (now *directory.SignerSet, proposed []directory.Si
 	return svc.view.SignerSet(), proposed
 }
 
-// NextSigners returns the set that a change leads to, for the admin key to sign. For a recovery it first
-// looks for the newest directory on all nodes that answer, and this node comes first: it will found the
-// group.
-//
-// Errors: Invalid (no signer or too many would be left, or nothing changes), NotFound (a node that is not in
-// the directory), Unavailable (no directory).
+// NextSigners returns the signer set that results from a change. See cluster.Node.NextSigners.
 func (svc *Service) NextSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
 	if c.Recover {
 		svc.fetchFromAll()
@@ -100,9 +92,7 @@ func boolInt(b bool) int {
 	return 0
 }
 
-// VoteSigners casts this node's vote, as a signer, for a change, and returns the set with the votes that it
-// has. Errors: those of NextSigners, Denied (this node is no signer, or the admin key must sign), Unavailable
-// (the directory has no leader).
+// VoteSigners casts this signer's vote for a change. See cluster.Node.VoteSigners.
 func (svc *Service) VoteSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
 	g := svc.replica.Load()
 	signer, listed := svc.view.SignerSet().Index(svc.id)
@@ -140,7 +130,7 @@ func (g *Replica) vote(s *dirstate.State, signer uint8, keys []directory.HexKey)
 	return &set, nil
 }
 
-// replaceLostSigners votes for others in place of signers that are dead or drained, as every signer does by itself.
+// replaceLostSigners votes to replace signers that are dead or drained. Each signer decides independently.
 func (g *Replica) replaceLostSigners(ctx context.Context) {
 	for ctx.Err() == nil {
 		var set *directory.SignerSet
@@ -169,10 +159,7 @@ func (g *Replica) replaceLostSigners(ctx context.Context) {
 	}
 }
 
-// AppointSigners brings a set with votes to the directory. One that founds the directory anew is taken over
-// by this node at once, and all others learn of it from each other. Errors: Denied (too few votes for that,
-// or of nobody who has one), Stale (the signers changed meanwhile), Unavailable (the directory has no
-// leader).
+// AppointSigners submits a signer set with its votes. See cluster.Node.AppointSigners.
 func (svc *Service) AppointSigners(ctx context.Context, set *directory.SignerSet) error {
 	if set.Group == svc.view.SignerSet().Group {
 		_, err := svc.Submit(ctx, dirstate.Encode(&dirstate.Appoint{Set: *set}))
@@ -190,7 +177,7 @@ func (svc *Service) AppointSigners(ctx context.Context, set *directory.SignerSet
 	return svc.view.Adopt(&next)
 }
 
-// recovery founds the state of a directory group that was founded anew.
+// recovery proposes the initial state of a recovered directory group.
 func (g *Replica) recovery(ctx context.Context) error {
 	_, signed := g.svc.view.Current()
 	parts, err := dirstate.Recovery(unixms.Of(g.svc.now()), signed, func(key [32]byte) [32]byte {

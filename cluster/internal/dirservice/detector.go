@@ -15,22 +15,22 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// Each signer of the directory asks all nodes whether they are there. Which ones it has not reached for long
-// it says to the directory, signed; a node that enough of them miss is dead, and its replicas move to others.
-// When it is back they take their word back, and it gets replicas anew.
+// Each signer probes all nodes and submits a signed report of those that have been unreachable for long. A
+// node that enough signers report is dead, and its replicas move. When it returns, the signers withdraw their
+// reports and it gets new replicas.
 const (
 	ProbeInterval = 10 * time.Second
-	downAfter     = time.Minute      // it shows in the status, and replicas on their way to it go elsewhere
+	downAfter     = time.Minute      // status shows it, and replicas that were moving to it go elsewhere
 	DeadAfter     = 10 * time.Minute // its replicas move
 )
 
-// failureDetector is when a signer last reached each node.
+// failureDetector records when this signer last reached each node.
 type failureDetector struct {
 	mu   sync.Mutex
 	last map[ident.NodeID]time.Time
 }
 
-// probe asks all nodes of the directory, and returns those that were away for long.
+// probe calls all nodes in the directory and returns those that have been unreachable for long.
 func (c *failureDetector) probe(ctx context.Context, svc *Service, d *directory.Directory) (gone dirstate.Missed) {
 	nodes := dirview.ActiveNodes(d)
 	limited, cancel := context.WithTimeout(ctx, peers.Timeout)
@@ -43,7 +43,7 @@ func (c *failureDetector) probe(ctx context.Context, svc *Service, d *directory.
 	last := make(map[ident.NodeID]time.Time, len(nodes))
 	for _, id := range nodes {
 		at, known := c.last[id]
-		if answers[id] != nil || id == svc.id || !known { // what was before this node ran it does not know
+		if answers[id] != nil || id == svc.id || !known { // nothing is known about the time before this process started
 			at = now
 		}
 		last[id] = at
@@ -58,7 +58,7 @@ func (c *failureDetector) probe(ctx context.Context, svc *Service, d *directory.
 	return gone
 }
 
-// downFor returns for how long a node has been away, if that is long enough to speak of.
+// downFor returns how long a node has been unreachable, or 0 if that is too short to report.
 func (c *failureDetector) downFor(id ident.NodeID) (time.Duration, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,7 +67,7 @@ func (c *failureDetector) downFor(id ident.NodeID) (time.Duration, bool) {
 	return away, ok && away >= downAfter
 }
 
-// watchNodes says to the directory which nodes this signer misses.
+// watchNodes reports unreachable nodes to the directory until ctx ends.
 func (g *Replica) watchNodes(ctx context.Context) {
 	tick := time.NewTicker(ProbeInterval)
 	defer tick.Stop()
@@ -96,7 +96,7 @@ func (g *Replica) watchNodes(ctx context.Context) {
 	}
 }
 
-// DescribeAbsence says what becomes of the replicas of a node that does not answer.
+// DescribeAbsence describes what will happen to the replicas of an unreachable node.
 func (svc *Service) DescribeAbsence(e *directory.Node) string {
 	if e.State == directory.Dead {
 		return ": it is dead, its replicas move to others"

@@ -18,7 +18,7 @@ type dirFSM struct {
 	mu          sync.Mutex
 	state       *dirstate.State
 	index, term uint64
-	changed     notify.Broadcast // fired after every batch that did something
+	changed     notify.Broadcast // fired after every batch that changed the state
 }
 
 func newDirFSM(f *directory.ClusterFile) *dirFSM {
@@ -45,7 +45,7 @@ func (f *dirFSM) Applied() (index, term uint64) {
 	return f.index, f.term
 }
 
-// dirSnapshot is the state's bytes behind the position in the log that they belong to.
+// dirSnapshot is the encoded state and its log position.
 type dirSnapshot []byte
 
 func (s dirSnapshot) Persist(w io.Writer) error {
@@ -61,7 +61,7 @@ func (f *dirFSM) Snapshot() (consensus.Snapshot, error) {
 	return dirSnapshot(AppendPosition(f.state.Snapshot(), f.index, f.term)), nil
 }
 
-// Digest implements consensus.Adder.
+// Digest implements consensus.Hasher.
 func (f *dirFSM) Digest() ([32]byte, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -95,9 +95,10 @@ func (f *dirFSM) with(read func(*dirstate.State)) <-chan struct{} {
 	return f.changed.Watch()
 }
 
-// The directory's snapshot is its state and then, in 17 bytes, version u8 | index u64 | term u64 of the log.
+// A snapshot is the encoded state followed by 17 bytes: version u8 | index u64 | term u64.
 const positionVersion = 1
 
+// AppendPosition appends the trailer of a directory snapshot to b.
 func AppendPosition(b []byte, index, term uint64) []byte {
 	b = append(b, positionVersion)
 	b = binary.BigEndian.AppendUint64(b, index)

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Host keeps this node's part in the directory's group in step with the newest signers: it joins when
-// they list it, and ends with a group that it has left or that was founded anew.
+// Host runs this node's replica of the directory until ctx ends. It opens one when the newest signer set
+// lists the node, and closes it when the node has left the group or a recovery has replaced the group.
 func (svc *Service) Host(ctx context.Context, mux *consensus.Mux) error {
 	svc.mux = mux
 	parts, ctx := errgroup.WithContext(ctx)
@@ -28,7 +28,7 @@ func (svc *Service) Host(ctx context.Context, mux *consensus.Mux) error {
 			part.end()
 			part = nil
 		}
-		// A node that is no signer any more may still be a member of the group.
+		// A former signer may still be a member of the group.
 		if part == nil && (svc.view.IsSigner(svc.id) || first && supervisor.Exists(svc.sup.DirectoryDir(set.Group))) {
 			mine, cancel := context.WithCancel(ctx)
 			p := &directoryMembership{svc: svc, founding: set.Group, cancel: cancel, ended: make(chan struct{})}
@@ -49,7 +49,7 @@ func (svc *Service) Host(ctx context.Context, mux *consensus.Mux) error {
 	}
 }
 
-// directoryMembership is a node's part in one group of the directory, from joining to leaving.
+// directoryMembership is a node's membership in one directory group, from joining to leaving.
 type directoryMembership struct {
 	svc      *Service
 	founding uint32
@@ -57,7 +57,7 @@ type directoryMembership struct {
 	ended    chan struct{}
 }
 
-// end closes the replica; whoever goes on does so without it.
+// end closes the replica.
 func (p *directoryMembership) end() {
 	p.cancel()
 	<-p.ended
@@ -66,8 +66,7 @@ func (p *directoryMembership) end() {
 	}
 }
 
-// left reports whether the group has removed this node, which is no signer any more. Until then the others
-// may need its vote.
+// left reports whether the group has removed this former signer. Until then the others may need its vote.
 func (g *Replica) left(set *directory.SignerSet) bool {
 	if _, listed := set.Index(g.svc.id); listed {
 		return false
@@ -90,9 +89,9 @@ func (g *Replica) Has(id ident.NodeID) bool {
 	return false
 }
 
-// Admit says whether a node may speak in the directory's group. One that speaks of a group in which
-// this node has no part yet knows of newer signers: their sets are fetched from it, and it will try again.
-// Who leaves may speak until who comes has signed, because it may be the one that lets the others in.
+// Admit checks whether a node may open a Raft connection to the directory's group. A peer that names an
+// unknown group has a newer signer set, which Admit fetches before the peer retries. Outgoing signers are
+// admitted until the new ones have signed, because one of them may have to add the new members.
 func (svc *Service) Admit(id ident.NodeID, group ident.SwarmID) bool {
 	g := svc.replica.Load()
 	if g != nil && supervisor.DirectoryGroup(g.foundingSet) == group {
@@ -104,7 +103,7 @@ func (svc *Service) Admit(id ident.NodeID, group ident.SwarmID) bool {
 	return false
 }
 
-// fetchDirectory takes over the newest directory of one node.
+// fetchDirectory adopts one node's directory if it is newer.
 func (svc *Service) fetchDirectory(id ident.NodeID) {
 	ctx, cancel, err := svc.cfg.CallContext(context.Background())
 	if err != nil {
@@ -116,8 +115,8 @@ func (svc *Service) fetchDirectory(id ident.NodeID) {
 	svc.peers.FetchFrom(ctx, id)
 }
 
-// directoryFounders are the first members of a directory group, if it may still have to be founded: all
-// signers of the cluster file, or the one that founds it anew.
+// directoryFounders returns the initial members of a directory group that may still need bootstrapping: all
+// signers of the cluster file, or the one node that recovers the directory.
 func (svc *Service) directoryFounders(set *directory.SignerSet) (out []consensus.Server) {
 	_, signed := svc.view.Current()
 	founded := svc.view.Version() >= max(1, uint64(set.Group)*directory.VersionsPerSet) && !signed.Legacy()
@@ -136,7 +135,7 @@ func (svc *Service) directoryFounders(set *directory.SignerSet) (out []consensus
 	return out
 }
 
-// fetchFromAll takes over the newest directory that any node has.
+// fetchFromAll adopts the newest directory that any node has.
 func (svc *Service) fetchFromAll() {
 	d, _ := svc.view.Current()
 	if d == nil {

@@ -16,21 +16,20 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// reissueEvery is how often the leader renews the directory's validity; it also does at each onion-key
-// period.
+// reissueEvery is how often the leader renews the directory. It also does so in each onion-key period.
 const reissueEvery = time.Hour
 
 // maxLostVersions bounds how many versions the leader issues to overtake those lost in a rollback.
 const maxLostVersions = 100_000
 
-// lead founds the cluster and renews the directory while this member leads.
+// lead bootstraps the cluster and renews the directory whenever this member leads.
 func (g *Replica) lead(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for ctx.Err() == nil {
 		changes := g.group.LeaderChanges()
 		if g.group.IsLeader() {
-			// Others may have been appointed while a majority of the old signers was away.
+			// New signers may have been appointed while a majority of the old ones was down.
 			wg.Go(g.svc.fetchFromAll)
 			g.leadTerm(ctx, changes)
 		}
@@ -60,7 +59,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 	}
 	for lost := uint64(0); ctx.Err() == nil; {
 		var issued unixms.Time
-		seen := g.svc.view.Version() // before the state, which is never behind what it has published
+		seen := g.svc.view.Version() // read before the state, which is never older than the published version
 		var version uint64
 		var members []consensus.ServerID
 		changed := g.fsm.with(func(s *dirstate.State) {
@@ -68,7 +67,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 				s.Version(), g.members(s)
 		})
 		if !g.svc.view.IsSigner(g.svc.id) && len(members) > 0 && g.group.TransferLeadership(ctx) == nil {
-			return // those who stay take this node out
+			return // the remaining signers remove this node
 		}
 		more, err := g.svc.sup.Reconfigure(ctx, ident.DirectoryGroup, g.group, members)
 		if err != nil {
@@ -78,7 +77,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 			g.svc.cfg.Logger.Warn("replicas of the directory are not compared", "err", err)
 		}
 		diskChanges := g.svc.disk.Changes()
-		if g.svc.disk.Room().Level == disk.Out { // another may have room for what nodes register
+		if g.svc.disk.Room().Level == disk.Out { // another leader may have disk space for registrations
 			if err := g.group.TransferLeadership(ctx); err == nil {
 				return
 			}
@@ -89,7 +88,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 		if next.Before(due) {
 			due = next
 		}
-		ahead := issued.Time().Sub(now) > maxSkew // from when clocks were wrong: clients would refuse it
+		ahead := issued.Time().Sub(now) > maxSkew // issued while clocks were wrong: clients would reject it
 		// After a rollback nodes have versions that the group has lost, and would ignore new ones up to those.
 		if seen > version && seen-version < maxLostVersions {
 			lost = seen
@@ -122,7 +121,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 	}
 }
 
-// bootstrap makes the first state of the group.
+// bootstrap proposes the group's initial state.
 func (g *Replica) bootstrap(ctx context.Context) error {
 	if _, signed := g.svc.view.Current(); g.foundingSet > 0 || signed.Legacy() {
 		return g.recovery(ctx)
@@ -131,7 +130,7 @@ func (g *Replica) bootstrap(ctx context.Context) error {
 	return err
 }
 
-// BootstrapCommand is how this node would found the cluster.
+// BootstrapCommand returns the command with which this node would bootstrap the cluster.
 func (g *Replica) BootstrapCommand(now unixms.Time) *dirstate.Found {
 	return &dirstate.Found{
 		Now: now, Expect: uint16(g.svc.cfg.BootstrapExpect), Swarms: uint16(g.svc.swarmCount()),
@@ -139,7 +138,7 @@ func (g *Replica) BootstrapCommand(now unixms.Time) *dirstate.Found {
 	}
 }
 
-// swarmCount is how many swarms this node would make: max(3, nodes), within what the nodes may host.
+// swarmCount returns the initial number of swarms: max(3, nodes), limited by what the nodes may host.
 func (svc *Service) swarmCount() int {
 	nodes := max(1, svc.cfg.BootstrapExpect)
 	count := svc.cfg.Swarms
@@ -152,8 +151,7 @@ func (svc *Service) swarmCount() int {
 // frozenLimit is how long slots may stay frozen before the directory thaws them.
 const frozenLimit = 3 * time.Second
 
-// watchFrozen takes back that slots are frozen when the replicas do not agree in time, while this member
-// leads.
+// watchFrozen thaws frozen slots whose replicas do not agree in time. It runs on the leader.
 func (g *Replica) watchFrozen(ctx context.Context) {
 	number, since := uint64(0), time.Time{}
 	for ctx.Err() == nil {
@@ -181,5 +179,5 @@ func (g *Replica) watchFrozen(ctx context.Context) {
 	}
 }
 
-// maxReplicasPerNode bounds the Raft groups of a node: more groups divide the batch that shares an fsync.
+// maxReplicasPerNode limits a node's Raft groups, because more groups mean smaller batches per fsync.
 const maxReplicasPerNode = 64

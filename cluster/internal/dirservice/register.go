@@ -14,23 +14,19 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// registration is what this node wants its directory entry to be.
+// registration tracks the desired state of this node's directory entry.
 type registration struct {
 	mu       sync.Mutex
 	keys     []directory.OnionKey
-	want     uint64           // from 1; rises with every change of keys
-	accepted uint64           // the newest want that is in the directory's log; 0: none
+	want     uint64           // starts at 1 and increases with every change
+	accepted uint64           // the newest want that the directory has committed; 0 if none
 	changed  notify.Broadcast // fired when want or accepted changes
 	running  bool
-	refused  error // the directory's last answer, if it was a final one
+	refused  error // the directory's last permanent rejection
 	serial   uint64
 }
 
-// PublishOnionKeys makes keys the node's onion keys in the directory and returns once they are in its log.
-// Before Run it only remembers them for the node's first registration, which saves a version.
-//
-// Errors: Invalid (more than directory.MaxOnionKeys, or periods that do not rise), Unavailable (ctx ended
-// first; the node goes on trying), and what the directory refuses with.
+// PublishOnionKeys sets the node's onion keys in the directory. See cluster.Node.PublishOnionKeys.
 func (svc *Service) PublishOnionKeys(ctx context.Context, keys []directory.OnionKey) error {
 	e := svc.Entry(keys)
 	if err := e.Check(); err != nil {
@@ -65,7 +61,7 @@ func (svc *Service) PublishOnionKeys(ctx context.Context, keys []directory.Onion
 	return nil
 }
 
-// refresh makes the node register once more: its entry has changed.
+// refresh makes the node register again because its entry has changed.
 func (r *registration) refresh() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,7 +69,7 @@ func (r *registration) refresh() {
 	r.changed.Fire()
 }
 
-// Entry is this node's directory entry.
+// Entry returns this node's directory entry.
 func (svc *Service) Entry(keys []directory.OnionKey) directory.Node {
 	e := svc.cfg.Entry
 	e.OnionKeys, e.Rebuilt = keys, svc.sup.Meta().Rebuilt()
@@ -81,8 +77,8 @@ func (svc *Service) Entry(keys []directory.OnionKey) directory.Node {
 	return e
 }
 
-// Register keeps the node's directory entry as it should be. It returns an error only when the cluster will
-// never take the node.
+// Register keeps the node's directory entry up to date. It fails only if the cluster permanently rejects the
+// node.
 func (svc *Service) Register(ctx context.Context) error {
 	r := &svc.registration
 	r.mu.Lock()
@@ -107,7 +103,7 @@ func (svc *Service) Register(ctx context.Context) error {
 			continue
 		}
 		var err error
-		if !svc.listedAs(keys) { // after a restart it mostly is
+		if !svc.listedAs(keys) { // the usual case after a restart
 			if err := svc.cfg.CheckClone(ctx); err != nil {
 				return err
 			}
@@ -122,7 +118,7 @@ func (svc *Service) Register(ctx context.Context) error {
 			pause = 0
 			continue
 		case kind == fault.Invalid && svc.view.Version() == 0, kind == fault.Unauthenticated:
-			return err // the nodes disagree about the cluster, or it does not take this one
+			return err // the nodes disagree about the cluster, or it rejects this node
 		case kind != fault.Unavailable && kind != fault.Stale:
 			svc.cfg.Logger.Error("directory refuses this node", "err", err)
 			r.mu.Lock()
@@ -137,7 +133,7 @@ func (svc *Service) Register(ctx context.Context) error {
 	return nil
 }
 
-// listedAs reports whether the signed directory shows this node as it should be.
+// listedAs reports whether the signed directory has the desired entry.
 func (svc *Service) listedAs(keys []directory.OnionKey) bool {
 	d, _ := svc.view.Current()
 	if d == nil {
@@ -149,7 +145,7 @@ func (svc *Service) listedAs(keys []directory.OnionKey) bool {
 	}
 	want := svc.Entry(keys)
 	want.State = got.State
-	want.Roles |= got.Roles & directory.RoleDirectory // the directory decides about both
+	want.Roles |= got.Roles & directory.RoleDirectory // the directory assigns both
 	return reflect.DeepEqual(normalized(*got), normalized(want))
 }
 
@@ -182,7 +178,7 @@ func (svc *Service) submitEntry(ctx context.Context, keys []directory.OnionKey) 
 	}
 	_, err := svc.Submit(ctx, dirstate.Encode(command))
 	if e, ok := errors.AsType[*fault.Error](err); ok && e.Kind == fault.Stale {
-		// this node's clock went back since it registered last
+		// this node's clock went back since its last registration
 		r.mu.Lock()
 		r.serial = max(r.serial, e.Head)
 		r.mu.Unlock()

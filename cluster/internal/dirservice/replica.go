@@ -16,19 +16,19 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// signAgain is how long a member that lags waits until it sends the same signature again.
+// signAgain is how long a lagging member waits before it resends a signature.
 const signAgain = 2 * time.Second
 
-// Replica is this node's part in the directory's Raft group. Only signers have one.
+// Replica is this node's replica of the directory's Raft group. Only signers have one.
 type Replica struct {
 	svc         *Service
-	foundingSet uint32 // the set of signers that founded the group
+	foundingSet uint32 // the signer set that created the group
 	fsm         *dirFSM
 	group       *consensus.Group
-	damage      chan error // holds what the replica met in its own files
+	damage      chan error // receives errors from the replica's own files
 }
 
-// openDirectory starts this node's replica of the directory, and founds the group on a new cluster.
+// openDirectory opens this node's replica of the directory. In a new cluster it bootstraps the group.
 func (svc *Service) openDirectory(ctx context.Context, set *directory.SignerSet) (*Replica, error) {
 	id := supervisor.DirectoryGroup(set.Group)
 	k, err := svc.sup.PrepareOpen(id)
@@ -47,7 +47,7 @@ func (svc *Service) openDirectory(ctx context.Context, set *directory.SignerSet)
 	if err != nil {
 		return nil, err
 	}
-	// A replica that lost its votes, or is new, waits until it is added.
+	// A replica that is new or has lost its votes waits until the leader adds it.
 	if servers := svc.directoryFounders(set); self.Incarnation == 0 && len(servers) > 0 {
 		if err := g.group.Bootstrap(servers); err != nil {
 			g.group.Crash()
@@ -67,9 +67,14 @@ func (svc *Service) openDirectory(ctx context.Context, set *directory.SignerSet)
 	return g, nil
 }
 
+// Raft implements supervisor.Replica.
 func (g *Replica) Raft() *consensus.Group { return g.group }
 
-func (g *Replica) CaughtUp() bool       { return true } // the node serves nobody from it
+// CaughtUp implements supervisor.Replica. It is always true, because the node serves no requests from this
+// replica.
+func (g *Replica) CaughtUp() bool { return true }
+
+// Failed implements supervisor.Replica.
 func (g *Replica) Failed() <-chan error { return g.damage }
 
 // Crash stops the replica as a kill would.
@@ -78,7 +83,7 @@ func (g *Replica) Crash() {
 	g.group.Crash()
 }
 
-// fail takes an error that the replica's log met. A failed write ends the node.
+// fail handles an error from the replica's log. A failed write stops the node.
 func (g *Replica) fail(err error) {
 	if supervisor.IsFatal(err) {
 		g.svc.cfg.OnFatal(err)
@@ -86,11 +91,12 @@ func (g *Replica) fail(err error) {
 	}
 	select {
 	case g.damage <- err:
-	default: // it is being closed for an earlier one
+	default: // an earlier error is already closing it
 	}
 }
 
-// Run signs what this member computes, publishes what enough members signed, and does the leader's duties.
+// Run signs the versions that this member computes, publishes those with enough signatures, and performs the
+// leader's duties.
 func (g *Replica) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { g.publish(ctx) })
@@ -102,7 +108,7 @@ func (g *Replica) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// publish hands each version that has enough signatures to the node's view.
+// publish passes each version that has enough signatures to the node's view.
 func (g *Replica) publish(ctx context.Context) {
 	for ctx.Err() == nil {
 		var signed *directory.Signed
@@ -119,8 +125,8 @@ func (g *Replica) publish(ctx context.Context) {
 	}
 }
 
-// signLoop signs the current version as this member computed it. A signature that does not reach the leader
-// is sent again for as long as the version is the current one.
+// signLoop signs the current version as this member computed it. It resends the signature until the leader
+// has it or the version changes.
 func (g *Replica) signLoop(ctx context.Context) {
 	var pause time.Duration
 	for ctx.Err() == nil {
@@ -145,7 +151,7 @@ func (g *Replica) signLoop(ctx context.Context) {
 			c := dirstate.SignCurrent(g.svc.cfg.Identity, signer, number, body)
 			if _, err := g.svc.Submit(ctx, dirstate.Encode(c)); err != nil {
 				level := slog.LevelDebug
-				if fault.KindOf(err) != fault.Unavailable { // this member computed something else: see compare
+				if fault.KindOf(err) != fault.Unavailable { // this member's state differs; the supervisor will detect that
 					level = slog.LevelError
 				}
 				g.svc.cfg.Logger.Log(ctx, level, "signature is not delivered", "version", number, "err", err)
@@ -164,8 +170,8 @@ func (g *Replica) signLoop(ctx context.Context) {
 	}
 }
 
-// checkProofs refuses a directory with a node that did not know the cluster secret: the leader alone must not
-// be able to let one in.
+// checkProofs rejects a directory that lists a node without proof of the cluster secret, so that the leader
+// alone cannot admit one.
 func (g *Replica) checkProofs(s *dirstate.State) (err error) {
 	s.Proofs(func(key, proof [32]byte) bool {
 		want := Proof(g.svc.cfg.Secret, g.svc.cfg.ClusterFile.ID, key)
@@ -178,8 +184,8 @@ func (g *Replica) checkProofs(s *dirstate.State) (err error) {
 	return err
 }
 
-// members are the signers under the incarnations that the directory has of them; one that never registered
-// has its first.
+// members returns the signers under their incarnations in the directory. An unregistered signer has its
+// first.
 func (g *Replica) members(s *dirstate.State) (out []consensus.ServerID) {
 	set := s.Signers()
 	if newest := g.svc.view.SignerSet(); newest.Number > set.Number {

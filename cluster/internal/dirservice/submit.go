@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Submit brings an encoded command to the directory's leader and returns the version after it.
+// Submit sends an encoded command to the directory's leader and returns the resulting version.
 func (svc *Service) Submit(ctx context.Context, command []byte) (uint64, error) {
 	signers := svc.view.SignerNodes()
 	last := error(fault.New(fault.Unavailable, "submit directory command", "no other node has the directory"))
@@ -22,7 +22,7 @@ func (svc *Service) Submit(ctx context.Context, command []byte) (uint64, error) 
 		if _, led := g.group.Leader(); led || fault.KindOf(err) != fault.Unavailable {
 			return v, err
 		}
-		last = err // a replica that was made anew knows no leader before others take it in
+		last = err // a rebuilt replica knows no leader until it has been added
 	}
 	for i := range signers {
 		at := (int(svc.lastSigner.Load()) + i) % len(signers)
@@ -48,11 +48,12 @@ func (svc *Service) Submit(ctx context.Context, command []byte) (uint64, error) 
 type Submission struct {
 	From      ident.NodeID
 	Command   []byte
-	Expect    int // how many nodes found the cluster, for all that the sender knows
+	Expect    int // the number of founders that the sender expects
 	Forwarded bool
 }
 
-// HandleSubmission takes a directory command from a node. The leader proposes it; another member sends it on, once.
+// HandleSubmission handles a directory command from another node. The leader proposes it; any other member
+// forwards it once.
 func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64, error) {
 	g := svc.replica.Load()
 	if g == nil {
@@ -97,7 +98,7 @@ func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64,
 	return g.propose(ctx, c)
 }
 
-// checkSubmitter says whether a node may submit a command: its own registration, and what proves itself.
+// checkSubmitter allows a node to submit only its own registration and self-authenticating commands.
 func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error {
 	switch c := c.(type) {
 	case *dirstate.Register:
@@ -105,7 +106,7 @@ func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error 
 		if err != nil {
 			return err
 		}
-		if d.Node.ID != from && c.Ticket == nil { // a new node has others carry it: see AdmitJoiner
+		if d.Node.ID != from && c.Ticket == nil { // other nodes relay a new node's registration; see AdmitJoiner
 			return fault.New(fault.Denied, "submit directory command", "node %s may not register node %s",
 				from.Short(), d.Node.ID.Short())
 		}
@@ -135,7 +136,7 @@ func (g *Replica) admit(r *dirstate.Register, expect int) error {
 	if listed {
 		return nil
 	}
-	if uninvited != nil { // anybody may ask: that is not for the log
+	if uninvited != nil { // anyone can ask, so do not log it
 		return uninvited
 	}
 	op := "register node " + d.Node.ID.Short()
@@ -149,14 +150,14 @@ func (g *Replica) admit(r *dirstate.Register, expect int) error {
 	return nil
 }
 
-// ErrBootstrapMismatch is the error of two nodes that expect another number of founders.
+// ErrBootstrapMismatch returns the error for two nodes that expect different numbers of founders.
 func ErrBootstrapMismatch(a ident.NodeID, expectsA int, b ident.NodeID, expectsB int) error {
 	return fault.New(fault.Invalid, "bootstrap cluster",
 		"node %s has bootstrap_expect %d, node %s has bootstrap_expect %d", a.Short(), expectsA,
 		b.Short(), expectsB)
 }
 
-// AdmitJoiner registers a node that shows a join token, and returns the cluster secret.
+// AdmitJoiner registers a node that presents a join token, and returns the cluster secret.
 func (svc *Service) AdmitJoiner(ctx context.Context, command []byte) (secret private.Key, err error) {
 	const op = "let node in"
 	current, _ := svc.view.Current()
@@ -175,10 +176,10 @@ func (svc *Service) AdmitJoiner(ctx context.Context, command []byte) (secret pri
 	if err != nil {
 		return secret, err
 	}
-	if has, want := d.Node.Protocol(), current.Protocol(); has < want { // its features are in use
+	if has, want := d.Node.Protocol(), current.Protocol(); has < want { // the cluster uses features that the node lacks
 		return secret, fault.Mismatch(op, "it runs protocol %d, the cluster %d: upgrade its swarmd", has, want)
 	}
-	r.Proof = Proof(svc.cfg.Secret, svc.cfg.ClusterFile.ID, d.Node.Key) // which it can make itself in a moment
+	r.Proof = Proof(svc.cfg.Secret, svc.cfg.ClusterFile.ID, d.Node.Key) // the node computes it once it has the secret
 	ctx, cancel, err := svc.cfg.CallContext(ctx)
 	if err != nil {
 		return secret, err
@@ -190,11 +191,7 @@ func (svc *Service) AdmitJoiner(ctx context.Context, command []byte) (secret pri
 	return svc.cfg.Secret, nil
 }
 
-// Operate brings a signed order to the directory and returns once it is in its log. What follows from it goes
-// on by itself, whoever waits for it.
-//
-// Errors: Unauthenticated (another key signed it), Denied (clocks are apart, or the node must not leave),
-// NotFound, Stale (a newer order was given), Invalid, Unavailable (no quorum; trying again is safe).
+// Operate submits a signed order. See cluster.Node.Operate.
 func (svc *Service) Operate(ctx context.Context, order []byte) error {
 	const op = "give order"
 	c, err := dirstate.Decode(order)
@@ -213,8 +210,7 @@ func (svc *Service) Operate(ctx context.Context, order []byte) error {
 	return err
 }
 
-// Tickets returns what still lets nodes join. Errors: Unavailable (this node does not sign the directory, and
-// does not know).
+// Tickets returns the join tokens that are still valid. Errors: Unavailable (this node is not a signer).
 func (svc *Service) Tickets() (out []dirstate.Ticket, err error) {
 	g := svc.replica.Load()
 	if g == nil {
@@ -226,7 +222,7 @@ func (svc *Service) Tickets() (out []dirstate.Ticket, err error) {
 
 const labelProof = "starling/v1/cluster-proof\x00"
 
-// Proof shows that whoever made it knows the cluster secret: HMAC-SHA-256 over label, cluster and node key.
+// Proof returns a proof of the cluster secret: HMAC-SHA-256 over label, cluster and node key.
 func Proof(secret private.Key, cluster ident.ClusterID, key [32]byte) (p [32]byte) {
 	b := secret.Reveal()
 	h := hmac.New(sha256.New, b[:])

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Members implements consensus.Judge.
+// Members implements consensus.Validator.
 func (g *Replica) Members(o consensus.Offer, had, want []consensus.Server) error {
 	var listed []consensus.ServerID
 	g.fsm.with(func(s *dirstate.State) { listed = g.members(s) })
@@ -22,16 +22,16 @@ func (g *Replica) Members(o consensus.Offer, had, want []consensus.Server) error
 	if err == nil && !unknown {
 		return nil
 	}
-	// It may be from the time of earlier signers.
+	// The entry may date from an earlier signer set.
 	doubt := g.confirmEntry(o)
 	if applied, _ := g.fsm.Applied(); doubt != nil && err != nil && applied+1 >= o.Index {
-		return err // nothing comes before it that could say why
+		return err // no earlier entry exists to validate it against
 	}
 	return doubt
 }
 
-// confirmEntry wants a majority of the signers, of the newest or of those before, to have an entry that this
-// replica cannot judge by itself. Errors: Unavailable.
+// confirmEntry requires a majority of the current or the previous signers to have an entry that this replica
+// cannot validate itself. Errors: Unavailable.
 func (g *Replica) confirmEntry(o consensus.Offer) (err error) {
 	for _, signers := range [][]ident.NodeID{g.svc.view.SignerNodes(), g.svc.view.SignedBy()} {
 		if slices.Contains(signers, o.Leader) {
@@ -46,11 +46,11 @@ func (g *Replica) confirmEntry(o consensus.Offer) (err error) {
 	return err
 }
 
-// maxSkew is how far a command of the directory's leader may be dated from a member's clock.
+// maxSkew is how far the leader's timestamps may differ from a member's clock.
 const maxSkew = statemachine.MaxSkew * time.Millisecond
 
-// Commands implements consensus.Judge for the directory's group. Nodes and signers sign their commands; what
-// the leader says by itself is the date, and how the cluster is founded.
+// Commands implements consensus.Validator. Nodes and signers sign their own commands, so only the timestamps
+// and the bootstrap command come from the leader.
 func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
 	for _, p := range commands {
 		c, err := dirstate.Decode(p)
@@ -67,7 +67,8 @@ func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
 		}); err != nil {
 			return err
 		}
-		// An upgraded cluster has swarms already, which a leader that lost its directory would lay out anew.
+		// An upgraded cluster already has swarms. A leader that lost its directory would assign them
+		// differently.
 		_, signed := g.svc.view.Current()
 		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
 			return fault.New(fault.Denied, "found cluster", "it exists already")
@@ -81,7 +82,7 @@ func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
 	return nil
 }
 
-// Snapshot implements consensus.Judge.
+// Snapshot implements consensus.Validator.
 func (g *Replica) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
 	if g.svc.replica.Load() != g {
 		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// SignerSet returns the newest set of signers that this node knows; it need not have signed anything yet.
+// SignerSet returns the newest known signer set, which may not have signed anything yet.
 func (v *View) SignerSet() *directory.SignerSet {
 	_, signed := v.Current()
 	if signed == nil {
@@ -17,23 +17,23 @@ func (v *View) SignerSet() *directory.SignerSet {
 	return v.file.Newest(signed.Sets)
 }
 
-// SignerNodes are the nodes that sign the directory.
+// SignerNodes returns the nodes of the newest signer set.
 func (v *View) SignerNodes() []ident.NodeID { return v.SignerSet().Nodes() }
 
+// IsSigner reports whether a node is in the newest signer set.
 func (v *View) IsSigner(id ident.NodeID) bool { return slices.Contains(v.SignerNodes(), id) }
 
-// SignedBy are the signers of the current directory: those before the newest, as long as these signed
-// nothing.
+// SignedBy returns the signers of the current directory. They differ from SignerNodes until a new set has
+// signed.
 func (v *View) SignedBy() []ident.NodeID {
 	d, signed := v.Current()
 	if d == nil {
 		return nil
 	}
-	return v.file.SetOf(signed.Sets, d.Version).Nodes() // the view has verified that it is there
+	return v.file.SetOf(signed.Sets, d.Version).Nodes() // Adopt has verified that it exists
 }
 
-// IsReplica reports whether the directory has a node in the group of a swarm: only its members speak to each
-// other about it.
+// IsReplica reports whether the directory lists a node in a swarm's Raft group.
 func (v *View) IsReplica(id ident.SwarmID, node ident.NodeID) bool {
 	d, _ := v.Current()
 	if d == nil {
@@ -66,7 +66,7 @@ func ActiveNodes(d *directory.Directory) (out []ident.NodeID) {
 	return out
 }
 
-// GivenUp reports whether the directory has a node as dead, or the operator has ordered its replicas away.
+// GivenUp reports whether a node is marked dead, or the operator has ordered its replicas away.
 func GivenUp(d *directory.Directory, id ident.NodeID) bool {
 	e, listed := d.Node(id)
 	return listed && e.State != directory.Alive

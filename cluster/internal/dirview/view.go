@@ -27,8 +27,8 @@ type verified struct {
 	signed *directory.Signed
 }
 
-// View is the newest directory with enough signatures. It is on disk, so that a node serves at once after a
-// restart and never goes back to an older version.
+// View holds the newest directory with enough signatures. It is stored on disk, so that a restarted node can
+// serve at once and never goes back to an older version. It is safe for concurrent use.
 type View struct {
 	file *directory.ClusterFile
 	path string
@@ -36,15 +36,14 @@ type View struct {
 
 	mu      sync.Mutex
 	changed notify.Broadcast
-	past    []*directory.Directory // the last ones, without their nodes
+	past    []*directory.Directory // recent directories, without their nodes
 }
 
-// historySize is how many directories a node remembers: what leaders say may follow from one that is not the
-// newest.
+// historySize is how many directories a View remembers. A leader's command may be based on an older one.
 const historySize = 16
 
-// Open loads the directory that the node knew last, if there is one. A damaged copy counts as none: the
-// signers have it. Errors: Denied (the data directory is of another cluster).
+// Open loads the stored directory, if there is one. A damaged file is ignored, because the signers have a
+// copy. Errors: Denied (the file belongs to another cluster).
 func Open(file *directory.ClusterFile, path string, log *slog.Logger) (*View, error) {
 	v := &View{file: file, path: path}
 	signed, err := Read(path)
@@ -62,7 +61,7 @@ func Open(file *directory.ClusterFile, path string, log *slog.Logger) (*View, er
 
 var errOtherCluster = errors.New("it is of another cluster")
 
-// Encode returns a directory as it is stored: signed directory | CRC-32C u32 of it.
+// Encode returns the stored form of a directory: signed directory | CRC-32C u32.
 func Encode(signed *directory.Signed) []byte {
 	b := signed.Encode()
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
@@ -91,7 +90,7 @@ func Read(path string) (*directory.Signed, error) {
 	return signed, nil
 }
 
-// load takes over the stored directory.
+// load reads and verifies the stored directory.
 func (v *View) load(signed *directory.Signed) error {
 	if d, err := signed.Decode(); err == nil && d.Cluster != v.file.ID {
 		return errOtherCluster
@@ -104,7 +103,7 @@ func (v *View) load(signed *directory.Signed) error {
 	return nil
 }
 
-// Current returns the newest directory; nil before the first.
+// Current returns the newest directory, or nil before the first.
 func (v *View) Current() (*directory.Directory, *directory.Signed) {
 	if s := v.now.Load(); s != nil {
 		return s.dir, s.signed
@@ -112,7 +111,7 @@ func (v *View) Current() (*directory.Directory, *directory.Signed) {
 	return nil, nil
 }
 
-// Version returns the number of the newest directory; 0: none.
+// Version returns the version of the newest directory, or 0.
 func (v *View) Version() uint64 {
 	if d, _ := v.Current(); d != nil {
 		return d.Version
@@ -120,10 +119,9 @@ func (v *View) Version() uint64 {
 	return 0
 }
 
-// Adopt takes over a newer directory, or newer signers, once the signatures are checked and it is on disk.
-// What is older or equal is ignored.
+// Adopt verifies and stores a newer directory or signer set. It ignores anything that is not newer.
 func (v *View) Adopt(signed *directory.Signed) error {
-	// Every version comes from several signers, and again with each further signature.
+	// Each version arrives from several signers, and again with each further signature.
 	if _, have := v.Current(); have != nil && bytes.Equal(have.Body, signed.Body) &&
 		v.file.Newest(signed.Sets).Number <= v.file.Newest(have.Sets).Number {
 		return nil
@@ -160,7 +158,7 @@ func (v *View) Adopt(signed *directory.Signed) error {
 	return nil
 }
 
-// Earlier returns an earlier directory, without its nodes; nil if this node has not seen it, or long ago.
+// Earlier returns an earlier directory without its nodes, or nil if it is not in the history.
 func (v *View) Earlier(version uint64) *directory.Directory {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -172,10 +170,10 @@ func (v *View) Earlier(version uint64) *directory.Directory {
 	return nil
 }
 
-// Changes returns a channel that is closed at the next change. Take it before looking at current.
+// Changes returns a channel that is closed at the next change. Call it before Current.
 func (v *View) Changes() <-chan struct{} { return v.changed.Watch() }
 
-// Wait returns the newest directory once it is newer than a version.
+// Wait waits for a directory that is newer than the given version and returns it.
 func (v *View) Wait(ctx context.Context, after uint64) (*directory.Directory, *directory.Signed, error) {
 	for {
 		changed := v.Changes()

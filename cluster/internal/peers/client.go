@@ -44,6 +44,7 @@ func New(cfg Config) *Client {
 	return &Client{cfg: cfg, conns: make(map[ident.NodeID]*grpc.ClientConn)}
 }
 
+// Conn returns the shared connection to a node. The caller must not close it.
 func (c *Client) Conn(id ident.NodeID) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,6 +62,7 @@ func (c *Client) Conn(id ident.NodeID) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
+// DialRaft opens a Raft connection to a node.
 func (c *Client) DialRaft(ctx context.Context, id ident.NodeID) (net.Conn, error) {
 	addr, err := c.cfg.Addr(id)
 	if err != nil {
@@ -69,18 +71,19 @@ func (c *Client) DialRaft(ctx context.Context, id ident.NodeID) (net.Conn, error
 	return c.cfg.Dialer.Raft(ctx, addr, id)
 }
 
-// Retain drops the connections of nodes that are no members any more.
+// Retain closes the connections to nodes that are no longer members.
 func (c *Client) Retain(member func(ident.NodeID) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, conn := range c.conns {
 		if !member(id) {
 			delete(c.conns, id)
-			go conn.Close() // waits for callbacks of its own
+			go conn.Close() // Close waits for the connection's callbacks
 		}
 	}
 }
 
+// Close closes all connections.
 func (c *Client) Close() {
 	c.mu.Lock()
 	conns := c.conns
@@ -102,6 +105,7 @@ func (c *Client) Warm(d *directory.Directory) {
 	}
 }
 
+// Peer returns a client of a node's peer service.
 func (c *Client) Peer(id ident.NodeID) (wire.Peer, error) {
 	conn, err := c.Conn(id)
 	return wire.Peer{Conn: conn}, err

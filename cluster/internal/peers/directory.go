@@ -26,6 +26,7 @@ func (c *Client) FetchNewer(ctx context.Context, answers map[ident.NodeID]*wire.
 	all.Wait()
 }
 
+// FetchFrom adopts a node's directory if it is newer. It ignores errors.
 func (c *Client) FetchFrom(ctx context.Context, id ident.NodeID) {
 	if p, err := c.Peer(id); err == nil {
 		_ = p.Watch(ctx, c.cfg.View.Version(), func(s *directory.Signed) error {
@@ -34,17 +35,17 @@ func (c *Client) FetchFrom(ctx context.Context, id ident.NodeID) {
 	}
 }
 
-// followFor is how long a node watches another's directory until it turns to the next, so that a few that
-// know nothing new do not hold each other back for long.
+// followFor is how long a node watches one peer's directory before it tries the next, so that a few outdated
+// nodes do not keep each other outdated.
 const followFor = 5 * time.Minute
 
-// Follow keeps up with the directories of other nodes, one after the other: of the signers, or of all nodes,
-// which finds the signers again for whoever was away while they changed.
+// Follow watches the directory of one peer after another until ctx ends. It rotates through the signers or
+// through all nodes. The latter finds the signers again if they changed while this node was down.
 func (c *Client) Follow(ctx context.Context, all bool) {
 	var pause time.Duration
 	at := int(c.cfg.Self[0])
 	if all {
-		at++ // another than the signer that is followed beside it
+		at++ // start at a different node than the loop over the signers
 	}
 	for ; ctx.Err() == nil; at++ {
 		nodes := c.cfg.View.SignerNodes()
@@ -56,7 +57,7 @@ func (c *Client) Follow(ctx context.Context, all bool) {
 			}
 		}
 		nodes = slices.DeleteFunc(nodes, func(id ident.NodeID) bool { return id == c.cfg.Self })
-		if len(nodes) == 0 { // the only signer
+		if len(nodes) == 0 { // this node is the only signer
 			retry.Wait(ctx, c.cfg.View.Changes(), followFor)
 			continue
 		}

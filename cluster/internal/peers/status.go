@@ -14,7 +14,7 @@ import (
 // Timeout bounds how long Status waits for a node that does not answer.
 const Timeout = 2 * time.Second
 
-// Ask returns the answers of those nodes that answered, this one aside. status is the call to make.
+// Ask calls status on each of the given nodes except this one, and returns the answers that arrive.
 func (c *Client) Ask(ctx context.Context, nodes []ident.NodeID,
 	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) map[ident.NodeID]*wire.NodeStatus {
 	var mu sync.Mutex
@@ -44,8 +44,8 @@ func (c *Client) Ask(ctx context.Context, nodes []ident.NodeID,
 	return answers
 }
 
-// GroupStatuses returns what the replicas of a group say of it, this one and the leader aside. status is the call to
-// make.
+// GroupStatuses calls status on the replicas of a group, except this one and the leader, and returns their
+// reports on the group.
 func (c *Client) GroupStatuses(id ident.SwarmID, replicas []ident.NodeID, leader ident.NodeID,
 	status func(wire.Peer, context.Context) (*wire.NodeStatus, error)) map[ident.NodeID]wire.GroupStatus {
 	out := make(map[ident.NodeID]wire.GroupStatus)
@@ -61,21 +61,21 @@ func (c *Client) GroupStatuses(id ident.SwarmID, replicas []ident.NodeID, leader
 	return out
 }
 
-// SharedStatus is Peer.BriefStatus, asked once for all who want it at the same time. Nobody may change it.
+// SharedStatus is Peer.BriefStatus with concurrent calls merged into one. Callers must not modify the result.
 func (c *Client) SharedStatus(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
-	peer := fmt.Sprintf("%p", p.Conn) // each has one connection
+	peer := fmt.Sprintf("%p", p.Conn) // there is one connection for each peer
 	s, err, _ := c.asking.Do(peer, func() (any, error) { return p.BriefStatus(ctx) })
 	return s.(*wire.NodeStatus), err
 }
 
-// Reachable reports whether a node is this one, or answers.
+// Reachable reports whether a node is this one or answers a call.
 func (c *Client) Reachable(ctx context.Context, id ident.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	return id == c.cfg.Self || c.Ask(ctx, []ident.NodeID{id}, wire.Peer.BriefStatus)[id] != nil
 }
 
-// AllHaveVersion reports whether all nodes that answer know a version of the directory.
+// AllHaveVersion reports whether all reachable nodes have a version of the directory.
 func (c *Client) AllHaveVersion(ctx context.Context, nodes []ident.NodeID, version uint64) bool {
 	for _, a := range c.Ask(ctx, nodes, wire.Peer.BriefStatus) {
 		if a.DirectoryVersion < version {
@@ -85,7 +85,7 @@ func (c *Client) AllHaveVersion(ctx context.Context, nodes []ident.NodeID, versi
 	return true
 }
 
-// AppliedIn returns how far the replica of a swarm is by a node's answer, nil if there was none.
+// AppliedIn returns the applied index of a swarm's replica in a node's status, which may be nil.
 func AppliedIn(a *wire.NodeStatus, id ident.SwarmID) (applied uint64, known bool) {
 	if a == nil {
 		return 0, false

@@ -13,15 +13,14 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// compareAfter is how long a replica waits after a tally until it asks the others: they apply it a little
-// later or earlier.
+// compareAfter is the delay between a consistency check and asking the others, who may apply it later.
 const compareAfter = 3 * time.Second
 
-// ErrDiverged is in the chain of the damage of a replica whose state is not what the others have.
+// ErrDiverged reports a replica whose state differs from that of the majority.
 var ErrDiverged = errors.New("its state differs from that of most replicas")
 
-// compare holds the state of the node's replica against the others' after every tally, until it is the odd
-// one out or ctx ends. It returns the damage.
+// compare compares the replica's state with the others' after each consistency check. It runs until ctx ends
+// or the replica has diverged, and returns the damage.
 func (sv *Supervisor) compare(ctx context.Context, group ident.SwarmID, g *consensus.Group) error {
 	for {
 		own, next := g.State()
@@ -47,7 +46,7 @@ func (sv *Supervisor) compare(ctx context.Context, group ident.SwarmID, g *conse
 	}
 }
 
-// Voters are the nodes whose replicas have a vote.
+// Voters returns the nodes whose replicas have a vote.
 func Voters(g *consensus.Group) (out []ident.NodeID) {
 	servers, _, err := g.Servers()
 	if err != nil {

@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// A node with an empty data directory is new, or all that it had is gone: then it must neither found anything
-// nor vote under a name that may have voted. Its key, which may have come back from a copy, does not tell.
-// The other nodes do: the directory lists who has registered.
+// A node with an empty data directory is either new or has lost its data. In the second case it must not
+// bootstrap a group, nor vote under a name that may have voted before. Its key cannot tell the cases apart,
+// since it may come from a backup. The directory can, because it lists every node that has registered.
 
 const (
-	minPollDelay = 20 * time.Millisecond // between two rounds of questions; it doubles
+	minPollDelay = 20 * time.Millisecond // the first delay between two polls; it doubles
 	maxPollDelay = 2 * time.Second
-	// pollWarnAfter is when the log says that nobody knows.
+	// pollWarnAfter is how long polling may be inconclusive before a warning is logged.
 	pollWarnAfter = 10 * time.Second
 )
 
@@ -57,8 +57,8 @@ func (sv *Supervisor) DetectDataLoss(ctx context.Context) error {
 	return nil
 }
 
-// pollDirectories takes over the directory of any node that has one, and says how many have none, this one
-// included, until ctx ends.
+// pollDirectories adopts the directory of any node that has one. It returns the number of nodes that have
+// none, including this one.
 func (sv *Supervisor) pollDirectories(ctx context.Context, blank chan<- int) {
 	reported := false
 	for began, pause := time.Now(), minPollDelay; ctx.Err() == nil; pause = min(2*pause, maxPollDelay) {
@@ -87,7 +87,7 @@ func (sv *Supervisor) pollDirectories(ctx context.Context, blank chan<- int) {
 	}
 }
 
-// hasLog reports whether the node has a log of the directory, which knows its name.
+// hasLog reports whether the node has a Raft log of the directory, which records the replica's name.
 func (sv *Supervisor) hasLog() bool {
 	logs, err := filepath.Glob(filepath.Join(sv.DirectoryDir(0)+"*", "log"))
 	return err == nil && len(logs) > 0

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// ReplicaDir is where the node's replica of a group lies.
+// ReplicaDir returns the directory of the node's replica of a group.
 func (sv *Supervisor) ReplicaDir(group ident.SwarmID) string {
 	if IsDirectory(group) {
 		return sv.DirectoryDir(uint32(group) &^ refounded)
@@ -18,11 +18,12 @@ func (sv *Supervisor) ReplicaDir(group ident.SwarmID) string {
 	return filepath.Join(sv.cfg.Dir, "swarms", group.String())
 }
 
+// IsDirectory reports whether group is the original directory group or a recovered one.
 func IsDirectory(group ident.SwarmID) bool {
 	return group == ident.DirectoryGroup || group&refounded != 0
 }
 
-// RaftDir is the part of it that belongs to consensus.
+// RaftDir returns the subdirectory of ReplicaDir that package consensus owns.
 func (sv *Supervisor) RaftDir(group ident.SwarmID) string {
 	if IsDirectory(group) {
 		return sv.ReplicaDir(group)
@@ -30,11 +31,11 @@ func (sv *Supervisor) RaftDir(group ident.SwarmID) string {
 	return filepath.Join(sv.ReplicaDir(group), "raft")
 }
 
-// refounded marks the group numbers of directories that were founded anew, apart from swarms' and from the
-// first directory's, which is ident.DirectoryGroup.
+// refounded is set in the group numbers of recovered directory groups. It keeps them distinct from swarms and
+// from ident.DirectoryGroup.
 const refounded = 1 << 31
 
-// DirectoryGroup returns the number on the wire of the directory group that a set of signers founded.
+// DirectoryGroup returns the wire number of the directory group that a signer set created.
 func DirectoryGroup(founding uint32) ident.SwarmID {
 	if founding == 0 {
 		return ident.DirectoryGroup
@@ -42,7 +43,7 @@ func DirectoryGroup(founding uint32) ident.SwarmID {
 	return ident.SwarmID(refounded | founding)
 }
 
-// DirectoryDir is where this node keeps its replica of that group.
+// DirectoryDir returns the directory of this node's replica of that group.
 func (sv *Supervisor) DirectoryDir(founding uint32) string {
 	name := "directory"
 	if founding > 0 {

@@ -20,42 +20,42 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// A replica that lost what it wrote must neither found its group anew nor vote under its old name: either
-// loses what was acknowledged. Its own directory cannot tell that it is gone, so one file beside the
-// directories of all replicas remembers them. Layout: docs/formats.md, section 8.
+// A replica that has lost its data must not bootstrap its group again or vote under its old name: either
+// would lose acknowledged writes. A missing directory cannot record its own loss, so a separate file lists
+// all of the node's replicas. Layout: docs/formats.md, section 8.
 
 const (
 	MetaFile        = "replicas.bin"
 	metaFileVersion = 1
 )
 
-// Record is what the node remembers of its replica of a group.
+// Record is the metadata of one replica.
 type Record struct {
 	Group ident.SwarmID
-	Times uint16 // how often the replica was rebuilt; its names follow from it
-	Wrote bool   // it has a log under its present name, which may hold votes
-	Voter bool   // it had a vote: its data is worth keeping, whatever becomes of it
+	Times uint16 // how often the replica was rebuilt; determines its name
+	Wrote bool   // it has a log under its current name, which may hold votes
+	Voter bool   // it has been a voter, so its data is worth keeping
 }
 
-// Rebuilding reports whether the replica is made anew and does not have what its predecessor had.
+// Rebuilding reports whether the replica replaces an earlier one and has not caught up yet.
 func (k Record) Rebuilding() bool { return k.Times > 0 && !k.Voter }
 
-// Meta is the file of marks. Its methods may be called from any goroutine.
+// Meta is the file of Records. It is safe for concurrent use.
 type Meta struct {
 	path string
-	disk *disk.Disk // what keeps room for the file; nil: nothing does
+	disk *disk.Disk // reserves space for the file; may be nil
 
 	mu     sync.Mutex
-	list   []Record // rising groups
-	lost   bool     // marks were lost once, so a replica without one may have existed
-	unsure bool     // whether that is so is not known yet: see recall
+	list   []Record // sorted by group
+	lost   bool     // records were lost, so a replica without one may have existed
+	unsure bool     // lost is not known yet; see DetectDataLoss
 
 	damaged []byte // the file's contents if they did not parse; write keeps a copy
 }
 
-// Claim marks dir as the data directory of a node that has no replicas there. ran says that it had some
-// elsewhere, or before; otherwise other nodes are asked. Whoever makes the directory calls it before anything
-// else is there: a used directory without marks has lost them. Errors: Internal.
+// Claim marks dir as a data directory without replicas. Set ran if the node has had replicas before;
+// otherwise it asks its peers. Call Claim before writing anything else to dir, because a used directory
+// without metadata counts as having lost it. Errors: Internal.
 func Claim(dir string, ran bool) error {
 	m := Meta{path: filepath.Join(dir, MetaFile), lost: ran, unsure: !ran}
 	if _, err := os.Stat(m.path); err == nil {
@@ -64,7 +64,7 @@ func Claim(dir string, ran bool) error {
 	return m.write()
 }
 
-// OpenMeta reads the marks in dir. An empty or missing directory has none.
+// OpenMeta reads the metadata in dir. An empty or missing directory has no records.
 func OpenMeta(dir string) (*Meta, error) {
 	m := &Meta{path: filepath.Join(dir, MetaFile)}
 	b, err := os.ReadFile(m.path)
@@ -94,7 +94,7 @@ func used(dir string) bool {
 	return false
 }
 
-// Get returns the mark of a group; ok is false if the node has had no replica of it.
+// Get returns the record of a group. ok is false if the node has never had a replica of it.
 func (m *Meta) Get(group ident.SwarmID) (_ Record, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,7 +108,7 @@ func (m *Meta) find(group ident.SwarmID) (int, bool) {
 	return slices.BinarySearchFunc(m.list, group, func(a Record, g ident.SwarmID) int { return cmp.Compare(a.Group, g) })
 }
 
-// Put changes a mark; it is on disk when put returns nil.
+// Put stores a record durably.
 func (m *Meta) Put(k Record) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -129,14 +129,14 @@ func (m *Meta) Put(k Record) error {
 	return nil
 }
 
-// lossState returns whether marks were lost, and whether that is not known.
+// lossState returns whether records were lost, and whether that is still unknown.
 func (m *Meta) lossState() (lost, unsure bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.lost, m.unsure
 }
 
-// SetLost notes whether the node had replicas before its directory was made.
+// SetLost records whether the node had replicas before its data directory was created.
 func (m *Meta) SetLost(lost bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -155,7 +155,7 @@ func (m *Meta) write() error {
 	return nil
 }
 
-// Rebuilt is what the node's directory entry says of its replicas.
+// Rebuilt returns the rebuild counts for the node's directory entry.
 func (m *Meta) Rebuilt() (out []directory.Rebuilt) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// rebuild gives up a replica that is damaged, for the reason why, and makes room for its successor.
+// rebuild abandons a damaged replica and prepares for its successor. why is the damage.
 func (sv *Supervisor) rebuild(group ident.SwarmID, why error) error {
 	k, _ := sv.meta.Get(group)
 	next := Record{Group: group, Times: k.Times + 1}
@@ -23,7 +23,7 @@ func (sv *Supervisor) rebuild(group ident.SwarmID, why error) error {
 		return fault.New(fault.Internal, "rebuild replica of swarm "+group.String(),
 			"it was rebuilt %d times, and has no further name", k.Times)
 	}
-	// First the name: whatever happens next, the old one does not vote again.
+	// Change the name first, so that the old one cannot vote again even after a crash.
 	if err := sv.meta.Put(next); err != nil {
 		return err
 	}
@@ -72,8 +72,8 @@ func setAside(dir string, unfinished bool, now time.Time) (aside string, err err
 	return aside, nil
 }
 
-// pruneAside deletes all but the newest of the copies that were set aside of the replica in dir. Call it
-// only when the replica is whole again.
+// pruneAside deletes all but the newest damaged copy of the replica in dir. Call it only once the replica has
+// recovered.
 func pruneAside(dir string) (err error) {
 	names, _ := fs.Glob(os.DirFS(filepath.Dir(dir)), filepath.Base(dir)+".damaged-*")
 	for _, name := range names[:max(len(names)-1, 0)] {
@@ -82,7 +82,7 @@ func pruneAside(dir string) (err error) {
 	return err
 }
 
-// LastDamagedCopy returns the directory of the node's replica that was set aside last, "" if there is none.
+// LastDamagedCopy returns the directory of the replica's newest damaged copy, or "".
 func (sv *Supervisor) LastDamagedCopy(id ident.SwarmID) string {
 	found, err := filepath.Glob(sv.ReplicaDir(id) + ".damaged-*")
 	if err != nil || len(found) == 0 {
@@ -94,7 +94,7 @@ func (sv *Supervisor) LastDamagedCopy(id ident.SwarmID) string {
 // Drop deletes a closed replica that has moved away. times names its successor on this node, if there will be
 // one. A replica whose history was not verified is kept until RunSalvage has checked it.
 func (sv *Supervisor) Drop(id ident.SwarmID, times uint16) error {
-	if !sv.historyOf(id).verified { // it was away, and the others may have lost what it has
+	if !sv.historyOf(id).verified { // it was offline, and the others may have lost its entries
 		if _, err := sv.retire(id, suspectInfix); err != nil {
 			return err
 		}

@@ -13,16 +13,16 @@ import (
 const (
 	// ReconfigureDelay is the delay between two steps of a change of members.
 	ReconfigureDelay = 500 * time.Millisecond
-	// CaughtUpLag is how far behind, in log entries, a learner may be to get a vote.
+	// CaughtUpLag is the most log entries that a learner may lag and still be promoted.
 	CaughtUpLag   = 16
 	ChangeTimeout = 10 * time.Second // for one change of a group's members
 )
 
-// Reconfigure brings the members of a group, which this node leads, one step nearer to what they should be: a
-// missing one is added without a vote, one that has caught up gets its vote, and only when all wanted have
-// theirs does one that is not wanted go. more says that there is something left to do.
+// Reconfigure takes one step towards the wanted members of a group that this node leads. It adds a missing
+// member as a learner, promotes a learner that has caught up, and removes an unwanted member only when all
+// wanted ones vote. more reports whether further steps are needed.
 //
-// This is how a node that lost its data comes back: under its next incarnation, because a replica that forgot
+// A node that lost its data returns this way under its next incarnation, because a replica that has forgotten
 // its votes must not vote under its old name.
 func (sv *Supervisor) Reconfigure(ctx context.Context, id ident.SwarmID, g *consensus.Group,
 	want []consensus.ServerID) (more bool, err error) {
@@ -54,7 +54,7 @@ func (sv *Supervisor) Reconfigure(ctx context.Context, id ident.SwarmID, g *cons
 		case !sv.membersHaveDirectory(ctx, have):
 			return true, nil
 		case s.ID.Node == sv.cfg.Self:
-			return true, g.TransferLeadership(ctx) // the next leader removes this node: nobody waits for an election
+			return true, g.TransferLeadership(ctx) // transfer first, to avoid an election; the next leader removes this node
 		default:
 			return true, g.RemoveServer(ctx, s.ID, version)
 		}
@@ -62,7 +62,7 @@ func (sv *Supervisor) Reconfigure(ctx context.Context, id ident.SwarmID, g *cons
 	return false, nil
 }
 
-// caughtUp asks a learner how far it is.
+// caughtUp reports whether a learner is close enough to the leader to be promoted.
 func (sv *Supervisor) caughtUp(ctx context.Context, id ident.SwarmID, g *consensus.Group, node ident.NodeID) bool {
 	p, err := sv.cfg.Peers.Peer(node)
 	if err != nil {
@@ -79,8 +79,8 @@ func (sv *Supervisor) caughtUp(ctx context.Context, id ident.SwarmID, g *consens
 	return known && applied+CaughtUpLag >= target
 }
 
-// membersHaveDirectory reports whether every member of a group that answers knows the directory that this node has.
-// Otherwise it would not understand a change of members, and hold up what follows it.
+// membersHaveDirectory reports whether every reachable member of a group has this node's directory. A member
+// without it would reject the change of members and delay the entries behind it.
 func (sv *Supervisor) membersHaveDirectory(ctx context.Context, members []consensus.Server) bool {
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
@@ -91,11 +91,11 @@ func (sv *Supervisor) membersHaveDirectory(ctx context.Context, members []consen
 	return sv.cfg.Peers.AllHaveVersion(ctx, nodes, sv.cfg.View.Version())
 }
 
-// YieldIfClockWrong gives a group that this node leads to a replica whose clock is right, if this node's is not. Where
-// there is none the node goes on: it stamps the majority's time. It reports whether another leads.
+// YieldIfClockWrong transfers the leadership of a group to a replica with a correct clock if this node's is
+// wrong, and reports whether it did. If there is none, the node keeps leading and uses the majority's time.
 func (sv *Supervisor) YieldIfClockWrong(ctx context.Context, g *consensus.Group) bool {
 	if sv.cfg.Clock.IsWrong() {
-		sv.cfg.Clock.Recompare(ctx, 0) // it may just have been set right, or the others'
+		sv.cfg.Clock.Recompare(ctx, 0) // any of the clocks may just have been corrected
 	}
 	if !sv.cfg.Clock.IsWrong() {
 		return false

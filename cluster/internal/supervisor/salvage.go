@@ -60,7 +60,7 @@ func (sv *Supervisor) retiredCopies() (out []string) {
 // SalvageProblems reports the copies that had entries which the cluster lost.
 func (sv *Supervisor) SalvageProblems() (out []string) {
 	for _, dir := range sv.retiredCopies() {
-		name, _ := filepath.Rel(sv.cfg.Dir, dir) // it is below
+		name, _ := filepath.Rel(sv.cfg.Dir, dir) // cannot fail: dir is below it
 		report, err := os.ReadFile(filepath.Join(dir, reportFile))
 		switch {
 		case err == nil:

@@ -19,20 +19,20 @@ import (
 )
 
 const (
-	CheckInterval = 7 * 24 * time.Hour // a node reads each part of what it stores this often
-	checkPause    = time.Hour          // and looks at least this often whether one is due
-	checkRate     = 32 << 20           // bytes a second, so that others come first
-	// ChecksFile says when which part was read last.
+	CheckInterval = 7 * 24 * time.Hour // how often each part is read
+	checkPause    = time.Hour          // the longest wait before checking whether a part is due
+	checkRate     = 32 << 20           // bytes per second; low, so that requests have priority
+	// ChecksFile records when each part was last read.
 	ChecksFile = "checks.json"
 )
 
-// Part is something on disk that can be read and compared with its checksums.
+// Part is a piece of stored data that can be verified against its checksums.
 type Part struct {
 	Name  string
 	Check func(read func(bytes int) error) error
 }
 
-// PartsOf are what a stopped node has on disk, in dir.
+// PartsOf returns the parts in the data directory of a stopped node.
 func PartsOf(dir string) ([]Part, error) {
 	var out []Part
 	for _, raft := range RaftDirs(dir) {
@@ -57,20 +57,20 @@ func PartsOf(dir string) ([]Part, error) {
 	return out, nil
 }
 
-// Scrub reads everything once a week, slowly, and goes on where it was after a restart.
+// Scrub verifies all parts once a week, at a low rate. It resumes after a restart.
 func (sv *Supervisor) Scrub(ctx context.Context, parts func() []Part) error {
 	path := filepath.Join(sv.cfg.Dir, ChecksFile)
 	last := make(map[string]time.Time) // by part
 	if b, err := os.ReadFile(path); err == nil && json.Unmarshal(b, &last) != nil {
-		last = make(map[string]time.Time) // it only says what can wait
+		last = make(map[string]time.Time) // losing the file only changes the schedule
 	}
 	for ctx.Err() == nil {
-		changed := sv.cfg.Changed.Watch() // a replica opens, say
+		changed := sv.cfg.Changed.Watch() // for example, a replica has opened
 		for _, p := range parts() {
 			now := sv.cfg.Clock.Now()
 			at, known := last[p.Name]
 			switch {
-			case !known || at.After(now): // new, or read by a clock that was ahead; not all parts at one time
+			case !known || at.After(now): // new, or dated by a clock that was ahead: spread the parts out
 				last[p.Name] = now.Add(-rand.N(CheckInterval))
 			case now.Sub(at) < CheckInterval || !sv.scrubPart(ctx, p):
 				continue
@@ -86,7 +86,7 @@ func (sv *Supervisor) Scrub(ctx context.Context, parts func() []Part) error {
 	return nil
 }
 
-// scrubPart reports whether a part was read; a busy one is not, and has its turn an hour later.
+// scrubPart verifies a part and reports whether it did. A busy part is retried an hour later.
 func (sv *Supervisor) scrubPart(ctx context.Context, p Part) bool {
 	err := p.Check(slowly(ctx))
 	if ctx.Err() != nil || errors.Is(err, fault.Unavailable) {
@@ -98,7 +98,7 @@ func (sv *Supervisor) scrubPart(ctx context.Context, p Part) bool {
 	return true
 }
 
-// slowly returns what holds a check to its rate.
+// slowly returns a function that limits the rate of a check.
 func slowly(ctx context.Context) func(bytes int) error {
 	const portion = checkRate / 10
 	unpaid := 0

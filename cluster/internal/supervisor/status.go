@@ -11,19 +11,20 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// condition is what a status says of a replica that is not whole.
+// condition describes a degraded replica for status.
 type condition struct {
 	what  string
 	since time.Time
 }
 
+// SetDegraded marks the node's replica of a group as degraded, with a description for status.
 func (sv *Supervisor) SetDegraded(group ident.SwarmID, what string) {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
 	sv.degraded[group] = condition{what, sv.cfg.Clock.Now()}
 }
 
-// IsDegraded reports whether the node's replica of a group is not whole.
+// IsDegraded reports whether the node's replica of a group is damaged or being rebuilt.
 func (sv *Supervisor) IsDegraded(group ident.SwarmID) bool {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
@@ -31,7 +32,7 @@ func (sv *Supervisor) IsDegraded(group ident.SwarmID) bool {
 	return ok
 }
 
-// clearDegraded reports whether there was any.
+// clearDegraded clears a replica's condition and reports whether it had one.
 func (sv *Supervisor) clearDegraded(group ident.SwarmID) bool {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
@@ -40,7 +41,7 @@ func (sv *Supervisor) clearDegraded(group ident.SwarmID) bool {
 	return had
 }
 
-// Problems says which of the node's replicas are not whole.
+// Problems reports the node's degraded replicas.
 func (sv *Supervisor) Problems() (out []string) {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
@@ -55,7 +56,7 @@ func (sv *Supervisor) Problems() (out []string) {
 	return out
 }
 
-// ErrIfDiskHung returns Unavailable while the disk hangs: another replica knows as much, and answers.
+// ErrIfDiskHung returns Unavailable while the disk hangs, so that the caller tries another replica.
 func (sv *Supervisor) ErrIfDiskHung(op string) error {
 	if err := sv.cfg.Disk.Hung(); err != nil {
 		return fault.New(fault.Unavailable, op, "the disk of this node hangs")
@@ -63,7 +64,7 @@ func (sv *Supervisor) ErrIfDiskHung(op string) error {
 	return nil
 }
 
-// stateStatus is what others compare.
+// stateStatus returns the state digests that other replicas compare with theirs.
 func stateStatus(g *consensus.Group) *wire.SnapshotStatus {
 	own, _ := g.State()
 	s := wire.SnapshotStatus(own)

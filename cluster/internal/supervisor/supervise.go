@@ -17,36 +17,35 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// Each replica of a node, the directory's among them, opens, fails and is rebuilt by itself, while the others
-// go on. One whose data is gone or damaged gives up its name and its vote: the node sets aside what is left,
-// announces the replica's next incarnation in the directory, and opens an empty one. The group's leader adds
-// that as a learner, gives it a vote once it has caught up, and removes the old name (reconfigure.go). If a
-// majority is lost in this way there is no leader, and nothing is made from nothing: the new replicas wait.
+// Each replica opens, fails and is rebuilt independently of the node's others. A replica whose data is
+// missing or damaged gives up its name and its vote: the node sets the remains aside, announces the next
+// incarnation in the directory, and opens an empty replica. The leader adds that as a learner, promotes it,
+// and removes the old name (reconfigure.go). If a majority is lost there is no leader, and the empty replicas
+// wait.
 
 const (
-	// Between two attempts to open a replica.
+	// Bounds of the delay between two attempts to open a replica.
 	minOpenPause = 50 * time.Millisecond
 	maxOpenPause = 10 * time.Second
-	// voteCheckInterval is how often a replica without a vote looks whether it has got one.
+	// voteCheckInterval is how often a learner checks whether it was promoted.
 	voteCheckInterval = time.Second
-	// asideTime ends the name of a directory that was set aside.
+	// asideTime is the layout of the time in the name of a directory that was set aside.
 	asideTime = "20060102-150405.000"
 )
 
-// Replica is one replica as its keeper sees it.
+// Replica is an open replica of any Raft group.
 type Replica interface {
 	Raft() *consensus.Group
-	// Run does the replica's duties until ctx ends.
+	// Run performs the replica's duties until ctx ends.
 	Run(ctx context.Context)
-	// CaughtUp reports whether the replica has all that its group had when it was opened.
+	// CaughtUp reports whether the replica has applied everything that was committed when it opened.
 	CaughtUp() bool
-	// Failed gets the error that the replica met when it read or wrote its own files.
+	// Failed receives an error that the replica met in its own files.
 	Failed() <-chan error
 	Crash()
 }
 
-// Supervise has the node's replica of a group open until ctx ends. It returns an error only if the node must not
-// go on.
+// Supervise keeps the node's replica of a group open until ctx ends. It fails only if the node must stop.
 func (sv *Supervisor) Supervise(ctx context.Context, group ident.SwarmID, open func() (Replica, error),
 	forceNew func() error) error {
 	for pause := minOpenPause; ctx.Err() == nil; pause = min(2*pause, maxOpenPause) {
@@ -57,7 +56,7 @@ func (sv *Supervisor) Supervise(ctx context.Context, group ident.SwarmID, open f
 			if err = sv.runReplica(ctx, group, r); err == nil {
 				return nil
 			}
-			// What is damaged on disk shows when it is opened again; a state that is merely wrong does not.
+			// Damage on disk is found again when the replica reopens. A diverged state is not.
 			damaged = errors.Is(err, ErrDiverged) || errors.Is(err, ErrForked)
 		}
 		if time.Since(began) > time.Minute {
@@ -125,7 +124,7 @@ func (sv *Supervisor) runReplica(ctx context.Context, group ident.SwarmID, r Rep
 	}
 }
 
-// recordVote reports whether the node's replica has its vote, and remembers that it had one.
+// recordVote reports whether the node's replica is a voter, and records that it has been one.
 func (sv *Supervisor) recordVote(group ident.SwarmID, g *consensus.Group) bool {
 	servers, _, err := g.Servers()
 	self := consensus.Server{ID: sv.ServerID(group)}
@@ -137,7 +136,7 @@ func (sv *Supervisor) recordVote(group ident.SwarmID, g *consensus.Group) bool {
 	return sv.meta.Put(k) == nil
 }
 
-// ServerID is the present name of the node's replica of a group.
+// ServerID returns the current Raft name of the node's replica of a group.
 func (sv *Supervisor) ServerID(group ident.SwarmID) consensus.ServerID {
 	k, _ := sv.meta.Get(group)
 	e := directory.Node{Incarnation: sv.cfg.Incarnation,
@@ -145,8 +144,8 @@ func (sv *Supervisor) ServerID(group ident.SwarmID) consensus.ServerID {
 	return consensus.ServerID{Node: sv.cfg.Self, Incarnation: e.ReplicaIncarnation(group)}
 }
 
-// PrepareOpen returns the mark of a replica that is about to be opened. One that the node may have had, of which it
-// has lost the mark, has the name that the directory knows, or the next if nothing is left of it.
+// PrepareOpen returns the record of a replica that is about to open. If the record may have been lost, the
+// replica takes the name in the directory, or the next one if its data is gone too.
 func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	k, ok := sv.meta.Get(group)
 	_, err := os.Stat(filepath.Join(sv.RaftDir(group), "log"))
@@ -169,28 +168,28 @@ func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 		k.Times++
 		sv.SetDegraded(group, "its replica here was gone and is rebuilt from the others")
 	}
-	defer sv.cfg.Reregister() // the directory may have been told otherwise meanwhile
+	defer sv.cfg.Reregister() // the directory may have a different count by now
 	return k, sv.meta.Put(k)
 }
 
-// RecordWrite is called before the first write to a replica's log counts.
+// RecordWrite must be called before the first write to a replica's log is acknowledged.
 func (sv *Supervisor) RecordWrite(group ident.SwarmID) error {
 	k, _ := sv.meta.Get(group)
 	k.Wrote = true
 	return sv.meta.Put(k)
 }
 
-// ErrAccepted makes a replica's keeper found the swarm anew from its copy.
+// ErrAccepted closes a replica so that its swarm is restarted from this node's copy.
 var ErrAccepted = errors.New("the operator accepts this copy")
 
-// IsFatal reports whether an error that a replica met on its disk ends the node. Damage is the replica's
-// own, and one that found no room is opened again: what it could not write is in the logs.
+// IsFatal reports whether a replica's disk error must stop the node. Damage affects only the replica. After a
+// full disk the replica is reopened, and recovers the failed write from the logs.
 func IsFatal(err error) bool {
 	return !errors.Is(err, fault.Corrupt) && !errors.Is(err, syscall.ENOSPC)
 }
 
-// StillLeads returns a channel that gets a value after a second if a replica leads, though its duties have
-// ended: something failed for a moment, and nobody else takes them over.
+// StillLeads returns a channel that receives after a second if a replica still leads although its leader
+// duties ended with a transient error. No other replica would take them over.
 func StillLeads(g *consensus.Group) <-chan time.Time {
 	if !g.IsLeader() {
 		return nil
@@ -198,10 +197,10 @@ func StillLeads(g *consensus.Group) <-chan time.Time {
 	return time.After(time.Second)
 }
 
-// ErrStopping is what a request meets while Run ends.
+// ErrStopping returns the error for a request that arrives while the node stops.
 func ErrStopping(op string) error { return fault.New(fault.Unavailable, op, "this node is stopping") }
 
-// joins reports whether the node gets its replica of a swarm just now.
+// joins reports whether the node's replica of a swarm is still being added.
 func (sv *Supervisor) joins(id ident.SwarmID) bool {
 	d, _ := sv.cfg.View.Current()
 	if d == nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// CheckMembers wants a change of a group's members to lead to those that are listed: none of them loses its
-// vote. unknown says that a server comes that is not listed, under this or an earlier incarnation: it may
-// have been, or this replica is behind. Errors: Denied.
+// CheckMembers rejects a change of members that takes the vote from a listed server. unknown reports that the
+// change adds a server that is not listed under this or an earlier incarnation: the entry may be old, or this
+// replica's directory may be. Errors: Denied.
 func CheckMembers(listed []consensus.ServerID, had, want []consensus.Server) (unknown bool, err error) {
 	for _, s := range want {
 		i := slices.IndexFunc(listed, func(l consensus.ServerID) bool { return l.Node == s.ID.Node })
@@ -29,9 +29,9 @@ func CheckMembers(listed []consensus.ServerID, had, want []consensus.Server) (un
 	return unknown, nil
 }
 
-// CommittedElsewhere wants other replicas than the leader to have committed an entry, which this one cannot
-// judge by itself: as many as make a majority with the leader. If it is so old that their logs have it no
-// more, that they were there has to do. Errors: Unavailable.
+// CommittedElsewhere requires that enough followers to form a majority with the leader have committed an
+// entry that this replica cannot validate itself. If they have compacted it, their position counts. Errors:
+// Unavailable.
 func (sv *Supervisor) CommittedElsewhere(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer) error {
 	have, need := 0, len(replicas)/2
 	for _, g := range sv.cfg.Peers.GroupStatuses(id, replicas, o.Leader,
@@ -50,10 +50,10 @@ func (sv *Supervisor) CommittedElsewhere(id ident.SwarmID, replicas []ident.Node
 	return nil
 }
 
-// ValidateTime calls check with the time, which refuses a command for the time that a leader put on it. Before
-// that counts clocks are compared: they may just have been set, here or elsewhere. And what other replicas
-// have is taken: then clocks were wrong when it was made. As long as this node cannot tell whether its own
-// clock is right, the error is Unavailable.
+// ValidateTime calls check, which rejects a command for its timestamp, with the current time. Before a
+// rejection counts, it compares clocks again, since any of them may just have been set. It also accepts an
+// entry that other replicas have committed, which was made while clocks were wrong. It returns Unavailable
+// while this node cannot tell whether its own clock is right.
 func (sv *Supervisor) ValidateTime(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer,
 	check func(now unixms.Time) error) (excused bool, err error) {
 	if check(unixms.Of(sv.cfg.Clock.Now())) == nil {
@@ -74,15 +74,15 @@ func (sv *Supervisor) ValidateTime(id ident.SwarmID, replicas []ident.NodeID, o 
 	return false, err
 }
 
-// ConfirmSnapshot returns what other replicas than the leader have of the snapshot that ends with an entry, as
-// consensus.Confirm does.
+// ConfirmSnapshot asks the followers for their digests of the snapshot that ends at an entry. It implements
+// consensus.Confirm.
 func (sv *Supervisor) ConfirmSnapshot(id ident.SwarmID, own *consensus.Group, replicas []ident.NodeID,
 	leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
 	var sums []*consensus.Sum
 	members := len(replicas)
 	answers := sv.cfg.Peers.GroupStatuses(id, replicas, leader, wire.Peer.BriefStatus)
 	if d, _ := sv.cfg.View.Current(); d != nil && id != ident.DirectoryGroup {
-		// Replicas that are gone confirm nothing. This node counts, also while it joins.
+		// Lost replicas cannot confirm. This node counts, even while it joins.
 		left := slices.DeleteFunc(slices.Clone(replicas), func(r ident.NodeID) bool {
 			_, answered := answers[r]
 			return r == sv.cfg.Self || r != leader && !answered && dirview.GivenUp(d, r)
@@ -91,7 +91,7 @@ func (sv *Supervisor) ConfirmSnapshot(id ident.SwarmID, own *consensus.Group, re
 	}
 	_, rolledBack := own.MissingEntry()
 	for _, g := range answers {
-		// An empty replica can confirm nothing. Nor can one that lags, if this one has lost what it had.
+		// An empty replica cannot confirm. Nor can a lagging one, if this replica has lost its data.
 		if g.Last == 0 || rolledBack && g.Last < index {
 			members--
 			continue

@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// Copy describes what a node has left of a swarm.
+// Copy describes the data that a node still has of a swarm. See cluster.Copy.
 type Copy struct {
-	Aside                       bool // it was set aside as damaged
+	Aside                       bool // the copy was set aside as damaged
 	Entry, Mailboxes, Envelopes uint64
 }
 
@@ -30,8 +30,7 @@ func (r *Replica) Accept() bool {
 	}
 }
 
-// CopyOf looks at what this node has of a swarm: in its replica, or if that is being rebuilt in what was set
-// aside.
+// CopyOf describes this node's replica of a swarm or, during a rebuild, its damaged copy.
 func (svc *Service) CopyOf(r *Replica) (*Copy, error) {
 	store, c := r.store, &Copy{Entry: r.group.Stats().LastIndex}
 	if k, _ := svc.sup.Meta().Get(r.id); k.Rebuilding() {
@@ -43,7 +42,7 @@ func (svc *Service) CopyOf(r *Replica) (*Copy, error) {
 		c.Aside = true
 		if store, err = mailstore.Open(filepath.Join(aside, "mail"), mailstore.Options{}); err != nil {
 			if errors.Is(err, fault.Corrupt) {
-				return c, nil // its snapshots and its log may do
+				return c, nil // its snapshots and log may be enough
 			}
 			return nil, err
 		}
@@ -55,8 +54,8 @@ func (svc *Service) CopyOf(r *Replica) (*Copy, error) {
 	return c, err
 }
 
-// forceNewSwarm founds a swarm anew from this node's copy, whose replica is closed. The replica that is opened next
-// is its only member, and takes in the others.
+// forceNewSwarm restarts a swarm from this node's closed copy. The replica that opens next is the only
+// member, and adds the others.
 func (svc *Service) forceNewSwarm(id ident.SwarmID) error {
 	op := "accept copy of swarm " + id.String()
 	dir := svc.sup.ReplicaDir(id)

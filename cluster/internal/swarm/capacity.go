@@ -17,21 +17,21 @@ import (
 // roomEvery is how often a leader asks its followers for their free space.
 const roomEvery = 5 * time.Second
 
-// full reports whether this replica should not get more to store.
+// full reports whether this replica has no space for more data.
 func (r *Replica) full() bool { return r.svc.disk.Room().Level >= disk.Full }
 
-// watchCapacity decides, on the leader, whether the swarm takes more to store: a majority of its replicas must
-// have room, because what only a minority could keep would never be acknowledged. A leader that is full or
-// slow itself hands over to a replica that is not.
+// watchCapacity decides, on the leader, whether the swarm accepts more data. A majority of the replicas must
+// have space, or a write would never be acknowledged. A leader that is full or slow transfers leadership to a
+// replica that is not.
 func (r *Replica) watchCapacity(ctx context.Context) {
-	r.swarmFull.Store(false) // what was so in an earlier reign
+	r.swarmFull.Store(false) // reset the state of an earlier leadership
 	r.filesFull.Store(false)
 	for ctx.Err() == nil {
 		changes := r.svc.disk.Changes()
 		d, _ := r.svc.view.Current()
 		w, ok := d.Swarm(r.id)
 		if !ok {
-			return // it was merged into another, and ends
+			return // the swarm was merged and is being removed
 		}
 		successor, any, full, tight := r.pollCapacity(ctx, w.Replicas)
 		r.filesFull.Store(tight)
@@ -50,9 +50,9 @@ func (r *Replica) watchCapacity(ctx context.Context) {
 	}
 }
 
-// pollCapacity asks the other replicas. heir should lead instead of this one, which has no room or takes four
-// times as long to write; zero: this one is right. any: a replica is full; full: so many are that the swarm
-// is. A replica that does not answer counts as full once another is. tight is full for files.
+// pollCapacity polls the other replicas' disks. It returns a better leader if this replica is full or writes
+// four times slower, and otherwise zero. It also reports whether any replica is full, whether the swarm is
+// full, and whether it is too full for files. An unreachable replica counts as full once another one is.
 func (r *Replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (successor ident.NodeID, any,
 	full, tight bool) {
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
@@ -63,7 +63,7 @@ func (r *Replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (su
 	if !own {
 		roomy++
 	}
-	wide := 0 // replicas with room for files
+	wide := 0 // replicas with space for files
 	if tight = r.svc.disk.Room().Tight; !tight {
 		wide++
 	}
@@ -89,7 +89,7 @@ func (r *Replica) pollCapacity(ctx context.Context, replicas []ident.NodeID) (su
 	return successor, any, any && roomy <= len(replicas)/2, tight && wide <= len(replicas)/2
 }
 
-// majorityFull reports whether most replicas have no room left: then nobody can lead either.
+// majorityFull reports whether most replicas are full, in which case none can be elected.
 func (r *Replica) majorityFull(ctx context.Context) bool {
 	d, _ := r.svc.view.Current()
 	w, _ := d.Swarm(r.id)
@@ -97,12 +97,10 @@ func (r *Replica) majorityFull(ctx context.Context) bool {
 	return full
 }
 
-// smallBlob is the size, in bytes, up to which a blob is no part of a file, but what links devices or leads
-// to a group.
+// smallBlob is the largest size of a blob that counts as a device link or group invitation, not a file chunk.
 const smallBlob = 16 << 10
 
-// checkCapacity refuses what would store more where there is no room, and files before messages. What deletes is
-// always taken.
+// checkCapacity rejects writes when space is short, files before messages. Deletions always pass.
 func (r *Replica) checkCapacity(req *envelope.Request) error {
 	full, tight := r.swarmFull.Load() || r.svc.disk.Room().Level >= disk.Spent, r.filesFull.Load()
 	if !full && !tight {

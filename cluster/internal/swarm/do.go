@@ -20,25 +20,17 @@ import (
 )
 
 const (
-	// ClockTolerance is how far a request's time may lie from the clock of the replica that takes it.
+	// ClockTolerance is how far a request's time may differ from the clock of the replica that receives it.
 	ClockTolerance = time.Minute
 	// doTimeout bounds a request whose context has no earlier deadline: long enough to outlast an election.
 	doTimeout = 10 * time.Second
-	// retryPause is how long a request waits before it looks for the leader again when nothing wakes it.
+	// retryPause is the longest wait before a request looks for the leader again.
 	retryPause = 50 * time.Millisecond
-	// leaderless is how long a swarm may have no leader until a request asks whether full disks are the
-	// reason.
+	// leaderless is how long a request waits for a leader before it checks whether full disks are the cause.
 	leaderless = 5 * time.Second
 )
 
-// Do carries out one request on a mailbox that this node hosts. signed is an encoded envelope.Signed whose
-// signature covers this node's ID and tag; the answer is an encoded envelope.Response, in which a refusal of
-// the whole request is one result with an error. A write is answered once a majority of the swarm has it on
-// disk.
-//
-// Errors in the response: Invalid (format), Unauthenticated (signature, or time more than 60 s off), Denied,
-// Stale, NotFound, Limited, WrongSwarm (refresh the directory), Unavailable (no leader before ctx ended, or
-// the outcome is unknown; retrying the same bytes is safe).
+// Do executes one request on a mailbox that this node hosts. See cluster.Node.Do.
 func (svc *Service) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
 	resp, err := svc.do(ctx, tag, signed)
 	if err != nil {
@@ -47,14 +39,15 @@ func (svc *Service) Do(ctx context.Context, tag [32]byte, signed []byte) []byte 
 	return resp
 }
 
-// recompareClocksIfSkewed looks at the clocks once more if a request has another time than this node: either may be wrong.
+// recompareClocksIfSkewed compares clocks again if a request's time differs from this node's. Either may be
+// wrong.
 func (svc *Service) recompareClocksIfSkewed(ctx context.Context, at unixms.Time) {
 	if svc.now().Sub(at.Time()).Abs() > ClockTolerance {
 		svc.clock.Recompare(ctx, clock.MinStep)
 	}
 }
 
-// checkTime refuses what was signed too long ago, or in the future, by this node's clock.
+// checkTime rejects a request that was signed too long ago or in the future.
 func (svc *Service) checkTime(ctx context.Context, op string, at unixms.Time) error {
 	svc.recompareClocksIfSkewed(ctx, at)
 	if off := svc.now().Sub(at.Time()); off.Abs() > ClockTolerance {
@@ -78,7 +71,7 @@ func (svc *Service) replicaFor(op string, m ident.MailboxID) (*Replica, error) {
 	if !ok {
 		return nil, fault.New(fault.Unavailable, op, "the cluster has no swarms yet")
 	}
-	if slices.Contains(w.Replicas, svc.id) { // one that comes or goes may not know what is new
+	if slices.Contains(w.Replicas, svc.id) { // a replica that is joining or leaving may be out of date
 		if r := svc.Replica(w.ID); r != nil {
 			return r, nil
 		}
@@ -128,8 +121,9 @@ func (r *Replica) serves(m ident.MailboxID) bool {
 	return ok && w.ID == r.id && slices.Contains(w.Replicas, r.svc.id)
 }
 
-// read answers from this replica's own state; nil if the leader may know better: it lags or is rebuilt, or it
-// is a follower and would refuse. Where its own word is asked for, nobody knows better.
+// read serves a request from this replica's own state. It returns nil if the leader should answer: the
+// replica lags, is being rebuilt, or is a follower that would reject the request. A request for this
+// replica's own answer is always served.
 func (r *Replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
 	if r.svc.sup.IsDegraded(r.id) {
 		if req.OwnWord() {
@@ -150,7 +144,7 @@ func (r *Replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
 	return resp.Encode()
 }
 
-// mayBeOutdated reports whether a refusal may come from a state that lags.
+// mayBeOutdated reports whether a rejection could be caused by a lagging state.
 func mayBeOutdated(resp *envelope.Response) bool {
 	for i := range resp.Results {
 		if e := resp.Results[i].Err; e != nil {
@@ -164,8 +158,8 @@ func mayBeOutdated(resp *envelope.Response) bool {
 	return false
 }
 
-// toLeader brings a request to whoever leads the swarm, and waits for a leader while there is none. Only what
-// was certainly not proposed is tried again here: the rest is for the client to decide.
+// toLeader sends a request to the swarm's leader, and waits for one if necessary. It retries only requests
+// that were certainly not proposed; other retries are the client's decision.
 func (r *Replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []byte,
 	req *envelope.Request) ([]byte, error) {
 	for began := time.Now(); ; {
@@ -202,7 +196,7 @@ func (r *Replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 	}
 }
 
-// handle carries out a request on the leader.
+// handle executes a request on the leader.
 func (r *Replica) handle(ctx context.Context, in *statemachine.Ingress,
 	req *envelope.Request) ([]byte, error) {
 	if req.ReadOnly() {
@@ -221,7 +215,7 @@ func (r *Replica) handle(ctx context.Context, in *statemachine.Ingress,
 	if d, _ := r.svc.view.Current(); req.HasPermit() && d.Require("use a permit", 3) != nil {
 		return nil, fault.New(fault.Unavailable, "use a permit", "some nodes must be upgraded first")
 	}
-	if !r.store.Owns(req.Mailbox.Slot()) { // spares the log what waits
+	if !r.store.Owns(req.Mailbox.Slot()) { // keeps requests that must wait out of the log
 		return nil, errElsewhere(req.Mailbox.Slot())
 	}
 	if !in.Replay {
@@ -231,7 +225,7 @@ func (r *Replica) handle(ctx context.Context, in *statemachine.Ingress,
 	res, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
 		return &statemachine.Request{Stamp: s, Ingress: *in}
 	})
-	if fault.KindOf(err) == fault.Unauthenticated { // the state knows the reason better
+	if fault.KindOf(err) == fault.Unauthenticated { // the state machine gives a more precise error
 		err = cmp.Or(r.store.Authenticate(*in, req), err)
 	}
 	if err != nil {

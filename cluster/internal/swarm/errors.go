@@ -12,15 +12,15 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// refusal is the response to a request that was not carried out.
+// refusal returns the response to a rejected request.
 func (svc *Service) refusal(err error) *envelope.Response {
 	resp := envelope.Refuse(svc.PublicError("do", err))
 	resp.Clock = unixms.Of(svc.now())
 	return resp
 }
 
-// PublicError is what others are told of err: its classified error. The text of an unclassified one stays in this
-// node's log.
+// PublicError returns the classified error in err, for sending to others. The text of an unclassified error
+// is only logged.
 func (svc *Service) PublicError(method string, err error) *fault.Error {
 	if e := AsFault(err); e != nil {
 		return e
@@ -32,8 +32,8 @@ func (svc *Service) PublicError(method string, err error) *fault.Error {
 	return fault.New(fault.Internal, "", "internal error")
 }
 
-// AsFault returns the classified error in err's chain with its causes spelled out in Detail, because Detail
-// is all that travels; nil if there is none.
+// AsFault returns the classified error in err's chain, or nil. It copies the causes into Detail, the only
+// text that is sent on the wire.
 func AsFault(err error) *fault.Error {
 	var e *fault.Error
 	if !errors.As(err, &e) {
@@ -56,14 +56,14 @@ func AsFault(err error) *fault.Error {
 	return e
 }
 
-// errElsewhere is the answer of a swarm that does not have a slot, or not yet. It says that nothing was done,
-// so whoever took the request in tries again, and goes by the directory, which may not have reached all.
+// errElsewhere is returned by a swarm that does not own a slot. Nothing was done, so the node that received
+// the request retries according to the directory, which may not have reached all nodes yet.
 func errElsewhere(slot ident.Slot) error {
 	return &fault.Error{Kind: fault.Unavailable, Op: "handle request", Cause: consensus.ErrNotLeader,
 		Detail: fmt.Sprintf("slot %d is on its way from one swarm to another", slot)}
 }
 
-// errRebuilt is the answer of a replica whose own state is damaged or not complete.
+// errRebuilt is returned by a replica whose state is damaged or incomplete.
 func errRebuilt(id ident.SwarmID) error {
 	return fault.New(fault.Unavailable, "handle request", "this node's replica of swarm %s is being rebuilt", id)
 }

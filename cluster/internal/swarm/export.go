@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// Export gives a replica of the swarm that gets slots a part of their rows. Errors: Denied, Unavailable
-// (another replica may have them).
+// Export returns a batch of rows of the moving slots to a replica of the receiving swarm. Errors: Denied,
+// Unavailable (try another replica).
 func (svc *Service) Export(from ident.NodeID, q *wire.Export) (*wire.Exported, error) {
 	const op = "export slots"
 	d, _ := svc.view.Current()
@@ -25,7 +25,7 @@ func (svc *Service) Export(from ident.NodeID, q *wire.Export) (*wire.Exported, e
 	case !svc.view.IsReplica(d.Moving.To, from):
 		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(), d.Moving.To)
 	}
-	// Followers hear of changes later: once all has been copied the leader is asked.
+	// Followers see changes late, so the leader answers once everything has been copied.
 	leadership, _, _, _ := r.Role()
 	if leadership == nil && !q.AnyReplica && statemachine.Scanned(q.Cursor) {
 		return nil, fault.New(fault.Unavailable, op, "this replica does not lead")
@@ -41,9 +41,9 @@ func (svc *Service) Export(from ident.NodeID, q *wire.Export) (*wire.Exported, e
 	return &wire.Exported{Rows: p.Rows, Cursor: p.Cursor, Last: p.Last, Frozen: p.Frozen, Index: index}, nil
 }
 
-// reportDigests tells the directory what this replica has of slots that are frozen.
+// reportDigests submits this replica's digest of frozen slots to the directory.
 func (r *Replica) reportDigests(ctx context.Context) {
-	reported := uint64(0) // the last step that it did so for
+	reported := uint64(0) // the last step that was reported
 	for ctx.Err() == nil {
 		viewed, moved := r.svc.view.Changes(), r.fsm.moves()
 		again := (<-chan time.Time)(nil)
@@ -69,7 +69,7 @@ func (r *Replica) reportDigests(ctx context.Context) {
 	}
 }
 
-// hasFrozenSlots reports whether slots are frozen and this replica has all of them, as one of either swarm.
+// hasFrozenSlots reports whether slots are frozen and this replica, of either swarm, has all their rows.
 func (r *Replica) hasFrozenSlots(d *directory.Directory) bool {
 	m := d.Moving
 	if m == nil || !m.Frozen || m.From != r.id && m.To != r.id || r.svc.sup.IsDegraded(r.id) ||
@@ -83,7 +83,7 @@ func (r *Replica) hasFrozenSlots(d *directory.Directory) bool {
 	return m.From == r.id || err == nil && have.Done == m.Number
 }
 
-// tidy removes slots that have moved away, and reports when the swarm has none and shall get none.
+// tidy deletes the rows of slots that have moved away, and tells the directory when a merged swarm is empty.
 func (r *Replica) tidy(ctx context.Context) error {
 	d, _ := r.svc.view.Current()
 	if !r.store.Untidy(0, ident.SlotCount-1) {

@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// Window is how many envelopes the leader sends ahead of what a subscriber has taken.
+// Window is how many envelopes the leader may send ahead of the subscriber.
 const Window = 32
 
 // followers holds one stream of subscriptions per leader and swarm.
 type followers struct {
 	ctx   context.Context // ends with Run
 	dial  func(ident.NodeID) (wire.Peer, error)
-	tasks *tasks // of Run
+	tasks *tasks // Run waits for them
 
 	mu    sync.Mutex
 	links map[followKey]*follower
@@ -39,7 +39,7 @@ type follower struct {
 
 	mu    sync.Mutex
 	last  uint64
-	subs  map[uint64]chan *wire.Push // of window+1: the leader keeps to its credit, so receiving never blocks
+	subs  map[uint64]chan *wire.Push // holds Window+1, so receiving never blocks while the leader respects its credit
 	ended bool
 }
 
@@ -97,7 +97,7 @@ func (f *followers) subscribe(ctx context.Context, leader ident.NodeID, r *Repli
 	}
 }
 
-// unavailable makes whatever a stream failed with a reason to try again.
+// unavailable turns any stream error into a retryable one.
 func unavailable(op string, err error) error {
 	return fault.Wrap(fault.Unavailable, op, err)
 }
@@ -136,7 +136,7 @@ func (l *follower) run(ctx context.Context, id ident.NodeID, dial func(ident.Nod
 	l.err = err
 	if err == nil {
 		close(l.ready)
-		_ = l.receive() // how the stream broke makes no difference
+		_ = l.receive() // the cause makes no difference
 	}
 	l.mu.Lock()
 	subs := l.subs
@@ -160,7 +160,7 @@ func (l *follower) receive() error {
 		if c := l.subs[m.ID]; c != nil {
 			select {
 			case c <- m:
-			default: // a leader beyond its credit: the subscription starts again from its cursor
+			default: // the leader exceeded its credit: restart the subscription from its cursor
 				delete(l.subs, m.ID)
 				close(c)
 			}
@@ -186,14 +186,14 @@ func (l *follower) open(w *wire.Subscription) (id uint64, pushes chan *wire.Push
 	return id, pushes, err
 }
 
-// close forgets a subscription and tells the leader.
+// close removes a subscription and notifies the leader.
 func (l *follower) close(id uint64) {
 	l.mu.Lock()
 	_, open := l.subs[id]
 	delete(l.subs, id)
 	l.mu.Unlock()
 	if open {
-		_ = l.write(&wire.Follow{ID: id, Close: true}) // a broken stream tells it too
+		_ = l.write(&wire.Follow{ID: id, Close: true}) // a broken stream ends the subscription too
 	}
 }
 

@@ -11,24 +11,24 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// forwarders holds one stream of requests per node that leads a swarm of ours.
+// forwarders holds one request stream for each node that leads one of this node's swarms.
 type forwarders struct {
 	ctx   context.Context // ends with Run
 	dial  func(ident.NodeID) (wire.Peer, error)
-	tasks *tasks // of Run
+	tasks *tasks // Run waits for them
 
 	mu    sync.Mutex
 	links map[ident.NodeID]*forwarder
 }
 
-// forwarder is one stream. Requests and answers are matched by number, so a slow one holds up no other.
+// forwarder is one stream. Answers are matched to requests by number, so a slow request delays no other.
 type forwarder struct {
 	ready chan struct{} // closed when the stream is open, or failed to open
 	err   error         // why it failed to open; set before ready closes
 
 	stream *wire.ForwardStream
 	cancel context.CancelFunc
-	send   chan struct{} // held by who sends, which may take as long as the network lets it
+	send   chan struct{} // held while sending, which can block on the network
 
 	mu      sync.Mutex
 	last    uint64
@@ -106,8 +106,8 @@ func (l *forwarder) receive() {
 	}
 }
 
-// call sends a request and waits for its answer, or until moved says that there is another leader. sent is
-// false if the request certainly did not leave.
+// call sends a request and waits for its answer, or until moved signals a new leader. sent is false if the
+// request was certainly not sent.
 func (l *forwarder) call(ctx context.Context, q *wire.Request,
 	moved <-chan struct{}) (a *wire.Answer, sent bool, err error) {
 	const op = "forward request"
@@ -149,7 +149,7 @@ func (l *forwarder) call(ctx context.Context, q *wire.Request,
 	return nil, true, err
 }
 
-// forward sends a request to the leader, one hop. again says that it was certainly not proposed.
+// forward sends a request to the leader, in one hop. again is true if it was certainly not proposed.
 func (svc *Service) forward(ctx context.Context, leader ident.NodeID, q *wire.Request,
 	moved <-chan struct{}) (resp []byte, again bool, err error) {
 	l, err := svc.forwarders.get(ctx, leader)

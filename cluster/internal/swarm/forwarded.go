@@ -18,7 +18,7 @@ func (svc *Service) refuseForwarded(id uint64, err error) *wire.Answer {
 		NotLeader: errors.Is(err, consensus.ErrNotLeader)}
 }
 
-// HandleForwarded carries out a request that another replica of the swarm took in.
+// HandleForwarded executes a request that another replica of the swarm forwarded.
 func (svc *Service) HandleForwarded(ctx context.Context, from ident.NodeID, q *wire.Request) *wire.Answer {
 	refuse := func(err error) *wire.Answer { return svc.refuseForwarded(q.ID, err) }
 	notLeader := func(why string) *wire.Answer {
@@ -33,7 +33,8 @@ func (svc *Service) HandleForwarded(ctx context.Context, from ident.NodeID, q *w
 	}
 	replay := !q.ReplayIngress.IsZero() // needs no privilege, and may come from a former replica
 	if !replay && !svc.view.IsReplica(q.Swarm, from) {
-		// It may have had one until now. Then it tries again until its directory says where the mailbox is.
+		// The peer may have just lost its replica. It retries until its directory shows the mailbox's new
+		// place.
 		return refuse(&fault.Error{Kind: fault.Denied, Cause: consensus.ErrNotLeader,
 			Detail: fmt.Sprintf("node %s has no replica of swarm %s", from.Short(), q.Swarm)})
 	}
@@ -67,8 +68,7 @@ func (svc *Service) HandleForwarded(ctx context.Context, from ident.NodeID, q *w
 	return &wire.Answer{ID: q.ID, Response: resp}
 }
 
-// ServeForwarded serves a subscription that another replica of the swarm forwards; it ends when this node
-// does not lead.
+// ServeForwarded serves a subscription that another replica forwarded, for as long as this node leads.
 func (svc *Service) ServeForwarded(ctx context.Context, from ident.NodeID, w *wire.Subscription,
 	handle func(envelope.Envelope) error) error {
 	const op = "subscribe"
@@ -85,7 +85,7 @@ func (svc *Service) ServeForwarded(ctx context.Context, from ident.NodeID, w *wi
 			w.Cursor, s.sub.Cursor)
 	}
 	s.cursor = w.Cursor
-	if !svc.view.IsReplica(w.Swarm, s.in.Node) { // not Denied: the subscriber would take it for a word about its key
+	if !svc.view.IsReplica(w.Swarm, s.in.Node) { // not Denied, which the subscriber would attribute to its own key
 		return fault.New(fault.Unavailable, op, "node %s has no replica of swarm %s", s.in.Node.Short(),
 			w.Swarm)
 	}

@@ -14,23 +14,25 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// FSM adapts a mailbox store to consensus, and tells the hub what happened to mailboxes.
+// FSM adapts a mailbox store to package consensus, and notifies the hub of changed mailboxes.
 type FSM struct {
 	store *mailstore.Store
 	hub   *hub
-	now   func() time.Time // of the node
+	now   func() time.Time // the node's clock
 	pace  *clock.Pace
 
-	moved notify.Broadcast // fired when slots may have come, gone or frozen
+	moved notify.Broadcast // fired when slots may have arrived, left or frozen
 }
 
+// NewFSM returns the state machine over store. now is the node's clock.
 func NewFSM(store *mailstore.Store, now func() time.Time) *FSM {
 	return &FSM{store: store, hub: newHub(), now: now, pace: clock.NewPace(store.Clock())}
 }
 
-// Digest implements consensus.Adder.
+// Digest implements consensus.Hasher.
 func (f *FSM) Digest() ([32]byte, error) { return f.store.Digest() }
 
+// ApplyBatch implements consensus.FSM.
 func (f *FSM) ApplyBatch(batches []consensus.Batch) [][]any {
 	entries := make([]mailstore.Batch, len(batches))
 	commands := 0
@@ -57,22 +59,26 @@ func (f *FSM) ApplyBatch(batches []consensus.Batch) [][]any {
 	return out
 }
 
+// Applied implements consensus.FSM.
 func (f *FSM) Applied() (index, term uint64) { return f.store.Applied() }
 
+// Restore implements consensus.FSM.
 func (f *FSM) Restore(r io.Reader) error {
 	defer f.notifyMove()
 	return f.store.Restore(r)
 }
 
-// notifyMove wakes who waits for a move of slots, and all subscriptions: their mailboxes may be elsewhere now.
+// notifyMove wakes everything that waits for a slot move, and all subscriptions, whose mailboxes may have
+// moved.
 func (f *FSM) notifyMove() {
 	f.moved.Fire()
 	f.hub.notifyAll()
 }
 
-// moves returns a channel that is closed when slots may have come, gone or frozen.
+// moves returns a channel that is closed when slots may have arrived, left or frozen.
 func (f *FSM) moves() <-chan struct{} { return f.moved.Watch() }
 
+// Snapshot implements consensus.FSM.
 func (f *FSM) Snapshot() (consensus.Snapshot, error) {
 	s, err := f.store.Snapshot()
 	if err != nil {
@@ -81,8 +87,8 @@ func (f *FSM) Snapshot() (consensus.Snapshot, error) {
 	return s, nil
 }
 
-// hub wakes the subscriptions of a mailbox. It carries no envelopes: a subscription reads them from the store
-// after its own cursor, so none can be missed, repeated or overtaken, however slow its reader is.
+// hub wakes the subscriptions of a mailbox. It carries no envelopes: each subscription reads the store from
+// its own cursor, so even a slow reader sees no gap, duplicate or reordering.
 type hub struct {
 	mu   sync.Mutex
 	subs map[ident.MailboxID]map[chan struct{}]struct{}
@@ -90,7 +96,7 @@ type hub struct {
 
 func newHub() *hub { return &hub{subs: make(map[ident.MailboxID]map[chan struct{}]struct{})} }
 
-// attach returns a channel that gets a value when something happened to the mailbox since it was last read.
+// attach returns a channel that receives when the mailbox has changed since the last receive.
 func (h *hub) attach(m ident.MailboxID) (wake chan struct{}, detach func()) {
 	wake = make(chan struct{}, 1)
 	h.mu.Lock()
@@ -123,7 +129,7 @@ func (h *hub) notifyAll() {
 	}
 }
 
-// wake is for who holds the lock.
+// wake requires the lock to be held.
 func (h *hub) wake(m ident.MailboxID) {
 	for wake := range h.subs[m] {
 		notify.Wake(wake)

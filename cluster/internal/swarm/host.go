@@ -12,9 +12,9 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// dropReplicas closes the replicas that the directory no longer gives this node, and deletes what they had,
-// also what was left by an earlier run. By then their groups have gone on without them, and the directory has
-// given their successors another name. kept holds what ends the keeping of each replica.
+// dropReplicas closes and deletes the replicas that the directory no longer assigns to this node, including
+// those left by an earlier run. Their groups have already removed them, and the directory has named their
+// successors. kept holds the function that stops each replica's supervision.
 func (svc *Service) dropReplicas(d *directory.Directory, cancels map[ident.SwarmID]func()) error {
 	e, listed := d.Node(svc.id)
 	if !listed {
@@ -35,7 +35,7 @@ func (svc *Service) dropReplicas(d *directory.Directory, cancels map[ident.Swarm
 			return err
 		}
 	}
-	for id := ident.SwarmID(1); id <= d.Newest(); id++ { // those that were merged into others
+	for id := ident.SwarmID(1); id <= d.Newest(); id++ { // swarms that were merged into others
 		if _, ok := d.Swarm(id); ok {
 			continue
 		}
@@ -50,7 +50,7 @@ func (svc *Service) dropReplicas(d *directory.Directory, cancels map[ident.Swarm
 	return nil
 }
 
-// dropReplica closes a replica and deletes what it had. times says what its successor is called.
+// dropReplica closes and deletes a replica. times determines the name of its successor.
 func (svc *Service) dropReplica(id ident.SwarmID, times uint16, cancels map[ident.SwarmID]func()) error {
 	if end := cancels[id]; end != nil {
 		end()

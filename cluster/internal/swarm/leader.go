@@ -15,16 +15,15 @@ import (
 
 // Timers of a swarm's leader.
 const (
-	expireEvery = 5 * time.Second // how often a leader looks for what is due
+	expireEvery = 5 * time.Second // how often the leader looks for expired rows
 	expireBatch = 1000            // rows that one Expire command removes
-	// propagationLimit is how long a leader waits for those who answer to know a directory before it goes by it, and
-	// propagationTimeout for an answer.
+	// propagationLimit is how long a leader waits for reachable replicas to get a directory before it acts on
+	// it. propagationTimeout bounds each call.
 	propagationLimit   = 2 * time.Second
 	propagationTimeout = 200 * time.Millisecond
 )
 
-// lead serves until leadership changes: first it brings the state machine up to date, then it opens for
-// requests.
+// lead applies all committed entries, and then serves requests until leadership changes.
 func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -58,7 +57,7 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 	if !r.group.IsLeader() {
 		return
 	}
-	if _, err := r.expire(ctx); err != nil && ctx.Err() == nil { // its clock stood still since the last command
+	if _, err := r.expire(ctx); err != nil && ctx.Err() == nil { // the swarm's clock has not advanced since the last command
 		r.svc.cfg.Logger.Warn("expired mail is not removed", "swarm", r.id, "err", err)
 	}
 	leadership := make(chan struct{})
@@ -104,7 +103,7 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 				return
 			}
 		case <-soon:
-		case <-leadership: // the disk hung, see watchDisk
+		case <-leadership: // the disk hung; see cluster.Node.watchDisk
 			return
 		case <-ctx.Done():
 			return
@@ -115,7 +114,7 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 // countQuorum updates r.quorum. After AcceptCopy a swarm has fewer voters than the directory lists replicas.
 func (r *Replica) countQuorum() { r.quorum.Store(int32(len(supervisor.Voters(r.group))/2 + 1)) }
 
-// followDirectory follows the directory beside all other duties: slots that move wait for it.
+// followDirectory applies directory changes in its own goroutine, because slot moves wait for it.
 func (r *Replica) followDirectory(ctx context.Context) {
 	for ctx.Err() == nil {
 		viewed := r.svc.view.Changes()
@@ -128,12 +127,12 @@ func (r *Replica) followDirectory(ctx context.Context) {
 	}
 }
 
-// configure proposes what the directory says of this swarm, if the state machine has something else.
+// configure proposes the swarm's configuration from the directory if the state machine's differs.
 func (r *Replica) configure(ctx context.Context) error {
 	d, _ := r.svc.view.Current()
 	w, ok := d.Swarm(r.id)
 	if !ok {
-		return nil // it was merged into another, and ends
+		return nil // the swarm was merged and is being removed
 	}
 	want, err := configOf(d, r.id)
 	if err != nil {
@@ -144,7 +143,7 @@ func (r *Replica) configure(ctx context.Context) error {
 	if have.Number > 0 && have.Says(&want) || have.DirectoryVersion > d.Version {
 		return nil
 	}
-	// Who does not know the directory would refuse what follows from it, and hold up the swarm.
+	// A replica without this directory would reject the command and delay the swarm.
 	for began := time.Now(); time.Since(began) < propagationLimit && ctx.Err() == nil; retry.Wait(ctx, nil, copyPause) {
 		asked, cancel := context.WithTimeout(ctx, propagationTimeout)
 		all := r.svc.peers.AllHaveVersion(asked, w.Members(), d.Version)
@@ -157,8 +156,8 @@ func (r *Replica) configure(ctx context.Context) error {
 	return err
 }
 
-// expire removes what is due, and reports whether there is more: no entry of the log may hold up the requests
-// behind it for long.
+// expire removes one batch of expired rows and reports whether more are due. Batches keep a single log entry
+// from delaying the requests behind it.
 func (r *Replica) expire(ctx context.Context) (more bool, err error) {
 	now := unixms.Of(r.svc.now())
 	if due, any := r.store.NextExpiry(); !any || due > now {
@@ -170,7 +169,7 @@ func (r *Replica) expire(ctx context.Context) (more bool, err error) {
 	return err == nil && res.More, err
 }
 
-// stamp is what this replica puts on a command that it proposes.
+// stamp returns the timestamp for a command that this replica proposes.
 func (r *Replica) stamp() statemachine.Stamp {
 	now := unixms.Of(r.svc.now())
 	_, known := r.svc.clock.Offset()
@@ -192,7 +191,7 @@ func (r *Replica) Propose(ctx context.Context,
 	if !ok {
 		return res, fault.New(fault.Internal, "propose to swarm "+r.id.String(), "result is a %T", out)
 	}
-	if res.Err != nil && res.Err.Kind == fault.Corrupt { // committed, and lost on this replica alone
+	if res.Err != nil && res.Err.Kind == fault.Corrupt { // the command is committed; only this replica failed to apply it
 		return res, fault.Wrap(fault.Unavailable, "propose to swarm "+r.id.String(), consensus.ErrOutcomeUnknown)
 	}
 	if res.Err != nil {

@@ -12,11 +12,11 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// balanceEvery is how many looks at what is due (expireEvery) lie between two looks at who leads how much.
+// balanceEvery is the number of expireEvery ticks between two attempts to balance leaderships.
 const balanceEvery = 12
 
-// changeMembers brings the group of this replica, which leads, one step nearer to what the directory wants,
-// and tells the directory when it is there: then comes the next step of the move.
+// changeMembers takes one step towards the members in the directory. When they match it reports that to the
+// directory, which starts the next step of the move. This replica must lead.
 func (r *Replica) changeMembers(ctx context.Context) (more bool, err error) {
 	d, _ := r.svc.view.Current()
 	w, ok := d.Swarm(r.id)
@@ -31,7 +31,7 @@ func (r *Replica) changeMembers(ctx context.Context) (more bool, err error) {
 	if slices.ContainsFunc(want, func(s consensus.ServerID) bool { return s.Node == self.Node && s != self }) {
 		return true, nil // its copy was accepted: the directory still lists its old name, which must get no vote
 	}
-	// A replica that is given up and has no vote may never catch up, and would hold up its own replacement.
+	// A learner on an abandoned node may never catch up, and would block its own replacement.
 	want = slices.DeleteFunc(want, func(s consensus.ServerID) bool {
 		return s.Node != w.Joining && !slices.Contains(have, consensus.Server{ID: s}) && dirview.GivenUp(d, s.Node) &&
 			!r.svc.peers.Reachable(ctx, s.Node)
@@ -44,8 +44,8 @@ func (r *Replica) changeMembers(ctx context.Context) (more bool, err error) {
 	return true, err
 }
 
-// YieldIfClockWrong gives the lead of the swarm to the replica whose node leads the fewest swarms, if this node leads
-// at least two more, and reports whether it did. One swarm of a node goes at a time.
+// balanceLeadership transfers the swarm to the replica whose node leads the fewest swarms, if this node leads
+// at least two more, and reports whether it did. A node transfers one swarm at a time.
 func (r *Replica) balanceLeadership(ctx context.Context) bool {
 	svc := r.svc
 	if !svc.transferring.TryLock() {
@@ -61,7 +61,7 @@ func (r *Replica) balanceLeadership(ctx context.Context) bool {
 	defer cancel()
 	fewest, successor := leads(svc.ownStatus())-1, ident.NodeID{}
 	for id, a := range svc.peers.Ask(limited, w.Replicas, wire.Peer.BriefStatus) {
-		if leads(a) < fewest && len(a.Problems) == 0 { // a full or slow disk, for one
+		if leads(a) < fewest && len(a.Problems) == 0 { // for example, a full or slow disk
 			fewest, successor = leads(a), id
 		}
 	}

@@ -78,7 +78,7 @@ func (svc *Service) storeAgain(ctx context.Context, m ident.MailboxID, e envelop
 	}
 	d, _ := svc.view.Current()
 	hash, least := envelope.HashOf(m, e.Namespace, e.Key, e.Body), d.Params.StampDifficulty
-	for bits := least; bits <= least+envelope.MaxRise; bits += 2 { // the mailbox does not say how many it wants
+	for bits := least; bits <= least+envelope.MaxRise; bits += 2 { // the mailbox does not reveal the required work
 		now := unixms.Of(svc.now())
 		put := envelope.Store{Namespace: e.Namespace, TTL: uint32(max(e.Expiry.Sub(now), 0) / time.Second),
 			Body: e.Body, Admission: envelope.SolveStamp(m, hash, now, bits)}

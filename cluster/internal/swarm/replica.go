@@ -25,25 +25,25 @@ type Replica struct {
 	store *mailstore.Store
 	fsm   *FSM
 	group *consensus.Group
-	// of requests on their way through the log
+	// limits the requests in flight through the log
 	signatures *mailstore.Signatures
 
 	mu            sync.Mutex
-	leadership    chan struct{}    // not nil while this replica leads and may serve; closed when it no longer does
-	changed       notify.Broadcast // fired when reign or the leader changes
+	leadership    chan struct{}    // non-nil while this replica serves as leader; closed after
+	changed       notify.Broadcast // fired when leadership or the leader changes
 	watches       map[*leaderWatch]struct{}
 	done          chan struct{}         // closed when work ends
-	damage        chan error            // holds what the replica met in its own files
-	swarmFull     atomic.Bool           // as the leader: too few replicas have room for more
-	filesFull     atomic.Bool           // as the leader: too few have room for more files
+	damage        chan error            // receives errors from the replica's own files
+	swarmFull     atomic.Bool           // leader only: too few replicas have space
+	filesFull     atomic.Bool           // leader only: too few have space for files
 	caughtUp      atomic.Bool           // it has caught up since it was opened
 	probed        atomic.Uint64         // the commit index at which checkBeforeSnapshot passed
-	quorum        atomic.Int32          // as the leader: a majority of the voters
-	leftoverSince time.Time             // as the leader: since when it has rows that moved away; zero: it has none
-	stalled       atomic.Pointer[stall] // as the leader: why slots do not come; nil: they do, or none shall
+	quorum        atomic.Int32          // leader only: a majority of the voters
+	leftoverSince time.Time             // leader only: since when it holds rows of moved slots, or zero
+	stalled       atomic.Pointer[stall] // leader only: why slots do not arrive, or nil
 }
 
-// openReplica starts the node's replica of a swarm, and founds the swarm if it is a new one.
+// openReplica opens the node's replica of a swarm, and bootstraps the swarm if it is new.
 func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica, error) {
 	d, _ := svc.view.Current()
 	w, ok := d.Swarm(id)
@@ -71,8 +71,7 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 		Required: svc.sup.RequiredAtOpen(ctx, k),
 	})
 	if err == nil && w.Config == 1 && self.Incarnation == 0 {
-		// A replica that lost its data must not found the swarm again: it waits until the leader adds its new
-		// name.
+		// A replica that lost its data must not bootstrap again. It waits until the leader adds its new name.
 		err = r.group.Bootstrap(founders(d, w))
 		if err != nil {
 			r.group.Crash()
@@ -96,8 +95,8 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	return r, nil
 }
 
-// openStore opens the mailboxes of a replica. A damaged store is made anew: the replica fills it from its own
-// snapshot and log, and if they do not reach back far enough it is rebuilt as a whole.
+// openStore opens a replica's mailbox store. A damaged store is recreated and refilled from the replica's own
+// snapshot and log. If those do not reach back far enough, the whole replica is rebuilt.
 func (svc *Service) openStore(id ident.SwarmID, o mailstore.Options) (*mailstore.Store, error) {
 	dir := filepath.Join(svc.sup.ReplicaDir(id), "mail")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -116,7 +115,7 @@ func (svc *Service) openStore(id ident.SwarmID, o mailstore.Options) (*mailstore
 	return mailstore.Open(dir, o)
 }
 
-// Fail takes an error that the replica's log or store met. A failed write ends the node.
+// Fail handles an error from the replica's log or store. A failed write stops the node.
 func (r *Replica) Fail(err error) {
 	if supervisor.IsFatal(err) {
 		r.svc.cfg.OnFatal(err)
@@ -129,7 +128,7 @@ func (r *Replica) Fail(err error) {
 func (r *Replica) closeFor(err error) {
 	select {
 	case r.damage <- err:
-	default: // it is being closed for an earlier one
+	default: // an earlier error is already closing it
 	}
 }
 
@@ -139,14 +138,17 @@ func (r *Replica) ID() ident.SwarmID { return r.id }
 // Store returns the replica's mailboxes.
 func (r *Replica) Store() *mailstore.Store { return r.store }
 
+// Raft implements supervisor.Replica.
 func (r *Replica) Raft() *consensus.Group { return r.group }
 
+// CaughtUp implements supervisor.Replica.
 func (r *Replica) CaughtUp() bool { return r.caughtUp.Load() }
 
+// Failed implements supervisor.Replica.
 func (r *Replica) Failed() <-chan error { return r.damage }
 
-// founders lists the servers of a new swarm, its first leader first: leaders are dealt out so that no node
-// has more than its share.
+// founders returns the servers of a new swarm with its first leader first. Leaders are spread evenly over the
+// nodes.
 func founders(d *directory.Directory, w *directory.Swarm) []consensus.Server {
 	leads := make(map[ident.NodeID]int)
 	var first ident.NodeID
@@ -177,7 +179,7 @@ func founders(d *directory.Directory, w *directory.Swarm) []consensus.Server {
 	return servers
 }
 
-// Run does the leader's duties whenever this replica leads. It ends with ctx.
+// Run performs the leader's duties whenever this replica leads, until ctx ends.
 func (r *Replica) Run(ctx context.Context) {
 	defer close(r.done)
 	defer r.setLeadership(nil)
@@ -191,7 +193,7 @@ func (r *Replica) Run(ctx context.Context) {
 			r.lead(ctx, changes)
 			r.setLeadership(nil)
 		} else {
-			r.setLeadership(nil) // wakes those who wait to learn who leads
+			r.setLeadership(nil) // wakes the requests that wait for a leader
 		}
 		select {
 		case <-changes:
@@ -210,7 +212,7 @@ func (r *Replica) Crash() {
 	}
 	r.svc.mu.Unlock()
 	r.group.Crash()
-	_ = r.store.Crash() // frees the file for whoever opens it next
+	_ = r.store.Crash() // releases the file lock
 }
 
 // close stops the replica gracefully.

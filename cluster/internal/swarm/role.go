@@ -9,11 +9,11 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// catchUp returns once the replica leads, or has all that its leader had when it was asked: until then the
-// node is not ready.
+// catchUp waits until the replica leads or has applied everything that its leader had when first asked. The
+// node is not ready before that.
 func (r *Replica) catchUp(ctx context.Context) {
 	var target uint64
-	var by ident.NodeID // who said so
+	var by ident.NodeID // the leader that reported the target
 	for ctx.Err() == nil {
 		leadership, leader, known, changed := r.Role()
 		if known && leadership == nil && leader != by {
@@ -33,7 +33,7 @@ func (r *Replica) catchUp(ctx context.Context) {
 	}
 }
 
-// setLeadership records whether this replica serves as leader, and tells everyone who waits.
+// setLeadership records whether this replica serves as leader, and wakes all waiters.
 func (r *Replica) setLeadership(leadership chan struct{}) {
 	defer r.svc.cfg.Changed.Fire()
 	r.mu.Lock()
@@ -52,8 +52,8 @@ func (r *Replica) setLeadership(leadership chan struct{}) {
 	}
 }
 
-// Role returns who serves as leader: this replica (reign is not nil, and closed when it ends), or another
-// node. changed is closed when the answer may be different.
+// Role returns the swarm's leader. If this replica leads, leadership is non-nil and is closed when that ends.
+// changed is closed when the result may have changed.
 func (r *Replica) Role() (leadership <-chan struct{}, leader ident.NodeID, known bool, changed <-chan struct{}) {
 	r.mu.Lock()
 	changed = r.changed.Watch()
@@ -68,7 +68,7 @@ func (r *Replica) Role() (leadership <-chan struct{}, leader ident.NodeID, known
 	return nil, leader, known && leader != r.svc.id, changed
 }
 
-// whenMoved returns a channel that is closed when another node than leader serves as the swarm's leader.
+// whenMoved returns a channel that is closed when a node other than leader leads the swarm.
 func (r *Replica) whenMoved(leader ident.NodeID) (moved <-chan struct{}, stop context.CancelFunc) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,5 +87,5 @@ type leaderWatch struct {
 	moved  chan struct{}
 }
 
-// StopServing ends the replica's service as the leader, until it notices that it still leads.
+// StopServing stops serving as the leader until the replica notices that it still leads.
 func (r *Replica) StopServing() { r.setLeadership(nil) }

@@ -133,6 +133,7 @@ func (svc *Service) Replicas() []*Replica {
 
 func (svc *Service) now() time.Time { return svc.clock.Now() }
 
+// Replica returns the node's replica of a swarm, or nil if none is open.
 func (svc *Service) Replica(id ident.SwarmID) *Replica {
 	svc.mu.Lock()
 	defer svc.mu.Unlock()

@@ -16,36 +16,35 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// How slots move from one swarm to another. Everybody does what the signed directory says, so whoever takes
-// over from a leader goes on where it was:
+// A slot move is driven by the signed directory, so a new leader continues where the last one stopped:
 //
-//   - both swarms configure themselves: the one that has the slots notes what changes in them;
-//   - the leader of the other one copies (importSlots), and reports to the directory when it has nearly all;
-//   - the directory freezes the slots: their swarm takes nothing for them once that is in its log, and
-//     requests wait where they came in;
-//   - the rest is copied, and each replica of both swarms vouches for what it has;
-//   - the directory gives the slots to the other swarm; the first one removes its copy after a while.
+//   - Both swarms configure themselves, and the source starts tracking changes to the slots.
+//   - The destination's leader copies the rows (importSlots) and reports when it is nearly done.
+//   - The directory freezes the slots. Once that is in the source's log it accepts no writes to them, and
+//     requests wait at the node that received them.
+//   - The remaining rows are copied, and each replica of both swarms reports a digest.
+//   - The directory assigns the slots to the destination. The source deletes its copy after a delay.
 const (
-	// thawedFor is how long slots stay as they are after that; it doubles each time, up to thawedMost.
+	// thawedFor is the delay before thawed slots are frozen again. It doubles each time, up to thawedMost.
 	thawedFor  = 10 * time.Second
 	thawedMost = 10 * time.Minute
-	// copyPause is between two looks at what changes while nothing does.
+	// copyPause is the polling interval while there are no changes to copy.
 	copyPause = 5 * time.Millisecond
-	// tidyAfter is how long a swarm keeps its copy of slots that it gave away.
+	// tidyAfter is how long a swarm keeps its copy of slots that have moved away.
 	tidyAfter = time.Minute
-	// clockSlack is how far a swarm's clock may be ahead when slots come: their mail would end early.
+	// clockSlack is how far a swarm's clock may be ahead when slots arrive. Their mail would expire early.
 	clockSlack = 5 * time.Second
 	// attemptLimit is how long the first attempt to copy a step may take. It doubles with each further one.
 	attemptLimit = time.Minute
 )
 
-// stall says why and since when slots do not arrive.
+// stall records why and since when slots have not arrived.
 type stall struct {
 	what  string
 	since time.Time
 }
 
-// importSlots copies the slots that come to this swarm, while this replica leads it.
+// importSlots copies incoming slots for as long as this replica leads.
 func (r *Replica) importSlots(ctx context.Context) {
 	var c importState
 	for ctx.Err() == nil {
@@ -70,13 +69,13 @@ func (r *Replica) importSlots(ctx context.Context) {
 	}
 }
 
-// importState is what the leader of the swarm that gets slots remembers of it.
+// importState is the destination leader's state of a slot move.
 type importState struct {
 	move     uint64 // its ID
 	number   uint64 // of the step
 	since    time.Time
-	wait     time.Duration // from since until the slots may be frozen again
-	reported bool          // that the slots can be frozen
+	wait     time.Duration // the delay after since until the slots may be frozen again
+	reported bool          // it has reported that the slots can be frozen
 	source   int           // index of the replica that answered last
 
 	// Any replica may export false rows, or a cursor that leads nowhere. Then the digests differ, and the
@@ -99,7 +98,7 @@ func (c *importState) tryNextSource() {
 	}
 }
 
-// step begins a step of m. Slots that could not be moved while they were frozen wait longer each time.
+// step begins a step of m. Each failed freeze doubles the delay before the next.
 func (c *importState) step(m *directory.SlotMove, now time.Time) {
 	next := importState{move: m.ID, number: m.Number, since: now, source: c.source, from: m.From, first: m.First}
 	switch {
@@ -115,7 +114,7 @@ func (c *importState) step(m *directory.SlotMove, now time.Time) {
 	*c = next
 }
 
-// copySlots makes one step, and returns how long the next one may wait.
+// copySlots copies one batch and returns the delay before the next.
 func (r *Replica) copySlots(ctx context.Context, c *importState) (pause time.Duration, err error) {
 	d, _ := r.svc.view.Current()
 	m := d.Moving
@@ -182,8 +181,8 @@ func (r *Replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 	return copyPause, err
 }
 
-// prepareImport prepares the swarm for slots: nothing may be left of them from earlier, and what is due goes now,
-// because nothing ends while they come. Their mail must not end early by a clock that is ahead.
+// prepareImport prepares the swarm for incoming slots. It deletes leftover rows of those slots, and expires
+// what is due, because nothing expires during an import. It fails while the swarm's clock is ahead.
 func (r *Replica) prepareImport(ctx context.Context, m *directory.SlotMove) error {
 	if ahead := r.store.Clock().Sub(unixms.Of(r.svc.now())); ahead > clockSlack {
 		return fault.New(fault.Unavailable, "take slots",
@@ -204,7 +203,7 @@ func (r *Replica) prepareImport(ctx context.Context, m *directory.SlotMove) erro
 	return r.remove(ctx, m.First, m.Last)
 }
 
-// remove deletes what is left of slots that the swarm does not have.
+// remove deletes leftover rows of slots that the swarm does not own.
 func (r *Replica) remove(ctx context.Context, first, last ident.Slot) error {
 	for r.store.Untidy(first, last) {
 		if _, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
@@ -216,7 +215,7 @@ func (r *Replica) remove(ctx context.Context, first, last ident.Slot) error {
 	return nil
 }
 
-// fetch asks the replicas of the other swarm for the next rows, first the one that answered last.
+// fetch requests the next rows from the source's replicas, starting with the one that answered last.
 func (r *Replica) fetch(ctx context.Context, d *directory.Directory, have statemachine.Imported,
 	c *importState) (p *wire.Exported, err error) {
 	w, _ := d.Swarm(d.Moving.From) // the directory lists it

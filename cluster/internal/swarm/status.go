@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// StalledAfter is when it is a problem that slots do not move.
+// StalledAfter is how long a slot move may make no progress before status reports it.
 const StalledAfter = 10 * time.Second
 
 // AddStatus adds the node's swarm replicas and their problems to s.
@@ -37,7 +37,7 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 	s.Problems = append(s.Problems, svc.clockProblems(led)...)
 }
 
-// clockProblems says what is wrong with this node's clock, and with those of the swarms that it leads.
+// clockProblems reports problems with this node's clock and with those of the swarms that it leads.
 func (svc *Service) clockProblems(led []*Replica) (out []string) {
 	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	out = svc.clock.Problems()

@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// Portions in which a subscription reads the store.
+// Limits of one read from the store.
 const (
 	pushCount = 64
-	pushBytes = 64 << 10 // what a subscription holds while its client reads nothing
+	pushBytes = 64 << 10 // bounds the memory of a subscription whose client does not read
 )
 
-// subscription is one client's subscription on this node. Its cursor moves with what the client was given, so
-// it can go on at any replica.
+// subscription is one client's subscription on this node. Its cursor follows what was delivered, so it can
+// continue at any replica.
 type subscription struct {
 	in     statemachine.Ingress
 	sub    *envelope.Subscribe
@@ -27,12 +27,12 @@ type subscription struct {
 	handle func(envelope.Envelope) error
 }
 
-// errHandle marks an error of a subscription's own handle, which ends it whatever its kind.
+// errHandle wraps an error from a subscription's callback, which always ends the subscription.
 type errHandle struct{ error }
 
 func (e errHandle) Unwrap() error { return e.error }
 
-// deliver hands an envelope on, unless the subscriber has it already.
+// deliver passes an envelope to the subscriber unless it was delivered before.
 func (s *subscription) deliver(e envelope.Envelope) error {
 	if e.Seq <= s.cursor {
 		return nil
@@ -44,14 +44,7 @@ func (s *subscription) deliver(e envelope.Envelope) error {
 	return nil
 }
 
-// Subscribe follows a mailbox: it gives handle what came after the subscription's cursor and then every
-// envelope as it is stored, in order of sequence numbers, without a gap or a duplicate, across changes of the
-// swarm's leader. handle may block; that holds back this subscription alone. signed is as in Do, with an
-// encoded envelope.Subscribe.
-//
-// It returns when ctx ends (ctx's error), when handle fails (its error), or with a *fault.Error: Stale with
-// the certificate log's head when the mailbox's authority changed, Unavailable when the node stops, and the
-// refusals of Do.
+// Subscribe follows a mailbox. See cluster.Node.Subscribe.
 func (svc *Service) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	handle func(envelope.Envelope) error) error {
 	const op = "subscribe"
@@ -79,7 +72,7 @@ func (svc *Service) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 			return own.error
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case fault.KindOf(err) == fault.WrongSwarm: // the mailbox is on its way, and the directory will say where
+		case fault.KindOf(err) == fault.WrongSwarm: // the mailbox is moving; wait for the next directory
 			retry.Wait(ctx, svc.view.Changes(), retryPause)
 			continue
 		case fault.KindOf(err) != fault.Unavailable:
@@ -96,8 +89,8 @@ func (svc *Service) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	}
 }
 
-// attach serves a subscription through whoever leads the swarm now. It returns Unavailable when that is over;
-// then it has waited for a reason to try again.
+// attach serves a subscription through the current leader. When that ends it waits until a retry makes sense,
+// and returns Unavailable.
 func (r *Replica) attach(ctx context.Context, s *subscription) error {
 	leadership, leader, known, changed := r.Role()
 	var err error
@@ -115,9 +108,9 @@ func (r *Replica) attach(ctx context.Context, s *subscription) error {
 	return err
 }
 
-// serve gives a subscription, on the leader, what its own state machine applies, until the reign ends.
+// serve delivers envelopes from the leader's own state machine until its leadership ends.
 func (r *Replica) serve(ctx context.Context, s *subscription, leadership <-chan struct{}) error {
-	wake, detach := r.fsm.hub.attach(s.sub.Mailbox) // before the first look, so that nothing falls between
+	wake, detach := r.fsm.hub.attach(s.sub.Mailbox) // attach before the first read, so that no change is missed
 	defer detach()
 	if err := r.store.VerifySubscribe(s.in, s.sub); err != nil {
 		return err
@@ -127,7 +120,7 @@ func (r *Replica) serve(ctx context.Context, s *subscription, leadership <-chan 
 		if err != nil {
 			return err
 		}
-		// Looked at after reading: what was read while the authority still held is the subscriber's.
+		// Check after reading: the subscriber is entitled to what was read while the authority still held.
 		if err := r.store.StillAllowed(s.sub); err != nil {
 			return err
 		}

@@ -4,7 +4,7 @@ import (
 	"sync"
 )
 
-// tasks are goroutines that Run waits for. Requests begin some of them, and may still try to while Run ends.
+// tasks tracks goroutines that Run waits for. Requests start some of them, possibly while Run is ending.
 type tasks struct {
 	mu      sync.Mutex
 	ended   bool
@@ -22,7 +22,7 @@ func (t *tasks) begin(f func()) bool {
 	return true
 }
 
-// end waits for every task; none begins any more.
+// end waits for all tasks and lets no more begin.
 func (t *tasks) end() {
 	t.mu.Lock()
 	t.ended = true

@@ -17,18 +17,18 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// validator says what this node takes from the leader of a swarm, which may lie: commands that an honest one
-// could have proposed, by this node's clock, the directory that it knows, and the signatures of clients.
+// validator accepts only those entries from a swarm's leader that an honest leader could have proposed,
+// judging by this node's clock, its directory and the clients' signatures.
 type validator struct {
 	svc        *Service
 	id         ident.SwarmID
 	store      *mailstore.Store
 	signatures *mailstore.Signatures
 
-	latest atomic.Int64 // the newest stamp that was taken, as unixms.Time; 0: none yet
+	latest atomic.Int64 // the newest accepted timestamp, as unixms.Time; 0 if none
 }
 
-// Commands implements consensus.Judge.
+// Commands implements consensus.Validator.
 func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 	latest := cmp.Or(unixms.Time(j.latest.Load()), j.store.Clock())
 	for _, p := range commands {
@@ -43,7 +43,7 @@ func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 			return err
 		}
 		if latest = max(latest, c.StampedAt()); excused {
-			latest = c.StampedAt() // so are those behind it
+			latest = c.StampedAt() // so are the commands behind it
 		}
 		switch c := c.(type) {
 		case *statemachine.Config:
@@ -63,7 +63,7 @@ func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 	return nil
 }
 
-// configuration wants what the signed directory says.
+// configuration checks a configuration command against the signed directory.
 func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) error {
 	const op = "check configuration"
 	d, _ := j.svc.view.Current()
@@ -72,7 +72,7 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 			got.DirectoryVersion, j.svc.view.Version())
 	}
 	for _, d := range []*directory.Directory{d, j.svc.view.Earlier(got.DirectoryVersion)} {
-		if d == nil { // it came and went without this node
+		if d == nil { // this node never saw that version
 			return j.svc.sup.CommittedElsewhere(j.id, j.replicas(), o)
 		}
 		if want, err := configOf(d, j.id); err == nil && got.Says(&want) {
@@ -82,19 +82,19 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 	return fault.New(fault.Denied, op, "is not what version %d of the directory says", got.DirectoryVersion)
 }
 
-// Members implements consensus.Judge.
+// Members implements consensus.Validator.
 func (j *validator) Members(o consensus.Offer, had, want []consensus.Server) error {
 	unknown, err := supervisor.CheckMembers(j.svc.membersOf(j.id), had, want)
 	switch {
 	case err != nil && j.svc.outdated(o.Leader):
-		return fault.Wrap(fault.Unavailable, "check members", err) // a newer directory may say why
+		return fault.Wrap(fault.Unavailable, "check members", err) // a newer directory may justify it
 	case err == nil && unknown:
 		return j.svc.sup.CommittedElsewhere(j.id, j.replicas(), o)
 	}
 	return err
 }
 
-// outdated reports whether any node but the leader of a swarm has a newer directory than this one.
+// outdated reports whether any node other than the swarm's leader has a newer directory than this one.
 func (svc *Service) outdated(leader ident.NodeID) bool {
 	d, _ := svc.view.Current()
 	var nodes []ident.NodeID
@@ -113,7 +113,7 @@ func (svc *Service) outdated(leader ident.NodeID) bool {
 	return false
 }
 
-// replicas are the nodes that the directory gives the swarm.
+// replicas returns the nodes that the directory assigns to the swarm.
 func (j *validator) replicas() []ident.NodeID {
 	if d, _ := j.svc.view.Current(); d != nil {
 		if w, ok := d.Swarm(j.id); ok {
@@ -123,7 +123,7 @@ func (j *validator) replicas() []ident.NodeID {
 	return nil
 }
 
-// Snapshot implements consensus.Judge.
+// Snapshot implements consensus.Validator.
 func (j *validator) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
 	r := j.svc.Replica(j.id)
 	if r == nil {
@@ -136,7 +136,7 @@ func (j *validator) Snapshot(leader ident.NodeID, index, term uint64) (*consensu
 	return sum, r.checkBeforeSnapshot()
 }
 
-// membersOf are the servers that the directory gives a swarm.
+// membersOf returns the Raft servers that the directory assigns to a swarm.
 func (svc *Service) membersOf(id ident.SwarmID) (out []consensus.ServerID) {
 	d, _ := svc.view.Current()
 	if d == nil {
@@ -153,7 +153,7 @@ func (svc *Service) membersOf(id ident.SwarmID) (out []consensus.ServerID) {
 	return out
 }
 
-// configOf is what a directory says of a swarm. Errors: Unavailable (it does not list it).
+// configOf returns a swarm's configuration in a directory. Errors: Unavailable (the swarm is not listed).
 func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, err error) {
 	w, ok := d.Swarm(id)
 	if !ok {
