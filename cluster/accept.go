@@ -37,7 +37,8 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 		return nil, fault.New(fault.Unavailable, op, "its replica is not open")
 	}
 	if _, leader, known, _ := r.Role(); known {
-		return nil, fault.New(fault.Denied, op, "node %s leads it: damaged replicas are rebuilt without a hand",
+		return nil, fault.New(fault.Denied, op, "node %s leads it, so damaged replicas are rebuilt "+
+			"automatically",
 			leader.Short())
 	}
 	left, err := n.swarms.CopyOf(r)

@@ -289,7 +289,7 @@ func TestOperatorAcceptsTheLastCopy(t *testing.T) {
 				for _, n := range c.nodes {
 					n.start()
 				}
-				c.waitForProblem(t, last.node, "swarm 1 takes no stores: most of its replicas")
+				c.waitForProblem(t, last.node, "swarm 1 rejects writes: most of its replicas")
 				m, seqs := c.boxes[1], c.seqs[1]
 				copied, err := last.node.AcceptCopy(t.Context(), 1, true)
 				if err != nil || copied.Aside != (name == "damaged") || len(copied.Others) != 2 {

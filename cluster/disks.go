@@ -25,7 +25,7 @@ func (n *Node) watchDisk(ctx context.Context) error {
 				r.StopServing()
 			}
 			// The log file may be on the same disk.
-			go n.cfg.Logger.Error("the disk hangs, other nodes take over", "err", err)
+			go n.cfg.Logger.Error("the disk hangs, giving up leadership", "err", err)
 		}
 		n.changed.Fire()
 		select {
@@ -61,20 +61,21 @@ func (n *Node) diskProblems() (out []string) {
 	}
 	if slow := n.disk.Slow(); slow > 0 {
 		out = append(out, "the disk is slow, a write takes "+slow.Round(time.Millisecond).String()+
-			": see what else uses it (iostat -x 5)")
+			": check what else uses it (iostat -x 5)")
 	}
 	return out
 }
 
 func roomProblem(room disk.Room, dir string) string {
-	advice := ": delete what is not Starling's, or enlarge the disk of " + dir
+	advice := ": delete files that are not Starling's, or enlarge the disk of " + dir
 	switch {
 	case room.Level == disk.Roomy:
 		return ""
 	case room.Level == disk.Low && room.Tight:
-		return "the disk fills up, " + room.String() + "; what is left is for messages, not for files" + advice
+		return "the disk is filling up, " + room.String() + "; the rest is reserved for messages, so files " +
+			"are rejected" + advice
 	case room.Level == disk.Low:
-		return "the disk fills up, " + room.String() + advice
+		return "the disk is filling up, " + room.String() + advice
 	}
-	return "the disk is full, " + room.String() + "; it takes no more stores until there is room" + advice
+	return "the disk is full, " + room.String() + "; it rejects writes until space is free" + advice
 }

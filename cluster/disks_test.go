@@ -267,10 +267,10 @@ func TestFilesLeaveRoomForMessages(t *testing.T) {
 		}
 		volumes[1].fill(30)
 		await(t, "files to be refused", func() bool { return errors.Is(blob(60_001), fault.Limited) })
-		if err := blob(60_001); !strings.Contains(err.Error(), "no room for more files") {
+		if err := blob(60_001); !strings.Contains(err.Error(), "no space for more files") {
 			t.Errorf("got %v, want the reason", err)
 		}
-		if !hasProblem(t, c.nodes[1].node, "for messages, not for files") {
+		if !hasProblem(t, c.nodes[1].node, "so files are rejected") {
 			t.Error("status does not say that files are refused")
 		}
 		if err := blob(2_000); err != nil {

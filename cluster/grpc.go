@@ -263,7 +263,7 @@ func (f *followStream) handle(ctx context.Context, q *wire.Follow) error {
 	sub := f.subs[q.ID]
 	switch {
 	case q.Open != nil && (sub != nil || len(f.subs) >= maxFollows):
-		return fault.New(fault.Invalid, "follow", "subscription %d is open already, or too many are", q.ID)
+		return fault.New(fault.Invalid, "follow", "subscription %d is already open, or too many are open", q.ID)
 	case q.Open != nil:
 		ctx, cancel := context.WithCancel(ctx)
 		sub = &forwardedSub{cancel: cancel, credit: make(chan uint32, swarm.Window)}

@@ -138,7 +138,7 @@ func TestFollowersRefuseALeaderThatLies(t *testing.T) {
 				}},
 			{"an entry that does not decode", "decode raft entry",
 				func(*mailbox, statemachine.Config) []liar.Entry { return []liar.Entry{{Data: []byte{9}}} }},
-			{"an unsigned delete", "a signature is wanted",
+			{"an unsigned delete", "a signature is required",
 				func(m *mailbox, _ statemachine.Config) []liar.Entry {
 					return commands(request(now(), m, [32]byte{}, envelope.DeleteBefore{Before: year6429}))
 				}},
@@ -147,17 +147,17 @@ func TestFollowersRefuseALeaderThatLies(t *testing.T) {
 					return commands(request(now(), m, publicOf(m.own),
 						envelope.DeleteBefore{Before: year6429}))
 				}},
-			{"a configuration of its own", "is not what version",
+			{"a configuration of its own", "does not match version",
 				func(_ *mailbox, have statemachine.Config) []liar.Entry {
 					have.Stamp, have.Number, have.QuotaBytes = now(), have.Number+1, 1
 					return commands(&have)
 				}},
-			{"a configuration of a directory to come", "is of directory version",
+			{"a configuration of a directory to come", "is based on directory version",
 				func(_ *mailbox, have statemachine.Config) []liar.Entry {
 					have.Stamp, have.Number, have.DirectoryVersion = now(), have.Number+1, 1<<63
 					return commands(&have)
 				}},
-			{"a group of its own", "loses its vote",
+			{"a group of its own", "would lose its vote",
 				func(*mailbox, statemachine.Config) []liar.Entry {
 					return []liar.Entry{{Members: true, Data: liar.Members(nameOf(bad.cfg.id()))}}
 				}},
@@ -369,7 +369,7 @@ func TestDirectoryLeaderAloneChangesNothing(t *testing.T) {
 		}
 		small := *honest[0].node.dir.Replica().BootstrapCommand(unixms.Of(time.Now()))
 		small.Params.QuotaBytes = 1
-		lie(honest[0], dirstate.Encode(&small), "configuration is not this node's")
+		lie(honest[0], dirstate.Encode(&small), "configuration differs from this node's")
 
 		honest[1].start()
 		bad.start()

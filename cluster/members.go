@@ -49,7 +49,8 @@ func decodeMeta(p []byte) (*meta, error) {
 		!s.CopyBytes(m.proof[:]) || !s.ReadUint8(&roles) ||
 		!s.ReadUint32(&m.incarnation) || !s.ReadUint16(&m.expect) || !s.ReadUint8LengthPrefixed(&addr) ||
 		len(addr) == 0 || !s.Empty() {
-		return nil, fault.New(fault.Invalid, "decode gossip metadata", "is malformed or of another version")
+		return nil, fault.New(fault.Invalid, "decode gossip metadata", "is malformed or has an unknown "+
+			"version")
 	}
 	m.roles, m.peerAddr = directory.Role(roles), string(addr)
 	return m, nil

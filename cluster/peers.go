@@ -47,7 +47,7 @@ func (n *Node) admitRaft(c net.Conn, group ident.SwarmID) error {
 		ok = n.view.IsReplica(group, id)
 	}
 	if !ok {
-		return fault.New(fault.Denied, "accept raft connection", "node %s is no member of group %s",
+		return fault.New(fault.Denied, "accept raft connection", "node %s is not a member of group %s",
 			id.Short(), group)
 	}
 	return nil

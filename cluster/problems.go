@@ -30,10 +30,10 @@ func signerRenewalProblems(set *directory.SignerSet) []Problem {
 	if left > fewChanges {
 		return nil
 	}
-	what := "signers that are lost can be replaced by the others " + strconv.Itoa(int(left)) +
-		" more times, then the admin key has to sign"
+	what := "the signers can replace lost signers " + strconv.Itoa(int(left)) +
+		" more times before the admin key must sign"
 	if left == 0 {
-		what = "signers that are lost are not replaced by themselves any more, until the admin key has signed"
+		what = "lost signers are no longer replaced automatically until the admin key has signed"
 	}
 	return []Problem{{What: what, Try: "swarmd signer renew --admin-key admin.key"}}
 }
@@ -41,8 +41,8 @@ func signerRenewalProblems(set *directory.SignerSet) []Problem {
 // signerProblems reports unreachable signers, both before and after the directory can no longer be signed.
 func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, away []string) []Problem {
 	start, until := "; start "+strings.Join(away, " or "), d.ValidUntil.Time().Add(directory.Grace)
-	late := ": nodes cannot come, go or move, and after " + until.UTC().Format("2006-01-02 15:04") +
-		" UTC clients need answers of more than half of them"
+	late := ": nodes cannot join, leave or move, and after " + until.UTC().Format("2006-01-02 15:04") +
+		" UTC clients need answers from more than half of them"
 	switch spare := len(set.Signers) - int(set.T); {
 	case !led:
 		return []Problem{{What: "the directory has no leader" + late + start, Try: signerList}}
@@ -75,13 +75,13 @@ func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.Signer
 		return append(out, lost)
 	}
 	if w.Leader.IsZero() {
-		what := "swarm " + w.ID.String() + " has no leader: it takes no stores"
+		what := "swarm " + w.ID.String() + " has no leader: it rejects writes"
 		if len(away) > 0 {
 			what += "; start " + strings.Join(away, " or ")
 		}
 		if len(away) > len(w.Replicas)/2 && len(away) < len(w.Replicas) {
-			what += "; if they are gone for good, run `swarmd swarm accept " + w.ID.String() +
-				" --dry-run` at a node that has a copy"
+			what += "; if they are permanently lost, run `swarmd swarm accept " + w.ID.String() +
+				" --dry-run` on a node that has a copy"
 		}
 		return append(out, Problem{What: what, Try: show})
 	}
@@ -104,13 +104,13 @@ func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) 
 	if !w.Leader.IsZero() || len(w.Replicas)-len(empty) > len(w.Replicas)/2 {
 		return p, false
 	}
-	left := "no other has anything"
+	left := "no other node has a copy"
 	if best.Last > 0 {
-		left = "node " + best.Node.Short() + " has all up to entry " + strconv.FormatUint(best.Last, 10)
+		left = "node " + best.Node.Short() + " has the log up to entry " + strconv.FormatUint(best.Last, 10)
 	}
-	return Problem{What: "swarm " + w.ID.String() + " takes no stores: most of its replicas, on " +
+	return Problem{What: "swarm " + w.ID.String() + " rejects writes: most of its replicas, on " +
 		strings.Join(empty, " and ") + ", were damaged and set aside; " + left +
-		"; start what is down, or decide which copy goes on, at its node",
+		"; start the nodes that are down, or accept the best copy on its node",
 		Try: "swarmd swarm accept " + w.ID.String() + " --dry-run"}, true
 }
 
@@ -192,15 +192,16 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 		p := Problem{Try: "swarmd node show " + l.node.Short()}
 		switch applied, known := peers.AppliedIn(a, l.group); {
 		case l.group == 0 && a.DirectoryVersion < l.want:
-			p.What = fmt.Sprintf("%s has version %d of the directory, others have %d: it may not know who has a mailbox",
+			p.What = fmt.Sprintf("%s has version %d of the directory, others have %d: it may route "+
+				"requests to the wrong swarm",
 				name, a.DirectoryVersion, l.want)
 		case l.group == 0:
 			continue
 		case !known && len(a.Problems) == 0:
-			p.What = fmt.Sprintf("%s runs, and its replica of swarm %s does not", name, l.group)
+			p.What = fmt.Sprintf("%s is running, but its replica of swarm %s is not", name, l.group)
 		case known && applied < l.want:
-			p.What = fmt.Sprintf("%s: its replica of swarm %s is %d entries behind, and does not catch up: its disk or "+
-				"its network is too slow", name, l.group, l.want-applied)
+			p.What = fmt.Sprintf("%s: its replica of swarm %s is %d entries behind and is not catching "+
+				"up: its disk or network is too slow", name, l.group, l.want-applied)
 		default:
 			continue
 		}

@@ -20,8 +20,8 @@ func descriptorProblem(open, limit int) string {
 	if limit == 0 || float64(open) < nearly*float64(limit) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d file descriptors are in use, connections have to wait: raise the limit "+
-		"(ulimit -n, or LimitNOFILE= of the service)", open, limit)
+	return fmt.Sprintf("%d of %d file descriptors are in use, so connections may have to wait: raise the "+
+		"limit (ulimit -n, or LimitNOFILE= of the service)", open, limit)
 }
 
 // memoryProblem describes a shortage of memory according to the kernel's files below root. It returns "" if
@@ -34,8 +34,8 @@ func memoryProblem(root fs.FS) string {
 	if limit == 0 || float64(used) < nearly*float64(limit) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d MB of memory are in use, a node that finds none is killed: give it more, "+
-		"or end what else runs there", used>>20, limit>>20)
+	return fmt.Sprintf("%d of %d MB of memory are in use, and the node is killed if it runs out: add "+
+		"memory, or stop other processes", used>>20, limit>>20)
 }
 
 // groupMemory returns the memory use of this process's control group, without file caches, and its limit. The

@@ -32,7 +32,7 @@ var errCrash = errors.New("crashed")
 // process should exit), Unavailable (an address cannot be bound), ErrClone.
 func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	if n.started.Swap(true) {
-		return fault.New(fault.Internal, "run node", "it ran already")
+		return fault.New(fault.Internal, "run node", "it has already run")
 	}
 	defer close(n.ended)
 	if err := os.MkdirAll(n.cfg.Dir, 0o700); err != nil {

@@ -233,7 +233,7 @@ func TestSlotsStandStillAndGoOn(t *testing.T) {
 		orders(Order{Verb: MoveSlots, Slots: Transfer{To: 2}}, func(d *directory.Directory) bool { return d.Moving != nil })
 		time.Sleep(2 * swarm.StalledAfter)
 		reported := fmt.Sprint(first.Status(t.Context()).Problems)
-		if !strings.Contains(reported, "slots have not come") || !strings.Contains(reported, "swarm halt") {
+		if !strings.Contains(reported, "have been stalled") || !strings.Contains(reported, "swarm halt") {
 			t.Errorf("slots stand still, and the status says %s", reported)
 		}
 		orders(Order{Verb: Halt}, halves)

@@ -123,7 +123,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		s.Problems = append(s.Problems, w.problems(d, n.view.SignerSet())...)
 		if w.Differ {
 			s.Problems = append(s.Problems, Problem{What: "replicas of swarm " + w.ID.String() +
-				" have different states: one lied or is damaged, or runs another version",
+				" have different states: one is faulty or damaged, or runs another version",
 				Try: "swarmd swarm show " + w.ID.String()})
 		}
 	}
@@ -135,8 +135,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	s.Problems = append(s.Problems, signerRenewalProblems(n.view.SignerSet())...)
 	if _, err := d.CheckTime(n.now()); err != nil || n.now().After(s.ValidUntil) {
 		s.Problems = append(s.Problems,
-			Problem{What: "the directory is past its validity: the signers have no quorum, or a clock is " +
-				"wrong", Try: "swarmd swarm show 0"})
+			Problem{What: "the directory has expired: the signers have no quorum, or a clock is wrong", Try: "swarmd swarm show 0"})
 	}
 	return s
 }
@@ -194,7 +193,7 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 	s := &wire.NodeStatus{Name: n.cfg.Name[:min(len(n.cfg.Name), wire.MaxNodeName)],
 		DirectoryVersion: n.view.Version(), Now: n.cfg.wallClock(), Instance: n.instance}
 	if err := n.disk.Hung(); err != nil { // the calls below could block on the disk
-		s.Problems = []string{err.Error() + ", other nodes took over: see what dmesg says of it"}
+		s.Problems = []string{err.Error() + ", other nodes took over: check dmesg for disk errors"}
 		return s
 	}
 	s.Problems = n.diskProblems()

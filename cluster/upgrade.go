@@ -204,7 +204,7 @@ func (u *upgrade) stageSwarm(name string) error {
 }
 
 func (u *upgrade) stageLog(from, to string, emptyState func(index, term uint64) []byte) error {
-	err := error(fault.New(fault.Corrupt, "open log", "its table is damaged or missing"))
+	err := error(fault.New(fault.Corrupt, "open log", "its WAL metadata is damaged or missing"))
 	if consensus.IsLegacy(from) {
 		err = consensus.Upgrade(from, to, cmp.Or(u.cfg.WALSegmentBytes, consensus.DefaultSegmentBytes),
 			emptyState)

@@ -64,7 +64,7 @@ func openKeyring(dir string, now time.Time, log *slog.Logger) (k *keyring, fresh
 		return nil, false, err
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("the onion keys are damaged, and made anew", "file", k.path, "err", err)
+		log.Warn("the onion keys are damaged and will be replaced", "file", k.path, "err", err)
 	}
 	// Nothing is erased here: the directory that says which keys are still in use may not be known yet.
 	return k, err != nil, k.rotate(now, 0)
@@ -110,7 +110,7 @@ func decodeKeys(b []byte) ([]periodKey, error) {
 		s.CopyBytes(seed[:])
 		k.seed = private.KeyOf(seed)
 		if i > 0 && k.period <= keys[i-1].period {
-			return nil, fault.New(fault.Corrupt, op, "periods do not rise")
+			return nil, fault.New(fault.Corrupt, op, "periods do not increase")
 		}
 		var err error
 		if k.key, err = onion.ParsePrivate(k.seed); err != nil {

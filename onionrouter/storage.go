@@ -166,7 +166,7 @@ func (e *storageEnd) start(m onion.Received) bool {
 // admit says why a request or a subscription is more than the circuit may have; nil if it is not. mu is held.
 func (e *storageEnd) admit(m onion.Received) *fault.Error {
 	if len(e.streams) >= onion.MaxStreams {
-		return fault.New(fault.Limited, "", "more than %d streams at work", onion.MaxStreams)
+		return fault.New(fault.Limited, "", "more than %d active streams", onion.MaxStreams)
 	}
 	most := e.c.r.params()
 	if m.Command == onion.Sub {
@@ -221,7 +221,7 @@ func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 	if len(b) == 0 || len(b) > maxAnswer {
 		e.forget(m.Stream)
 		f := fault.New(fault.Internal, "", "answer of %d bytes", len(b))
-		e.c.r.cfg.Logger.Error("answer is of no size that fits", "err", f)
+		e.c.r.cfg.Logger.Error("answer fits no size class", "err", f)
 		_ = e.finish(m.Stream, f)
 		return
 	}

@@ -19,12 +19,12 @@ func (a *app) acceptCommand() *cobra.Command {
 	var t target
 	var dryRun, yes bool
 	c := &cobra.Command{
-		Use: "accept SWARM", Short: "Let a swarm go on from this node's copy after most replicas were lost",
-		Long: `A damaged replica is rebuilt from the others without a hand. When most replicas of a swarm are damaged nobody
-can say what was acknowledged: the swarm takes no stores, and waits for what is down to come back, or for you.
+		Use: "accept SWARM", Short: "Restart a swarm from this node's copy after most replicas were lost",
+		Long: `A damaged replica is normally rebuilt from the others. If most replicas of a swarm are lost, no majority knows
+which writes were acknowledged, and the swarm rejects writes until its nodes return or you run this command.
 
-Type this with --dry-run at each node that has a copy, and then with --yes at the one whose copy has most. Its
-copy becomes the swarm. Mail that it does not have is lost; other replicas are filled from it.`,
+Run it with --dry-run on each node that has a copy, then with --yes on the node with the highest entry. The
+other replicas are rebuilt from that copy. Mail that the copy lacks is lost.`,
 		Args: cobra.ExactArgs(1), Example: "  swarmd swarm accept 2 --dry-run --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := strconv.ParseUint(args[0], 10, 32)
@@ -33,7 +33,7 @@ copy becomes the swarm. Mail that it does not have is lost; other replicas are f
 			}
 			if !dryRun && !yes {
 				return cli.Fail("accept a copy of swarm "+args[0], fault.New(fault.Invalid, "",
-					"mail that the copy does not have is lost; look first, then say --yes"),
+					"mail that the copy lacks will be lost; check with --dry-run, then pass --yes"),
 					strings.TrimSpace("swarmd swarm accept "+args[0]+" --dry-run "+t.String()))
 			}
 			admin, err := a.admin(t)
@@ -55,8 +55,8 @@ copy becomes the swarm. Mail that it does not have is lost; other replicas are f
 	configFlag(c, &t.file)
 	f := c.Flags()
 	f.StringVar(&t.socket, "admin", "", "admin socket `PATH`, instead of the configuration's")
-	f.BoolVar(&dryRun, "dry-run", false, "say what the copy has, and change nothing")
-	f.BoolVar(&yes, "yes", false, "do it: what the copy does not have is lost")
+	f.BoolVar(&dryRun, "dry-run", false, "describe the copy and change nothing")
+	f.BoolVar(&yes, "yes", false, "confirm that mail which the copy lacks will be lost")
 	return c
 }
 
@@ -64,7 +64,7 @@ func copyText(c *node.SwarmCopy, dryRun bool) string {
 	var b strings.Builder
 	state := "whole"
 	if c.Damaged {
-		state = "damaged and set aside; what can be read of it goes on"
+		state = "damaged and set aside; its readable part will be used"
 	}
 	fmt.Fprintf(&b, "copy       %s\nentry      %d\nmailboxes  %d\nenvelopes  %d\n", state, c.Entry, c.Mailboxes,
 		c.Envelopes)
@@ -73,15 +73,16 @@ func copyText(c *node.SwarmCopy, dryRun bool) string {
 		case !o.Answered:
 			fmt.Fprintf(&b, "other      node %s does not answer: its copy may have more\n", o.Node.Short())
 		case o.Entry == 0:
-			fmt.Fprintf(&b, "other      node %s has nothing, or set its copy aside\n", o.Node.Short())
+			fmt.Fprintf(&b, "other      node %s has no data, or has set its copy aside\n", o.Node.Short())
 		default:
 			fmt.Fprintf(&b, "other      node %s is at entry %d\n", o.Node.Short(), o.Entry)
 		}
 	}
 	if dryRun {
-		fmt.Fprintf(&b, "nothing was changed; swarmd swarm accept %s --yes makes this copy the swarm\n", c.Swarm)
+		fmt.Fprintf(&b, "nothing was changed; swarmd swarm accept %s --yes restarts the swarm from this "+
+			"copy\n", c.Swarm)
 	} else {
-		fmt.Fprintf(&b, "swarm %s goes on from this copy, and fills the other replicas from it\n", c.Swarm)
+		fmt.Fprintf(&b, "swarm %s restarts from this copy; the other replicas will be rebuilt from it\n", c.Swarm)
 	}
 	return b.String()
 }

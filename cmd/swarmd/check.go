@@ -11,14 +11,14 @@ import (
 )
 
 func (a *app) checkCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "check", Short: "Look for damage"}
+	cmd := &cobra.Command{Use: "check", Short: "Check stored data for damage"}
 	var t target
 	disk := &cobra.Command{
 		Use:   "disk",
-		Short: "Read everything that a node has on disk, and say what is damaged",
-		Long: `Reads logs, snapshots and mailboxes, and compares them with their checksums. A node that runs does so itself,
-and heals what is damaged from the other replicas; it also does so by itself, once a week. The data of a node that does
-not run is only read. Exits with code 7 when something is damaged.`,
+		Short: "Verify all of a node's data against its checksums",
+		Long: `Reads the node's logs, snapshots and mailboxes and verifies their checksums. A running node does the check
+itself and repairs damage from other replicas; it also checks once a week without being asked. The data of a
+stopped node is only read. Exits with code 7 if anything is damaged.`,
 		Example: "  swarmd check disk --config ./home/node-1/swarmd.yaml",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.checkDisk(cmd, t) },
@@ -77,6 +77,7 @@ func (a *app) checkDisk(cmd *cobra.Command, t target) error {
 	if err != nil || damaged == 0 {
 		return err
 	}
-	return &cli.Error{What: "damage in " + count(damaged, "part") + " of the node's data; a node that runs heals " +
+	return &cli.Error{What: "damage in " + count(damaged, "part") + " of the node's data; a running node " +
+		"repairs " +
 		"it from the other replicas", Code: "STO-104", Exit: cli.ExitDisk, Try: []string{try}}
 }

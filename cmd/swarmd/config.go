@@ -16,7 +16,7 @@ func (a *app) configCommand() *cobra.Command {
 	var file string
 	explain := &cobra.Command{
 		Use:   "explain [KEY]",
-		Short: "Show every value, where it comes from and what it means",
+		Short: "Show each setting with its value, source and meaning",
 		Example: `  swarmd config explain --config node-1/swarmd.yaml
   SWARMD_LOG_LEVEL=debug swarmd config explain log.level`,
 		Args: cobra.MaximumNArgs(1),

@@ -37,9 +37,9 @@ func (a *app) devCommand() *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a whole cluster in this process, to try it out",
-		Long: `Runs a cluster on loopback in this process, with ports picked free, and makes it sessionctl's current context
-"dev". Without --data-dir everything is removed at Ctrl-C.`,
+		Short: "Run a test cluster in this process",
+		Long: `Runs a cluster on free loopback ports in this process, and makes it sessionctl's current context, "dev".
+Without --data-dir, all data is deleted on exit.`,
 		Example: `  swarmd dev
   swarmd dev --users alice,bob
   swarmd dev --data-dir ./dev --latency 25ms --loss 1%
@@ -52,13 +52,14 @@ func (a *app) devCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&o.nodes, "nodes", 5, "number of nodes, at least 3")
 	f.IntVar(&o.swarms, "swarms", 0, "number of swarms; 0 is the larger of 3 and the number of nodes")
-	f.StringVar(&o.dataDir, "data-dir", "", "keep everything in `DIR`, and go on from there next time")
+	f.StringVar(&o.dataDir, "data-dir", "", "store the cluster in `DIR` and reuse it on the next run")
 	f.StringVar(&o.clusterFile, "cluster-file", "", "write the cluster file for clients to `FILE`")
-	f.DurationVar(&o.latency, "latency", 0, "delay added to what nodes send to each other")
-	f.StringVar(&o.loss, "loss", "0%", "share of packets between nodes that is lost")
+	f.DurationVar(&o.latency, "latency", 0, "delay to add to traffic between nodes")
+	f.StringVar(&o.loss, "loss", "0%", "share of packets to drop between nodes")
 	f.StringSliceVar(&o.users, "users", nil,
-		"make accounts that know each other, in sessionctl's profiles of these `NAMES`: alice,bob")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "log on stderr")
+		"create accounts that are each other's contacts, as sessionctl profiles with these `NAMES`: "+
+			"alice,bob")
+	f.BoolVarP(&o.verbose, "verbose", "v", false, "log to stderr")
 	return cmd
 }
 

@@ -30,7 +30,7 @@ func (p *people) make(ctx context.Context, names []string) error {
 		if p.ask(ctx, name, &a, "account", "show") != nil { // else it is there since the last time
 			if err := p.ask(ctx, name, &a, "init", "--name", name); err != nil {
 				return cli.Fail("make "+name, err, cli.Typed("sessionctl")+" -p "+plain.Arg(name)+
-					" profile remove   # if it is of another cluster")
+					" profile remove   # if it belongs to another cluster")
 			}
 			p.made = append(p.made, name)
 		}

@@ -15,7 +15,7 @@ import (
 func (a *app) faultCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fault",
-		Short: "Break a test node's network or clock on purpose (needs test_faults: true)",
+		Short: "Inject network or clock faults into a test node (needs test_faults: true)",
 	}
 	verb := func(use, short string, f func() (node.Fault, error)) *cobra.Command {
 		var t target
@@ -36,7 +36,7 @@ func (a *app) faultCommand() *cobra.Command {
 				ctx, cancel := context.WithTimeout(cmd.Context(), askTimeout)
 				defer cancel()
 				if err := admin.SetFault(ctx, want); err != nil {
-					return cli.Fail("set the test switch", err, "swarmd init --test-faults",
+					return cli.Fail("inject the fault", err, "swarmd init --test-faults",
 						"swarmd run --test_faults true")
 				}
 				return nil
@@ -48,22 +48,22 @@ func (a *app) faultCommand() *cobra.Command {
 	}
 	var delay time.Duration
 	var loss string
-	slow := verb("slow", "Add delay and loss to what the node sends to other nodes",
+	slow := verb("slow", "Add delay and packet loss to the node's traffic to other nodes",
 		func() (node.Fault, error) {
 			share, err := parseShare(loss)
 			return node.Fault{DelayMS: delay.Milliseconds(), Loss: share}, err
 		})
 	slow.Flags().DurationVar(&delay, "latency", 0, "added delay")
-	slow.Flags().StringVar(&loss, "loss", "0%", "share of packets lost")
+	slow.Flags().StringVar(&loss, "loss", "0%", "share of packets to drop")
 	var ahead time.Duration
-	clock := verb("clock", "Set the node's clock wrong", func() (node.Fault, error) {
+	clock := verb("clock", "Shift the node's clock", func() (node.Fault, error) {
 		return node.Fault{ClockMS: ahead.Milliseconds()}, nil
 	})
-	clock.Flags().DurationVar(&ahead, "ahead", 0, "how far ahead of the machine's; less than 0 is behind")
+	clock.Flags().DurationVar(&ahead, "ahead", 0, "offset from the machine's clock; negative is behind")
 	cmd.AddCommand(
-		verb("cut", "Cut the node off from the other nodes",
+		verb("cut", "Disconnect the node from the other nodes",
 			func() (node.Fault, error) { return node.Fault{Cut: true}, nil }),
-		verb("heal", "Give the node its network and the machine's clock back", func() (node.Fault, error) {
+		verb("heal", "Remove all injected faults", func() (node.Fault, error) {
 			return node.Fault{},
 				nil
 		}),
@@ -81,7 +81,7 @@ func parseShare(s string) (float64, error) {
 		v /= 100
 	}
 	if err != nil || v < 0 || v > 1 {
-		return 0, cli.Usage("%q is no share, want 0%% to 100%%", s)
+		return 0, cli.Usage("invalid percentage %q, want 0%% to 100%%", s)
 	}
 	return v, nil
 }

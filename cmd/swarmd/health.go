@@ -20,9 +20,10 @@ func (a *app) healthCommand() *cobra.Command {
 	var live, ready bool
 	cmd := &cobra.Command{
 		Use:   "health --live|--ready",
-		Short: "Ask a node whether it is alive or ready; exit 0 or 1",
-		Long: `Asks the ops listener of a node. --live never depends on other nodes: a supervisor may restart a node that
-is not alive. --ready is for traffic: it says what is missing. Containers use this as their health check.`,
+		Short: "Check whether a node is alive or ready; exit 0 or 1",
+		Long: `Queries a node's ops listener. --live does not depend on other nodes, so a service manager can restart a node
+that fails it. --ready checks that the node can serve clients, and prints the reason if it cannot. Containers
+use this command as their health check.`,
 		Example: "  swarmd health --ready --config ./home/node-1/swarmd.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,8 +54,8 @@ is not alive. --ready is for traffic: it says what is missing. Containers use th
 	configFlag(cmd, &file)
 	f := cmd.Flags()
 	f.StringVar(&ops, "ops", "", "ops listener `ADDR`, instead of the configuration's")
-	f.BoolVar(&live, "live", false, "is the process alive?")
-	f.BoolVar(&ready, "ready", false, "does it serve?")
+	f.BoolVar(&live, "live", false, "check that the process is alive")
+	f.BoolVar(&ready, "ready", false, "check that the node can serve clients")
 	cmd.MarkFlagsOneRequired("live", "ready")
 	cmd.MarkFlagsMutuallyExclusive("live", "ready")
 	return cmd
@@ -71,7 +72,7 @@ func (a *app) opsAddr(file, ops string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(loaded.Config.Listen.Ops)
 	if err != nil {
-		return "", cli.Usage("the configuration has no ops listener; name one with --ops")
+		return "", cli.Usage("the configuration has no ops listener; pass --ops")
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"

@@ -30,9 +30,9 @@ func (a *app) initCommand() *cobra.Command {
 	var shape, owner, clientFile string
 	cmd := &cobra.Command{
 		Use:   "init --cluster NAME --nodes N --out DIR",
-		Short: "Make the keys and configuration of a new cluster",
-		Long: `Makes a cluster: DIR/cluster.json for clients, DIR/admin.key for you (keep it off the nodes), and for each
-node a directory DIR/node-1 ... with swarmd.yaml and its secrets. A cluster that exists is left alone.`,
+		Short: "Create the keys and configuration of a new cluster",
+		Long: `Writes DIR/cluster.json for clients, DIR/admin.key for the operator (keep it off the nodes), and a directory
+for each node (DIR/node-1, ...) with swarmd.yaml and its secrets. An existing cluster is left unchanged.`,
 		Example: `  swarmd init --cluster home --nodes 5 --out ./home
   swarmd run --config ./home/node-1/swarmd.yaml
 
@@ -52,18 +52,19 @@ node a directory DIR/node-1 ... with swarmd.yaml and its secrets. A cluster that
 	f := cmd.Flags()
 	f.StringVar(&plan.Name, "cluster", "", "`NAME` of the cluster")
 	f.IntVar(&plan.Nodes, "nodes", 5, "number of nodes, at least 3")
-	f.StringVar(&plan.Out, "out", "", "`DIR`ectory to write")
+	f.StringVar(&plan.Out, "out", "", "output `DIR`ectory")
 	f.StringVar(&shape, "for", string(node.Procs), "how the nodes will run: procs, compose or systemd")
 	f.IntVar(&plan.BasePort, "base-port", 0, "first `PORT` on loopback (default 17700)")
 	f.StringSliceVar(&plan.Hosts, "hosts", nil,
 		"for systemd: names or addresses of the machines (default node-1,node-2,...)")
-	f.IntVar(&plan.Swarms, "swarms", 0, "swarms to make; 0 is the larger of 3 and the number of nodes")
-	f.IntVar(&plan.Replication, "replication", 0, "replicas of a swarm; 0 is 3")
-	f.IntVar(&plan.Limits.MailboxQuota, "mailbox-quota", 0, "`BYTES` of one mailbox; 0 is the default")
-	f.BoolVar(&plan.TestFaults, "test-faults", false, "let tests cut nodes off over the admin socket")
-	f.StringVar(&owner, "owner", "", "give the nodes' files to this `UID:GID`")
+	f.IntVar(&plan.Swarms, "swarms", 0, "number of swarms; 0 is the larger of 3 and the number of nodes")
+	f.IntVar(&plan.Replication, "replication", 0, "replicas per swarm; 0 is 3")
+	f.IntVar(&plan.Limits.MailboxQuota, "mailbox-quota", 0, "mailbox quota in `BYTES`; 0 is the default")
+	f.BoolVar(&plan.TestFaults, "test-faults", false, "enable fault injection over the admin socket, for "+
+		"tests")
+	f.StringVar(&owner, "owner", "", "make this `UID:GID` the owner of the nodes' files")
 	f.StringVar(&clientFile, "client-file", "",
-		"write the cluster file for clients here as well, owned like its directory")
+		"also write the cluster file here, with the owner of its directory")
 	_ = cmd.MarkFlagRequired("cluster")
 	_ = cmd.MarkFlagRequired("out")
 	return cmd
@@ -91,7 +92,7 @@ func (a *app) init(cmd *cobra.Command, plan node.Plan, owner, clientFile string)
 		// Also for a cluster that exists: an interrupted call may have ended before this.
 		for i := 1; i <= plan.Nodes; i++ {
 			if err := chownTree(plan.NodeDir(i), uid, gid); err != nil {
-				return cli.Fail("give files to "+owner, err)
+				return cli.Fail("change the owner of the files to "+owner, err)
 			}
 		}
 	}
@@ -123,17 +124,18 @@ func (a *app) reportInit(cmd *cobra.Command, plan node.Plan, cf *directory.Clust
 	}
 	out := cmd.OutOrStdout()
 	if !made {
-		fmt.Fprintf(out, "cluster %q of %d nodes exists in %s; left alone\n", cf.Name, plan.Nodes, plan.Out)
+		fmt.Fprintf(out, "cluster %q of %d nodes already exists in %s; left unchanged\n", cf.Name, plan.Nodes, plan.Out)
 		return nil
 	}
-	fmt.Fprintf(out, "made cluster %q of %d nodes in %s\n", cf.Name, plan.Nodes, plan.Out)
+	fmt.Fprintf(out, "created cluster %q of %d nodes in %s\n", cf.Name, plan.Nodes, plan.Out)
 	fmt.Fprintf(out, "cluster file for clients: %s\n", file)
 	hints := cmd.ErrOrStderr()
 	if plan.Nodes == len(ident.Path{}) {
-		fmt.Fprintf(hints, "none of %d nodes may be away: clients need that many relays. With %d, one may.\n", plan.Nodes,
+		fmt.Fprintf(hints, "all %d nodes must be up, because clients need that many relays. With %d "+
+			"nodes, one may be down.\n", plan.Nodes,
 			plan.Nodes+1)
 	}
-	fmt.Fprintf(hints, "keep %s away from the nodes, and a copy: with it you can replace lost nodes\n",
+	fmt.Fprintf(hints, "back up %s and keep it off the nodes: you need it to replace lost nodes\n",
 		filepath.Join(plan.Out, "admin.key"))
 	switch plan.Shape {
 	case node.Procs:
@@ -154,7 +156,7 @@ func parseOwner(s string) (uid, gid int, err error) {
 	uid, uerr := strconv.Atoi(u)
 	gid, gerr := strconv.Atoi(g)
 	if !ok || uerr != nil || gerr != nil {
-		return 0, 0, cli.Usage("owner %q is no UID:GID", s)
+		return 0, 0, cli.Usage("invalid owner %q, want UID:GID", s)
 	}
 	return uid, gid, nil
 }

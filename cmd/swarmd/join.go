@@ -15,10 +15,10 @@ func (a *app) joinCommand() *cobra.Command {
 	var owner, file string
 	c := &cobra.Command{
 		Use:   "join TOKEN",
-		Short: "Make this machine a node of a cluster that exists, and run it",
-		Long: `Fetches the cluster file, writes keys and configuration into a directory, and runs the node. The token comes
-from "swarmd join-token create" on the operator's machine. Typed again, the command runs the node that the directory
-has; a service manager uses "swarmd run --config DIR/swarmd.yaml".`,
+		Short: "Join an existing cluster as a new node, and run it",
+		Long: `Fetches the cluster file, writes keys and configuration to a directory, and runs the node. Get the token from
+"swarmd join-token create" on the operator's machine. If the directory already holds a node, the command runs
+it. In a service manager, use "swarmd run --config DIR/swarmd.yaml".`,
 		Example: `  swarmd join starling:join/AQAA...
   swarmd join starling:join/AQAA... --out /var/lib/swarmd --host node-6.example.net --prepare`,
 		Args: cobra.ExactArgs(1),
@@ -42,7 +42,7 @@ has; a service manager uses "swarmd run --config DIR/swarmd.yaml".`,
 			}
 			if owner != "" {
 				if err := chownTree(j.Out, uid, gid); err != nil {
-					return cli.Fail("give files to "+owner, err)
+					return cli.Fail("change the owner of the files to "+owner, err)
 				}
 			}
 			if made {
@@ -62,14 +62,15 @@ has; a service manager uses "swarmd run --config DIR/swarmd.yaml".`,
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&j.Out, "out", "swarmd-node", "`DIR`ectory for its keys, configuration and data")
-	f.StringVar(&j.Name, "name", "", "what logs and status call the node (default: the directory's name)")
-	f.StringVar(&j.Host, "host", "", "name or address by which others reach this machine (default: found out)")
-	f.StringVar(&j.Zone, "zone", "", "failure zone; replicas of a swarm prefer distinct ones")
+	f.StringVar(&j.Out, "out", "swarmd-node", "`DIR`ectory for the node's keys, configuration and data")
+	f.StringVar(&j.Name, "name", "", "name of the node in logs and status (default: the directory's name)")
+	f.StringVar(&j.Host, "host", "", "host name or address at which others reach this machine (default: "+
+		"detected)")
+	f.StringVar(&j.Zone, "zone", "", "failure zone; the replicas of a swarm are spread over zones")
 	f.IntVar(&j.Port, "port", 0, "first of four ports (default 7700, or free ones on loopback)")
 	f.StringSliceVar(&j.Clients, "client", nil, "addresses for clients, host:port (default: --host with the first port)")
-	f.StringVar(&file, "cluster-file", "", "the cluster `FILE`, instead of fetching it")
-	f.StringVar(&owner, "owner", "", "give the files to this `UID:GID`")
-	f.BoolVar(&prepare, "prepare", false, "write the files, and do not run the node")
+	f.StringVar(&file, "cluster-file", "", "read the cluster `FILE` instead of fetching it")
+	f.StringVar(&owner, "owner", "", "make this `UID:GID` the owner of the files")
+	f.BoolVar(&prepare, "prepare", false, "write the files but do not run the node")
 	return c
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func (a *app) limitCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "limit", Short: "Look at what clients may ask of the cluster, and change it"}
+	cmd := &cobra.Command{Use: "limit", Short: "Show and change the limits on clients"}
 	cmd.AddCommand(a.limitList(), a.limitSet())
 	return cmd
 }
@@ -23,7 +23,7 @@ func (a *app) limitCommand() *cobra.Command {
 func (a *app) limitList() *cobra.Command {
 	var t target
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the limits, their defaults and what they cost",
+		Use: "list", Aliases: []string{"ls"}, Short: "List the limits with their defaults and costs",
 		Args: cobra.NoArgs, Example: "  swarmd limit list --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := a.ask(cmd.Context(), t)
@@ -34,7 +34,7 @@ func (a *app) limitList() *cobra.Command {
 				return cli.WriteJSON(cmd.OutOrStdout(), "limit.list", map[string]any{"limits": s.Limits})
 			}
 			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			fmt.Fprintln(w, "LIMIT\tNOW\tDEFAULT\tOF\tWHAT THE DEFAULT COSTS")
+			fmt.Fprintln(w, "LIMIT\tNOW\tDEFAULT\tAPPLIES TO\tCOST AT THE DEFAULT")
 			for _, l := range directory.Limits {
 				fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\n", l.Name, s.Limits[l.Name], l.Default, l.What, l.Cost)
 			}
@@ -48,7 +48,7 @@ func (a *app) limitList() *cobra.Command {
 func (a *app) limitSet() *cobra.Command {
 	v := &orderVerb{a: a}
 	c := &cobra.Command{
-		Use: "set NAME=VALUE...", Short: "Change limits, on all nodes at once", Args: cobra.MinimumNArgs(1),
+		Use: "set NAME=VALUE...", Short: "Change limits on all nodes", Args: cobra.MinimumNArgs(1),
 		Example: "  swarmd limit set circuits-per-address=4096 --admin-key ./home/admin.key " +
 			"--config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -89,7 +89,7 @@ func (v *orderVerb) limits(s *node.Status, args []string) (p directory.Params, e
 		l := directory.FindLimit(name)
 		n, err := strconv.ParseUint(value, 10, 64)
 		if l == nil || err != nil {
-			return p, cli.Usage("%q: want NAME=NUMBER, with a name that swarmd limit list shows", arg)
+			return p, cli.Usage("%q: want NAME=NUMBER, with a name from swarmd limit list", arg)
 		}
 		if err := l.Set(&p, n); err != nil {
 			return p, cli.Usage("%v", err)

@@ -44,7 +44,7 @@ func newOperator(t *testing.T) *operator {
 	ctx, stop := context.WithCancel(t.Context())
 	o := &operator{t: t, home: filepath.Join(dir, "home"), ctx: ctx, stop: make(map[int]func())}
 	t.Cleanup(func() { stop(); o.all.Wait() })
-	o.wants("made cluster", "init", "--cluster", "home", "--nodes", "3", "--out", o.home, "--base-port",
+	o.wants("created cluster", "init", "--cluster", "home", "--nodes", "3", "--out", o.home, "--base-port",
 		fmt.Sprint(testenv.Ports(t, 12)))
 	for i := 1; i <= 3; i++ {
 		o.starts(i)
@@ -125,7 +125,7 @@ func TestOperatorLetsNodesComeAndGo(t *testing.T) {
 		}
 	}
 
-	o.wants("682 of the 1365 slots of swarm 1 would go to a new swarm", "swarm", "split", "1", "--dry-run")
+	o.wants("682 of the 1365 slots of swarm 1 would move to a new swarm", "swarm", "split", "1", "--dry-run")
 	o.wants("1397", "swarm", "move-slots", "0-31", "--to", "2")
 	o.wants(": 0 to 31, 1365 to 2729", "swarm", "show", "2")
 	o.wants("2763", "swarm", "merge", "3", "2")
@@ -147,7 +147,7 @@ func TestOperatorLetsNodesComeAndGo(t *testing.T) {
 	ended, _ := o.runs("join", token, "--out", filepath.Join(home, "node-4"))
 	o.until(func(s string) bool { return strings.Contains(s, "node-4") })
 	o.wants("has no replicas and can be stopped", "node", "drain", "node-3")
-	o.wants("ordered", "node", "undrain", "node-3")
+	o.wants("order accepted", "node", "undrain", "node-3")
 	code, _, errs = o.types("join", token, "--out", filepath.Join(home, "node-5"), "--cluster-file",
 		filepath.Join(home, "cluster.json"), "--host", "127.0.0.1")
 	if code != cli.ExitNetwork || !strings.Contains(errs, "join-token create") {
@@ -192,13 +192,13 @@ func TestOperatorAcceptsTheLastCopy(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		o.starts(i)
 	}
-	const lost, typed = "swarm 1 takes no stores: most of its replicas", "try: swarmd swarm accept 1 --dry-run\n"
+	const lost, typed = "swarm 1 rejects writes: most of its replicas", "try: swarmd swarm accept 1 --dry-run\n"
 	o.until(func(s string) bool { return strings.Contains(s, lost) && strings.Contains(s, typed) })
 	o.wants("nothing was changed", "swarm", "accept", "1", "--dry-run")
 	if code, _, errs := o.types("swarm", "accept", "1"); code == 0 || !strings.Contains(errs, "--yes") {
 		t.Errorf("without --yes: exit %d, %s; want it to ask", code, errs)
 	}
-	o.wants("goes on from this copy", "swarm", "accept", "1", "--yes")
+	o.wants("restarts from this copy", "swarm", "accept", "1", "--yes")
 	o.until(func(s string) bool {
 		return !strings.Contains(s, lost) && !strings.Contains(s, "rebuilt from the others")
 	})

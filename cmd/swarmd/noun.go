@@ -68,7 +68,7 @@ func (a *app) nounCommand(n noun) *cobra.Command {
 
 func (a *app) nodeCommand() *cobra.Command {
 	cmd := a.nounCommand(noun{
-		name: "node", short: "Look at the nodes of the cluster, and let them go",
+		name: "node", short: "Show, drain, remove and replace nodes",
 		list:      func(s *node.Status) map[string]any { return map[string]any{"nodes": s.Nodes} },
 		printList: printNodes,
 		find:      findNode,
@@ -79,7 +79,7 @@ func (a *app) nodeCommand() *cobra.Command {
 
 func (a *app) swarmCommand() *cobra.Command {
 	cmd := a.nounCommand(noun{
-		name: "swarm", short: "Look at the swarms and their replicas, and move what they store",
+		name: "swarm", short: "Show, split, merge and repair swarms",
 		list:      func(s *node.Status) map[string]any { return map[string]any{"swarms": s.Swarms} },
 		printList: printSwarms,
 		find:      findSwarm,
@@ -137,13 +137,13 @@ func findNode(s *node.Status, id string) (map[string]any, string) {
 func stateText(n node.NodeStatus, left int) string {
 	switch {
 	case n.State == "removed":
-		return "removed: it has left the cluster for ever"
+		return "removed: it has left the cluster permanently"
 	case n.State == "dead":
-		return fmt.Sprintf("dead: %s to move to others; when it is back it gets new ones", count(left, "replica"))
+		return fmt.Sprintf("dead: %s to move to other nodes; it gets new ones if it returns", count(left, "replica"))
 	case !n.Reachable:
-		return n.Condition() + ": it does not answer; is its process alive, and its network?"
+		return n.Condition() + ": it does not answer; check its process and its network"
 	case n.State == "draining" && left > 0:
-		return fmt.Sprintf("draining: %s to move to others", count(left, "replica"))
+		return fmt.Sprintf("draining: %s to move to other nodes", count(left, "replica"))
 	case n.State == "draining":
 		return "draining: it has no replicas and can be stopped"
 	}

@@ -31,9 +31,9 @@ func (v *orderVerb) flags(c *cobra.Command) {
 	configFlag(c, &v.t.file)
 	f := c.Flags()
 	f.StringVar(&v.t.socket, "admin", "", "admin socket `PATH`, instead of the configuration's")
-	f.StringVar(&v.adminKey, "admin-key", "", "the cluster's admin key, a `FILE` that does not leave this "+
-		"command (default $SWARMD_ADMIN_KEY, then admin.key beside the node's directory)")
-	f.BoolVar(&v.dryRun, "dry-run", false, "say what would change, and change nothing")
+	f.StringVar(&v.adminKey, "admin-key", "", "the cluster's admin key `FILE`, which is never sent to a "+
+		"node (default $SWARMD_ADMIN_KEY, then admin.key beside the node's directory)")
+	f.BoolVar(&v.dryRun, "dry-run", false, "show what would change, and change nothing")
 }
 
 // key reads the admin key from where swarmd init leaves it, unless another file is named.
@@ -46,8 +46,8 @@ func (v *orderVerb) key() (private.SigningKey, error) {
 		file = filepath.Join(filepath.Dir(v.a.configFile(v.t.file)), "..", "admin.key")
 		if _, err := os.Stat(file); err != nil {
 			return private.SigningKey{}, &cli.Error{What: "sign the order", Exit: cli.ExitUsage, Code: "CFG-103",
-				Cause: errors.New("the cluster's admin key is not here; swarmd init wrote it beside the nodes' " +
-					"directories"),
+				Cause: errors.New("the cluster's admin key was not found; swarmd init wrote it beside " +
+					"the nodes' directories"),
 				Needs: []string{"--admin-key", "admin.key"}}
 		}
 	}
@@ -69,13 +69,14 @@ type nodeOrder struct {
 // orderCommands are the verbs that change a node's place in the cluster.
 func (a *app) orderCommands() (out []*cobra.Command) {
 	for _, o := range []nodeOrder{
-		{cluster.Drain, "drain NODE", "Move a node's replicas to others, before it is stopped for long",
-			"The node stays in the cluster and carries clients' traffic. Nothing waits meanwhile.",
+		{cluster.Drain, "drain NODE", "Move a node's replicas to other nodes before a long stop",
+			"The node stays in the cluster and keeps relaying clients' traffic. Service is not interrupted.",
 			"has no replicas and can be stopped", true},
-		{cluster.Undrain, "undrain NODE", "Give a node replicas again, after drain or remove",
-			"Takes back drain, and remove as long as the node has not left.", "", false},
-		{cluster.Remove, "remove NODE", "Let a node leave the cluster for ever",
-			"Its replicas move to others first, whether it runs or is gone for good. Then nobody speaks with it.",
+		{cluster.Undrain, "undrain NODE", "Let a node host replicas again after drain or remove",
+			"Undoes drain. Also undoes remove, if the node has not left yet.", "", false},
+		{cluster.Remove, "remove NODE", "Remove a node from the cluster permanently",
+			"Its replicas move to other nodes first, whether or not it is running. After that the " +
+				"cluster rejects its key.",
 			"has left the cluster", true},
 	} {
 		out = append(out, a.nodeOrder(o))
@@ -88,7 +89,8 @@ func (a *app) nodeOrder(o nodeOrder) *cobra.Command {
 	var detach bool
 	c := &cobra.Command{
 		Use: o.use, Short: o.short, Args: cobra.ExactArgs(1),
-		Long: o.long + "\n\nIt goes on by itself if this command ends; typed again, it shows how far things are.",
+		Long: o.long + "\n\nThe cluster continues if this command is interrupted. Run it again to see the " +
+			"progress.",
 		Example: "  swarmd node " + strings.Replace(o.use, "NODE", "node-3", 1) +
 			" --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -97,7 +99,7 @@ func (a *app) nodeOrder(o nodeOrder) *cobra.Command {
 				return err
 			}
 			if detach || !o.moves {
-				fmt.Fprintf(cmd.OutOrStdout(), "ordered; see %s\n", v.typed("node show "+id.Short()))
+				fmt.Fprintf(cmd.OutOrStdout(), "order accepted; see %s\n", v.typed("node show "+id.Short()))
 				return nil
 			}
 			return v.follow(cmd, o, id)
@@ -105,7 +107,7 @@ func (a *app) nodeOrder(o nodeOrder) *cobra.Command {
 	}
 	v.flags(c)
 	if o.moves {
-		c.Flags().BoolVar(&detach, "detach", false, "do not wait until it is done")
+		c.Flags().BoolVar(&detach, "detach", false, "do not wait for completion")
 	}
 	return c
 }
@@ -143,7 +145,7 @@ func (v *orderVerb) order(ctx context.Context, o cluster.Order) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if err := admin.Order(ctx, key, o); err != nil {
-		return cli.Fail("give the order", err, strings.TrimSpace("swarmd status "+v.t.String()))
+		return cli.Fail("submit the order", err, strings.TrimSpace("swarmd status "+v.t.String()))
 	}
 	return nil
 }
@@ -156,14 +158,14 @@ func (v *orderVerb) foresee(cmd *cobra.Command, s *node.Status, verb cluster.Ver
 	}
 	f, err := admin.Foresee(cmd.Context(), verb, id)
 	if err != nil {
-		return cli.Fail("foresee the moves", err)
+		return cli.Fail("plan the moves", err)
 	}
 	out := cmd.OutOrStdout()
 	if v.a.json {
 		return cli.WriteJSON(out, "node.foresee", map[string]any{"moves": f.Moves, "waiting": f.Waiting})
 	}
 	for _, m := range f.Moves {
-		fmt.Fprintf(out, "swarm %d: a replica would go from %s to %s\n", m.Swarm, nameOf(s, m.From),
+		fmt.Fprintf(out, "swarm %d: a replica would move from %s to %s\n", m.Swarm, nameOf(s, m.From),
 			nameOf(s, m.To))
 	}
 	for _, m := range f.Waiting {
@@ -190,7 +192,7 @@ const heirsWithin = 30 * time.Second
 
 // follow shows how replicas leave a node, until none is there or they cannot go on by themselves.
 func (v *orderVerb) follow(cmd *cobra.Command, o nodeOrder, id ident.NodeID) error {
-	fmt.Fprintln(cmd.ErrOrStderr(), "ordered; it goes on by itself if you leave")
+	fmt.Fprintln(cmd.ErrOrStderr(), "order accepted; the cluster continues if you interrupt this command")
 	shown, began := "", time.Now()
 	for {
 		s, err := v.a.ask(cmd.Context(), v.t)
@@ -205,7 +207,8 @@ func (v *orderVerb) follow(cmd *cobra.Command, o nodeOrder, id ident.NodeID) err
 				fmt.Fprintf(cmd.OutOrStdout(), "%s %s\n", nameOf(s, n.ID), o.done)
 				return nil
 			case left == 0 && slices.Contains(n.Roles, "directory") && time.Since(began) > heirsWithin:
-				return &cli.Error{What: nameOf(s, n.ID) + " has no replicas left, and stays: it signs the directory",
+				return &cli.Error{What: nameOf(s, n.ID) + " has no replicas left, but stays because it " +
+					"signs the directory",
 					Exit: cli.ExitFailed, Code: "NET-105", Try: []string{v.typed("signer list") +
 						"   # then replace it there"}}
 			case len(moves) == 0 && left > 0 && len(s.Moves) == 0 && stuckIn(s, id):
@@ -259,9 +262,9 @@ func stuckIn(s *node.Status, id ident.NodeID) bool {
 func (a *app) replaceCommand() *cobra.Command {
 	v := &orderVerb{a: a}
 	c := &cobra.Command{
-		Use: "replace NODE", Short: "Let a new machine take the place of a node that is broken or gone",
-		Long: `Lets the node leave, moves its replicas, and prints what to type on the new machine, which joins with a key
-of its own. Where no other node can take the replicas they wait for the new one.`,
+		Use: "replace NODE", Short: "Replace a broken or lost node with a new machine",
+		Long: `Removes the node, moves its replicas, and prints the command to run on the new machine, which joins with its
+own key. Replicas that no other node can take wait for the new one.`,
 		Example: "  swarmd node replace node-3 --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -26,12 +26,12 @@ func newRoot(environ []string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "swarmd",
 		Short: "Run and operate the nodes of a private messenger",
-		Long: `swarmd runs a node of a Starling cluster and holds the operator's verbs. A cluster keeps end-to-end
-encrypted messages for its users and carries them through three hops that each know too little.`,
-		Example: `  swarmd dev                                           a cluster of 5 nodes in this process
-  swarmd init --cluster home --nodes 5 --out ./home    keys and configuration of 5 nodes
-  swarmd run --config ./home/node-1/swarmd.yaml        one of them
-  swarmd status --config ./home/node-1/swarmd.yaml     how the cluster is`,
+		Long: `swarmd runs a node of a Starling cluster and provides the operator's commands. A cluster stores end-to-end
+encrypted messages, and relays them over three hops so that no node sees both the client and the mailbox.`,
+		Example: `  swarmd dev                                           run a cluster of 5 nodes in this process
+  swarmd init --cluster home --nodes 5 --out ./home    create keys and configuration for 5 nodes
+  swarmd run --config ./home/node-1/swarmd.yaml        run one of them
+  swarmd status --config ./home/node-1/swarmd.yaml     show the state of the cluster`,
 	}
 	root.PersistentFlags().BoolVar(&a.json, "json", false, "print JSON")
 	root.AddGroup(&cobra.Group{ID: "start", Title: "Start:"}, &cobra.Group{ID: "watch", Title: "Watch:"},
@@ -103,7 +103,7 @@ func (a *app) getenv(name string) string {
 // configFlag adds --config.
 func configFlag(cmd *cobra.Command, file *string) {
 	cmd.Flags().StringVar(file, "config", "",
-		"configuration `FILE` (default $SWARMD_CONFIG, then swarmd.yaml here if there is one)")
+		"configuration `FILE` (default $SWARMD_CONFIG, then ./swarmd.yaml if it exists)")
 }
 
 // layerFlags adds a flag per key of the configuration and returns what was typed.

@@ -23,9 +23,8 @@ func (a *app) runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [--config FILE]",
 		Short: "Run one node in the foreground",
-		Long: `Runs one node until SIGTERM or Ctrl-C. Each value of its configuration comes from a flag, else from the
-environment, else from the file, else it is a default; "swarmd config explain" shows which. Logs go to stderr; SIGHUP
-reads log.level again.`,
+		Long: `Runs one node until SIGTERM or Ctrl-C. Flags override the environment, which overrides the configuration file;
+"swarmd config explain" shows the source of each setting. Logs go to stderr. SIGHUP reloads log.level.`,
 		Example: `  swarmd run --config ./home/node-1/swarmd.yaml
   SWARMD_LOG_FORMAT=json swarmd run --config /etc/swarmd/swarmd.yaml --log.level debug`,
 		Args: cobra.NoArgs,
@@ -42,7 +41,7 @@ reads log.level again.`,
 		log := newLogger(cmd.ErrOrStderr(), cfg.Log.Format, level)
 		setLevel(level, cfg.Log.Level)
 		for _, name := range loaded.Ignored {
-			log.Warn("environment variable ignored: it names no key", "name", name)
+			log.Warn("ignoring an environment variable that matches no setting", "name", name)
 		}
 		n, err := node.New(cfg, node.Options{Logger: log, OnHung: a.exitHung(cmd.ErrOrStderr())})
 		if errors.Is(err, node.ErrKeyGone) {
@@ -79,7 +78,7 @@ func (a *app) exitHung(stderr io.Writer) func(error) {
 		go func() {
 			defer close(said)
 			cli.Report(stderr, a.json, &cli.Error{What: "run node", Cause: err, Code: "STO-103",
-				Exit: cli.ExitDisk, Try: []string{"dmesg --level err,warn   # what the disk says"}})
+				Exit: cli.ExitDisk, Try: []string{"dmesg --level err,warn   # look for disk errors"}})
 		}()
 		select {
 		case <-said:
@@ -99,18 +98,19 @@ func runError(cfg node.Config, err error) error {
 			Try: []string{"swarmd version"}}
 	case errors.Is(err, node.ErrDisk), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EIO):
 		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "STO-103", Exit: cli.ExitDisk,
-			Try: []string{"df -h " + plain.Arg(cfg.DataDir), "dmesg --level err,warn   # what the disk says"}}
+			Try: []string{"df -h " + plain.Arg(cfg.DataDir), "dmesg --level err,warn   # look for disk " +
+				"errors"}}
 	case errors.Is(err, node.ErrKeyGone):
 		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "NET-108", Exit: cli.ExitNetwork,
 			Try: []string{"swarmd node replace " + plain.Arg(cfg.Advertise.Peer) +
-				"   # on the operator's machine: it makes a join token for this one"}}
+				"   # on the operator's machine; prints a join token for this one"}}
 	case errors.Is(err, node.ErrClone):
 		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "NET-109", Exit: cli.ExitNetwork,
 			Try: []string{"swarmd join-token create   # on the operator's machine, to add a node"}}
 	case errors.Is(err, fault.Unauthenticated):
 		return &cli.Error{What: "join the cluster as " + cfg.Name, Cause: err, Code: "NET-107",
 			Exit: cli.ExitNetwork, Try: []string{
-				"swarmd join-token create   # on the operator's machine: it says what to type here"}}
+				"swarmd join-token create   # on the operator's machine; prints the command to run here"}}
 	case errors.Is(err, fault.Exists):
 		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "STO-102", Exit: cli.ExitFailed}
 	}

@@ -27,12 +27,12 @@ type signerVerb struct {
 func (a *app) signerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "signer",
-		Short: "See and change which nodes sign the directory",
-		Long: `A few nodes, up to 7, keep the directory and sign it. Once too many of them are lost no node can come, go or
-move: replace a signer that is gone for good while the others are there.
+		Short: "Show and change the nodes that sign the directory",
+		Long: `Up to 7 nodes replicate and sign the directory. If too many of them are lost, no node can join, leave or move,
+so replace a lost signer while the others are still up.
 
-A change is signed by the cluster's admin key, or with --vote by the signers: each operator of a signer types the
-same command at that node, until enough have.`,
+A change needs the cluster's admin key. Alternatively, the operators of enough signers run the same command
+with --vote, each on their own node.`,
 	}
 	list := a.signerList()
 	change := func(use, short string, args cobra.PositionalArgs,
@@ -54,21 +54,21 @@ same command at that node, until enough have.`,
 			},
 		}
 		v.flags(c)
-		c.Flags().BoolVar(&v.vote, "vote", false, "cast this node's vote as a signer, without the admin key")
+		c.Flags().BoolVar(&v.vote, "vote", false, "cast this signer's vote instead of using the admin key")
 		cmd.AddCommand(c)
 	}
 	cmd.AddCommand(list)
-	change("add NODE...", "Let nodes sign the directory", cobra.MinimumNArgs(1),
+	change("add NODE...", "Make nodes signers of the directory", cobra.MinimumNArgs(1),
 		func(s *node.Status, args []string) (c node.SignerChange, err error) {
 			c.Add, err = nodesOf(s, args)
 			return c, err
 		})
-	change("remove NODE...", "Let signers be ordinary nodes again", cobra.MinimumNArgs(1),
+	change("remove NODE...", "Make signers ordinary nodes again", cobra.MinimumNArgs(1),
 		func(s *node.Status, args []string) (c node.SignerChange, err error) {
 			c.Remove, err = nodesOf(s, args)
 			return c, err
 		})
-	change("replace OLD NEW", "Let one node sign in place of another", cobra.ExactArgs(2),
+	change("replace OLD NEW", "Replace a signer with another node", cobra.ExactArgs(2),
 		func(s *node.Status, args []string) (c node.SignerChange, err error) {
 			both, err := nodesOf(s, args)
 			if err != nil {
@@ -76,7 +76,8 @@ same command at that node, until enough have.`,
 			}
 			return node.SignerChange{Remove: both[:1], Add: both[1:]}, nil
 		})
-	change("renew", "Have the admin key sign who signs now, so that they can go on replacing each other", cobra.NoArgs,
+	change("renew", "Sign the current signers with the admin key, so that they can keep replacing each "+
+		"other", cobra.NoArgs,
 		func(*node.Status, []string) (node.SignerChange, error) { return node.SignerChange{Renew: true}, nil })
 	return cmd
 }
@@ -91,7 +92,7 @@ func nodesOf(s *node.Status, args []string) (out []ident.NodeID, err error) {
 			}
 		}
 		if len(found) != 1 {
-			return nil, cli.Fail(fmt.Sprintf("find node %s: %d are called so", arg, len(found)), fault.NotFound,
+			return nil, cli.Fail(fmt.Sprintf("find node %s: %d nodes have that name", arg, len(found)), fault.NotFound,
 				"swarmd node list")
 		}
 		id, err := ident.ParseNodeID(found[0])
@@ -141,7 +142,7 @@ func (a *app) signerList() *cobra.Command {
 					p.Signers))
 			}
 			if command := ifGone(status, s); command != "" {
-				fmt.Fprintf(cmd.ErrOrStderr(), "if who does not answer is gone for good: %s\n", command)
+				fmt.Fprintf(cmd.ErrOrStderr(), "if a signer that does not answer is permanently lost: %s\n", command)
 			}
 			return nil
 		},
@@ -176,7 +177,7 @@ func (a *app) signers(ctx context.Context, t target) (*node.Signers, error) {
 	defer cancel()
 	s, err := admin.Signers(ctx)
 	if err != nil {
-		return nil, cli.Fail("ask for the signers", err)
+		return nil, cli.Fail("list the signers", err)
 	}
 	return s, nil
 }
@@ -241,7 +242,8 @@ func (v *signerVerb) run(cmd *cobra.Command, s *node.Status, c node.SignerChange
 		}
 		if now, err := admin.Signers(ctx); err != nil || now.Number < next.Number {
 			fmt.Fprintf(out, "voted: %d votes for %s\n", len(next.Votes), names(s, next.Nodes()))
-			fmt.Fprintln(cmd.ErrOrStderr(), "type the same at the other signers, or once with the admin key")
+			fmt.Fprintln(cmd.ErrOrStderr(), "run the same command on the other signers, or once with the "+
+				"admin key")
 			return err
 		}
 	} else if err := v.sign(ctx, admin, next); err != nil {
@@ -268,7 +270,7 @@ func (v *signerVerb) sign(ctx context.Context, admin *node.Admin, set *directory
 	}
 	s, err := admin.Signers(ctx)
 	if err != nil {
-		return cli.Fail("ask for the signers", err)
+		return cli.Fail("list the signers", err)
 	}
 	set.Votes = []directory.Signature{set.Vote(s.Cluster, directory.AdminSigner, key)}
 	if err := admin.AppointSigners(ctx, set); err != nil {
@@ -279,7 +281,8 @@ func (v *signerVerb) sign(ctx context.Context, admin *node.Admin, set *directory
 
 // wait returns once the new signers have signed a directory. The change goes on without it.
 func (v *signerVerb) wait(cmd *cobra.Command, set *directory.SignerSet) error {
-	fmt.Fprintln(cmd.ErrOrStderr(), "signed; waiting for the new signers (they go on if you leave)")
+	fmt.Fprintln(cmd.ErrOrStderr(), "signed; waiting for the new signers (they continue if you interrupt "+
+		"this command)")
 	for {
 		s, err := v.a.ask(cmd.Context(), v.t)
 		if err == nil && s.DirectoryVersion >= uint64(set.Number)*directory.VersionsPerSet {
@@ -299,7 +302,7 @@ func (v *signerVerb) wait(cmd *cobra.Command, set *directory.SignerSet) error {
 	}
 }
 
-var errLeads = errors.New("the directory has a leader: its signers can be changed in order")
+var errLeads = errors.New("the directory has a leader, so its signers can be changed without a recovery")
 
 // recoverName is typed at any node that runs.
 const recoverName = "recover-directory"
@@ -309,13 +312,13 @@ func (a *app) recoverCommand() *cobra.Command {
 	var wanted []string
 	c := &cobra.Command{
 		Use:   recoverName,
-		Short: "Found the directory anew after most of its signers are gone for good",
-		Long: `For when so many signers are gone for good that swarmd signer replace has nobody to carry it out. Type it once,
-at a node that is left. The directory goes on from the newest version that any node has which answers, signed by
-new signers; all other nodes and all clients follow by themselves, also those that come back later.
+		Short: "Recover the directory after most of its signers are permanently lost",
+		Long: `Use this when too few signers are left for "swarmd signer replace". Run it once, on a remaining node. New
+signers continue the directory from the newest version on any reachable node. All other nodes and clients
+follow automatically, including those that return later.
 
-Mail is not touched. Join tokens that nobody has used yet are lost with the old signers: make new ones. Signers
-that were only out of reach find out that others have taken over, and stop.`,
+Mail is not affected. Unused join tokens are lost; create new ones. Old signers that were only unreachable stop
+signing when they learn of the recovery.`,
 		Example: "  swarmd recover-directory --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -340,7 +343,7 @@ that were only out of reach find out that others have taken over, and stop.`,
 	}
 	v.flags(c)
 	c.Flags().StringSliceVar(&wanted, "signers", nil,
-		"the new signers, this node among them (default: of the nodes that answer as many as there were)")
+		"the new signers, including this node (default: as many reachable nodes as there were signers)")
 	return c
 }
 

@@ -46,19 +46,19 @@ func (a *app) slotCommands() []*cobra.Command {
 			o.Order = cluster.Order{Verb: cluster.MoveSlots, Slots: cluster.Transfer{First: ident.Slot(from),
 				Last: ident.Slot(until), To: ident.SwarmID(w.ID)}}
 			o.done = func(s *node.Status) bool { return slotsIn(s, w.ID, int(from), int(until)) == int(until-from)+1 }
-			o.foresee = fmt.Sprintf("%s would go to swarm %d", count(int(until-from)+1-slotsIn(s, w.ID, int(from),
+			o.foresee = fmt.Sprintf("%s would move to swarm %d", count(int(until-from)+1-slotsIn(s, w.ID, int(from),
 				int(until)), "slot"), w.ID)
 			return o, nil
 		})
-	move.Flags().StringVar(&to, "to", "", "the `SWARM` that gets them")
+	move.Flags().StringVar(&to, "to", "", "the destination `SWARM`")
 	_ = move.MarkFlagRequired("to") // it exists
 	return []*cobra.Command{
 		a.slotCommand("split SWARM", "Move half of a swarm's slots to a new swarm",
-			"Swarms are split by themselves when nodes join: there is one more for each.", "split 1", 1, a.splitOrder),
-		a.slotCommand("merge SWARM INTO", "Move all slots of a swarm to another one, and end it", "",
+			"The cluster also splits one swarm automatically for each node that joins.", "split 1", 1, a.splitOrder),
+		a.slotCommand("merge SWARM INTO", "Move all slots of a swarm to another one, and remove it", "",
 			"merge 4 1", 2, a.mergeOrder),
 		move,
-		a.slotCommand("halt", "Let all slots that have not moved yet stay where they are", "", "halt", 0,
+		a.slotCommand("halt", "Cancel all slot moves that have not finished", "", "halt", 0,
 			func(s *node.Status, _ []string) (slotOrder, error) {
 				left := 0
 				if s.Slots != nil {
@@ -81,7 +81,7 @@ func (a *app) splitOrder(s *node.Status, args []string) (o slotOrder, err error)
 	}
 	o.Order = cluster.Order{Verb: cluster.Split, Slots: cluster.Transfer{From: ident.SwarmID(w.ID)}}
 	o.done = func(s *node.Status) bool { return slotsIn(s, w.ID, 0, ident.SlotCount-1) <= w.Slots-leave }
-	o.foresee = fmt.Sprintf("%d of the %d slots of swarm %d would go to a new swarm", leave, w.Slots, w.ID)
+	o.foresee = fmt.Sprintf("%d of the %d slots of swarm %d would move to a new swarm", leave, w.Slots, w.ID)
 	return o, nil
 }
 
@@ -97,7 +97,7 @@ func (a *app) mergeOrder(s *node.Status, args []string) (o slotOrder, err error)
 	o.Order = cluster.Order{Verb: cluster.Merge, Slots: cluster.Transfer{From: ident.SwarmID(from.ID),
 		To: ident.SwarmID(to.ID)}}
 	o.done = func(s *node.Status) bool { return slotsIn(s, from.ID, 0, ident.SlotCount-1) == 0 }
-	o.foresee = fmt.Sprintf("%s of swarm %d would go to swarm %d, and swarm %d would end",
+	o.foresee = fmt.Sprintf("%s of swarm %d would move to swarm %d, and swarm %d would be removed",
 		count(from.Slots, "slot"), from.ID, to.ID, from.ID)
 	return o, nil
 }
@@ -129,8 +129,9 @@ func (a *app) slotCommand(use, short, long, example string, args int,
 	var detach bool
 	c := &cobra.Command{
 		Use: use, Short: short, Args: cobra.ExactArgs(args),
-		Long: strings.TrimSpace(long + "\n\nNothing waits for longer than a moment. It goes on by itself if this " +
-			"command ends; typed again, it shows how far things are."),
+		Long: strings.TrimSpace(long + "\n\nRequests are delayed only briefly. The cluster continues if " +
+			"this " +
+			"command is interrupted. Run it again to see the progress."),
 		Example: "  swarmd swarm " + example + " --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := a.ask(cmd.Context(), v.t)
@@ -152,14 +153,14 @@ func (a *app) slotCommand(use, short, long, example string, args int,
 				return err
 			}
 			if detach {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "ordered; see %s\n", v.typed("status"))
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "order accepted; see %s\n", v.typed("status"))
 				return err
 			}
 			return v.followSlots(cmd, o)
 		},
 	}
 	v.flags(c)
-	c.Flags().BoolVar(&detach, "detach", false, "do not wait until it is done")
+	c.Flags().BoolVar(&detach, "detach", false, "do not wait for completion")
 	return c
 }
 
@@ -184,7 +185,8 @@ func (v *orderVerb) followSlots(cmd *cobra.Command, o slotOrder) error {
 		case o.done(s):
 			return printSwarms(cmd.OutOrStdout(), s)
 		case time.Since(still) > orderSeen:
-			return &cli.Error{What: "the slots stay: somebody halted them, or the swarms' copies differ",
+			return &cli.Error{What: "the slots did not move: the move was halted, or the swarms' copies " +
+				"differ",
 				Exit: cli.ExitFailed, Code: "NET-108", Try: []string{v.typed("status")}}
 		}
 		select {

@@ -20,7 +20,7 @@ import (
 // watchEvery is how often status --watch asks again.
 const watchEvery = 2 * time.Second
 
-var errNoNode = errors.New("no --config, --ops or --admin is given, and there is no ./swarmd.yaml")
+var errNoNode = errors.New("none of --config, --ops and --admin is set, and ./swarmd.yaml does not exist")
 
 // askTimeout bounds one question to a node.
 const askTimeout = 10 * time.Second
@@ -33,7 +33,7 @@ type target struct {
 func (t *target) flags(cmd *cobra.Command) {
 	configFlag(cmd, &t.file)
 	cmd.Flags().StringVar(&t.socket, "admin", "", "admin socket `PATH`, instead of the configuration's")
-	cmd.Flags().StringVar(&t.ops, "ops", "", "ask the ops listener at `ADDR` instead of the admin socket")
+	cmd.Flags().StringVar(&t.ops, "ops", "", "query the ops listener at `ADDR` instead of the admin socket")
 }
 
 // admin returns the way to the node.
@@ -44,7 +44,7 @@ func (a *app) admin(t target) (*node.Admin, error) {
 	case t.socket != "":
 		return node.DialAdmin(t.socket), nil
 	case a.configFile(t.file) == "":
-		return nil, &cli.Error{What: "no node is named", Cause: errNoNode, Code: "CFG-102",
+		return nil, &cli.Error{What: "no node specified", Cause: errNoNode, Code: "CFG-102",
 			Exit: cli.ExitUsage,
 			Try:  aNode()}
 	}
@@ -62,7 +62,7 @@ func aNode() []string {
 			return []string{"swarmd status --config " + plain.Arg(found[0])}
 		}
 	}
-	return []string{"swarmd dev   # starts a cluster and says how to ask it"}
+	return []string{"swarmd dev   # starts a cluster and prints how to query it"}
 }
 
 func (a *app) ask(ctx context.Context, t target) (*node.Status, error) {
@@ -114,7 +114,7 @@ func (a *app) statusCommand() *cobra.Command {
 		},
 	}
 	t.flags(cmd)
-	cmd.Flags().BoolVar(&watch, "watch", false, "print again every 2 s (with --json a line each)")
+	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every 2 s (with --json, one line each time)")
 	return cmd
 }
 
@@ -160,7 +160,7 @@ func printStatus(w io.Writer, s *node.Status) error {
 		return err
 	}
 	if len(s.Moves) > 0 {
-		fmt.Fprintf(w, "\non the way:\n  %s\n", strings.Join(s.Moves, "\n  "))
+		fmt.Fprintf(w, "\nin progress:\n  %s\n", strings.Join(s.Moves, "\n  "))
 	}
 	if len(s.Problems) == 0 {
 		_, err := fmt.Fprintf(w, "\nno problems\n")

@@ -33,7 +33,7 @@ func (v *orderVerb) invite(cmd *cobra.Command, nodes int, life time.Duration, by
 	defer cancel()
 	token, err := admin.Invite(ctx, key, nodes, until, bySecret)
 	if err != nil {
-		return cli.Fail("make join token", err)
+		return cli.Fail("create join token", err)
 	}
 	out, hints := cmd.OutOrStdout(), cmd.ErrOrStderr()
 	text := ""
@@ -50,20 +50,20 @@ func (v *orderVerb) invite(cmd *cobra.Command, nodes int, life time.Duration, by
 		return nil
 	}
 	fmt.Fprintln(out, text)
-	fmt.Fprintf(hints, "it goes behind \"swarmd join\" on the new machine, until %s UTC\n",
+	fmt.Fprintf(hints, "pass it to \"swarmd join\" on the new machine before %s UTC\n",
 		until.UTC().Format("15:04"))
-	fmt.Fprintln(hints, "until it is used, who has the token can join instead: send it as you would a password")
+	fmt.Fprintln(hints, "anyone with the token can join until it is used: send it as you would a password")
 	return nil
 }
 
 func (a *app) tokenCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "join-token", Short: "Let new nodes join the cluster"}
+	cmd := &cobra.Command{Use: "join-token", Short: "Manage the tokens with which new nodes join"}
 	var nodes int
 	var life time.Duration
 	var bySecret bool
 	create := &orderVerb{a: a}
 	c := &cobra.Command{
-		Use: "create", Short: "Make a token with which a new machine joins", Args: cobra.NoArgs,
+		Use: "create", Short: "Create a token with which a new machine joins", Args: cobra.NoArgs,
 		Example: "  swarmd join-token create --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if create.dryRun {
@@ -74,10 +74,10 @@ func (a *app) tokenCommand() *cobra.Command {
 		},
 	}
 	create.flags(c)
-	c.Flags().IntVar(&nodes, "nodes", 1, "how many nodes may use it")
-	c.Flags().DurationVar(&life, "for", cluster.MaxTicketLife, "how long it is good, at most an hour")
+	c.Flags().IntVar(&nodes, "nodes", 1, "number of nodes that may use it")
+	c.Flags().DurationVar(&life, "for", cluster.MaxTicketLife, "lifetime of the token, at most an hour")
 	c.Flags().BoolVar(&bySecret, "by-secret", false,
-		"make no token: whoever has the cluster's files and secret may join meanwhile")
+		"create no token; admit any node that has the cluster's files and secret")
 	cmd.AddCommand(c, a.tokenList(), a.tokenRevoke())
 	return cmd
 }
@@ -99,7 +99,7 @@ func (a *app) tickets(ctx context.Context, t target) (*node.Admin, []node.Ticket
 func (a *app) tokenList() *cobra.Command {
 	var t target
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List the tokens that are good", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List the valid tokens", Args: cobra.NoArgs,
 		Example: "  swarmd join-token list --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, tickets, err := a.tickets(cmd.Context(), t)
@@ -124,7 +124,7 @@ func (a *app) tokenList() *cobra.Command {
 func (a *app) tokenRevoke() *cobra.Command {
 	v := &orderVerb{a: a}
 	c := &cobra.Command{
-		Use: "revoke ID", Short: "Take a token back, as list names it", Args: cobra.ExactArgs(1),
+		Use: "revoke ID", Short: "Revoke a token by the ID that list shows", Args: cobra.ExactArgs(1),
 		Example: "  swarmd join-token revoke 3f2a81c0 --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			admin, tickets, err := a.tickets(cmd.Context(), v.t)
@@ -140,7 +140,7 @@ func (a *app) tokenRevoke() *cobra.Command {
 					continue
 				}
 				if v.dryRun {
-					fmt.Fprintf(cmd.OutOrStdout(), "would take back %s\n", k.ID)
+					fmt.Fprintf(cmd.OutOrStdout(), "would revoke %s\n", k.ID)
 					return nil
 				}
 				if err := admin.Revoke(cmd.Context(), key, k); err != nil {

@@ -272,7 +272,7 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 				t.Error(err)
 			}
 		}, []string{`swarm \d: its replica here was damaged .* is in `, `swarm \d: its mailboxes here were damaged`,
-			`swarm \d: its replica here was damaged .* log is gone`, "directory: its replica here was damaged"},
+			`swarm \d: its replica here was damaged .* log is missing`, "directory: its replica here was damaged"},
 			"replica is damaged", false},
 		{"a directory stays behind", 2, func() {
 			path := filepath.Join(c.data(2), "directory.bin")
@@ -284,7 +284,7 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 			if err := os.RemoveAll(filepath.Join(c.data(2), "directory.bin")); err != nil {
 				t.Fatal(err)
 			}
-		}, []string{`has version \d+ of the directory, others have \d+`}, "directory is not kept", true},
+		}, []string{`has version \d+ of the directory, others have \d+`}, "cannot store the directory", true},
 	} {
 		began := time.Now()
 		logged := len(c.logs.String())

@@ -249,7 +249,7 @@ func (n *Node) Check() error {
 	}
 	for i := 1; i < len(n.OnionKeys); i++ {
 		if n.OnionKeys[i-1].Period >= n.OnionKeys[i].Period {
-			return bad("onion key periods do not rise")
+			return bad("onion key periods do not increase")
 		}
 	}
 	for i, r := range n.Rebuilt {
@@ -365,7 +365,7 @@ func (d *Directory) check() error {
 				return bad("swarm %s: replicas are not in order", w.ID)
 			}
 			if _, ok := d.Node(id); !ok {
-				return bad("swarm %s: replica %s is no node", w.ID, id.Short())
+				return bad("swarm %s: replica %s is not a node", w.ID, id.Short())
 			}
 		}
 		if !d.movesWell(w) {

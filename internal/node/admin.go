@@ -60,12 +60,12 @@ func (p *parts) setFault(w http.ResponseWriter, r *http.Request) {
 	p.node.faults.SetDelay(time.Duration(f.DelayMS)*time.Millisecond, f.Loss)
 	p.node.faults.Cut(f.Cut)
 	p.node.faults.SetClock(time.Duration(f.ClockMS) * time.Millisecond)
-	p.node.log.Warn("test switch set", "cut", f.Cut, "delay_ms", f.DelayMS, "loss", f.Loss, "clock_ms", f.ClockMS)
+	p.node.log.Warn("test fault set", "cut", f.Cut, "delay_ms", f.DelayMS, "loss", f.Loss, "clock_ms", f.ClockMS)
 	w.WriteHeader(http.StatusNoContent)
 }
 
 // ErrNoAnswer is in the chain of the error when nobody listens where a node should.
-var ErrNoAnswer = errors.New("it does not run, or does not answer")
+var ErrNoAnswer = errors.New("it is not running, or does not answer")
 
 // noAnswer says so, without the request that the operator did not make.
 func noAnswer(op string, err error) error {

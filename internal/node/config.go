@@ -8,30 +8,30 @@ import (
 // Config is everything that one node is told. The yaml file, the environment (SWARMD_LISTEN_CLIENT) and flags
 // (--listen.client) use the same names. Paths in a file are relative to that file.
 type Config struct {
-	Name            string        `koanf:"name" doc:"what logs and the status page call this node"`
+	Name            string        `koanf:"name" doc:"name of this node in logs and status"`
 	ClusterFile     string        `koanf:"cluster_file" doc:"path of the cluster file (cluster.json)"`
-	DataDir         string        `koanf:"data_dir" doc:"directory of everything the node stores; created if missing"`
-	IdentityFile    string        `koanf:"identity_file" doc:"path of the node's private key; made at first start if missing"`
+	DataDir         string        `koanf:"data_dir" doc:"directory for all of the node's data; created if missing"`
+	IdentityFile    string        `koanf:"identity_file" doc:"path of the node's private key; created at first start if missing"`
 	SecretFile      string        `koanf:"secret_file" doc:"path of the cluster secret, the same for all nodes"`
 	JoinFile        string        `koanf:"join_file" doc:"path of the secret of a join token, for a node that did not found the cluster; needed once"`
-	BootstrapExpect int           `koanf:"bootstrap_expect" doc:"nodes that must have registered before the first swarms are made, the same for all founders; 0: the cluster exists"`
-	Incarnation     int           `koanf:"incarnation" doc:"only of nodes that lost their data in earlier versions: leave it as it is"`
-	Join            []string      `koanf:"join" doc:"gossip addresses of other nodes, host:port; names are resolved at every try"`
-	Roles           []string      `koanf:"roles" doc:"what the node does: directory, storage, relay; directory is for signers of the cluster file"`
+	BootstrapExpect int           `koanf:"bootstrap_expect" doc:"nodes that must register before the first swarms are created, the same on all founders; 0: the cluster exists"`
+	Incarnation     int           `koanf:"incarnation" doc:"set by earlier releases for nodes that lost their data; do not change it"`
+	Join            []string      `koanf:"join" doc:"gossip addresses of other nodes, host:port; names are resolved on every attempt"`
+	Roles           []string      `koanf:"roles" doc:"roles of the node: directory, storage, relay; directory is for signers of the cluster file"`
 	Zone            string        `koanf:"zone" doc:"failure zone; replicas of a swarm and hops of a path prefer distinct ones"`
-	Operator        string        `koanf:"operator" doc:"who runs the node; hops of a path prefer distinct operators"`
+	Operator        string        `koanf:"operator" doc:"operator of the node; hops of a path prefer distinct operators"`
 	Weight          int           `koanf:"weight" doc:"capacity for placement and path choice, 1 to 10000; 100 is normal"`
 	Listen          Listen        `koanf:"listen"`
 	Advertise       Advertise     `koanf:"advertise"`
 	AllowLoopback   bool          `koanf:"allow_loopback" doc:"let nodes advertise loopback addresses to each other (all on one machine)"`
-	AdminSocket     string        `koanf:"admin_socket" doc:"path of the Unix socket for swarmd's own verbs; at most 100 bytes"`
-	Swarms          int           `koanf:"swarms" doc:"swarms to make at bootstrap; 0 is the larger of 3 and bootstrap_expect"`
+	AdminSocket     string        `koanf:"admin_socket" doc:"path of the Unix socket for swarmd's commands; at most 100 bytes"`
+	Swarms          int           `koanf:"swarms" doc:"swarms to create at bootstrap; 0 is the larger of 3 and bootstrap_expect"`
 	Replication     int           `koanf:"replication" doc:"replicas of a swarm, 1 to 7; 0 is 3"`
 	WALSegment      int           `koanf:"wal_segment" doc:"bytes of a Raft log segment, preallocated per swarm; 0 is 33554432"`
 	Limits          Limits        `koanf:"limits"`
 	Log             Log           `koanf:"log"`
-	ShutdownGrace   time.Duration `koanf:"shutdown_grace" doc:"time for handing over leadership and flushing after SIGTERM"`
-	TestFaults      bool          `koanf:"test_faults" doc:"serve the switch that cuts this node off from the others; for tests only"`
+	ShutdownGrace   time.Duration `koanf:"shutdown_grace" doc:"time to transfer leadership and flush after SIGTERM"`
+	TestFaults      bool          `koanf:"test_faults" doc:"enable the swarmd fault commands; for tests only"`
 }
 
 // Listen says where a node accepts connections; an empty host means all interfaces.
@@ -52,7 +52,7 @@ type Advertise struct {
 // Limits are parameters of the cluster that its directory publishes; they count at bootstrap.
 type Limits struct {
 	MailboxQuota    int `koanf:"mailbox_quota" doc:"bytes of one mailbox; 0 is the cluster's default"`
-	StampDifficulty int `koanf:"stamp_difficulty" doc:"bits of the proof-of-work stamp on what carries no authority, 0 to 32"`
+	StampDifficulty int `koanf:"stamp_difficulty" doc:"bits of the proof-of-work stamp on unsigned requests, 0 to 32"`
 	ClientCircuits  int `koanf:"client_circuits" doc:"circuits of one client connection; 0 is 64"`
 	MaxFile         int `koanf:"max_file" doc:"bytes of the largest file; 0 is 104857600"`
 }

@@ -88,7 +88,7 @@ log: {level: loud}
 	}
 	for _, want := range []string{
 		"bootstrap_expect: is 2", "listen.client: ", "did you mean listen.peer?",
-		"weight: heavy is no whole number", `roles: has "king"`,
+		"weight: heavy is not a whole number", `roles: has "king"`,
 		`advertise.peer: "0.0.0.0:7701" cannot be reached`, "log.level",
 	} {
 		if !strings.Contains(err.Error(), want) {

@@ -213,7 +213,7 @@ func (e *Embedded) SetClock(i int, d time.Duration) { e.members[i].faults.SetClo
 func (e *Embedded) Status(ctx context.Context, i int) (Status, error) {
 	r := e.member(i).run()
 	if r == nil {
-		return Status{}, fault.New(fault.NotFound, fmt.Sprintf("ask node %d", i), "it does not run")
+		return Status{}, fault.New(fault.NotFound, fmt.Sprintf("ask node %d", i), "it is not running")
 	}
 	return r.node.Status(ctx), nil
 }
@@ -223,7 +223,7 @@ func (e *Embedded) Status(ctx context.Context, i int) (Status, error) {
 func (e *Embedded) LeaderOf(ctx context.Context, i int, mailbox ident.MailboxID) (int, error) {
 	r := e.member(i).run()
 	if r == nil {
-		return 0, fault.New(fault.NotFound, fmt.Sprintf("ask node %d", i), "it does not run")
+		return 0, fault.New(fault.NotFound, fmt.Sprintf("ask node %d", i), "it is not running")
 	}
 	c, err := r.node.running()
 	if err != nil {
@@ -373,7 +373,7 @@ func (m *member) start() error {
 func (m *member) stop(crash func(*Node)) error {
 	l := m.run()
 	if l == nil {
-		return fault.New(fault.NotFound, "stop node "+m.cfg.Name, "it does not run")
+		return fault.New(fault.NotFound, "stop node "+m.cfg.Name, "it is not running")
 	}
 	if crash != nil {
 		crash(l.node)
@@ -390,7 +390,7 @@ func (m *member) stop(crash func(*Node)) error {
 func (m *member) waitReady(ctx context.Context) error {
 	l := m.run()
 	if l == nil {
-		return fault.New(fault.Unavailable, "wait for node "+m.cfg.Name, "it does not run")
+		return fault.New(fault.Unavailable, "wait for node "+m.cfg.Name, "it is not running")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

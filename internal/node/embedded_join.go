@@ -98,5 +98,5 @@ func (e *Embedded) order(ctx context.Context, o cluster.Order) error {
 			}
 		}
 	}
-	return fault.New(fault.Unavailable, "give order", "no node runs")
+	return fault.New(fault.Unavailable, "give order", "no node is running")
 }

@@ -48,7 +48,7 @@ func ReadIdentity(path string) (key private.SigningKey, err error) {
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return key, fault.New(fault.Invalid, "read identity "+path, "is no PKCS #8 key")
+		return key, fault.New(fault.Invalid, "read identity "+path, "is not a PKCS #8 key")
 	}
 	ed, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
@@ -178,8 +178,8 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 		last, ranErr := lastRun(ran)
 		lost := !errors.Is(ranErr, fs.ErrNotExist) && (ranErr != nil || uint64(want.Incarnation) <= last)
 		if lost {
-			log.Warn("the data directory is empty, but this node has run before: what it had comes from the others; "+
-				"if a disk is only not mounted, stop the node and mount it", "dir", d.path)
+			log.Warn("the data directory is empty, but this node has run before: its data is rebuilt "+
+				"from the other nodes; if a disk is only not mounted, stop the node and mount it", "dir", d.path)
 		}
 		// First the marks, then the claim: a crash between them costs an incarnation, the other order could
 		// cost votes.
@@ -203,7 +203,7 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 		if last, ranErr := lastRun(ran); ranErr != nil || last != uint64(want.Incarnation) {
 			return fault.Wrap(fault.Corrupt, op, err)
 		}
-		log.Warn("node.json is damaged, and made anew", "file", file, "err", err)
+		log.Warn("node.json is damaged and will be recreated", "file", file, "err", err)
 		d.info, d.damaged = want, body
 		return nil // commit writes it, once the other files are known to be of this release
 	}
@@ -214,7 +214,7 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 		return fault.New(fault.Denied, op, "belongs to node %s, the identity is %s", d.info.Node.Short(),
 			want.Node.Short())
 	case d.info.Cluster != want.Cluster:
-		return fault.New(fault.Denied, op, "belongs to cluster %s, the cluster file is of %s",
+		return fault.New(fault.Denied, op, "belongs to cluster %s, but the cluster file is for %s",
 			d.info.Cluster, want.Cluster)
 	case d.info.Incarnation != want.Incarnation:
 		return fault.New(fault.Denied, op, "belongs to incarnation %d, the configuration says %d",

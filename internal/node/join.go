@@ -81,11 +81,11 @@ func ParseJoinToken(s string) (*JoinToken, error) {
 	}
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(raw) < 4 {
-		return bad("is not base64url, or is cut off")
+		return bad("is not base64url, or is truncated")
 	}
 	body := raw[:len(raw)-4]
 	if sum := sha256.Sum256(body); string(sum[:4]) != string(raw[len(body):]) {
-		return bad("is cut off or mistyped: its checksum does not match")
+		return bad("is truncated or mistyped: its checksum does not match")
 	}
 	in := cryptobyte.String(body)
 	var version, count uint8
@@ -137,7 +137,7 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 		return config, false, nil
 	}
 	if until := j.Token.Until.Time(); time.Now().After(until) {
-		return "", false, fault.New(fault.Denied, "join cluster", "the token was good until %s",
+		return "", false, fault.New(fault.Denied, "join cluster", "the token expired at %s",
 			until.UTC().Format(time.RFC3339))
 	}
 	file := j.File
@@ -200,7 +200,7 @@ func (n *Node) join(ctx context.Context, cfg cluster.Config) error {
 		if !errors.Is(err, fault.Unavailable) {
 			return err
 		}
-		n.log.Warn("no node of the cluster lets this one in yet", "err", err)
+		n.log.Warn("no node of the cluster has admitted this one yet", "err", err)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():

@@ -202,7 +202,7 @@ func convert(v, like any) (any, error) {
 	case []string:
 		return stringList(v)
 	}
-	return nil, fmt.Errorf("%v is no %s", v, typeName(like))
+	return nil, fmt.Errorf("%v is not a %s", v, typeName(like))
 }
 
 func stringList(v any) ([]string, error) {
@@ -219,12 +219,12 @@ func stringList(v any) ([]string, error) {
 		for _, e := range v {
 			s, ok := e.(string)
 			if !ok {
-				return nil, fmt.Errorf("%v is no text", e)
+				return nil, fmt.Errorf("%v is not a string", e)
 			}
 			out = append(out, s)
 		}
 	default:
-		return nil, fmt.Errorf("%v is no list", v)
+		return nil, fmt.Errorf("%v is not a list", v)
 	}
 	return out, nil
 }
@@ -232,9 +232,9 @@ func stringList(v any) ([]string, error) {
 func typeName(like any) string {
 	switch like.(type) {
 	case string:
-		return "text"
+		return "string"
 	case bool:
-		return "true or false"
+		return "boolean (true or false)"
 	case time.Duration:
 		return "duration such as 10s"
 	case int:

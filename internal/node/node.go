@@ -27,7 +27,7 @@ var ErrClone = cluster.ErrClone
 
 // ErrKeyGone is in the chain of the error of a node whose key is not there any more: the cluster knows it by
 // that, so that only another node can take its place.
-var ErrKeyGone = errors.New("the node's key is gone: put back a copy of it, or let a new node take its place")
+var ErrKeyGone = errors.New("the node's key is missing: restore it from a backup, or replace the node")
 
 // errCrashed is what ends a Run whose node crashed on purpose.
 var errCrashed = errors.New("node crashed on purpose")
@@ -142,7 +142,7 @@ func (n *Node) running() (*cluster.Node, error) {
 	case n.draining:
 		return nil, fault.New(fault.Unavailable, "use node", "it is shutting down")
 	case n.cluster == nil:
-		return nil, fault.New(fault.Unavailable, "use node", "it does not run")
+		return nil, fault.New(fault.Unavailable, "use node", "it is not running")
 	}
 	return n.cluster, nil
 }
@@ -303,7 +303,7 @@ func (s *stage) run(task func(context.Context) error) {
 		err := task(s.ctx)
 		if s.ctx.Err() == nil {
 			if err == nil {
-				err = fault.New(fault.Internal, "run node", "a part of it ended by itself")
+				err = fault.New(fault.Internal, "run node", "a component stopped unexpectedly")
 			}
 			s.end.with(err)
 		}

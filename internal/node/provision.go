@@ -88,7 +88,7 @@ func (p *Plan) Validate() Problems {
 			bad("%d hosts for %d nodes", len(p.Hosts), p.Nodes)
 		}
 	default:
-		bad("%q is no shape, want procs, compose or systemd", p.Shape)
+		bad("unknown deployment %q, want procs, compose or systemd", p.Shape)
 	}
 	return out
 }
@@ -123,7 +123,7 @@ func (p *Plan) existing(path string) (*directory.ClusterFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	op := "make cluster in " + p.Out
+	op := "create cluster in " + p.Out
 	if cf.Name != p.Name {
 		return nil, fault.New(fault.Exists, op, "it holds cluster %q, asked for %q", cf.Name, p.Name)
 	}
@@ -146,7 +146,7 @@ func (p *Plan) clear() error {
 	for i := 1; i <= p.Nodes; i++ {
 		dir := p.NodeDir(i)
 		if entries, err := os.ReadDir(filepath.Join(dir, "data")); err == nil && len(entries) > 0 {
-			return fault.New(fault.Exists, "make cluster in "+p.Out,
+			return fault.New(fault.Exists, "create cluster in "+p.Out,
 				"%s has data but cluster.json is missing", dir)
 		}
 	}

@@ -151,7 +151,7 @@ func (a *Admin) ask(ctx context.Context, method, path string, q, v any) error {
 func (e *Embedded) ChangeSigners(ctx context.Context, i int, c SignerChange) error {
 	r := e.members[i].run()
 	if r == nil {
-		return fault.New(fault.NotFound, "change signers", "node %d does not run", i)
+		return fault.New(fault.NotFound, "change signers", "node %d is not running", i)
 	}
 	n, err := r.node.running()
 	if err != nil {

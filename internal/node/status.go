@@ -182,7 +182,8 @@ func (s *Status) add(c cluster.Status) {
 	}
 	if m := c.Moving; m != nil {
 		s.Slots = &SlotMove{SlotRange{int(m.First), int(m.Last)}, uint32(m.From), uint32(m.To), int(m.Behind)}
-		s.Moves = append(s.Moves, fmt.Sprintf("slots %d to %d go from swarm %d to swarm %d; %d more after them",
+		s.Moves = append(s.Moves, fmt.Sprintf("slots %d to %d are moving from swarm %d to swarm %d; %d "+
+			"more will follow",
 			m.First, m.Last, m.From, m.To, m.Behind))
 	}
 	s.countRelays()
@@ -198,13 +199,13 @@ func (s *Status) move(w *SwarmStatus) string {
 		}
 		i := slices.IndexFunc(w.Replicas, func(r ReplicaStatus) bool { return r.Node == w.Joining })
 		if r := w.Replicas[i]; !r.Known {
-			return text + "; it has not begun"
+			return text + "; not started yet"
 		} else if r.Lag > 0 {
 			return fmt.Sprintf("%s; %d of %d entries", text, r.Applied, r.Applied+r.Lag)
 		}
 		return text + "; it has caught up"
 	case w.Leaving != "":
-		return w.Title() + ": " + s.titleOf(w.Leaving) + " gives up its replica, which others have"
+		return w.Title() + ": " + s.titleOf(w.Leaving) + " drops its replica, which other nodes have"
 	}
 	return ""
 }

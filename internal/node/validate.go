@@ -152,7 +152,7 @@ func (c *Config) validateAddresses() Problems {
 func splitAddr(addr string) (host string, err error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return "", fmt.Errorf("%q is no host:port", addr)
+		return "", fmt.Errorf("%q is not host:port", addr)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return "", fmt.Errorf("%q has port %q, want 1 to 65535", addr, port)

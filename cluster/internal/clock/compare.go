@@ -77,12 +77,12 @@ func (c *Clock) Problems() []string {
 	differ, all := c.differ, c.all
 	c.mu.Unlock()
 	if ahead, _ := c.Offset(); ahead.Abs() > Tolerance {
-		return []string{fmt.Sprintf("its clock is %s the other nodes': set it (timedatectl set-ntp true); until "+
-			"then it goes by theirs and leads nothing", FormatOffset(ahead))}
+		return []string{fmt.Sprintf("its clock is %s the other nodes': set it (timedatectl set-ntp "+
+			"true); until then it uses their time and does not lead", FormatOffset(ahead))}
 	}
 	if differ != nil && !all {
-		return []string{fmt.Sprintf("nobody can say whose clock is right: %v: set all clocks "+
-			"(timedatectl set-ntp true)", differ)}
+		return []string{fmt.Sprintf("no majority agrees on the time: %v: set all clocks (timedatectl "+
+			"set-ntp true)", differ)}
 	}
 	return nil
 }

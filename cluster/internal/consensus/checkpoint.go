@@ -144,7 +144,7 @@ func (g *Group) confirm(c *raft.InstallSnapshotRequest) error {
 		return nil
 	}
 	err = fault.New(fault.Unavailable, g.op("install snapshot in"), "%s: %v", unconfirmed, err)
-	g.cfg.Logger.Warn("replica stays behind", "leader", nodeOf(raft.ServerID(c.ID)), "err", err)
+	g.cfg.Logger.Warn("replica cannot catch up", "leader", nodeOf(raft.ServerID(c.ID)), "err", err)
 	return err
 }
 
@@ -181,7 +181,7 @@ func (g *Group) sentSnapshot(to raft.ServerID, err error) {
 func (g *Group) snapshotFailuresLocked() (out []error) {
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		if u, ok := g.snapshotFailures[s.ID]; ok && u.term == g.raft.CurrentTerm() {
-			out = append(out, fmt.Errorf("node %s stays behind, it does not take a snapshot: %w", nodeOf(s.ID).Short(),
+			out = append(out, fmt.Errorf("node %s cannot catch up, it rejects the snapshot: %w", nodeOf(s.ID).Short(),
 				u.err))
 		}
 	}
@@ -190,7 +190,7 @@ func (g *Group) snapshotFailuresLocked() (out []error) {
 
 // lostSnapshot takes note of a snapshot that was damaged and set aside.
 func (g *Group) lostSnapshot(err error) {
-	g.cfg.Logger.Warn("damaged snapshot is set aside, the leader takes another", "err", err)
+	g.cfg.Logger.Warn("damaged snapshot is set aside, the leader will take another", "err", err)
 	g.missing.Store(true)
 	g.spawn(func() {
 		select {

@@ -58,7 +58,7 @@ func (g *Group) hashState(l *raft.Log) {
 	}
 	digest, err := fsm.Digest()
 	if err != nil {
-		g.cfg.Logger.Warn("state is not added up", "err", err)
+		g.cfg.Logger.Warn("cannot compute the state digest", "err", err)
 		return
 	}
 	g.mu.Lock()

@@ -30,7 +30,7 @@ func (g *Group) watchDisk() {
 		}
 		if !hung && g.cfg.Disk.Room().Level >= disk.Full {
 			if err := g.log.trim(); err != nil {
-				g.cfg.Logger.Warn("log is not shortened", "err", err)
+				g.cfg.Logger.Warn("cannot compact the log", "err", err)
 			}
 		}
 		select {

@@ -195,7 +195,7 @@ func (g *Group) checkHistory(snapshot uint64) error {
 	}
 	switch any := snapshot > 0 || first > 0 || term > 0; {
 	case g.cfg.Wrote && !any:
-		return fault.New(fault.Corrupt, g.op("open"), "its log is empty, and was not")
+		return fault.New(fault.Corrupt, g.op("open"), "its log is empty, but had entries before")
 	case first > snapshot+1:
 		return fault.New(fault.Corrupt, g.op("open"), "its log begins with entry %d, its snapshot ends with %d",
 			first, snapshot)

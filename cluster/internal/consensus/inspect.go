@@ -99,7 +99,7 @@ func inspectSegment(dir string, info types.SegmentInfo, made uint64, repair bool
 	}
 	if !open {
 		if want := info.MaxIndex - info.BaseIndex + 1; s.entries < want || s.index != int64(info.IndexStart) {
-			return damaged("%d entries are whole, want %d", s.entries, want)
+			return damaged("%d entries are intact, want %d", s.entries, want)
 		}
 		return nil
 	}

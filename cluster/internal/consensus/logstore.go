@@ -23,7 +23,7 @@ type durable interface {
 }
 
 // errStopped is what a log answers after a failed write or a crash.
-var errStopped = errors.New("the log takes no more writes")
+var errStopped = errors.New("the log accepts no more writes")
 
 // logHooks let tests stall or fail the log.
 type logHooks struct {

@@ -36,7 +36,7 @@ func (c *peerReader) checkSender(call any) error {
 	}
 	h := m.GetRPCHeader()
 	if id := string(h.ID); !strings.HasPrefix(id, c.prefix) || string(h.Addr) != id {
-		return fault.New(fault.Denied, "take raft message", "node %s calls itself %.80q at %.80q",
+		return fault.New(fault.Denied, "read raft message", "node %s calls itself %.80q at %.80q",
 			c.prefix[:8], h.ID, h.Addr)
 	}
 	return nil

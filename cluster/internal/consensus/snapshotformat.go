@@ -62,7 +62,7 @@ func readSnapshotHeader(f *os.File) (*raft.SnapshotMeta, error) {
 	}
 	rest, ok := bytes.CutPrefix(fixed[:], []byte(snapshotMagic))
 	if !ok {
-		return nil, fault.New(fault.Corrupt, "", "does not begin as a snapshot")
+		return nil, fault.New(fault.Corrupt, "", "is not a snapshot")
 	}
 	if info, err := f.Stat(); err == nil && rest[0] > snapshotVersion &&
 		verifySnapshot(f, info.Size()-sha256.Size, nil) == nil { // the version is not a flipped bit

@@ -224,7 +224,7 @@ func (r *stateReader) Close() error { return r.file.Close() }
 func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, *os.File, error) {
 	op := fmt.Sprintf("open snapshot %q", id)
 	if filepath.Base(id) != id {
-		return nil, nil, fault.New(fault.Invalid, op, "is no name of a snapshot")
+		return nil, nil, fault.New(fault.Invalid, op, "is not a snapshot name")
 	}
 	f, err := os.Open(filepath.Join(s.dir, id+snapshotSuffix))
 	if err != nil {

@@ -22,7 +22,7 @@ func (g *Group) Problems() (out []error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if r := g.leader.refused; time.Now().Before(r.until) {
-		out = append(out, fmt.Errorf("what node %s sent as the leader is refused: %w", nodeOf(r.leader).Short(),
+		out = append(out, fmt.Errorf("rejected data from the leader, node %s: %w", nodeOf(r.leader).Short(),
 			r.err))
 	}
 	if time.Now().Before(g.badAnswer.until) {

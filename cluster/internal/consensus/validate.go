@@ -149,7 +149,7 @@ func (g *Group) validate(call any) error {
 
 func (g *Group) validateTerm(term uint64) error {
 	if now := g.raft.CurrentTerm(); exceeds(now, term, maxTermJump) {
-		return fault.New(fault.Denied, g.op("take message in"), "of term %d, want at most %d", term,
+		return fault.New(fault.Denied, g.op("accept message in"), "of term %d, want at most %d", term,
 			now+maxTermJump)
 	}
 	return nil
@@ -157,7 +157,7 @@ func (g *Group) validateTerm(term uint64) error {
 
 func (g *Group) validateCandidate(id raft.ServerID, term uint64, last Position) error {
 	if g.distrusts(id) {
-		return fault.New(fault.Denied, g.op("vote in"), "what the candidate sent as a leader was refused")
+		return fault.New(fault.Denied, g.op("vote in"), "the candidate sent invalid data as a leader")
 	}
 	return cmp.Or(g.validateTerm(term), g.checkCandidateLog(last))
 }
@@ -180,7 +180,7 @@ func (g *Group) validateLeader(id raft.ServerID, term uint64) error {
 	case term == now && g.raft.State() == raft.Leader:
 		return fault.New(fault.Denied, op, "this replica leads in term %d", term)
 	case id == w.refused.leader && term > w.refused.term && time.Now().Before(w.refused.until):
-		return fault.New(fault.Denied, op, "what it sent in term %d was refused", w.refused.term)
+		return fault.New(fault.Denied, op, "it sent invalid data in term %d", w.refused.term)
 	case term == w.term && id != w.leader && (!silent || w.wrote):
 		if silent && !g.closing {
 			w.heard = time.Now() // for one election
@@ -375,7 +375,7 @@ func (g *Group) recordVerdict(leader raft.ServerID, term uint64, err error) erro
 	w.refused = refusal{leader: leader, term: term, until: now.Add(distrustFor), err: err}
 	g.mu.Unlock()
 	if !again {
-		g.cfg.Logger.Error("what the leader sent is refused", "leader", nodeOf(leader), "err", err)
+		g.cfg.Logger.Error("rejected data from the leader", "leader", nodeOf(leader), "err", err)
 		g.spawn(func() { g.depose(leader) })
 	}
 	return err

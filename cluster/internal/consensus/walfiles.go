@@ -44,7 +44,7 @@ func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 		return nil, err
 	}
 	if err := repairTail(dir, meta, vfs); err != nil {
-		return nil, fmt.Errorf("mend the newest log segment: %w", err)
+		return nil, fmt.Errorf("repair the newest log segment: %w", err)
 	}
 	w, err := wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentFiler(segment.NewFiler(dir, vfs)),
 		wal.WithLogger(log),
@@ -104,7 +104,7 @@ func (v privateFiles) Create(dir, name string, size uint64) (f types.WritableFil
 	defer func() { v.meta.noteFailure(err) }()
 	var base, id uint64
 	if _, err := fmt.Sscanf(name, "%020d-%016x.wal", &base, &id); err != nil {
-		return nil, fmt.Errorf("make log segment %q: %w", name, err)
+		return nil, fmt.Errorf("create log segment %q: %w", name, err)
 	}
 	err = v.meta.disk.Create(func() error {
 		if f, err = v.VFS.Create(dir, name, size); errors.Is(err, syscall.ENOSPC) {

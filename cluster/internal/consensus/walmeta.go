@@ -65,8 +65,8 @@ func (t *walMeta) Load(dir string) (types.PersistentState, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if segments, err := filepath.Glob(filepath.Join(dir, "*.wal")); err != nil || len(segments) > 0 {
-			return types.PersistentState{}, errors.Join(err, fault.New(fault.Corrupt, "read log table",
-				"it is gone, and %d segments are there", len(segments)))
+			return types.PersistentState{}, errors.Join(err, fault.New(fault.Corrupt, "read WAL metadata",
+				"it is missing, but %d segments exist", len(segments)))
 		}
 	case err != nil:
 		return types.PersistentState{}, err
@@ -167,7 +167,7 @@ func encodeWALMeta(c walMetaContent) ([]byte, error) {
 }
 
 func decodeWALMeta(b []byte) (c walMetaContent, err error) {
-	const op = "read log table"
+	const op = "read WAL metadata"
 	if len(b) < 5 || len(b) > maxWALMetaSize {
 		return c, fault.New(fault.Corrupt, op, "has %d bytes", len(b))
 	}

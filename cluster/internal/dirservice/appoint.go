@@ -58,13 +58,13 @@ func (svc *Service) keysAfter(c SignerChange) (keys []directory.HexKey, err erro
 	for _, id := range c.Remove {
 		i := slices.Index(nodes, id)
 		if i < 0 {
-			return nil, fault.New(fault.NotFound, op, "node %s is no signer", id.Short())
+			return nil, fault.New(fault.NotFound, op, "node %s is not a signer", id.Short())
 		}
 		nodes = slices.Delete(nodes, i, i+1)
 	}
 	for _, id := range c.Add {
 		if slices.Contains(nodes, id) {
-			return nil, fault.New(fault.Exists, op, "node %s is a signer", id.Short())
+			return nil, fault.New(fault.Exists, op, "node %s is already a signer", id.Short())
 		}
 		nodes = append(nodes, id)
 	}
@@ -97,7 +97,7 @@ func (svc *Service) VoteSigners(ctx context.Context, c SignerChange) (*directory
 	g := svc.replica.Load()
 	signer, listed := svc.view.SignerSet().Index(svc.id)
 	if g == nil || !listed {
-		return nil, fault.New(fault.Denied, "change signers", "this node is no signer: it has no vote")
+		return nil, fault.New(fault.Denied, "change signers", "this node is not a signer and has no vote")
 	}
 	keys, err := svc.keysAfter(c)
 	if err != nil {
@@ -148,7 +148,7 @@ func (g *Replica) replaceLostSigners(ctx context.Context) {
 			}
 		}
 		if err != nil {
-			g.svc.cfg.Logger.Warn("signers of the directory are not replaced", "err", err)
+			g.svc.cfg.Logger.Warn("cannot replace signers of the directory", "err", err)
 			retry.Wait(ctx, changed, signAgain)
 			continue
 		}

@@ -91,7 +91,7 @@ func (g *Replica) watchNodes(ctx context.Context) {
 		serial = max(serial+1, uint64(g.svc.now().UnixMilli()))
 		c := dirstate.NewAbsent(g.svc.cfg.Identity, g.svc.cfg.ClusterFile.ID, serial, gone)
 		if _, err := g.svc.Submit(ctx, dirstate.Encode(c)); err != nil && ctx.Err() == nil {
-			g.svc.cfg.Logger.Warn("the directory does not hear which nodes are away", "err", err)
+			g.svc.cfg.Logger.Warn("cannot report unreachable nodes to the directory", "err", err)
 		}
 	}
 }

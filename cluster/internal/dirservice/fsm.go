@@ -107,7 +107,7 @@ func AppendPosition(b []byte, index, term uint64) []byte {
 
 func cutPosition(b []byte) (state []byte, index, term uint64, err error) {
 	if len(b) < 17 || b[len(b)-17] != positionVersion {
-		return nil, 0, 0, fault.New(fault.Corrupt, "restore directory snapshot", "its end is malformed")
+		return nil, 0, 0, fault.New(fault.Corrupt, "restore directory snapshot", "malformed trailer")
 	}
 	p := b[len(b)-16:]
 	return b[:len(b)-17], binary.BigEndian.Uint64(p), binary.BigEndian.Uint64(p[8:]), nil

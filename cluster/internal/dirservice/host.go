@@ -24,7 +24,7 @@ func (svc *Service) Host(ctx context.Context, mux *consensus.Mux) error {
 		viewed := svc.view.Changes()
 		set := svc.view.SignerSet()
 		if g := svc.replica.Load(); part != nil && (part.founding != set.Group || g != nil && g.left(set)) {
-			svc.cfg.Logger.Info("this node leaves the directory", "signers", set.Number)
+			svc.cfg.Logger.Info("leaving the directory's group", "signers", set.Number)
 			part.end()
 			part = nil
 		}

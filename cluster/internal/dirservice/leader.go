@@ -53,7 +53,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 	}
 	if !founded {
 		if err := g.bootstrap(ctx); err != nil {
-			g.svc.cfg.Logger.Warn("cluster is not founded", "err", err)
+			g.svc.cfg.Logger.Warn("cannot bootstrap the cluster", "err", err)
 			return
 		}
 	}
@@ -71,10 +71,10 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 		}
 		more, err := g.svc.sup.Reconfigure(ctx, ident.DirectoryGroup, g.group, members)
 		if err != nil {
-			g.svc.cfg.Logger.Warn("members of the directory are not changed", "err", err)
+			g.svc.cfg.Logger.Warn("cannot change the members of the directory", "err", err)
 		}
 		if err := g.group.CheckConsistency(ctx); err != nil {
-			g.svc.cfg.Logger.Warn("replicas of the directory are not compared", "err", err)
+			g.svc.cfg.Logger.Warn("cannot compare the replicas of the directory", "err", err)
 		}
 		diskChanges := g.svc.disk.Changes()
 		if g.svc.disk.Room().Level == disk.Out { // another leader may have disk space for registrations
@@ -95,7 +95,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 		}
 		if version > 0 && (ahead || version <= lost || !due.After(now)) {
 			if _, err := g.propose(ctx, &dirstate.Reissue{Now: unixms.Of(now)}); err != nil {
-				g.svc.cfg.Logger.Warn("directory is not renewed", "err", err)
+				g.svc.cfg.Logger.Warn("cannot renew the directory", "err", err)
 				return
 			}
 			continue
@@ -169,7 +169,7 @@ func (g *Replica) watchFrozen(ctx context.Context) {
 		}
 		left := frozenLimit - time.Since(since)
 		if left <= 0 && g.group.IsLeader() {
-			g.svc.cfg.Logger.Warn("slots do not move in time, and are tried again later", "first", m.First,
+			g.svc.cfg.Logger.Warn("slot move timed out and will be retried", "first", m.First,
 				"last", m.Last)
 			if _, err := g.propose(ctx, &dirstate.Thaw{Number: number}); err == nil {
 				continue

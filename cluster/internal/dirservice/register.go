@@ -120,7 +120,7 @@ func (svc *Service) Register(ctx context.Context) error {
 		case kind == fault.Invalid && svc.view.Version() == 0, kind == fault.Unauthenticated:
 			return err // the nodes disagree about the cluster, or it rejects this node
 		case kind != fault.Unavailable && kind != fault.Stale:
-			svc.cfg.Logger.Error("directory refuses this node", "err", err)
+			svc.cfg.Logger.Error("the directory rejects this node", "err", err)
 			r.mu.Lock()
 			r.refused = err
 			r.changed.Fire()

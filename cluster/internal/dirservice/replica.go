@@ -115,7 +115,7 @@ func (g *Replica) publish(ctx context.Context) {
 		changed := g.fsm.with(func(s *dirstate.State) { signed = s.Signed() })
 		if signed != nil {
 			if err := g.svc.view.Adopt(signed); err != nil {
-				g.svc.cfg.Logger.Error("directory is not kept", "err", err)
+				g.svc.cfg.Logger.Error("cannot store the directory", "err", err)
 			}
 		}
 		select {
@@ -146,7 +146,7 @@ func (g *Replica) signLoop(ctx context.Context) {
 		switch {
 		case !sign:
 		case refuse != nil:
-			g.svc.cfg.Logger.Error("directory is not signed", "version", number, "err", refuse)
+			g.svc.cfg.Logger.Error("cannot sign the directory", "version", number, "err", refuse)
 		default:
 			c := dirstate.SignCurrent(g.svc.cfg.Identity, signer, number, body)
 			if _, err := g.svc.Submit(ctx, dirstate.Encode(c)); err != nil {
@@ -154,7 +154,7 @@ func (g *Replica) signLoop(ctx context.Context) {
 				if fault.KindOf(err) != fault.Unavailable { // this member's state differs; the supervisor will detect that
 					level = slog.LevelError
 				}
-				g.svc.cfg.Logger.Log(ctx, level, "signature is not delivered", "version", number, "err", err)
+				g.svc.cfg.Logger.Log(ctx, level, "cannot deliver the signature", "version", number, "err", err)
 				pause = retry.Double(pause, 20*time.Millisecond, 2*time.Second)
 				retry.Wait(ctx, changed, pause)
 				continue

@@ -67,7 +67,7 @@ func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64,
 		leader, ok := g.group.Leader()
 		if q.Forwarded || !ok || leader == svc.id {
 			return 0, fault.New(fault.Unavailable, "submit directory command",
-				"the directory has no leader here")
+				"this node knows no leader of the directory")
 		}
 		if err := svc.checkSubmitter(q.From, c); err != nil {
 			return 0, err
@@ -115,7 +115,7 @@ func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error 
 		*dirstate.SlotReport:
 		return nil
 	}
-	return fault.New(fault.Denied, "submit directory command", "a %T comes from the leader only", c)
+	return fault.New(fault.Denied, "submit directory command", "only the leader may propose a %T", c)
 }
 
 // admit checks the registration of a node that is not listed yet.
@@ -159,10 +159,10 @@ func ErrBootstrapMismatch(a ident.NodeID, expectsA int, b ident.NodeID, expectsB
 
 // AdmitJoiner registers a node that presents a join token, and returns the cluster secret.
 func (svc *Service) AdmitJoiner(ctx context.Context, command []byte) (secret private.Key, err error) {
-	const op = "let node in"
+	const op = "admit a node"
 	current, _ := svc.view.Current()
 	if current == nil || len(current.Swarms) == 0 { // founders need no token
-		return secret, fault.New(fault.Unavailable, op, "the cluster is not founded yet")
+		return secret, fault.New(fault.Unavailable, op, "the cluster is not bootstrapped yet")
 	}
 	c, err := dirstate.Decode(command)
 	if err != nil {
@@ -170,7 +170,7 @@ func (svc *Service) AdmitJoiner(ctx context.Context, command []byte) (secret pri
 	}
 	r, ok := c.(*dirstate.Register)
 	if !ok || r.Ticket == nil {
-		return secret, fault.New(fault.Invalid, op, "is no registration with a join token")
+		return secret, fault.New(fault.Invalid, op, "is not a registration with a join token")
 	}
 	d, err := r.Open()
 	if err != nil {

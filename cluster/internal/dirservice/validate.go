@@ -41,7 +41,7 @@ func (g *Replica) confirmEntry(o consensus.Offer) (err error) {
 		}
 	}
 	if err == nil {
-		err = fault.New(fault.Unavailable, "check members", "the leader %s is no signer", o.Leader.Short())
+		err = fault.New(fault.Unavailable, "check members", "the leader %s is not a signer", o.Leader.Short())
 	}
 	return err
 }
@@ -75,7 +75,7 @@ func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
 		} else if ok && *f != *g.BootstrapCommand(f.Now) {
 			if err := g.svc.sup.CommittedElsewhere(ident.DirectoryGroup, g.svc.view.SignerNodes(), o); err != nil {
 				return fault.New(fault.Unavailable, "found cluster",
-					"the leader's configuration is not this node's: %v", err)
+					"the leader's configuration differs from this node's: %v", err)
 			}
 		}
 	}

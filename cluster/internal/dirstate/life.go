@@ -106,14 +106,14 @@ func NewAbsent(key private.SigningKey, cluster ident.ClusterID, serial uint64, n
 }
 
 func (s *State) absent(c *Absent) Result {
-	const op = "note absent nodes"
+	const op = "record absent nodes"
 	at, ok := slices.BinarySearchFunc(s.absences, c.Key,
 		func(a absence, key [32]byte) int { return bytes.Compare(a.key[:], key[:]) })
 	switch {
 	case !s.signs(c.Key):
-		return s.refuse(fault.New(fault.Denied, op, "is said by no signer of the directory"))
+		return s.refuse(fault.New(fault.Denied, op, "the reporter is not a signer of the directory"))
 	case !ed25519.Verify(c.Key[:], c.signed(s.cluster), c.Signature[:]):
-		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by who says it"))
+		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporter"))
 	case ok && c.Serial <= s.absences[at].serial:
 		return s.refuse(fault.New(fault.Stale, op, "serial %d, have %d", c.Serial, s.absences[at].serial))
 	case !ok:

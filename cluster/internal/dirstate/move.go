@@ -65,15 +65,15 @@ func NewReport(key private.SigningKey, cluster ident.ClusterID, w *directory.Swa
 }
 
 func (s *State) report(c *Report) Result {
-	op := "take report of swarm " + c.Swarm.String()
+	op := "apply report of swarm " + c.Swarm.String()
 	i := slices.IndexFunc(s.swarms, func(w directory.Swarm) bool { return w.ID == c.Swarm })
 	switch {
 	case i < 0:
 		return s.refuse(fault.New(fault.NotFound, op, "the directory does not list it"))
 	case !slices.Contains(s.swarms[i].Members(), ident.NodeIDOf(c.Key[:])):
-		return s.refuse(fault.New(fault.Denied, op, "comes from no replica of it"))
+		return s.refuse(fault.New(fault.Denied, op, "the reporter has no replica of it"))
 	case !ed25519.Verify(c.Key[:], c.signed(s.cluster), c.Signature[:]):
-		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by who says it"))
+		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporter"))
 	case c.Config == s.swarms[i].Config && s.spare(c.Swarm):
 		s.swarms = slices.Delete(slices.Clone(s.swarms), i, i+1)
 		s.wantSwarms = max(s.wantSwarms, 1) - 1

@@ -158,12 +158,13 @@ func (s *State) operate(c *Operate) Result {
 	case o.Cluster != s.cluster:
 		return s.refuse(fault.New(fault.Denied, op, "is for cluster %s, want %s", o.Cluster, s.cluster))
 	case unixms.Time(o.Serial).Time().Sub(c.Now.Time()).Abs() > orderSlack:
-		return s.refuse(fault.New(fault.Denied, op, "was given at %s, and it is %s here: set the clocks",
+		return s.refuse(fault.New(fault.Denied, op, "was signed at %s, but the time here is %s: set the "+
+			"clocks",
 			text(unixms.Time(o.Serial)), text(c.Now)))
 	case bytes.Equal(c.Order, s.followed): // it is brought again when its answer was lost
 		return s.unchanged()
 	case o.Serial <= s.ordered:
-		return s.refuse(fault.New(fault.Stale, op, "another order was given at the same time or later"))
+		return s.refuse(fault.New(fault.Stale, op, "another order was signed at the same time or later"))
 	}
 	var err error
 	changed := false
@@ -223,7 +224,8 @@ func (s *State) ticket(o *Order, now unixms.Time) error {
 	at := slices.IndexFunc(s.tickets, func(t Ticket) bool { return t.Key == o.Ticket.Key })
 	switch {
 	case o.Verb == Revoke && at < 0:
-		return fault.New(fault.NotFound, "revoke join token", "there is none: it was used, revoked or is over")
+		return fault.New(fault.NotFound, "revoke join token", "no such token: it was used or revoked, or "+
+			"has expired")
 	case o.Verb == Revoke:
 		s.tickets = slices.Delete(s.tickets, at, at+1)
 		return nil
@@ -271,13 +273,13 @@ func (s *State) Invited(c *Register, id ident.NodeID, now unixms.Time) error {
 // invitation finds the ticket that lets a new node in.
 func (s *State) invitation(op string, c *Register, now unixms.Time) (int, error) {
 	refuse := func(why string) (int, error) {
-		return 0, fault.New(fault.Unauthenticated, op, "%s: swarmd join-token create makes one", why)
+		return 0, fault.New(fault.Unauthenticated, op, "%s: create one with swarmd join-token create", why)
 	}
 	var key [32]byte
 	if c.Ticket != nil {
 		signed := append([]byte(labelTicket), c.Descriptor...)
 		if !ed25519.Verify(c.Ticket.Key[:], signed, c.Ticket.Signature[:]) {
-			return refuse("its join token is another's")
+			return refuse("its join token was not signed for this node")
 		}
 		key = c.Ticket.Key
 	}
@@ -287,7 +289,7 @@ func (s *State) invitation(op string, c *Register, now unixms.Time) (int, error)
 		}
 	}
 	if c.Ticket != nil {
-		return refuse("its join token was used, revoked or is over")
+		return refuse("its join token was used or revoked, or has expired")
 	}
 	return refuse("the cluster was founded without this node, which needs a join token")
 }

@@ -105,9 +105,9 @@ func (s *State) goOn(recovery []byte) error {
 	switch {
 	case signed.Legacy() && len(signed.Sets) == 0 && len(d.Swarms) > 0 && len(in) == 32*len(d.Nodes):
 	case set.Group == 0 || set.Group != set.Number || d.Version >= uint64(set.Number)*directory.VersionsPerSet:
-		return fault.New(fault.Denied, op, "the admin key did not sign that set %d founds it anew", set.Number)
+		return fault.New(fault.Denied, op, "the admin key did not sign the recovery by set %d", set.Number)
 	case len(d.Swarms) == 0 || len(in) != 32*len(d.Nodes):
-		return fault.New(fault.Invalid, op, "has no swarms, or does not vouch for each node")
+		return fault.New(fault.Invalid, op, "has no swarms, or lacks the proof of a node")
 	}
 	s.founded, s.expect, s.wantSwarms, s.params = true, uint16(len(d.Nodes)), uint16(len(d.Swarms)), d.Params
 	s.clock, s.swarms, s.slots = d.IssuedAt, d.Swarms, d.Slots

@@ -81,7 +81,7 @@ func (s *State) appoint(c *Appoint) Result {
 	set.Votes = slices.DeleteFunc(slices.Clone(set.Votes),
 		func(v directory.Signature) bool { return !file.Valid(&set, now, v) })
 	if len(set.Votes) == 0 {
-		return s.refuse(fault.New(fault.Denied, "change signers", "nobody who has a vote signed set %d",
+		return s.refuse(fault.New(fault.Denied, "change signers", "no voter signed set %d",
 			set.Number))
 	}
 	var others []directory.SignerSet

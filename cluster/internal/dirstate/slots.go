@@ -106,7 +106,7 @@ func NewSlotReport(key private.SigningKey, cluster ident.ClusterID, number uint6
 }
 
 func (s *State) slotReport(c *SlotReport) Result {
-	op := "take report of slots in swarm " + c.Swarm.String()
+	op := "apply slot report of swarm " + c.Swarm.String()
 	node := ident.NodeIDOf(c.Key[:])
 	m := s.moving
 	if m == nil || c.Number != m.Number || c.Swarm != m.To && (c.Swarm != m.From || !m.Frozen) {
@@ -114,9 +114,9 @@ func (s *State) slotReport(c *SlotReport) Result {
 	}
 	switch {
 	case !slices.Contains(s.swarm(c.Swarm).Replicas, node):
-		return s.refuse(fault.New(fault.Denied, op, "comes from no replica of it"))
+		return s.refuse(fault.New(fault.Denied, op, "the reporter has no replica of it"))
 	case !ed25519.Verify(c.Key[:], c.signed(s.cluster), c.Signature[:]):
-		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by who says it"))
+		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporter"))
 	case !m.Frozen:
 		s.step(func(m *directory.SlotMove) { m.Frozen = true })
 		return s.settle(s.clock, true)
@@ -265,7 +265,7 @@ func (s *State) transfer(o *Order) (t Transfer, err error) {
 	case slices.Contains(s.transfers, t):
 		return t, nil
 	case len(s.transfers) == maxTransfers:
-		return t, fault.New(fault.Limited, op, "%d transfers wait already", maxTransfers)
+		return t, fault.New(fault.Limited, op, "%d transfers are already waiting", maxTransfers)
 	}
 	s.transfers = append(s.transfers, t)
 	return t, nil

@@ -54,12 +54,12 @@ func Open(file *directory.ClusterFile, path string, log *slog.Logger) (*View, er
 		return nil, fault.Wrap(fault.Denied, "read "+path, err)
 	}
 	if err != nil {
-		log.Warn("the copy of the directory is damaged, and fetched again", "file", path, "err", err)
+		log.Warn("the stored directory is damaged and will be fetched again", "file", path, "err", err)
 	}
 	return v, nil
 }
 
-var errOtherCluster = errors.New("it is of another cluster")
+var errOtherCluster = errors.New("it belongs to another cluster")
 
 // Encode returns the stored form of a directory: signed directory | CRC-32C u32.
 func Encode(signed *directory.Signed) []byte {

@@ -193,16 +193,17 @@ func (d *Disk) Create(make func() error) error {
 }
 
 // NoRoom is why something was not written on this disk.
-func NoRoom(op string) error { return fault.New(fault.Limited, op, "the disk has no room for it") }
+func NoRoom(op string) error { return fault.New(fault.Limited, op, "not enough disk space") }
 
 // ErrTight is what a node answers that keeps what room is left for messages.
 func ErrTight(op string) error {
 	return &fault.Error{Kind: fault.Limited, Op: op, RetryAfter: comeAgain,
-		Detail: "the cluster has no room for more files, only for messages; what waits leaves by itself when it has"}
+		Detail: "the cluster has no space for more files, only for messages; pending files are sent when " +
+			"space is free"}
 }
 
 // ErrFull is what a node answers that cannot store more, or knows that its swarm cannot.
 func ErrFull(op string) error {
 	return &fault.Error{Kind: fault.Limited, Op: op, RetryAfter: comeAgain,
-		Detail: "the disks of the cluster are full; what waits leaves by itself when there is room"}
+		Detail: "the disks of the cluster are full; pending messages are sent when space is free"}
 }

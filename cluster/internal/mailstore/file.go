@@ -80,7 +80,7 @@ type database struct {
 // taken for good.
 func (d *database) begin(writable bool) (*bbolt.Tx, error) {
 	if st, err := d.file.Stat(); err == nil && st.Size() < int64(2*d.page) {
-		return nil, fault.New(fault.Corrupt, "read mailbox store", "%s was cut to %d bytes", d.file.Name(),
+		return nil, fault.New(fault.Corrupt, "read mailbox store", "%s was truncated to %d bytes", d.file.Name(),
 			st.Size())
 	}
 	return d.Begin(writable)
@@ -207,8 +207,8 @@ func checkRows(p *pages, root uint64) (segmentTable, error) {
 	switch {
 	case err != nil:
 	case sum != applied.sum:
-		err = fault.New(fault.Corrupt, "read mailbox store", "rows are missing, or older ones are in their "+
-			"place: they add up to %x, want %x", sum, applied.sum)
+		err = fault.New(fault.Corrupt, "read mailbox store", "rows are missing or outdated: their "+
+			"checksum is %x, want %x", sum, applied.sum)
 	case !maps.EqualFunc(table, pointed, func(s segment, bytes uint32) bool { return s.live == bytes }):
 		err = fault.New(fault.Corrupt, "read mailbox store", "rows point to other segments than it lists")
 	}
@@ -217,7 +217,7 @@ func checkRows(p *pages, root uint64) (segmentTable, error) {
 
 // initialise makes the buckets of a new file in one transaction.
 func initialise(db *bbolt.DB) error {
-	return classified("make mailbox store", db.Update(func(tx *bbolt.Tx) error {
+	return classified("create mailbox store", db.Update(func(tx *bbolt.Tx) error {
 		for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
 			if _, err := tx.CreateBucket(bucketOf(t)); err != nil {
 				return err

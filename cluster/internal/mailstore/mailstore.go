@@ -105,7 +105,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	if _, err := os.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
 		if err := makeFile(s.path); err != nil {
-			return nil, classified("make mailbox store", err)
+			return nil, classified("create mailbox store", err)
 		}
 	}
 	var err error
@@ -422,7 +422,8 @@ func (s *Store) fail(err error) *fault.Error {
 	if errors.Is(err, berrors.ErrDatabaseNotOpen) {
 		return fault.New(fault.Unavailable, "use mailbox store", "the store is closed")
 	}
-	told := fault.New(fault.KindOf(err), "use mailbox store", "this replica's store failed: its log says why")
+	told := fault.New(fault.KindOf(err), "use mailbox store", "this replica's store failed: see the "+
+		"node's log")
 	if s.failed.CompareAndSwap(nil, told) && s.onFatal != nil {
 		s.onFatal(classified("use mailbox store", err))
 	}

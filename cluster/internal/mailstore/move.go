@@ -43,7 +43,7 @@ func (s *Store) MoveDigest(number uint64) (sum [32]byte, bytes uint64, err error
 		err := s.view(func(v *statemachine.View) {
 			var rows []byte
 			if v.Config().Move.Number != number {
-				refused = fault.New(fault.Unavailable, "sum up slots", "they no longer rest")
+				refused = fault.New(fault.Unavailable, "compute digest of slots", "they are no longer frozen")
 			} else if rows, cursor, refused = v.Scan(cursor); refused == nil {
 				h.Write(rows)
 				bytes += uint64(len(rows))

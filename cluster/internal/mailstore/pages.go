@@ -59,7 +59,7 @@ func damagedPage(id uint64, format string, args ...any) *fault.Error {
 func (p *pages) buckets(root uint64, row func(bucket, key, value []byte) error) error {
 	return p.tree(root, nil, nil, func(b element) error {
 		if b.flags != bucketRow || len(b.value) < bucketHead {
-			return damagedPage(root, "has a row %x that is no bucket", b.key)
+			return damagedPage(root, "has a row %x that is not a bucket", b.key)
 		}
 		inBucket := func(e element) error {
 			if e.flags != 0 {
@@ -114,7 +114,7 @@ func (p *pages) page(id uint64, page, from, to []byte, row func(element) error) 
 // elements takes a page apart. The result stays until the next page of the same depth.
 func (p *pages) elements(id uint64, page []byte) (out []element, leaf bool, err error) {
 	if len(page) < pageHeader || binary.NativeEndian.Uint64(page) != id {
-		return nil, false, damagedPage(id, "does not say so itself")
+		return nil, false, damagedPage(id, "has the wrong page number in its header")
 	}
 	flags, count := binary.NativeEndian.Uint16(page[8:]), int(binary.NativeEndian.Uint16(page[10:]))
 	leaf = flags == leafPage
@@ -123,7 +123,7 @@ func (p *pages) elements(id uint64, page []byte) (out []element, leaf bool, err 
 		return nil, false, damagedPage(id, "has %d elements and flags %x", count, flags)
 	}
 	if p.depth == maxDepth {
-		return nil, false, damagedPage(id, "lies below %d others", maxDepth)
+		return nil, false, damagedPage(id, "is nested below %d others", maxDepth)
 	}
 	out = p.levels[p.depth].elements[:0]
 	for i := range count {
@@ -174,7 +174,7 @@ func (p *pages) read(id uint64) ([]byte, error) {
 // fill reads a page's bytes from have to size into the buffer of this depth.
 func (p *pages) fill(id uint64, have, size int) ([]byte, error) {
 	if p.depth == maxDepth {
-		return nil, damagedPage(id, "lies below %d others", maxDepth)
+		return nil, damagedPage(id, "is nested below %d others", maxDepth)
 	}
 	b := p.levels[p.depth].page
 	if cap(b) < size {

@@ -246,7 +246,8 @@ func (r *resolver) value(t statemachine.Table, key, stored []byte) ([]byte, erro
 	}
 	row := record[recordHeader+len(key):]
 	if weight(row) != weight(stored) {
-		return nil, unreadable(p.segment, fault.New(fault.Corrupt, "", "row %x is not where it was put", key))
+		return nil, unreadable(p.segment, fault.New(fault.Corrupt, "", "row %x is not at its recorded "+
+			"offset", key))
 	}
 	return unseal(t, key, row)
 }

@@ -284,7 +284,7 @@ func (i *snapshotReader) header() (index, term uint64, err error) {
 		return 0, 0, err
 	}
 	if string(p[:len(snapshotMagic)]) != snapshotMagic {
-		return 0, 0, damagedStream("this is no snapshot of mailboxes")
+		return 0, 0, damagedStream("is not a mailbox snapshot")
 	}
 	if i.version = p[len(snapshotMagic)]; i.version == 0 || i.version > snapshotVersion {
 		return 0, 0, fault.Newer("restore mailbox store", int(i.version), snapshotVersion)
@@ -355,7 +355,7 @@ func (i *snapshotReader) end() error {
 		return damagedStream("the snapshot fails its checksum")
 	}
 	if _, err := i.r.ReadByte(); err != io.EOF {
-		return damagedStream("goes on after its end")
+		return damagedStream("has data after its end")
 	}
 	return nil
 }

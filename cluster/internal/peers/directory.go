@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-var errFetched = errors.New("that is enough")
+var errFetched = errors.New("watch period ended")
 
 // FetchNewer fetches the directory from the nodes whose answers show a newer one.
 func (c *Client) FetchNewer(ctx context.Context, answers map[ident.NodeID]*wire.NodeStatus) {

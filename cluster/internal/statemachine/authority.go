@@ -22,9 +22,9 @@ func (x *run) setAuthority(op envelope.SetAuthority) (envelope.Result, *fault.Er
 	overtaken := x.who == superseded || x.who == replaced
 	switch {
 	case x.who == nobody:
-		return refuse(fault.Unauthenticated, "a signature is wanted")
+		return refuse(fault.Unauthenticated, "a signature is required")
 	case x.who != want && !(op.Change == envelope.Rotate && overtaken):
-		return refuse(fault.Denied, "this key may not change the authority so")
+		return refuse(fault.Denied, "this key may not make that change of authority")
 	case !x.fresh && op.Key == x.box.authority:
 		return envelope.Result{Existed: true}, nil
 	case overtaken:
@@ -36,7 +36,7 @@ func (x *run) setAuthority(op envelope.SetAuthority) (envelope.Result, *fault.Er
 	case op.Key == x.id:
 		return refuse(fault.Invalid, "the mailbox key cannot be the authority")
 	case !validKey(op.Key):
-		return refuse(fault.Invalid, "the key is no point of prime order")
+		return refuse(fault.Invalid, "the key is not a point of prime order")
 	}
 	if op.Change == envelope.Recover {
 		x.box.replaced = x.box.authority

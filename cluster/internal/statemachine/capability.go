@@ -68,7 +68,7 @@ func (x *run) delegate(op envelope.Delegate, before appended) (envelope.Result, 
 	}
 	switch {
 	case admit && before == repeated: // who repeats somebody else's join gets nothing by it
-		return envelope.Result{}, stale(x.box.certsHead(), "the commit was there already")
+		return envelope.Result{}, stale(x.box.certsHead(), "the commit already exists")
 	case admit && !g.admits(op):
 		return refuse(fault.Invalid, "such a commit delegates a member's right to write, nothing else")
 	case op.Serial <= g.serial || op.Serial>>8 < g.index:
@@ -79,11 +79,11 @@ func (x *run) delegate(op envelope.Delegate, before appended) (envelope.Result, 
 		return refuse(fault.Invalid, "serial %d is of commit %d, the newest is %d", op.Serial,
 			op.Serial>>8, g.index)
 	case op.NotAfter != 0 && op.NotAfter <= x.now:
-		return refuse(fault.Invalid, "the capability is over already")
+		return refuse(fault.Invalid, "the capability has already expired")
 	case !validKey(op.Key):
-		return refuse(fault.Invalid, "the key is no point of prime order")
+		return refuse(fault.Invalid, "the key is not a point of prime order")
 	case !x.unused(op.Key):
-		return refuse(fault.Invalid, "the key was one of this mailbox before")
+		return refuse(fault.Invalid, "the mailbox has used this key before")
 	}
 	if g.caps >= maxCapabilities {
 		x.forgetCapabilities()
@@ -123,7 +123,7 @@ func (x *run) revoke(op envelope.Revoke) (envelope.Result, *fault.Error) {
 	}
 	g := x.box.group
 	if op.ByGeneration && op.Generation >= g.generation {
-		return envelope.Result{}, fault.New(fault.Invalid, "revoke", "generation %d is not over",
+		return envelope.Result{}, fault.New(fault.Invalid, "revoke", "generation %d has not ended",
 			op.Generation)
 	}
 	if op.ByGeneration {

@@ -39,7 +39,7 @@ func CheckTime(c Command, now, latest unixms.Time, recent bool) error {
 		return refuse("is %d s ahead of this replica's clock, want at most %d", (stamp.Time-now)/1000,
 			MaxSkew/1000)
 	case stamp.Clock > stamp.Time:
-		return refuse("moves the swarm's clock on to %d s past its own time", (stamp.Clock-stamp.Time)/1000)
+		return refuse("advances the swarm's clock to %d s past its own time", (stamp.Clock-stamp.Time)/1000)
 	case recent && stamp.Time < now-MaxSkew:
 		return refuse("is %d s behind this replica's clock, want at most %d", (now-stamp.Time)/1000,
 			MaxSkew/1000)
@@ -72,7 +72,7 @@ func Check(p []byte) (c Command, signed bool, err error) {
 	case r.Authority == [32]byte{} && (slices.ContainsFunc(r.Ops, needsNoKey) || permitted(r)):
 		return c, false, nil
 	case r.Authority == [32]byte{}:
-		return nil, false, fault.New(fault.Unauthenticated, "authorize operation", "a signature is wanted")
+		return nil, false, fault.New(fault.Unauthenticated, "authorize operation", "a signature is required")
 	case !q.Signed.Verify(envelope.LabelRequest, r.Authority, q.Node, q.Tag):
 		return nil, false, errSignature()
 	}

@@ -22,7 +22,7 @@ func (x *run) mayDelete(ns envelope.Namespace) *fault.Error {
 
 func keptError(ns envelope.Namespace) *fault.Error {
 	rules, _ := envelope.RulesOf(ns)
-	return fault.New(fault.Denied, "delete envelopes", "nobody deletes from %s", rules.Name)
+	return fault.New(fault.Denied, "delete envelopes", "%s does not allow deletion", rules.Name)
 }
 
 // delete removes envelopes by hash. It checks all of them before it removes the first.

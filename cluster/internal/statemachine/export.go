@@ -34,7 +34,8 @@ const (
 func (v *View) Export(move uint64, cursor []byte) (Portion, *fault.Error) {
 	m := &v.config.Move
 	if m.ID != move || !m.Out {
-		return Portion{}, fault.New(fault.Unavailable, "export slots", "this replica has not come to move %d", move)
+		return Portion{}, fault.New(fault.Unavailable, "export slots", "this replica has not reached "+
+			"move %d", move)
 	}
 	if len(cursor) == 0 || cursor[0] == scanning {
 		rows, next, err := v.Scan(cursor)

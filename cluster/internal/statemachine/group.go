@@ -244,10 +244,10 @@ func (x *run) checkKeys(c *envelope.Commit) string {
 			}
 		}
 		if !validKey(k) {
-			return "a key is no point of prime order"
+			return "a key is not a point of prime order"
 		}
 		if !stays[i] && !x.unused(k) {
-			return "a key was one of this mailbox before"
+			return "the mailbox has used one of the keys before"
 		}
 	}
 	return ""
@@ -387,7 +387,7 @@ func (x *run) checkSlot(op envelope.Store) *fault.Error {
 	seq := x.keyed(x.box.owner, op.Namespace, op.Key)
 	if e, ok := x.mail(x.box.owner, op.Namespace, seq); ok && !x.expired(e.expiry) {
 		if _, taken := e.taken(); taken {
-			return stale(x.box.certsHead(), "a commit took the slot in")
+			return stale(x.box.certsHead(), "a commit has already included the slot")
 		}
 	}
 	return nil

@@ -156,9 +156,9 @@ func (m *Machine) takeIn(c *Import) Result {
 	move := &m.config.Move
 	switch {
 	case move.ID != c.Move || move.Out || !m.config.resting():
-		return refuse(fault.Stale, "the swarm is not to get what move %d has", c.Move)
+		return refuse(fault.Stale, "the swarm is not the destination of move %d", c.Move)
 	case m.Imported().Move != c.Move && m.Untidy(move.First, move.Last):
-		return refuse(fault.Stale, "something is left of these slots")
+		return refuse(fault.Stale, "the swarm still has rows of these slots")
 	}
 	m.tx.keep = true
 	defer func() { m.tx.keep, m.tx.undo = false, m.tx.undo[:0] }()

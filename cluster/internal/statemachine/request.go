@@ -80,7 +80,7 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 	case v.r.Get(TablePast, pastKey(box.owner, key)) != nil:
 		return party{who: superseded}, nil
 	case box.group == nil && v.legacy:
-		return refuse("the key is no authority of this mailbox")
+		return refuse("the key is not an authority of this mailbox")
 	case box.group == nil && v.opens(box, key):
 		return party{who: contact}, nil
 	case box.group == nil:
@@ -89,7 +89,7 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 	k, ok := v.groupKey(box.owner, key)
 	switch g := box.group; {
 	case !ok:
-		return refuse("the key is none of this group")
+		return refuse("the key does not belong to this group")
 	case k.use == useRead && key == g.read:
 		return party{who: reader}, nil
 	case k.use == useRead:
@@ -99,7 +99,7 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 	case k.use == useMod && key == g.mod:
 		return party{who: moderator}, nil
 	case k.use == useDelegate && !k.cap.dead(g) && k.cap.over(v.now):
-		return refuse("the capability is over")
+		return refuse("the capability has expired")
 	case k.use == useDelegate && !k.cap.dead(g):
 		return party{who: delegate, key: key, cap: k.cap}, nil
 	}
@@ -141,11 +141,11 @@ func may(p party, allowed envelope.Who, box *mailbox) *fault.Error {
 	case ok:
 		return nil
 	case p.who == nobody:
-		return fault.New(fault.Unauthenticated, "authorize operation", "a signature is wanted")
+		return fault.New(fault.Unauthenticated, "authorize operation", "a signature is required")
 	case p.who == superseded || p.who == replaced || p.who == oldReader:
 		return stale(box.certsHead(), "the key is superseded")
 	case p.who == stranger:
-		return fault.New(fault.Denied, "authorize operation", "the key is no authority of this mailbox")
+		return fault.New(fault.Denied, "authorize operation", "the key is not an authority of this mailbox")
 	}
 	return fault.New(fault.Denied, "authorize operation", "this key may not do that here")
 }

@@ -80,7 +80,8 @@ func (sv *Supervisor) pollDirectories(ctx context.Context, blank chan<- int) {
 		}
 		if !reported && time.Since(began) > pollWarnAfter {
 			reported = true
-			sv.cfg.Logger.Warn("the data directory is empty, and no node that answers knows the cluster: start the others",
+			sv.cfg.Logger.Warn("the data directory is empty, and no reachable node knows the cluster: "+
+				"start the other nodes",
 				"answer", count-1)
 		}
 		retry.Wait(ctx, nil, pause)

@@ -73,7 +73,7 @@ func OpenMeta(dir string) (*Meta, error) {
 		m.lost = used(dir)
 		return m, nil
 	case err != nil:
-		return nil, fault.Wrap(fault.Internal, "read marks of replicas", err)
+		return nil, fault.Wrap(fault.Internal, "read replica metadata", err)
 	}
 	if err := m.decode(b); errors.Is(err, fault.ErrNewer) {
 		return nil, err
@@ -150,7 +150,7 @@ func (m *Meta) write() error {
 	}
 	err := m.disk.Create(func() error { return safefile.Replace(m.path, m.encode()) })
 	if err != nil {
-		return fault.Wrap(fault.Internal, "write marks of replicas", err)
+		return fault.Wrap(fault.Internal, "write replica metadata", err)
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func (m *Meta) encode() []byte {
 }
 
 func (m *Meta) decode(p []byte) error {
-	damaged := fault.New(fault.Corrupt, "read marks of replicas", "the file is damaged")
+	damaged := fault.New(fault.Corrupt, "read replica metadata", "the file is damaged")
 	if len(p) < 4 || crc32.Checksum(p[:len(p)-4], castagnoli) != binary.BigEndian.Uint32(p[len(p)-4:]) {
 		return damaged
 	}

@@ -21,7 +21,7 @@ func (sv *Supervisor) rebuild(group ident.SwarmID, why error) error {
 	next := Record{Group: group, Times: k.Times + 1}
 	if next.Times == 0 {
 		return fault.New(fault.Internal, "rebuild replica of swarm "+group.String(),
-			"it was rebuilt %d times, and has no further name", k.Times)
+			"it was rebuilt %d times, which is the limit", k.Times)
 	}
 	// Change the name first, so that the old one cannot vote again even after a crash.
 	if err := sv.meta.Put(next); err != nil {
@@ -40,9 +40,9 @@ func (sv *Supervisor) rebuild(group ident.SwarmID, why error) error {
 	if err != nil {
 		return err
 	}
-	left := "nothing was left of it"
+	left := "no data was left"
 	if aside != "" {
-		left = "what was left of it is in " + aside
+		left = "the damaged copy is in " + aside
 	}
 	sv.cfg.Logger.Error("replica is damaged, and is rebuilt from the others", "swarm", group, "err", why,
 		"incarnation", sv.ServerID(group).Incarnation, "aside", aside)

@@ -78,7 +78,7 @@ func (sv *Supervisor) Scrub(ctx context.Context, parts func() []Part) error {
 				last[p.Name] = now
 			}
 			if b, err := json.Marshal(last); err != nil || safefile.Replace(path, b) != nil {
-				sv.cfg.Logger.Warn("when the disk was checked is not noted", "file", path)
+				sv.cfg.Logger.Warn("cannot record when the disk was checked", "file", path)
 			}
 		}
 		retry.Wait(ctx, changed, checkPause)

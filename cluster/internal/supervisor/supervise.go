@@ -71,8 +71,8 @@ func (sv *Supervisor) Supervise(ctx context.Context, group ident.SwarmID, open f
 			err = sv.rebuild(group, err)
 		}
 		if err != nil && ctx.Err() == nil {
-			sv.cfg.Logger.Error("replica is not open", "swarm", group, "err", err)
-			sv.SetDegraded(group, "its replica here is not open, and is tried again: "+err.Error())
+			sv.cfg.Logger.Error("cannot open replica", "swarm", group, "err", err)
+			sv.SetDegraded(group, "cannot open its replica here, retrying: "+err.Error())
 		}
 		retry.Wait(ctx, nil, pause)
 	}
@@ -104,9 +104,9 @@ func (sv *Supervisor) runReplica(ctx context.Context, group ident.SwarmID, r Rep
 			look.Stop()
 			if sv.clearDegraded(group) {
 				sv.cfg.Changed.Fire()
-				sv.cfg.Logger.Info("replica is whole again", "swarm", group)
+				sv.cfg.Logger.Info("replica has recovered", "swarm", group)
 				if err := pruneAside(sv.ReplicaDir(group)); err != nil {
-					sv.cfg.Logger.Warn("damaged copies are not deleted", "swarm", group, "err", err)
+					sv.cfg.Logger.Warn("cannot delete damaged copies", "swarm", group, "err", err)
 				}
 			}
 		}
@@ -152,7 +152,7 @@ func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	there := err == nil
 	switch {
 	case k.Wrote && !there:
-		return k, fault.New(fault.Corrupt, "open replica of swarm "+group.String(), "its log is gone")
+		return k, fault.New(fault.Corrupt, "open replica of swarm "+group.String(), "its log is missing")
 	case k.Rebuilding() && !sv.joins(group) && !sv.IsDegraded(group):
 		sv.SetDegraded(group, "its replica here was damaged and is rebuilt from the others")
 	}
@@ -166,7 +166,7 @@ func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	}
 	if k.Wrote = there; !there {
 		k.Times++
-		sv.SetDegraded(group, "its replica here was gone and is rebuilt from the others")
+		sv.SetDegraded(group, "its replica here was missing and is rebuilt from the others")
 	}
 	defer sv.cfg.Reregister() // the directory may have a different count by now
 	return k, sv.meta.Put(k)

@@ -23,7 +23,7 @@ func CheckMembers(listed []consensus.ServerID, had, want []consensus.Server) (un
 	for _, s := range had {
 		if !s.NonVoter && slices.Contains(listed, s.ID) && !slices.Contains(want, s) {
 			return false, fault.New(fault.Denied, "check members",
-				"replica %s loses its vote, and the directory lists it", s.ID)
+				"replica %s would lose its vote, but the directory lists it", s.ID)
 		}
 	}
 	return unknown, nil
@@ -45,7 +45,7 @@ func (sv *Supervisor) CommittedElsewhere(id ident.SwarmID, replicas []ident.Node
 	}
 	if have < need {
 		return fault.New(fault.Unavailable, "ask other replicas",
-			"%d have entry %d, which this one cannot judge, want %d", have, o.Index, need)
+			"%d have entry %d, which this replica cannot validate, want %d", have, o.Index, need)
 	}
 	return nil
 }

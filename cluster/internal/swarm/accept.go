@@ -36,7 +36,8 @@ func (svc *Service) CopyOf(r *Replica) (*Copy, error) {
 	if k, _ := svc.sup.Meta().Get(r.id); k.Rebuilding() {
 		aside := svc.sup.LastDamagedCopy(r.id)
 		if aside == "" {
-			return nil, fault.New(fault.Corrupt, "accept copy of swarm "+r.id.String(), "this node has nothing of it")
+			return nil, fault.New(fault.Corrupt, "accept copy of swarm "+r.id.String(),
+				"this node has no copy of it")
 		}
 		var err error
 		c.Aside = true

@@ -39,11 +39,11 @@ func (r *Replica) watchCapacity(ctx context.Context) {
 			r.group.Compact()
 		}
 		if was := r.swarmFull.Swap(full); was != full && ctx.Err() == nil {
-			r.svc.cfg.Logger.Warn("room in the swarm has changed", "swarm", r.id, "full", full)
+			r.svc.cfg.Logger.Warn("free space of the swarm has changed", "swarm", r.id, "full", full)
 		}
 		if !successor.IsZero() {
 			if err := r.group.TransferLeadershipTo(ctx, successor); err != nil && ctx.Err() == nil {
-				r.svc.cfg.Logger.Warn("node with a full or slow disk still leads", "swarm", r.id, "err", err)
+				r.svc.cfg.Logger.Warn("cannot transfer leadership away from a full or slow disk", "swarm", r.id, "err", err)
 			}
 		}
 		retry.Wait(ctx, changes, retry.UntilNext(cmp.Or(r.svc.cfg.RoomEvery, roomEvery)))

@@ -60,7 +60,7 @@ func AsFault(err error) *fault.Error {
 // the request retries according to the directory, which may not have reached all nodes yet.
 func errElsewhere(slot ident.Slot) error {
 	return &fault.Error{Kind: fault.Unavailable, Op: "handle request", Cause: consensus.ErrNotLeader,
-		Detail: fmt.Sprintf("slot %d is on its way from one swarm to another", slot)}
+		Detail: fmt.Sprintf("slot %d is moving to another swarm", slot)}
 }
 
 // errRebuilt is returned by a replica whose state is damaged or incomplete.

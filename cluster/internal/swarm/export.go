@@ -21,7 +21,7 @@ func (svc *Service) Export(from ident.NodeID, q *wire.Export) (*wire.Exported, e
 	r := svc.Replica(q.Swarm)
 	switch {
 	case d == nil || d.Moving == nil || d.Moving.ID != q.Move || r == nil || svc.sup.IsDegraded(q.Swarm):
-		return nil, fault.New(fault.Unavailable, op, "this node has no replica that knows of it")
+		return nil, fault.New(fault.Unavailable, op, "no replica on this node knows of the move")
 	case !svc.view.IsReplica(d.Moving.To, from):
 		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(), d.Moving.To)
 	}

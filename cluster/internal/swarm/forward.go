@@ -54,7 +54,7 @@ func (f *forwarders) get(ctx context.Context, id ident.NodeID) (*forwarder, erro
 	case <-l.ready:
 		return l, l.err
 	case <-ctx.Done():
-		return nil, fault.New(fault.Unavailable, "forward request", "the leader is not reached in time")
+		return nil, fault.New(fault.Unavailable, "forward request", "timed out connecting to the leader")
 	}
 }
 

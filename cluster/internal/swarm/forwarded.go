@@ -81,7 +81,7 @@ func (svc *Service) ServeForwarded(ctx context.Context, from ident.NodeID, w *wi
 		return err
 	}
 	if w.Cursor < s.sub.Cursor {
-		return fault.New(fault.Invalid, op, "goes on at %d, before the signed cursor %d",
+		return fault.New(fault.Invalid, op, "resumes at %d, before the signed cursor %d",
 			w.Cursor, s.sub.Cursor)
 	}
 	s.cursor = w.Cursor

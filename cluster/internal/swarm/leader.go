@@ -39,26 +39,26 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 	}
 	// The first command of a swarm sets its clock, which never goes back.
 	if err := r.svc.clock.Wait(ctx, r.store.Clock() == 0); err != nil {
-		r.svc.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
+		r.svc.cfg.Logger.Warn("cannot serve the swarm", "swarm", r.id, "err", err)
 		return
 	}
 	// A new leader cannot tell whether a voter was restored from a copy, so it always raises the floor.
 	if r.store.Clock() > 0 {
 		if err := r.raiseFloor(ctx); err != nil {
-			r.svc.cfg.Logger.Warn("swarm is not served", "swarm", r.id, "err", err)
+			r.svc.cfg.Logger.Warn("cannot serve the swarm", "swarm", r.id, "err", err)
 			return
 		}
 	}
 	r.countQuorum()
 	if err := r.configure(ctx); err != nil {
-		r.svc.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
+		r.svc.cfg.Logger.Warn("cannot configure the swarm", "swarm", r.id, "err", err)
 		return
 	}
 	if !r.group.IsLeader() {
 		return
 	}
 	if _, err := r.expire(ctx); err != nil && ctx.Err() == nil { // the swarm's clock has not advanced since the last command
-		r.svc.cfg.Logger.Warn("expired mail is not removed", "swarm", r.id, "err", err)
+		r.svc.cfg.Logger.Warn("cannot remove expired mail", "swarm", r.id, "err", err)
 	}
 	leadership := make(chan struct{})
 	r.setLeadership(leadership)
@@ -78,19 +78,19 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 		for left := true; left && ctx.Err() == nil; {
 			var err error
 			if left, err = r.expire(ctx); err != nil && ctx.Err() == nil {
-				r.svc.cfg.Logger.Warn("expired mail is not removed", "swarm", r.id, "err", err)
+				r.svc.cfg.Logger.Warn("cannot remove expired mail", "swarm", r.id, "err", err)
 			}
 		}
 		if err := r.group.CheckConsistency(ctx); err != nil && ctx.Err() == nil {
-			r.svc.cfg.Logger.Warn("replicas are not compared", "swarm", r.id, "err", err)
+			r.svc.cfg.Logger.Warn("cannot compare replicas", "swarm", r.id, "err", err)
 		}
 		more, err := r.changeMembers(ctx)
 		r.countQuorum()
 		if err != nil && ctx.Err() == nil {
-			r.svc.cfg.Logger.Warn("members of the swarm are not changed", "swarm", r.id, "err", err)
+			r.svc.cfg.Logger.Warn("cannot change the members of the swarm", "swarm", r.id, "err", err)
 		}
 		if err := r.tidy(ctx); err != nil && ctx.Err() == nil {
-			r.svc.cfg.Logger.Warn("slots that moved away are not removed", "swarm", r.id, "err", err)
+			r.svc.cfg.Logger.Warn("cannot remove slots that moved away", "swarm", r.id, "err", err)
 		}
 		soon := (<-chan time.Time)(nil)
 		if more {
@@ -120,7 +120,7 @@ func (r *Replica) followDirectory(ctx context.Context) {
 		viewed := r.svc.view.Changes()
 		pause := retry.UntilNext(expireEvery)
 		if err := r.configure(ctx); err != nil && ctx.Err() == nil {
-			r.svc.cfg.Logger.Warn("swarm is not configured", "swarm", r.id, "err", err)
+			r.svc.cfg.Logger.Warn("cannot configure the swarm", "swarm", r.id, "err", err)
 			pause = supervisor.ReconfigureDelay
 		}
 		retry.Wait(ctx, viewed, pause)

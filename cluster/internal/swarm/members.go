@@ -69,7 +69,7 @@ func (r *Replica) balanceLeadership(ctx context.Context) bool {
 		return false
 	}
 	err := r.group.TransferLeadershipTo(limited, successor)
-	svc.cfg.Logger.Info("leads more swarms than others, hands one over", "swarm", r.id,
+	svc.cfg.Logger.Info("transferring leadership to balance the load", "swarm", r.id,
 		"to", successor.Short(), "err", err)
 	return err == nil
 }

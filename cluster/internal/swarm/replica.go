@@ -107,8 +107,8 @@ func (svc *Service) openStore(id ident.SwarmID, o mailstore.Options) (*mailstore
 	if !errors.Is(err, fault.Corrupt) {
 		return store, err
 	}
-	svc.cfg.Logger.Error("mailboxes are damaged, and are made anew from the log", "swarm", id, "err", err)
-	svc.sup.SetDegraded(id, "its mailboxes here were damaged and are made anew from its log: "+err.Error())
+	svc.cfg.Logger.Error("mailbox store is damaged, rebuilding it from the log", "swarm", id, "err", err)
+	svc.sup.SetDegraded(id, "its mailboxes here were damaged and are rebuilt from its log: "+err.Error())
 	if err := mailstore.Discard(dir); err != nil {
 		return nil, err
 	}

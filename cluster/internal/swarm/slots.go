@@ -53,7 +53,7 @@ func (r *Replica) importSlots(ctx context.Context) {
 		if err == nil {
 			r.stalled.Store(nil)
 		} else if r.stalled.CompareAndSwap(nil, &stall{err.Error(), time.Now()}) && ctx.Err() == nil {
-			r.svc.cfg.Logger.Debug("slots are not copied yet", "swarm", r.id, "err", err)
+			r.svc.cfg.Logger.Debug("cannot copy slots yet", "swarm", r.id, "err", err)
 		}
 		if pause == 0 && err == nil {
 			continue
@@ -186,7 +186,7 @@ func (r *Replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 func (r *Replica) prepareImport(ctx context.Context, m *directory.SlotMove) error {
 	if ahead := r.store.Clock().Sub(unixms.Of(r.svc.now())); ahead > clockSlack {
 		return fault.New(fault.Unavailable, "take slots",
-			"the swarm's clock is %s ahead: they wait until it is right", ahead.Round(time.Second))
+			"the swarm's clock is %s ahead: the move waits until the time has caught up", ahead.Round(time.Second))
 	}
 	if r.swarmFull.Load() {
 		return fault.New(fault.Unavailable, "take slots", "the disks of its replicas are full")

@@ -28,8 +28,8 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 		}
 		s.Groups = append(s.Groups, g)
 		if t := r.stalled.Load(); g.Leads && t != nil && time.Since(t.since) > StalledAfter {
-			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: slots have not come to it for %s: %s; it "+
-				"tries again, and swarmd swarm halt lets them stay where they are", r.id,
+			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: incoming slots have been stalled for "+
+				"%s: %s; the move is retried until you cancel it with swarmd swarm halt", r.id,
 				time.Since(t.since).Round(time.Second), t.what))
 		}
 		s.Problems = append(s.Problems, problems...)
@@ -44,12 +44,12 @@ func (svc *Service) clockProblems(led []*Replica) (out []string) {
 	now := unixms.Of(svc.now())
 	for _, r := range led {
 		if ahead := r.store.Clock().Sub(now); ahead > clock.Tolerance {
-			say("the clock of swarm %s is %s the nodes', since theirs were wrong: it stands still until they "+
-				"have caught up; mail is kept for longer, and nothing needs to be done", r.id, clock.FormatOffset(ahead))
+			say("the clock of swarm %s is %s the nodes', because theirs were wrong: it is paused until "+
+				"they catch up; mail is kept longer, and no action is needed", r.id, clock.FormatOffset(ahead))
 		}
 		if leap := r.fsm.pace.Leap(now); leap > clock.Tolerance {
-			say("the nodes' clocks are %s that of swarm %s, though no such time has passed: if they are wrong, "+
-				"set them within a day; then mail ends by them", clock.FormatOffset(leap), r.id)
+			say("the nodes' clocks are %s that of swarm %s, though no such time has passed: if they are "+
+				"wrong, set them within a day, or mail will expire by them", clock.FormatOffset(leap), r.id)
 		}
 	}
 	return out

@@ -136,7 +136,7 @@ func (r *Replica) serve(ctx context.Context, s *subscription, leadership <-chan 
 		select {
 		case <-wake:
 		case <-leadership:
-			return fault.New(fault.Unavailable, "subscribe", "swarm %s changes its leader", r.id)
+			return fault.New(fault.Unavailable, "subscribe", "swarm %s is changing its leader", r.id)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

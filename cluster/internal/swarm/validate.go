@@ -68,7 +68,7 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 	const op = "check configuration"
 	d, _ := j.svc.view.Current()
 	if d == nil || got.DirectoryVersion > d.Version {
-		return fault.New(fault.Unavailable, op, "is of directory version %d, this node has %d",
+		return fault.New(fault.Unavailable, op, "is based on directory version %d, this node has %d",
 			got.DirectoryVersion, j.svc.view.Version())
 	}
 	for _, d := range []*directory.Directory{d, j.svc.view.Earlier(got.DirectoryVersion)} {
@@ -79,7 +79,7 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 			return nil
 		}
 	}
-	return fault.New(fault.Denied, op, "is not what version %d of the directory says", got.DirectoryVersion)
+	return fault.New(fault.Denied, op, "does not match version %d of the directory", got.DirectoryVersion)
 }
 
 // Members implements consensus.Validator.
