@@ -51,7 +51,8 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 	w, _ := d.Swarm(id)
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	for _, s := range groupStatus(id, w.Replicas, n.peers.Ask(ctx, w.Replicas, wire.Peer.BriefStatus)).Replicas {
+	for _, s := range groupStatus(id, w.Replicas,
+		n.peers.Ask(ctx, w.Replicas, wire.Peer.BriefStatus)).Replicas {
 		if s.Node != n.id {
 			c.Others = append(c.Others, s)
 		}

@@ -38,7 +38,8 @@ func (n *Node) parts() (out []supervisor.Part) {
 	}
 	for _, r := range n.swarms.Replicas() {
 		id := r.ID()
-		out = append(out, supervisor.Part{Name: filepath.Join("swarms", id.String(), "mail"), Check: r.Store().Check})
+		out = append(out,
+			supervisor.Part{Name: filepath.Join("swarms", id.String(), "mail"), Check: r.Store().Check})
 		add(id, r.Raft())
 	}
 	slices.SortFunc(out, func(a, b supervisor.Part) int { return strings.Compare(a.Name, b.Name) })

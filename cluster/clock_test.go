@@ -67,7 +67,8 @@ func TestWrongClocks(t *testing.T) {
 		{"leader", func(c *testCluster, m *mailbox) []*testNode { return c.replicasOf(m)[:1] }},
 		{"follower", func(c *testCluster, m *mailbox) []*testNode { return c.replicasOf(m)[2:] }},
 		{"signer that leads", func(c *testCluster, _ *mailbox) []*testNode {
-			i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.node.dir.Replica().Raft().IsLeader() })
+			i := slices.IndexFunc(c.nodes,
+				func(n *testNode) bool { return n.node.dir.Replica().Raft().IsLeader() })
 			return c.nodes[i:][:1]
 		}},
 		{"majority", func(c *testCluster, m *mailbox) []*testNode { return c.replicasOf(m)[:2] }},
@@ -92,7 +93,8 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 	send := func(n *testNode) envelope.Seq { i++; return m.send(t, n.node, i) }
 	const life = time.Minute
 	begin, name := time.Now(), fmt.Sprintf("clocks of %d nodes %s ahead", len(wrong), off)
-	short := envelope.Store{Namespace: envelope.Inbox, TTL: uint32(life / time.Second), Body: fmt.Append(nil, off)}
+	short := envelope.Store{Namespace: envelope.Inbox, TTL: uint32(life / time.Second),
+		Body: fmt.Append(nil, off)}
 	if err := m.do(t, c.nodes[0].node, m.own, 0, short).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +114,8 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 		time.Sleep(10 * time.Second)
 	}
 	if len(wrong) == 1 {
-		if r := wrong[0].node.swarms.Replica(1); r.Raft().IsLeader() || wrong[0].node.dir.Replica().Raft().IsLeader() {
+		if r := wrong[0].node.swarms.Replica(1); r.Raft().IsLeader() ||
+			wrong[0].node.dir.Replica().Raft().IsLeader() {
 			t.Errorf("%s: it leads", name)
 		}
 	}
@@ -124,7 +127,8 @@ func (m *mailbox) meetWrongClocks(t *testing.T, c *testCluster, wrong []*testNod
 			t.Errorf("%s: a message that lives for %s is gone after %s", name, life, time.Since(begin))
 		}
 		reported := strings.Join(n.clockProblems(t), "\n")
-		want := clock.FormatOffset(off) + " the other" // where most clocks are wrong nobody can tell, but that they leapt
+		// Where most clocks are wrong nobody can tell, but that they leapt.
+		want := clock.FormatOffset(off) + " the other"
 		if len(wrong) > 1 {
 			want = "no such time has passed"
 		}
@@ -184,7 +188,8 @@ func TestClocksThatWereWrongFromTheStart(t *testing.T) {
 				set(c.nodes, 0)
 				m.ahead = 0
 				for i, n := range c.nodes {
-					if got := m.fetch(t, n.node, m.send(t, n.node, i)); time.Since(got[i].StoredAt.Time()) > time.Minute {
+					if got := m.fetch(t, n.node,
+						m.send(t, n.node, i)); time.Since(got[i].StoredAt.Time()) > time.Minute {
 						t.Errorf("message %d is stored at %s, want %s", i, got[i].StoredAt.Time(), time.Now())
 					}
 				}
@@ -200,7 +205,8 @@ func TestClocksThatWereWrongFromTheStart(t *testing.T) {
 					}
 					reported = n.clockProblems(t)
 				}
-				if len(reported) > 1 || !strings.Contains(strings.Join(reported, ""), tc.says) || tc.says == "" && len(reported) > 0 {
+				if len(reported) > 1 || !strings.Contains(strings.Join(reported, ""), tc.says) ||
+					tc.says == "" && len(reported) > 0 {
 					t.Errorf("status says %q, want %q", reported, tc.says)
 				}
 
@@ -216,7 +222,8 @@ func TestClocksThatWereWrongFromTheStart(t *testing.T) {
 				last := m.send(t, c.nodes[0].node, 99)
 				for _, n := range c.nodes {
 					if got := m.fetch(t, n.node, last); tc.ahead <= 0 && len(got) != 1 {
-						t.Errorf("%d messages that live for an hour are there after three, want the last", len(got))
+						t.Errorf("%d messages that live for an hour are there after three, want the last",
+							len(got))
 					}
 					if reported := n.clockProblems(t); len(reported) > 0 {
 						t.Errorf("later: status says %q", reported)

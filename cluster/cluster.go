@@ -111,13 +111,15 @@ func New(cfg Config) (*Node, error) {
 		peerCache: peers.OpenCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
 	}
 	n.dialer = rpc.NewPeerDialer(identity, cfg.Faults.Dial)
-	n.peers = peers.New(peers.Config{Self: n.id, Dialer: n.dialer, Addr: n.addrOf, View: v, Cache: n.peerCache,
+	n.peers = peers.New(peers.Config{Self: n.id, Dialer: n.dialer, Addr: n.addrOf, View: v,
+		Cache:  n.peerCache,
 		Logger: cfg.Logger})
 	n.clock = clock.New(clock.Config{Self: n.id, Wall: cfg.wallClock, View: v, Peers: n.peers})
 	n.sup, err = supervisor.New(supervisor.Config{Self: n.id, Identity: cfg.Identity,
 		Incarnation: cfg.Incarnation, Dir: cfg.Dir, BootstrapExpect: cfg.BootstrapExpect,
-		CompareAfter: cfg.compareAfter, View: v, Peers: n.peers, Clock: n.clock, Disk: below, Changed: n.changed,
-		Logger: cfg.Logger, Neighbours: n.neighbours.ids, Reregister: func() { n.dir.Reregister() }})
+		CompareAfter: cfg.compareAfter, View: v, Peers: n.peers, Clock: n.clock, Disk: below,
+		Changed: n.changed,
+		Logger:  cfg.Logger, Neighbours: n.neighbours.ids, Reregister: func() { n.dir.Reregister() }})
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +170,8 @@ func (n *Node) Ready() error {
 	case d == nil:
 		return fault.New(fault.Unavailable, op, "it has no signed directory yet")
 	case signed.Legacy():
-		return fault.New(fault.Unavailable, op, "it waits for a majority of the signers to start this release")
+		return fault.New(fault.Unavailable, op,
+			"it waits for a majority of the signers to start this release")
 	case len(d.Swarms) == 0:
 		return fault.New(fault.Unavailable, op, "%d of %d nodes have registered", len(d.Nodes),
 			n.cfg.BootstrapExpect)

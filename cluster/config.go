@@ -141,7 +141,9 @@ func (c *Config) id() ident.NodeID {
 // entry returns the configured fields of the node's directory entry.
 func (c *Config) entry() directory.Node {
 	return directory.Node{
-		ID: c.id(), Key: c.Identity.Public(), Roles: c.Roles, State: directory.Alive, Incarnation: c.Incarnation,
-		Weight: c.Weight, PeerAddr: c.PeerAddr, ClientAddrs: c.ClientAddrs, Zone: c.Zone, Operator: c.Operator,
+		ID: c.id(), Key: c.Identity.Public(), Roles: c.Roles, State: directory.Alive,
+		Incarnation: c.Incarnation,
+		Weight:      c.Weight, PeerAddr: c.PeerAddr, ClientAddrs: c.ClientAddrs, Zone: c.Zone,
+		Operator: c.Operator,
 	}
 }

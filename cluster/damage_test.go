@@ -209,7 +209,8 @@ func (c *damagedCluster) sameState(t *testing.T, id ident.SwarmID) {
 			return
 		}
 		if settled := before == afterA && afterA == afterB; settled && ctx.Err() != nil {
-			t.Fatalf("swarm %s: after entry %d replicas have digests %x and %x, %v, %v", id, afterA, digestA, digestB,
+			t.Fatalf("swarm %s: after entry %d replicas have digests %x and %x, %v, %v", id, afterA, digestA,
+				digestB,
 				errA, errB)
 		}
 		retry.Wait(ctx, nil, 10*time.Millisecond)

@@ -34,7 +34,8 @@ func BenchmarkWritten(b *testing.B) {
 				var clients sync.WaitGroup
 				for _, m := range boxes {
 					clients.Go(func() {
-						store := envelope.Store{Namespace: envelope.Inbox, TTL: 3600, Body: make([]byte, kib<<10)}
+						store := envelope.Store{Namespace: envelope.Inbox, TTL: 3600,
+							Body: make([]byte, kib<<10)}
 						for range total / len(boxes) / len(store.Body) {
 							rand.Read(store.Body[:16])
 							if err := m.do(b, leader, m.own, 0, store).Err(); err != nil {

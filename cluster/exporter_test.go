@@ -92,7 +92,8 @@ func moveBesideAFalseExporter(t *testing.T, alter func(*pb.ExportResponse)) {
 			faulty.Store(n)
 		}
 	}
-	for id, leader := range map[ident.SwarmID]ident.NodeID{1: d.Swarms[0].Replicas[0], 2: d.Swarms[0].Replicas[1]} {
+	for id, leader := range map[ident.SwarmID]ident.NodeID{1: d.Swarms[0].Replicas[0],
+		2: d.Swarms[0].Replicas[1]} {
 		for _, n := range c.nodes {
 			if g := n.node.swarms.Replica(id).Raft(); g.IsLeader() && n.node.ID() != leader {
 				if err := g.TransferLeadershipTo(t.Context(), leader); err != nil {
@@ -108,7 +109,8 @@ func moveBesideAFalseExporter(t *testing.T, alter func(*pb.ExportResponse)) {
 	for i := range 5 {
 		m.send(t, first, i)
 	}
-	if err := c.order(Order{Verb: MoveSlots, Slots: Transfer{First: m.id.Slot(), Last: m.id.Slot(), To: 2}}); err != nil {
+	if err := c.order(Order{Verb: MoveSlots,
+		Slots: Transfer{First: m.id.Slot(), Last: m.id.Slot(), To: 2}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range c.nodes {

@@ -55,7 +55,8 @@ func TestNodesOutliveDisksWithoutAByteLeft(t *testing.T) {
 	c.nodes[0].crash()
 	c.nodes[0].start()
 	// It has no room for what came meanwhile, and is not ready before it has that.
-	await(t, "a node to start on a full disk", func() bool { return c.nodes[0].node.swarms.Replica(1) != nil })
+	await(t, "a node to start on a full disk",
+		func() bool { return c.nodes[0].node.swarms.Replica(1) != nil })
 
 	// Others take what was kept back, too. Then there is no leader, and who stores still hears why.
 	await(t, "the reserves to be in use", func() bool {

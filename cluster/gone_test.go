@@ -15,8 +15,10 @@ import (
 func TestSwarmReturnsToThreeCopiesInAnyOrderOfCommands(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, order := range []string{"signers accept remove", "accept signers remove", "signers remove accept"} {
-		for machines, lose := range map[string]func(*testNode){"refuse": (*testNode).crash, "are silent": unplug} {
+	for _, order := range []string{"signers accept remove", "accept signers remove",
+		"signers remove accept"} {
+		ways := map[string]func(*testNode){"refuse": (*testNode).crash, "are silent": unplug}
+		for machines, lose := range ways {
 			t.Run(order+", machines "+machines, func(t *testing.T) {
 				t.Parallel()
 				testenv.Bubble(t, func(t *testing.T) { loseTwoOfFive(t, lose, strings.Fields(order)) })
@@ -58,7 +60,8 @@ func loseTwoOfFive(t *testing.T, lose func(*testNode), steps []string) {
 	if !slices.ContainsFunc(first.node.Status(t.Context()).Problems, func(p Problem) bool {
 		return strings.Contains(p.What, "swarmd swarm accept 1")
 	}) {
-		t.Errorf("got problems %q, want the command that recovers the swarm", first.node.Status(t.Context()).Problems)
+		t.Errorf("got problems %q, want the command that recovers the swarm",
+			first.node.Status(t.Context()).Problems)
 	}
 	for _, step := range steps {
 		switch step {

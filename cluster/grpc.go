@@ -66,7 +66,8 @@ func (s clientServer) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.
 	// Only a client of protocol 1 keeps a directory from before the upgrade.
 	if have := q.GetNewerThan(); have > 0 && have < directory.UpgradeGap &&
 		d.Version > directory.UpgradeGap && d.Version < directory.VersionsPerSet {
-		return nil, withDetail(fault.Mismatch("fetch directory", "this client is too old for the cluster: upgrade it"))
+		return nil, withDetail(fault.Mismatch("fetch directory",
+			"this client is too old for the cluster: upgrade it"))
 	}
 	resp.Version = d.Version
 	if d.Version > q.GetNewerThan() {
@@ -263,7 +264,8 @@ func (f *followStream) handle(ctx context.Context, q *wire.Follow) error {
 	sub := f.subs[q.ID]
 	switch {
 	case q.Open != nil && (sub != nil || len(f.subs) >= maxFollows):
-		return fault.New(fault.Invalid, "follow", "subscription %d is already open, or too many are open", q.ID)
+		return fault.New(fault.Invalid, "follow", "subscription %d is already open, or too many are open",
+			q.ID)
 	case q.Open != nil:
 		ctx, cancel := context.WithCancel(ctx)
 		sub = &forwardedSub{cancel: cancel, credit: make(chan uint32, swarm.Window)}

@@ -53,7 +53,8 @@ func nameOf(id ident.NodeID) string { return consensus.ServerID{Node: id}.String
 func refused(l *liar.Liar, n *testNode, g *consensus.Group, why string, entries []liar.Entry) error {
 	for deadline := time.Now().Add(patience); ; {
 		s := g.Stats()
-		a := liar.Append{Term: s.Term + laterTerms, Prev: s.LastIndex, PrevTerm: s.Term, Commit: s.LastIndex + 1,
+		a := liar.Append{Term: s.Term + laterTerms, Prev: s.LastIndex, PrevTerm: s.Term, Commit: s.LastIndex +
+			1,
 			Entries: entries}
 		for i := range entries {
 			entries[i].Term = a.Term
@@ -315,7 +316,8 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 		}
 		for _, n := range c.nodes {
 			got := n.node.swarms.Replica(1).Raft().Snapshot()
-			for ; got.Index < sum.Index && ctx.Err() == nil; got = n.node.swarms.Replica(1).Raft().Snapshot() {
+			for ; got.Index < sum.Index &&
+				ctx.Err() == nil; got = n.node.swarms.Replica(1).Raft().Snapshot() {
 				retry.Wait(ctx, nil, 10*time.Millisecond)
 			}
 			if got != sum {

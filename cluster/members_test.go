@@ -16,7 +16,8 @@ import (
 
 func TestGossipMetadataNeedsTheSecret(t *testing.T) {
 	key := publicOf(keyOf("node"))
-	m := meta{key: key, proof: dirservice.Proof(private.KeyOf([32]byte{1}), ident.ClusterID{2}, key), expect: 3,
+	m := meta{key: key, proof: dirservice.Proof(private.KeyOf([32]byte{1}), ident.ClusterID{2}, key),
+		expect:   3,
 		peerAddr: "host:1"}
 	got, err := decodeMeta(m.encode())
 	if err != nil || *got != m {

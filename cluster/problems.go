@@ -47,7 +47,8 @@ func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, 
 	case !led:
 		return []Problem{{What: "the directory has no leader" + late + start, Try: signerList}}
 	case len(away) > spare:
-		return []Problem{{What: "too few signers are left to sign the directory" + late + start, Try: signerList}}
+		return []Problem{{What: "too few signers are left to sign the directory" + late + start,
+			Try: signerList}}
 	case len(away) > 0 && len(away) == spare:
 		return []Problem{{What: "the directory cannot lose another signer" + start, Try: signerList}}
 	}
@@ -127,7 +128,8 @@ func blockedMoves(d *directory.Directory) (out []Problem) {
 			if e.State == directory.Dead {
 				why = "is dead"
 			}
-			what := fmt.Sprintf("node %s %s, and no other node can take its %d replicas: add one", e.ID.Short(), why, n)
+			what := fmt.Sprintf("node %s %s, and no other node can take its %d replicas: add one",
+				e.ID.Short(), why, n)
 			out = append(out, Problem{What: what, Try: "swarmd join-token create"})
 		}
 	}
@@ -170,7 +172,8 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 		}
 		for _, r := range w.Replicas {
 			empty := r.Known && r.Last == 0 // its node reports the rebuild
-			if r.Node != w.Joining && answers[r.Node] && !empty && (!r.Known || r.Lag > supervisor.CaughtUpLag) {
+			if r.Node != w.Joining && answers[r.Node] && !empty &&
+				(!r.Known || r.Lag > supervisor.CaughtUpLag) {
 				add(laggard{r.Node, w.ID, r.Applied + r.Lag})
 			}
 		}

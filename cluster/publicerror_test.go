@@ -37,7 +37,10 @@ func TestUnclassifiedErrorsAreLoggedAndNotTold(t *testing.T) {
 		}
 		stream := new(pushed)
 		places := map[string]func(error) string{
-			"subscribe": func(err error) string { return fmt.Sprintf("%+v", n.swarms.PublicError("subscribe", err)) },
+			"subscribe": func(err error) string {
+				return fmt.Sprintf("%+v",
+					n.swarms.PublicError("subscribe", err))
+			},
 			"follow": func(err error) string {
 				(&followStream{n: n, stream: stream}).end(1, err)
 				return stream.last.String()

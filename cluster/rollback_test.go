@@ -156,7 +156,8 @@ func TestMailSurvivesARollbackThatNoPeerKnowsOf(t *testing.T) {
 		"others have gone on": {afterFork: func(t *testing.T, r *rollback) { r.advance(t) }},
 		"has a higher term": {beforeStop: func(t *testing.T, r *rollback) {
 			for range 4 {
-				if err := r.replicasOf(r.box)[0].node.swarms.Replica(1).Raft().TransferLeadership(t.Context()); err != nil {
+				leader := r.replicasOf(r.box)[0].node.swarms.Replica(1)
+				if err := leader.Raft().TransferLeadership(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(5 * time.Second)
@@ -216,7 +217,8 @@ func TestRolledBackReplicaElectsNoLeaderThatLags(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
-		r := newRollback(t, 5, func(*rollback) { time.Sleep(2 * (dirservice.ProbeInterval + peers.CacheInterval)) })
+		r := newRollback(t, 5,
+			func(*rollback) { time.Sleep(2 * (dirservice.ProbeInterval + peers.CacheInterval)) })
 		for _, n := range r.nodes {
 			if n != r.intact {
 				n.start()
@@ -244,12 +246,14 @@ func TestDirectoryGoesOnAfterARollback(t *testing.T) {
 		order := func(r *rollback, n *testNode, quota uint64) {
 			t.Helper()
 			d, _ := n.node.Directory()
-			o := Order{Verb: Limit, Params: d.Params, Cluster: r.file.ID, Serial: uint64(time.Now().UnixMilli())}
+			o := Order{Verb: Limit, Params: d.Params, Cluster: r.file.ID,
+				Serial: uint64(time.Now().UnixMilli())}
 			o.Params.QuotaBytes = quota
 			if err := n.node.Operate(t.Context(), SignOrder(signingKeyOf("admin"), o)); err != nil {
 				t.Fatal(err)
 			}
-			waitFor(t, n.node, func(d *directory.Directory) bool { return d.Params.QuotaBytes == quota }, "the limit")
+			waitFor(t, n.node,
+				func(d *directory.Directory) bool { return d.Params.QuotaBytes == quota }, "the limit")
 			time.Sleep(time.Second)
 		}
 		r := newRollback(t, 3, func(r *rollback) {

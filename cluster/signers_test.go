@@ -22,7 +22,8 @@ func (n *testNode) waitSigned(set uint32) *directory.Directory {
 	d, _, err := n.node.WatchDirectory(ctx, uint64(set)*directory.VersionsPerSet-1)
 	if err != nil {
 		have, signed := n.node.Directory()
-		n.c.t.Fatalf("no directory of set %d: %v; has version %d, sets %d", set, err, have.Version, len(signed.Sets))
+		n.c.t.Fatalf("no directory of set %d: %v; has version %d, sets %d", set, err, have.Version,
+			len(signed.Sets))
 	}
 	return d
 }
@@ -104,7 +105,8 @@ func TestDirectoryGroupGrowsAndShrinks(t *testing.T) {
 }
 
 func TestStatusSaysWhenTheAdminKeyIsNeeded(t *testing.T) {
-	for number, want := range map[uint32]string{0: "", 50: "", 92: "7 more times", 99: "until the admin key has signed",
+	for number, want := range map[uint32]string{0: "", 50: "", 92: "7 more times",
+		99:  "until the admin key has signed",
 		100: "", 199: "until the admin key has signed"} {
 		got := signerRenewalProblems(&directory.SignerSet{Number: number})
 		if (len(got) > 0) != (want != "") || len(got) > 0 && !strings.Contains(got[0].What, want) {

@@ -153,7 +153,8 @@ func (c *testCluster) splitAndKill(t *testing.T, reached func(*directory.Directo
 				for _, id := range []ident.SwarmID{1, 2} {
 					if r := n.(*Node).swarms.Replica(id); r != nil {
 						config := r.Store().Config()
-						if leadership, _, _, _ := r.Role(); leadership != nil && config.Slots.Has(m.id.Slot()) {
+						if leadership, _, _, _ := r.Role(); leadership != nil &&
+							config.Slots.Has(m.id.Slot()) {
 							takers[id] = true
 						}
 					}
@@ -230,7 +231,8 @@ func TestSlotsStandStillAndGoOn(t *testing.T) {
 		set(c.nodes, 0)
 		notice()
 		goesOn()
-		orders(Order{Verb: MoveSlots, Slots: Transfer{To: 2}}, func(d *directory.Directory) bool { return d.Moving != nil })
+		orders(Order{Verb: MoveSlots, Slots: Transfer{To: 2}},
+			func(d *directory.Directory) bool { return d.Moving != nil })
 		time.Sleep(2 * swarm.StalledAfter)
 		reported := fmt.Sprint(first.Status(t.Context()).Problems)
 		if !strings.Contains(reported, "have been stalled") || !strings.Contains(reported, "swarm halt") {
@@ -279,7 +281,8 @@ func TestSlotsMoveAfterAFalseIndex(t *testing.T) {
 					continue
 				}
 				_, err = r.Propose(t.Context(), func(s statemachine.Stamp) statemachine.Command {
-					return &statemachine.Import{Stamp: s, Move: have.Move, Source: math.MaxUint64, Cursor: have.Cursor}
+					return &statemachine.Import{Stamp: s, Move: have.Move, Source: math.MaxUint64,
+						Cursor: have.Cursor}
 				})
 				lied = err == nil
 			}

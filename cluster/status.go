@@ -135,7 +135,8 @@ func (n *Node) Status(ctx context.Context) Status {
 	s.Problems = append(s.Problems, signerRenewalProblems(n.view.SignerSet())...)
 	if _, err := d.CheckTime(n.now()); err != nil || n.now().After(s.ValidUntil) {
 		s.Problems = append(s.Problems,
-			Problem{What: "the directory has expired: the signers have no quorum, or a clock is wrong", Try: "swarmd swarm show 0"})
+			Problem{What: "the directory has expired: the signers have no quorum, or a clock is wrong",
+				Try: "swarmd swarm show 0"})
 	}
 	return s
 }

@@ -37,7 +37,8 @@ func TestStatusNamesReplicasThatDiffer(t *testing.T) {
 func TestIdleReplicasAreNotBehind(t *testing.T) {
 	a, b := ident.NodeID{1}, ident.NodeID{2}
 	answer := func(applied, committed uint64) *wire.NodeStatus {
-		return &wire.NodeStatus{Groups: []wire.GroupStatus{{Group: 1, Applied: applied, Committed: committed}}}
+		return &wire.NodeStatus{Groups: []wire.GroupStatus{{Group: 1, Applied: applied,
+			Committed: committed}}}
 	}
 	got := groupStatus(1, []ident.NodeID{a, b},
 		map[ident.NodeID]*wire.NodeStatus{a: answer(10, 14), b: answer(7, 14)})

@@ -273,8 +273,9 @@ func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory)
 			if !errors.Is(err, fault.ErrVersion) || errors.Is(err, fault.ErrNewer) {
 				return nil
 			}
-			return fault.Mismatch("upgrade node", "node %s at %s runs protocol 1, which cannot work with this "+
-				"release: stop all nodes, then start the new swarmd on each", e.ID.Short(), e.PeerAddr)
+			return fault.Mismatch("upgrade node",
+				"node %s at %s runs protocol 1, which cannot work with this "+
+					"release: stop all nodes, then start the new swarmd on each", e.ID.Short(), e.PeerAddr)
 		})
 	}
 	return g.Wait()
@@ -291,7 +292,8 @@ func (n *Node) finishUpgrade(ctx context.Context) error {
 			}
 		} else if n.Ready() == nil {
 			err := os.RemoveAll(cancels)
-			n.cfg.Logger.Info("upgrade is complete, and the old files are deleted", "dir", cancels, "err", err)
+			n.cfg.Logger.Info("upgrade is complete, and the old files are deleted", "dir", cancels, "err",
+				err)
 			break
 		}
 	}

@@ -77,7 +77,8 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 		now := fixture.Hashes(t, u.cfg.Dir)
 		for name, sum := range old {
 			if now[name] != sum && (!committed || now[keptDir+"/"+name] != sum) {
-				t.Fatalf("after crash %d (committed: %v), the old %s is gone or changed", attempts, committed, name)
+				t.Fatalf("after crash %d (committed: %v), the old %s is gone or changed", attempts, committed,
+					name)
 			}
 		}
 	}
@@ -86,7 +87,8 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, want := states(t, u.cfg.Dir), states(t, clean.cfg.Dir); len(want) == 0 || !maps.Equal(got, want) {
-		t.Errorf("the mailboxes of %d swarms differ from the %d of an upgrade without crashes", len(got), len(want))
+		t.Errorf("the mailboxes of %d swarms differ from the %d of an upgrade without crashes", len(got),
+			len(want))
 	}
 	if isLegacy(u.cfg.Dir) || supervisor.Exists(u.path(stagedDir)) {
 		t.Error("the upgrade is not complete")
@@ -107,7 +109,8 @@ func states(t *testing.T, dir string) map[string]string {
 			t.Fatal(err)
 		}
 		defer store.Close()
-		err = consensus.ForceNewGroup(consensus.Config{Self: consensus.ServerID{Node: ident.NodeID{1}}, Dir: raft,
+		err = consensus.ForceNewGroup(consensus.Config{Self: consensus.ServerID{Node: ident.NodeID{1}},
+			Dir: raft,
 			FSM: swarm.NewFSM(store, time.Now), Mux: new(consensus.Mux), WALSegmentBytes: 1 << 20})
 		if err != nil {
 			t.Fatal(err)
@@ -169,7 +172,8 @@ func TestDamagedLegacyLogIsRefusedAndKept(t *testing.T) {
 	}
 	old := fixture.Hashes(t, u.cfg.Dir)
 	err := u.run(t.Context(), func() error { return errors.New("committed") })
-	if !errors.Is(err, fault.Corrupt) || !strings.Contains(err.Error(), filepath.Dir(filepath.Dir(tables[0]))) {
+	if !errors.Is(err, fault.Corrupt) ||
+		!strings.Contains(err.Error(), filepath.Dir(filepath.Dir(tables[0]))) {
 		t.Errorf("got %v, want Corrupt with the replica to move away", err)
 	}
 	now := fixture.Hashes(t, u.cfg.Dir)

@@ -67,7 +67,8 @@ func TestAnAddressHasABudgetForAllItsConnections(t *testing.T) {
 		want                int
 	}{
 		{"IPv4", "192.0.2.1:%d", "192.0.2.2:1", false, int(10 * usual.CreatesPerAddr)},
-		{"a customer's IPv6", "[2001:db8:0:1::%x]:1", "[2001:db8:0:2::1]:1", false, int(10 * usual.CreatesPerAddr)},
+		{"a customer's IPv6", "[2001:db8:0:1::%x]:1", "[2001:db8:0:2::1]:1", false,
+			int(10 * usual.CreatesPerAddr)},
 		{"garbage", "192.0.2.1:%d", "192.0.2.2:1", true, int(10*usual.CreatesPerAddr) / garbageCost},
 	} {
 		l := newLimits()

@@ -297,7 +297,8 @@ func TestNoWorkBeginsOnACircuitThatEnds(t *testing.T) {
 	for range 1_000 {
 		var store untilEnd
 		ctx, cancel := context.WithCancel(t.Context())
-		c := &circuit{r: &Router{cfg: Config{Storage: &store, Directory: noDirectory{}}}, ctx: ctx, cancel: cancel}
+		c := &circuit{r: &Router{cfg: Config{Storage: &store, Directory: noDirectory{}}}, ctx: ctx,
+			cancel: cancel}
 		e := &storageEnd{c: c, streams: map[uint16]*inbound{}}
 		var reader sync.WaitGroup
 		reader.Go(func() {

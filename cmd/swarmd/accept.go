@@ -20,12 +20,15 @@ func (a *app) acceptCommand() *cobra.Command {
 	var dryRun, yes bool
 	c := &cobra.Command{
 		Use: "accept SWARM", Short: "Restart a swarm from this node's copy after most replicas were lost",
-		Long: `A damaged replica is normally rebuilt from the others. If most replicas of a swarm are lost, no majority knows
-which writes were acknowledged, and the swarm rejects writes until its nodes return or you run this command.
+		Long: `A damaged replica is normally rebuilt from the others. If most replicas of a swarm are lost,
+no majority knows which writes were acknowledged, and the swarm rejects writes until its
+nodes return or you run this command.
 
-Run it with --dry-run on each node that has a copy, then with --yes on the node with the highest entry. The
-other replicas are rebuilt from that copy. Mail that the copy lacks is lost.`,
-		Args: cobra.ExactArgs(1), Example: "  swarmd swarm accept 2 --dry-run --config ./home/node-1/swarmd.yaml",
+Run it with --dry-run on each node that has a copy, then with --yes on the node with the
+highest entry. The other replicas are rebuilt from that copy. Mail that the copy lacks is
+lost.`,
+		Args:    cobra.ExactArgs(1),
+		Example: "  swarmd swarm accept 2 --dry-run --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := strconv.ParseUint(args[0], 10, 32)
 			if err != nil || id == 0 {
@@ -40,13 +43,15 @@ other replicas are rebuilt from that copy. Mail that the copy lacks is lost.`,
 			if err != nil {
 				return err
 			}
-			got, err := admin.AcceptCopy(cmd.Context(), node.AcceptCopy{Swarm: ident.SwarmID(id), DryRun: dryRun})
+			got, err := admin.AcceptCopy(cmd.Context(),
+				node.AcceptCopy{Swarm: ident.SwarmID(id), DryRun: dryRun})
 			if err != nil {
 				return cli.Fail("accept a copy of swarm "+args[0], err,
 					strings.TrimSpace("swarmd swarm show "+args[0]+" "+t.String()))
 			}
 			if a.json {
-				return cli.WriteJSON(cmd.OutOrStdout(), "swarm.accept", map[string]any{"copy": got, "accepted": !dryRun})
+				return cli.WriteJSON(cmd.OutOrStdout(), "swarm.accept",
+					map[string]any{"copy": got, "accepted": !dryRun})
 			}
 			_, err = io.WriteString(cmd.OutOrStdout(), copyText(got, dryRun))
 			return err
@@ -66,7 +71,8 @@ func copyText(c *node.SwarmCopy, dryRun bool) string {
 	if c.Damaged {
 		state = "damaged and set aside; its readable part will be used"
 	}
-	fmt.Fprintf(&b, "copy       %s\nentry      %d\nmailboxes  %d\nenvelopes  %d\n", state, c.Entry, c.Mailboxes,
+	fmt.Fprintf(&b, "copy       %s\nentry      %d\nmailboxes  %d\nenvelopes  %d\n", state, c.Entry,
+		c.Mailboxes,
 		c.Envelopes)
 	for _, o := range c.Others {
 		switch {
@@ -82,7 +88,8 @@ func copyText(c *node.SwarmCopy, dryRun bool) string {
 		fmt.Fprintf(&b, "nothing was changed; swarmd swarm accept %s --yes restarts the swarm from this "+
 			"copy\n", c.Swarm)
 	} else {
-		fmt.Fprintf(&b, "swarm %s restarts from this copy; the other replicas will be rebuilt from it\n", c.Swarm)
+		fmt.Fprintf(&b, "swarm %s restarts from this copy; the other replicas will be rebuilt from it\n",
+			c.Swarm)
 	}
 	return b.String()
 }

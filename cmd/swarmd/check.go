@@ -16,9 +16,10 @@ func (a *app) checkCommand() *cobra.Command {
 	disk := &cobra.Command{
 		Use:   "disk",
 		Short: "Verify all of a node's data against its checksums",
-		Long: `Reads the node's logs, snapshots and mailboxes and verifies their checksums. A running node does the check
-itself and repairs damage from other replicas; it also checks once a week without being asked. The data of a
-stopped node is only read. Exits with code 7 if anything is damaged.`,
+		Long: `Reads the node's logs, snapshots and mailboxes and verifies their checksums. A running node
+does the check itself and repairs damage from other replicas; it also checks once a week
+without being asked. The data of a stopped node is only read. Exits with code 7 if anything
+is damaged.`,
 		Example: "  swarmd check disk --config ./home/node-1/swarmd.yaml",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.checkDisk(cmd, t) },
@@ -72,7 +73,8 @@ func (a *app) checkDisk(cmd *cobra.Command, t target) error {
 		return cli.Fail("", err, try)
 	}
 	if a.json {
-		err = cli.WriteJSON(cmd.OutOrStdout(), "check.disk", map[string]any{"parts": parts, "damaged": damaged})
+		err = cli.WriteJSON(cmd.OutOrStdout(), "check.disk",
+			map[string]any{"parts": parts, "damaged": damaged})
 	}
 	if err != nil || damaged == 0 {
 		return err

@@ -41,7 +41,8 @@ func TestCheckDiskSaysWhatIsDamagedOfAStoppedNode(t *testing.T) {
 	code, out := run()
 	if code != cli.ExitDisk || !strings.Contains(out, damaged+"\n") || strings.Count(out, "DAMAGED") != 1 ||
 		!strings.Contains(out, "swarmd run") {
-		t.Errorf("got exit code %d, want %d, the damaged part %s and what to type: %s", code, cli.ExitDisk, damaged,
+		t.Errorf("got exit code %d, want %d, the damaged part %s and what to type: %s", code, cli.ExitDisk,
+			damaged,
 			out)
 	}
 	if code, out := run("--json"); code != cli.ExitDisk || !strings.Contains(out, `"damaged":1`) ||

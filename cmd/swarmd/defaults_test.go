@@ -26,12 +26,14 @@ func TestInitWritesTheDocumentedDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	// These describe where the node runs, so init must choose them. Loading makes paths absolute.
-	chosen := []string{"Name", "BootstrapExpect", "Listen", "Advertise", "Join", "AllowLoopback", "WALSegment",
+	chosen := []string{"Name", "BootstrapExpect", "Listen", "Advertise", "Join", "AllowLoopback",
+		"WALSegment",
 		"ClusterFile", "DataDir", "IdentityFile", "SecretFile", "JoinFile", "AdminSocket"}
 	got, want := reflect.ValueOf(loaded.Config), reflect.ValueOf(node.Defaults())
 	for i := range want.NumField() {
 		name := want.Type().Field(i).Name
-		if g, w := fmt.Sprint(got.Field(i)), fmt.Sprint(want.Field(i)); g != w && !slices.Contains(chosen, name) {
+		if g, w := fmt.Sprint(got.Field(i)), fmt.Sprint(want.Field(i)); g != w &&
+			!slices.Contains(chosen, name) {
 			t.Errorf("%s: init wrote %s, want the default %s", name, g, w)
 		}
 	}

@@ -38,8 +38,8 @@ func (a *app) devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a test cluster in this process",
-		Long: `Runs a cluster on free loopback ports in this process, and makes it sessionctl's current context, "dev".
-Without --data-dir, all data is deleted on exit.`,
+		Long: `Runs a cluster on free loopback ports in this process, and makes it sessionctl's current
+context, "dev". Without --data-dir, all data is deleted on exit.`,
 		Example: `  swarmd dev
   swarmd dev --users alice,bob
   swarmd dev --data-dir ./dev --latency 25ms --loss 1%
@@ -79,7 +79,8 @@ func (a *app) dev(cmd *cobra.Command, o devOptions) (err error) {
 	defer cancel()
 	cluster, err := node.StartEmbedded(start, node.EmbeddedConfig{
 		StampDifficulty: node.Defaults().Limits.StampDifficulty,
-		Nodes:           o.nodes, Swarms: o.swarms, Dir: o.dataDir, Latency: o.latency, Loss: loss, Logger: log,
+		Nodes:           o.nodes, Swarms: o.swarms, Dir: o.dataDir, Latency: o.latency, Loss: loss,
+		Logger: log,
 		OnHung: a.exitHung(cmd.ErrOrStderr()),
 	})
 	if err != nil {

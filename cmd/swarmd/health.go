@@ -21,9 +21,9 @@ func (a *app) healthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health --live|--ready",
 		Short: "Check whether a node is alive or ready; exit 0 or 1",
-		Long: `Queries a node's ops listener. --live does not depend on other nodes, so a service manager can restart a node
-that fails it. --ready checks that the node can serve clients, and prints the reason if it cannot. Containers
-use this command as their health check.`,
+		Long: `Queries a node's ops listener. --live does not depend on other nodes, so a service manager
+can restart a node that fails it. --ready checks that the node can serve clients, and prints
+the reason if it cannot. Containers use this command as their health check.`,
 		Example: "  swarmd health --ready --config ./home/node-1/swarmd.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

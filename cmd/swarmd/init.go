@@ -31,12 +31,14 @@ func (a *app) initCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init --cluster NAME --nodes N --out DIR",
 		Short: "Create the keys and configuration of a new cluster",
-		Long: `Writes DIR/cluster.json for clients, DIR/admin.key for the operator (keep it off the nodes), and a directory
-for each node (DIR/node-1, ...) with swarmd.yaml and its secrets. An existing cluster is left unchanged.`,
+		Long: `Writes DIR/cluster.json for clients, DIR/admin.key for the operator (keep it off the nodes),
+and a directory for each node (DIR/node-1, ...) with swarmd.yaml and its secrets. An
+existing cluster is left unchanged.`,
 		Example: `  swarmd init --cluster home --nodes 5 --out ./home
   swarmd run --config ./home/node-1/swarmd.yaml
 
-  swarmd init --cluster home --nodes 3 --out ./home --for systemd --hosts a.example.net,b.example.net,c.example.net`,
+  swarmd init --cluster home --nodes 3 --out ./home --for systemd \
+    --hosts a.example.net,b.example.net,c.example.net`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			plan.Shape = node.Shape(shape)
@@ -124,7 +126,8 @@ func (a *app) reportInit(cmd *cobra.Command, plan node.Plan, cf *directory.Clust
 	}
 	out := cmd.OutOrStdout()
 	if !made {
-		fmt.Fprintf(out, "cluster %q of %d nodes already exists in %s; left unchanged\n", cf.Name, plan.Nodes, plan.Out)
+		fmt.Fprintf(out, "cluster %q of %d nodes already exists in %s; left unchanged\n", cf.Name, plan.Nodes,
+			plan.Out)
 		return nil
 	}
 	fmt.Fprintf(out, "created cluster %q of %d nodes in %s\n", cf.Name, plan.Nodes, plan.Out)

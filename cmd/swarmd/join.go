@@ -16,9 +16,10 @@ func (a *app) joinCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "join TOKEN",
 		Short: "Join an existing cluster as a new node, and run it",
-		Long: `Fetches the cluster file, writes keys and configuration to a directory, and runs the node. Get the token from
-"swarmd join-token create" on the operator's machine. If the directory already holds a node, the command runs
-it. In a service manager, use "swarmd run --config DIR/swarmd.yaml".`,
+		Long: `Fetches the cluster file, writes keys and configuration to a directory, and runs the node.
+Get the token from "swarmd join-token create" on the operator's machine. If the directory
+already holds a node, the command runs it. In a service manager, use "swarmd run --config
+DIR/swarmd.yaml".`,
 		Example: `  swarmd join starling:join/AQAA...
   swarmd join starling:join/AQAA... --out /var/lib/swarmd --host node-6.example.net --prepare`,
 		Args: cobra.ExactArgs(1),
@@ -68,7 +69,8 @@ it. In a service manager, use "swarmd run --config DIR/swarmd.yaml".`,
 		"detected)")
 	f.StringVar(&j.Zone, "zone", "", "failure zone; the replicas of a swarm are spread over zones")
 	f.IntVar(&j.Port, "port", 0, "first of four ports (default 7700, or free ones on loopback)")
-	f.StringSliceVar(&j.Clients, "client", nil, "addresses for clients, host:port (default: --host with the first port)")
+	f.StringSliceVar(&j.Clients, "client", nil,
+		"addresses for clients, host:port (default: --host with the first port)")
 	f.StringVar(&file, "cluster-file", "", "read the cluster `FILE` instead of fetching it")
 	f.StringVar(&owner, "owner", "", "make this `UID:GID` the owner of the files")
 	f.BoolVar(&prepare, "prepare", false, "write the files but do not run the node")

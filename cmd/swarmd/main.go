@@ -14,7 +14,8 @@ import (
 )
 
 func main() {
-	if slices.Contains(os.Args, "run") || slices.Contains(os.Args, "dev") { // not for commands that end at once
+	// Not for commands that end at once.
+	if slices.Contains(os.Args, "run") || slices.Contains(os.Args, "dev") {
 		oversleep()
 	}
 	os.Exit(run(os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr))

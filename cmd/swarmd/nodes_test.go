@@ -80,7 +80,8 @@ func (o *operator) wants(say string, args ...string) string {
 	o.t.Helper()
 	code, out, errs := o.types(args...)
 	if code != 0 || !strings.Contains(out+errs, say) {
-		o.t.Fatalf("swarmd %s: exit %d, %s%s; want it to say %q", strings.Join(args, " "), code, out, errs, say)
+		o.t.Fatalf("swarmd %s: exit %d, %s%s; want it to say %q", strings.Join(args, " "), code, out, errs,
+			say)
 	}
 	return out
 }
@@ -192,7 +193,8 @@ func TestOperatorAcceptsTheLastCopy(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		o.starts(i)
 	}
-	const lost, typed = "swarm 1 rejects writes: most of its replicas", "try: swarmd swarm accept 1 --dry-run\n"
+	const lost, typed = "swarm 1 rejects writes: most of its replicas",
+		"try: swarmd swarm accept 1 --dry-run\n"
 	o.until(func(s string) bool { return strings.Contains(s, lost) && strings.Contains(s, typed) })
 	o.wants("nothing was changed", "swarm", "accept", "1", "--dry-run")
 	if code, _, errs := o.types("swarm", "accept", "1"); code == 0 || !strings.Contains(errs, "--yes") {

@@ -139,7 +139,8 @@ func stateText(n node.NodeStatus, left int) string {
 	case n.State == "removed":
 		return "removed: it has left the cluster permanently"
 	case n.State == "dead":
-		return fmt.Sprintf("dead: %s to move to other nodes; it gets new ones if it returns", count(left, "replica"))
+		return fmt.Sprintf("dead: %s to move to other nodes; it gets new ones if it returns",
+			count(left, "replica"))
 	case !n.Reachable:
 		return n.Condition() + ": it does not answer; check its process and its network"
 	case n.State == "draining" && left > 0:

@@ -45,10 +45,11 @@ func (v *orderVerb) key() (private.SigningKey, error) {
 	if file == "" {
 		file = filepath.Join(filepath.Dir(v.a.configFile(v.t.file)), "..", "admin.key")
 		if _, err := os.Stat(file); err != nil {
-			return private.SigningKey{}, &cli.Error{What: "sign the order", Exit: cli.ExitUsage, Code: "CFG-103",
-				Cause: errors.New("the cluster's admin key was not found; swarmd init wrote it beside " +
-					"the nodes' directories"),
-				Needs: []string{"--admin-key", "admin.key"}}
+			return private.SigningKey{},
+				&cli.Error{What: "sign the order", Exit: cli.ExitUsage, Code: "CFG-103",
+					Cause: errors.New("the cluster's admin key was not found; swarmd init wrote it beside " +
+						"the nodes' directories"),
+					Needs: []string{"--admin-key", "admin.key"}}
 		}
 	}
 	key, err := node.ReadIdentity(file)
@@ -212,8 +213,10 @@ func (v *orderVerb) follow(cmd *cobra.Command, o nodeOrder, id ident.NodeID) err
 					Exit: cli.ExitFailed, Code: "NET-105", Try: []string{v.typed("signer list") +
 						"   # then replace it there"}}
 			case len(moves) == 0 && left > 0 && len(s.Moves) == 0 && stuckIn(s, id):
-				return &cli.Error{What: fmt.Sprintf("%d replicas of %s wait: no other node can take them", left, nameOf(s,
-					n.ID)), Exit: cli.ExitFailed, Code: "NET-106", Try: []string{v.typed("join-token create")}}
+				return &cli.Error{What: fmt.Sprintf("%d replicas of %s wait: no other node can take them",
+					left, nameOf(s,
+						n.ID)), Exit: cli.ExitFailed, Code: "NET-106",
+					Try: []string{v.typed("join-token create")}}
 			case text != shown && text != "":
 				fmt.Fprintln(cmd.ErrOrStderr(), text)
 				shown = text
@@ -251,7 +254,8 @@ func replicasOn(s *node.Status, id string) (left int, moves []string) {
 
 func stuckIn(s *node.Status, id ident.NodeID) bool {
 	for _, p := range s.Problems {
-		if strings.HasPrefix(p.What, "node "+id.Short()) && strings.Contains(p.What, "no other node can take") {
+		if strings.HasPrefix(p.What, "node "+id.Short()) &&
+			strings.Contains(p.What, "no other node can take") {
 			return true
 		}
 	}
@@ -263,10 +267,11 @@ func (a *app) replaceCommand() *cobra.Command {
 	v := &orderVerb{a: a}
 	c := &cobra.Command{
 		Use: "replace NODE", Short: "Replace a broken or lost node with a new machine",
-		Long: `Removes the node, moves its replicas, and prints the command to run on the new machine, which joins with its
-own key. Replicas that no other node can take wait for the new one.`,
-		Example: "  swarmd node replace node-3 --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
-		Args:    cobra.ExactArgs(1),
+		Long: `Removes the node, moves its replicas, and prints the command to run on the new machine,
+which joins with its own key. Replicas that no other node can take wait for the new one.`,
+		Example: "  swarmd node replace node-3 --admin-key ./home/admin.key --config " +
+			"./home/node-1/swarmd.yaml",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := v.give(cmd, cluster.Remove, args); err != nil || v.dryRun {
 				return err

@@ -26,9 +26,10 @@ func newRoot(environ []string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "swarmd",
 		Short: "Run and operate the nodes of a private messenger",
-		Long: `swarmd runs a node of a Starling cluster and provides the operator's commands. A cluster stores end-to-end
-encrypted messages, and relays them over three hops so that no node sees both the client and the mailbox.`,
-		Example: `  swarmd dev                                           run a cluster of 5 nodes in this process
+		Long: `swarmd runs a node of a Starling cluster and provides the operator's commands. A cluster
+stores end-to-end encrypted messages, and relays them over three hops so that no node sees
+both the client and the mailbox.`,
+		Example: `  swarmd dev                                           run 5 nodes in this process
   swarmd init --cluster home --nodes 5 --out ./home    create keys and configuration for 5 nodes
   swarmd run --config ./home/node-1/swarmd.yaml        run one of them
   swarmd status --config ./home/node-1/swarmd.yaml     show the state of the cluster`,

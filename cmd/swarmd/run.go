@@ -23,8 +23,9 @@ func (a *app) runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [--config FILE]",
 		Short: "Run one node in the foreground",
-		Long: `Runs one node until SIGTERM or Ctrl-C. Flags override the environment, which overrides the configuration file;
-"swarmd config explain" shows the source of each setting. Logs go to stderr. SIGHUP reloads log.level.`,
+		Long: `Runs one node until SIGTERM or Ctrl-C. Flags override the environment, which overrides the
+configuration file; "swarmd config explain" shows the source of each setting. Logs go to
+stderr. SIGHUP reloads log.level.`,
 		Example: `  swarmd run --config ./home/node-1/swarmd.yaml
   SWARMD_LOG_FORMAT=json swarmd run --config /etc/swarmd/swarmd.yaml --log.level debug`,
 		Args: cobra.NoArgs,

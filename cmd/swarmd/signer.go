@@ -28,11 +28,11 @@ func (a *app) signerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "signer",
 		Short: "Show and change the nodes that sign the directory",
-		Long: `Up to 7 nodes replicate and sign the directory. If too many of them are lost, no node can join, leave or move,
-so replace a lost signer while the others are still up.
+		Long: `Up to 7 nodes replicate and sign the directory. If too many of them are lost, no node can
+join, leave or move, so replace a lost signer while the others are still up.
 
-A change needs the cluster's admin key. Alternatively, the operators of enough signers run the same command
-with --vote, each on their own node.`,
+A change needs the cluster's admin key. Alternatively, the operators of enough signers run
+the same command with --vote, each on their own node.`,
 	}
 	list := a.signerList()
 	change := func(use, short string, args cobra.PositionalArgs,
@@ -40,7 +40,8 @@ with --vote, each on their own node.`,
 		v := &signerVerb{orderVerb: orderVerb{a: a}}
 		c := &cobra.Command{
 			Use: use, Short: short, Args: args,
-			Example: "  swarmd signer " + use + " --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
+			Example: "  swarmd signer " + use +
+				" --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 			RunE: func(cmd *cobra.Command, args []string) error {
 				s, err := a.ask(cmd.Context(), v.t)
 				if err != nil {
@@ -78,7 +79,10 @@ with --vote, each on their own node.`,
 		})
 	change("renew", "Sign the current signers with the admin key, so that they can keep replacing each "+
 		"other", cobra.NoArgs,
-		func(*node.Status, []string) (node.SignerChange, error) { return node.SignerChange{Renew: true}, nil })
+		func(*node.Status, []string) (node.SignerChange, error) {
+			return node.SignerChange{Renew: true},
+				nil
+		})
 	return cmd
 }
 
@@ -92,7 +96,8 @@ func nodesOf(s *node.Status, args []string) (out []ident.NodeID, err error) {
 			}
 		}
 		if len(found) != 1 {
-			return nil, cli.Fail(fmt.Sprintf("find node %s: %d nodes have that name", arg, len(found)), fault.NotFound,
+			return nil, cli.Fail(fmt.Sprintf("find node %s: %d nodes have that name", arg, len(found)),
+				fault.NotFound,
 				"swarmd node list")
 		}
 		id, err := ident.ParseNodeID(found[0])
@@ -136,13 +141,16 @@ func (a *app) signerList() *cobra.Command {
 			if err := w.Flush(); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%d of %d must sign; %s\n", s.T, len(s.Signers), progress(status, s))
+			fmt.Fprintf(cmd.OutOrStdout(), "%d of %d must sign; %s\n", s.T, len(s.Signers),
+				progress(status, s))
 			for _, p := range s.Proposed {
-				fmt.Fprintf(cmd.OutOrStdout(), "proposed, with %d of %d votes: %s\n", p.Votes, s.T, names(status,
-					p.Signers))
+				fmt.Fprintf(cmd.OutOrStdout(), "proposed, with %d of %d votes: %s\n", p.Votes, s.T,
+					names(status,
+						p.Signers))
 			}
 			if command := ifGone(status, s); command != "" {
-				fmt.Fprintf(cmd.ErrOrStderr(), "if a signer that does not answer is permanently lost: %s\n", command)
+				fmt.Fprintf(cmd.ErrOrStderr(), "if a signer that does not answer is permanently lost: %s\n",
+					command)
 			}
 			return nil
 		},
@@ -233,7 +241,8 @@ func (v *signerVerb) run(cmd *cobra.Command, s *node.Status, c node.SignerChange
 	}
 	out := cmd.OutOrStdout()
 	if v.dryRun {
-		fmt.Fprintf(out, "would sign: %s (%d of %d must)\n", names(s, next.Nodes()), next.T, len(next.Signers))
+		fmt.Fprintf(out, "would sign: %s (%d of %d must)\n", names(s, next.Nodes()), next.T,
+			len(next.Signers))
 		return nil
 	}
 	if v.vote {
@@ -287,10 +296,12 @@ func (v *signerVerb) wait(cmd *cobra.Command, set *directory.SignerSet) error {
 		s, err := v.a.ask(cmd.Context(), v.t)
 		if err == nil && s.DirectoryVersion >= uint64(set.Number)*directory.VersionsPerSet {
 			if v.a.json {
-				return cli.WriteJSON(cmd.OutOrStdout(), "signer.change", map[string]any{"signers": set.Nodes(),
-					"directory_version": s.DirectoryVersion})
+				return cli.WriteJSON(cmd.OutOrStdout(), "signer.change",
+					map[string]any{"signers": set.Nodes(),
+						"directory_version": s.DirectoryVersion})
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s sign the directory from version %d on\n", names(s, set.Nodes()),
+			fmt.Fprintf(cmd.OutOrStdout(), "%s sign the directory from version %d on\n",
+				names(s, set.Nodes()),
 				s.DirectoryVersion)
 			return nil
 		}
@@ -313,12 +324,12 @@ func (a *app) recoverCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   recoverName,
 		Short: "Recover the directory after most of its signers are permanently lost",
-		Long: `Use this when too few signers are left for "swarmd signer replace". Run it once, on a remaining node. New
-signers continue the directory from the newest version on any reachable node. All other nodes and clients
-follow automatically, including those that return later.
+		Long: `Use this when too few signers are left for "swarmd signer replace". Run it once, on a
+remaining node. New signers continue the directory from the newest version on any reachable
+node. All other nodes and clients follow automatically, including those that return later.
 
-Mail is not affected. Unused join tokens are lost; create new ones. Old signers that were only unreachable stop
-signing when they learn of the recovery.`,
+Mail is not affected. Unused join tokens are lost; create new ones. Old signers that were
+only unreachable stop signing when they learn of the recovery.`,
 		Example: "  swarmd recover-directory --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -45,16 +45,21 @@ func (a *app) slotCommands() []*cobra.Command {
 			}
 			o.Order = cluster.Order{Verb: cluster.MoveSlots, Slots: cluster.Transfer{First: ident.Slot(from),
 				Last: ident.Slot(until), To: ident.SwarmID(w.ID)}}
-			o.done = func(s *node.Status) bool { return slotsIn(s, w.ID, int(from), int(until)) == int(until-from)+1 }
-			o.foresee = fmt.Sprintf("%s would move to swarm %d", count(int(until-from)+1-slotsIn(s, w.ID, int(from),
-				int(until)), "slot"), w.ID)
+			o.done = func(s *node.Status) bool {
+				return slotsIn(s, w.ID, int(from),
+					int(until)) == int(until-from)+1
+			}
+			o.foresee = fmt.Sprintf("%s would move to swarm %d",
+				count(int(until-from)+1-slotsIn(s, w.ID, int(from),
+					int(until)), "slot"), w.ID)
 			return o, nil
 		})
 	move.Flags().StringVar(&to, "to", "", "the destination `SWARM`")
 	_ = move.MarkFlagRequired("to") // it exists
 	return []*cobra.Command{
 		a.slotCommand("split SWARM", "Move half of a swarm's slots to a new swarm",
-			"The cluster also splits one swarm automatically for each node that joins.", "split 1", 1, a.splitOrder),
+			"The cluster also splits one swarm automatically for each node that joins.", "split 1", 1,
+			a.splitOrder),
 		a.slotCommand("merge SWARM INTO", "Move all slots of a swarm to another one, and remove it", "",
 			"merge 4 1", 2, a.mergeOrder),
 		move,
@@ -65,7 +70,8 @@ func (a *app) slotCommands() []*cobra.Command {
 					left = s.Slots.Count() + s.Slots.Behind
 				}
 				return slotOrder{Order: cluster.Order{Verb: cluster.Halt},
-					done: func(*node.Status) bool { return true }, foresee: count(left, "slot") + " would stay"}, nil
+					done: func(*node.Status) bool { return true }, foresee: count(left, "slot") +
+						" would stay"}, nil
 			}),
 	}
 }
@@ -132,7 +138,8 @@ func (a *app) slotCommand(use, short, long, example string, args int,
 		Long: strings.TrimSpace(long + "\n\nRequests are delayed only briefly. The cluster continues if " +
 			"this " +
 			"command is interrupted. Run it again to see the progress."),
-		Example: "  swarmd swarm " + example + " --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
+		Example: "  swarmd swarm " + example +
+			" --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := a.ask(cmd.Context(), v.t)
 			if err != nil {
@@ -144,7 +151,8 @@ func (a *app) slotCommand(use, short, long, example string, args int,
 			}
 			if v.dryRun {
 				if a.json {
-					return cli.WriteJSON(cmd.OutOrStdout(), "swarm.foresee", map[string]any{"what": o.foresee})
+					return cli.WriteJSON(cmd.OutOrStdout(), "swarm.foresee",
+						map[string]any{"what": o.foresee})
 				}
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), o.foresee)
 				return err

@@ -108,7 +108,8 @@ func (c *troubled) sees(t *testing.T, patterns []string) {
 	for end := time.Now().Add(patience); len(left) > 0; time.Sleep(50 * time.Millisecond) {
 		problems, text := c.problems(t)
 		left = slices.DeleteFunc(left, func(pattern string) bool {
-			i := slices.IndexFunc(problems, func(p node.StatusProblem) bool { return matches(pattern, p.What) })
+			i := slices.IndexFunc(problems,
+				func(p node.StatusProblem) bool { return matches(pattern, p.What) })
 			if i < 0 || !matches(pattern, text) {
 				return false
 			}
@@ -243,7 +244,8 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 		}, []string{"file descriptors are in use"}, "", true},
 		{"a node is not seen", 4, func() { c.Crash(t, 4) }, func() { c.Restart(t, 4) },
 			[]string{"does not answer"}, "", false},
-		{"a disk is full", 4, func() { c.disks[4].used.Store(984 << 20) }, func() { c.disks[4].used.Store(0) },
+		{"a disk is full", 4,
+			func() { c.disks[4].used.Store(984 << 20) }, func() { c.disks[4].used.Store(0) },
 			[]string{"the disk is full, "}, "", true},
 		{"a disk hangs", 4, c.disks[4].frozen.Lock, c.disks[4].frozen.Unlock,
 			[]string{"the disk has not answered for"}, "the disk hangs", false},
@@ -271,13 +273,16 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 			if err := errors.Join(<-restarted, <-restarted, <-restarted); err != nil {
 				t.Error(err)
 			}
-		}, []string{`swarm \d: its replica here was damaged .* is in `, `swarm \d: its mailboxes here were damaged`,
-			`swarm \d: its replica here was damaged .* log is missing`, "directory: its replica here was damaged"},
+		}, []string{`swarm \d: its replica here was damaged .* is in `,
+			`swarm \d: its mailboxes here were damaged`,
+			`swarm \d: its replica here was damaged .* log is missing`,
+			"directory: its replica here was damaged"},
 			"replica is damaged", false},
 		{"a directory stays behind", 2, func() {
 			path := filepath.Join(c.data(2), "directory.bin")
 			if err := errors.Join(os.Remove(path), os.MkdirAll(filepath.Join(path, "x"), 0o700),
-				c.Order(t.Context(), cluster.Drain, 2), c.Order(t.Context(), cluster.Undrain, 2)); err != nil {
+				c.Order(t.Context(), cluster.Drain, 2),
+				c.Order(t.Context(), cluster.Undrain, 2)); err != nil {
 				t.Fatal(err)
 			}
 		}, func() {
@@ -291,7 +296,8 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 		trouble.do()
 		c.sees(t, trouble.problems)
 		if !trouble.ready {
-			if code, out := c.types(t, "health", "--ready", "--ops", c.Nodes()[trouble.node].OpsAddr); code == 0 {
+			if code, out := c.types(t, "health", "--ready", "--ops",
+				c.Nodes()[trouble.node].OpsAddr); code == 0 {
 				t.Errorf("%s: the node is ready: %s", trouble.name, out)
 			}
 		}

@@ -110,7 +110,8 @@ func (m *SlotMove) Append(b *cryptobyte.Builder) {
 func (m *SlotMove) Read(p *cryptobyte.String) bool {
 	var frozen uint8
 	ok := p.ReadUint64(&m.ID) && p.ReadUint64(&m.Number) && p.ReadUint16((*uint16)(&m.First)) &&
-		p.ReadUint16((*uint16)(&m.Last)) && p.ReadUint32((*uint32)(&m.From)) && p.ReadUint32((*uint32)(&m.To)) &&
+		p.ReadUint16((*uint16)(&m.Last)) && p.ReadUint32((*uint32)(&m.From)) &&
+		p.ReadUint32((*uint32)(&m.To)) &&
 		p.ReadUint16(&m.Behind) && p.ReadUint8(&frozen) && frozen <= 1
 	m.Frozen = frozen == 1
 	return ok
@@ -396,7 +397,8 @@ func (d *Directory) check() error {
 
 // slotsMoveWell reports whether a move takes slots from the swarm that has them to another.
 func (d *Directory) slotsMoveWell(m *SlotMove) bool {
-	if _, ok := d.Swarm(m.To); !ok || m.From == m.To || m.ID == 0 || m.Number < m.ID || m.Number > d.Version ||
+	if _, ok := d.Swarm(m.To); !ok || m.From == m.To || m.ID == 0 || m.Number < m.ID ||
+		m.Number > d.Version ||
 		m.First > m.Last || m.Last >= ident.SlotCount {
 		return false
 	}

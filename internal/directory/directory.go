@@ -154,8 +154,9 @@ type Directory struct {
 	Nodes      []Node
 	Swarms     []Swarm
 	Slots      []SlotRange
-	LastSwarm  ident.SwarmID // made last, and no more; its number is not used again. 0: the last of Swarms was
-	Moving     *SlotMove     // nil: no slots move
+	// Made last, and no more; its number is not used again. 0: the last of Swarms was.
+	LastSwarm ident.SwarmID
+	Moving    *SlotMove // nil: no slots move
 }
 
 // Signature is one signer's signature: its index in the set of signers, and the bytes.

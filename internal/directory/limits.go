@@ -21,7 +21,8 @@ type Bounds struct {
 }
 
 func (b *Bounds) fields() [7]*uint32 {
-	return [...]*uint32{&b.CircuitsPerAddr, &b.CreatesPerConn, &b.CreatesPerAddr, &b.Subscriptions, &b.Mailboxes,
+	return [...]*uint32{&b.CircuitsPerAddr, &b.CreatesPerConn, &b.CreatesPerAddr, &b.Subscriptions,
+		&b.Mailboxes,
 		&b.UnreadBytes, &b.FileDays}
 }
 

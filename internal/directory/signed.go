@@ -106,7 +106,8 @@ func (f *ClusterFile) Verify(s *Signed) (*Directory, error) {
 		}
 	}
 	if valid < int(set.T) {
-		return nil, fault.New(fault.Denied, op, "%d valid signatures of the cluster's signers, want %d", valid,
+		return nil, fault.New(fault.Denied, op, "%d valid signatures of the cluster's signers, want %d",
+			valid,
 			set.T)
 	}
 	d, err := s.Decode()

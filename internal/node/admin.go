@@ -60,7 +60,8 @@ func (p *parts) setFault(w http.ResponseWriter, r *http.Request) {
 	p.node.faults.SetDelay(time.Duration(f.DelayMS)*time.Millisecond, f.Loss)
 	p.node.faults.Cut(f.Cut)
 	p.node.faults.SetClock(time.Duration(f.ClockMS) * time.Millisecond)
-	p.node.log.Warn("test fault set", "cut", f.Cut, "delay_ms", f.DelayMS, "loss", f.Loss, "clock_ms", f.ClockMS)
+	p.node.log.Warn("test fault set", "cut", f.Cut, "delay_ms", f.DelayMS, "loss", f.Loss, "clock_ms",
+		f.ClockMS)
 	w.WriteHeader(http.StatusNoContent)
 }
 

@@ -99,7 +99,8 @@ log: {level: loud}
 
 // TestVariablesOfOthersAreIgnored: Kubernetes sets some for a service called swarmd.
 func TestVariablesOfOthersAreIgnored(t *testing.T) {
-	l, err := Load(Layers{Env: []string{"SWARMD_SERVICE_HOST=10.0.0.1", "SWARMD_PORT_7700_TCP=tcp://10.0.0.1:7700",
+	l, err := Load(Layers{Env: []string{"SWARMD_SERVICE_HOST=10.0.0.1",
+		"SWARMD_PORT_7700_TCP=tcp://10.0.0.1:7700",
 		"SWARMD_WEIGHT="}})
 	var problems Problems
 	if err != nil && !errors.As(err, &problems) {

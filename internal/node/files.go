@@ -179,7 +179,8 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 		lost := !errors.Is(ranErr, fs.ErrNotExist) && (ranErr != nil || uint64(want.Incarnation) <= last)
 		if lost {
 			log.Warn("the data directory is empty, but this node has run before: its data is rebuilt "+
-				"from the other nodes; if a disk is only not mounted, stop the node and mount it", "dir", d.path)
+				"from the other nodes; if a disk is only not mounted, stop the node and mount it", "dir",
+				d.path)
 		}
 		// First the marks, then the claim: a crash between them costs an incarnation, the other order could
 		// cost votes.

@@ -93,7 +93,8 @@ func New(cfg Config, opts Options) (*Node, error) {
 		return nil, err
 	}
 	// A node with a join token gets the secret when it runs for the first time.
-	if n.secret, err = ReadSecret(cfg.SecretFile); err != nil && (n.ticket.IsZero() || !errors.Is(err, fault.NotFound)) {
+	if n.secret, err = ReadSecret(cfg.SecretFile); err != nil &&
+		(n.ticket.IsZero() || !errors.Is(err, fault.NotFound)) {
 		return nil, err
 	}
 	if n.key, err = identity(cfg.IdentityFile, cfg.DataDir); err != nil {

@@ -45,7 +45,8 @@ type SignerChange struct {
 // the node: it gives out the next set, and the operator's command signs it.
 func (p *parts) handleSigners(mux *http.ServeMux) {
 	mux.HandleFunc("GET /v1/signers", p.signersJSON)
-	change := func(do func(context.Context, cluster.SignerChange) (*directory.SignerSet, error)) http.HandlerFunc {
+	change := func(do func(context.Context, cluster.SignerChange) (*directory.SignerSet,
+		error)) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			var c SignerChange
 			if err := readJSON(w, r, &c); err != nil {

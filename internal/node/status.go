@@ -148,8 +148,9 @@ func (s *Status) add(c cluster.Status) {
 	}
 	leads := make(map[ident.NodeID]int)
 	for _, sw := range c.Swarms {
-		out := SwarmStatus{ID: uint32(sw.ID), Config: sw.Config, Ranges: []SlotRange{}, Replicas: []ReplicaStatus{},
-			Joining: idText(sw.Joining), Leaving: idText(sw.Leaving)}
+		out := SwarmStatus{ID: uint32(sw.ID), Config: sw.Config, Ranges: []SlotRange{},
+			Replicas: []ReplicaStatus{},
+			Joining:  idText(sw.Joining), Leaving: idText(sw.Leaving)}
 		for _, r := range sw.Slots {
 			slots := SlotRange{int(r.First), int(r.Last)}
 			out.Slots, out.Ranges = out.Slots+slots.Count(), append(out.Ranges, slots)
@@ -166,7 +167,8 @@ func (s *Status) add(c cluster.Status) {
 	}
 	for _, n := range c.Nodes {
 		s.Nodes = append(s.Nodes, NodeStatus{
-			ID: n.ID.String(), Name: n.Name, PeerAddr: n.PeerAddr, ClientAddrs: n.ClientAddrs, Roles: rolesOf(n.Roles),
+			ID: n.ID.String(), Name: n.Name, PeerAddr: n.PeerAddr, ClientAddrs: n.ClientAddrs,
+			Roles: rolesOf(n.Roles),
 			State: stateName(n.State),
 			Zone:  n.Zone, Operator: n.Operator, Reachable: n.Reachable,
 			DiskBytes: n.DiskBytes, DirectoryVersion: n.Version, Leads: leads[n.ID],
@@ -230,11 +232,13 @@ func (s *Status) countRelays() {
 	}
 	switch {
 	case relays < want:
-		s.Problems = append(s.Problems, StatusProblem{What: fmt.Sprintf("clients cannot connect: they need %d relays, "+
-			"and %d answer", want, relays), Try: "swarmd node list"})
+		s.Problems = append(s.Problems,
+			StatusProblem{What: fmt.Sprintf("clients cannot connect: they need %d relays, "+
+				"and %d answer", want, relays), Try: "swarmd node list"})
 	case relays == want:
-		s.Problems = append(s.Problems, StatusProblem{What: fmt.Sprintf("clients cannot connect once one more node "+
-			"stops: they need %d relays", want), Try: "swarmd join-token create"})
+		s.Problems = append(s.Problems,
+			StatusProblem{What: fmt.Sprintf("clients cannot connect once one more node "+
+				"stops: they need %d relays", want), Try: "swarmd join-token create"})
 	}
 }
 

@@ -186,7 +186,8 @@ func Join(ctx context.Context, conn grpc.ClientConnInterface, register []byte) (
 	}
 	var secret [private.Size]byte
 	if copy(secret[:], resp.GetSecret()) != len(secret) || len(resp.GetSecret()) != len(secret) {
-		return private.Key{}, fault.New(fault.Invalid, "join cluster", "the secret has %d bytes", len(resp.GetSecret()))
+		return private.Key{},
+			fault.New(fault.Invalid, "join cluster", "the secret has %d bytes", len(resp.GetSecret()))
 	}
 	return private.KeyOf(secret), nil
 }

@@ -279,7 +279,8 @@ func (established) ClientHandshake(_ context.Context, _ string,
 }
 
 func infoOf(c net.Conn) authInfo {
-	info := authInfo{CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
+	common := credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}
+	info := authInfo{CommonAuthInfo: common}
 	if pc, ok := c.(*peerConn); ok {
 		info.id = pc.id
 	}

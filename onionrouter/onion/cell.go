@@ -53,7 +53,8 @@ func (h *Hop) Forward(cell []byte) (mine []byte, err error) {
 func (h *Hop) Backward(cell []byte) error {
 	const op = "seal cell"
 	if len(cell) != h.class.CellSize() || h.hop == Hops {
-		return invalid(op, "has %d bytes at hop %d, want %d and a relay", len(cell), h.hop, h.class.CellSize())
+		return invalid(op, "has %d bytes at hop %d, want %d and a relay", len(cell), h.hop,
+			h.class.CellSize())
 	}
 	inner := layerSize(len(cell), h.hop+1)
 	if !allZero(cell[inner:]) {

@@ -46,7 +46,8 @@ func TestMessageSizesAreBuckets(t *testing.T) {
 			t.Errorf("message of %d bytes took %d cells, want %d", row.bytes, got, row.cells)
 		}
 	}
-	for bytes, want := range map[int]int{16_290: 1, 16_291: 2, 63_000: 4, 70_000: 6, MaxMessage: 8, MaxMessage + 1: 0} {
+	for bytes, want := range map[int]int{16_290: 1, 16_291: 2, 63_000: 4, 70_000: 6, MaxMessage: 8,
+		MaxMessage + 1: 0} {
 		if got := Bulk.Cells(bytes); got != want {
 			t.Errorf("%d bytes take %d BULK cells, want %d", bytes, got, want)
 		}

@@ -38,18 +38,19 @@ var diskHarms = []harm{
 	{"has a disk that hangs", false, func(t *testing.T, p *procs, i int, _ *rand.Rand) func() {
 		return p.disks[i].freeze(t)
 	}},
-	{"has a disk that hangs until it gives up", false, func(t *testing.T, p *procs, i int, _ *rand.Rand) func() {
-		thaw := p.disks[i].freeze(t)
-		time.Sleep(35 * time.Second) // it writes something every ten
-		return func() {
-			thaw()
-			var ended *exec.ExitError
-			if err := p.node[i].Wait(); !errors.As(err, &ended) || ended.ExitCode() != 7 {
-				t.Errorf("node %d ended with %v, want exit code 7; its log: %s", i+1, err, p.log(i))
+	{"has a disk that hangs until it gives up", false,
+		func(t *testing.T, p *procs, i int, _ *rand.Rand) func() {
+			thaw := p.disks[i].freeze(t)
+			time.Sleep(35 * time.Second) // it writes something every ten
+			return func() {
+				thaw()
+				var ended *exec.ExitError
+				if err := p.node[i].Wait(); !errors.As(err, &ended) || ended.ExitCode() != 7 {
+					t.Errorf("node %d ended with %v, want exit code 7; its log: %s", i+1, err, p.log(i))
+				}
+				p.run(t, i)
 			}
-			p.run(t, i)
-		}
-	}},
+		}},
 }
 
 var harms = []harm{
@@ -66,7 +67,8 @@ var harms = []harm{
 		return func() { p.fault(t, i, "heal") }
 	}},
 	{"is slow and loses packets", false, func(t *testing.T, p *procs, i int, rng *rand.Rand) func() {
-		p.fault(t, i, "slow", "--latency", fmt.Sprint(rng.IntN(300), "ms"), "--loss", fmt.Sprint(rng.IntN(20), "%"))
+		p.fault(t, i, "slow", "--latency", fmt.Sprint(rng.IntN(300), "ms"), "--loss",
+			fmt.Sprint(rng.IntN(20), "%"))
 		return func() { p.fault(t, i, "heal") }
 	}},
 	{"has a wrong clock", false, func(t *testing.T, p *procs, i int, rng *rand.Rand) func() {
@@ -108,32 +110,34 @@ var harms = []harm{
 	{"is told to move slots", false, func(t *testing.T, p *procs, i int, rng *rand.Rand) func() {
 		first := rng.IntN(ident.SlotCount)
 		last := min(first+rng.IntN(ident.SlotCount/2), ident.SlotCount-1)
-		args := []string{"swarm", "move-slots", fmt.Sprintf("%d-%d", first, last), "--to", fmt.Sprint(1 + rng.IntN(2))}
+		args := []string{"swarm", "move-slots", fmt.Sprintf("%d-%d", first, last), "--to",
+			fmt.Sprint(1 + rng.IntN(2))}
 		p.operate(t, i, append(args, "--detach")...)
 		return func() { p.operate(t, i, args...) }
 	}},
-	{"gets a neighbour, which is removed again", false, func(t *testing.T, p *procs, i int, _ *rand.Rand) func() {
-		token := strings.TrimSpace(p.operate(t, i, "join-token", "create"))
-		p.joined++
-		dir := filepath.Join(p.dir, fmt.Sprint("joined-", p.joined))
-		out := new(bytes.Buffer)
-		cmd := exec.Command(p.swarmd, "join", token, "--out", dir)
-		cmd.Stdout, cmd.Stderr = out, out
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		return func() {
-			config := filepath.Join(dir, "swarmd.yaml")
-			waitFor(t, "the node that joins to be ready", func() error {
-				return exec.Command(p.swarmd, "health", "--ready", "--config", config).Run()
-			})
-			p.operate(t, i, "node", "remove", filepath.Base(dir))
-			var ended *exec.ExitError
-			if err := cmd.Wait(); !errors.As(err, &ended) || ended.ExitCode() != 3 {
-				t.Errorf("the node that was removed ended with %v, want exit code 3: %s", err, out)
+	{"gets a neighbour, which is removed again", false,
+		func(t *testing.T, p *procs, i int, _ *rand.Rand) func() {
+			token := strings.TrimSpace(p.operate(t, i, "join-token", "create"))
+			p.joined++
+			dir := filepath.Join(p.dir, fmt.Sprint("joined-", p.joined))
+			out := new(bytes.Buffer)
+			cmd := exec.Command(p.swarmd, "join", token, "--out", dir)
+			cmd.Stdout, cmd.Stderr = out, out
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
 			}
-		}
-	}},
+			return func() {
+				config := filepath.Join(dir, "swarmd.yaml")
+				waitFor(t, "the node that joins to be ready", func() error {
+					return exec.Command(p.swarmd, "health", "--ready", "--config", config).Run()
+				})
+				p.operate(t, i, "node", "remove", filepath.Base(dir))
+				var ended *exec.ExitError
+				if err := cmd.Wait(); !errors.As(err, &ended) || ended.ExitCode() != 3 {
+					t.Errorf("the node that was removed ended with %v, want exit code 3: %s", err, out)
+				}
+			}
+		}},
 }
 
 // backUp copies the data of a stopped node, and returns a function that puts the copy back.
@@ -215,7 +219,8 @@ func flip(t *testing.T, dir string, rng *rand.Rand) {
 	var sizes []int64
 	var total int64
 	err := filepath.Walk(filepath.Join(dir, "data"), func(path string, info os.FileInfo, err error) error {
-		if err == nil && info.Mode().IsRegular() && info.Size() > 0 && info.Name() != "reserve" { // never read
+		// Never read.
+		if err == nil && info.Mode().IsRegular() && info.Size() > 0 && info.Name() != "reserve" {
 			files, sizes, total = append(files, path), append(sizes, info.Size()), total+info.Size()
 		}
 		return err

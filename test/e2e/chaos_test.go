@@ -45,7 +45,8 @@ func TestChaos(t *testing.T) {
 	p := new(procs)
 	p.prepare = func() {
 		for i := range nodes {
-			d := newDisk(t, filepath.Join(p.dir, fmt.Sprint("disk-", i+1)), filepath.Join(filepath.Dir(p.config(i)), "data"))
+			d := newDisk(t, filepath.Join(p.dir, fmt.Sprint("disk-", i+1)),
+				filepath.Join(filepath.Dir(p.config(i)), "data"))
 			if d == nil {
 				p.disks = nil
 				t.Log("no disk is cut off, full or frozen: that takes root, and file systems in files")
@@ -121,7 +122,8 @@ func (p *procs) underLoad(t *testing.T, f func(awaitStores func())) {
 	total := 0
 	for i, entries := range ledger.Entries() {
 		total += len(entries)
-		if got := porcupine.CheckOperationsTimeout(mailboxModel, operations(entries), patience); got != porcupine.Ok {
+		if got := porcupine.CheckOperationsTimeout(mailboxModel, operations(entries),
+			patience); got != porcupine.Ok {
 			t.Errorf("mailbox %d: %v, want an order that explains all answers", i, got)
 		}
 	}

@@ -140,7 +140,8 @@ func TestTwoLostNodesAreReplaced(t *testing.T) {
 			w.Crash(t, i)
 		}
 		must(t, "stop", w.Embedded.Stop(last))
-		go func() { _ = w.Embedded.Restart(patient(t), last) }() // it is not ready before its copy is accepted
+		// It is not ready before its copy is accepted.
+		go func() { _ = w.Embedded.Restart(patient(t), last) }()
 		time.Sleep(20 * time.Second)
 		s, err := w.Status(t.Context(), last)
 		must(t, "status", err)

@@ -1,7 +1,7 @@
 // Package clock gives a node a time that does not depend on its machine's clock alone.
 //
-// A Clock follows the median of a majority of the cluster's nodes. A Pace keeps a swarm's clock, by which mail
-// expires, from advancing faster than time passes.
+// A Clock follows the median of a majority of the cluster's nodes. A Pace keeps a swarm's clock, by which
+// mail expires, from advancing faster than time passes.
 package clock
 
 import (
@@ -30,7 +30,8 @@ type Config struct {
 
 // New returns a Clock that follows the machine's until Run has found a majority.
 func New(cfg Config) *Clock {
-	return &Clock{cfg: cfg, wall: func() time.Time { return cfg.Wall().Round(0) }, wanted: make(chan struct{}, 1)}
+	return &Clock{cfg: cfg,
+		wall: func() time.Time { return cfg.Wall().Round(0) }, wanted: make(chan struct{}, 1)}
 }
 
 const (
@@ -168,7 +169,8 @@ func (c *Clock) update(ahead map[ident.NodeID]time.Duration, nodes int, at, wall
 	defer c.mu.Unlock()
 	c.differ, c.all = nil, len(right) == len(ahead)
 	if len(right) > nodes/2 {
-		if leap := wall.Add(median).Sub(c.nowLocked()) + time.Since(at); !c.time.IsZero() && leap.Abs() > Tolerance {
+		if leap := wall.Add(median).Sub(c.nowLocked()) + time.Since(at); !c.time.IsZero() &&
+			leap.Abs() > Tolerance {
 			c.leapt, c.leap = time.Now(), leap
 		}
 		c.at, c.time, c.ahead, c.agreeing = at, wall.Add(median), -median, right

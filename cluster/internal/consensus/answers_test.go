@@ -106,7 +106,8 @@ func TestFalseAnswersOfOneReplicaOnlyDelay(t *testing.T) {
 					time.Sleep(time.Second)
 				}
 				if len(acknowledged) < attempts*2/3 {
-					t.Fatalf("%d of %d commands were acknowledged, want two thirds", len(acknowledged), attempts)
+					t.Fatalf("%d of %d commands were acknowledged, want two thirds", len(acknowledged),
+						attempts)
 				}
 				c.propose("after", honest...)
 				mustContain(t, c.converge("after", honest...), acknowledged)

@@ -10,7 +10,8 @@ const (
 	// Config.InFlight entries are under way.
 	maxDelay  = 30 * time.Millisecond
 	maxBehind = 12 * time.Millisecond
-	// minConcurrency is how many commands must have been there at a time for the next ones to wait for each other.
+	// minConcurrency is how many commands must have been there at a time for the next ones to wait for each
+	// other.
 	minConcurrency = 3
 	// enoughBytes of commands cost more than their entry, and wait for nothing.
 	enoughBytes = 128 << 10

@@ -59,8 +59,8 @@ func (f *bootstrapCalls) opened(g *Group) {
 	f.group = g
 }
 
-// bootstrapped says that this replica is the first server, has the configuration, and needs quorum replicas to be
-// ready.
+// bootstrapped says that this replica is the first server, has the configuration, and needs quorum replicas
+// to be ready.
 func (f *bootstrapCalls) bootstrapped(quorum int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -81,8 +81,8 @@ func (f *bootstrapCalls) electLocked() {
 	f.group.spawn(f.group.startElection)
 }
 
-// reportReady tells the first server that this replica is ready, until it has heard or there is a leader. After two
-// election timeouts Raft's own elections are under way and the call is pointless.
+// reportReady tells the first server that this replica is ready, until it has heard or there is a leader.
+// After two election timeouts Raft's own elections are under way and the call is pointless.
 func (g *Group) reportReady(first ServerID) {
 	ctx, cancel := context.WithTimeout(g.ctx, 2*g.cfg.ElectionTimeout)
 	defer cancel()

@@ -181,8 +181,9 @@ func (g *Group) sentSnapshot(to raft.ServerID, err error) {
 func (g *Group) snapshotFailuresLocked() (out []error) {
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		if u, ok := g.snapshotFailures[s.ID]; ok && u.term == g.raft.CurrentTerm() {
-			out = append(out, fmt.Errorf("node %s cannot catch up, it rejects the snapshot: %w", nodeOf(s.ID).Short(),
-				u.err))
+			out = append(out,
+				fmt.Errorf("node %s cannot catch up, it rejects the snapshot: %w", nodeOf(s.ID).Short(),
+					u.err))
 		}
 	}
 	return out

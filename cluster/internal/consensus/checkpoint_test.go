@@ -102,7 +102,8 @@ func TestSnapshotNeedsAMajority(t *testing.T) {
 		"one of five, and one that lies": {[]*Sum{b, a}, 5, nil, fault.Unavailable},
 	} {
 		got, err := Confirm(9, 2, test.others, test.members)
-		if !errors.Is(err, test.err) || (got == nil) != (test.want == nil) || got != nil && *got != *test.want {
+		if !errors.Is(err, test.err) || (got == nil) != (test.want == nil) || got != nil &&
+			*got != *test.want {
 			t.Errorf("%s: got %+v, %v, want %+v, %v", name, got, err, test.want, test.err)
 		}
 	}

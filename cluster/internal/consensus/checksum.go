@@ -22,7 +22,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// addChecksum returns a copy of an entry with its checksum; first is the first entry written together with it.
+// addChecksum returns a copy of an entry with its checksum; first is the first entry written together with
+// it.
 func addChecksum(l *raft.Log, first uint64) *raft.Log {
 	sealed := *l
 	sealed.Extensions = appendChecksum(l, first)
@@ -38,8 +39,8 @@ func appendChecksum(l *raft.Log, first uint64) []byte {
 	return binary.BigEndian.AppendUint32(b, sum)
 }
 
-// verifyChecksum checks an entry that was read and takes the checksum off it. It returns the first entry that was
-// written together with it. Errors: Corrupt.
+// verifyChecksum checks an entry that was read and takes the checksum off it. It returns the first entry that
+// was written together with it. Errors: Corrupt.
 func verifyChecksum(l *raft.Log) (first uint64, err error) {
 	if len(l.Extensions) != checksumSize || l.Extensions[0] != checksumVersion {
 		return 0, fault.New(fault.Corrupt, fmt.Sprintf("read entry %d", l.Index), "it has no checksum")

@@ -181,7 +181,10 @@ func (m *member) start() {
 		m.t.Fatal(err)
 	}
 	m.mux = NewMux(MuxConfig{Self: m.id.Node, Listener: introduced{m.sw.Listen(l)},
-		Dial: func(ctx context.Context, node ident.NodeID) (net.Conn, error) { return m.c.dial(ctx, m, node) }})
+		Dial: func(ctx context.Context, node ident.NodeID) (net.Conn,
+			error) {
+			return m.c.dial(ctx, m, node)
+		}})
 	ctx, stop := context.WithCancel(context.Background())
 	m.stop, m.ended = stop, make(chan error, 1)
 	go func() { m.ended <- m.mux.Run(ctx) }()

@@ -9,9 +9,9 @@
 // The package wraps hashicorp/raft and closes the gaps that a mailbox store would fall into: a follower that
 // commits entries of its own divergent tail (see clamp.go), one that is sent the same snapshot for ever
 // (align.go), a fresh group that waits out an election timeout (bootstrap.go), a leader whose disk hangs and
-// who leads on (diskwatch.go), logs and snapshots counted in entries instead of bytes (logstore.go, retention.go),
-// a log that is written to after a failed fsync (logstore.go), and groups that keep a node busy while
-// nothing happens (quiescence.go). Terms and indexes do not leave this package and the FSM.
+// who leads on (diskwatch.go), logs and snapshots counted in entries instead of bytes (logstore.go,
+// retention.go), a log that is written to after a failed fsync (logstore.go), and groups that keep a node
+// busy while nothing happens (quiescence.go). Terms and indexes do not leave this package and the FSM.
 //
 // Failures are fault errors: Unavailable with ErrNotLeader when nothing was proposed, Unavailable with
 // ErrOutcomeUnknown when the command may still be committed. Both are safe to retry if commands are

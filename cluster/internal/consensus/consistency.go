@@ -23,8 +23,8 @@ type Hasher interface {
 
 func isConsistencyCheck(data []byte) bool { return len(data) == 1 && data[0] == checkVersion }
 
-// CheckConsistency makes every replica add up its state, if the last time is long enough ago and something was applied
-// since. This replica must lead.
+// CheckConsistency makes every replica add up its state, if the last time is long enough ago and something
+// was applied since. This replica must lead.
 func (g *Group) CheckConsistency(ctx context.Context) error {
 	if _, ok := g.cfg.FSM.(Hasher); !ok {
 		return nil
@@ -67,8 +67,8 @@ func (g *Group) hashState(l *raft.Log) {
 	g.checked.Fire()
 }
 
-// Diverged reports whether a replica's state differs from what most of a group have after the same entry. others
-// has the sums of those that answered; members is how many replicas there are.
+// Diverged reports whether a replica's state differs from what most of a group have after the same entry.
+// others has the sums of those that answered; members is how many replicas there are.
 func Diverged(own Sum, others []Sum, members int) bool {
 	count := make(map[Sum]int)
 	for _, s := range others {

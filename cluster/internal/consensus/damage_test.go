@@ -124,7 +124,8 @@ func TestMissingOrCutLogFilesAreFound(t *testing.T) {
 			"empty": func() error { return os.Truncate(path, 0) },
 			"cut":   func() error { return os.Truncate(path, int64(len(good)/2)) },
 			"a sector of zeros": func() error {
-				return os.WriteFile(path, append(make([]byte, min(512, len(good))), good[min(512, len(good)):]...), 0o600)
+				return os.WriteFile(path,
+					append(make([]byte, min(512, len(good))), good[min(512, len(good)):]...), 0o600)
 			},
 		} {
 			if err := harm(); err != nil {

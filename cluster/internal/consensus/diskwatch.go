@@ -41,8 +41,8 @@ func (g *Group) watchDisk() {
 	}
 }
 
-// forceLeadershipTransfer asks one follower after the other to stand for election, until one says that it does. Raft's own
-// transfer of leadership would wait for the disk.
+// forceLeadershipTransfer asks one follower after the other to stand for election, until one says that it
+// does. Raft's own transfer of leadership would wait for the disk.
 func (g *Group) forceLeadershipTransfer() {
 	for _, id := range g.trans.stats.furthest(g.otherVoters()) {
 		answer := make(chan error, 1)

@@ -103,8 +103,8 @@ func (g *Group) depose(leader raft.ServerID) {
 	}
 }
 
-// termWatch notes when the term changed. Then somebody stands, and to stand as well would end what it may have
-// won.
+// termWatch notes when the term changed. Then somebody stands, and to stand as well would end what it may
+// have won.
 type termWatch struct {
 	now   uint64
 	since time.Time // zero: it has not changed
@@ -120,8 +120,8 @@ func (t *termWatch) stable(now uint64) bool {
 
 func (g *Group) id() raft.ServerID { return raft.ServerID(g.cfg.Self.String()) }
 
-// refusesConnections reports whether nobody listens at a replica's address. That a connection is not made for another
-// reason, or not in time, says nothing.
+// refusesConnections reports whether nobody listens at a replica's address. That a connection is not made for
+// another reason, or not in time, says nothing.
 func (g *Group) refusesConnections(id raft.ServerID) bool {
 	c, err := g.stream.Dial(raft.ServerAddress(id), g.cfg.HeartbeatTimeout)
 	if err == nil {
@@ -148,7 +148,8 @@ func (g *Group) campaign(leader raft.ServerID, term uint64, unopposed bool) {
 	}
 }
 
-// startElection makes Raft start an election now. A candidate that has lost one would wait for its timeout first.
+// startElection makes Raft start an election now. A candidate that has lost one would wait for its timeout
+// first.
 func (g *Group) startElection() {
 	if g.raft.State() == raft.Candidate {
 		g.advanceTerm(g.raft.CurrentTerm())
@@ -228,8 +229,8 @@ func (g *Group) lastEntry() (index, term uint64, err error) {
 	return index, last.Term, err
 }
 
-// answerPreVote answers a pre-vote if this replica knows that its leader is gone, or refused it; nil leaves it
-// to Raft.
+// answerPreVote answers a pre-vote if this replica knows that its leader is gone, or refused it; nil leaves
+// it to Raft.
 func (g *Group) answerPreVote(req *raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse {
 	g.mu.Lock()
 	gone := g.deadLeader

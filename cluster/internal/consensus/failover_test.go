@@ -159,7 +159,8 @@ func TestSurvivorsChooseOneHeir(t *testing.T) {
 				t.Errorf("%s: got %+v, want granted %t", test.name, got, test.want)
 			}
 		}
-		if a, b := rest[0].group.winsPreVote(id, now, true), rest[1].group.winsPreVote(id, now, true); a == b {
+		if a, b := rest[0].group.winsPreVote(id, now, true),
+			rest[1].group.winsPreVote(id, now, true); a == b {
 			t.Errorf("got both chosen %t, want exactly one", a)
 		}
 	})

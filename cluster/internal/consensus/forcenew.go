@@ -11,13 +11,13 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// newGroupTermJump is how far the term of a group that is founded anew is ahead of all that its members may have
-// seen.
+// newGroupTermJump is how far the term of a group that is founded anew is ahead of all that its members may
+// have seen.
 const newGroupTermJump = 1 << 16
 
-// ForceNewGroup makes a replica the only member of its group, under the name cfg.Self, because most others have
-// lost what they had. Its state is what cfg.FSM has, and after that what can be read of its snapshots and its
-// log; entries that no majority had may be among them. Then Open it as usual.
+// ForceNewGroup makes a replica the only member of its group, under the name cfg.Self, because most others
+// have lost what they had. Its state is what cfg.FSM has, and after that what can be read of its snapshots
+// and its log; entries that no majority had may be among them. Then Open it as usual.
 //
 // Errors: Corrupt (there is no state to go on from), Internal.
 func ForceNewGroup(cfg Config) error {
@@ -56,7 +56,8 @@ func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err erro
 	if g.snaps, err = openSnapshots(filepath.Join(g.cfg.Dir, "snapshots"), g.cfg.Disk); err != nil {
 		return nil, err
 	}
-	a := &adapter{fsm: g.cfg.FSM, restored: func(uint64, uint64) error { return nil }, onUndecodable: g.skipUndecodable,
+	a := &adapter{fsm: g.cfg.FSM,
+		restored: func(uint64, uint64) error { return nil }, onUndecodable: g.skipUndecodable,
 		halted: func() bool { return false }, onCheck: func(*raft.Log) {},
 		captured: func(chan error) {}}
 	if applied, _ := a.fsm.Applied(); applied == 0 {

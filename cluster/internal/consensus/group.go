@@ -45,8 +45,9 @@ type Group struct {
 	undecodable      error                             // the last committed entry that did not decode
 	snapshotFailures map[raft.ServerID]snapshotFailure // whom this replica could not send a snapshot
 	renewed          time.Time                         // the last snapshot because others had none to compare
-	deadLeader       raft.ServerID                     // the leader that was found dead, last; see failover.go
-	lastLeader       raft.ServerID                     // the last leader that this replica has known
+	// The leader that was found dead, last; see failover.go.
+	deadLeader raft.ServerID
+	lastLeader raft.ServerID // the last leader that this replica has known
 	// who led, and what was refused of it; see validate.go
 	leader    leaderRecord
 	badAnswer refusal // the last answer whose term was too high; see terms.go
@@ -149,11 +150,14 @@ func (g *Group) open() (err error) {
 		return err
 	}
 	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 10 * g.cfg.CommitTimeout,
-		committed: g.committedIn, busy: g.busy, bootstrap: g.bootstrap, preVote: g.answerPreVote, validate: g.validate,
-		sent: g.sentSnapshot, onBadAnswer: g.recordBadAnswer, quiesced: g.quiesced, sendHeartbeat: g.sendHeartbeat,
-		checkOwnLog: g.checkCandidateLog})
-	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, onUndecodable: g.skipUndecodable, captured: g.captured,
-		halted: g.log.isDamaged, onCheck: g.hashState, committed: g.commits.record}
+		committed: g.committedIn, busy: g.busy, bootstrap: g.bootstrap, preVote: g.answerPreVote,
+		validate: g.validate,
+		sent:     g.sentSnapshot, onBadAnswer: g.recordBadAnswer, quiesced: g.quiesced,
+		sendHeartbeat: g.sendHeartbeat,
+		checkOwnLog:   g.checkCandidateLog})
+	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, onUndecodable: g.skipUndecodable,
+		captured: g.captured,
+		halted:   g.log.isDamaged, onCheck: g.hashState, committed: g.commits.record}
 	g.log.early = g.sendEarly
 	g.raft, err = raft.NewRaft(conf, g.state, g.log, g.log, g.snaps, g.trans)
 	if err != nil {
@@ -197,7 +201,8 @@ func (g *Group) checkHistory(snapshot uint64) error {
 	case g.cfg.Wrote && !any:
 		return fault.New(fault.Corrupt, g.op("open"), "its log is empty, but had entries before")
 	case first > snapshot+1:
-		return fault.New(fault.Corrupt, g.op("open"), "its log begins with entry %d, its snapshot ends with %d",
+		return fault.New(fault.Corrupt, g.op("open"),
+			"its log begins with entry %d, its snapshot ends with %d",
 			first, snapshot)
 	case any:
 		return g.log.wrote()
@@ -233,7 +238,8 @@ func (g *Group) skipUndecodable(index uint64, err error) {
 	g.cfg.Logger.Error("committed entry has no effect", "index", index, "err", err)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.undecodable = fault.Wrap(fault.Corrupt, fmt.Sprintf("apply entry %d of group %d", index, g.cfg.Group), err)
+	g.undecodable = fault.Wrap(fault.Corrupt, fmt.Sprintf("apply entry %d of group %d", index, g.cfg.Group),
+		err)
 }
 
 func (g *Group) raftConfig() *raft.Config {
@@ -329,9 +335,9 @@ func (g *Group) Compact() {
 	}
 }
 
-// onLogGrowth asks for a snapshot once the log has grown by as much as the last one has, too: a snapshot writes the
-// whole state, and at fixed distances a large one would be all that the disk does (D. Ongaro, "Consensus:
-// Bridging Theory and Practice", 5.1.2).
+// onLogGrowth asks for a snapshot once the log has grown by as much as the last one has, too: a snapshot
+// writes the whole state, and at fixed distances a large one would be all that the disk does (D. Ongaro,
+// "Consensus: Bridging Theory and Practice", 5.1.2).
 func (g *Group) onLogGrowth() {
 	if uint64(g.log.grown()) >= g.snaps.newest().Size {
 		notify.Wake(g.snapshotDue)

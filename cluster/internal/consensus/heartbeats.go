@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// The heartbeats of all resting groups (quiescence.go) travel to a node on one connection, which opens with the
-// number heartbeatGroup. A node of an earlier version closes it, and gets heartbeats as before. Layout:
+// The heartbeats of all resting groups (quiescence.go) travel to a node on one connection, which opens with
+// the number heartbeatGroup. A node of an earlier version closes it, and gets heartbeats as before. Layout:
 // docs/formats.md, section 8.1.
 const (
 	heartbeatGroup ident.SwarmID = math.MaxUint32
@@ -70,8 +70,8 @@ type heartbeatCall struct {
 	agreed chan bool // has room for the answer
 }
 
-// sendHeartbeat sends a heartbeat to a node with all others that wait, and reports whether the follower there has
-// agreed in time.
+// sendHeartbeat sends a heartbeat to a node with all others that wait, and reports whether the follower there
+// has agreed in time.
 func (m *Mux) sendHeartbeat(to ident.NodeID, b heartbeat, patience time.Duration) bool {
 	call := heartbeatCall{b, make(chan bool, 1)}
 	m.mu.Lock()

@@ -64,8 +64,8 @@ func (g *Group) EntryTerm(index uint64) uint64 {
 	return l.Term
 }
 
-// Unapplied yields the commands that are committed but not in the FSM, newest entry first. After a kill, these
-// are the commands that the FSM had not made durable.
+// Unapplied yields the commands that are committed but not in the FSM, newest entry first. After a kill,
+// these are the commands that the FSM had not made durable.
 func (g *Group) Unapplied(yield func(command []byte) bool) {
 	applied, _ := g.cfg.FSM.Applied()
 	for index := g.Committed(); index > applied; index-- {

@@ -136,7 +136,8 @@ func peerOf(c net.Conn) (id ident.NodeID) {
 }
 
 // open registers a group and returns its stream layer.
-func (m *Mux) open(group ident.SwarmID, self ServerID, onHeartbeat func(ServerID, heartbeat) bool) (*stream, error) {
+func (m *Mux) open(group ident.SwarmID, self ServerID, onHeartbeat func(ServerID, heartbeat) bool) (*stream,
+	error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.groups[group] != nil {

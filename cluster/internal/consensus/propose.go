@@ -76,7 +76,8 @@ func (g *Group) enqueue(command []byte) (*proposal, error) {
 	}
 	b := &g.batching
 	if b.queued+len(command) > g.cfg.QueueBytes {
-		return nil, fault.New(fault.Limited, op, "%d bytes are waiting, limit is %d", b.queued, g.cfg.QueueBytes)
+		return nil, fault.New(fault.Limited, op, "%d bytes are waiting, limit is %d", b.queued,
+			g.cfg.QueueBytes)
 	}
 	b.queue, b.queued = append(b.queue, p), b.queued+len(command)
 	g.flushQueueLocked()
@@ -105,8 +106,8 @@ func (g *Group) flushQueue() {
 	g.flushQueueLocked()
 }
 
-// proposeBatch proposes commands as one entry and hands out their results. Raft gets it once before is closed, and
-// then submitted is: so entries have the order of the queue.
+// proposeBatch proposes commands as one entry and hands out their results. Raft gets it once before is
+// closed, and then submitted is: so entries have the order of the queue.
 func (g *Group) proposeBatch(batch []*proposal, before <-chan struct{}, submitted chan<- struct{}) {
 	began := time.Now()
 	commands := make([][]byte, len(batch))

@@ -12,7 +12,8 @@ import (
 // TiKV hibernation):
 //
 //   - all resting groups of a node send their heartbeats at the same instants, and those to one node travel
-//     in one message (heartbeats.go); Raft's own timer for them is set so late that it only fires if that fails;
+//     in one message (heartbeats.go); Raft's own timer for them is set so late that it only fires if that
+//     fails;
 //   - the leader no longer looks for what a follower has not been told (pipeline.go).
 //
 // Followers and the leader's lease go by heartbeats as ever, so a leader that is lost is noticed as soon. An
@@ -66,7 +67,8 @@ func (g *Group) tickQuiescence() bool {
 	}
 	if r.idleTicks++; r.idleTicks > quiesceAfter && r.ended == nil {
 		r.ended = make(chan struct{})
-		g.setTimeouts(11*g.cfg.quiescedInterval(), 11*g.cfg.quiescedInterval()) // Raft sends after a tenth to a fifth of it
+		// Raft sends after a tenth to a fifth of it.
+		g.setTimeouts(11*g.cfg.quiescedInterval(), 11*g.cfg.quiescedInterval())
 	}
 	return r.ended != nil
 }
@@ -108,7 +110,8 @@ func (g *Group) sendHeartbeat(to raft.ServerID, req *raft.AppendEntriesRequest,
 		id, err := ParseServerID(string(to))
 		b := heartbeat{group: g.cfg.Group, from: g.cfg.Self.Incarnation, to: id.Incarnation, term: req.Term,
 			committed: g.raft.CommitIndex()}
-		if err == nil && g.stream.connected() && g.cfg.Mux.sendHeartbeat(id.Node, b, g.cfg.quiescedInterval()/2) {
+		if err == nil && g.stream.connected() &&
+			g.cfg.Mux.sendHeartbeat(id.Node, b, g.cfg.quiescedInterval()/2) {
 			*resp = raft.AppendEntriesResponse{Term: req.Term, Success: true}
 			return nil
 		}
@@ -122,8 +125,8 @@ func (g *Group) sendHeartbeat(to raft.ServerID, req *raft.AppendEntriesRequest,
 	return err
 }
 
-// onHeartbeat passes the heartbeat of a resting leader to Raft, and reports whether all is as that one thinks.
-// If not, it will send one in the usual way: nothing here waits for a disk.
+// onHeartbeat passes the heartbeat of a resting leader to Raft, and reports whether all is as that one
+// thinks. If not, it will send one in the usual way: nothing here waits for a disk.
 func (g *Group) handleHeartbeat(from ServerID, b heartbeat) bool {
 	select {
 	case <-g.opened:

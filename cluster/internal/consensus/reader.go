@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// peerReader reads what one peer asks. Raft's messages name their sender, and only the connection proves it; so
-// each peer has a reader of its own, and nobody can speak for the leader but the leader.
+// peerReader reads what one peer asks. Raft's messages name their sender, and only the connection proves it;
+// so each peer has a reader of its own, and nobody can speak for the leader but the leader.
 type peerReader struct {
 	*raft.NetworkTransport
 	prefix string // of the server IDs that the peer may use

@@ -73,9 +73,10 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if err != nil {
 		return nil, err
 	}
-	return &sink{store: s, file: f, sum: sha256.New(), state: sha256.New(), sent: true, meta: raft.SnapshotMeta{
-		Version: version, Index: index, Term: term, Configuration: conf, ConfigurationIndex: confIndex,
-	}}, nil
+	return &sink{store: s, file: f, sum: sha256.New(), state: sha256.New(), sent: true,
+		meta: raft.SnapshotMeta{
+			Version: version, Index: index, Term: term, Configuration: conf, ConfigurationIndex: confIndex,
+		}}, nil
 }
 
 // expect says what the next snapshot that a leader sends has to add up to; nil: anything.

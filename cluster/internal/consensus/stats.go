@@ -57,7 +57,8 @@ func (p *followerStats) steady(id raft.ServerID, since time.Time, limit time.Dur
 }
 
 // recordAppend takes an answer to entries that were sent.
-func (p *followerStats) recordAppend(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+func (p *followerStats) recordAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse,
 	took time.Duration) {
 	if !resp.Success {
 		return
@@ -85,8 +86,8 @@ func (p *followerStats) furthest(ids []raft.ServerID) []raft.ServerID {
 	return ids
 }
 
-// AppendLatency returns how long the replica of a node takes to store what this one sends it, the way included; 0: it
-// is not known.
+// AppendLatency returns how long the replica of a node takes to store what this one sends it, the way
+// included; 0: it is not known.
 func (g *Group) AppendLatency(node ident.NodeID) time.Duration {
 	p := &g.trans.stats
 	p.mu.Lock()

@@ -21,7 +21,8 @@ func TestVoteAnsweredWithTheHighestTermLeavesTheGroupALeader(t *testing.T) {
 			honest := others(c, faulty)
 			honest[1].crash() // so that the other one has only the faulty node to ask
 			faulty.group.Crash()
-			stream, err := faulty.mux.open(testGroup, faulty.id, func(ServerID, heartbeat) bool { return false })
+			stream, err := faulty.mux.open(testGroup, faulty.id,
+				func(ServerID, heartbeat) bool { return false })
 			if err != nil {
 				t.Fatal(err)
 			}

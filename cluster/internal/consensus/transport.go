@@ -276,9 +276,9 @@ func (t *transport) askForVote(last Position, call func() error) error {
 	return retryOnStaleConn(call)
 }
 
-// retryOnStaleConn repeats a call as often as there may be idle connections that the peer has closed since: a peer that
-// was restarted lately would count as one that does not vote, and with two votes needed of two, the election
-// would be lost for a timeout. Votes may be asked for twice.
+// retryOnStaleConn repeats a call as often as there may be idle connections that the peer has closed since: a
+// peer that was restarted lately would count as one that does not vote, and with two votes needed of two, the
+// election would be lost for a timeout. Votes may be asked for twice.
 func retryOnStaleConn(call func() error) (err error) {
 	for range maxPool + 1 {
 		var timeout interface{ Timeout() bool }

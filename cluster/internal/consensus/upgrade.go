@@ -197,7 +197,8 @@ func upgradeSnapshots(from, to string, emptyState func(index, term uint64) []byt
 		return err
 	}
 	if _, err = file.Write(prefix[:]); err == nil && emptyState != nil {
-		_, err = file.Write(emptyState(binary.BigEndian.Uint64(prefix[:]), binary.BigEndian.Uint64(prefix[8:])))
+		_, err = file.Write(emptyState(binary.BigEndian.Uint64(prefix[:]),
+			binary.BigEndian.Uint64(prefix[8:])))
 	} else if err == nil {
 		_, err = io.Copy(file, state)
 	}

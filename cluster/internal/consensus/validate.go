@@ -194,8 +194,8 @@ func (g *Group) validateLeader(id raft.ServerID, term uint64) error {
 	return nil
 }
 
-// advanceTerm makes Raft go on to a new term, in which whoever leads in this one has to be elected again. It does
-// so when it is asked for its vote; this call gets none, for a log that is empty.
+// advanceTerm makes Raft go on to a new term, in which whoever leads in this one has to be elected again. It
+// does so when it is asked for its vote; this call gets none, for a log that is empty.
 func (g *Group) advanceTerm(term uint64) {
 	g.trans.deliver(raft.RPC{
 		Command: &raft.RequestVoteRequest{Term: term + 1, LeadershipTransfer: true,
@@ -235,8 +235,9 @@ func (g *Group) recordLogContact() (recent bool) {
 	return now.Sub(w.since) > catchUpLimit
 }
 
-// appendPrefix takes the first n entries of a message, and what it says is committed. It is refused as a whole,
-// so that the leader counts nothing of it, but what this replica cannot judge yet may follow from them.
+// appendPrefix takes the first n entries of a message, and what it says is committed. It is refused as a
+// whole, so that the leader counts nothing of it, but what this replica cannot judge yet may follow from
+// them.
 func (g *Group) appendPrefix(c *raft.AppendEntriesRequest, n int) {
 	first := *c
 	first.Entries = c.Entries[:n]
@@ -245,8 +246,8 @@ func (g *Group) appendPrefix(c *raft.AppendEntriesRequest, n int) {
 	g.trans.deliver(raft.RPC{Command: &first, RespChan: make(chan raft.RPCResponse, 1)})
 }
 
-// validateEntries looks at the entries that this replica does not have yet. It returns how many come before the
-// one that it refuses.
+// validateEntries looks at the entries that this replica does not have yet. It returns how many come before
+// the one that it refuses.
 func (g *Group) validateEntries(c *raft.AppendEntriesRequest) (good int, err error) {
 	op := g.op("append entries to")
 	refuse := func(format string, args ...any) error { return fault.New(fault.Denied, op, format, args...) }
@@ -321,7 +322,8 @@ func (g *Group) validateCommands(o Offer, data []byte) error {
 	return g.cfg.Validator.Commands(o, commands)
 }
 
-// validateMembers returns the list of members in an entry; had is the one before it, nil for the one in force.
+// validateMembers returns the list of members in an entry; had is the one before it, nil for the one in
+// force.
 func (g *Group) validateMembers(o Offer, had []Server, data []byte) ([]Server, error) {
 	want, err := decodeMembers(data)
 	if err != nil || g.cfg.Validator == nil {

@@ -128,8 +128,8 @@ func (v privateFiles) Create(dir, name string, size uint64) (f types.WritableFil
 	return f, nil
 }
 
-// repairTail makes a log writable again that ended, by a crash or just by being closed, between the sealing of
-// its newest segment and the table's taking note of that. raft-wal opens such a log without complaint and
+// repairTail makes a log writable again that ended, by a crash or just by being closed, between the sealing
+// of its newest segment and the table's taking note of that. raft-wal opens such a log without complaint and
 // then refuses every write, for good. It cannot be told from outside whether the seal is whole or torn. So
 // what was written goes into a new segment, which is sealed and entered into the table, with an empty one
 // after it. The old file is in no table then, and raft-wal deletes it when it opens.

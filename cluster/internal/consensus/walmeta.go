@@ -25,9 +25,9 @@ const (
 	maxWALMetaSize = 16 << 20
 )
 
-// walMeta is what a log must know beside its segments: which there are, and the replica's term and vote. It is
-// one small file with a checksum, replaced as a whole: a replica that misreads its vote could vote twice. It
-// implements types.MetaStore. Layout: docs/formats.md, section 8.
+// walMeta is what a log must know beside its segments: which there are, and the replica's term and vote. It
+// is one small file with a checksum, replaced as a whole: a replica that misreads its vote could vote twice.
+// It implements types.MetaStore. Layout: docs/formats.md, section 8.
 type walMeta struct {
 	disk *disk.Disk // what keeps room for the file; nil: nothing does
 

@@ -121,7 +121,8 @@ func (svc *Service) VoteSigners(ctx context.Context, c SignerChange) (*directory
 }
 
 // vote returns a set of signers with this node's vote.
-func (g *Replica) vote(s *dirstate.State, signer uint8, keys []directory.HexKey) (*directory.SignerSet, error) {
+func (g *Replica) vote(s *dirstate.State, signer uint8, keys []directory.HexKey) (*directory.SignerSet,
+	error) {
 	set, err := s.Successor(signer, keys)
 	if err != nil {
 		return nil, err

@@ -31,19 +31,22 @@ type failureDetector struct {
 }
 
 // probe calls all nodes in the directory and returns those that have been unreachable for long.
-func (c *failureDetector) probe(ctx context.Context, svc *Service, d *directory.Directory) (gone dirstate.Missed) {
+func (c *failureDetector) probe(ctx context.Context, svc *Service,
+	d *directory.Directory) (gone dirstate.Missed) {
 	nodes := dirview.ActiveNodes(d)
 	limited, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	answers := svc.peers.Ask(limited, nodes, wire.Peer.BriefStatus)
 	now := time.Now()
-	svc.peers.FetchNewer(limited, answers) // after a rollback, a node may have versions that the signers have lost
+	// After a rollback, a node may have versions that the signers have lost.
+	svc.peers.FetchNewer(limited, answers)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := make(map[ident.NodeID]time.Time, len(nodes))
 	for _, id := range nodes {
 		at, known := c.last[id]
-		if answers[id] != nil || id == svc.id || !known { // nothing is known about the time before this process started
+		// Nothing is known about the time before this process started.
+		if answers[id] != nil || id == svc.id || !known {
 			at = now
 		}
 		last[id] = at
@@ -102,7 +105,8 @@ func (svc *Service) DescribeAbsence(e *directory.Node) string {
 		return ": it is dead, its replicas move to others"
 	}
 	if away, ok := svc.detector.downFor(e.ID); ok && e.State == directory.Alive {
-		return fmt.Sprintf(" for %s; after %s its replicas move to others", away.Round(time.Second), DeadAfter)
+		return fmt.Sprintf(" for %s; after %s its replicas move to others", away.Round(time.Second),
+			DeadAfter)
 	}
 	return ""
 }

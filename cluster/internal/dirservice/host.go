@@ -29,12 +29,15 @@ func (svc *Service) Host(ctx context.Context, mux *consensus.Mux) error {
 			part = nil
 		}
 		// A former signer may still be a member of the group.
-		if part == nil && (svc.view.IsSigner(svc.id) || first && supervisor.Exists(svc.sup.DirectoryDir(set.Group))) {
+		if part == nil &&
+			(svc.view.IsSigner(svc.id) || first && supervisor.Exists(svc.sup.DirectoryDir(set.Group))) {
 			mine, cancel := context.WithCancel(ctx)
-			p := &directoryMembership{svc: svc, founding: set.Group, cancel: cancel, ended: make(chan struct{})}
+			p := &directoryMembership{svc: svc, founding: set.Group, cancel: cancel,
+				ended: make(chan struct{})}
 			parts.Go(func() error {
 				defer close(p.ended)
-				return svc.sup.Supervise(mine, supervisor.DirectoryGroup(p.founding), func() (supervisor.Replica, error) { return svc.openDirectory(mine, set) }, nil)
+				return svc.sup.Supervise(mine, supervisor.DirectoryGroup(p.founding),
+					func() (supervisor.Replica, error) { return svc.openDirectory(mine, set) }, nil)
 			})
 			part = p
 		}

@@ -89,7 +89,8 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 			due = next
 		}
 		ahead := issued.Time().Sub(now) > maxSkew // issued while clocks were wrong: clients would reject it
-		// After a rollback nodes have versions that the group has lost, and would ignore new ones up to those.
+		// After a rollback nodes have versions that the group has lost, and would ignore new ones up to
+		// those.
 		if seen > version && seen-version < maxLostVersions {
 			lost = seen
 		}

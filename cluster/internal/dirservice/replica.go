@@ -35,7 +35,8 @@ func (svc *Service) openDirectory(ctx context.Context, set *directory.SignerSet)
 	if err != nil {
 		return nil, err
 	}
-	g := &Replica{svc: svc, foundingSet: set.Group, fsm: newDirFSM(svc.cfg.ClusterFile), damage: make(chan error, 1)}
+	g := &Replica{svc: svc, foundingSet: set.Group, fsm: newDirFSM(svc.cfg.ClusterFile),
+		damage: make(chan error, 1)}
 	self := svc.sup.ServerID(id)
 	g.group, err = consensus.Open(consensus.Config{
 		Group: id, Self: self, Dir: svc.sup.RaftDir(id), FSM: g.fsm, Mux: svc.mux, Validator: g,
@@ -151,10 +152,12 @@ func (g *Replica) signLoop(ctx context.Context) {
 			c := dirstate.SignCurrent(g.svc.cfg.Identity, signer, number, body)
 			if _, err := g.svc.Submit(ctx, dirstate.Encode(c)); err != nil {
 				level := slog.LevelDebug
-				if fault.KindOf(err) != fault.Unavailable { // this member's state differs; the supervisor will detect that
+				// This member's state differs; the supervisor will detect that.
+				if fault.KindOf(err) != fault.Unavailable {
 					level = slog.LevelError
 				}
-				g.svc.cfg.Logger.Log(ctx, level, "cannot deliver the signature", "version", number, "err", err)
+				g.svc.cfg.Logger.Log(ctx, level, "cannot deliver the signature", "version", number, "err",
+					err)
 				pause = retry.Double(pause, 20*time.Millisecond, 2*time.Second)
 				retry.Wait(ctx, changed, pause)
 				continue

@@ -18,7 +18,8 @@ func (svc *Service) Submit(ctx context.Context, command []byte) (uint64, error) 
 	signers := svc.view.SignerNodes()
 	last := error(fault.New(fault.Unavailable, "submit directory command", "no other node has the directory"))
 	if g := svc.replica.Load(); g != nil && slices.Contains(signers, svc.id) {
-		v, err := svc.HandleSubmission(ctx, Submission{From: svc.id, Command: command, Expect: svc.cfg.BootstrapExpect})
+		v, err := svc.HandleSubmission(ctx,
+			Submission{From: svc.id, Command: command, Expect: svc.cfg.BootstrapExpect})
 		if _, led := g.group.Leader(); led || fault.KindOf(err) != fault.Unavailable {
 			return v, err
 		}
@@ -106,7 +107,8 @@ func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error 
 		if err != nil {
 			return err
 		}
-		if d.Node.ID != from && c.Ticket == nil { // other nodes relay a new node's registration; see AdmitJoiner
+		// Other nodes relay a new node's registration; see AdmitJoiner.
+		if d.Node.ID != from && c.Ticket == nil {
 			return fault.New(fault.Denied, "submit directory command", "node %s may not register node %s",
 				from.Short(), d.Node.ID.Short())
 		}
@@ -176,10 +178,13 @@ func (svc *Service) AdmitJoiner(ctx context.Context, command []byte) (secret pri
 	if err != nil {
 		return secret, err
 	}
-	if has, want := d.Node.Protocol(), current.Protocol(); has < want { // the cluster uses features that the node lacks
-		return secret, fault.Mismatch(op, "it runs protocol %d, the cluster %d: upgrade its swarmd", has, want)
+	// The cluster uses features that the node lacks.
+	if has, want := d.Node.Protocol(), current.Protocol(); has < want {
+		return secret,
+			fault.Mismatch(op, "it runs protocol %d, the cluster %d: upgrade its swarmd", has, want)
 	}
-	r.Proof = Proof(svc.cfg.Secret, svc.cfg.ClusterFile.ID, d.Node.Key) // the node computes it once it has the secret
+	// The node computes it once it has the secret.
+	r.Proof = Proof(svc.cfg.Secret, svc.cfg.ClusterFile.ID, d.Node.Key)
 	ctx, cancel, err := svc.cfg.CallContext(ctx)
 	if err != nil {
 		return secret, err

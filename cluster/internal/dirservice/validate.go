@@ -57,14 +57,16 @@ func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
 		if err != nil {
 			return err
 		}
-		if _, err := g.svc.sup.ValidateTime(ident.DirectoryGroup, g.svc.view.SignerNodes(), o, func(now unixms.Time) error {
-			at := dirstate.MadeAt(c)
-			if ahead := at.Sub(now); at != 0 && (ahead > maxSkew || o.Recent && ahead < -maxSkew) {
-				return fault.New(fault.Denied, "check directory command", "is %s this node's clock, want at most %d",
-					clock.FormatOffset(ahead), int64(maxSkew/time.Second))
-			}
-			return nil
-		}); err != nil {
+		if _, err := g.svc.sup.ValidateTime(ident.DirectoryGroup, g.svc.view.SignerNodes(), o,
+			func(now unixms.Time) error {
+				at := dirstate.MadeAt(c)
+				if ahead := at.Sub(now); at != 0 && (ahead > maxSkew || o.Recent && ahead < -maxSkew) {
+					return fault.New(fault.Denied, "check directory command",
+						"is %s this node's clock, want at most %d",
+						clock.FormatOffset(ahead), int64(maxSkew/time.Second))
+				}
+				return nil
+			}); err != nil {
 			return err
 		}
 		// An upgraded cluster already has swarms. A leader that lost its directory would assign them
@@ -73,7 +75,8 @@ func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
 		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
 			return fault.New(fault.Denied, "found cluster", "it exists already")
 		} else if ok && *f != *g.BootstrapCommand(f.Now) {
-			if err := g.svc.sup.CommittedElsewhere(ident.DirectoryGroup, g.svc.view.SignerNodes(), o); err != nil {
+			if err := g.svc.sup.CommittedElsewhere(ident.DirectoryGroup, g.svc.view.SignerNodes(),
+				o); err != nil {
 				return fault.New(fault.Unavailable, "found cluster",
 					"the leader's configuration differs from this node's: %v", err)
 			}
@@ -87,5 +90,6 @@ func (g *Replica) Snapshot(leader ident.NodeID, index, term uint64) (*consensus.
 	if g.svc.replica.Load() != g {
 		return nil, fault.New(fault.Unavailable, "check snapshot", "the replica is not open yet")
 	}
-	return g.svc.sup.ConfirmSnapshot(ident.DirectoryGroup, g.group, g.svc.view.SignerNodes(), leader, index, term)
+	return g.svc.sup.ConfirmSnapshot(ident.DirectoryGroup, g.group, g.svc.view.SignerNodes(), leader, index,
+		term)
 }

@@ -70,7 +70,8 @@ func (a *absence) read(s *cryptobyte.String) bool {
 		return true
 	}
 	var n uint16
-	if !s.CopyBytes(a.key[:]) || !s.ReadUint64(&a.serial) || !s.ReadUint16(&n) || !list(&a.Dead, n&^withDown) {
+	if !s.CopyBytes(a.key[:]) || !s.ReadUint64(&a.serial) || !s.ReadUint16(&n) ||
+		!list(&a.Dead, n&^withDown) {
 		return false
 	}
 	return n&withDown == 0 || s.ReadUint16(&n) && n > 0 && list(&a.Down, n)
@@ -157,7 +158,8 @@ func (s *State) missing(id ident.NodeID) (dead, down bool) {
 
 // stateOf returns what a node is: by the operator's word, then by the signers'.
 func (s *State) stateOf(m *member) directory.State {
-	if m.node.State == directory.Removed || m.wanted == Remove && !s.signs(m.node.Key) && !s.holds(m.node.ID) {
+	if m.node.State == directory.Removed || m.wanted == Remove && !s.signs(m.node.Key) &&
+		!s.holds(m.node.ID) {
 		return directory.Removed
 	}
 	switch dead, _ := s.missing(m.node.ID); {

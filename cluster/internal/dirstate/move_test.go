@@ -125,7 +125,8 @@ func TestNodesJoinByTokenOnce(t *testing.T) {
 		}
 		return nil
 	}
-	stolen := NewRegister(nodeKey(8), [32]byte{}, &Descriptor{Cluster: w.f.ID, Serial: 1, Node: entry(8, nil)})
+	stolen := NewRegister(nodeKey(8), [32]byte{},
+		&Descriptor{Cluster: w.f.ID, Serial: 1, Node: entry(8, nil)})
 	stolen.Ticket = &TicketProof{Key: secret.Public()}
 	if r := w.Apply(Encode(stolen)); !errors.Is(r.Err, fault.Unauthenticated) {
 		t.Errorf("a token without its secret: got %v, want unauthenticated", r.Err)
@@ -224,8 +225,10 @@ func TestDrainedNodeIsEmptiedAndFilledAgain(t *testing.T) {
 	w.rests(t)
 	left, _ := w.Node(idOf(4))
 	for _, s := range w.swarms {
-		if had := slices.Contains(before[s.ID-1].Replicas, idOf(4)); had != (left.ReplicaIncarnation(s.ID) == 1) {
-			t.Errorf("swarm %s: its next replica there has incarnation %d, want a new one only where it had one",
+		if had := slices.Contains(before[s.ID-1].Replicas,
+			idOf(4)); had != (left.ReplicaIncarnation(s.ID) == 1) {
+			t.Errorf("swarm %s: its next replica there has incarnation %d, want a new one only where it "+
+				"had one",
 				s.ID, left.ReplicaIncarnation(s.ID))
 		}
 	}
@@ -368,7 +371,8 @@ func checkStep(t *rapid.T, old, now *directory.Swarm) {
 			came++
 		}
 	}
-	same := slices.Equal(old.Replicas, now.Replicas) && old.Joining == now.Joining && old.Leaving == now.Leaving
+	same := slices.Equal(old.Replicas, now.Replicas) && old.Joining == now.Joining &&
+		old.Leaving == now.Leaving
 	switch {
 	case !slices.IsSortedFunc(now.Replicas, compareIDs) ||
 		len(slices.Compact(slices.Clone(now.Replicas))) != len(now.Replicas):
@@ -387,7 +391,8 @@ func TestForeseenMovesAreTheOnesThatCome(t *testing.T) {
 	d := current(t, w.State)
 	moves, waiting := Foresee(d, Drain, idOf(4))
 	if len(moves) != w.load()[idOf(4)] || len(waiting) != 0 {
-		t.Errorf("got %d moves and %d that wait, want one for each of its %d replicas", len(moves), len(waiting),
+		t.Errorf("got %d moves and %d that wait, want one for each of its %d replicas", len(moves),
+			len(waiting),
 			w.load()[idOf(4)])
 	}
 	w.order(Order{Verb: Drain, Node: idOf(4)})
@@ -400,7 +405,8 @@ func TestForeseenMovesAreTheOnesThatCome(t *testing.T) {
 	}
 	small := current(t, newTown(t, 3, 3).State)
 	if moves, waiting := Foresee(small, Drain, idOf(2)); len(moves) != 0 || len(waiting) != 3 {
-		t.Errorf("no node to spare: got %d moves and %d that wait, want 3 that wait", len(moves), len(waiting))
+		t.Errorf("no node to spare: got %d moves and %d that wait, want 3 that wait", len(moves),
+			len(waiting))
 	}
 }
 
@@ -434,7 +440,8 @@ func TestDrainDoesNotWaitForANodeThatIsDown(t *testing.T) {
 		apply(t, w.State, Encode(NewAbsent(nodeKey(signer), w.f.ID, 1, Missed{Down: []ident.NodeID{chosen}})))
 		waits := slices.ContainsFunc(w.swarms, func(s directory.Swarm) bool { return s.Joining == chosen })
 		if waits != want {
-			t.Fatalf("%d signers miss the node, and a move waits for it: got %t, want %t", signer+1, waits, want)
+			t.Fatalf("%d signers miss the node, and a move waits for it: got %t, want %t", signer+1, waits,
+				want)
 		}
 	}
 	if w.rests(t); w.load()[idOf(6)] != 0 || w.load()[chosen] != had {

@@ -284,7 +284,8 @@ func (s *State) invitation(op string, c *Register, now unixms.Time) (int, error)
 		key = c.Ticket.Key
 	}
 	for _, k := range [][32]byte{key, {}} {
-		if i := slices.IndexFunc(s.tickets, func(t Ticket) bool { return t.Key == k && t.Until > now }); i >= 0 {
+		if i := slices.IndexFunc(s.tickets,
+			func(t Ticket) bool { return t.Key == k && t.Until > now }); i >= 0 {
 			return i, nil
 		}
 	}

@@ -34,7 +34,8 @@ func (c *Recover) body(b *cryptobyte.Builder) {
 
 func (c *Recover) read(s *cryptobyte.String) bool {
 	var part cryptobyte.String
-	ok := readTime(s, &c.Now) && s.ReadUint32(&c.Offset) && s.ReadUint32(&c.Total) && c.Total <= maxRecovery &&
+	ok := readTime(s, &c.Now) && s.ReadUint32(&c.Offset) && s.ReadUint32(&c.Total) &&
+		c.Total <= maxRecovery &&
 		s.ReadUint16LengthPrefixed(&part)
 	c.Part = part
 	return ok
@@ -43,7 +44,8 @@ func (c *Recover) read(s *cryptobyte.String) bool {
 // Recovery returns the commands that found a directory group anew from a signed directory, whose newest set
 // of signers says that it is, or which has format 1. proof gives each node's knowledge of the cluster secret.
 // Errors: Invalid.
-func Recovery(now unixms.Time, signed *directory.Signed, proof func(key [32]byte) [32]byte) ([]Command, error) {
+func Recovery(now unixms.Time, signed *directory.Signed, proof func(key [32]byte) [32]byte) ([]Command,
+	error) {
 	d, err := signed.Decode()
 	if err != nil {
 		return nil, err
@@ -104,7 +106,8 @@ func (s *State) goOn(recovery []byte) error {
 	set := file.Newest(signed.Sets)
 	switch {
 	case signed.Legacy() && len(signed.Sets) == 0 && len(d.Swarms) > 0 && len(in) == 32*len(d.Nodes):
-	case set.Group == 0 || set.Group != set.Number || d.Version >= uint64(set.Number)*directory.VersionsPerSet:
+	case set.Group == 0 || set.Group != set.Number ||
+		d.Version >= uint64(set.Number)*directory.VersionsPerSet:
 		return fault.New(fault.Denied, op, "the admin key did not sign the recovery by set %d", set.Number)
 	case len(d.Swarms) == 0 || len(in) != 32*len(d.Nodes):
 		return fault.New(fault.Invalid, op, "has no swarms, or lacks the proof of a node")

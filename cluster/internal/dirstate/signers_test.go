@@ -178,7 +178,8 @@ func TestRecoveryGoesOnFromTheSignedDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d.Version != 100*directory.VersionsPerSet || d.Previous != directory.Digest(signed.Body) ||
-		len(d.Nodes) != len(old.Nodes) || len(d.Swarms) != len(old.Swarms) || d.IssuedAt != begin+unixms.Time(9) {
+		len(d.Nodes) != len(old.Nodes) || len(d.Swarms) != len(old.Swarms) ||
+		d.IssuedAt != begin+unixms.Time(9) {
 		t.Errorf("version %d does not go on from version %d", d.Version, old.Version)
 	}
 	apply(t, next, register(f, 6, 2*begin, func(n *directory.Node) { n.PeerAddr = "moved:1" }))

@@ -121,7 +121,8 @@ func (s *State) slotReport(c *SlotReport) Result {
 		s.step(func(m *directory.SlotMove) { m.Frozen = true })
 		return s.settle(s.clock, true)
 	}
-	s.votes = slices.DeleteFunc(s.votes, func(v slotVote) bool { return v.node == node && v.swarm == c.Swarm })
+	s.votes = slices.DeleteFunc(s.votes,
+		func(v slotVote) bool { return v.node == node && v.swarm == c.Swarm })
 	s.votes = append(s.votes, slotVote{node, c.Swarm, c.Digest})
 	from, sure := s.agreed(m.From)
 	to, same := s.agreed(m.To)
@@ -352,7 +353,8 @@ func (s *State) nextStep() bool {
 
 // spare reports whether a swarm has no slots and shall get none.
 func (s *State) spare(id ident.SwarmID) bool {
-	return s.count(id, 0) == 0 && !slices.ContainsFunc(s.transfers, func(t Transfer) bool { return t.To == id })
+	return s.count(id, 0) == 0 &&
+		!slices.ContainsFunc(s.transfers, func(t Transfer) bool { return t.To == id })
 }
 
 func (s *State) appendSlotMoves(b *cryptobyte.Builder) {

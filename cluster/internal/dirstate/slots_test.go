@@ -114,7 +114,8 @@ func TestTransfersEnd(t *testing.T) {
 			}
 			had = now
 			again := New(w.f)
-			if err := again.Restore(w.Snapshot()); err != nil || !bytes.Equal(again.Snapshot(), w.Snapshot()) {
+			if err := again.Restore(w.Snapshot()); err != nil ||
+				!bytes.Equal(again.Snapshot(), w.Snapshot()) {
 				t.Fatalf("restore: %v", err)
 			}
 		}
@@ -123,8 +124,9 @@ func TestTransfersEnd(t *testing.T) {
 			first := ident.Slot(rapid.IntRange(0, ident.SlotCount-1).Draw(t, "first"))
 			switch what := rapid.IntRange(0, 9).Draw(t, "what"); {
 			case what < 4:
-				w.order(Order{Verb: []Verb{Split, Merge, MoveSlots, Halt}[what], Slots: Transfer{From: id(), To: id(),
-					First: first, Last: min(first+100, ident.SlotCount-1)}})
+				w.order(Order{Verb: []Verb{Split, Merge, MoveSlots, Halt}[what],
+					Slots: Transfer{From: id(), To: id(),
+						First: first, Last: min(first+100, ident.SlotCount-1)}})
 			case w.moving == nil:
 			case what == 4:
 				w.Apply(Encode(&Thaw{Number: w.moving.Number}))

@@ -39,11 +39,12 @@ type State struct {
 	votes       []slotVote          // about that step
 	tickets     []Ticket            // that still let nodes join
 	ordered     uint64              // serial of the last order
-	followed    []byte              // that order, if this replica saw it: no snapshot has it, only answers use it
-	absences    []absence           // in order of their signers
-	recent      []version           // rising; the last is the current one
-	signed      *directory.Signed   // newest with enough signatures; nil: none
-	signedNo    uint64
+	// That order, if this replica saw it: no snapshot has it, only answers use it.
+	followed []byte
+	absences []absence         // in order of their signers
+	recent   []version         // rising; the last is the current one
+	signed   *directory.Signed // newest with enough signatures; nil: none
+	signedNo uint64
 }
 
 // member is a node as the directory holds it.
@@ -215,7 +216,8 @@ func (s *State) register(c *Register) Result {
 	if !listed {
 		founds := s.Open()
 		if len(s.nodes) == directory.MaxNodes {
-			return s.refuse(fault.New(fault.Limited, op, "the directory lists %d nodes already", len(s.nodes)))
+			return s.refuse(fault.New(fault.Limited, op, "the directory lists %d nodes already",
+				len(s.nodes)))
 		}
 		if !founds {
 			if err := s.admit(op, c, max(s.clock, c.Now)); err != nil {
@@ -232,7 +234,8 @@ func (s *State) register(c *Register) Result {
 	switch {
 	case m.node.State == directory.Removed:
 		return s.refuse(fault.New(fault.Unauthenticated, op,
-			"the node was removed from the cluster: this machine can join again with a new key and a new token"))
+			"the node was removed from the cluster: this machine can join again with a new key and a new "+
+				"token"))
 	case d.Serial == m.serial:
 		return s.unchanged()
 	case d.Serial < m.serial:

@@ -1,5 +1,5 @@
-// Package dirview holds a node's newest verified directory, in memory and on disk, and answers questions about
-// it. A View never goes back to an older version.
+// Package dirview holds a node's newest verified directory, in memory and on disk, and answers questions
+// about it. A View never goes back to an older version.
 package dirview
 
 import (
@@ -141,7 +141,8 @@ func (v *View) Adopt(signed *directory.Signed) error {
 			signed = &directory.Signed{Sets: signed.Sets, Body: now.signed.Body,
 				Signatures: now.signed.Signatures}
 		case come < have:
-			signed = &directory.Signed{Sets: now.signed.Sets, Body: signed.Body, Signatures: signed.Signatures}
+			signed = &directory.Signed{Sets: now.signed.Sets, Body: signed.Body,
+				Signatures: signed.Signatures}
 		}
 		if d, err = v.file.Verify(signed); err != nil {
 			return err

@@ -107,7 +107,8 @@ func TestDamagedDirectoryIsFetchedAgain(t *testing.T) {
 			t.Fatalf("%s %d: got %v, want an empty view", what, at, err)
 		}
 		if err := v.Adopt(signed[0]); err != nil || v.Version() != 1 {
-			t.Fatalf("%s %d: got version %d (%v) after it was fetched again, want 1", what, at, v.Version(), err)
+			t.Fatalf("%s %d: got version %d (%v) after it was fetched again, want 1", what, at, v.Version(),
+				err)
 		}
 	}
 	for at := 0; at < len(good); at += 7 {

@@ -41,8 +41,9 @@ func BenchmarkApply(b *testing.B) {
 					Clock: now}, Ingress: in})
 			}
 			apply([][]byte{statemachine.EncodeCommand(
-				&statemachine.Config{Stamp: statemachine.Stamp{Time: now, Clock: now}, Number: 1, QuotaBytes: 1 << 40,
-					Slots: statemachine.AllSlots()})})
+				&statemachine.Config{Stamp: statemachine.Stamp{Time: now, Clock: now}, Number: 1,
+					QuotaBytes: 1 << 40,
+					Slots:      statemachine.AllSlots()})})
 			accounts := make([]*storetest.Account, 64)
 			for i := range accounts {
 				accounts[i] = storetest.NewAccount(fmt.Sprint(i))

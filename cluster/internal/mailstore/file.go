@@ -80,7 +80,8 @@ type database struct {
 // taken for good.
 func (d *database) begin(writable bool) (*bbolt.Tx, error) {
 	if st, err := d.file.Stat(); err == nil && st.Size() < int64(2*d.page) {
-		return nil, fault.New(fault.Corrupt, "read mailbox store", "%s was truncated to %d bytes", d.file.Name(),
+		return nil, fault.New(fault.Corrupt, "read mailbox store", "%s was truncated to %d bytes",
+			d.file.Name(),
 			st.Size())
 	}
 	return d.Begin(writable)
@@ -164,7 +165,8 @@ func (d *database) check(read func(bytes int) error) error {
 	err := d.view(func(tx *bbolt.Tx) (err error) {
 		end := uint64(tx.Size()) / uint64(d.page)
 		if st, err := d.file.Stat(); err != nil || st.Size() < tx.Size() {
-			return fault.New(fault.Corrupt, "read mailbox store", "%s ends before byte %d (%v)", d.file.Name(),
+			return fault.New(fault.Corrupt, "read mailbox store", "%s ends before byte %d (%v)",
+				d.file.Name(),
 				tx.Size(), err)
 		}
 		p := &pages{file: d.file, before: read, size: d.page, end: end, seen: make([]bool, end)}
@@ -173,7 +175,8 @@ func (d *database) check(read func(bytes int) error) error {
 	})
 	for id, s := range table {
 		if err == nil {
-			err = d.segments.scan(id, s.size, func(at pointer, _, _ []byte) error { return read(int(at.length)) })
+			err = d.segments.scan(id, s.size,
+				func(at pointer, _, _ []byte) error { return read(int(at.length)) })
 		}
 	}
 	return err
@@ -277,7 +280,8 @@ type position struct{ index, term, sum uint64 }
 const positionSize = 3 * 8
 
 func decodePosition(b []byte) position {
-	return position{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}
+	return position{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]),
+		binary.BigEndian.Uint64(b[16:])}
 }
 
 func readApplied(tx *bbolt.Tx) (position, error) {

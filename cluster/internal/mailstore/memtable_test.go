@@ -41,7 +41,8 @@ func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 			err := s.Edit(func(tx statemachine.Tx) {
 				for range rapid.IntRange(1, 12).Draw(t, "steps") {
 					table, key := table.Draw(t, "table"), key.Draw(t, "key")
-					switch rapid.SampledFrom([]string{"get", "next", "take", "put", "delete"}).Draw(t, "step") {
+					switch rapid.SampledFrom([]string{"get", "next", "take", "put", "delete"}).Draw(t,
+						"step") {
 					case "get":
 						same("get", tx.Get(table, key), want.Get(table, key))
 					case "next":
@@ -66,7 +67,8 @@ func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 						}
 					case "put":
 						value := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "value")
-						value = bytes.Repeat(value, rapid.SampledFrom([]int{1, 30, 30, 1700}).Draw(t, "times"))
+						value = bytes.Repeat(value,
+							rapid.SampledFrom([]int{1, 30, 30, 1700}).Draw(t, "times"))
 						if want.Get(table, key) == nil && rapid.Bool().Draw(t, "insert") {
 							tx.Insert(table, key, value)
 						} else {
@@ -119,7 +121,10 @@ func TestWhatCameAndWentIsNotWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Edit(func(tx statemachine.Tx) { tx.Delete(statemachine.TableMail, []byte("2")) }); err != nil {
+	if err := s.Edit(func(tx statemachine.Tx) {
+		tx.Delete(statemachine.TableMail,
+			[]byte("2"))
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if !written("it stays") || written("it goes") {

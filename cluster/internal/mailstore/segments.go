@@ -85,7 +85,8 @@ func (p pointer) encode(key, stored []byte) []byte {
 func decodePointer(key, stored []byte) (p pointer, err error) {
 	b, err := unseal(metaTable, key, stored[:pointerSize-4])
 	if err == nil {
-		p = pointer{binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]), binary.BigEndian.Uint32(b[8:])}
+		p = pointer{binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]),
+			binary.BigEndian.Uint32(b[8:])}
 	}
 	if row := int64(p.length) - recordHeader - int64(len(key)); row < 4 || row > maxValue+4 {
 		return p, fault.New(fault.Corrupt, "read mailbox store", "the pointer of row %x is damaged", key)

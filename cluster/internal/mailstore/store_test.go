@@ -187,7 +187,8 @@ func TestReadsAndPushes(t *testing.T) {
 		t.Errorf("absent mailbox: got %v, want not found", err)
 	}
 	n := len(read)
-	page, err := s.ReadAfter(acc.Mailbox(), []envelope.Namespace{envelope.Inbox, envelope.Certs}, read[n-3], 2,
+	page, err := s.ReadAfter(acc.Mailbox(), []envelope.Namespace{envelope.Inbox, envelope.Certs}, read[n-3],
+		2,
 		0)
 	if err != nil || len(page.Envelopes) != 2 || page.Envelopes[0].Seq != read[n-2] ||
 		page.Envelopes[1].Seq != read[n-1] || page.Seq == 0 {

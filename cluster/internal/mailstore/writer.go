@@ -119,7 +119,8 @@ func (w *writer) release(key, stored []byte) error {
 	}
 	s := w.after[p.segment]
 	if s.live < p.length {
-		return fault.New(fault.Corrupt, "write mailbox store", "segment %d does not count row %x", p.segment, key)
+		return fault.New(fault.Corrupt, "write mailbox store", "segment %d does not count row %x", p.segment,
+			key)
 	}
 	s.live -= p.length
 	w.after[p.segment] = s

@@ -99,7 +99,8 @@ func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
 		k, value := v.r.Next(movedTables[table], append(o.key(), key...))
 		switch {
 		case hasPrefix(k, o):
-			r := movedRow{box: ident.MailboxID(own[2:]), table: movedTables[table], key: k[ownerSize:], value: value}
+			r := movedRow{box: ident.MailboxID(own[2:]), table: movedTables[table], key: k[ownerSize:],
+				value: value}
 			rows = r.append(rows)
 			key = append(slices.Clone(k[ownerSize:]), 0)
 		case table+1 < len(movedTables):
@@ -123,7 +124,8 @@ func (v *View) changes(after uint64) (p Portion) {
 			break
 		}
 		after = binary.BigEndian.Uint64(k)
-		r := movedRow{box: ident.MailboxID(change[:32]), table: Table(change[32]), key: slices.Clone(change[33:])}
+		r := movedRow{box: ident.MailboxID(change[:32]), table: Table(change[32]),
+			key: slices.Clone(change[33:])}
 		if seen[string(change)] || !v.config.Move.Has(r.box.Slot()) { // or of an earlier move
 			continue
 		}

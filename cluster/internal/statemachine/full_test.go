@@ -22,7 +22,8 @@ func TestDeviceThatFillsTheMailboxIsRemoved(t *testing.T) {
 	certs := s.do(s.acc.Request(nil, envelope.Info{}), -1).CertsHead
 	by := func(key ed25519.PrivateKey, r *envelope.Request) *envelope.Response {
 		t.Helper()
-		resp, err := s.rep.Do(t.Context(), s.acc.Mailbox(), r.Encode(), storetest.Signer(envelope.LabelRequest, key))
+		resp, err := s.rep.Do(t.Context(), s.acc.Mailbox(), r.Encode(),
+			storetest.Signer(envelope.LabelRequest, key))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +57,8 @@ func TestDeviceThatFillsTheMailboxIsRemoved(t *testing.T) {
 			filled = append(filled, envelope.HashOf(s.acc.Mailbox(), ns, st.Key, st.Body))
 		}
 	}
-	for ns := envelope.Application; ns < envelope.Application+100; ns++ { // one each: mailboxes list what they use
+	// One each: mailboxes list what they use.
+	for ns := envelope.Application; ns < envelope.Application+100; ns++ {
 		st := junk(ns, 0)
 		if by(thief, s.acc.Request(thief, st)).Err() != nil {
 			break

@@ -25,7 +25,8 @@ func TestLegacyCommandsMoveTheClockOnlyUntilTheFirstCurrentOne(t *testing.T) {
 		{legacy(2, 1000, 0, expire...), 1000},
 		{legacy(2, 9000, 500, expire...), 1500},
 		{legacy(3, 9000, 500, jump...), 50_000},
-		{statemachine.EncodeCommand(&statemachine.Expire{Stamp: statemachine.Stamp{Time: 60_000, Clock: 60_000}}),
+		{statemachine.EncodeCommand(&statemachine.Expire{Stamp: statemachine.Stamp{Time: 60_000,
+			Clock: 60_000}}),
 			60_000},
 		{legacy(2, 90_000, 90_000, expire...), 60_000},
 	} {

@@ -105,7 +105,8 @@ type Imported struct {
 // Imported returns how far the last import is.
 func (v *View) Imported() (i Imported) {
 	if p := v.r.Get(TableState, keyImport); len(p) >= 24 {
-		i = Imported{binary.BigEndian.Uint64(p), binary.BigEndian.Uint64(p[8:]), binary.BigEndian.Uint64(p[16:]),
+		i = Imported{binary.BigEndian.Uint64(p), binary.BigEndian.Uint64(p[8:]),
+			binary.BigEndian.Uint64(p[16:]),
 			slices.Clone(p[24:])}
 	}
 	return i
@@ -136,7 +137,8 @@ func (r *movedRow) append(b []byte) []byte {
 func (r *movedRow) read(s *cryptobyte.String) bool {
 	var key, value cryptobyte.String
 	var there uint8
-	if !s.CopyBytes(r.box[:]) || !s.ReadUint8((*uint8)(&r.table)) || !slices.Contains(movedTables[:], r.table) ||
+	if !s.CopyBytes(r.box[:]) || !s.ReadUint8((*uint8)(&r.table)) ||
+		!slices.Contains(movedTables[:], r.table) ||
 		!s.ReadUint8LengthPrefixed(&key) || !s.ReadUint8(&there) || there > 1 ||
 		there == 1 && !s.ReadUint24LengthPrefixed(&value) {
 		return false

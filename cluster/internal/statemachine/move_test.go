@@ -21,8 +21,9 @@ type trip struct {
 func (h *history) configure(from, to statemachine.SlotSet) {
 	h.trip.number++
 	for mem, slots := range map[*storetest.Memory]statemachine.SlotSet{h.real: from, h.trip.to: to} {
-		cfg := &statemachine.Config{Number: 10 + h.trip.number, DirectoryVersion: 7, QuotaBytes: h.model.quota,
-			Replicas: 3, Slots: slots, Move: h.trip.move,
+		cfg := &statemachine.Config{Number: 10 + h.trip.number, DirectoryVersion: 7,
+			QuotaBytes: h.model.quota,
+			Replicas:   3, Slots: slots, Move: h.trip.move,
 			Stamp: statemachine.Stamp{Time: h.model.now, Clock: h.model.clock}}
 		cfg.Move.Out = mem == h.real && cfg.Move.ID != 0
 		mem.Apply(statemachine.EncodeCommand(cfg))
@@ -55,7 +56,8 @@ func (h *history) travel(t *rapid.T) {
 	case what > 3:
 	case h.trip.to == nil:
 		h.trip.to = new(storetest.Memory)
-		h.trip.move = statemachine.Move{ID: h.trip.number + 1, Number: h.trip.number + 1, Last: ident.SlotCount - 1}
+		h.trip.move = statemachine.Move{ID: h.trip.number + 1, Number: h.trip.number + 1,
+			Last: ident.SlotCount - 1}
 		h.configure(all, none)
 	case what > 0:
 		h.bring(t)

@@ -39,7 +39,8 @@ func (v *View) Read(in *Ingress, r *envelope.Request) (resp *envelope.Response, 
 	}
 	box := v.mailbox(r.Mailbox)
 	p, err := v.authenticate(r.Mailbox, box, in, envelope.LabelRequest, r.Authority, ordinary)
-	if r.MinSeq > 0 && (box == nil || p.reached(box, box.public()) < r.MinSeq) { // it may lag behind the key, too
+	// It may lag behind the key, too.
+	if r.MinSeq > 0 && (box == nil || p.reached(box, box.public()) < r.MinSeq) {
 		return v.refuse(box, fault.New(fault.Unavailable, "read mailbox",
 			"this replica lags behind sequence number %d", r.MinSeq)).Response, true
 	}

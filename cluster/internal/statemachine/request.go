@@ -218,7 +218,8 @@ func (m *Machine) request(c *Request) Result {
 		ferr = m.shortenForReplay(r, &c.Ingress)
 	} else if ferr == nil && p.who != nobody && c.Signed.TimeMS < m.now-SignedFor {
 		ferr = fault.New(fault.Unauthenticated, "authenticate request",
-			"signed %d s before it was proposed, want at most %d", (m.now-c.Signed.TimeMS)/1000, SignedFor/1000)
+			"signed %d s before it was proposed, want at most %d", (m.now-c.Signed.TimeMS)/1000,
+			SignedFor/1000)
 	}
 	if ferr == nil && change != nil && change.Permit != nil {
 		p, ferr = party{who: mailboxKey}, checkPermit(r, change.Permit, box)

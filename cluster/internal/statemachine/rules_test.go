@@ -108,7 +108,8 @@ func TestFullMailboxIsLimited(t *testing.T) {
 			return envelope.Store{Namespace: envelope.Sync, TTL: 3600, Body: make([]byte, body)}
 		},
 	} {
-		big, more := s.acc.Request(s.acc.Authority(1), with(2500)), s.acc.Request(s.acc.Authority(1), with(1600))
+		big, more := s.acc.Request(s.acc.Authority(1), with(2500)),
+			s.acc.Request(s.acc.Authority(1), with(1600))
 		s.want(s.do(big, 1), 0)
 		if f := s.want(s.do(more, 1), fault.Limited); f.RetryAfter <= 0 {
 			t.Errorf("%s: got retry after %v, want some time", name, f.RetryAfter)
@@ -133,7 +134,8 @@ func TestDocumentsLeaveRoomForKeys(t *testing.T) {
 	}
 	info := s.do(s.acc.Request(s.acc.Authority(1), envelope.Info{}), 1).Results[0].Info
 	if info.Filled < 95 || info.Bytes*100/info.QuotaBytes > 50 {
-		t.Errorf("got %d %% of the room for documents filled, by %d of %d bytes, want nearly all", info.Filled,
+		t.Errorf("got %d %% of the room for documents filled, by %d of %d bytes, want nearly all",
+			info.Filled,
 			info.Bytes, info.QuotaBytes)
 	}
 	if info = s.do(s.acc.Request(nil, envelope.Info{}), -1).Results[0].Info; info.Filled != 0 {
@@ -254,11 +256,13 @@ func TestClockNeverGoesBack(t *testing.T) {
 // Once a swarm's clock has run ahead, whatever the reason, mail is kept for longer, and nothing else is
 // different: it is dated right, stamps of admission count, and so do signatures.
 func TestClockThatRanAheadRefusesNobody(t *testing.T) {
-	for _, ahead := range []time.Duration{-365 * 24 * time.Hour, -time.Hour, time.Hour, 365 * 24 * time.Hour} {
+	for _, ahead := range []time.Duration{-365 * 24 * time.Hour, -time.Hour, time.Hour,
+		365 * 24 * time.Hour} {
 		s := newSwarm(t, statemachine.Config{StampDifficulty: 1})
 		apply := func(in statemachine.Ingress) *envelope.Response {
 			return s.mem.Apply(statemachine.EncodeCommand(&statemachine.Request{Ingress: in,
-				Stamp: statemachine.Stamp{Time: storetest.Epoch, Clock: storetest.Epoch.Add(ahead)}})).Response
+				Stamp: statemachine.Stamp{Time: storetest.Epoch,
+					Clock: storetest.Epoch.Add(ahead)}})).Response
 		}
 		sign := func(key ed25519.PrivateKey, r *envelope.Request) statemachine.Ingress {
 			return statemachine.Ingress{Node: node, Signed: storetest.Signer(envelope.LabelRequest, key)(node,
@@ -278,8 +282,10 @@ func TestClockThatRanAheadRefusesNobody(t *testing.T) {
 			envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Inbox}})))
 		s.want(resp, 0)
 		e := resp.Results[1].Envelopes[0]
-		if want := storetest.Epoch.Add(max(ahead, 0) + time.Minute); e.StoredAt != storetest.Epoch || e.Expiry != want {
-			t.Errorf("clock %s ahead: got stored at %d, expiry %d, want %d and %d", ahead, e.StoredAt, e.Expiry,
+		if want := storetest.Epoch.Add(max(ahead, 0) + time.Minute); e.StoredAt != storetest.Epoch ||
+			e.Expiry != want {
+			t.Errorf("clock %s ahead: got stored at %d, expiry %d, want %d and %d", ahead, e.StoredAt,
+				e.Expiry,
 				storetest.Epoch, want)
 		}
 	}
@@ -338,7 +344,8 @@ func TestSignatureIsBoundToNodeAndCircuit(t *testing.T) {
 func TestLaggingReplicaSaysSo(t *testing.T) {
 	s := newSwarm(t, statemachine.Config{})
 	s.want(s.do(s.acc.Genesis(), 0), 0)
-	all := envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Certs, envelope.Days, envelope.Devices}}
+	all := envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Certs, envelope.Days,
+		envelope.Devices}}
 	head := s.do(s.acc.Request(nil, all), -1).Results[0].Seq
 	s.want(s.do(s.acc.Request(nil, inbox("not for a stranger to know of")), -1), 0)
 	r := s.acc.Request(nil, all)
@@ -347,7 +354,8 @@ func TestLaggingReplicaSaysSo(t *testing.T) {
 		r.MinSeq = minSeq
 		resp, got := s.mem.Read(statemachine.Ingress{Signed: envelope.Signed{Bytes: r.Encode()}}, r)
 		if got != behind || behind && !errors.Is(resp.Err(), fault.Unavailable) {
-			t.Errorf("min seq %d of head %d: got behind %v and %v, want %v", minSeq, head, got, resp.Err(), behind)
+			t.Errorf("min seq %d of head %d: got behind %v and %v, want %v", minSeq, head, got, resp.Err(),
+				behind)
 		}
 	}
 	write := s.acc.Request(nil, inbox("x"))

@@ -41,7 +41,8 @@ func (sv *Supervisor) compare(ctx context.Context, group ident.SwarmID, g *conse
 			}
 		}
 		if consensus.Diverged(own, others, len(members)) {
-			return &fault.Error{Kind: fault.Corrupt, Op: "compare replica of swarm " + group.String(), Cause: ErrDiverged}
+			return &fault.Error{Kind: fault.Corrupt, Op: "compare replica of swarm " + group.String(),
+				Cause: ErrDiverged}
 		}
 	}
 }

@@ -40,7 +40,8 @@ func (sv *Supervisor) DetectDataLoss(ctx context.Context) error {
 		case d != nil:
 			_, listed := d.Node(sv.cfg.Self)
 			if listed {
-				sv.cfg.Logger.Warn("the data directory was empty, though this node has run before: its replicas are " +
+				sv.cfg.Logger.Warn("the data directory was empty, though this node has run before: its " +
+					"replicas are " +
 					"rebuilt from the others")
 			}
 			return sv.meta.SetLost(listed)

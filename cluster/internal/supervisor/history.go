@@ -190,7 +190,8 @@ func (sv *Supervisor) CompareHistory(group ident.SwarmID, g *consensus.Group, en
 func rollbackProblem(g *consensus.Group) (problem string, ok bool) {
 	p, missing := g.MissingEntry()
 	return fmt.Sprintf("its replica was rolled back from entry %d to %d, probably to an old disk image; it "+
-		"votes only for replicas that have the lost entries: start those", p.Index, g.Stats().LastIndex), missing
+			"votes only for replicas that have the lost entries: start those", p.Index, g.Stats().LastIndex),
+		missing
 }
 
 func (sv *Supervisor) historyOf(group ident.SwarmID) historyState {

@@ -105,7 +105,8 @@ func (m *Meta) Get(group ident.SwarmID) (_ Record, ok bool) {
 }
 
 func (m *Meta) find(group ident.SwarmID) (int, bool) {
-	return slices.BinarySearchFunc(m.list, group, func(a Record, g ident.SwarmID) int { return cmp.Compare(a.Group, g) })
+	return slices.BinarySearchFunc(m.list, group,
+		func(a Record, g ident.SwarmID) int { return cmp.Compare(a.Group, g) })
 }
 
 // Put stores a record durably.
@@ -208,7 +209,8 @@ func (m *Meta) decode(p []byte) error {
 	m.list, m.lost, m.unsure = nil, flags&1 != 0, flags&2 != 0
 	for i := range int(count) {
 		var k Record
-		if !s.ReadUint32((*uint32)(&k.Group)) || !s.ReadUint16(&k.Times) || !s.ReadUint8(&flags) || flags > 3 ||
+		if !s.ReadUint32((*uint32)(&k.Group)) || !s.ReadUint16(&k.Times) || !s.ReadUint8(&flags) ||
+			flags > 3 ||
 			i > 0 && m.list[i-1].Group >= k.Group {
 			return damaged
 		}

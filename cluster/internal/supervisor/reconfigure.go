@@ -54,7 +54,8 @@ func (sv *Supervisor) Reconfigure(ctx context.Context, id ident.SwarmID, g *cons
 		case !sv.membersHaveDirectory(ctx, have):
 			return true, nil
 		case s.ID.Node == sv.cfg.Self:
-			return true, g.TransferLeadership(ctx) // transfer first, to avoid an election; the next leader removes this node
+			// Transfer first, to avoid an election; the next leader removes this node.
+			return true, g.TransferLeadership(ctx)
 		default:
 			return true, g.RemoveServer(ctx, s.ID, version)
 		}
@@ -63,7 +64,8 @@ func (sv *Supervisor) Reconfigure(ctx context.Context, id ident.SwarmID, g *cons
 }
 
 // caughtUp reports whether a learner is close enough to the leader to be promoted.
-func (sv *Supervisor) caughtUp(ctx context.Context, id ident.SwarmID, g *consensus.Group, node ident.NodeID) bool {
+func (sv *Supervisor) caughtUp(ctx context.Context, id ident.SwarmID, g *consensus.Group,
+	node ident.NodeID) bool {
 	p, err := sv.cfg.Peers.Peer(node)
 	if err != nil {
 		return false

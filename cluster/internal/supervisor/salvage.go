@@ -64,7 +64,8 @@ func (sv *Supervisor) SalvageProblems() (out []string) {
 		report, err := os.ReadFile(filepath.Join(dir, reportFile))
 		switch {
 		case err == nil:
-			out = append(out, fmt.Sprintf("%s; to dismiss this, delete %s in the data directory", report, name))
+			out = append(out,
+				fmt.Sprintf("%s; to dismiss this, delete %s in the data directory", report, name))
 		case strings.Contains(name, forkedInfix):
 			out = append(out, name+" has committed entries that the other replicas lost; its mail is being "+
 				"stored again")
@@ -105,7 +106,8 @@ func (sv *Supervisor) RunSalvage(ctx context.Context, restore MailRestorer) erro
 func (sv *Supervisor) salvage(ctx context.Context, dir string, restore MailRestorer) error {
 	name, _, _ := strings.Cut(filepath.Base(dir), ".")
 	forked := strings.Contains(filepath.Base(dir), forkedInfix)
-	report := "directory: committed entries were lost, probably to a restore from an old disk image; repeat " +
+	report := "directory: committed entries were lost, probably to a restore from an old disk image; " +
+		"repeat " +
 		"recent changes to nodes, limits and signers"
 	if id, err := strconv.ParseUint(name, 10, 31); err == nil {
 		stored, failed, err := restore(ctx, ident.SwarmID(id), dir, forked)

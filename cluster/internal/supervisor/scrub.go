@@ -41,9 +41,10 @@ func PartsOf(dir string) ([]Part, error) {
 			return nil, err
 		}
 		if mail := MailDirOf(raft); filepath.Base(raft) == "raft" {
-			out = append(out, Part{filepath.Join(filepath.Dir(name), "mail"), func(read func(int) error) error {
-				return mailstore.CheckFile(mail, read)
-			}})
+			out = append(out,
+				Part{filepath.Join(filepath.Dir(name), "mail"), func(read func(int) error) error {
+					return mailstore.CheckFile(mail, read)
+				}})
 		}
 		out = append(out,
 			Part{filepath.Join(name, "log"), func(read func(int) error) error {

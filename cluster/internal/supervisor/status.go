@@ -90,7 +90,8 @@ func (sv *Supervisor) GroupStatus(id ident.SwarmID, g *consensus.Group,
 		problems = append(problems, name+": "+err.Error())
 	}
 	st := g.Stats()
-	return wire.GroupStatus{Group: statusGroup(id), Leads: g.IsLeader(), Leader: st.Leader, Applied: st.Applied,
+	return wire.GroupStatus{Group: statusGroup(id), Leads: g.IsLeader(), Leader: st.Leader,
+		Applied:   st.Applied,
 		Committed: st.CommitIndex, Last: st.LastIndex, Snapshot: snapshotStatus(g), State: stateStatus(g),
 		Receipt: sv.issueReceipt(id, fsm)}, problems
 }

@@ -76,8 +76,10 @@ func (svc *Service) forceNewSwarm(id ident.SwarmID) error {
 	if err != nil {
 		return err
 	}
-	err = consensus.ForceNewGroup(consensus.Config{Group: id, Self: svc.sup.ServerID(id), Dir: svc.sup.RaftDir(id),
-		FSM: NewFSM(store, svc.now), Mux: svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger})
+	err = consensus.ForceNewGroup(consensus.Config{Group: id, Self: svc.sup.ServerID(id),
+		Dir: svc.sup.RaftDir(id),
+		FSM: NewFSM(store, svc.now), Mux: svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes,
+		Logger: svc.cfg.Logger})
 	if err := errors.Join(err, store.Close()); err != nil {
 		return err
 	}

@@ -43,7 +43,8 @@ func (r *Replica) watchCapacity(ctx context.Context) {
 		}
 		if !successor.IsZero() {
 			if err := r.group.TransferLeadershipTo(ctx, successor); err != nil && ctx.Err() == nil {
-				r.svc.cfg.Logger.Warn("cannot transfer leadership away from a full or slow disk", "swarm", r.id, "err", err)
+				r.svc.cfg.Logger.Warn("cannot transfer leadership away from a full or slow disk", "swarm",
+					r.id, "err", err)
 			}
 		}
 		retry.Wait(ctx, changes, retry.UntilNext(cmp.Or(r.svc.cfg.RoomEvery, roomEvery)))

@@ -173,7 +173,8 @@ func (r *Replica) toLeader(ctx context.Context, in *statemachine.Ingress, raw []
 			again = errors.Is(err, consensus.ErrNotLeader)
 		case known:
 			moved, stop := r.whenMoved(leader)
-			resp, again, err = r.svc.forward(ctx, leader, &wire.Request{Swarm: r.id, Tag: in.Tag, Signed: raw},
+			resp, again, err = r.svc.forward(ctx, leader,
+				&wire.Request{Swarm: r.id, Tag: in.Tag, Signed: raw},
 				moved)
 			stop()
 			again = again || req.ReadOnly()

@@ -65,5 +65,6 @@ func errElsewhere(slot ident.Slot) error {
 
 // errRebuilt is returned by a replica whose state is damaged or incomplete.
 func errRebuilt(id ident.SwarmID) error {
-	return fault.New(fault.Unavailable, "handle request", "this node's replica of swarm %s is being rebuilt", id)
+	return fault.New(fault.Unavailable, "handle request", "this node's replica of swarm %s is being rebuilt",
+		id)
 }

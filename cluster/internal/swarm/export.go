@@ -23,7 +23,8 @@ func (svc *Service) Export(from ident.NodeID, q *wire.Export) (*wire.Exported, e
 	case d == nil || d.Moving == nil || d.Moving.ID != q.Move || r == nil || svc.sup.IsDegraded(q.Swarm):
 		return nil, fault.New(fault.Unavailable, op, "no replica on this node knows of the move")
 	case !svc.view.IsReplica(d.Moving.To, from):
-		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(), d.Moving.To)
+		return nil, fault.New(fault.Denied, op, "node %s has no replica of swarm %s", from.Short(),
+			d.Moving.To)
 	}
 	// Followers see changes late, so the leader answers once everything has been copied.
 	leadership, _, _, _ := r.Role()
@@ -93,7 +94,8 @@ func (r *Replica) tidy(ctx context.Context) error {
 			d.Moving != nil {
 			return nil
 		}
-		_, err := r.svc.cfg.Directory.Submit(ctx, dirstate.Encode(dirstate.NewReport(r.svc.cfg.Identity, d.Cluster, w)))
+		_, err := r.svc.cfg.Directory.Submit(ctx,
+			dirstate.Encode(dirstate.NewReport(r.svc.cfg.Identity, d.Cluster, w)))
 		return err
 	}
 	if r.leftoverSince.IsZero() {

@@ -37,9 +37,10 @@ type follower struct {
 	cancel context.CancelFunc
 	send   sync.Mutex
 
-	mu    sync.Mutex
-	last  uint64
-	subs  map[uint64]chan *wire.Push // holds Window+1, so receiving never blocks while the leader respects its credit
+	mu   sync.Mutex
+	last uint64
+	// Holds Window+1, so receiving never blocks while the leader respects its credit.
+	subs  map[uint64]chan *wire.Push
 	ended bool
 }
 

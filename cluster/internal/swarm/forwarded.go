@@ -85,7 +85,8 @@ func (svc *Service) ServeForwarded(ctx context.Context, from ident.NodeID, w *wi
 			w.Cursor, s.sub.Cursor)
 	}
 	s.cursor = w.Cursor
-	if !svc.view.IsReplica(w.Swarm, s.in.Node) { // not Denied, which the subscriber would attribute to its own key
+	// Not Denied, which the subscriber would attribute to its own key.
+	if !svc.view.IsReplica(w.Swarm, s.in.Node) {
 		return fault.New(fault.Unavailable, op, "node %s has no replica of swarm %s", s.in.Node.Short(),
 			w.Swarm)
 	}

@@ -87,7 +87,8 @@ func (svc *Service) Host(ctx context.Context, prepare func(*directory.Directory)
 				supervisors.Go(func() error {
 					defer cancel()
 					defer close(done)
-					return svc.sup.Supervise(own, id, func() (supervisor.Replica, error) { return svc.openReplica(own, id) },
+					return svc.sup.Supervise(own, id,
+						func() (supervisor.Replica, error) { return svc.openReplica(own, id) },
 						func() error { return svc.forceNewSwarm(id) })
 				})
 			}

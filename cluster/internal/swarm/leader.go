@@ -57,7 +57,8 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 	if !r.group.IsLeader() {
 		return
 	}
-	if _, err := r.expire(ctx); err != nil && ctx.Err() == nil { // the swarm's clock has not advanced since the last command
+	// The swarm's clock has not advanced since the last command.
+	if _, err := r.expire(ctx); err != nil && ctx.Err() == nil {
 		r.svc.cfg.Logger.Warn("cannot remove expired mail", "swarm", r.id, "err", err)
 	}
 	leadership := make(chan struct{})
@@ -144,7 +145,8 @@ func (r *Replica) configure(ctx context.Context) error {
 		return nil
 	}
 	// A replica without this directory would reject the command and delay the swarm.
-	for began := time.Now(); time.Since(began) < propagationLimit && ctx.Err() == nil; retry.Wait(ctx, nil, copyPause) {
+	for began := time.Now(); time.Since(began) < propagationLimit &&
+		ctx.Err() == nil; retry.Wait(ctx, nil, copyPause) {
 		asked, cancel := context.WithTimeout(ctx, propagationTimeout)
 		all := r.svc.peers.AllHaveVersion(asked, w.Members(), d.Version)
 		cancel()
@@ -191,8 +193,10 @@ func (r *Replica) Propose(ctx context.Context,
 	if !ok {
 		return res, fault.New(fault.Internal, "propose to swarm "+r.id.String(), "result is a %T", out)
 	}
-	if res.Err != nil && res.Err.Kind == fault.Corrupt { // the command is committed; only this replica failed to apply it
-		return res, fault.Wrap(fault.Unavailable, "propose to swarm "+r.id.String(), consensus.ErrOutcomeUnknown)
+	// The command is committed; only this replica failed to apply it.
+	if res.Err != nil && res.Err.Kind == fault.Corrupt {
+		return res, fault.Wrap(fault.Unavailable, "propose to swarm "+r.id.String(),
+			consensus.ErrOutcomeUnknown)
 	}
 	if res.Err != nil {
 		return res, res.Err

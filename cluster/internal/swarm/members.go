@@ -28,19 +28,23 @@ func (r *Replica) changeMembers(ctx context.Context) (more bool, err error) {
 		return true, err
 	}
 	want, self := r.svc.membersOf(r.id), r.svc.sup.ServerID(r.id)
-	if slices.ContainsFunc(want, func(s consensus.ServerID) bool { return s.Node == self.Node && s != self }) {
-		return true, nil // its copy was accepted: the directory still lists its old name, which must get no vote
+	if slices.ContainsFunc(want,
+		func(s consensus.ServerID) bool { return s.Node == self.Node && s != self }) {
+		// Its copy was accepted: the directory still lists its old name, which must get no vote.
+		return true, nil
 	}
 	// A learner on an abandoned node may never catch up, and would block its own replacement.
 	want = slices.DeleteFunc(want, func(s consensus.ServerID) bool {
-		return s.Node != w.Joining && !slices.Contains(have, consensus.Server{ID: s}) && dirview.GivenUp(d, s.Node) &&
+		return s.Node != w.Joining && !slices.Contains(have, consensus.Server{ID: s}) &&
+			dirview.GivenUp(d, s.Node) &&
 			!r.svc.peers.Reachable(ctx, s.Node)
 	})
 	more, err = r.svc.sup.Reconfigure(ctx, r.id, r.group, want)
 	if more || err != nil || w.Joining.IsZero() && w.Leaving.IsZero() {
 		return more, err
 	}
-	_, err = r.svc.cfg.Directory.Submit(ctx, dirstate.Encode(dirstate.NewReport(r.svc.cfg.Identity, d.Cluster, w)))
+	_, err = r.svc.cfg.Directory.Submit(ctx,
+		dirstate.Encode(dirstate.NewReport(r.svc.cfg.Identity, d.Cluster, w)))
 	return true, err
 }
 

@@ -78,7 +78,8 @@ func (svc *Service) storeAgain(ctx context.Context, m ident.MailboxID, e envelop
 	}
 	d, _ := svc.view.Current()
 	hash, least := envelope.HashOf(m, e.Namespace, e.Key, e.Body), d.Params.StampDifficulty
-	for bits := least; bits <= least+envelope.MaxRise; bits += 2 { // the mailbox does not reveal the required work
+	// The mailbox does not reveal the required work.
+	for bits := least; bits <= least+envelope.MaxRise; bits += 2 {
 		now := unixms.Of(svc.now())
 		put := envelope.Store{Namespace: e.Namespace, TTL: uint32(max(e.Expiry.Sub(now), 0) / time.Second),
 			Body: e.Body, Admission: envelope.SolveStamp(m, hash, now, bits)}
@@ -98,7 +99,8 @@ func (svc *Service) unsigned(req *envelope.Request) *statemachine.Ingress {
 
 // replay sends a request to the leader of a mailbox's swarm, of which this node need not have a replica. It
 // retries until the leader answers or ctx ends.
-func (svc *Service) replay(ctx context.Context, m ident.MailboxID, in *statemachine.Ingress) (*envelope.Response,
+func (svc *Service) replay(ctx context.Context, m ident.MailboxID,
+	in *statemachine.Ingress) (*envelope.Response,
 	error) {
 	for delay := time.Duration(0); ; delay = retry.Double(delay, retryPause, leaderless) {
 		if err := retry.Sleep(ctx, delay); err != nil {
@@ -113,8 +115,9 @@ func (svc *Service) replay(ctx context.Context, m ident.MailboxID, in *statemach
 			continue
 		}
 		for _, node := range svc.leaderFirst(w.ID, w.Replicas) {
-			resp, err := svc.replayAt(ctx, node, &wire.Request{Swarm: w.ID, Tag: in.Tag, Signed: in.Signed.Encode(),
-				ReplayIngress: in.Node})
+			resp, err := svc.replayAt(ctx, node,
+				&wire.Request{Swarm: w.ID, Tag: in.Tag, Signed: in.Signed.Encode(),
+					ReplayIngress: in.Node})
 			if fault.KindOf(err) != fault.Unavailable {
 				svc.lastLeader.Store(w.ID, node)
 				return resp, err
@@ -131,7 +134,8 @@ func (svc *Service) leaderFirst(id ident.SwarmID, replicas []ident.NodeID) []ide
 }
 
 // replayAt sends a request to one replica. Errors: Unavailable if another replica should be tried.
-func (svc *Service) replayAt(ctx context.Context, node ident.NodeID, q *wire.Request) (*envelope.Response, error) {
+func (svc *Service) replayAt(ctx context.Context, node ident.NodeID, q *wire.Request) (*envelope.Response,
+	error) {
 	ctx, cancel := context.WithTimeout(ctx, doTimeout)
 	defer cancel()
 	if node == svc.id {

@@ -56,18 +56,21 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	}
 	r := &Replica{svc: svc, id: id, signatures: new(mailstore.Signatures), damage: make(chan error, 1),
 		watches: make(map[*leaderWatch]struct{}), done: make(chan struct{})}
-	if r.store, err = svc.openStore(id, mailstore.Options{OnFatal: r.Fail, Signatures: r.signatures}); err != nil {
+	if r.store, err = svc.openStore(id,
+		mailstore.Options{OnFatal: r.Fail, Signatures: r.signatures}); err != nil {
 		return nil, err
 	}
 	r.fsm = NewFSM(r.store, svc.now)
 	self := svc.sup.ServerID(id)
 	r.group, err = consensus.Open(consensus.Config{
 		Group: id, Self: self, Dir: svc.sup.RaftDir(id), FSM: r.fsm,
-		Validator: &validator{svc: svc, id: id, store: r.store, signatures: r.signatures}, RetainBytes: svc.cfg.RetainBytes,
+		Validator:     &validator{svc: svc, id: id, store: r.store, signatures: r.signatures},
+		RetainBytes:   svc.cfg.RetainBytes,
 		CheckInterval: svc.cfg.CheckInterval,
-		Mux:           svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger, OnFatal: r.Fail,
-		Disk:  svc.disk,
-		Wrote: k.Wrote, OnWrite: func() error { return svc.sup.RecordWrite(id) },
+		Mux:           svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger,
+		OnFatal: r.Fail,
+		Disk:    svc.disk,
+		Wrote:   k.Wrote, OnWrite: func() error { return svc.sup.RecordWrite(id) },
 		Required: svc.sup.RequiredAtOpen(ctx, k),
 	})
 	if err == nil && w.Config == 1 && self.Incarnation == 0 {

@@ -54,7 +54,8 @@ func (r *Replica) setLeadership(leadership chan struct{}) {
 
 // Role returns the swarm's leader. If this replica leads, leadership is non-nil and is closed when that ends.
 // changed is closed when the result may have changed.
-func (r *Replica) Role() (leadership <-chan struct{}, leader ident.NodeID, known bool, changed <-chan struct{}) {
+func (r *Replica) Role() (leadership <-chan struct{}, leader ident.NodeID, known bool,
+	changed <-chan struct{}) {
 	r.mu.Lock()
 	changed = r.changed.Watch()
 	if r.leadership != nil {

@@ -26,8 +26,8 @@ func (svc *Service) SalvageMail(ctx context.Context, id ident.SwarmID, dir strin
 		return 0, 0, err
 	}
 	defer store.Close()
-	// The state says what was stored, and the log has the senders' signatures. After a fork the entries behind
-	// the known commit index count too: the last of them may have been acknowledged.
+	// The state says what was stored, and the log has the senders' signatures. After a fork the entries
+	// behind the known commit index count too: the last of them may have been acknowledged.
 	commands, err := consensus.ReplayLog(consensus.Config{Group: id, Dir: filepath.Join(dir, "raft"),
 		FSM: NewFSM(store, svc.now), Logger: svc.cfg.Logger}, forked)
 	if err != nil {

@@ -1,8 +1,8 @@
 // Package swarm runs a node's replicas of the swarms that store mailboxes.
 //
 // A Service opens the replicas that the directory assigns to the node. It serves requests and subscriptions,
-// forwards them to a swarm's leader where that is needed, and moves hash slots between swarms. Each replica is
-// a Raft group (package consensus) over a mailbox store (package mailstore).
+// forwards them to a swarm's leader where that is needed, and moves hash slots between swarms. Each replica
+// is a Raft group (package consensus) over a mailbox store (package mailstore).
 package swarm
 
 import (
@@ -87,8 +87,9 @@ type Service struct {
 // New returns a Service without replicas.
 func New(cfg Config) *Service {
 	cfg.TidyAfter = cmp.Or(cfg.TidyAfter, tidyAfter)
-	return &Service{cfg: cfg, id: cfg.Self, view: cfg.View, peers: cfg.Peers, clock: cfg.Clock, disk: cfg.Disk,
-		sup: cfg.Supervisor, memtables: mailstore.Budget{Bytes: 24 << 20},
+	return &Service{cfg: cfg, id: cfg.Self, view: cfg.View, peers: cfg.Peers, clock: cfg.Clock,
+		disk: cfg.Disk,
+		sup:  cfg.Supervisor, memtables: mailstore.Budget{Bytes: 24 << 20},
 		replicas: make(map[ident.SwarmID]*Replica)}
 }
 
@@ -128,7 +129,8 @@ func (svc *Service) Close(crash bool) {
 func (svc *Service) Replicas() []*Replica {
 	svc.mu.Lock()
 	defer svc.mu.Unlock()
-	return slices.SortedFunc(maps.Values(svc.replicas), func(a, b *Replica) int { return cmp.Compare(a.id, b.id) })
+	return slices.SortedFunc(maps.Values(svc.replicas),
+		func(a, b *Replica) int { return cmp.Compare(a.id, b.id) })
 }
 
 func (svc *Service) now() time.Time { return svc.clock.Now() }

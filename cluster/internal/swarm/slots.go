@@ -100,7 +100,8 @@ func (c *importState) tryNextSource() {
 
 // step begins a step of m. Each failed freeze doubles the delay before the next.
 func (c *importState) step(m *directory.SlotMove, now time.Time) {
-	next := importState{move: m.ID, number: m.Number, since: now, source: c.source, from: m.From, first: m.First}
+	next := importState{move: m.ID, number: m.Number, since: now, source: c.source, from: m.From,
+		first: m.First}
 	switch {
 	case c.move == m.ID:
 		next.wait, next.failures, next.began = c.wait, c.failures, c.began
@@ -186,7 +187,8 @@ func (r *Replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 func (r *Replica) prepareImport(ctx context.Context, m *directory.SlotMove) error {
 	if ahead := r.store.Clock().Sub(unixms.Of(r.svc.now())); ahead > clockSlack {
 		return fault.New(fault.Unavailable, "take slots",
-			"the swarm's clock is %s ahead: the move waits until the time has caught up", ahead.Round(time.Second))
+			"the swarm's clock is %s ahead: the move waits until the time has caught up",
+			ahead.Round(time.Second))
 	}
 	if r.swarmFull.Load() {
 		return fault.New(fault.Unavailable, "take slots", "the disks of its replicas are full")

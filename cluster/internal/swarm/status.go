@@ -19,7 +19,8 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 	for _, r := range svc.Replicas() {
 		g, problems := svc.sup.GroupStatus(r.id, r.group, r.fsm)
 		leadership, leader, known, _ := r.Role()
-		g.Leads, g.Leader, g.Full, g.Tight = leadership != nil, ident.NodeID{}, r.full(), svc.disk.Room().Tight
+		g.Leads, g.Leader, g.Full, g.Tight = leadership != nil, ident.NodeID{}, r.full(),
+			svc.disk.Room().Tight
 		if known {
 			g.Leader = leader
 		}
@@ -45,7 +46,8 @@ func (svc *Service) clockProblems(led []*Replica) (out []string) {
 	for _, r := range led {
 		if ahead := r.store.Clock().Sub(now); ahead > clock.Tolerance {
 			say("the clock of swarm %s is %s the nodes', because theirs were wrong: it is paused until "+
-				"they catch up; mail is kept longer, and no action is needed", r.id, clock.FormatOffset(ahead))
+				"they catch up; mail is kept longer, and no action is needed", r.id,
+				clock.FormatOffset(ahead))
 		}
 		if leap := r.fsm.pace.Leap(now); leap > clock.Tolerance {
 			say("the nodes' clocks are %s that of swarm %s, though no such time has passed: if they are "+

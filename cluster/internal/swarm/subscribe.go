@@ -110,7 +110,8 @@ func (r *Replica) attach(ctx context.Context, s *subscription) error {
 
 // serve delivers envelopes from the leader's own state machine until its leadership ends.
 func (r *Replica) serve(ctx context.Context, s *subscription, leadership <-chan struct{}) error {
-	wake, detach := r.fsm.hub.attach(s.sub.Mailbox) // attach before the first read, so that no change is missed
+	// Attach before the first read, so that no change is missed.
+	wake, detach := r.fsm.hub.attach(s.sub.Mailbox)
 	defer detach()
 	if err := r.store.VerifySubscribe(s.in, s.sub); err != nil {
 		return err

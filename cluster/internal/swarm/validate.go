@@ -164,7 +164,8 @@ func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, 
 		StampDifficulty: d.Params.StampDifficulty, Replicas: uint8(len(w.Replicas)),
 	}
 	if m := d.Moving; m != nil && (m.From == id || m.To == id) {
-		c.Move = statemachine.Move{ID: m.ID, Number: m.Number, First: m.First, Last: m.Last, Out: m.From == id}
+		c.Move = statemachine.Move{ID: m.ID, Number: m.Number, First: m.First, Last: m.Last,
+			Out: m.From == id}
 	}
 	for _, s := range d.Slots {
 		if s.Swarm != id {

@@ -29,9 +29,10 @@ func New(group ident.SwarmID, self string,
 	dial func(ctx context.Context, node ident.NodeID) (net.Conn, error)) *Liar {
 	s := &stream{group: group, self: self, dial: dial, closed: make(chan struct{})}
 	return &Liar{
-		self:   self,
-		header: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: []byte(self)},
-		trans:  raft.NewNetworkTransport(s, 1, 10*time.Second, nil),
+		self: self,
+		header: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self),
+			Addr: []byte(self)},
+		trans: raft.NewNetworkTransport(s, 1, 10*time.Second, nil),
 	}
 }
 
@@ -105,7 +106,8 @@ func (l *Liar) Install(to string, term, index, indexTerm uint64, members, state 
 
 // Stand asks a replica for its vote, as if leadership had been handed to the liar.
 func (l *Liar) Stand(to string, term, last, lastTerm uint64) (bool, error) {
-	req := &raft.RequestVoteRequest{RPCHeader: l.header, Term: term, LastLogIndex: last, LastLogTerm: lastTerm,
+	req := &raft.RequestVoteRequest{RPCHeader: l.header, Term: term, LastLogIndex: last,
+		LastLogTerm:        lastTerm,
 		LeadershipTransfer: true}
 	var resp raft.RequestVoteResponse
 	err := l.trans.RequestVote(raft.ServerID(to), raft.ServerAddress(to), req, &resp)

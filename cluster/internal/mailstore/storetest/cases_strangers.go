@@ -134,7 +134,8 @@ func strangersLearnNothingOfTheInbox(u *user) {
 			envelope.Has{Namespace: envelope.Certs},
 			envelope.Store{Namespace: envelope.Inbox, TTL: day, Body: []byte("known")},
 			envelope.Store{Namespace: envelope.Inbox, TTL: day, Body: []byte("x"), IfHead: new(envelope.Seq)},
-			envelope.Store{Namespace: envelope.Inbox, TTL: day, Body: []byte("x"), IfCerts: new(envelope.Seq)},
+			envelope.Store{Namespace: envelope.Inbox, TTL: day, Body: []byte("x"),
+				IfCerts: new(envelope.Seq)},
 			envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Inbox}},
 			envelope.DeleteBefore{Namespace: envelope.Inbox, Before: 1},
 		} {
@@ -150,7 +151,8 @@ func strangersLearnNothingOfTheInbox(u *user) {
 		}
 		return out
 	}
-	u.ok(u.acc.Request(nil, envelope.Store{Namespace: envelope.Inbox, TTL: 2 * day, Body: []byte("known")}), nil)
+	u.ok(u.acc.Request(nil, envelope.Store{Namespace: envelope.Inbox, TTL: 2 * day, Body: []byte("known")}),
+		nil)
 	before := answers()
 	for i := range 6 {
 		u.mail(fmt.Sprint(i))
