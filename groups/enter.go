@@ -157,7 +157,7 @@ func Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation, lo
 	return (*Shared)(nil).Enter(now, cluster, t, in, log, slot)
 }
 
-// Enter is like the function Enter, for several accounts in one process.
+// Enter is like the function Enter, with the same errors, for several accounts in one process.
 func (sh *Shared) Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation, log [][]byte,
 	slot []byte) (*State, error) {
 	mailbox, err := account.GroupMailboxOf(t.group, cluster)

@@ -166,7 +166,7 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// voidJoin notes that somebody let itself in who may not come in: the nodes applied the capability of its key
+// voidJoin notes that somebody let itself in who may not come in: the nodes accepted the capability of its key
 // before any member could look, and are told to forget it.
 func (c *Groups) voidJoin(tx *store.Tx, g *group, commit []byte) error {
 	if !g.admin() || g.state.Form() == groups.FormShared {
