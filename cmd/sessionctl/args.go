@@ -8,15 +8,15 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
-// verb is how a command is typed behind the program's name: "group add".
+// verb returns a command's path without the program's name, such as "group add".
 func verb(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
-// exactly wants one argument for each name, and says which one is missing.
+// exactly requires one argument for each name. Its error names the missing ones.
 func exactly(names ...string) cobra.PositionalArgs { return between(len(names), names...) }
 
-// between wants the first least of the named arguments; the others may be left out.
+// between requires the first least of the named arguments, and allows the rest.
 func between(least int, names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		var e *cli.Error
@@ -38,7 +38,7 @@ func between(least int, names ...string) cobra.PositionalArgs {
 	}
 }
 
-// atLeast wants the named arguments and any number more of the last one.
+// atLeast requires the named arguments, and allows the last one to be repeated.
 func atLeast(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < len(names) {

@@ -39,7 +39,7 @@ other one with "device link".`,
 			if _, err := os.Lstat(args[0]); !errors.Is(err, fs.ErrNotExist) {
 				return cli.Fail(what, errors.Join(err, fault.New(fault.Exists, "", "%s is there already", args[0])))
 			}
-			if _, err := a.Open(cmd.Context()); err != nil { // before anybody thinks of a passphrase
+			if _, err := a.Open(cmd.Context()); err != nil { // fail before asking for a passphrase
 				return err
 			}
 			a.Close()
@@ -71,8 +71,8 @@ other one with "device link".`,
 	return c
 }
 
-// backupRecipients returns whom a file is encrypted to, and what reads it back at once. Only the owner of a recipient
-// has its identity, so the file is for a second one as well, which nobody keeps.
+// backupRecipients returns the recipients of a backup and an identity for verifying it. The user's own
+// identity is not available here, so a throwaway recipient is added.
 func (a *app) backupRecipients(passphrase, recipient string) (to []age.Recipient, back age.Identity, err error) {
 	if recipient != "" {
 		r, err := age.ParseX25519Recipient(recipient)
@@ -100,11 +100,11 @@ func (a *app) backupRecipients(passphrase, recipient string) (to []age.Recipient
 	return []age.Recipient{r}, back, err
 }
 
-// workFactor is the logarithm of what a guess at a passphrase costs; 0: age's own, a second and 256 MiB. Only
-// tests set it.
+// workFactor is the scrypt cost of a passphrase, as a logarithm. Zero selects age's default: one second and
+// 256 MiB. Only tests set it.
 var workFactor int
 
-// writeBackup encrypts what write writes into f, and reads it back.
+// writeBackup encrypts the output of write into f, and verifies the file.
 func writeBackup(f *os.File, to []age.Recipient, back age.Identity, write func(io.Writer) error) error {
 	sealed, err := age.Encrypt(f, to...)
 	if err != nil {
@@ -172,7 +172,7 @@ copy must not run any more, on whatever machine it is.`,
 	return c
 }
 
-// backupIdentities returns what decrypts a file.
+// backupIdentities returns the identities that decrypt a backup.
 func (a *app) backupIdentities(passphrase, identity string) ([]age.Identity, error) {
 	if identity != "" {
 		f, err := os.Open(identity)

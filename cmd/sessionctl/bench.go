@@ -25,7 +25,7 @@ import (
 // benchTimeout bounds a whole benchmark run.
 const benchTimeout = 10 * time.Minute
 
-// benchQuota is the mailbox quota of the embedded cluster: a store run must never meet it.
+// benchQuota is the embedded cluster's mailbox quota, large enough that no run reaches it.
 const benchQuota = 4 << 30
 
 func (a *app) benchCommand() *cobra.Command {
@@ -125,7 +125,7 @@ func (a *app) embedded(ctx context.Context, cfg node.EmbeddedConfig) (*node.Embe
 	return c, nil
 }
 
-// onCluster runs a benchmark on the named cluster, or on an embedded one that lives as long.
+// onCluster runs a benchmark on the cluster given by --cluster, or on a temporary embedded one.
 func (a *app) onCluster(cmd *cobra.Command, measure func(context.Context, *bench.Run) error) error {
 	ctx, cancel := a.Deadline(cmd.Context(), benchTimeout)
 	defer cancel()

@@ -64,7 +64,7 @@ a file that is synced, as yardsticks.`,
 	return c
 }
 
-// fileOnEmbedded starts a cluster in this process and runs the benchmark in another one, which is told of it.
+// fileOnEmbedded starts a cluster in this process and runs the benchmark's clients in a child process.
 func (a *app) fileOnEmbedded(cmd *cobra.Command, size int64) (doc sessionapi.BenchFile, err error) {
 	ctx, cancel := a.Deadline(cmd.Context(), benchTimeout)
 	defer cancel()

@@ -65,7 +65,7 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 		return e
 	}
 	ctx := cmd.Context()
-	if !a.Forwarded { // then the terminal's process hears of its end
+	if !a.Forwarded { // otherwise the caller gets the signal
 		hearing, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 		ctx = hearing
@@ -117,8 +117,7 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 	return chat.Run(ctx, a.svc, screen, o)
 }
 
-// chatScreen returns the terminal that the messenger can fill: ours, or that of the one who asked us to play
-// it.
+// chatScreen returns the terminal that chat can fill: this process's, or that of the forwarding caller.
 func (a *app) chatScreen() (s chat.Screen, ok bool) {
 	if a.remote == nil {
 		in, out := a.Screen()
@@ -132,7 +131,7 @@ func (a *app) chatScreen() (s chat.Screen, ok bool) {
 		OnResize: func(resized func(int, int)) { a.remote.Resized = resized }}, true
 }
 
-// chatConfig reads the keys and colours of the messenger; nil are the usual ones.
+// chatConfig reads chat.yaml. It returns nil values if there is none.
 func (a *app) chatConfig() (chat.Keys, chat.Theme, error) {
 	path := filepath.Join(a.Home, "chat.yaml")
 	f, err := os.Open(path)
@@ -150,12 +149,12 @@ func (a *app) chatConfig() (chat.Keys, chat.Theme, error) {
 	return keys, theme, nil
 }
 
-// protocols are the ways to show pictures that the user can choose; none of them: the terminal is asked.
+// protocols maps the values of the setting "pictures". For any other value the terminal is queried.
 var protocols = map[picture.Way]tea.ImageProtocol{picture.Blocks: tea.ImageProtocolHalfBlocks,
 	picture.Sixel: tea.ImageProtocolSixel, picture.Kitty: tea.ImageProtocolKitty}
 
-// previewPixels is what the longer side of a preview is read with: messages bring 192, 32 cells have
-// some 320.
+// previewPixels limits the longer side of a decoded preview. Messages carry 192 pixels, and 32 cells have
+// about 320.
 const previewPixels = 320
 
 // previews returns the function that decodes previews for chat, or nil if they are off, and their protocol.

@@ -16,17 +16,17 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// among lists whom a name can mean, from the local store.
+// among lists the candidates for a name, from the local store.
 type among func(*client.Client, context.Context) ([]client.NamedPeer, error)
 
-// complete answers the shell with what to type for names that begin so, without the network.
+// complete returns the names with the given prefix, without using the network.
 func (a *app) complete(from among, begin string) ([]string, cobra.ShellCompDirective) {
 	if a.applyDefaults() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	a.Timeout = time.Second / 10 // who presses TAB does not wait for another command to end
-	a.NoInput = true             // nor answers
-	ctx := context.Background()  // a shell's request for completion has none
+	a.Timeout = time.Second / 10 // a completion must not wait for the lock
+	a.NoInput = true             // nor prompt
+	ctx := context.Background()  // cobra gives completions no context
 	if names, ok := a.completeInHost(ctx); ok {
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -76,10 +76,10 @@ func withMe(names []string, d cobra.ShellCompDirective) ([]string, cobra.ShellCo
 	if slices.Contains(names, "me") {
 		return names, d
 	}
-	return append(names, "me"), d // the shell drops what does not begin as it was typed
+	return append(names, "me"), d // the shell filters by prefix
 }
 
-// completeRequests completes names of those who wrote and are no contacts.
+// completeRequests completes the names of the senders of requests.
 func (a *app) completeRequests(_ *cobra.Command, _ []string, begin string) ([]string,
 	cobra.ShellCompDirective) {
 	return a.complete(func(c *client.Client, ctx context.Context) ([]client.NamedPeer, error) {

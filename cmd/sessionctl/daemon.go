@@ -62,7 +62,7 @@ func (a *app) writeDaemonStatus(w io.Writer, st render.Style, s sessionapi.Daemo
 	fmt.Fprintf(w, "%s, process %d, since %s\n", state, s.PID, render.Minute(time.Time(s.Since), a.zone))
 }
 
-// unit is the systemd unit of a daemon.
+// unit is the template of a daemon's systemd unit.
 const unit = `[Unit]
 Description=Starling profile %s
 After=network-online.target
@@ -128,7 +128,7 @@ asked.`,
 	}
 }
 
-// unitLine is a command line as systemd reads it.
+// unitLine quotes a command line for systemd.
 func unitLine(words []string) string {
 	for i, w := range words {
 		w = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%", "$", "$$").Replace(w)

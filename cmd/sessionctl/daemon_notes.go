@@ -8,15 +8,14 @@ import (
 	"github.com/starling-swarm/starling/client"
 )
 
-// notes are what a daemon would tell its user, whom it does not see: whoever types the next command at a
-// terminal is told, as if there were no daemon.
+// notes holds the daemon's alerts until the user runs a command at a terminal.
 type notes struct {
 	mu    sync.Mutex
 	texts []string
-	added chan struct{} // has room for one
+	added chan struct{} // capacity 1
 }
 
-// maxNotes is how many wait; the oldest go first.
+// maxNotes limits the queue; the oldest notes are dropped.
 const maxNotes = 20
 
 func (n *notes) add(text string) {
@@ -30,7 +29,7 @@ func (n *notes) add(text string) {
 	}
 }
 
-// drain returns those that wait, which are then told.
+// drain removes and returns the queued notes.
 func (n *notes) drain() (texts []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -38,7 +37,7 @@ func (n *notes) drain() (texts []string) {
 	return texts
 }
 
-// stream has warn say those that wait and those that come until stop.
+// stream passes queued and new notes to warn until stop is called.
 func (n *notes) stream(warn func(format string, args ...any)) (stop func()) {
 	say := func() {
 		for _, text := range n.drain() {
@@ -64,7 +63,7 @@ func (n *notes) stream(warn func(format string, args ...any)) (stop func()) {
 	}
 }
 
-// noteEvents has the daemon keep what its user must be told of events, and say it on its own stderr, too.
+// noteEvents makes the daemon queue alerts, and also print them on its own stderr.
 func (a *app) noteEvents() {
 	a.OnEvent = func(ctx context.Context, c *client.Client, e client.Event) {
 		if text := a.alerts.Text(ctx, c, e); text != "" {

@@ -17,8 +17,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// runDefault is what the command does without a verb, for a person at a terminal: it says who they are, what is
-// unread and what to type. Who has no account yet is led to one, and into the messenger.
+// runDefault handles sessionctl without arguments at a terminal. It prints an overview, or starts the guided
+// setup if the profile has no account.
 func (a *app) runDefault(cmd *cobra.Command, _ []string) error {
 	c, err := a.Open(cmd.Context())
 	switch {
@@ -28,12 +28,12 @@ func (a *app) runDefault(cmd *cobra.Command, _ []string) error {
 		err = a.printOverview(cmd, c)
 	}
 	if err = a.FinalError(cmd.Context(), err); err != nil {
-		return cli.Describe(err) // no wrong usage, whatever it is
+		return cli.Describe(err) // keeps it from being reported as a usage error
 	}
 	return nil
 }
 
-// isInteractive reports whether a person reads the answer.
+// isInteractive reports whether a person is using the command at a terminal.
 func (a *app) isInteractive() bool {
 	return !a.JSON && !a.NoInput && render.IsTerminal(a.In) && render.IsTerminal(a.Out)
 }
@@ -69,7 +69,7 @@ func (a *app) printOverview(cmd *cobra.Command, c *client.Client) error {
 	})
 }
 
-// unreadSummary says what is unread, and where.
+// unreadSummary summarizes the unread messages by conversation.
 func unreadSummary(list []client.Conversation, requests int, now time.Time) string {
 	var where []string
 	total := 0
@@ -101,7 +101,7 @@ func unreadSummary(list []client.Conversation, requests int, now time.Time) stri
 	return out
 }
 
-// printStartHint says how to start the cluster of this machine again, if the account lives in it and it is off.
+// printStartHint says how to restart the account's cluster, if it is a local one that is not running.
 func (a *app) printStartHint(ctx context.Context, w io.Writer, acc client.Account) {
 	cf, err := a.localCluster(ctx)
 	if err != nil || cf.ID != acc.Cluster {

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// join is the new device's side of a link.
+// join runs on the new device of "device link".
 func (a *app) join(cmd *cobra.Command) error {
 	cfg, err := a.Config(cmd.Context())
 	if err != nil {

@@ -27,8 +27,7 @@ import (
 // e2eTimeout bounds a whole run.
 const e2eTimeout = time.Hour
 
-// e2ePause lies between changes, so that each leaves at once: those that come within 300 ms of another one
-// wait for it.
+// e2ePause separates changes. Changes within 300 ms of each other are batched, which would distort the times.
 const e2ePause = 400 * time.Millisecond
 
 type e2eOptions struct {
@@ -167,7 +166,7 @@ func (a *app) e2eRun(cmd *cobra.Command, o e2eOptions) error {
 	return errors.Join(err, c.Close())
 }
 
-// playAll plays the list and prints what came of it.
+// playAll runs the scenarios and prints the results.
 func (a *app) playAll(ctx context.Context, list []scenario.Scenario, o e2eOptions, cf *directory.ClusterFile,
 	where, dir string, kill scenario.Disturb) error {
 	doc := sessionapi.ScenarioRun{Cluster: where, Seed: o.seed, Plays: []sessionapi.ScenarioPlay{}}
@@ -181,7 +180,7 @@ func (a *app) playAll(ctx context.Context, list []scenario.Scenario, o e2eOption
 			Logger: a.Logger,
 		})
 		stop()
-		if ctx.Err() != nil { // it did not fail: somebody stopped it
+		if ctx.Err() != nil { // cancelled, not failed
 			break
 		}
 		p := sessionapi.ScenarioPlay{
@@ -227,14 +226,14 @@ func (a *app) playAll(ctx context.Context, list []scenario.Scenario, o e2eOption
 	return nil
 }
 
-// e2ePlay is one scenario as it is played once.
+// e2ePlay is one run of a scenario.
 type e2ePlay struct {
 	scenario.Scenario
 	devices int
-	disturb scenario.Disturb // nil: undisturbed
+	disturb scenario.Disturb // nil: no fault
 }
 
-// plays are all that the options ask for: with --faults everything is played with a node killed as well.
+// plays returns the runs that the options select. With --faults, each is repeated with a node killed.
 func (o *e2eOptions) plays(list []scenario.Scenario, kill scenario.Disturb) (out []e2ePlay) {
 	for _, s := range list {
 		devices := o.devices

@@ -38,7 +38,7 @@ func (a *app) helpCommand() *cobra.Command {
 	}
 }
 
-// findVerb walks the tree along names; a name that is no verb gets the nearest ones.
+// findVerb returns the command with the given path. Its error suggests similar names.
 func findVerb(cmd *cobra.Command, names []string) (*cobra.Command, error) {
 next:
 	for _, name := range names {

@@ -74,8 +74,8 @@ you.`,
 	return c
 }
 
-// discardAccount removes an account whose recovery phrase nobody has seen: it is kept nowhere, so the first lost disk
-// would be the end of the account.
+// discardAccount removes a new account whose recovery phrase could not be shown. The phrase is not stored, so
+// the account could never be recovered.
 func (a *app) discardAccount(unseen error) error {
 	c := a.Client
 	a.Client = nil
@@ -87,7 +87,7 @@ func (a *app) discardAccount(unseen error) error {
 			a.Self()+" profile remove")
 	}
 	_ = os.Remove(filepath.Join(a.ProfileDir(), "lock"))
-	_ = os.Remove(a.ProfileDir()) // unless there is more in it, such as files of a repair
+	_ = os.Remove(a.ProfileDir()) // fails if it has other files, such as those of a repair
 	return e
 }
 

@@ -1,13 +1,12 @@
-// Command sessionctl is how people, scripts and bots use Starling: one account per profile, as many profiles
-// side by side as wanted, every verb with --json.
+// Command sessionctl is the Starling client for people, scripts and bots. Each profile holds one account, and
+// every command supports --json.
 //
-// main only turns the outcome into an exit code; run is the whole program as a function of its arguments and
-// streams. Each noun of the command line has a file of its own, or several named after it. The verbs talk to
-// the embedded client (package client). What is no verb lies below internal: how a profile is opened
-// (session), how people's words are understood (refs) and answered (view, terminal).
+// This package turns flags into requests and results into text, with a file for each noun. The operations are
+// in internal/service, which the daemon and chat use too. If a long-running process holds the profile, a
+// command is forwarded to it (forwarding.go).
 //
-// The JSON fields (package sessionapi) and the exit codes (package cli) are a contract with people's scripts:
-// names are added, never changed.
+// Scripts rely on the JSON fields (package sessionapi) and the exit codes (package cli), so these are only
+// ever added to.
 package main
 
 import (
@@ -24,7 +23,7 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C ends what the first one did not
+	context.AfterFunc(ctx, stop) // a second Ctrl-C kills the process
 	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
@@ -38,8 +37,7 @@ func (a *app) run(ctx context.Context, args []string) (code int) {
 	defer fail(nil)
 	a.args, a.Fail = args, fail
 	defer func() {
-		// A panic is our bug and must not look like wrong usage, which is what Go's own exit code 2 means
-		// here.
+		// Go exits with code 2 after a panic, which would look like a usage error.
 		if p := recover(); p != nil {
 			code = cli.Report(a.Err, a.JSON, fault.New(fault.Internal, "sessionctl", "%v\n%s",
 				p, debug.Stack()))

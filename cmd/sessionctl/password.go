@@ -14,19 +14,19 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// keyringService is what the system's keyring calls this program.
+// keyringService is this program's name in the system keyring.
 const keyringService = "starling"
 
-// givenPassword takes the password that the command line or the environment names.
+// givenPassword reads the password from --password-file or the environment.
 func (a *app) givenPassword() (err error) {
 	a.Password = a.getenv("SESSIONCTL_PASSWORD")
-	if a.passwordFile != "" && !a.Forwarded { // the profile of a guest is open, and the file is of another process
+	if a.passwordFile != "" && !a.Forwarded { // a forwarded command's profile is already open
 		a.Password, err = a.ReadPassword("The password", a.passwordFile, "--password-file")
 	}
 	return err
 }
 
-// askPassword finds the password of a profile that has one: in the system's keyring, or by asking.
+// askPassword gets the profile's password from the system keyring or from the user.
 func (a *app) askPassword(locked *client.Locked) (string, error) {
 	if locked.Entry == "" {
 		return a.ReadPassword("Password of profile "+a.Profile, "", "--password-file")
@@ -65,7 +65,7 @@ with your login.`,
 			if system && file != "" {
 				return cli.Usage("--keyring makes a password of its own: want no --new-file")
 			}
-			if _, err := a.Open(cmd.Context()); err != nil { // before anybody thinks of a new one
+			if _, err := a.Open(cmd.Context()); err != nil { // fail before asking for a new password
 				return err
 			}
 			a.Close()

@@ -75,8 +75,7 @@ other devices go on, and the recovery phrase brings it back.`,
 			if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 				return a.NoProfile()
 			}
-			// Only a profile that nobody uses may go; one that does not open for another reason may go as
-			// well.
+			// A profile in use cannot be removed, but one that fails to open for another reason can.
 			err := a.WithLock(cmd.Context(), func(password string) error {
 				c, err := client.Open(client.Config{Dir: dir, Password: password})
 				if err == nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// repairTimeout bounds how long a repair waits for what the account's devices share.
+// repairTimeout limits the wait for the shared documents.
 const repairTimeout = 30 * time.Second
 
 func (a *app) repairCommand() *cobra.Command {
@@ -63,10 +63,10 @@ messages that are here stay.`,
 	}
 }
 
-// refill brings a repaired profile up to what the cluster has, and returns how many messages came with that.
+// refill syncs a repaired profile and returns the number of messages that it fetched.
 func (a *app) refill(ctx context.Context, had int) (int, error) {
 	c, err := a.Open(ctx)
-	if errors.Is(err, fault.Invalid) { // which cluster it belongs to is lost
+	if errors.Is(err, fault.Invalid) { // the profile has lost its cluster file
 		var cfg client.Config
 		if cfg, err = a.Config(ctx); err == nil {
 			cfg.Password = a.Password
@@ -112,7 +112,7 @@ func writeRepair(w io.Writer, st render.Style, r sessionapi.Repair) {
 	}
 }
 
-// afterRepair says how what is still missing comes back.
+// afterRepair tells the user how to recover the rest.
 func (a *app) afterRepair(ctx context.Context, r client.Repaired) error {
 	if !r.Keys {
 		return &cli.Error{What: "the keys of this device are lost", Code: "STO-106", Exit: cli.ExitPartly,

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// restoreTimeout is how long restore waits for a live device: a person has to walk to it.
+// restoreTimeout is how long restore waits for approval. The user may have to fetch the other device.
 const restoreTimeout = 10 * time.Minute
 
 func (a *app) restoreCommand() *cobra.Command {
@@ -129,7 +129,8 @@ func (a *app) restoreError(err error) error {
 		return cli.Fail("restore: this cluster does not know the account of the phrase", err,
 			"sessionctl context list   # see which cluster this is")
 	case errors.Is(err, fault.Stale):
-		// No valid day key is published: nobody can be asked, but the root of the account can still act.
+		// No valid day key is published, so no device can be asked. The account's root key can still recover
+		// it.
 		return cli.Fail("restore", err, again+" --no-wait")
 	}
 	return a.createError(err)

@@ -241,7 +241,7 @@ func (a *app) applyDefaults() error {
 	return nil
 }
 
-// several reports whether s names several profiles, for a verb that takes them.
+// several reports whether s is a list of profiles, for a command that accepts one.
 func (a *app) several(s string) bool {
 	return a.manyProfiles && !slices.ContainsFunc(strings.Split(s, ","),
 		func(name string) bool { return !session.ValidProfile(name) })

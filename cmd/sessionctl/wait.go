@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// clusterTimeout is how long "wait cluster" waits by default: a cluster of containers needs a while.
+// clusterTimeout is the default timeout of "wait cluster". Containers take a while to start.
 const clusterTimeout = time.Minute
 
 func (a *app) waitCommand() *cobra.Command {

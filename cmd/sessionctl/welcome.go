@@ -34,8 +34,7 @@ import (
 // localClusterTimeout bounds the start of a cluster on this machine, which "go run" may have to build first.
 const localClusterTimeout = 5 * time.Minute
 
-// welcome leads somebody who has no account by the hand: a cluster, a name, the recovery phrase, the
-// messenger.
+// welcome runs the guided setup: it selects a cluster, creates an account, and opens chat.
 func (a *app) welcome(cmd *cobra.Command) error {
 	ask := asker{app: a, lines: bufio.NewReader(io.LimitReader(a.In, 1<<20))}
 	a.Say("Welcome to Starling: private messages through a cluster of your own. Ctrl-C leaves at any time.\n")
@@ -57,17 +56,17 @@ func (a *app) welcome(cmd *cobra.Command) error {
 	if err := a.makeAccount(cmd.Context(), &ask); err != nil {
 		return err
 	}
-	a.Close() // the messenger opens it again
+	a.Close() // chat opens it again
 	return a.chat(cmd, nil, false)
 }
 
-// asker reads answers, and gives up when the command is to end.
+// asker prompts for lines of input.
 type asker struct {
 	*app
 	lines *bufio.Reader
 }
 
-// line asks a question. Errors: cancelled (exit code 11) if nobody answers any more; ctx's.
+// line prompts for one line. Errors: cancelled (exit code 11) at the end of input; ctx's.
 func (a *asker) line(ctx context.Context, question string) (string, error) {
 	if !strings.HasSuffix(question, "?") {
 		question += ":"
@@ -94,8 +93,7 @@ func (a *asker) line(ctx context.Context, question string) (string, error) {
 	}
 }
 
-// chooseCluster settles which cluster the account will live in: the current one if it answers, else what is
-// typed.
+// chooseCluster selects the current cluster if it responds, and otherwise prompts for one.
 func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 	if cf, err := a.ClusterFile(ctx); err == nil {
 		soon, cancel := context.WithTimeout(ctx, 2*time.Second)
@@ -123,7 +121,7 @@ func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 	}
 }
 
-// useCluster takes the cluster that a link, a file or a context names, and remembers it for later accounts.
+// useCluster makes the cluster of a link, a file or a context the current context.
 func (a *app) useCluster(ctx context.Context, typed string) error {
 	cf, err := session.LoadCluster(ctx, a.Home, typed)
 	if err != nil {
@@ -144,19 +142,19 @@ func (a *app) useCluster(ctx context.Context, typed string) error {
 	return nil
 }
 
-// localClusterDir is where a cluster lies that was started to try it out.
+// localClusterDir returns the data directory of the trial cluster on this machine.
 func (a *app) localClusterDir() string { return filepath.Join(a.Home, "here") }
 
 func (a *app) localCluster(ctx context.Context) (*directory.ClusterFile, error) {
 	return session.LoadCluster(ctx, a.Home, filepath.Join(a.localClusterDir(), "cluster.json"))
 }
 
-// localClusterCommand is what to type to start the cluster of this machine.
+// localClusterCommand returns the command that starts the trial cluster.
 func (a *app) localClusterCommand() string {
 	return cli.Typed("swarmd") + " dev --data-dir " + render.Quote(a.localClusterDir())
 }
 
-// isServing reports whether a cluster serves before ctx ends.
+// isServing reports whether a cluster responds before ctx ends.
 func isServing(ctx context.Context, cf *directory.ClusterFile) bool {
 	_, err := session.WaitCluster(ctx, cf)
 	return err == nil
@@ -213,7 +211,7 @@ func isAlive(process int) bool {
 	return err == nil && p.Signal(syscall.Signal(0)) == nil
 }
 
-// makeAccount makes the account, and keeps it once its owner has the recovery phrase on paper.
+// makeAccount creates the account. It discards it unless the user confirms the recovery phrase.
 func (a *app) makeAccount(ctx context.Context, ask *asker) error {
 	usual := ""
 	if me, err := user.Current(); err == nil {
@@ -233,7 +231,7 @@ func (a *app) makeAccount(ctx context.Context, ask *asker) error {
 		a.Client, phrase, err = client.Create(ctx, cfg, cmp.Or(name, usual))
 		stop()
 		switch {
-		case errors.Is(err, fault.Invalid): // no name: another one may be
+		case errors.Is(err, fault.Invalid): // an invalid name: ask again
 			cli.Report(a.Err, false, err)
 		case err != nil:
 			return a.createError(err)
@@ -245,7 +243,7 @@ func (a *app) makeAccount(ctx context.Context, ask *asker) error {
 	return nil
 }
 
-// confirmPhrase shows the recovery phrase, and asks two words of it back.
+// confirmPhrase shows the recovery phrase and asks for two of its words.
 func (a *app) confirmPhrase(ctx context.Context, ask *asker, phrase string) error {
 	words := strings.Fields(phrase)
 	for {

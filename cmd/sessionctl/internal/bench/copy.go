@@ -16,9 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Copy sends size bytes over a TLS connection on loopback into a file in dir, until it is synced, and returns
-// how many MB a second that were. It stands in for scp, which does as much, less the sync. Errors: those of
-// the network and of the disk.
+// Copy sends size bytes over TLS on loopback into a synced file in dir, and returns the rate in MB/s. It
+// approximates scp. Errors: those of the network and the disk.
 func Copy(ctx context.Context, dir string, size int64) (rate float64, err error) {
 	public, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -60,7 +59,7 @@ func Copy(ctx context.Context, dir string, size int64) (rate float64, err error)
 	return float64(size) / 1e6 / time.Since(began).Seconds(), err
 }
 
-// takeCopy writes what the first connection brings to the disk, and then says so.
+// takeCopy writes the first connection's data to disk, syncs it and acknowledges it.
 func takeCopy(listener net.Listener, dir string) error {
 	c, err := listener.Accept()
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 // spent is the metric of the processor time that a process has used, user and system.
 const spent = "process_cpu_seconds_total"
 
-// processors adds up the processor time of this process and of the nodes whose operators' pages are at ops.
-// It says what something costs on a machine that others keep busy, where rates say little.
+// processors sums the processor time of this process and of the nodes with the given ops addresses. Unlike a
+// rate, it is meaningful on a busy machine.
 func processors(ctx context.Context, ops []string) (time.Duration, error) {
 	total, err := own()
 	if err != nil {
@@ -46,7 +46,7 @@ func own() (seconds float64, err error) {
 			return m.GetMetric()[0].GetCounter().GetValue(), nil
 		}
 	}
-	return 0, err // a system that does not say
+	return 0, err // not supported on this system
 }
 
 func scrape(ctx context.Context, addr string) (seconds float64, err error) {

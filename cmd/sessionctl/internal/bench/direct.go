@@ -18,13 +18,13 @@ import (
 	"github.com/starling-swarm/starling/onionrouter"
 )
 
-// Direct stores without relays, at nodes of this process. The zero value knows none.
+// Direct stores data at nodes in this process, without relays.
 type Direct struct {
 	mu    sync.Mutex
 	nodes map[ident.NodeID]onionrouter.Storage
 }
 
-// Watch is for node.EmbeddedConfig.Storage: it notes a node's storage and changes nothing.
+// Watch registers a node's storage. Use it as node.EmbeddedConfig.Storage.
 func (d *Direct) Watch(id ident.NodeID, s onionrouter.Storage) onionrouter.Storage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -35,11 +35,11 @@ func (d *Direct) Watch(id ident.NodeID, s onionrouter.Storage) onionrouter.Stora
 	return s
 }
 
-// atOnce is how many chunks are under way together, as when a client sends them.
+// atOnce is the number of chunks in flight, as in a client.
 const atOnce = 8
 
-// Store stores as many chunks as a file of size bytes has in one mailbox, on the disks of a majority, and
-// returns how many MB a second that were. Errors: those of the nodes.
+// Store writes the chunks of a file of size bytes to one mailbox, and returns the rate in MB/s. Errors: those
+// of the nodes.
 func (d *Direct) Store(ctx context.Context, size int64) (rate float64, err error) {
 	seed, err := private.Draw(rand.Reader)
 	if err != nil {

@@ -1,4 +1,3 @@
-// Package bench measures a cluster with real clients: how long messages take, how many stores a second it
-// acknowledges, what a group costs, and how long people wait while a node is killed. Each benchmark returns
-// its document of package sessionapi; nothing is printed.
+// Package bench measures a cluster with real clients: delivery latency, store throughput, file transfers,
+// groups and failover. Each benchmark returns a document of package sessionapi and prints nothing.
 package bench

@@ -15,12 +15,12 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// What a node can be to two people who talk. Most nodes of a small cluster are several of these at once.
+// The roles that a node can have in a conversation. In a small cluster most nodes have several.
 const (
 	// of the circuit on which the sender stores
 	roleGuard, roleMiddle, roleExit, roleStorage = "guard", "middle", "exit", "storage"
 
-	// of the circuit by which the recipient is told
+	// of the recipient's inbox circuit
 	roleInGuard, roleInMiddle = "recipient-guard", "recipient-middle"
 	roleInExit, roleInStorage = "recipient-exit", "recipient-storage"
 
@@ -29,7 +29,7 @@ const (
 	roleDirectory = "directory-leader" // of the directory
 )
 
-// Roles are those that Failover knows.
+// Roles lists the roles that Failover accepts.
 var Roles = []string{
 	roleGuard, roleMiddle, roleExit, roleStorage, roleInGuard, roleInMiddle, roleInExit, roleInStorage,
 	roleLeader, roleOwnLeader, roleDirectory,
@@ -43,8 +43,8 @@ const (
 	failoverAfter  = time.Second
 )
 
-// Failover plays n rounds for each role on the nodes of c: a node that has the role is killed while two
-// people talk, and comes back.
+// Failover runs n rounds for each role. In each, the node with that role is killed during a conversation and
+// then restarted.
 func (r *Run) Failover(ctx context.Context, c *node.Embedded, roles []string,
 	n int) (sessionapi.BenchFailover, error) {
 	doc := sessionapi.BenchFailover{Nodes: len(c.Nodes()), Rounds: n}
@@ -123,7 +123,7 @@ func (f *round) play(role string) (err error) {
 	return f.c.WaitReady(f.ctx)
 }
 
-// talk sends for a while, does what it is given after failoverBefore, and waits until everything has arrived.
+// talk sends messages, injects the fault after failoverBefore, and waits until all have arrived.
 func (f *round) talk(long time.Duration, then func() error) error {
 	var ids []ident.MessageID
 	queued := map[ident.MessageID]time.Time{}

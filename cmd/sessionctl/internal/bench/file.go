@@ -18,12 +18,12 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// rounds is how many times a file travels: the first one meets processes that have little memory yet.
+// rounds is the number of transfers. The first is slower, because the processes are still allocating memory.
 const rounds = 5
 
-// File sends a file of size bytes from one new account to another, rounds times, and measures the time from
-// Send to the recipient's last byte, each checked. The times are those of the median round, the memory is the
-// most that this process had in any. Then the file leaves once more, with texts beside it.
+// File measures the transfer of size bytes between two new accounts, from Send to the recipient's last
+// verified byte. It reports the median round and the peak memory, and then the latency of messages during one
+// more upload.
 func (r *Run) File(ctx context.Context, size int64) (doc sessionapi.BenchFile, err error) {
 	from, to, leave, err := r.pair(ctx, r.config("sender"))
 	if err != nil {
@@ -59,7 +59,7 @@ func (r *Run) File(ctx context.Context, size int64) (doc sessionapi.BenchFile, e
 	}, nil
 }
 
-// fileTimes is what a file took on its way.
+// fileTimes are the phases of a transfer.
 type fileTimes struct {
 	sealed time.Duration // until Send returned: the file is sealed in the profile
 	up     time.Duration // from then until the recipient had the message
@@ -105,7 +105,7 @@ func sendFile(ctx context.Context, from, to *testuser.User, size int64) (t fileT
 	return t, err
 }
 
-// noise is a file that nothing makes shorter.
+// noise is an incompressible file.
 func noise(size int64) io.Reader { return io.LimitReader(rand.NewChaCha8([32]byte{}), size) }
 
 func withNoise(size int64) client.Outgoing {
@@ -143,8 +143,7 @@ func textsBeside(ctx context.Context, from, to *testuser.User, size int64) (idle
 	return idle, busy, errors.Join(err, <-stored)
 }
 
-// watchMemory notes how much memory the process has from the system, until the function that it returns is
-// called, which gives the most, in bytes.
+// watchMemory samples the process's memory. The returned function stops it and returns the peak in bytes.
 func watchMemory() (stop func() (peak int64)) {
 	now := func() int64 {
 		s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Group measures messages to a group of the given form, and the removal of a member, as cfg says; the cluster
-// and the directory of cfg are filled in.
+// Group measures message delivery and a removal in a group of the given form. It sets the cluster and the
+// directory in cfg.
 func (r *Run) Group(ctx context.Context, form string,
 	cfg loadgen.Group) (doc sessionapi.BenchGroup, err error) {
 	cfg.Cluster, cfg.Dir = r.Cluster, r.Dir

@@ -11,14 +11,14 @@ import (
 // hops is how many relays every message goes through.
 const hops = 3
 
-// Run is where benchmarks measure. Set all fields before the first call. Errors of its methods are those of
-// the clients, and that of ctx.
+// Run is the environment of the benchmarks. Set all fields before the first call. Its methods return the
+// clients' errors and ctx's.
 type Run struct {
 	Cluster *directory.ClusterFile
-	Where   string // the cluster in words, for the documents
+	Where   string // describes the cluster in the results
 	Dir     string // for the stores of clients; the caller removes it
 	Logger  *slog.Logger
-	Waiting func(what string) (stop func()) // is told what is under way
+	Waiting func(what string) (stop func()) // shows progress
 }
 
 // config is the configuration of a client whose store is called name.

@@ -11,9 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Store measures, for each number of clients, how many bodies of size bytes a majority of replicas has on
-// disk in the time per, and what processor time one takes. ops are the operators' pages of nodes that run in
-// processes of their own.
+// Store measures, for each number of clients, the rate of acknowledged stores of size bytes during per, and
+// the processor time of one. ops lists the ops addresses of nodes in other processes.
 func (r *Run) Store(ctx context.Context, clients []int, per time.Duration, size int,
 	ops []string) (sessionapi.BenchStore, error) {
 	doc := sessionapi.BenchStore{Cluster: r.Where, Size: size, Via: "circuits",

@@ -11,7 +11,7 @@ import (
 // traffic counts the bytes between a client and the nodes that it dials.
 type traffic struct{ sent, received atomic.Int64 }
 
-// watch has cfg's client counted.
+// watch counts the traffic of cfg's client.
 func (t *traffic) watch(cfg client.Config) client.Config {
 	cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 )
 
-// press does what a key means where the user is.
+// press handles a key.
 func (m *Model) press(msg tea.KeyPressMsg) tea.Cmd {
 	does := m.keys.in(everywhere, msg)
 	if m.menu != nil && m.menu.enter && does != actBack && does != actQuit {
@@ -57,7 +57,7 @@ func (m *Model) press(msg tea.KeyPressMsg) tea.Cmd {
 	return m.inList(msg)
 }
 
-// back goes one step back: what the user was told, a menu, an edit, the messages, the thread.
+// back undoes one level: a note, a menu, an edit, the message selection, the thread.
 func (m *Model) back() tea.Cmd {
 	switch {
 	case m.note != "":
@@ -98,7 +98,7 @@ func (m *Model) nextPane() tea.Cmd {
 	return nil
 }
 
-// show puts a menu in place of the thread, over the one that is there. Its key pressed again takes it away.
+// show opens a menu on top of the current one. Showing the same menu again closes it.
 func (m *Model) show(u *menu) tea.Cmd {
 	if m.menu != nil && m.menu.title == u.title {
 		return m.back()
@@ -107,7 +107,7 @@ func (m *Model) show(u *menu) tea.Cmd {
 	return u.refill()
 }
 
-// open shows a conversation, with the message around which it is looked at; 0: the newest.
+// open shows a conversation at the message with Seq around, or at its end for 0.
 func (m *Model) open(id string, around int64) tea.Cmd {
 	m.menu = nil
 	m.toComposer()
@@ -165,7 +165,7 @@ func (m *Model) inList(msg tea.KeyPressMsg) tea.Cmd {
 	return nil
 }
 
-// more reads the next window if the end of this one is near.
+// more loads the next window if the view is near the end of this one.
 func (m *Model) more(near bool) tea.Cmd {
 	if !near {
 		return m.markRead()
@@ -177,7 +177,7 @@ func (m *Model) scroll(by int) tea.Cmd {
 	return m.more(m.thread.scroll(m.painter(), m.threadHeight(), by))
 }
 
-// enterMessages lets keys act on a message, by messages from the chosen one.
+// enterMessages moves the focus to the messages and the selection by the given number of them.
 func (m *Model) enterMessages(by int) tea.Cmd {
 	if len(m.thread.messages) == 0 {
 		return nil

@@ -8,10 +8,10 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 )
 
-// ringMsg is what makes a terminal ring, or tell the desktop something.
+// ringMsg is the escape sequence for a bell or a desktop notification.
 type ringMsg string
 
-// announce tells of a message that nobody sees coming, as the settings say.
+// announce rings the bell or notifies the desktop, as configured, for a message that is not visible.
 func (m *Model) announce(e client.Event) tea.Cmd {
 	if e.Kind != client.EventMessage || e.Message.Mine || e.Message.Notice != nil {
 		return nil

@@ -12,9 +12,9 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
-// CommandIn returns the words of a line that is a command, or else the text that it is. A command begins with
-// one /, and its first word has no other, as the name of a file would; two begin a text with one. A word that
-// is a dot stands for the conversation.
+// CommandIn returns the arguments of a slash command, or else the line's text. A line is a command if it
+// begins with one slash and its first word has no other, which would make it a path. Two slashes begin a text
+// with one. The argument "." stands for the conversation.
 func CommandIn(line, conversation string) (args []string, text string) {
 	rest, slash := strings.CutPrefix(line, "/")
 	first, _, _ := strings.Cut(rest, " ")
@@ -31,7 +31,7 @@ func CommandIn(line, conversation string) (args []string, text string) {
 	return args, ""
 }
 
-// words are those of a line; what stands between two quotes of either kind is one.
+// words splits a line at spaces, except within single or double quotes.
 func words(line string) (out []string) {
 	for line = strings.TrimLeft(line, " "); line != ""; line = strings.TrimLeft(line, " ") {
 		word, rest, _ := strings.Cut(line, " ")

@@ -13,16 +13,16 @@ import (
 // offered is how many completions are shown.
 const offered = 6
 
-// completion is what a word can become.
+// completion is a candidate for the word at the cursor.
 type completion struct{ shown, text string }
 
-// membersMsg is who can be mentioned in a group.
+// membersMsg lists the names that can be mentioned in a group.
 type membersMsg struct {
 	id    string
 	names []string
 }
 
-// loadMembers reads who can be mentioned in the open conversation.
+// loadMembers loads the names that can be mentioned in the open conversation.
 func (m *Model) loadMembers() tea.Cmd {
 	id := m.thread.id
 	if _, err := ident.ParseGroupID(id); err != nil {
@@ -40,7 +40,7 @@ func (m *Model) loadMembers() tea.Cmd {
 	}
 }
 
-// word is what stands before the cursor, from the last space.
+// word returns the word before the cursor.
 func (c *composer) word() string {
 	lines := strings.Split(c.Value(), "\n")
 	if c.Line() >= len(lines) {
@@ -51,8 +51,7 @@ func (c *composer) word() string {
 	return before[strings.LastIndexByte(before, ' ')+1:]
 }
 
-// completions are what the word before the cursor can become: @ begins the name of a member, : that of an
-// emoji.
+// completions returns the candidates for the word before the cursor: members after @, emoji after a colon.
 func (m *Model) completions() (out []completion) {
 	word := m.write.word()
 	if name, ok := strings.CutPrefix(word, "@"); ok {

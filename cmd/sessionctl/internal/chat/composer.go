@@ -15,25 +15,25 @@ import (
 )
 
 const (
-	// draftAfter is how long after the last key a draft is kept.
+	// draftAfter is the pause in typing after which the draft is saved.
 	draftAfter = time.Second
-	// typingEvery is how often the other side hears that we type, typingFor how long it counts.
+	// A typing indicator is sent every typingEvery, and shown for typingFor.
 	typingEvery, typingFor = 8 * time.Second, 12 * time.Second
 )
 
-// composer is where messages are written.
+// composer is the input field for messages.
 type composer struct {
 	textarea.Model
-	replyTo      *client.Message // the message that this one answers
-	edits        *client.Message // the message that is written anew
-	files        []string        // paths of what is sent with it
-	draft        string          // what was being written when edits began
-	saved        string          // the draft as the store has it
-	changes      int             // counts, so that a draft is kept when typing pauses
-	typingSentAt time.Time       // when the other side heard last that we type
+	replyTo      *client.Message // the message being replied to
+	edits        *client.Message // the message being edited
+	files        []string        // paths of attachments
+	draft        string          // the draft, while an edit replaces it
+	saved        string          // the draft in the store
+	changes      int             // counts changes, to detect a pause
+	typingSentAt time.Time       // time of the last typing indicator
 }
 
-// draftMsg says that nothing was typed for a moment after a change.
+// draftMsg arrives draftAfter after the change with this number.
 type draftMsg int
 
 func newComposer(k Keys) composer {
@@ -51,13 +51,13 @@ func newComposer(k Keys) composer {
 	return composer{Model: in}
 }
 
-// begin has another conversation's draft in the composer.
+// begin resets the composer to a conversation's draft.
 func (c *composer) begin(draft string) {
 	c.replyTo, c.edits, c.files, c.draft, c.saved = nil, nil, nil, "", draft
 	c.SetValue(draft)
 }
 
-// text is what is kept as the draft: an edit is none.
+// text returns the draft, which excludes an edit.
 func (c *composer) text() string {
 	if c.edits != nil {
 		return c.draft
@@ -65,7 +65,7 @@ func (c *composer) text() string {
 	return c.Value()
 }
 
-// edit has a message of ours written anew.
+// edit starts editing a message.
 func (c *composer) edit(m client.Message) {
 	if c.edits == nil {
 		c.draft = c.Value()
@@ -74,7 +74,7 @@ func (c *composer) edit(m client.Message) {
 	c.SetValue(m.Text)
 }
 
-// drop ends an edit or an answer, takes the files off, and reports whether there was anything.
+// drop cancels an edit or a reply and removes the attachments. It reports whether there were any.
 func (c *composer) drop() bool {
 	switch {
 	case c.edits != nil:
@@ -86,7 +86,7 @@ func (c *composer) drop() bool {
 	return true
 }
 
-// saveDraft queues the draft of the open conversation, if it is another one than the store has.
+// saveDraft saves the open conversation's draft if it has changed.
 func (m *Model) saveDraft() tea.Cmd {
 	text, id := m.write.text(), m.thread.id
 	if id == "" || text == m.write.saved {
@@ -98,7 +98,7 @@ func (m *Model) saveDraft() tea.Cmd {
 	})
 }
 
-// compose does what a key means in the composer.
+// compose handles a key in the composer.
 func (m *Model) compose(msg tea.KeyPressMsg) tea.Cmd {
 	empty := m.write.Value() == ""
 	switch does := m.keys.in(inComposer, msg); {

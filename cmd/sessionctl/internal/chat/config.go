@@ -15,16 +15,16 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// maxConfig is how large a file of keys and colours can be.
+// maxConfig limits the size of chat.yaml.
 const maxConfig = 64 << 10
 
-// config is a file of keys and colours.
+// config is the content of chat.yaml.
 type config struct {
 	Keys    map[action][]string `yaml:"keys"`
 	Colours map[string]string   `yaml:"colours"`
 }
 
-// ReadConfig reads keys and colours that replace the usual ones. Errors: Invalid, with what can stand there.
+// ReadConfig applies a chat.yaml to the default keys and colours. Errors: Invalid, listing the valid names.
 func ReadConfig(r io.Reader) (Keys, Theme, error) {
 	keys, theme := DefaultKeys(), DefaultTheme()
 	var c config
@@ -79,7 +79,7 @@ func (k Keys) names() (out []string) {
 	return out
 }
 
-// twice says which keys would do two things.
+// twice reports keys that are bound to two actions.
 func (k Keys) twice() (problems []string) {
 	for _, p := range k[1:] {
 		does := map[string]action{}
@@ -101,7 +101,7 @@ var colours = []string{"black", "red", "green", "yellow", "blue", "magenta", "cy
 
 var colourNumber = regexp.MustCompile(`^(#[0-9a-fA-F]{6}|[01]?[0-9]{1,2}|2[0-4][0-9]|25[0-5])$`)
 
-// styleOf reads a colour and what else there is to say of text.
+// styleOf parses a colour and text attributes.
 func styleOf(words string) (s lipgloss.Style, ok bool) {
 	for _, w := range strings.Fields(words) {
 		switch i := slices.Index(colours, w); {

@@ -1,15 +1,12 @@
-// Package chat is the terminal messenger: the list of conversations, one of them in full, and a place to
-// write.
+// Package chat is the terminal user interface: a list of conversations, one open thread, and a composer.
 //
-// Model is pure: it knows its size, the keys that were pressed and what it was told of an account, and
-// draws a frame of that. What takes time or changes something is a command that the program around it runs;
-// its result comes back as a message. It asks an Account, an interface that Of makes of a client, so that
-// tests need no cluster. Run is the thin shell: the terminal, the client's events.
+// Model holds the state and draws frames. Anything slow runs as a bubbletea command, whose result returns as
+// a message. Model reaches the account only through the Service interface, so tests need no cluster. Run
+// connects it to a terminal and to the service's events.
 //
-// The store is the truth. When an event says that something has changed, what is on the screen is read again,
-// at most one page of it: a thread is a window of messages around what is looked at, however long the
-// conversation is.
+// The store is the source of truth. After an event, the visible parts are read again. A thread holds only a
+// window of messages, however long the conversation is.
 //
-// What a person wrote stands to the right of the gutter, which only the program writes to: no text can pass
-// for a name, a tick or a notice.
+// Message text is drawn to the right of a gutter that only the program writes to, so it cannot imitate a
+// name, a status or a notice.
 package chat

@@ -10,10 +10,10 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// redrawMsg has the screen drawn again: something on it was true for a while only.
+// redrawMsg triggers a redraw when something on the screen has expired.
 type redrawMsg struct{}
 
-// event takes in what happened to the account.
+// event applies an event of the account.
 func (m *Model) event(e client.Event) tea.Cmd {
 	here := e.Conversation
 	if e.Message != nil {
@@ -38,14 +38,14 @@ func (m *Model) event(e client.Event) tea.Cmd {
 		return nil
 	case client.EventMessage:
 		delete(m.typists, e.Message.From)
-	case client.EventConversation: // another device may have written
+	case client.EventConversation: // another device may have changed the draft
 		delete(m.drafts, e.Conversation)
 	}
 	cmds := []tea.Cmd{m.showAlert(e), m.announce(e)}
 	if here != "" {
 		cmds = append(cmds, m.loadRow(here, false))
 	} else {
-		cmds = append(cmds, m.list.load(m)) // somebody may be called otherwise now
+		cmds = append(cmds, m.list.load(m)) // names may have changed
 	}
 	if here == m.thread.id || here == "" {
 		cmds = append(cmds, m.refresh())
@@ -56,7 +56,7 @@ func (m *Model) event(e client.Event) tea.Cmd {
 	return tea.Batch(cmds...)
 }
 
-// showAlert says what of an event the user must be told.
+// showAlert shows the event's warning, if it has one.
 func (m *Model) showAlert(e client.Event) tea.Cmd {
 	if m.alert == nil || e.Kind == client.EventMessage || e.Kind == client.EventUpdate {
 		return nil
@@ -80,13 +80,13 @@ func (m *Model) applyTyping(e client.Event) tea.Cmd {
 	return m.after(typingFor+time.Second, redrawMsg{})
 }
 
-// types reports whether the other side of the open conversation is writing.
+// types reports whether the peer of the open conversation is typing.
 func (m *Model) types() bool {
 	id, err := ident.ParseAccountID(m.thread.id)
 	return err == nil && m.now().Sub(m.typists[id]) < typingFor
 }
 
-// moved takes in how far a message of ours has come.
+// moved updates the state of an outgoing message.
 func (t *thread) moved(r client.Receipt) {
 	for i := range t.messages {
 		if m := &t.messages[i]; m.Mine && m.ID == r.ID {
@@ -95,12 +95,12 @@ func (t *thread) moved(r client.Receipt) {
 	}
 }
 
-// refresh reads again what is shown of the open conversation.
+// refresh reloads the visible part of the open conversation.
 func (m *Model) refresh() tea.Cmd {
 	t := &m.thread
 	around := t.around
 	if around == 0 && t.bottom != 0 && t.index(t.bottom) < ahead {
-		around = t.bottom // what comes would push it out of the window
+		around = t.bottom // new messages would push it out of the window
 	}
 	return t.load(m, around)
 }
@@ -169,7 +169,7 @@ func (m *Model) applyWindow(w windowMsg) tea.Cmd {
 	return m.markRead()
 }
 
-// watched is the conversation whose end is on the screen while somebody looks at it; "": none.
+// watched returns the conversation whose end is visible while the terminal has the focus, or "".
 func (m *Model) watched() string {
 	_, one := m.columns()
 	hidden := m.menu != nil || one && m.focus == inList
@@ -179,7 +179,7 @@ func (m *Model) watched() string {
 	return m.thread.id
 }
 
-// markRead marks what is watched as read once it is all there.
+// markRead marks the watched conversation as read once it is loaded.
 func (m *Model) markRead() tea.Cmd {
 	if m.watched() == "" || m.thread.loading || m.about.Unread == 0 && !m.about.Marked {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 )
 
-// fileMenu looks for a file to send, in a directory; "" is where the messenger was started.
+// fileMenu is the file picker for a directory; "" is the working directory.
 func (m *Model) fileMenu(dir string) *menu {
 	if dir = cmp.Or(dir, m.dir); dir == "" {
 		dir, _ = os.Getwd()
@@ -21,7 +21,7 @@ func (m *Model) fileMenu(dir string) *menu {
 	to := func(dir string) func() tea.Cmd {
 		return func() tea.Cmd {
 			next := m.fileMenu(dir)
-			next.under, m.menu = m.menu.under, next // back leads to before the first one
+			next.under, m.menu = m.menu.under, next // esc leaves the picker
 			return next.refill()
 		}
 	}
@@ -40,7 +40,7 @@ func (m *Model) fileMenu(dir string) *menu {
 				if !matches(name, typed) || strings.HasPrefix(name, ".") && !strings.HasPrefix(typed, ".") {
 					continue
 				}
-				info, err := os.Stat(path) // of what a link leads to
+				info, err := os.Stat(path) // follows symbolic links
 				switch {
 				case err != nil:
 				case info.IsDir():
@@ -69,8 +69,7 @@ func (m *Model) attach(path string) {
 // fileMsg is a pasted text that is the path of a file.
 type fileMsg string
 
-// paste takes pasted text: the path of a file, which is what a terminal pastes for one that is dropped on
-// it, adds the file.
+// paste handles pasted text. The path of a file, which terminals paste for a dropped file, attaches it.
 func (m *Model) paste(msg tea.PasteMsg) tea.Cmd {
 	path, ok := pastedPath(msg.Content)
 	if !ok {
@@ -84,10 +83,10 @@ func (m *Model) paste(msg tea.PasteMsg) tea.Cmd {
 	}
 }
 
-// textMsg is pasted text that is no file.
+// textMsg is pasted text that is not a file's path.
 type textMsg tea.PasteMsg
 
-// pastedPath reads a path as terminals and desktops write it: in quotes, with backslashes, as an address.
+// pastedPath parses a path as terminals paste it: quoted, escaped with backslashes, or as a file URL.
 func pastedPath(text string) (path string, ok bool) {
 	text = strings.TrimSpace(text)
 	if strings.Contains(text, "\n") {

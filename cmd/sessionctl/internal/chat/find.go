@@ -17,7 +17,7 @@ import (
 // found is how many messages a search shows.
 const found = 200
 
-// allEmoji are those that can be put on a message, by name.
+// allEmoji returns the emoji for reactions, sorted by name.
 var allEmoji = sync.OnceValue(func() []gomoji.Emoji {
 	all := gomoji.AllEmojis()
 	slices.SortFunc(all, func(a, b gomoji.Emoji) int { return strings.Compare(a.Slug, b.Slug) })
@@ -30,7 +30,7 @@ func (m *Model) helpMenu() *menu {
 		fill: func(string) ([]row, error) { return rows, nil }}
 }
 
-// jumpMenu finds conversations, contacts, and who was never written to.
+// jumpMenu finds a conversation or a contact, or starts a conversation by ID or link.
 func (m *Model) jumpMenu() *menu {
 	now := m.now()
 	return &menu{title: "Jump to", ask: asking("name, ID or link: "), hint: "enter opens",
@@ -74,13 +74,13 @@ func (m *Model) jumpMenu() *menu {
 		}}
 }
 
-// matches reports whether a name has what was typed, whatever the case and the form of its characters.
+// matches reports whether name contains typed, ignoring case and character variants.
 func matches(name, typed string) bool {
 	return typed == "" || strings.Contains(naming.Key(name), naming.Key(typed)) ||
 		strings.Contains(strings.ToLower(name), strings.ToLower(typed))
 }
 
-// searchMenu finds messages: in the open conversation, if it was opened there.
+// searchMenu searches the open conversation if it has the focus, and otherwise all of them.
 func (m *Model) searchMenu() *menu {
 	here, now := "", m.now()
 	title := "Search everywhere"
@@ -113,7 +113,7 @@ func (m *Model) searchMenu() *menu {
 		}}
 }
 
-// excerpt is the line of a text that has the first word that was searched, from a little before it.
+// excerpt returns text in one line, starting shortly before the first search word.
 func excerpt(text, typed string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	word, _, _ := strings.Cut(typed, " ")

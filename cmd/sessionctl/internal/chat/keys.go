@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 )
 
-// action is something that a key does.
+// action is the name of something that a key can do.
 type action string
 
 const (
@@ -48,20 +48,20 @@ const (
 	actCopy   action = "copy"
 )
 
-// binding is an action with its keys, as the help shows it and as a file can change it.
+// binding maps keys to an action.
 type binding struct {
 	does action
 	keys []string
 	help string
 }
 
-// place is where bindings hold. Keys of the same place must differ.
+// place is a context with its own bindings, whose keys must be distinct.
 type place struct {
 	name     string
 	bindings []binding
 }
 
-// Keys are all key bindings. Those of the first place hold everywhere.
+// Keys holds all key bindings. Those of the first place apply everywhere.
 type Keys []place
 
 // The places of Keys.
@@ -72,7 +72,7 @@ const (
 	onMessage
 )
 
-// DefaultKeys returns the keys that hold unless a file says otherwise.
+// DefaultKeys returns the default bindings.
 func DefaultKeys() Keys {
 	return Keys{
 		{"Everywhere", []binding{
@@ -115,7 +115,7 @@ func DefaultKeys() Keys {
 	}
 }
 
-// in returns what a key does in a place; "" if nothing.
+// in returns the action of a key in a place, or "".
 func (k Keys) in(where int, msg tea.KeyPressMsg) action {
 	name := msg.String()
 	for _, b := range k[where].bindings {
@@ -126,7 +126,7 @@ func (k Keys) in(where int, msg tea.KeyPressMsg) action {
 	return ""
 }
 
-// first is the key to name for an action.
+// first returns the key that hints show for an action.
 func (k Keys) first(where int, does action) string {
 	for _, b := range k[where].bindings {
 		if b.does == does && len(b.keys) > 0 {
@@ -136,8 +136,7 @@ func (k Keys) first(where int, does action) string {
 	return ""
 }
 
-// rows is the help: every key there is, in lines of at most width cells. A narrow one has the first keys
-// only.
+// rows returns the help page for a width. A narrow page shows only the first key of each action.
 func (k Keys) rows(width int) (out []row) {
 	names := func(b binding) string {
 		if width < twoPanes && len(b.keys) > 0 {

@@ -30,7 +30,7 @@ type listMsg struct {
 	err  error
 }
 
-// load reads the list, once at a time.
+// load reloads the list. Concurrent requests are merged.
 func (l *list) load(m *Model) tea.Cmd {
 	if l.busy {
 		l.again = true
@@ -51,7 +51,7 @@ type rowMsg struct {
 	open bool // it is to be shown
 }
 
-// loadRow reads one conversation: that takes a hundredth of what the list does.
+// loadRow loads one conversation, which is about a hundred times faster than loading the list.
 func (m *Model) loadRow(id string, open bool) tea.Cmd {
 	return func() tea.Msg {
 		v, err := m.svc.ShowConversation(m.ctx, sessionapi.PeerRequest{Peer: id})
@@ -60,10 +60,10 @@ func (m *Model) loadRow(id string, open bool) tea.Cmd {
 	}
 }
 
-// isUnlisted reports whether a conversation is in no list until something new comes.
+// isUnlisted reports whether a conversation is left out of the list until its next message.
 func isUnlisted(v client.Conversation) bool { return v.Hidden || v.Archived && v.Unread == 0 }
 
-// put brings a conversation to its place: pinned ones first, then where something happened last.
+// put moves a conversation to its position: pinned ones first, then by last activity.
 func (l *list) put(v client.Conversation) {
 	l.rows = slices.DeleteFunc(l.rows, func(o client.Conversation) bool { return o.ID == v.ID })
 	if isUnlisted(v) {
@@ -95,7 +95,7 @@ func (l *list) move(by int) {
 	}
 }
 
-// unread is how many messages are new, but for muted conversations and the one that is watched.
+// unread counts the unread messages outside the watched conversation. In muted ones only mentions count.
 func (l *list) unread(now time.Time, watched string) (n int) {
 	for i := range l.rows {
 		switch v := &l.rows[i]; {
@@ -109,7 +109,7 @@ func (l *list) unread(now time.Time, watched string) (n int) {
 	return n
 }
 
-// titleOf is what a conversation is called.
+// titleOf returns a conversation's display name.
 func titleOf(v *client.Conversation) string {
 	switch {
 	case v.Type == "self":
@@ -125,7 +125,7 @@ func titleOf(v *client.Conversation) string {
 	return v.ID[:min(10, len(v.ID))] + "…"
 }
 
-// when is the time of a conversation's last message, as short as it can be.
+// when formats the time of a conversation's last message briefly.
 func when(t, now time.Time) string {
 	t = t.In(now.Location())
 	switch day := t.Format(time.DateOnly); {

@@ -13,31 +13,31 @@ type row struct {
 	left, right string
 	head        bool           // a heading
 	paint       string         // how left is painted; "": as it is
-	choose      func() tea.Cmd // what Enter does; nil: nothing can be done with it
+	choose      func() tea.Cmd // handles Enter; nil: not selectable
 	keys        map[string]func() tea.Cmd
 }
 
-// acts reports whether anything can be done with the row.
+// acts reports whether the row has an action.
 func (r row) acts() bool { return r.choose != nil || r.keys != nil }
 
-// menu is a list in place of the thread: to look for something, to choose, to answer a question, to look at.
+// menu is a list that replaces the thread: a search, a choice, a prompt or a page of text.
 type menu struct {
 	title string
 	hint  string                            // below the rows
-	fill  func(typed string) ([]row, error) // runs beside the model, and again when something has changed
-	ask   *textinput.Model                  // what is typed; nil: nothing can be
+	fill  func(typed string) ([]row, error) // runs outside the model, and again after changes
+	ask   *textinput.Model                  // the input field; nil: none
 
 	wide  bool  // it takes the place of the list, too
-	under *menu // what comes back when this one is left
+	under *menu // the menu to return to
 	rows  []row
 	at    int // the chosen row
 	top   int // the first on the screen
 	again bool
 	busy  bool
-	enter bool // was pressed before the rows were there that it is for
+	enter bool // Enter was pressed while the rows were loading
 }
 
-// rowsMsg is what a menu is filled with.
+// rowsMsg delivers a menu's rows.
 type rowsMsg struct {
 	menu  *menu
 	typed string
@@ -45,7 +45,7 @@ type rowsMsg struct {
 	err   error
 }
 
-// asking lets people type into a menu.
+// asking returns an input field for a menu.
 func asking(prompt string) *textinput.Model {
 	in := textinput.New()
 	in.Prompt, in.CharLimit = prompt, 1000
@@ -62,7 +62,7 @@ func (u *menu) typed() string {
 	return strings.TrimSpace(u.ask.Value())
 }
 
-// refill has the rows made again, once at a time.
+// refill reloads the rows. Concurrent requests are merged.
 func (u *menu) refill() tea.Cmd {
 	if u.busy {
 		u.again = true
@@ -90,7 +90,7 @@ func (u *menu) setRows(msg rowsMsg) tea.Cmd {
 	return nil
 }
 
-// choose does what the chosen row is for.
+// choose runs the selected row's action.
 func (u *menu) choose() tea.Cmd {
 	if u.busy {
 		u.enter = true
@@ -102,7 +102,7 @@ func (u *menu) choose() tea.Cmd {
 	return nil
 }
 
-// move goes by rows, over those that nothing can be done with if there are others.
+// move moves the selection, skipping rows without an action.
 func (u *menu) move(by int) {
 	if len(u.rows) == 0 {
 		u.at = 0
@@ -124,7 +124,7 @@ func (u *menu) move(by int) {
 	u.at = at
 }
 
-// key does what a key means in a menu.
+// key handles a key in a menu.
 func (u *menu) key(k Keys, msg tea.KeyPressMsg, height int) tea.Cmd {
 	page := max(height-4, 1)
 	typing := u.ask != nil && msg.Text != ""
@@ -158,7 +158,7 @@ func (u *menu) key(k Keys, msg tea.KeyPressMsg, height int) tea.Cmd {
 	return nil
 }
 
-// input is what is typed or pasted.
+// input passes typed or pasted text to the input field.
 func (u *menu) input(msg tea.Msg) tea.Cmd {
 	if u.ask == nil {
 		return nil
@@ -190,7 +190,7 @@ func (u *menu) view(s screen, theme Theme, width, height int) (lines []string, c
 		room--
 	}
 	room = max(room, 1)
-	if !slices.ContainsFunc(u.rows, row.acts) { // a text: the first line on the screen is the one to move
+	if !slices.ContainsFunc(u.rows, row.acts) { // a page of text scrolls instead
 		u.at = max(min(u.at, len(u.rows)-room), 0)
 		u.top = u.at
 	}

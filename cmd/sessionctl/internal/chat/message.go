@@ -14,10 +14,10 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// gutter is how many cells to the left of what people wrote belong to the program.
+// gutter is the width of the margin that only the program writes to.
 const gutter = 3
 
-// togetherFor is how long messages of one person stand under one name.
+// togetherFor is the longest gap between messages that share a heading.
 const togetherFor = 5 * time.Minute
 
 // painter draws messages.
@@ -27,15 +27,15 @@ type painter struct {
 	now    time.Time
 	me     ident.AccountID
 	width  int
-	quoted map[client.Ref]client.Message // what others answer and is not in the window
+	quoted map[client.Ref]client.Message // quoted messages, also from outside the window
 	chosen int64                         // seq of the message that keys act on
 	fresh  int64                         // seq of the first that is new
 
 	picture func(client.Attachment) tea.Image // its preview and how large it is; the zero Image: none
 }
 
-// message returns the lines of a message, and the pictures that stand over empty ones among them; before is
-// what stands above it, nil if nothing does.
+// message returns a message's lines and the pictures that cover its blank lines. before is the previous
+// message, or nil.
 func (p *painter) message(before, m *client.Message) (lines []string, pictures []tea.Image) {
 	date := func(m *client.Message) string { return m.SentAt.In(p.now.Location()).Format(time.DateOnly) }
 	day := before == nil || date(before) != date(m)
@@ -86,7 +86,7 @@ func (p *painter) message(before, m *client.Message) (lines []string, pictures [
 		}
 		lines = append(lines, p.gutter(sign, m)+p.fit(p.theme.paint(paintDim, p.line(view.File(a))),
 			p.width-gutter))
-		if len(a.Preview) == 0 || m.Request || m.Unverified { // what strangers send is not shown
+		if len(a.Preview) == 0 || m.Request || m.Unverified { // pictures from strangers are not shown
 			continue
 		}
 		if shown := p.picture(a); shown.Image != nil {
@@ -104,7 +104,7 @@ func (p *painter) message(before, m *client.Message) (lines []string, pictures [
 	return lines, pictures
 }
 
-// gutter is what stands before a line of a message.
+// gutter returns the margin of one line of a message.
 func (p *painter) gutter(sign string, m *client.Message) string {
 	paint := paintTick
 	if m.State == client.StateFailed {
@@ -117,7 +117,7 @@ func (p *painter) gutter(sign string, m *client.Message) string {
 	return p.theme.paint(paint, sign) + " "
 }
 
-// heading says who speaks, when, and what there is to know of the message.
+// heading shows a message's author, time and labels.
 func (p *painter) heading(m *client.Message, marks []string) string {
 	name, paint := refs.Say(m.FromName), paintName
 	switch {
@@ -139,7 +139,7 @@ func (p *painter) heading(m *client.Message, marks []string) string {
 	return p.fit(line, p.width)
 }
 
-// marks are what the program says of a message, besides that it mentions somebody.
+// marks returns a message's labels, such as "edited".
 func (p *painter) marks(m *client.Message) (out []string) {
 	for _, k := range []struct {
 		on   bool
@@ -156,7 +156,7 @@ func (p *painter) marks(m *client.Message) (out []string) {
 	return out
 }
 
-// remark is what the program says below or above a message; it may quote others.
+// remark formats a line of the program next to a message. It can contain text from others.
 func (p *painter) remark(sign, text, paint string) (lines []string) {
 	for i, line := range p.text(p.line(text), p.width-gutter) {
 		if i > 0 {
@@ -167,7 +167,7 @@ func (p *painter) remark(sign, text, paint string) (lines []string) {
 	return lines
 }
 
-// quote is the beginning of the message that another one answers.
+// quote returns the start of a quoted message.
 func (p *painter) quote(ref client.Ref) string {
 	m, ok := p.quoted[ref]
 	switch {

@@ -29,7 +29,7 @@ type Options struct {
 	Picture func(preview []byte) image.Image
 }
 
-// pane is where keys go.
+// pane is the part of the screen that has the focus.
 type pane int
 
 const (
@@ -38,7 +38,7 @@ const (
 	choosing // among the messages of the thread
 )
 
-// Model is what the messenger shows.
+// Model is the state of the chat.
 type Model struct {
 	ctx      context.Context // of all calls to the service
 	svc      Service
@@ -48,8 +48,8 @@ type Model struct {
 	alert    func(client.Event) string
 	execute  func(ctx context.Context, args []string) (output string, exit int)
 	picture  func(preview []byte) image.Image
-	pictures map[string]image.Image // that were read, by file
-	cells    tea.ImageSupportMsg    // how large the terminal's are
+	pictures map[string]image.Image // decoded previews, by attachment ID
+	cells    tea.ImageSupportMsg    // the terminal's cell size
 	now      func() time.Time
 	after    func(time.Duration, tea.Msg) tea.Cmd
 
@@ -59,12 +59,12 @@ type Model struct {
 	dir           string // where files are looked for first
 	list          list
 	thread        thread
-	about         client.Conversation // what the list says of the open one
+	about         client.Conversation // the open conversation
 	write         composer
-	drafts        map[string]string // of other conversations, as they were left here
+	drafts        map[string]string // by conversation, as they were last left
 	members       []string          // who can be mentioned in the open one
 	menu          *menu             // in place of the thread; nil: none
-	ahead         []tea.KeyPressMsg // typed behind an Enter that the menu still has to do
+	ahead         []tea.KeyPressMsg // typed while a menu's Enter is pending
 
 	tasks     int      // that are running
 	working   string   // title of the newest of them
@@ -73,9 +73,9 @@ type Model struct {
 	warnings  []string // of operations that have not ended yet
 	online    bool
 	offline   string // why, once that is known
-	away      bool   // the terminal has not the user's attention
+	away      bool   // the terminal does not have the focus
 	typists   map[ident.AccountID]time.Time
-	jobs      []job // what is to be done, in its order
+	jobs      []job // the first one is running
 	quitting  bool
 	signalled bool // quitting cannot be cancelled
 }
@@ -101,7 +101,7 @@ func New(ctx context.Context, svc Service, o Options) *Model {
 	return m
 }
 
-// Init reads what is shown first.
+// Init loads the first screen.
 func (m *Model) Init() tea.Cmd {
 	if m.first == "" {
 		return m.list.load(m)
@@ -148,7 +148,7 @@ func (m *Model) done(msg doneMsg) tea.Cmd {
 	return m.quitIfIdle()
 }
 
-// Update takes in what happened.
+// Update implements tea.Model.
 func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
@@ -198,7 +198,7 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		return m, m.applyWindow(msg)
 	case rowsMsg:
 		if msg.menu != m.menu {
-			msg.menu.enter = false // whoever pressed it has left
+			msg.menu.enter = false // the menu was closed
 		} else if msg.err != nil {
 			m.warn(msg.err.Error())
 		}
@@ -230,7 +230,7 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return m, nil
 }
 
-// noteMsg is something that the user must be told.
+// noteMsg is a warning to show.
 type noteMsg string
 
 // quit exits once all jobs and tasks have ended. A second call exits at once.

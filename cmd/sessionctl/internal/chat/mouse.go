@@ -2,7 +2,7 @@ package chat
 
 import tea "charm.land/bubbletea/v2"
 
-// wheel scrolls what the mouse is over.
+// wheel scrolls the pane under the mouse.
 func (m *Model) wheel(msg tea.MouseWheelMsg) tea.Cmd {
 	by := 3
 	if msg.Button == tea.MouseWheelDown {
@@ -19,7 +19,7 @@ func (m *Model) wheel(msg tea.MouseWheelMsg) tea.Cmd {
 	return nil
 }
 
-// click opens a conversation, does what a row of a menu says, chooses a message, or begins to write.
+// click opens a conversation, activates a menu row, selects a message or focuses the composer.
 func (m *Model) click(msg tea.MouseClickMsg) tea.Cmd {
 	left, one := m.columns()
 	inThread := m.threadHeight()
@@ -43,7 +43,7 @@ func (m *Model) click(msg tea.MouseClickMsg) tea.Cmd {
 	return nil
 }
 
-// click does what the row in a line of the menu says.
+// click activates the row at line y.
 func (u *menu) click(y int) tea.Cmd {
 	y -= 2 // title and line
 	if u.ask != nil {

@@ -11,19 +11,19 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 )
 
-// endMsg is a signal to leave.
+// endMsg asks the model to quit after a signal.
 type endMsg struct{}
 
-// Screen is the terminal that the messenger fills.
+// Screen is the terminal that chat fills.
 type Screen struct {
 	In  io.Reader
 	Out io.Writer
-	Env []string // what its user's environment says of it
-	// Pictures is how it shows them; zero: as it says itself.
+	Env []string // the user's environment
+	// Pictures selects the image protocol; zero: query the terminal.
 	Pictures tea.ImageProtocol
 
-	// One of another process cannot be asked for its size: it has this one, and tells OnResize's function of
-	// new ones. nil: it is here.
+	// A terminal of another process cannot be queried. These give its size, and register a function for size
+	// changes. OnResize is nil for a local terminal.
 	Width, Height int
 	OnResize      func(func(width, height int))
 }
@@ -55,8 +55,7 @@ func Run(ctx context.Context, svc *service.Service, s Screen, o Options) error {
 	return err
 }
 
-// crlfWriter writes to a terminal that bubbletea has not set up itself: it expects that one to begin new lines
-// on the left.
+// crlfWriter turns LF into CR LF, which bubbletea expects of a terminal that it has not configured itself.
 type crlfWriter struct{ io.Writer }
 
 func (w crlfWriter) Write(b []byte) (int, error) {
@@ -66,12 +65,12 @@ func (w crlfWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// ASCII reports whether a terminal with this environment draws nothing but ASCII.
+// ASCII reports whether the locale in an environment lacks UTF-8.
 func ASCII(getenv func(string) string) bool {
 	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
 		if value := strings.ToLower(getenv(name)); value != "" {
 			return !strings.Contains(value, "utf-8") && !strings.Contains(value, "utf8")
 		}
 	}
-	return false // nothing is said: most terminals can
+	return false // most terminals support UTF-8
 }

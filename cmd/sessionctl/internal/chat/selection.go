@@ -12,10 +12,10 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// quickEmoji are the emoji that one key puts on a message.
+// quickEmoji are the reactions on the keys 1 to 6.
 var quickEmoji = []string{"👍", "❤️", "😂", "😮", "😢", "🎉"}
 
-// onMessage does what a key means for the chosen message.
+// onMessage handles a key for the selected message.
 func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 	page := max(m.threadHeight()/3, 1)
 	switch m.keys.in(inLists, msg) {
@@ -74,7 +74,7 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 	return nil
 }
 
-// react puts an emoji on a message, or takes it off if it is there.
+// react toggles a reaction.
 func (m *Model) react(on client.Message, emoji string) tea.Cmd {
 	me := m.account().ID
 	there := slices.ContainsFunc(on.Reactions, func(r client.Reaction) bool {
@@ -101,8 +101,8 @@ func (m *Model) emojiMenu(on client.Message) *menu {
 		}}
 }
 
-// emojiNamed returns the emoji whose names have all words that were typed: those at hand first, then those
-// whose names begin so.
+// emojiNamed returns the emoji whose names contain all typed words. Quick reactions and prefix matches come
+// first.
 func emojiNamed(typed string, most int) (out []gomoji.Emoji) {
 	words := strings.Fields(strings.ToLower(strings.ReplaceAll(typed, "_", " ")))
 	var rest []gomoji.Emoji
@@ -131,7 +131,7 @@ func (m *Model) deleteMenu(chosen client.Message) *menu {
 	_, err := ident.ParseGroupID(chosen.Conversation)
 	return &menu{title: "Delete the message?", hint: "esc leaves it",
 		fill: func(string) (out []row, _ error) {
-			if chosen.Mine || err == nil { // a moderator deletes what others wrote
+			if chosen.Mine || err == nil { // moderators can delete the messages of others
 				out = append(out, way("for everyone", "a mark stays in its place", true))
 			}
 			return append(out, way("for me", "on all my devices", false)), nil

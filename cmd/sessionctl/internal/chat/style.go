@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 )
 
-// Theme is how each part of the screen is painted. The default has the 16 colours that every terminal has and
-// lets its owner choose, so it fits light and dark ones; colour is never the only sign.
+// Theme maps each part of the screen to a style. The default uses the 16 standard colours, so it suits light
+// and dark terminals. Colour is never the only cue.
 type Theme map[string]lipgloss.Style
 
 // The parts that a theme paints.
@@ -19,14 +19,14 @@ const (
 	paintName    = "name"    // of others beside their messages
 	paintMe      = "me"      // the own name
 	paintDim     = "dim"     // times, borders, hints
-	paintTick    = "tick"    // how far a message has come
-	paintUnread  = "unread"  // counts of what is new, the line above it
+	paintTick    = "tick"    // delivery status
+	paintUnread  = "unread"  // unread counts and the unread line
 	paintWarning = "warning" // what needs attention
 	paintChosen  = "chosen"  // the row or message that keys act on
-	paintMention = "mention" // what names this account
+	paintMention = "mention" // mentions of this account
 )
 
-// DefaultTheme returns the colours that hold unless a file says otherwise.
+// DefaultTheme returns the default colours.
 func DefaultTheme() Theme {
 	plain := lipgloss.NewStyle()
 	colour := func(n string) lipgloss.Style { return plain.Foreground(lipgloss.Color(n)) }
@@ -44,7 +44,7 @@ func (t Theme) paint(part, text string) string {
 	return t[part].Inline(true).Render(text)
 }
 
-// screen knows how the terminal measures and what it can draw.
+// screen describes how the terminal measures and draws text.
 type screen struct {
 	method ansi.Method // how many cells a character takes: the terminal says so
 	ascii  bool        // it draws nothing else
@@ -62,7 +62,7 @@ func (s screen) fit(line string, width int) string {
 	return line + strings.Repeat(" ", max(width-n, 0))
 }
 
-// ends puts text at both ends of a line; the one on the left gives way.
+// ends aligns text at both ends of a line, truncating the left part.
 func (s screen) ends(left, right string, width int) string {
 	room := width - s.width(right)
 	if right != "" {
@@ -86,8 +86,8 @@ func (s screen) text(text string, width int) []string {
 	return strings.Split(s.method.Wrap(text, max(width, 1), ""), "\n")
 }
 
-// splitEmoji takes emoji apart that joiners make one of, where the terminal has not said that it joins them: some
-// draw one, others three, and what follows in the line would stand wrong in one of them.
+// splitEmoji splits joined emoji unless the terminal reports that it joins them. Terminals disagree on their
+// width, which would misalign the rest of the line.
 func (s screen) splitEmoji(text string) string {
 	if s.method == ansi.GraphemeWidth || !strings.ContainsFunc(text, joinsEmoji) {
 		return text
@@ -108,12 +108,12 @@ func joinsEmoji(r rune) bool {
 	return r == joiner || r == '\ufe0f' || r >= 0x1f3fb && r <= 0x1f3ff // colours of skin
 }
 
-// inASCII has a character of its own for what the frame is made of.
+// inASCII replaces the frame's symbols for ASCII terminals.
 var inASCII = strings.NewReplacer("│", "|", "─", "-", "…", "~", "✓", "v", "◉", "R", "▸", ">", "·", "-",
 	"●", "*", "○", "o", "↳", ">", "×", "x", "“", `"`, "”", `"`, "📌", "^ ",
 	"▁", ".", "▂", ".", "▃", ":", "▄", ":", "▅", "+", "▆", "+", "▇", "#", "█", "#")
 
-// frame is what goes to the terminal.
+// frame converts a frame to the terminal's character set.
 func (s screen) frame(text string) string {
 	if !s.ascii {
 		return text

@@ -17,7 +17,7 @@ const (
 	ahead = 30
 )
 
-// thread is the part of a conversation around what is looked at.
+// thread is the loaded window of a conversation.
 type thread struct {
 	id       string // of the conversation; "": none is open
 	messages []client.Message
@@ -25,8 +25,7 @@ type thread struct {
 	older    bool // there is more above the window
 	newer    bool // and below it
 
-	// The last line on the screen is that of message bottom, but for its last under lines. Zero is the
-	// newest: what comes is shown at once.
+	// The screen ends with message bottom, less its last under lines. Zero follows the newest message.
 	bottom int64
 	under  int
 
@@ -47,8 +46,8 @@ type windowMsg struct {
 	err      error
 }
 
-// load reads the window around a message, or the newest for 0. One is read at a time: what changes meanwhile
-// has it read again.
+// load loads the window around a message, or the newest one for 0. A request during a load causes another
+// load.
 func (t *thread) load(model *Model, around int64) tea.Cmd {
 	t.around = around
 	if t.loading || t.id == "" {
@@ -82,7 +81,7 @@ func (t *thread) load(model *Model, around int64) tea.Cmd {
 	}
 }
 
-// setWindow takes a window in.
+// setWindow replaces the window.
 func (t *thread) setWindow(w windowMsg) {
 	t.messages, t.quoted = w.messages, w.quoted
 	t.older, t.newer = len(w.messages) == window, false
@@ -202,7 +201,7 @@ func (t *thread) scroll(p *painter, height, by int) (more bool) {
 	return t.older && first < ahead || t.newer && i > len(t.messages)-ahead
 }
 
-// begin has the message at i begin at the top of the screen, if there is enough below it.
+// begin scrolls message i to the top of the screen, as far as possible.
 func (t *thread) begin(p *painter, height, i int) {
 	n := 0
 	for ; ; i++ {
@@ -213,7 +212,7 @@ func (t *thread) begin(p *painter, height, i int) {
 	t.bottom, t.under = t.messages[i].Seq, max(n-height, 0)
 }
 
-// choose moves the mark by messages, up for positive numbers, and has it on the screen.
+// choose moves the selection, up for positive numbers, and scrolls it into view.
 func (t *thread) choose(p *painter, height, by int) (more bool) {
 	if len(t.messages) == 0 {
 		return false
@@ -227,7 +226,7 @@ func (t *thread) choose(p *painter, height, by int) (more bool) {
 	return t.reveal(p, height)
 }
 
-// reveal has the chosen message on the screen.
+// reveal scrolls the selected message into view.
 func (t *thread) reveal(p *painter, height int) (more bool) {
 	i := t.index(t.chosen)
 	if i < 0 {

@@ -20,11 +20,11 @@ const (
 	twoPanes = 72
 	// readable is how wide a thread gets at most: longer lines are hard to read.
 	readable = 120
-	// menuWidth is how wide a menu gets at most: what stands on the right of a row belongs to its left.
+	// menuWidth limits a menu's width, to keep both ends of a row together.
 	menuWidth = 80
 )
 
-// columns returns the width of the list; one: list and thread take turns on the screen.
+// columns returns the width of the list. If one is set, only one of the list and the thread is shown.
 func (m *Model) columns() (left int, one bool) {
 	if m.width < twoPanes || m.menu != nil && m.menu.wide {
 		return 0, true
@@ -41,10 +41,10 @@ func (m *Model) threadWidth() int {
 	return min(m.width-left-2, readable)
 }
 
-// bodyHeight is what the lines below leave.
+// bodyHeight is the height above the notes and the status line.
 func (m *Model) bodyHeight() int { return max(m.height-1-len(m.notes()), 3) }
 
-// notes are the lines that tell the user something.
+// notes returns the lines of the current note.
 func (m *Model) notes() []string {
 	if m.note == "" {
 		return nil
@@ -145,7 +145,7 @@ func (m *Model) View() tea.View {
 	return v
 }
 
-// title tells in the terminal's title what is new.
+// title returns the window title, with the number of unread messages.
 func (m *Model) title() string {
 	name := m.screen.frame(m.screen.line(m.account().Name))
 	if n := m.list.unread(m.now(), m.watched()); n > 0 {
@@ -159,7 +159,7 @@ func (m *Model) listLines(width, height int) []string {
 		height)
 }
 
-// exactly returns height lines: what is missing is empty.
+// exactly pads or truncates lines to height.
 func exactly(lines []string, height int) []string {
 	for len(lines) < height {
 		lines = append(lines, "")
@@ -212,7 +212,7 @@ func (m *Model) right(height int) (lines []string, pictures []tea.Image, cursor 
 	return exactly(lines, height), pictures, cursor
 }
 
-// composerStatus says above the composer what is being written, and what the word at the cursor can become.
+// composerStatus returns the lines above the composer: the edit or reply, attachments and completions.
 func (m *Model) composerStatus() (lines []string) {
 	say := func(text string) {
 		lines = append(lines, m.theme.paint(paintWarning, m.screen.fit(" "+text, m.threadWidth())))
@@ -241,7 +241,7 @@ func (m *Model) composerStatus() (lines []string) {
 	return lines
 }
 
-// heading says whom the conversation is with.
+// heading shows the conversation's name and state.
 func (m *Model) heading(width int) string {
 	var about []string
 	v := &m.about
@@ -275,7 +275,7 @@ func (m *Model) border(width int) string {
 	return m.theme.paint(paintDim, strings.Repeat("─", width))
 }
 
-// status is the last line: the connection, and the keys to begin with.
+// status returns the last line: the connection state and key hints.
 func (m *Model) status() string {
 	left := " ● online"
 	switch {

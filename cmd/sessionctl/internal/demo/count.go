@@ -14,13 +14,13 @@ import (
 // count as lost.
 const lostAfter = 20 * time.Second
 
-// leave ends a user in order; what came to it twice still counts.
+// leave stops a user and keeps its count of duplicates.
 func (s *story) leave(u *testuser.User) {
 	u.Leave()
 	s.doubled += u.Arrived.Doubled()
 }
 
-// allDoubled counts the messages that came twice to anybody.
+// allDoubled counts the duplicates at all users.
 func (s *story) allDoubled() int {
 	n := s.doubled
 	for _, u := range []*testuser.User{s.phone, s.laptop, s.tablet, s.bob, s.carol} {
@@ -31,8 +31,8 @@ func (s *story) allDoubled() int {
 	return n
 }
 
-// arrived waits until all messages have come to a user, at most for lostAfter, and counts those that have not
-// as lost. It returns when each came.
+// arrived waits up to lostAfter for messages to reach a user, and counts the missing ones as lost. It returns
+// the arrival times.
 func (s *story) arrived(u *testuser.User,
 	ids []ident.MessageID) (at map[ident.MessageID]time.Time, lost int, err error) {
 	ctx, cancel := context.WithTimeout(s.ctx, lostAfter)
@@ -43,7 +43,7 @@ func (s *story) arrived(u *testuser.User,
 		switch {
 		case err == nil:
 			at[id] = t
-		case s.ctx.Err() != nil: // nobody waits any more, which says nothing of the message
+		case s.ctx.Err() != nil: // cancelled, so the message is not known to be lost
 			return nil, 0, s.ctx.Err()
 		default:
 			lost++

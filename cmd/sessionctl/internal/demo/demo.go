@@ -43,8 +43,8 @@ type story struct {
 	doubled int // arrivals of messages that had come before, at users who have left
 }
 
-// Run plays the story and prints it on out, until ctx ends. It leaves nothing behind. What was lost or
-// doubled is counted in the answer; if anything was, the answer is followed by an error.
+// Run runs the demo, prints it on out and removes its data. It returns an error after the summary if any
+// message was lost or duplicated.
 func Run(ctx context.Context, out *terminal.Terminal, logger *slog.Logger) error {
 	dir, err := scratch.Make("demo")
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *story) play() error {
 	return nil
 }
 
-// end takes everything down again; the story may have stopped anywhere.
+// end stops whatever the demo has started.
 func (s *story) end() {
 	for _, p := range []*testuser.User{s.phone, s.laptop, s.tablet, s.bob, s.carol} {
 		if p != nil {

@@ -1,4 +1,4 @@
-// Package demo plays a short story on a cluster in this process, with real nodes and real clients, and prints
-// what happens and how long it takes: messages through three relays, several devices of one account, a node
-// killed in the middle of a burst, a group. It counts what arrives, and what is lost or comes twice.
+// Package demo runs a short scenario with real nodes and clients in this process, and prints each step with
+// its duration: messages through three relays, several devices, a node crash and a group. It counts lost and
+// duplicated messages.
 package demo

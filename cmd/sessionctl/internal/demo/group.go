@@ -15,8 +15,7 @@ import (
 
 const groupName = "climbers"
 
-// group has Carol come to a public group of Alice's by its link, and Bob removed from it while his device is
-// off.
+// group has Carol join Alice's public group by a link, and removes Bob while his device is off.
 func (s *story) group() error {
 	s.title("A group, and a link to it")
 	id, err := s.makeGroup()
@@ -88,8 +87,7 @@ func (s *story) inGroup(id ident.GroupID, n int, generation ident.GroupGeneratio
 	return nil
 }
 
-// comeByLink makes Carol's account and has her follow a link of Alice's, which lets her in without Alice's
-// devices.
+// comeByLink creates Carol's account and joins the group by a link, without Alice's devices.
 func (s *story) comeByLink(id ident.GroupID) (client.GroupLink, error) {
 	l, err := s.phone.Group(id).CreateLink(s.ctx, time.Now().Add(time.Hour), 5, 0)
 	if err != nil {
@@ -132,12 +130,12 @@ func (s *story) tellGroup(id ident.GroupID, from *testuser.User, text, where str
 	return sent.ID, took, nil
 }
 
-// shutOut closes the link and removes Bob while his device is off. It returns a message that is written then.
+// shutOut revokes the link and removes Bob while his device is off. It returns a message sent afterwards.
 func (s *story) shutOut(id ident.GroupID, l client.GroupLink) (secret ident.MessageID, err error) {
 	bob := s.bob.Account().ID
 	s.leave(s.bob)
 	s.bob = nil
-	// Who has an open link reads by it, and every member has it.
+	// An open link gives read access, and every member has it.
 	if err := s.phone.Group(id).RevokeLink(s.ctx, l.Serial); err != nil {
 		return secret, fmt.Errorf("close link: %w", err)
 	}
@@ -161,8 +159,8 @@ func (s *story) shutOut(id ident.GroupID, l client.GroupLink) (secret ident.Mess
 	return secret, err
 }
 
-// tryFetch starts Bob's device again, which knows nothing of his removal. It must have heard still, and come
-// by nothing of secret.
+// tryFetch restarts Bob's device, which does not know of his removal. It must still have heard, and must not
+// get secret.
 func (s *story) tryFetch(id ident.GroupID, link string, heard, secret ident.MessageID) error {
 	t := time.Now()
 	c, err := client.Open(s.config("Bob", ""))

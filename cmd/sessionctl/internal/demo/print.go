@@ -99,7 +99,7 @@ func (s *story) summary() error {
 	return nil
 }
 
-// typed is a command as this reader can type it.
+// typed returns a command as the user can type it here.
 func typed(command string) string {
 	program, rest, _ := strings.Cut(command, " ")
 	return cli.Typed(program) + " " + rest

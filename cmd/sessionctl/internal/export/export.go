@@ -1,5 +1,5 @@
-// Package export writes conversations as files that need neither Starling nor a network. What others wrote
-// stays text in each of them: it is escaped, and what cannot be seen is a mark in its place.
+// Package export writes a conversation to files that can be read without Starling or a network. In every
+// format, text from others is escaped and invisible characters are replaced with a visible mark.
 package export
 
 import (
@@ -29,27 +29,25 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Conversation is what is written.
+// Conversation is the content of an export.
 type Conversation struct {
 	Name     string
-	Messages []client.Message // in the order in which they are written
+	Messages []client.Message // in display order
 	Zone     *time.Location   // nil: time.Local
 	Called   func(ident.AccountID) string
-	Picture  func(ident.AccountID) []byte // that an account gave itself; empty: none
+	Picture  func(ident.AccountID) []byte // an account's avatar; empty if it has none
 
-	// Save puts a file into a directory and returns its path, "" if it cannot be had; nil: files are named
-	// only
+	// Save stores an attachment in dir and returns its path, or "" if it is unavailable. If Save is nil,
+	// attachments are only named.
 	Save func(f client.Attachment, dir string) string
 }
 
 func (v Conversation) zone() *time.Location { return cmp.Or(v.Zone, time.Local) }
 
-// Formats are the formats and the names of their files: a page for a browser, text for people, and a message
-// as JSON on each line.
+// Formats maps each format to the name of its file.
 var Formats = map[string]string{"html": "index.html", "md": "conversation.md", "jsonl": "messages.jsonl"}
 
-// Write writes v in one of Formats into a directory, which it makes, and returns the file's name. Errors:
-// Exists (there is such a file), those of the disk.
+// Write writes v into dir, which it creates, and returns the file's path. Errors: Exists; those of the disk.
 func Write(dir, format string, v Conversation) (string, error) {
 	path := filepath.Join(dir, Formats[format])
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -74,7 +72,7 @@ func Write(dir, format string, v Conversation) (string, error) {
 	return path, safefile.Replace(path, b.Bytes())
 }
 
-// filesDir is where files lie beside the messages.
+// filesDir is the subdirectory for attachments.
 const filesDir = "files"
 
 func writeJSON(w io.Writer, v Conversation) error {
@@ -91,27 +89,27 @@ func writeJSON(w io.Writer, v Conversation) error {
 	return nil
 }
 
-// entry is a message in words.
+// entry is a formatted message.
 type entry struct {
 	client.Message
-	Day       string // if it is the first of one
+	Day       string // set for the first message of a day
 	Time      string
 	Who, Text string
-	Marks     []string // what the program says of it
+	Marks     []string // labels such as "edited"
 	Saved     []saved
-	Face      int   // which of the page's pictures shows the author, from 1 on; 0: none does
-	Page      *link // that the text links to
+	Face      int   // number of the author's avatar, from 1; 0: none
+	Page      *link // link preview
 }
 
-// link is a page as the sender of a message saw it.
+// link is a link preview.
 type link struct {
 	URL, Title, About string
 	Picture           template.URL
 }
 
-// saved is a file beside the messages.
+// saved is an exported attachment.
 type saved struct {
-	Path    string // from the page
+	Path    string // relative to the page
 	Picture bool
 }
 
@@ -135,7 +133,7 @@ func (v Conversation) entries() (out []entry) {
 		if l := m.Link; l != nil {
 			e.Page = &link{URL: render.Printable(l.URL), Title: render.Printable(l.Title),
 				About: render.Printable(l.About)}
-			if !m.Request && !m.Unverified { // pictures of strangers are shown nowhere
+			if !m.Request && !m.Unverified { // pictures from strangers are never shown
 				e.Page.Picture = inline(l.Picture)
 			}
 		}
@@ -166,13 +164,13 @@ func writeHTML(w io.Writer, v Conversation) error {
 		"Faces": v.faces(entries), "At": time.Now().In(v.zone()).Format("2 January 2006, 15:04")})
 }
 
-// face is the picture of an author.
+// face is an author's avatar.
 type face struct {
-	No      int // from 1 on
+	No      int // from 1
 	Picture template.URL
 }
 
-// faces returns the pictures of all authors, each once, and notes in the messages which is theirs.
+// faces returns each author's avatar once, and sets Face in the entries.
 func (v Conversation) faces(entries []entry) (all []face) {
 	of := map[ident.AccountID]int{}
 	for i := range entries {
@@ -189,7 +187,7 @@ func (v Conversation) faces(entries []entry) (all []face) {
 	return all
 }
 
-// inline returns a picture as an address that contains it; "": it is none that browsers show.
+// inline returns a picture as a data URL, or "" if browsers cannot show it.
 func inline(picture []byte) template.URL {
 	switch kind := http.DetectContentType(picture); kind {
 	case "image/jpeg", "image/png", "image/gif", "image/webp":
@@ -198,12 +196,12 @@ func inline(picture []byte) template.URL {
 	return ""
 }
 
-// meaning is what Markdown would not show as it is.
+// meaning matches the characters that Markdown interprets.
 var meaning = regexp.MustCompile("[\\\\`*_\\[\\]<>&|~$]|(?m:^([#+=-]|\\d+[.)]))")
 
 func markdown(s string) string {
 	return meaning.ReplaceAllStringFunc(s, func(found string) string {
-		last := len(found) - 1 // of a number at the start of a line, what makes it a list
+		last := len(found) - 1 // in a list number, only the punctuation is escaped
 		return found[:last] + `\` + found[last:]
 	})
 }
@@ -223,7 +221,7 @@ func writeMarkdown(w io.Writer, v Conversation) error {
 			continue
 		}
 		fmt.Fprintf(w, "\n%s **%s**%s\n", e.Time, markdown(e.Who), marks)
-		// A quotation: no line of it can end the message. A backslash breaks the line.
+		// In a block quote, no line can escape from the message. A backslash breaks the line.
 		lines := strings.Split(e.Text, "\n")
 		for i, line := range lines {
 			lines[i] = markdown(strings.TrimSpace(line))

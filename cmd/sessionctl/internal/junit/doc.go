@@ -1,2 +1,2 @@
-// Package junit writes what came of scenarios as a JUnit report, which build servers read.
+// Package junit writes scenario results as a JUnit report.
 package junit

@@ -11,11 +11,11 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// patience is how long a terminal may take to say what it can do; one behind a slow line takes a round trip.
+// patience is how long a terminal has to answer the query, which takes a round trip over ssh.
 const patience = 400 * time.Millisecond
 
-// question asks for the graphics of kitty, for the size of a cell, and for what every terminal answers: with
-// that the answer ends.
+// question queries kitty graphics, the cell size and the device attributes. Every terminal answers the last,
+// which marks the end of the response.
 var question = ansi.KittyGraphics([]byte("AAAA"), "i=31", "s=1", "v=1", "a=q", "t=d", "f=24") +
 	ansi.WindowOp(16) + ansi.RequestPrimaryDeviceAttributes
 
@@ -24,9 +24,8 @@ var (
 	attributes = regexp.MustCompile(`\x1b\[\?([\d;]*)c`)
 )
 
-// Ask returns how the terminal of this process shows pictures, as it says itself. It is to be asked while the
-// cursor is at the beginning of an empty line, and by nobody who reads keys at the same time. getenv is
-// os.Getenv.
+// Ask queries how this process's terminal can show pictures. The cursor must be at the start of an empty
+// line, and nothing else may be reading the terminal.
 func Ask(getenv func(string) string) Screen {
 	if getenv("NO_COLOR") != "" || getenv("TERM") == "dumb" {
 		return Screen{Way: Off}
@@ -34,7 +33,7 @@ func Ask(getenv func(string) string) Screen {
 	return read(ask(question, patience), getenv)
 }
 
-// read understands a terminal's answer. One that says nothing may have told its name to its processes.
+// read parses a terminal's response. Without one, it falls back to the environment.
 func read(answer string, getenv func(string) string) Screen {
 	depth := getenv("COLORTERM")
 	s := Screen{Way: Blocks, Deep: depth == "truecolor" || depth == "24bit"}

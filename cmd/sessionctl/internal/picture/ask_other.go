@@ -4,5 +4,5 @@ package picture
 
 import "time"
 
-// ask returns no answer: terminals here are known by their environment.
+// ask returns no response; on these systems only the environment identifies a terminal.
 func ask(string, time.Duration) string { return "" }

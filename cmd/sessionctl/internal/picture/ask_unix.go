@@ -10,7 +10,7 @@ import (
 	"golang.org/x/term"
 )
 
-// ask writes a question to the terminal and returns the answer; "" if there is none in time.
+// ask writes a query to the terminal and returns the response, or "" after the timeout.
 func ask(question string, patience time.Duration) string {
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
@@ -18,7 +18,7 @@ func ask(question string, patience time.Duration) string {
 	}
 	defer tty.Close()
 	if tty.SetReadDeadline(time.Now().Add(patience)) != nil {
-		return "" // an answer that nobody reads would be typed into the shell
+		return "" // an unread response would be typed into the shell
 	}
 	raw, err := tty.SyscallConn()
 	if err != nil {
@@ -26,7 +26,7 @@ func ask(question string, patience time.Duration) string {
 	}
 	answer := ""
 	_ = raw.Control(func(fd uintptr) {
-		// A process in the background that reads, or changes how keys are read, is stopped.
+		// A background process that reads the terminal or changes its mode is suspended.
 		if front, err := unix.IoctlGetInt(int(fd), unix.TIOCGPGRP); err != nil || front != unix.Getpgrp() {
 			return
 		}
@@ -40,7 +40,7 @@ func ask(question string, patience time.Duration) string {
 	return answer
 }
 
-// exchange reads until the last part of the answer has come.
+// exchange reads until the response is complete.
 func exchange(tty *os.File, question string) (answer string) {
 	if _, err := tty.WriteString(question); err != nil {
 		return ""
@@ -52,6 +52,6 @@ func exchange(tty *os.File, question string) (answer string) {
 		}
 		answer += string(b[:n])
 	}
-	_, _ = tty.WriteString("\r\x1b[K") // some print what they do not know
+	_, _ = tty.WriteString("\r\x1b[K") // some terminals print queries that they do not know
 	return answer
 }

@@ -1,9 +1,9 @@
-// Package picture draws pictures on terminals: with the graphics of kitty where they are known, with sixels,
-// and else with half blocks in colour, two pixels in each cell.
+// Package picture draws pictures in a terminal: with kitty graphics or sixels where available, and otherwise
+// with coloured half blocks.
 //
-// Pictures come from anybody. So nothing of their bytes reaches a terminal: they are decoded within bounds,
-// scaled, and painted anew from their pixels.
+// Pictures are untrusted, so none of their bytes reach the terminal. They are decoded within limits, scaled
+// and encoded again.
 //
-// A command asks its terminal once (Ask) and draws where the cursor is (Screen.Paint). The messenger, which
-// lays out its screen itself, leaves both to bubbletea.
+// A command queries its terminal once with Ask and draws at the cursor with Screen.Paint. Chat leaves both to
+// bubbletea.
 package picture

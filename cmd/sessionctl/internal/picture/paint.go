@@ -15,35 +15,36 @@ import (
 	"github.com/starling-swarm/starling/internal/media"
 )
 
-// Way is how a terminal shows pictures.
+// Way is a method of showing pictures.
 type Way string
 
-// The ways, the best last.
+// The methods, from worst to best.
 const (
 	Off    Way = "off"
-	Blocks Way = "blocks" // half blocks in colour, on every terminal that has colours
+	Blocks Way = "blocks" // coloured half blocks; works on any colour terminal
 	Sixel  Way = "sixel"
 	Kitty  Way = "kitty"
 )
 
-// Ways are the names of all ways.
+// Ways returns the names of all methods.
 func Ways() []string { return []string{string(Off), string(Blocks), string(Sixel), string(Kitty)} }
 
-// Screen is a terminal as far as pictures go. The zero Screen shows none.
+// Screen describes a terminal's support for pictures. The zero Screen shows none.
 type Screen struct {
 	Way  Way
-	Cell image.Point // pixels of a cell; zero: as usual
-	Deep bool        // it has 16 million colours, not 256
+	Cell image.Point // cell size in pixels; zero: the default
+	Deep bool        // supports 24-bit colour
 }
 
-// usualCell is the size of a cell in pixels where a terminal does not say it.
+// usualCell is the default cell size in pixels.
 var usualCell = image.Pt(8, 16)
 
-// MaxSmall is how many pixels a picture may have that came inside of a message or a profile.
+// MaxSmall is the pixel limit of a picture embedded in a message or a profile.
 const MaxSmall = 1 << 20
 
-// Paint returns what draws a picture into at most box cells, indented by two, and ends its last line; "" if
-// the screen shows none or it cannot be read. most is as in media.Shown.
+// Paint returns the escape sequences that draw a picture within box cells, indented by two and followed by a
+// line break. It returns "" if the screen shows no pictures or b cannot be decoded. most is as for
+// media.Shown.
 func (s Screen) Paint(b []byte, box image.Point, most int) string {
 	if s.Way == "" || s.Way == Off {
 		return ""
@@ -99,7 +100,7 @@ func (s Screen) lines(img *image.RGBA, box image.Point) (out []string) {
 	return out
 }
 
-// colour returns what selects a colour: 38 for characters, 48 for what is behind them.
+// colour returns the sequence that selects a colour: 38 for the foreground, 48 for the background.
 func (s Screen) colour(what int, c color.RGBA) string {
 	if s.Deep {
 		return fmt.Sprintf("%d;2;%d;%d;%d", what, c.R, c.G, c.B)
@@ -107,7 +108,7 @@ func (s Screen) colour(what int, c color.RGBA) string {
 	return fmt.Sprintf("%d;5;%d", what, ansi.Convert256(c))
 }
 
-// fit returns the largest size of the shape of a picture that is in a box, and not larger than the picture.
+// fit scales a size down to fit in a box, keeping its aspect ratio.
 func fit(size, box image.Point) image.Point {
 	if size.X > box.X {
 		size = image.Pt(box.X, size.Y*box.X/size.X)

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Device finds what a person typed for a device of the account.
+// Device resolves a device's label, ID or ID prefix.
 func (f Finder) Device(ctx context.Context, s string) (client.Device, error) {
 	d, err := f.Client.ResolveDevice(ctx, s)
 	if errors.Is(err, fault.NotFound) {
@@ -25,14 +25,14 @@ func (f Finder) Device(ctx context.Context, s string) (client.Device, error) {
 	return d, nil
 }
 
-// PlainCode reads a code of a device that a person typed: it undoes the grouping and the look-alikes of
-// Crockford's base 32.
+// PlainCode normalizes a typed device code. It removes hyphens and maps the look-alike letters of Crockford's
+// base 32.
 func PlainCode(s string) string {
 	s = strings.ToUpper(strings.ReplaceAll(ident.Pasted(s), "-", ""))
 	return strings.NewReplacer("O", "0", "I", "1", "L", "1").Replace(s)
 }
 
-// SplitCode prints a code in two halves, easier to read aloud.
+// SplitCode formats a code in two halves, for reading aloud.
 func SplitCode(code string) string {
 	if len(code) != 8 {
 		return code

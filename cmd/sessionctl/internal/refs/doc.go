@@ -1,6 +1,6 @@
-// Package refs finds what people refer to: a peer by a name, an ID or a link, a group, one of its members, a
-// device, a message; and says what things are called in return. What fits nothing, or several, is an error
-// with the nearest names and with what to type.
+// Package refs resolves the names, IDs and links that users type for peers, groups, members, devices and
+// messages, and formats names for display. An unknown or ambiguous reference yields an error with
+// suggestions.
 //
-// A Finder asks the open client of a profile; the rules of matching are functions of the names alone.
+// A Finder reads from an open client. The matching rules are pure functions of the names.
 package refs

@@ -14,23 +14,22 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// IsGroupLink reports whether s is a link by which people join a group.
+// IsGroupLink reports whether s is a link for joining a group.
 func IsGroupLink(s string) bool {
 	_, ok := ident.PastedLink(s, groups.LinkPrefix)
 	return ok
 }
 
-// minIDDigits is how much of an ID names a group, or somebody in one, 03 or 05 included.
+// minIDDigits is the shortest ID prefix that names a group or a member, including the leading 03 or 05.
 const minIDDigits = 8
 
-// Group reads what a person typed for a group: its name or a unique beginning of it, with or without # in
-// front, its ID or the first 8 digits of it. Groups that this account is in come first, then those that
-// invite it, then those that are over.
+// Group resolves a group's name (with or without #), a unique prefix of it, or at least 8 digits of its ID.
+// It prefers current groups, then invitations, then former groups.
 func (f Finder) Group(ctx context.Context, s string) (client.Group, error) {
 	return f.group(ctx, s, isIn, isInvited, isOver)
 }
 
-// Invitation is Group for the verbs that answer an invitation: groups that invite this account come first.
+// Invitation is like Group, but prefers invitations.
 func (f Finder) Invitation(ctx context.Context, s string) (client.Group, error) {
 	return f.group(ctx, s, isInvited, isIn, isOver)
 }
@@ -60,7 +59,7 @@ func (f Finder) group(ctx context.Context, s string, order ...func(client.Group)
 	return client.Group{}, e
 }
 
-// groupsCalled returns the groups that s can mean, of the first kind in order that has one.
+// groupsCalled returns the groups that match s, from the first category that has any.
 func groupsCalled(all []client.Group, s string, order ...func(client.Group) bool) (found []client.Group) {
 	for _, of := range order {
 		var kind []client.Group
@@ -83,8 +82,7 @@ func groupsCalled(all []client.Group, s string, order ...func(client.Group) bool
 	return nil
 }
 
-// meant returns the places of those whom s can mean: it is their ID, or else what they are called, or else
-// the beginning of their ID.
+// meant returns the indexes that match s: by full ID, else by name, else by ID prefix.
 func meant(s string, ids []string, called []naming.Called) (found []int) {
 	digits := ident.PastedID(s)
 	if i := slices.Index(ids, digits); i >= 0 {
@@ -105,7 +103,7 @@ func isInvited(g client.Group) bool { return g.Status == client.GroupInvited }
 func isOver(g client.Group) bool    { return IsOver(g.Status) }
 func isIn(g client.Group) bool      { return !isInvited(g) && !isOver(g) }
 
-// IsOver reports whether this account has nothing to do with a group any more.
+// IsOver reports whether the account is no longer in a group with this status.
 func IsOver(s client.GroupStatus) bool {
 	return s == client.GroupLeft || s == client.GroupRemoved || s == client.GroupDisbanded
 }

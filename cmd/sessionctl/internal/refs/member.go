@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// Member reads what a person typed for somebody in a group, or to be added to it: a name, an ID, the
-// beginning of one. Contacts who are not in the group count as well: a member must not pass for one of them.
+// Member resolves a name, an ID or an ID prefix for a current or future member of g. Contacts outside the
+// group are candidates too, so that a member cannot impersonate one.
 func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.AccountID, error) {
 	people := PeopleOf(ctx, f.Client, g)
 	contacts, err := f.Client.People(ctx)
@@ -54,7 +54,7 @@ func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.Acc
 	return id, err
 }
 
-// peopleCalled returns those whom s can mean.
+// peopleCalled returns the people who match s.
 func peopleCalled(people []Named, s string) (found []Named) {
 	ids, called := make([]string, len(people)), make([]naming.Called, len(people))
 	for i, p := range people {
@@ -66,7 +66,7 @@ func peopleCalled(people []Named, s string) (found []Named) {
 	return found
 }
 
-// Members reads several.
+// Members calls Member for each name.
 func (f Finder) Members(ctx context.Context, g client.Group,
 	all []string) (out []ident.AccountID, err error) {
 	for _, s := range all {

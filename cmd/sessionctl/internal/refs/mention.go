@@ -10,15 +10,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// mention is a place in a text, @ included, and whom it may mean.
+// mention is a span of text, including the @, and the accounts that it matches.
 type mention struct {
 	from, to int
 	who      []ident.AccountID
 }
 
-// findMentions finds what follows an @: the longest name that fits, as a whole, else the first word of names.
-// What the user calls somebody comes before what people call themselves. Upper and lower case are the same.
-// An @ within a word, as in mail addresses, begins none.
+// findMentions finds the mentions in a text. After an @ it takes the longest whole name, or else a first
+// name, ignoring case. Nicknames take precedence. An @ inside a word, as in a mail address, is not a mention.
 func findMentions(text string, people []Named) (out []mention) {
 	for i := 0; i < len(text); i++ {
 		if text[i] != '@' {
@@ -35,8 +34,8 @@ func findMentions(text string, people []Named) (out []mention) {
 	return out
 }
 
-// mentionAt returns whom the name after the @ at from means. A name that somebody took after the user had
-// accepted them does not take away what was the first word of somebody else's: both are meant then.
+// mentionAt matches the name after the @ at from. If a contact renames themselves to another's first name
+// after being accepted, both match, so the name cannot be hijacked.
 func mentionAt(from int, text string, people []Named) mention {
 	nick := func(p *Named) string { return p.Nick }
 	name := func(p *Named) string { return p.Name }
@@ -65,7 +64,7 @@ func mentionAt(from int, text string, people []Named) mention {
 	return m
 }
 
-// longest fills in who has the longest name that stands at m.from.
+// longest extends m with the people whose names are the longest match at m.from.
 func (m mention) longest(text string, people []Named, name func(*Named) string) mention {
 	for i := range people {
 		p, name := &people[i], name(&people[i])
@@ -85,7 +84,7 @@ func (m mention) longest(text string, people []Named, name func(*Named) string) 
 
 func inWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_' }
 
-// cutFold returns s without prefix; upper and lower case are the same.
+// cutFold is strings.CutPrefix, ignoring case.
 func cutFold(s, prefix string) (rest string, ok bool) {
 	n := 0
 	for range prefix {
@@ -98,7 +97,7 @@ func cutFold(s, prefix string) (rest string, ok bool) {
 	return s[n:], true
 }
 
-// Mentioned returns whom a text names, each once, and the names that fit several.
+// Mentioned returns the accounts that a text mentions, each once, and the ambiguous mentions.
 func Mentioned(text string, people []Named) (who []ident.AccountID, unclear []string) {
 	seen := map[ident.AccountID]bool{}
 	for _, m := range findMentions(text, people) {
@@ -113,7 +112,7 @@ func Mentioned(text string, people []Named) (who []ident.AccountID, unclear []st
 	return who, unclear
 }
 
-// Highlight paints what names somebody.
+// Highlight applies paint to each mention.
 func Highlight(text string, people []Named, paint func(string) string) string {
 	var b strings.Builder
 	at := 0

@@ -20,12 +20,12 @@ func (f Finder) Message(ctx context.Context, ref string) (client.Message, error)
 	return f.message(ctx, ref, nil)
 }
 
-// OwnMessage is Message that prefers the account's own messages.
+// OwnMessage is like Message, but prefers the account's own messages.
 func (f Finder) OwnMessage(ctx context.Context, ref string) (client.Message, error) {
 	return f.message(ctx, ref, func(m client.Message) bool { return m.Mine })
 }
 
-// MessageIn is Message that prefers the conversations with the named peers.
+// MessageIn is like Message, but prefers the conversations with the named peers.
 func (f Finder) MessageIn(ctx context.Context, ref string, peers []string) (client.Message, error) {
 	return f.message(ctx, ref, func(m client.Message) bool {
 		return slices.ContainsFunc(peers, func(name string) bool {
@@ -35,8 +35,8 @@ func (f Finder) MessageIn(ctx context.Context, ref string, peers []string) (clie
 	})
 }
 
-// MessageToDelete is Message that wants the author of somebody else's message if its ID is shared. Otherwise
-// a moderator who deletes a spammer's copy by its ID would delete the original.
+// MessageToDelete is like OwnMessage, but requires the author if others share the ID. Otherwise a moderator
+// who deletes a spammer's copy by its ID would delete the original.
 func (f Finder) MessageToDelete(ctx context.Context, ref string) (client.Message, error) {
 	found, err := f.messages(ctx, ref)
 	if err != nil {
@@ -114,7 +114,7 @@ func ambiguous(ref string, found []client.Message) error {
 	return e
 }
 
-// lastMessage is the newest message that somebody wrote: what happened to a group is none.
+// lastMessage returns the newest message that is not a group notice.
 func (f Finder) lastMessage(ctx context.Context, ref string) (client.Message, error) {
 	newest := client.Filter{Newest: true}
 	if _, name, ok := strings.Cut(ref, ":"); ok {

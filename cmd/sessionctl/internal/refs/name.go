@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// ContactName is what a contact is called here: petname, own name, or the ID.
+// ContactName returns a contact's nickname, their own name, or their short ID.
 func ContactName(p client.Contact) string {
 	switch {
 	case p.Nick != "":
@@ -21,17 +21,17 @@ func ContactName(p client.Contact) string {
 	return ShortAccount(p.ID)
 }
 
-// NameCells is how many cells of a terminal a name has at most in lines and tables.
+// NameCells is the maximum width of a name in lines and tables.
 const NameCells = 30
 
-// Say is a name among words of the program: see naming.Spoken. A long one is cut, so that it never goes on in
-// the next line.
+// Say formats a name for use in a sentence; see naming.Spoken. A long name is truncated so that it cannot
+// wrap.
 func Say(name string) string {
 	return naming.Spoken(render.Shorten(render.Printable(name), NameCells))
 }
 
-// Cell is a name in a table, where the program's marks stand in brackets after it: one with brackets of its
-// own is in quotes.
+// Cell formats a name for a table. A name with parentheses is quoted, so that it cannot imitate the labels
+// that follow it.
 func Cell(name string) string {
 	if strings.Contains(name, "(") {
 		return Say(name)
@@ -39,7 +39,7 @@ func Cell(name string) string {
 	return render.Shorten(name, NameCells)
 }
 
-// SayGroup is GroupLabel among words of the program.
+// SayGroup formats a group's name for use in a sentence.
 func SayGroup(g client.Group) string {
 	if g.Name == "" {
 		return GroupLabel(g)
@@ -47,7 +47,7 @@ func SayGroup(g client.Group) string {
 	return "#" + Say(g.Name)
 }
 
-// GroupLabel is what a group is called here.
+// GroupLabel returns a group's name with # in front, or its short ID.
 func GroupLabel(g client.Group) string {
 	if g.Name == "" {
 		return g.ID.Short() + "…"
@@ -55,7 +55,7 @@ func GroupLabel(g client.Group) string {
 	return "#" + g.Name
 }
 
-// GroupArg is how a group is named on the command line of the group verbs.
+// GroupArg returns the argument that names a group in a command.
 func GroupArg(g client.Group) string {
 	if g.Name == "" {
 		return g.ID.String()
@@ -63,7 +63,7 @@ func GroupArg(g client.Group) string {
 	return g.Name
 }
 
-// Called is what an account is called here: petname, own name, or the beginning of its ID.
+// Called returns an account's nickname, its own name, or its short ID.
 func Called(ctx context.Context, c *client.Client, id ident.AccountID) string {
 	if acc := c.Account(); acc.ID == id && acc.Name != "" {
 		return acc.Name
@@ -74,7 +74,7 @@ func Called(ctx context.Context, c *client.Client, id ident.AccountID) string {
 	return ShortAccount(id)
 }
 
-// PeerLabel is what somebody, or a group, is called among words of the program.
+// PeerLabel formats the name of an account or a group for use in a sentence.
 func PeerLabel(ctx context.Context, c *client.Client, peer ident.Peer) string {
 	switch id := peer.(type) {
 	case ident.GroupID:
@@ -90,7 +90,7 @@ func PeerLabel(ctx context.Context, c *client.Client, peer ident.Peer) string {
 	return peer.Short() + "…"
 }
 
-// Named is somebody and what they are called.
+// Named is an account with its names.
 type Named struct {
 	ID ident.AccountID
 	naming.Called
@@ -101,7 +101,7 @@ func Names(ctx context.Context, c *client.Client) func(ident.AccountID) string {
 	return func(id ident.AccountID) string { return Called(ctx, c, id) }
 }
 
-// PeopleOf are all that have to do with a group, as they are called.
+// PeopleOf returns a group's members, and its pending and banned accounts, with their names.
 func PeopleOf(ctx context.Context, c *client.Client, g client.Group) (out []Named) {
 	contacts := map[ident.Peer]naming.Called{}
 	if all, err := c.People(ctx); err == nil {
@@ -139,5 +139,5 @@ func PeopleOf(ctx context.Context, c *client.Client, g client.Group) (out []Name
 	return out
 }
 
-// ShortAccount is an account ID cut to what people compare at a glance.
+// ShortAccount abbreviates an account ID.
 func ShortAccount(id ident.AccountID) string { return id.String()[:10] + "…" }

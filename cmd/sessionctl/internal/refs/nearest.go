@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Nearest returns the candidates that a person who typed s most likely meant, best first, at most three. A
-// prefix is always near; otherwise the edit distance counts, and only a third of the letters may differ.
+// Nearest returns up to three candidates that s may be a misspelling of, best first. A candidate matches if s
+// is its prefix, or if at most a third of the letters differ.
 func Nearest(s string, candidates []string) []string {
 	type scored struct {
 		name string

@@ -14,12 +14,11 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Finder finds what a person typed. Errors, with the nearest names and with what to type instead: NotFound
-// for what is not there; wrong usage (exit code 2) for what fits several, or is no reference at all; those of
-// the client.
+// A Finder resolves references. Its errors carry suggestions: NotFound for an unknown reference, and a usage
+// error (exit code 2) for an ambiguous or malformed one.
 type Finder struct {
 	Client *client.Client
-	Self   string // how the profile is called on the command line: "sessionctl -p alice"
+	Self   string // the command prefix for hints: "sessionctl -p alice"
 
 	// Only, if not empty, lists the IDs of the conversations in which peers and messages can be found. Peers
 	// must then be given by full ID, and errors reveal nothing about other conversations.
@@ -34,8 +33,7 @@ func (f Finder) checkAllowed(s string) error {
 	return fault.New(fault.Denied, "", "%q is not the full ID of one of the token's conversations", s)
 }
 
-// Peer reads what a person typed for a conversation to write to: me, the name of a contact or of a group that
-// this account is in, an ID, a link. Who is not found is answered with the nearest names.
+// Peer resolves a conversation that can be written to: "me", a contact, a joined group, an ID or a link.
 func (f Finder) Peer(ctx context.Context, s string) (ident.Peer, error) {
 	if err := f.checkAllowed(s); err != nil {
 		return nil, err
@@ -51,7 +49,7 @@ func (f Finder) Peer(ctx context.Context, s string) (ident.Peer, error) {
 	return nil, f.noPeer(ctx, s, err, f.Client.Peers)
 }
 
-// Account is Peer for verbs that are about people.
+// Account is like Peer, but rejects groups.
 func (f Finder) Account(ctx context.Context, s string) (ident.AccountID, error) {
 	if err := cmp.Or(f.checkAllowed(s), f.noGroup(s)); err != nil {
 		return ident.AccountID{}, err
@@ -63,8 +61,8 @@ func (f Finder) Account(ctx context.Context, s string) (ident.AccountID, error) 
 	return id, f.noPeer(ctx, s, err, f.Client.People)
 }
 
-// AnyPeer is Peer for verbs that tell nobody anything: if no contact and no group is called so, the names of
-// requests, invitations and blocked people count as well.
+// AnyPeer is like Peer, but falls back to requests, invitations and blocked accounts. It is for operations
+// that send nothing to the peer.
 func (f Finder) AnyPeer(ctx context.Context, s string) (ident.Peer, error) {
 	p, err := f.Peer(ctx, s)
 	if errors.Is(err, fault.NotFound) {
@@ -75,7 +73,7 @@ func (f Finder) AnyPeer(ctx context.Context, s string) (ident.Peer, error) {
 	return p, err
 }
 
-// AnyAccount is AnyPeer for verbs that are about people.
+// AnyAccount is like AnyPeer, but rejects groups.
 func (f Finder) AnyAccount(ctx context.Context, s string) (ident.AccountID, error) {
 	id, err := f.Account(ctx, s)
 	if errors.Is(err, fault.NotFound) {
@@ -87,8 +85,7 @@ func (f Finder) AnyAccount(ctx context.Context, s string) (ident.AccountID, erro
 	return id, err
 }
 
-// Requester reads what a person typed for somebody who wrote and is no contact: first as the list of requests
-// has it.
+// Requester is like Account, but prefers the senders of requests.
 func (f Finder) Requester(ctx context.Context, s string) (ident.AccountID, error) {
 	if err := cmp.Or(f.checkAllowed(s), f.noGroup(s)); err != nil {
 		return ident.AccountID{}, err
@@ -106,8 +103,7 @@ func (f Finder) Requester(ctx context.Context, s string) (ident.AccountID, error
 	return id, e
 }
 
-// stranger returns who is called so and is no contact, or a group that invites this account; nil if there is
-// none. The error is for several.
+// stranger returns the non-contact or the inviting group with the name s, or nil. It fails if s is ambiguous.
 func (f Finder) stranger(ctx context.Context, s string) (ident.Peer, error) {
 	p, err := f.Client.ResolveStranger(ctx, s)
 	switch {
@@ -119,7 +115,7 @@ func (f Finder) stranger(ctx context.Context, s string) (ident.Peer, error) {
 	return nil, f.noPeer(ctx, s, err, f.Client.Strangers)
 }
 
-// noGroup refuses what names a group.
+// noGroup returns an error if s names a group.
 func (f Finder) noGroup(s string) error {
 	if !strings.HasPrefix(s, "#") && !isGroupID(s) {
 		return nil
@@ -134,7 +130,7 @@ func isGroupID(s string) bool {
 	return err == nil
 }
 
-// noPeer is the error of a peer that was not found, or of a name that several can be meant by.
+// noPeer returns the error for an unknown or ambiguous peer.
 func (f Finder) noPeer(ctx context.Context, s string, err error,
 	among func(context.Context) ([]client.NamedPeer, error)) *cli.Error {
 	e := cli.Fail("no such peer "+strings.TrimSpace(render.Printable(s)), err)

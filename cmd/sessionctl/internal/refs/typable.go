@@ -5,11 +5,11 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// maxCompletions is how many names a shell is offered: what to type is looked for in all names, for each.
+// maxCompletions limits the completions, because each one is checked against all names.
 const maxCompletions = 200
 
-// Completions returns what to type for those whose name begins with begin, as a shell completes it: the name if
-// it means nobody else, otherwise the ID, with the name as its description.
+// Completions returns shell completions for the peers whose names have the given prefix. An ambiguous name is
+// completed as the ID, with the name as its description.
 func Completions(all []client.NamedPeer, begin string) (out []string) {
 	called := make([]naming.Called, len(all))
 	for i := range all {

@@ -1,8 +1,8 @@
-// Package render is how text, tables, times and colours look on a terminal.
+// Package render formats text, tables, times and colours for a terminal.
 //
-// Whatever other people wrote goes through Printable or PrintableText before it is printed, tables do that by
-// themselves: a name must not move the cursor, recolour what follows or hide what a line says. Colour is
-// never the only sign of something, and a Style whose writer is no terminal adds none.
+// Text from other people must go through Printable or PrintableText, so that it cannot move the cursor,
+// change colours or hide output. Tables do this themselves. Colour is never the only cue, and a Style for a
+// writer that is not a terminal adds none.
 //
-// The package knows nothing of Starling: it takes strings, numbers and times, and gives back text.
+// The package depends on no Starling types.
 package render

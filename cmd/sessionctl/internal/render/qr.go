@@ -6,7 +6,7 @@ import (
 	"github.com/mdp/qrterminal/v3"
 )
 
-// WriteQR draws text for a camera.
+// WriteQR draws text as a QR code.
 func WriteQR(w io.Writer, text string) {
 	qrterminal.GenerateWithConfig(text, qrterminal.Config{
 		Level: qrterminal.L, Writer: w, HalfBlocks: true, QuietZone: 2,

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/term"
 )
 
-// IsTerminal reports whether w (or r) is a terminal that may be drawn on.
+// IsTerminal reports whether a reader or a writer is a terminal that supports escape sequences.
 func IsTerminal(stream any) bool {
 	if _, _, _, ok := remoteTerminal(stream); ok {
 		return true
@@ -24,7 +24,7 @@ func remoteTerminal(stream any) (columns, lines int, colour, ok bool) {
 	return 0, 0, false, false
 }
 
-// Room is how many cells a line of the terminal w has, and how many lines; 0 if it is none.
+// Room returns the size of the terminal w in cells, or zeros if w is not a terminal.
 func Room(w io.Writer) (columns, lines int) {
 	if columns, lines, _, ok := remoteTerminal(w); ok {
 		return columns, lines
@@ -37,8 +37,7 @@ func Room(w io.Writer) (columns, lines int) {
 	return columns, lines
 }
 
-// Style colours words for people; without colour it returns them as they are, so that colour is never the
-// only sign.
+// Style adds colours to text. The zero Style returns text unchanged.
 type Style struct{ on bool }
 
 // StyleFor returns the style for w: colour only on a terminal, and never with NO_COLOR.
@@ -59,20 +58,20 @@ func (s Style) wrap(code, text string) string {
 	return "\x1b[" + code + "m" + text + "\x1b[0m"
 }
 
-// Bold is for what a reader looks for first: IDs, names, titles.
+// Bold marks IDs, names and titles.
 func (s Style) Bold(t string) string { return s.wrap("1", t) }
 
-// Dim is for what can be skipped.
+// Dim marks secondary information.
 func (s Style) Dim(t string) string { return s.wrap("2", t) }
 
-// Green is for what has worked.
+// Green marks success.
 func (s Style) Green(t string) string { return s.wrap("32", t) }
 
-// Yellow is for what needs attention or time.
+// Yellow marks warnings and pending states.
 func (s Style) Yellow(t string) string { return s.wrap("33", t) }
 
-// Red is for danger.
+// Red marks danger.
 func (s Style) Red(t string) string { return s.wrap("31", t) }
 
-// Cyan is for what stands out without meaning good or bad.
+// Cyan highlights text without implying success or failure.
 func (s Style) Cyan(t string) string { return s.wrap("36", t) }

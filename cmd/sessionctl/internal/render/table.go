@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Table is rows of aligned columns under a heading, two spaces apart.
+// A Table has aligned columns under a heading.
 type Table struct {
 	head []string
 	rows [][]string
@@ -15,8 +15,8 @@ type Table struct {
 // NewTable returns a table with a heading and no rows.
 func NewTable(head ...string) *Table { return &Table{head: head} }
 
-// Row adds a row of at most as many cells as the heading has. Text in it is made printable, with one space
-// between words: no cell can pass for two.
+// Row adds a row with at most as many cells as the heading. It makes the text printable and collapses spaces,
+// so that one cell cannot look like two.
 func (t *Table) Row(cells ...string) {
 	for i, c := range cells {
 		cells[i] = Printable(strings.Join(strings.Fields(c), " "))

@@ -9,16 +9,16 @@ import (
 	"github.com/starling-swarm/starling/internal/plain"
 )
 
-// Printable makes text that other people wrote safe for a line on a terminal: see package plain.
+// Printable makes untrusted text safe to print within a line; see package plain.
 func Printable(s string) string { return plain.Line(s) }
 
-// PrintableText is Printable for message bodies: line breaks and tabs stay.
+// PrintableText is like Printable, but keeps line breaks and tabs.
 func PrintableText(s string) string { return plain.Text(s) }
 
-// cells measures text as a terminal draws it, whatever the language of the machine.
+// cells measures text independently of the locale.
 var cells = &runewidth.Condition{StrictEmojiNeutral: true}
 
-// Width is how many cells of a terminal a line takes.
+// Width returns the width of a line in terminal cells.
 func Width(s string) int { return cells.StringWidth(s) }
 
 // Shorten shortens s to n cells with an ellipsis.
@@ -29,8 +29,8 @@ func Shorten(s string, n int) string {
 	return cells.Truncate(s, n, "") + "…"
 }
 
-// Fold breaks lines that are longer than width cells, and begins every line but the first with indent. The
-// first line has before cells less. Width 0 is that of no terminal: nothing is broken then.
+// Fold wraps text at width cells and indents every line but the first, which has before cells less room.
+// Width 0 disables wrapping.
 func Fold(text string, width, before int, indent string) string {
 	if width > 0 {
 		text = strings.ReplaceAll(text, "\t", "    ")
@@ -66,10 +66,10 @@ func Wrap(text string, width int) (lines []string) {
 	return lines
 }
 
-// Quote is an argument as a shell takes it.
+// Quote quotes an argument for a shell.
 func Quote(s string) string { return plain.Arg(s) }
 
-// Count prints a number of things: "1 member", "3 members".
+// Count formats a count with its noun: "1 member", "3 members".
 func Count(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
@@ -77,7 +77,7 @@ func Count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// Size prints a number of bytes for people: "812 B", "2.3 MB".
+// Size formats a number of bytes: "812 B", "2.3 MB".
 func Size(n int64) string {
 	v, units := float64(n), []string{"kB", "MB", "GB", "TB"}
 	if n < 1000 {

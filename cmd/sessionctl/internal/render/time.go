@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Seconds prints a duration for people: milliseconds below a second, otherwise seconds with one digit.
+// Seconds formats a duration in milliseconds or, from one second on, in seconds.
 func Seconds(d time.Duration) string {
 	switch {
 	case d < 10*time.Millisecond:
@@ -16,7 +16,7 @@ func Seconds(d time.Duration) string {
 	return fmt.Sprintf("%.1f s", d.Seconds())
 }
 
-// Ago prints how long before now t lies, for tables.
+// Ago formats the age of t for a table.
 func Ago(t, now time.Time) string {
 	if t.IsZero() {
 		return "never"
@@ -33,7 +33,7 @@ func Ago(t, now time.Time) string {
 	}
 }
 
-// Day prints a time of which only the day is known.
+// Day formats a time that is only precise to the day.
 func Day(t, now time.Time) string {
 	day := t.UTC().Format(time.DateOnly)
 	switch {
@@ -45,7 +45,7 @@ func Day(t, now time.Time) string {
 	return day
 }
 
-// Clock prints the time of a message: the hour today, the date before.
+// Clock formats a past time in now's zone. It includes the date unless that is today.
 func Clock(t, now time.Time) string {
 	t = t.In(now.Location())
 	if t.YearDay() == now.YearDay() && t.Year() == now.Year() {
@@ -54,7 +54,7 @@ func Clock(t, now time.Time) string {
 	return t.Format("2006-01-02 15:04")
 }
 
-// Until prints a time to come: the hour today, the date later.
+// Until is like Clock for a future time.
 func Until(t, now time.Time) string {
 	t = t.In(now.Location())
 	if t.Format(time.DateOnly) == now.Format(time.DateOnly) {
@@ -66,5 +66,5 @@ func Until(t, now time.Time) string {
 // Minute formats t as a date and time of day in the given zone.
 func Minute(t time.Time, zone *time.Location) string { return t.In(zone).Format("2006-01-02 15:04") }
 
-// Milliseconds prints milliseconds for people.
+// Milliseconds is Seconds for a number of milliseconds.
 func Milliseconds(ms float64) string { return Seconds(time.Duration(ms * float64(time.Millisecond))) }

@@ -20,9 +20,8 @@ import (
 // linkTimeout bounds fetching the cluster file that a link names.
 const linkTimeout = 10 * time.Second
 
-// LoadCluster reads the cluster file that name means: "" is the current context, else a link, a context, or a
-// file. Errors: NotFound without such a context or file, Invalid for what is no cluster file or link,
-// Unavailable if no node that a link names gives the file out before ctx ends.
+// LoadCluster loads a cluster file by link, context name or path; "" is the current context. Errors:
+// NotFound; Invalid for a malformed file or link; Unavailable if none of a link's nodes responds.
 func LoadCluster(ctx context.Context, home, name string) (*directory.ClusterFile, error) {
 	if directory.IsLink(name) {
 		return followLink(ctx, name)
@@ -30,7 +29,7 @@ func LoadCluster(ctx context.Context, home, name string) (*directory.ClusterFile
 	return readCluster(home, name)
 }
 
-// readCluster is LoadCluster for what lies on this machine.
+// readCluster is LoadCluster for contexts and paths.
 func readCluster(home, name string) (*directory.ClusterFile, error) {
 	path, err := clictx.Resolve(home, name)
 	if err != nil {
@@ -43,8 +42,7 @@ func readCluster(home, name string) (*directory.ClusterFile, error) {
 	return directory.ParseClusterFile(body)
 }
 
-// followLink fetches the cluster file from the nodes that the link names; the link's ID decides whether it is
-// right.
+// followLink fetches the cluster file from the link's nodes and checks it against the link's ID.
 func followLink(ctx context.Context, text string) (*directory.ClusterFile, error) {
 	link, err := directory.ParseLink(text)
 	if err != nil {
@@ -67,7 +65,7 @@ func followLink(ctx context.Context, text string) (*directory.ClusterFile, error
 }
 
 // ClusterFile loads the cluster that the user named, or that of the current context. Errors: those of
-// LoadCluster, with what to type.
+// LoadCluster, with hints.
 func (s *Session) ClusterFile(ctx context.Context) (*directory.ClusterFile, error) {
 	cf, err := LoadCluster(ctx, s.Home, s.Cluster)
 	switch {
@@ -89,7 +87,7 @@ func (s *Session) ClusterFile(ctx context.Context) (*directory.ClusterFile, erro
 // nodeConn is a connection to one node's client listener.
 type nodeConn = grpc.ClientConnInterface
 
-// askNodes puts a question to all nodes at once and returns the first answer.
+// askNodes calls all nodes concurrently and returns the first successful result.
 func askNodes[T any](ctx context.Context, nodes []directory.Bootstrap,
 	ask func(context.Context, nodeConn) (T, error)) (answer T, err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -118,7 +116,7 @@ func askNodes[T any](ctx context.Context, nodes []directory.Bootstrap,
 		if r.err == nil {
 			return r.answer, nil
 		}
-		if !errors.Is(err, fault.ErrVersion) { // says more than that another node is down
+		if !errors.Is(err, fault.ErrVersion) { // a version error is more useful than a connection error
 			err = r.err
 		}
 	}
@@ -146,11 +144,11 @@ func completeDirectory(ctx context.Context, cf *directory.ClusterFile) (*directo
 	})
 }
 
-// clusterPoll is how often waitCluster asks again.
+// clusterPoll is the retry interval of WaitCluster.
 const clusterPoll = 200 * time.Millisecond
 
-// WaitCluster asks until the cluster answers with a complete, signed directory. Errors: that of ctx, joined
-// with the last answer; fault.ErrVersion at once.
+// WaitCluster polls until the cluster serves a complete, signed directory. Errors: ctx's, joined with the
+// last failure; fault.ErrVersion at once.
 func WaitCluster(ctx context.Context, cf *directory.ClusterFile) (*directory.Directory, error) {
 	poll := time.NewTicker(clusterPoll)
 	defer poll.Stop()

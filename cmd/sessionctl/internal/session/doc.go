@@ -1,6 +1,6 @@
-// Package session opens a profile and connects it: which directory and which cluster, how long to wait, what
-// to finish before the profile is closed, and what to type when it does not work.
+// Package session opens a profile and connects it to its cluster. It handles the profile's lock and socket,
+// timeouts, syncing before an operation, flushing after one, and the hints in related errors.
 //
-// A Session serves one profile at a time. It prints nothing: a Reporter is told what is waited for, and
-// OnEvent sees what the client says. Its methods are for one caller at a time.
+// A Session serves one profile and one goroutine. It prints nothing: progress and warnings go to a Reporter,
+// and events to OnEvent.
 package session

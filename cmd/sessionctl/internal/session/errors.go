@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// NoProfile is the error of a profile without an account.
+// NoProfile returns the error for a profile without an account.
 func (s *Session) NoProfile() error {
 	e := cli.Fail("no profile "+s.Profile,
 		fault.New(fault.NotFound, "open profile", "there is no account in it yet"))
@@ -25,7 +25,7 @@ func (s *Session) NoProfile() error {
 	return e
 }
 
-// OpenError is the error of a profile that does not open.
+// OpenError adds a description and hints to an error from opening the profile.
 func (s *Session) OpenError(err error) error {
 	if client.IsBusy(err) {
 		e := &cli.Error{What: "profile " + s.Profile + " is in use", Code: "STO-101", Exit: cli.ExitBusy,
@@ -47,17 +47,17 @@ func (s *Session) OpenError(err error) error {
 	return cli.Fail("open profile "+s.Profile, err)
 }
 
-// FinalError returns the error of a command that ended with err, which may be nil, in the light of what became
-// of the profile's files meanwhile: what a damaged profile answers is no answer.
+// FinalError returns the error that a command reports, given its own error, which can be nil. Damage to the
+// profile and a full disk take precedence, because they make any result unreliable.
 func (s *Session) FinalError(ctx context.Context, err error) error {
 	if s.Client != nil && s.Client.Damage() != nil {
 		err = s.Client.Damage()
 	} else if cause := context.Cause(ctx); err != nil && client.IsDiskFull(cause) {
-		err = cause // why the command was ended
+		err = cause // it cancelled the command
 	}
 	var damage *client.Damage
 	var file *fs.PathError
-	var ours *fault.Error // errors of output and of files that the user names are none
+	var ours *fault.Error // excludes errors from output and from the user's files
 	switch {
 	case errors.Is(err, fault.ErrVersion):
 		e := cli.Describe(err)
@@ -71,7 +71,7 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 		return &cli.Error{What: "the disk is full", Cause: errors.New("there is no room for the profile"),
 			Code: "STO-104",
 			Exit: cli.ExitFailed, Try: []string{"df -h " + s.ProfileDir() + "   # make room, then try again"}}
-	case errors.Is(err, fault.Internal) && errors.As(err, &file): // of the profile: others are no bug of ours
+	case errors.Is(err, fault.Internal) && errors.As(err, &file): // a file of the profile
 		return &cli.Error{What: "profile " + s.Profile + " cannot be used", Cause: file, Code: "STO-105",
 			Exit: cli.ExitFailed, Try: []string{"ls -la " + s.ProfileDir() + "   # it must be yours, and writable"}}
 	case errors.Is(err, fault.Denied) && s.RemovedHints() != nil:
@@ -84,14 +84,13 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 	return err
 }
 
-// NetworkError is the error of what needs a cluster that has not answered. It has one exit code, whoever lost
-// patience first, the client or the user; what was sent or changed here leaves with the next command that
-// gets through.
+// NetworkError returns the error for an unreachable cluster. Its exit code is the same whether the client
+// gave up or the user's timeout expired.
 func NetworkError(what string, cause error, try ...string) *cli.Error {
 	return &cli.Error{What: what, Cause: explainTimeout(cause), Exit: cli.ExitNetwork, Try: try}
 }
 
-// explainTimeout says in a person's words that time was up.
+// explainTimeout replaces a context's deadline error with a readable one.
 func explainTimeout(cause error) error {
 	if errors.Is(cause, context.DeadlineExceeded) && !errors.Is(cause, fault.ErrVersion) {
 		return fault.New(fault.Unavailable, "", "the cluster has not answered in time")
@@ -99,7 +98,8 @@ func explainTimeout(cause error) error {
 	return cause
 }
 
-// WrapError gives errors of the network their "try" lines.
+// WrapError names the operation in err, and adds hints for network errors and revoked devices. It returns nil
+// for nil.
 func (s *Session) WrapError(what string, err error) error {
 	var e *cli.Error
 	if err == nil || errors.As(err, &e) {
@@ -118,8 +118,8 @@ func (s *Session) WrapError(what string, err error) error {
 	return cli.Fail(what, err, s.NetworkHints()...)
 }
 
-// RemovedHints says what to type on a device that is no longer part of its account, or is it in another copy
-// of the profile; nothing on any other.
+// RemovedHints returns hints for a device that was revoked or superseded by a copy of its profile, and nil
+// for any other.
 func (s *Session) RemovedHints() []string {
 	if s.Client == nil {
 		return nil
@@ -140,8 +140,8 @@ func (s *Session) RemovedHints() []string {
 	return nil
 }
 
-// NetworkHints says what to type when no node answers. A profile belongs to one cluster for ever: a new one
-// on the same machine, even under the same name, is another cluster.
+// NetworkHints returns hints for an unreachable cluster. A profile belongs to one cluster permanently, so a
+// cluster that was created again, even under the same name, does not serve it.
 func (s *Session) NetworkHints() []string {
 	if s.Client != nil {
 		acc := s.Client.Account()

@@ -18,56 +18,54 @@ import (
 )
 
 const (
-	// defaultTimeout bounds what a command waits for, unless the user or the command says otherwise.
+	// DefaultTimeout limits a command's waits unless the user or the command sets another limit.
 	DefaultTimeout = 15 * time.Second
 
-	// patienceBeyond makes the deadline, and not the client's patience with a silent cluster, end a wait
-	// whose length the user chose.
+	// patienceBeyond extends the client's own timeout, so that a timeout set by the user expires first.
 	patienceBeyond = time.Minute
 )
 
 var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
 
-// ValidProfile reports whether a profile may be called name: 1 to 64 letters, digits, dots, hyphens and
+// ValidProfile reports whether name is a valid profile name: 1 to 64 letters, digits, dots, hyphens and
 // underscores.
 func ValidProfile(name string) bool { return validName.MatchString(name) }
 
-// Reporter is told what a session waits for and what a person should know.
+// A Reporter receives progress and warnings.
 type Reporter interface {
-	// Waiting says that something is under way; stop takes that back and may be called more than once.
+	// Waiting shows an activity until stop is called. stop can be called more than once.
 	Waiting(what string) (stop func())
-	// Warn says something that matters although nothing has failed.
+	// Warn reports a problem that is not an error.
 	Warn(format string, args ...any)
 }
 
-// Session is one profile, and the client on it once it is open. Set the exported fields before the first
-// call.
+// A Session is a profile and, once that is open, its client. Set the exported fields before the first call.
 type Session struct {
 	Home    string // directory of all profiles and contexts
 	Profile string // name of the profile
 	Program string // how the program is typed, for hints; "": sessionctl
 	Cluster string // file, link or context that the user named; "": the profile's own, or the current context
 
-	// Label is what the user calls this device; "": PROFILE@HOST, or the host's name in the default profile.
+	// Label names this device; "": PROFILE@HOST, or the host name for the default profile.
 	Label   string
-	Timeout time.Duration // how long the user wants to wait; 0: as long as each operation thinks right
+	Timeout time.Duration // set by the user; 0: each operation's default
 	Logger  *slog.Logger  // nil: nothing is logged
 	Report  Reporter      // must be set before the first call that waits
 	OnEvent func(context.Context, *client.Client,
-		client.Event) // sees every event of a connected client; may be nil
-	// Fail ends the command because the profile's files fail it; nil: it is not ended
+		client.Event) // receives every event of the running client; can be nil
+	// Fail, if set, cancels the command when the client stops or the disk is full.
 	Fail        context.CancelCauseFunc
-	LongRunning bool // the command outlasts a full disk
+	LongRunning bool // a full disk does not cancel the command
 
-	// Password opens the profile; "": Unlock is asked for it once, if the profile has one
+	// Password opens the profile. If it is empty and the profile needs one, Unlock is called once.
 	Password string
 	Unlock   func(*client.Locked) (string, error)
 
 	Client    *client.Client // the open client; nil before and after
-	Forwarded bool           // Client was given, runs, and stays open: see Host
-	Dir       string         // where a guest's names of files begin; "": in this process's directory
+	Forwarded bool           // another session owns and runs Client: see Fork
+	Dir       string         // base of relative paths; "": the working directory
 
-	// Yields lets a wait for the profile end once the process that has it answers others; Yielded is set then.
+	// Yields makes a wait for the lock end as soon as its holder serves the socket. Yielded is then set.
 	Yields, Yielded bool
 
 	SyncMode SyncMode
@@ -85,7 +83,7 @@ func (s *Session) Fork(report Reporter) *Session {
 		Client: s.Client, Forwarded: true, caughtUp: s.caughtUp}
 }
 
-// Path is where a file lies that the user named.
+// Path resolves a path that the user typed.
 func (s *Session) Path(name string) string {
 	if s.Dir == "" || filepath.IsAbs(name) {
 		return name
@@ -93,10 +91,10 @@ func (s *Session) Path(name string) string {
 	return filepath.Join(s.Dir, name)
 }
 
-// ProfilesDir is where all profiles lie, each in a directory of its name.
+// ProfilesDir returns the directory that contains all profiles.
 func (s *Session) ProfilesDir() string { return filepath.Join(s.Home, "profiles") }
 
-// ProfileDir is the directory of this profile.
+// ProfileDir returns the directory of this profile.
 func (s *Session) ProfileDir() string { return filepath.Join(s.ProfilesDir(), s.Profile) }
 
 // ProfileNames returns the profiles of this home, sorted.
@@ -114,7 +112,7 @@ func (s *Session) ProfileNames() []string {
 	return names
 }
 
-// Self is how this profile is called on the command line, for hints: "sessionctl -p alice".
+// Self returns the command prefix for hints, such as "sessionctl -p alice".
 func (s *Session) Self() string {
 	self := cmp.Or(s.Program, "sessionctl")
 	if s.Profile == "default" {
@@ -123,7 +121,7 @@ func (s *Session) Self() string {
 	return self + " -p " + s.Profile
 }
 
-// Other is Self with a profile that is not there yet.
+// Other is like Self, but names an unused profile.
 func (s *Session) Other() string {
 	there := s.ProfileNames()
 	for n := 2; ; n++ {
@@ -133,7 +131,7 @@ func (s *Session) Other() string {
 	}
 }
 
-// Deadline returns ctx bounded by what the user wants to wait, or by own if they did not say.
+// Deadline limits ctx to the user's timeout, or to own if there is none.
 func (s *Session) Deadline(ctx context.Context, own time.Duration) (context.Context, context.CancelFunc) {
 	if s.Timeout > 0 {
 		own = s.Timeout
@@ -141,8 +139,8 @@ func (s *Session) Deadline(ctx context.Context, own time.Duration) (context.Cont
 	return context.WithTimeout(ctx, own)
 }
 
-// Config returns the client configuration of a profile that is to get an account: the cluster must be named
-// somehow. Errors: those of ClusterFile.
+// Config returns the client configuration for creating an account, which requires a cluster. Errors: those of
+// ClusterFile.
 func (s *Session) Config(ctx context.Context) (client.Config, error) {
 	cfg := s.config()
 	cf, err := s.ClusterFile(ctx)
@@ -155,7 +153,7 @@ func (s *Session) Config(ctx context.Context) (client.Config, error) {
 	return cfg, err
 }
 
-// config is the configuration of a profile that knows its cluster.
+// config returns the client configuration of an existing profile.
 func (s *Session) config() client.Config {
 	cfg := client.Config{Dir: s.ProfileDir(), Logger: s.Logger}
 	if s.Timeout > 0 {
@@ -164,11 +162,11 @@ func (s *Session) config() client.Config {
 	return cfg
 }
 
-// Open opens the profile for local work; nothing is sent or fetched. A cluster that the user named refreshes
-// what the profile knows of its own. Commands of one profile take turns. Errors: NotFound without an account
-// in the profile; those of ClusterFile and of client.Open, with what to type.
+// Open locks and opens the profile without connecting. If the user named a cluster, it updates the profile's
+// copy of the cluster file. Errors, with hints: NotFound if the profile has no account; those of ClusterFile
+// and client.Open.
 func (s *Session) Open(ctx context.Context) (*client.Client, error) {
-	if s.Client != nil { // a guest's, or open already
+	if s.Client != nil { // forwarded, or already open
 		return s.Client, nil
 	}
 	if _, err := os.Stat(s.ProfileDir()); errors.Is(err, os.ErrNotExist) {
@@ -194,11 +192,11 @@ func (s *Session) Open(ctx context.Context) (*client.Client, error) {
 	return s.Client, nil
 }
 
-// lockPoll is how often a command looks whether the one before it has left the profile.
+// lockPoll is how often a command retries the profile's lock.
 const lockPoll = 20 * time.Millisecond
 
-// WithLock calls open with the profile's password, and repeats it while another command has the profile, for as
-// long as the user wants to wait. Errors: those of open and of Unlock; ctx's.
+// WithLock calls open with the profile's password, and retries until the timeout while another command holds
+// the profile. Errors: those of open and Unlock; ctx's.
 func (s *Session) WithLock(ctx context.Context, open func(password string) error) error {
 	err := s.retryWhileBusy(ctx, func() error { return open(s.Password) })
 	var locked *client.Locked

@@ -1,4 +1,3 @@
-// Package terminal is the conversation of a command with whoever runs it: answers, notes, progress, questions
-// and the recovery phrase. It knows which of them a person sees, which a script reads, and which nobody may
-// be asked.
+// Package terminal handles a command's interaction with its user: results, warnings, progress, prompts,
+// passwords and the recovery phrase. It adapts each to terminals, pipes and JSON output.
 package terminal

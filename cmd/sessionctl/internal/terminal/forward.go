@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Screen returns the terminal that a command can fill, which is at both ends of it; nil if there is none.
+// Screen returns stdin and stdout if both are terminals, and otherwise nil.
 func (t *Terminal) Screen() (in, out *os.File) {
 	in, _ = t.In.(*os.File)
 	if out = cli.NewOutput(t.Out).Screen(); in == nil || out == nil || !term.IsTerminal(int(in.Fd())) {
@@ -60,7 +60,7 @@ func (t *Terminal) ForwardInput(send func(sessionapi.CommandInput) error) (resto
 	}, nil
 }
 
-// ResetModes switches off what a program that filled the terminal leaves on when it dies.
+// ResetModes turns off the terminal modes that a full-screen program leaves on when it dies.
 func ResetModes(out io.Writer) {
 	_, _ = io.WriteString(out, ansi.ResetModifyOtherKeys+ansi.PopKittyKeyboard(1)+
 		ansi.ResetModeSynchronizedOutput+ansi.ResetModeUnicodeCore+ansi.ResetModeMouseButtonEvent+

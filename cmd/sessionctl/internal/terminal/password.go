@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// ReadPassword reads a password from a file, or without showing it from whoever sits at the terminal. Errors:
-// wrong usage, with flag as what is missing, if nobody can be asked; Invalid (the file, an empty password).
+// ReadPassword reads a password from a file or, without echo, from the terminal. Errors: a usage error that
+// names flag if there is no terminal; Invalid for an unreadable file or an empty password.
 func (t *Terminal) ReadPassword(question, file, flag string) (string, error) {
 	if file != "" {
 		return process.ReadSecret(t.Process, file)
@@ -30,7 +30,7 @@ func (t *Terminal) ReadPassword(question, file, flag string) (string, error) {
 	return string(b), err
 }
 
-// NewPassword is ReadPassword for one that is chosen now, which people type twice.
+// NewPassword is like ReadPassword, but prompts twice.
 func (t *Terminal) NewPassword(question, file, flag string) (string, error) {
 	first, err := t.ReadPassword(question, file, flag)
 	if err != nil || file != "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// WritePhrase prints a recovery phrase for people: numbered, four words a line, so that a pen can follow it.
+// WritePhrase prints a recovery phrase for copying by hand: numbered, four words to a line.
 func WritePhrase(w io.Writer, st render.Style, text string) {
 	words := strings.Fields(text)
 	for i := 0; i < len(words); i += 4 {
@@ -62,7 +62,7 @@ func (t *Terminal) ReadPhrase(file string) (string, error) {
 	return strings.Join(words, " "), nil
 }
 
-// MaxPhraseBytes bounds what is read: 24 words of at most 8 letters with numbers and spaces are far below it.
+// MaxPhraseBytes limits the input for a phrase. It is far more than 24 numbered words need.
 const MaxPhraseBytes = 4096
 
 func readWords(r io.Reader) (string, error) {
@@ -88,8 +88,8 @@ func wordsOf(line string) []string {
 	return out
 }
 
-// CheckPhrase says exactly what is wrong with a phrase, and what was probably meant. The words themselves
-// never reach an error's text, except the one that is no word of the list.
+// CheckPhrase validates a phrase and suggests corrections. An error quotes only a word that is not in the
+// word list.
 func CheckPhrase(words string) error {
 	_, err := phrase.Decode(words)
 	if err == nil {

@@ -15,11 +15,11 @@ const (
 	spinEvery = 120 * time.Millisecond
 	barAfter  = 2 * time.Second
 	barWidth  = 24
-	lineEvery = 10 * time.Second // where nothing can be drawn
+	lineEvery = 10 * time.Second // if stderr is not a terminal
 )
 
-// Waiting shows that something is under way: a spinner on a terminal once it takes longer than 200 ms, a
-// plain line every 10 s elsewhere. The returned function removes it.
+// Waiting shows an activity until stop is called: a spinner on a terminal after 200 ms, and otherwise a line
+// every 10 s.
 func (t *Terminal) Waiting(what string) (stop func()) {
 	return t.show(
 		func(spinner byte, took time.Duration) string {
@@ -29,8 +29,8 @@ func (t *Terminal) Waiting(what string) (stop func()) {
 	)
 }
 
-// Progress is waiting for something that is counted: once it takes over 2 s a terminal shows a bar with
-// amount, speed and time left. count is asked whenever it is drawn. The returned function removes it.
+// Progress is like Waiting, but after 2 s shows a bar with the amount, the speed and the time left. It calls
+// count for each update.
 func (t *Terminal) Progress(what string, count func() (done, total int, unit string)) (stop func()) {
 	return t.show(
 		func(spinner byte, took time.Duration) string {
@@ -46,7 +46,7 @@ func (t *Terminal) Progress(what string, count func() (done, total int, unit str
 	)
 }
 
-// ProgressOfBytes is Progress for bytes. As long as there is nothing to count it only waits.
+// ProgressOfBytes is Progress for bytes. It behaves like Waiting while the total is zero.
 func (t *Terminal) ProgressOfBytes(what string, count func() (done, total int64)) (stop func()) {
 	say := func(took time.Duration) (string, bool) {
 		done, total := count()
@@ -77,7 +77,7 @@ func (t *Terminal) ProgressOfBytes(what string, count func() (done, total int64)
 	)
 }
 
-// show draws over and over on a terminal, and prints a line now and then elsewhere, until stop is called.
+// show redraws a line on a terminal, or periodically prints one elsewhere, until stop is called.
 func (t *Terminal) show(draw func(spinner byte, took time.Duration) string,
 	line func(took time.Duration) string) (stop func()) {
 	if t.Quiet || t.JSON {
@@ -121,7 +121,7 @@ func bar(done, total int) string {
 	return "[" + strings.Repeat("#", n) + strings.Repeat(".", barWidth-n) + "]"
 }
 
-// amount says how far something is, how fast it goes and how long the rest takes at that speed.
+// amount formats the progress, the speed and the estimated time left.
 func amount(done, total int, unit string, took time.Duration) string {
 	s := fmt.Sprintf("%d of %d %s", done, total, unit)
 	if done <= 0 || took <= 0 {

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Confirm asks a person to type word before something is lost; Yes answers it. Errors: wrong usage if nobody
-// can be asked, cancelled (exit code 11) if the answer is another word.
+// Confirm asks the user to type word before data is lost, unless Yes is set. Errors: a usage error if there
+// is no terminal; cancelled (exit code 11) for any other answer.
 func (t *Terminal) Confirm(question, word string) error {
 	if t.Yes {
 		return nil
@@ -30,8 +30,8 @@ func (t *Terminal) Confirm(question, word string) error {
 	return nil
 }
 
-// Agree asks before something that others notice. Without a terminal, or with Yes, the command itself is the
-// answer. Errors: cancelled (exit code 11) if the answer is not yes.
+// Agree asks a yes-or-no question. With Yes, or without a terminal, running the command counts as agreement.
+// Errors: cancelled (exit code 11) unless the answer is yes.
 func (t *Terminal) Agree(question string) error {
 	if t.Yes || t.JSON || t.NoInput || !t.CannotPrompt && !render.IsTerminal(t.In) {
 		return nil

@@ -2,5 +2,5 @@
 
 package terminal
 
-// watchSize does nothing: no signal tells of a new size here.
+// watchSize does nothing on systems without a signal for size changes.
 func watchSize(func()) (stop func()) { return func() {} }

@@ -8,16 +8,16 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Arrivals remembers when each message came, and how often. The zero value is ready to use, by several
-// goroutines.
+// Arrivals records when each message arrived, and counts duplicates. The zero value is ready for concurrent
+// use.
 type Arrivals struct {
 	mu    sync.Mutex
 	first map[ident.MessageID]time.Time
-	again int           // messages that came once more
+	again int           // duplicates
 	more  chan struct{} // closed at the next first arrival; nil while nobody waits
 }
 
-// Add records that message id came.
+// Add records the arrival of a message.
 func (a *Arrivals) Add(id ident.MessageID, at time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -35,8 +35,7 @@ func (a *Arrivals) Add(id ident.MessageID, at time.Time) {
 	}
 }
 
-// Await returns when message id came first; it waits for it until ctx ends, and then returns the error of
-// ctx.
+// Await waits for a message and returns the time of its first arrival. Errors: ctx's.
 func (a *Arrivals) Await(ctx context.Context, id ident.MessageID) (time.Time, error) {
 	for {
 		a.mu.Lock()
@@ -57,7 +56,7 @@ func (a *Arrivals) Await(ctx context.Context, id ident.MessageID) (time.Time, er
 	}
 }
 
-// Doubled counts arrivals of messages that had come before.
+// Doubled returns the number of duplicates.
 func (a *Arrivals) Doubled() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -1,3 +1,3 @@
-// Package testuser runs clients inside this process, for the demo and the benchmarks, and remembers when
-// which message reached them.
+// Package testuser runs clients in this process for the demo and the benchmarks, and records when messages
+// reach them.
 package testuser

@@ -12,14 +12,13 @@ import (
 type User struct {
 	*client.Client
 	Name    string                  // "Alice's phone"
-	Arrived Arrivals                // what reached it, and when
+	Arrived Arrivals                // incoming messages
 	Links   chan client.PendingLink // devices that ask to be linked
 	stop    context.CancelFunc
 	ended   chan struct{}
 }
 
-// New makes an account called account with cfg, and connects it. Errors: those of client.Create, and that of
-// ctx.
+// New creates an account and connects it. Errors: those of client.Create; ctx's.
 func New(ctx context.Context, name, account string, cfg client.Config) (u *User, phrase string, err error) {
 	c, phrase, err := client.Create(ctx, cfg, account)
 	if err != nil {
@@ -33,7 +32,7 @@ func New(ctx context.Context, name, account string, cfg client.Config) (u *User,
 	return u, phrase, nil
 }
 
-// Run runs an open client until Leave, and watches its events. The client is the user's from now on.
+// Run takes over an open client, and runs it until Leave.
 func Run(name string, c *client.Client) *User {
 	ctx, stop := context.WithCancel(context.Background())
 	u := &User{
@@ -67,7 +66,7 @@ func (u *User) watch(ctx context.Context, events *client.Subscription) {
 	}
 }
 
-// Leave ends the client in order and closes it.
+// Leave stops the client cleanly and closes it.
 func (u *User) Leave() {
 	u.stop()
 	<-u.ended

@@ -14,25 +14,23 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Alerts says what a person must be told of events, each thing once. The zero value but for Self is ready to
-// use.
+// Alerts turns events into warnings for the user, and reports each condition once. Only Self must be set.
 type Alerts struct {
-	Self    string         // how the profile is called on the command line: "sessionctl -p alice"
+	Self    string         // the command prefix for hints: "sessionctl -p alice"
 	Zone    *time.Location // nil: time.Local
-	Joining bool           // the command itself answers why a group cannot be joined
+	Joining bool           // the command reports a failed join itself
 
 	told sync.Map // of groupAlert
 }
 
-// groupAlert is something about a group that the user is told once.
+// groupAlert identifies a warning about a group that was already shown.
 type groupAlert struct {
 	group ident.GroupID
 	what  string
 	who   ident.AccountID
 }
 
-// groupWarning says what of a group waits for this user's word: an invitation, somebody who can come back
-// only with an admin's approval.
+// groupWarning reports an invitation, or a returning member who needs this admin's approval.
 func (a *Alerts) groupWarning(ctx context.Context, c *client.Client, id ident.GroupID) string {
 	g, err := c.Group(id).Get(ctx)
 	if err != nil {
@@ -59,8 +57,8 @@ func (a *Alerts) groupWarning(ctx context.Context, c *client.Client, id ident.Gr
 	return ""
 }
 
-// invited says that a contact has put this account into a group; "" for other notices, and for an invitation
-// that waits for an answer: groupWarning says what to type.
+// invited reports that a contact has added this account to a group. It returns "" for other notices, and for
+// open invitations, which groupWarning reports.
 func (a *Alerts) invited(ctx context.Context, c *client.Client, m *client.Message) string {
 	id, err := ident.ParseGroupID(m.Conversation)
 	if err != nil || m.Notice == nil || m.Notice.Kind != client.NoticeInvited ||
@@ -76,17 +74,16 @@ func (a *Alerts) invited(ctx context.Context, c *client.Client, m *client.Messag
 		render.Quote(refs.GroupArg(g)))
 }
 
-// Text says in a person's words what happened to the account's or a contact's safety, and what to type; ""
-// for events that need no words.
+// Text returns the warning for an event, with the commands to type. It returns "" if none is needed.
 func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) string {
 	me := a.Self
 	switch {
 	case e.Kind == client.EventNotice && e.Message != nil:
-		return a.invited(ctx, c, e.Message) // else a line of a group's conversation
+		return a.invited(ctx, c, e.Message) // other notices appear in the conversation
 	case e.Kind == client.EventNotice && a.Joining && e.Group != nil && !isMember(ctx, c, *e.Group):
 		return ""
 	case e.Kind == client.EventNotice:
-		return render.PrintableText(e.Text) // it can quote what others are called
+		return render.PrintableText(e.Text) // it can contain names chosen by others
 	case e.Kind == client.EventDisk && e.Cause != nil:
 		return "the disk is full: nothing that comes can be kept. It goes on by itself once there is room"
 	case e.Kind == client.EventDisk:
@@ -135,7 +132,7 @@ func (a *Alerts) deviceWarning(ctx context.Context, c *client.Client, e *client.
 		return fmt.Sprintf("a device was removed from the account: %s device list", me)
 	case "linked":
 		if e.Device == acc.Device || e.By != nil && *e.By == acc.Device {
-			return "" // whoever did it knows
+			return "" // this device did it
 		}
 		label := e.Device.String()[:8]
 		if ds, err := c.Devices(ctx); err == nil {
@@ -158,7 +155,7 @@ func (a *Alerts) deviceWarning(ctx context.Context, c *client.Client, e *client.
 	return ""
 }
 
-// nameOf is what the contact of an event is called.
+// nameOf returns the display name of an event's contact.
 func (a *Alerts) nameOf(ctx context.Context, c *client.Client, e client.Event) string {
 	contacts, err := c.Contacts(ctx)
 	if err == nil {

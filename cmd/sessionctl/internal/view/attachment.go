@@ -13,13 +13,13 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// shortFileID is what a file is called on the command line.
+// shortFileID returns the reference to an attachment for commands.
 func shortFileID(m client.Message, i int) string {
 	return fmt.Sprintf("%s.%d", sessionapi.ShortRef(m), i+1)
 }
 
-// WriteAttachments prints the link and the files of a message, each in a line below it that no text can have.
-// draw draws a preview below it; nil: none is drawn.
+// WriteAttachments prints a message's link preview and attachments, in lines that message text cannot
+// imitate. If draw is not nil, it draws the preview pictures.
 func WriteAttachments(w io.Writer, st render.Style, m client.Message, draw func(io.Writer, []byte)) {
 	if m.Link != nil {
 		title := render.Printable(refs.Say(render.Shorten(m.Link.Title, 80)))
@@ -40,7 +40,7 @@ func WriteAttachments(w io.Writer, st render.Style, m client.Message, draw func(
 	}
 }
 
-// File says what there is to know of a file before it is fetched.
+// File describes an attachment in one line.
 func File(a client.Attachment) string {
 	line := refs.Say(a.Name) + "  " + render.Size(int64(a.Size))
 	switch {

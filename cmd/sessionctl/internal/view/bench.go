@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// WriteDeliver prints how long messages took to an online recipient.
+// WriteDeliver prints the result of "bench deliver".
 func WriteDeliver(w io.Writer, d sessionapi.BenchDeliver) {
 	fmt.Fprintf(w, "deliver: %d messages of %d B through 3 relays, %s\n", d.N, d.Size, d.Cluster)
 	t := render.NewTable("P50", "P90", "P99", "MAX", "MEAN", "TO GUARD", "FROM GUARD")
@@ -18,7 +18,7 @@ func WriteDeliver(w io.Writer, d sessionapi.BenchDeliver) {
 	t.Write(w)
 }
 
-// WriteStore prints how many stores a second were acknowledged.
+// WriteStore prints the result of "bench store".
 func WriteStore(w io.Writer, d sessionapi.BenchStore) {
 	fmt.Fprintf(w, "store: bodies of %d B, acknowledged on disk by a majority, through 3 relays, %s\n",
 		d.Size,
@@ -31,7 +31,7 @@ func WriteStore(w io.Writer, d sessionapi.BenchStore) {
 	t.Write(w)
 }
 
-// WriteFileBench prints how fast a file came to another device.
+// WriteFileBench prints the result of "bench file".
 func WriteFileBench(w io.Writer, d sessionapi.BenchFile) {
 	fmt.Fprintf(w, "file: %s from device to device through 3 relays, %s\n", render.Size(d.Size), d.Cluster)
 	t := render.NewTable("ALL", "UP", "DOWN", "FIRST BYTE", "MEMORY", "UP WITHOUT RELAYS", "TLS COPY")
@@ -48,7 +48,7 @@ func WriteFileBench(w io.Writer, d sessionapi.BenchFile) {
 		render.Milliseconds(d.Idle))
 }
 
-// WriteFailover prints how long people waited while a node was killed.
+// WriteFailover prints the result of "bench failover".
 func WriteFailover(w io.Writer, d sessionapi.BenchFailover) {
 	fmt.Fprintf(w, "failover: longest wait of a round in which a node is killed, embedded cluster of %d "+
 		"nodes, %d rounds each\n", d.Nodes, d.Rounds)
@@ -61,7 +61,7 @@ func WriteFailover(w io.Writer, d sessionapi.BenchFailover) {
 	t.Write(w)
 }
 
-// WriteGroupBench prints how long messages to a group took, and what a removal costs.
+// WriteGroupBench prints the result of "bench group".
 func WriteGroupBench(w io.Writer, d sessionapi.BenchGroup) {
 	fmt.Fprintf(w, "group of form %s: %d members online, %d messages of %d B through 3 relays, %s\n", d.Form,
 		d.Members, d.Messages, d.Size, d.Cluster)
@@ -86,7 +86,7 @@ func WriteGroupBench(w io.Writer, d sessionapi.BenchGroup) {
 		d.Pairwise.Ratio)
 }
 
-// WritePlays prints what came of scenarios.
+// WritePlays prints the result of "e2e run".
 func WritePlays(w io.Writer, st render.Style, doc sessionapi.ScenarioRun) {
 	converged := func(p sessionapi.ScenarioPlay, v float64) string {
 		if p.Changes == 0 {

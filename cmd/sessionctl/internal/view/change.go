@@ -15,8 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// WriteChange prints in a line of the program's own what was done to a message that was shown before; called
-// says what people are called.
+// WriteChange prints an edit, a deletion or a reaction. called returns an account's display name.
 func WriteChange(w io.Writer, st render.Style, e client.Event, where Place,
 	called func(ident.AccountID) string, now time.Time) {
 	m := e.Message
@@ -41,15 +40,14 @@ func WriteChange(w io.Writer, st render.Style, e client.Event, where Place,
 	fmt.Fprintln(w, st.Dim(line)+text)
 }
 
-// WriteReactions prints who put which emoji on a message, in a line below it that no text can have; nothing
-// if nobody did.
+// WriteReactions prints a message's reactions, if any, in a line that message text cannot imitate.
 func WriteReactions(w io.Writer, st render.Style, m client.Message, called func(ident.AccountID) string) {
 	if text := reactions(m, called); text != "" {
 		fmt.Fprintln(w, "  "+st.Dim("· "+render.Printable(text)))
 	}
 }
 
-// reactions is each emoji with those who put it: "👍 Bob, me  🎉 Carol".
+// reactions lists each emoji with its senders: "👍 Bob, me 🎉 Carol".
 func reactions(m client.Message, called func(ident.AccountID) string) string {
 	var emojis []string
 	who := map[string][]string{}
@@ -63,7 +61,7 @@ func reactions(m client.Message, called func(ident.AccountID) string) string {
 		shown := emoji
 		explainTimeout := func(r rune) bool { return unicode.IsLetter(r) || unicode.IsSpace(r) }
 		if strings.ContainsFunc(emoji, explainTimeout) {
-			shown = "“" + render.Shorten(emoji, 8) + "”" // words are no emoji
+			shown = "“" + render.Shorten(emoji, 8) + "”" // text is quoted, so that it cannot pass for a name
 		}
 		emojis[i] = shown + " " + strings.Join(who[emoji], ", ")
 	}

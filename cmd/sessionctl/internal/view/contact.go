@@ -48,7 +48,7 @@ func WriteContacts(w io.Writer, contacts []client.Contact, zone *time.Location) 
 	t.Write(w)
 }
 
-// WriteRequests lists people who wrote and are no contacts; namesake says whether a contact is called so.
+// WriteRequests lists message requests. namesake reports whether a sender uses a contact's name.
 func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.Contact) bool,
 	now time.Time) {
 	if len(requests) == 0 {
@@ -71,7 +71,7 @@ func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.
 	t.Write(w)
 }
 
-// WriteSafety shows what to compare.
+// WriteSafety prints a safety number.
 func WriteSafety(w io.Writer, st render.Style, s client.Safety, who string, zone *time.Location) {
 	if s.Contested {
 		fmt.Fprintf(w, "%s\n", st.Red("One of "+render.Printable(who)+

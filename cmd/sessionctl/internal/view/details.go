@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// WriteDetails prints what else is known of a message; r is of one of ours.
+// WriteDetails prints a message's IDs and times. r is its receipt, or zero for an incoming message.
 func WriteDetails(w io.Writer, m client.Message, r client.Receipt, zone *time.Location) {
 	row := func(what, value string) { fmt.Fprintf(w, "%-13s %s\n", what, render.Printable(value)) }
 	at := func(what string, when time.Time) {

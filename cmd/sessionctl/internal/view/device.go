@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 )
 
-// WriteDevices prints the devices of an account; self is how the profile is called on the command line.
+// WriteDevices prints an account's devices. self is the command prefix for hints.
 func WriteDevices(w io.Writer, st render.Style, ds client.Devices, self string, now time.Time) {
 	t := render.NewTable("LABEL", "STATUS", "ADDED", "LAST SEEN", "ID")
 	for _, d := range ds.Devices {

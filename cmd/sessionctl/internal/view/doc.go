@@ -1,6 +1,5 @@
-// Package view is what messages, conversations, contacts, groups, devices and events look like to a person:
-// the lines and tables that commands print and that a terminal messenger shows. It writes to the writer it is
-// given and asks the client only for names.
+// Package view formats messages, conversations, contacts, groups, devices and events for people. Commands and
+// chat both use it. It reads only names from the client.
 //
-// What scripts read is package sessionapi.
+// Package sessionapi defines the output for programs.
 package view

@@ -14,15 +14,15 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// Group is a group for people, with what its members are called.
+// Group is a group with the context needed to print it.
 type Group struct {
 	client.Group
 	Me      ident.AccountID
-	Called  func(ident.AccountID) string // what somebody is called here
+	Called  func(ident.AccountID) string // returns an account's display name
 	Command string                       // "sessionctl -p alice group"
 }
 
-// Write prints a group within 80 columns: what it is, who is in it, what is open.
+// Write prints a group's description, members, pending changes and links within 80 columns.
 func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 	fmt.Fprintln(w, st.Bold(refs.SayGroup(v.Group))+"  "+v.standing(st))
 	for _, l := range render.Wrap(render.PrintableText(v.Description), 76) {
@@ -60,7 +60,7 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 	}
 }
 
-// standing says what this account is to the group.
+// standing describes the account's role or status in the group.
 func (v Group) standing(st render.Style) string {
 	if v.Status != client.GroupJoined {
 		return st.Yellow(MembershipText(v.Group))
@@ -72,7 +72,7 @@ func (v Group) standing(st render.Style) string {
 	return st.Cyan("you are "+Article(v.Role)) + "  " + st.Dim(words)
 }
 
-// Article says a role with its article: "an admin".
+// Article returns a role with its indefinite article: "an admin".
 func Article(r client.GroupRole) string {
 	if r == client.RoleAdmin {
 		return "an admin"
@@ -80,7 +80,7 @@ func Article(r client.GroupRole) string {
 	return "a " + string(r)
 }
 
-// CountMembers counts the members without those who were only invited.
+// CountMembers counts the members, excluding invitees.
 func CountMembers(members []client.GroupMember) (n int) {
 	for _, m := range members {
 		if m.Status != "invited" {
@@ -90,7 +90,7 @@ func CountMembers(members []client.GroupMember) (n int) {
 	return n
 }
 
-// MembershipText say for people what an account that is not in a group is to it.
+// MembershipText describes the status of an account that is not in the group.
 func MembershipText(g client.Group) string {
 	if _, held := JoinCause(g); !held && g.Status == client.GroupWaiting {
 		return "about to join"
@@ -101,7 +101,7 @@ func MembershipText(g client.Group) string {
 	return StatusText(g.Status)
 }
 
-// StatusText say a status for people.
+// StatusText describes a group status.
 func StatusText(s client.GroupStatus) string {
 	switch s {
 	case client.GroupInvited:
@@ -122,7 +122,7 @@ func StatusText(s client.GroupStatus) string {
 	return string(s)
 }
 
-// writeNext says what an account that is not in the group waits for or can do.
+// writeNext prints the next step for an account that is not in the group.
 func (v Group) writeNext(w io.Writer, st render.Style, now time.Time) {
 	g := render.Quote(refs.GroupArg(v.Group))
 	if i := v.Invitation; i != nil && i.From != (ident.AccountID{}) {
@@ -156,7 +156,7 @@ func (v Group) writeMembers(w io.Writer, st render.Style) {
 		case m.Account == v.Me:
 			name += " (you)"
 		case name == "":
-			name = refs.ShortAccount(m.Account) // who never wrote, and is no contact
+			name = refs.ShortAccount(m.Account) // no name is known
 		}
 		if m.Status == "invited" {
 			role = ""
@@ -195,7 +195,7 @@ func (v Group) writePending(w io.Writer, st render.Style, now time.Time) {
 	}
 }
 
-// pendingText say what waits, and for whom.
+// pendingText describes a pending change and what it waits for.
 func (v Group) pendingText(p client.GroupPending) (what, who string) {
 	name := ""
 	if p.Account != (ident.AccountID{}) {
@@ -237,7 +237,7 @@ func (v Group) writeLinks(w io.Writer, now time.Time) {
 func WriteGroupLinks(w io.Writer, links []client.GroupLink, now time.Time) {
 	t := render.NewTable("LINK", "USES LEFT", "UNTIL", "")
 	for _, l := range links {
-		where := "its text is on the device that made it" // or on none: making it was interrupted
+		where := "its text is on the device that made it" // or on none, if its creation was interrupted
 		if l.Link != "" {
 			where = render.Shorten(l.Link, 28)
 		}
@@ -246,10 +246,10 @@ func WriteGroupLinks(w io.Writer, links []client.GroupLink, now time.Time) {
 	t.Write(w)
 }
 
-// ShortSerial is the beginning of a link's number, by which it can be named.
+// ShortSerial returns the prefix of a link's serial number that commands accept.
 func ShortSerial(n uint64) string { s := fmt.Sprint(n); return s[:min(len(s), 8)] }
 
-// WriteGroups lists groups; known is how many there are with those that are over.
+// WriteGroups lists groups. known is their number including former groups.
 func WriteGroups(w io.Writer, all []client.Group, known int) {
 	switch {
 	case len(all) == 0 && known == 0:
@@ -280,8 +280,7 @@ func WriteGroups(w io.Writer, all []client.Group, known int) {
 	t.Write(w)
 }
 
-// formText say what follows from a form that is not the usual one; "" for the usual one, and as long as it
-// is not known.
+// formText explains a group's form. It returns "" for the default form and an unknown one.
 func formText(f client.GroupForm) string {
 	switch f {
 	case client.GroupPublic:
@@ -292,8 +291,7 @@ func formText(f client.GroupForm) string {
 	return ""
 }
 
-// JoinCause says why this account is not in the group yet, in the words of its last attempt, and whether it
-// waits for an admin.
+// JoinCause returns why the last attempt to join failed, and whether the join waits for an admin.
 func JoinCause(g client.Group) (why string, held bool) {
 	for _, p := range g.Pending {
 		if p.Kind == "join" {

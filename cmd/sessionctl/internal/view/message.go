@@ -12,25 +12,24 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// ticks show how far a message of ours has come.
+// ticks are the symbols for the states of an outgoing message.
 var ticks = map[client.State]string{
 	client.StateQueued: "…", client.StateStored: "✓", client.StateDelivered: "✓✓", client.StateRead: "◉",
 	client.StateFailed: "!",
 }
 
-// Tick is the sign of how far a message of ours has come, at most two cells wide.
+// Tick returns the symbol for a state. It is at most two cells wide.
 func Tick(s client.State) string { return ticks[s] }
 
-// maxClockGap is how far the time at which somebody says to have sent a message may be from when the mailbox
-// took it before both are shown: they were offline, or their clock is wrong.
+// maxClockGap is the difference between a message's claimed time and its storage time above which both are
+// shown. It means that the sender was offline or has a wrong clock.
 const maxClockGap = 5 * time.Minute
 
-// WriteMessage prints a message for people; where it is known of a group.
+// WriteMessage prints a message.
 //
-// Each line says by its form who speaks, whatever names and texts are chosen: what the program says of a
-// message stands before the colon, what a person wrote after it and in lines that four spaces begin, also
-// where a terminal would break a long one. What happened begins with a dot, which no name does: a name that
-// is more than a word stands in quotes.
+// No name or text can imitate another speaker or the program. Labels come before the colon and the text after
+// it; continuation lines are indented by four spaces, including where a terminal would wrap. Notices begin
+// with a dot, which no name does, and a name of more than one word is quoted.
 func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, now time.Time) {
 	if m.Notice != nil {
 		fmt.Fprintln(w, st.Dim(render.Clock(m.SentAt, now)+" "+
@@ -53,7 +52,7 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 	}
 	marks := []mark{
 		{m.MentionsMe, "mentions you", st.Yellow},
-		// whole: it is what an answer is addressed to
+		// the full ID, which a reply needs
 		{m.Request, "request from " + m.From.String(), st.Yellow},
 		{m.Unverified, "unverified", st.Yellow},
 		{m.Edited, "edited", st.Dim},
@@ -91,14 +90,14 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 	fmt.Fprintln(w, line+" "+st.Dim("#"+sessionapi.ShortRef(m)))
 }
 
-// written is what a person wrote, so that no line of it can pass for a line of the program's; before is how
-// many cells stand before it.
+// written makes message text safe and indents its continuation lines. before is the width already used on the
+// first line.
 func written(w io.Writer, text string, before int) string {
 	columns, _ := render.Room(w)
 	return render.Fold(render.PrintableText(text), columns, before, "    ")
 }
 
-// WriteSent prints the outcome of one message for people; to is what they called the peer.
+// WriteSent prints the status of a sent message. to is the recipient's name or ID.
 func WriteSent(w io.Writer, st render.Style, r client.Receipt, to string) {
 	if id, err := ident.ParsePeer(to); err == nil {
 		to = id.Short() + "…"
@@ -128,7 +127,7 @@ func WriteSent(w io.Writer, st render.Style, r client.Receipt, to string) {
 	fmt.Fprintln(w, line)
 }
 
-// arrowPath prints a path for people.
+// arrowPath formats a path of relays.
 func arrowPath(path [3]ident.NodeID) string {
 	return path[0].Short() + " → " + path[1].Short() + " → " + path[2].Short()
 }

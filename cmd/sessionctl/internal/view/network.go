@@ -15,7 +15,7 @@ func WriteNetStatus(w io.Writer, st render.Style, n client.NetStatus) {
 		n.Version, render.Seconds(n.ClockSkew.Abs()))
 	t := render.NewTable("CIRCUIT", "GUARD", "MIDDLE", "EXIT", "AGE", "ROUND TRIP")
 	for _, c := range n.Circuits {
-		rtt := "-" // nothing has come back yet
+		rtt := "-" // not measured yet
 		if c.RTT > 0 {
 			rtt = render.Seconds(c.RTT)
 		}

@@ -11,13 +11,12 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// Place is what a line of a group's conversation needs to know of the group. The zero place is a conversation
-// of two.
+// Place is the context in which a message is printed. The zero Place is a direct conversation.
 type Place struct {
 	Group  string // "#team"
 	People []refs.Named
-	Hidden bool // the group's name is clear
-	// Namesake: somebody else is called as the sender is, who chose the name
+	Hidden bool // omit the group's name
+	// Namesake is set if the sender has chosen another contact's name.
 	Namesake bool
 }
 
@@ -31,7 +30,7 @@ func (p Place) prefix() string {
 	return p.Group + " "
 }
 
-// of returns those of a group's people who are meant.
+// of returns the group's people with the given IDs.
 func (p Place) of(ids []ident.AccountID) (out []refs.Named) {
 	for _, n := range p.People {
 		if slices.Contains(ids, n.ID) {
@@ -41,8 +40,7 @@ func (p Place) of(ids []ident.AccountID) (out []refs.Named) {
 	return out
 }
 
-// disambiguate adds the beginning of their IDs to names that look the same: whoever takes the name of somebody
-// else stands in the same list.
+// disambiguate appends an ID prefix to names that look alike, so that an impersonator stands out.
 func disambiguate(names, ids []string) []string {
 	count := map[string]int{}
 	for _, name := range names {
@@ -56,13 +54,13 @@ func disambiguate(names, ids []string) []string {
 	return names
 }
 
-// Places looks each group up once, and what contacts are called.
+// Places caches the names of groups and contacts.
 type Places struct {
 	known map[ident.GroupID]Place
-	names map[string][]client.NamedPeer // by naming.Key of what they are called
+	names map[string][]client.NamedPeer // by naming.Key of their names
 }
 
-// IsNamesake reports whether somebody calls themselves as another contact is called.
+// IsNamesake reports whether an account has chosen the name of another contact.
 func (p *Places) IsNamesake(ctx context.Context, c *client.Client, id ident.AccountID, name string) bool {
 	if p.names == nil {
 		p.names = map[string][]client.NamedPeer{}
@@ -77,7 +75,7 @@ func (p *Places) IsNamesake(ctx context.Context, c *client.Client, id ident.Acco
 	return !chosen && slices.ContainsFunc(alike, func(o client.NamedPeer) bool { return o.ID != id })
 }
 
-// Of returns the place of a group.
+// Of returns the Place of a group.
 func (p *Places) Of(ctx context.Context, c *client.Client, id ident.GroupID) Place {
 	if at, ok := p.known[id]; ok {
 		return at
@@ -93,5 +91,5 @@ func (p *Places) Of(ctx context.Context, c *client.Client, id ident.GroupID) Pla
 	return at
 }
 
-// Forget has groups looked up again: names may be others now.
+// Forget clears the cache.
 func (p *Places) Forget() { p.known, p.names = nil, nil }

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 )
 
-// WriteSync lists the documents that devices share, and how far each device is.
+// WriteSync lists the shared documents and how far behind each device is.
 func WriteSync(w io.Writer, s client.SyncStatus, now time.Time) {
 	t := render.NewTable("DOCUMENT", "VERSION", "PENDING", "MERGED")
 	for _, d := range s.Documents {

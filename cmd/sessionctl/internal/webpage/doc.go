@@ -1,6 +1,6 @@
-// Package webpage reads what a web page says of itself, for the preview that a sender adds to a link.
+// Package webpage fetches the title, description and picture of a web page for a link preview.
 //
-// The site learns the address of this machine, so nobody is to call it unless the user wants previews. A text
-// may have come from somebody else: pages of this machine and of the network around it are refused, also
-// behind a name or a redirection, and everything that is read is bounded.
+// The site learns this machine's IP address, so call it only if the user has enabled previews. Links are
+// untrusted: loopback and private addresses are refused, even behind a name or a redirect, and all sizes are
+// limited.
 package webpage

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/media"
 )
 
-// Bounds of what is read.
+// Limits of a fetch.
 const (
 	patience    = 5 * time.Second
 	maxPage     = 512 << 10 // bytes
@@ -26,15 +26,15 @@ const (
 	maxRedirect = 3
 )
 
-// Page is what a web page says of itself.
+// Page is the preview of a web page.
 type Page struct {
 	Title, About string
 	Picture      []byte // a small JPEG; nil: none
 }
 
-// Reader reads pages. The zero Reader reads those of the internet alone.
+// A Reader fetches previews. The zero Reader connects only to public addresses.
 type Reader struct {
-	Reachable func(netip.Addr) bool // for tests: what may be read besides
+	Reachable func(netip.Addr) bool // for tests: further allowed addresses
 }
 
 // shared is the address space of carriers, which netip does not call private.
@@ -45,7 +45,7 @@ func (r Reader) reachable(a netip.Addr) bool {
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !shared.Contains(a) || r.Reachable != nil && r.Reachable(a)
 }
 
-// client looks at every address that it is about to connect to, whatever name led there.
+// client returns an HTTP client that checks each address just before connecting.
 func (r Reader) client() *http.Client {
 	dialer := &net.Dialer{Timeout: patience, Control: func(_, address string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
@@ -66,8 +66,8 @@ func (r Reader) client() *http.Client {
 		}}
 }
 
-// Read reads the page at link, an http or https URL. Errors: Denied (it is not on the internet), Invalid (it
-// is no page, or has no title), those of the connection.
+// Read fetches the preview of an http or https URL. Errors: Denied for an address that is not public; Invalid
+// if it is not an HTML page with a title; those of the connection.
 func (r Reader) Read(ctx context.Context, link string) (p Page, err error) {
 	c := r.client()
 	body, kind, at, err := get(ctx, c, link, maxPage)
@@ -86,14 +86,14 @@ func (r Reader) Read(ctx context.Context, link string) (p Page, err error) {
 		return p, fault.New(fault.Invalid, "read page", "it has no title")
 	}
 	if to, err := at.Parse(picture); err == nil && picture != "" {
-		if b, _, _, err := get(ctx, c, to.String(), maxPicture); err == nil { // a page does without
+		if b, _, _, err := get(ctx, c, to.String(), maxPicture); err == nil { // the picture is optional
 			_, _, p.Picture = media.Preview(b)
 		}
 	}
 	return p, nil
 }
 
-// get returns at most most bytes of what lies at link, and where that is after all redirections.
+// get returns the first most bytes at link, and the final URL after redirects.
 func get(ctx context.Context, c *http.Client, link string, most int64) (b []byte, kind string, at *url.URL, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, link, nil)
 	if err != nil || req.URL.Scheme != "https" && req.URL.Scheme != "http" || req.URL.User != nil {
@@ -112,7 +112,7 @@ func get(ctx context.Context, c *http.Client, link string, most int64) (b []byte
 	return b, strings.ToLower(resp.Header.Get("Content-Type")), resp.Request.URL, err
 }
 
-// parse reads the head of a page, and where its picture lies.
+// parse extracts the preview and the picture's URL from a page's head.
 func parse(in io.Reader) (p Page, picture string) {
 	said := map[string]string{}
 	for t := html.NewTokenizer(in); ; {
