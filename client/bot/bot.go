@@ -1,14 +1,14 @@
-// Package bot answers messages: each at least once, those of a conversation in their order, several
-// conversations at the same time.
+// Package bot answers incoming messages. It handles each message at least once, the messages of one
+// conversation in order, and different conversations concurrently.
 //
 //	bot.Run(ctx, bot.On(c, "echo"), func(_ context.Context, m client.Message) (string, error) {
 //		return m.Text, nil
 //	})
 //
-// It reads the log of events as a named consumer (client.Consumer), so a bot that dies goes on where it was.
-// A message may be handled twice then; its answer is sent once all the same, as its ID follows from the
-// message. What cannot be handled is tried again, with growing pauses in which its conversation waits, and
-// then set aside.
+// A bot reads the event log as a named consumer (client.Consumer), so after a crash it resumes where it
+// stopped. It may then handle a message twice, but sends only one answer, because the answer's ID is derived
+// from the message. A failed handler is retried with growing pauses, during which its conversation waits;
+// after [Tries] failures the message is set aside.
 package bot
 
 import (
@@ -19,39 +19,40 @@ import (
 	"github.com/starling-swarm/starling/internal/plain"
 )
 
-// Item is an event of a log. One without a conversation is not for the bot.
+// Item is one event of a log. The bot skips an Item that has no conversation.
 type Item[T any] struct {
 	Seq          int64
 	Conversation string
 	Message      T
 }
 
-// Log is where a bot's events come from, and its answers go to. Its methods are called concurrently. Errors
-// of Read and Answer end or repeat what the bot does; a log that is out of reach for a while waits instead.
+// Log supplies a bot's events and takes its answers. Its methods are called concurrently. An error from Read
+// ends the bot and an error from Answer causes a retry, so a Log that is temporarily unreachable should wait
+// instead of failing.
 type Log[T any] interface {
-	// Read returns events behind a number, and waits until there are any.
+	// Read returns the events after a sequence number, waiting until there is at least one.
 	Read(ctx context.Context, after int64) ([]Item[T], error)
-	// Ack says that all events up to a number have been dealt with.
+	// Ack records that all events up to a sequence number have been handled.
 	Ack(ctx context.Context, seq int64) error
-	// Answer sends the answer to an event; again, if it is called again, nothing.
+	// Answer sends the answer to an event. A second call for the same event sends nothing.
 	Answer(ctx context.Context, to Item[T], text string) error
-	// SetAside keeps an event that the bot could not deal with.
+	// SetAside stores an event that the bot could not handle.
 	SetAside(ctx context.Context, seq int64, cause error) error
 }
 
 // Handler returns the answer to a message, "" for none.
 type Handler[T any] func(ctx context.Context, message T) (answer string, err error)
 
-// Tries is how often a message is handled until it is set aside: the pauses between add up to about four
-// minutes.
+// Tries is how many times a message is tried before it is set aside. The pauses between the tries add up to
+// about four minutes.
 const Tries = 9
 
 const (
 	firstPause  = time.Second // doubles with each try
-	maxWaiting  = 1000        // events that were read and are not dealt with
+	maxWaiting  = 1000        // events read but not yet handled
 	maxHandlers = 16          // handlers
 
-	// ackPause lets acknowledgements gather: each is written to the disk, as what is sent meanwhile.
+	// ackPause batches acknowledgements, because each one is a disk write that competes with sending.
 	ackPause = 100 * time.Millisecond
 )
 
@@ -63,15 +64,15 @@ type bot[T any] struct {
 
 	mu      sync.Mutex
 	open    []int64             // events that were read and not acknowledged, in order
-	done    map[int64]bool      // those of them that are dealt with
+	done    map[int64]bool      // those of them that are finished
 	queues  map[string]queue[T] // by conversation, while something waits in it
-	changed chan struct{}       // something is dealt with
+	changed chan struct{}       // signals that an event is finished
 }
 
-// queue is what waits in a conversation, the first being dealt with.
+// queue holds the pending events of one conversation; the first is being handled.
 type queue[T any] []Item[T]
 
-// Run answers messages until ctx ends or the log fails. Errors: ctx's; those of the log's Read.
+// Run answers messages until ctx ends or the log fails. It returns the error of ctx or of the log's Read.
 func Run[T any](ctx context.Context, log Log[T], handle Handler[T]) error {
 	b := &bot[T]{log: log, handle: handle, slots: make(chan struct{}, maxHandlers), done: map[int64]bool{},
 		queues: map[string]queue[T]{}, changed: make(chan struct{}, 1)}
@@ -105,7 +106,7 @@ func (b *bot[T]) waiting() int {
 	return len(b.open)
 }
 
-// enqueue puts an event behind the others of its conversation.
+// enqueue appends an event to its conversation's queue.
 func (b *bot[T]) enqueue(ctx context.Context, all *sync.WaitGroup, it Item[T]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -121,11 +122,11 @@ func (b *bot[T]) enqueue(ctx context.Context, all *sync.WaitGroup, it Item[T]) {
 	}
 }
 
-// work deals with a conversation until nothing waits in it.
+// work handles a conversation's events until its queue is empty.
 func (b *bot[T]) work(ctx context.Context, it Item[T]) {
 	for {
 		if !b.process(ctx, it) {
-			return // the bot ends; what is not acknowledged comes again
+			return // unacknowledged events are read again on the next run
 		}
 		b.mu.Lock()
 		b.finish(it.Seq)
@@ -140,7 +141,7 @@ func (b *bot[T]) work(ctx context.Context, it Item[T]) {
 	}
 }
 
-// process handles an event until that works, or sets it aside; false if ctx ended before.
+// process handles an event, retrying until it succeeds or is set aside. It reports false if ctx ended first.
 func (b *bot[T]) process(ctx context.Context, it Item[T]) bool {
 	pause := firstPause
 	for try := 1; ; try++ {
@@ -174,7 +175,7 @@ func (b *bot[T]) try(ctx context.Context, it Item[T]) error {
 	return err
 }
 
-// finish notes that an event is dealt with; b.mu is held.
+// finish marks an event as finished. The caller holds b.mu.
 func (b *bot[T]) finish(seq int64) {
 	b.done[seq] = true
 	select {
@@ -183,7 +184,7 @@ func (b *bot[T]) finish(seq int64) {
 	}
 }
 
-// acknowledge tells the log how far everything is dealt with.
+// acknowledge acknowledges the longest prefix of finished events.
 func (b *bot[T]) acknowledge(ctx context.Context) {
 	for {
 		select {
@@ -214,6 +215,6 @@ func (b *bot[T]) ack(ctx context.Context) {
 	}
 	b.mu.Unlock()
 	if upTo > 0 {
-		_ = b.log.Ack(ctx, upTo) // or with the next; until then it would only come again
+		_ = b.log.Ack(ctx, upTo) // the next acknowledgement covers a failed one
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Serve opens a profile, connects it, and answers its messages as the consumer called name until ctx ends.
-// Errors: those of client.Open, Client.Run and Run.
+// Serve opens a profile, connects it and answers its messages as the consumer called name until ctx ends. It
+// returns the errors of client.Open, Client.Run and [Run].
 func Serve(ctx context.Context, cfg client.Config, name string, handle Handler[client.Message]) error {
 	c, err := client.Open(cfg)
 	if err != nil {
@@ -83,8 +83,8 @@ func (l onClient) SetAside(ctx context.Context, seq int64, cause error) error {
 	return l.c.Consumer(l.name).SetAside(ctx, seq, cause.Error())
 }
 
-// AnswerIDFor is the ID of the answer that the bot called name gives to a message: the same each time, so that
-// it is sent once.
+// AnswerIDFor returns the ID of the answer that the bot called name gives to a message. The ID is
+// deterministic, so a repeated answer is sent only once.
 func AnswerIDFor(name string, m client.Ref) ident.MessageID {
 	sum := sha256.Sum256(slices.Concat([]byte("starling/v2/answer\x00"), m.Author[:], m.ID[:], []byte(name)))
 	return ident.MessageID(sum[:16])

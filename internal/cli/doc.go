@@ -1,8 +1,7 @@
-// Package cli is what swarmd and sessionctl share about talking to people and to scripts: exit codes, the one
-// form of errors, JSON documents with a version and a kind, and the way a cobra tree is run.
+// Package cli holds the command-line conventions that swarmd and sessionctl share: exit codes, the format of
+// errors, versioned JSON documents and how a cobra command tree is run.
 //
-// A command returns any error; Main turns it into an Error with a code, a "try" line and an exit code, and
-// prints it on stderr, as text or (with --json) as one document of kind "error". Answers go to stdout through
-// WriteJSON or the command's own text. The package never exits: main does os.Exit(cli.Main(...)). Of what is
-// around the process it reads only how the program was started.
+// A command may return any error. [Main] converts it to an [Error] with a code, suggested commands and an
+// exit code, and prints it on stderr as text or, with --json, as one document of kind "error". Results go to
+// stdout. The package never exits the process: main calls os.Exit(cli.Main(...)).
 package cli

@@ -29,29 +29,29 @@ const (
 	ExitBusy      = 9  // local store in use
 	ExitVersion   = 10 // too old or too new
 	ExitCancelled = 11 // by the user
-	ExitBug       = 70 // ours
+	ExitBug       = 70 // a bug in the program
 
-	ExitNewerData = 4 // swarmd: the data directory is of a newer version
+	ExitNewerData = 4 // swarmd: a newer version wrote the data directory
 	ExitDisk      = 7 // swarmd: the disk hangs, is full or has failed
 )
 
-// Error is an error as a person or a script sees it. The zero values of Code and Exit are filled in by
-// Describe from the kind of the cause.
+// Error is an error as shown to a person or a script. Describe fills in a zero Code and Exit from the kind of
+// the cause.
 type Error struct {
-	What  string   // what did not work, lower case: "swarm 4 has no leader"
+	What  string   // what failed, in lower case: "swarm 4 has no leader"
 	Cause error    // why; may be nil
 	Code  string   // catalogue code, "NET-100"
-	Try   []string // what to type, one command each
+	Try   []string // suggested commands
 	Exit  int      // exit code
-	List  []string // what the error is made of, one line each: the problems of a file
+	List  []string // individual problems, one line each
 
-	Silent bool // the exit code says it all: nothing is printed
+	Silent bool // print nothing; only set the exit code
 
-	// Main makes whole commands of these, before those of Try: the command line that failed, with other words
-	// or more of them.
-	Typed string   // what nothing is called; a flag's value if Flag is set
-	Flag  string   // its name, without hyphens
-	Meant []Meant  // what may have been meant
+	// Main turns these fields into suggested commands, listed before those of Try: the failed command line
+	// with a word replaced or added.
+	Typed string   // the unknown name; a flag's value if Flag is set
+	Flag  string   // the flag's name, without hyphens
+	Meant []Meant  // likely replacements for Typed
 	Needs []string // what the command line lacks, such as --yes
 }
 
@@ -114,12 +114,13 @@ func repeats(what, op string) bool {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Usage returns an error of the command line: exit code 2.
+// Usage returns a command-line error, with exit code 2.
 func Usage(format string, args ...any) *Error {
 	return &Error{What: fmt.Sprintf(format, args...), Code: "USE-100", Exit: ExitUsage}
 }
 
-// Fail wraps cause with what was done and what to type next. Code and exit code follow from the cause's kind.
+// Fail wraps cause with the failed operation and suggested commands. The code and the exit code follow from
+// the kind of cause.
 func Fail(what string, cause error, try ...string) *Error {
 	return &Error{What: what, Cause: cause, Try: try}
 }
@@ -142,9 +143,9 @@ var classes = map[fault.Kind]struct {
 	fault.Internal:        {"BUG-100", ExitBug},
 }
 
-// Describe returns err as an Error with a code and an exit code; nil for nil. An Error in err's chain keeps
-// what it says; a fault gives its kind's class; a deadline exits 6 and a cancelled context 11. Anything else
-// is a failure of the machine that the user can see to (a file, a port): exit 1.
+// Describe returns err as an Error with a code and an exit code, or nil if err is nil. An Error in the chain
+// keeps its fields, a fault is classified by its kind, a deadline exits 6 and a cancelled context 11. Any
+// other error is taken to be a local problem that the user can fix, such as a file or a port, and exits 1.
 func Describe(err error) *Error {
 	if err == nil {
 		return nil
@@ -170,8 +171,7 @@ func Describe(err error) *Error {
 }
 
 func class(err error) (code string, exit int) {
-	// The clock and the user come first: an RPC that ran out of time is Unavailable as well, and the user
-	// asked for the deadline.
+	// Deadlines and cancellation take precedence, because an RPC that timed out is also Unavailable.
 	switch {
 	case errors.Is(err, fault.ErrVersion): // waiting longer would not have helped
 		return "VER-100", ExitVersion
@@ -222,7 +222,7 @@ func Report(w io.Writer, asJSON bool, err error) int {
 	if cause != "" {
 		text += ": " + cause
 	}
-	// Continued lines are indented, so that no name in an error can pass for a line of the program's.
+	// Continuation lines are indented so that a name in an error cannot imitate a line of the program's own.
 	indented := func(s string) string { return strings.ReplaceAll(plain.Text(s), "\n", "\n    ") }
 	fmt.Fprintf(w, "error: %s [%s]\n", indented(text), e.Code)
 	for _, l := range e.List {

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// exitMeanings says in a person's words what the exit codes mean, in their order. For swarmd some mean
-// something else, or nothing: "-".
+// exitMeanings describes the exit codes in order. swarmd gives some another meaning, or does not use them
+// ("-").
 var exitMeanings = []struct {
 	code            int
 	meaning, swarmd string
@@ -30,7 +30,7 @@ var exitMeanings = []struct {
 	{ExitBug, "a bug of ours", ""},
 }
 
-// exitTable is a line for each exit code of the command that root belongs to.
+// exitTable returns one line for each exit code of root's program.
 func exitTable(root *cobra.Command, line string) string {
 	var b strings.Builder
 	for _, e := range exitMeanings {

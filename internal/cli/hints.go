@@ -13,19 +13,19 @@ import (
 	"github.com/starling-swarm/starling/internal/plain"
 )
 
-// Hints are written with the bare names of the programs. Main makes of them what can be typed where they are
-// printed: with the program as it was started, and the flags without which it would look elsewhere.
+// Hints are written with the bare names of the programs. Main turns them into commands that can be pasted: it
+// names the program as it was started and repeats the flags that select the profile or cluster.
 
 // InHints is the annotation of persistent flags that a hint repeats.
 const InHints = "in-hints"
 
-// maxHint is how long a command line may be that is printed again.
+// maxHint is the length of the longest command line that a hint repeats.
 const maxHint = 400
 
-// Meant is a word that somebody may have meant, with a remark that tells it from others.
+// Meant is a suggested replacement for a mistyped word, with a remark that distinguishes it from the others.
 type Meant struct{ Word, Why string }
 
-// Words are some that may have been meant.
+// Words returns suggestions without remarks.
 func Words(all ...string) (out []Meant) {
 	for _, w := range all {
 		out = append(out, Meant{Word: w})
@@ -33,8 +33,8 @@ func Words(all ...string) (out []Meant) {
 	return out
 }
 
-// Typed is how the program called name, one of ours, is typed where this one was started: from the source
-// tree with go run, by its path, or by its name.
+// Typed returns how to start the Starling program called name in the way this process was started: with go
+// run, by its path or by its name.
 func Typed(name string) string {
 	started := os.Args[0]
 	exe, _ := os.Executable()
@@ -75,7 +75,7 @@ func typedRoot(root *cobra.Command) string {
 	return Typed(root.Name())
 }
 
-// Invocation is how the program of root is typed, with those of its flags that hints repeat.
+// Invocation returns how to start root's program, including the flags that hints repeat.
 func Invocation(root *cobra.Command) string {
 	words := []string{typedRoot(root)}
 	root.PersistentFlags().VisitAll(func(f *pflag.Flag) {
@@ -86,13 +86,13 @@ func Invocation(root *cobra.Command) string {
 	return strings.Join(words, " ")
 }
 
-// complete makes whole commands of what an error says to try: args are those that failed.
+// complete turns an error's suggestions into full commands; args is the command line that failed.
 func (e *Error) complete(root *cobra.Command, args []string) {
 	var try []string
 	again := func(args []string, why string) {
 		line := typedRoot(root)
 		for _, a := range args {
-			if a != "--json" { // it says who asked, not what for
+			if a != "--json" { // the flag identifies the caller, not the target
 				line += " " + plain.Arg(a)
 			}
 		}
@@ -130,7 +130,8 @@ func (e *Error) complete(root *cobra.Command, args []string) {
 	e.Try = try
 }
 
-// typedAt returns which argument has what e.Typed says: the value of e.Flag, or none of a flag; -1: none.
+// typedAt returns the index of the argument that holds e.Typed, either as the value of e.Flag or as a
+// positional argument, or -1.
 func (e *Error) typedAt(root *cobra.Command, args []string) int {
 	cmd, _, err := root.Find(args)
 	if err != nil {

@@ -48,9 +48,9 @@ EXIT CODES
 Run "{{.CommandPath}} COMMAND --help" for more about a command.
 {{end}}`
 
-// Main runs the tree with args (without the program's name), reports what failed on stderr and returns the
-// exit code. Whatever fails before a command's own RunE (flags, arguments, unknown verbs) is a usage error.
-// An answer that could not be written is a failure, whatever the command itself makes of it.
+// Main runs the command tree with args, which exclude the program's name, reports any failure on stderr and
+// returns the exit code. A failure before a command's RunE starts (flags, arguments, unknown commands) is a
+// usage error. Output that could not be written is a failure even if the command returns nil.
 func Main(ctx context.Context, root *cobra.Command, args []string, stdin io.Reader, stdout,
 	stderr io.Writer) int {
 	// With a handler, writing to a closed pipe is an error like any other and does not end the process.
@@ -71,7 +71,7 @@ func Main(ctx context.Context, root *cobra.Command, args []string, stdin io.Read
 	root.SetErr(errs)
 	explain := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		var text bytes.Buffer // cobra would report what cannot be written by itself
+		var text bytes.Buffer // otherwise cobra reports write errors itself
 		c.SetOut(&text)
 		explain(c, args)
 		c.SetOut(out)
@@ -105,8 +105,8 @@ func usageOf(root *cobra.Command, args []string, err error) *Error {
 	return e
 }
 
-// prepare makes bare nouns print help, mistyped verbs get suggestions, and marks when a command's own code
-// began.
+// prepare makes command groups print help, adds suggestions for mistyped commands and records when a
+// command's RunE starts.
 func prepare(c *cobra.Command, ran *bool) {
 	if c.HasSubCommands() && c.Run == nil && c.RunE == nil {
 		c.Args = cobra.ArbitraryArgs
@@ -136,7 +136,7 @@ func unknownVerb(cmd *cobra.Command, args []string) *Error {
 	}
 	for _, s := range cmd.SuggestionsFor(args[0]) {
 		if sub, rest, err := cmd.Find(append([]string{s}, args[1:]...)); err == nil &&
-			(len(rest) == 0 || !sub.HasSubCommands()) { // a noun would take the next word for a verb
+			(len(rest) == 0 || !sub.HasSubCommands()) { // a command group would take the next word for a subcommand
 			e.Meant = append(e.Meant, Meant{Word: s})
 		}
 	}
@@ -146,7 +146,7 @@ func unknownVerb(cmd *cobra.Command, args []string) *Error {
 	return e
 }
 
-// Version is what the binary says of itself.
+// Version describes the build of the binary.
 type Version struct {
 	Version string `json:"version"`
 	Commit  string `json:"commit,omitempty"`
@@ -172,7 +172,7 @@ func ReadVersion() Version {
 	return v
 }
 
-// VersionCommand returns the verb "version". The flag --json is the caller's persistent one.
+// VersionCommand returns the "version" command. The caller defines the persistent flag --json.
 func VersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
@@ -189,7 +189,8 @@ func VersionCommand() *cobra.Command {
 	}
 }
 
-// ManCommand returns the verb "man DIR", which writes a man page of section per command of the tree.
+// ManCommand returns the "man DIR" command, which writes one man page in the given section for each command
+// of the tree.
 func ManCommand(section string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "man DIR",

@@ -13,14 +13,13 @@ import (
 	"github.com/starling-swarm/starling/internal/plain"
 )
 
-// Output is where a command prints: the one door through which text reaches a terminal, a pipe or a file.
+// Output is the writer through which a command prints all text, whether to a terminal, a pipe or a file.
 //
-// What a terminal would act on and what nobody can see becomes a mark, wherever it comes from: a name, an
-// error, a file. Only colours pass, and only on a terminal; Redraw is for progress and DrawPicture for
-// pictures.
+// It replaces control and invisible characters with visible marks, whatever their source. Only colour
+// sequences pass, and only to a terminal; use Redraw for progress lines and DrawPicture for pictures.
 //
-// An Output remembers the first write that failed and lets nothing follow it, so that an answer that nobody
-// got never passes for one that was given.
+// An Output remembers the first failed write and refuses later ones, so a command cannot succeed after its
+// result was lost.
 type Output struct {
 	to       io.Writer
 	coloured bool
@@ -28,10 +27,10 @@ type Output struct {
 	failed   error
 }
 
-// colour is what switches one on or off.
+// colour matches an escape sequence that sets or resets a colour.
 var colour = regexp.MustCompile("\x1b\\[(?:0|1|2|31|32|33|36)m")
 
-// NewOutput returns an Output that writes to w; w itself if it is one.
+// NewOutput returns an Output that writes to w, or w itself if it is an Output.
 func NewOutput(w io.Writer) *Output {
 	if o, ok := w.(*Output); ok {
 		return o
@@ -42,7 +41,7 @@ func NewOutput(w io.Writer) *Output {
 	return o
 }
 
-// Write writes b, a whole text that does not end within a character. Errors are *Error.
+// Write writes b, which must not end in the middle of a character. A non-nil error is an *Error.
 func (o *Output) Write(b []byte) (int, error) {
 	text, safe, done := string(b), "", 0
 	if o.coloured {
@@ -57,16 +56,17 @@ func (o *Output) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Redraw replaces the line in which a terminal's cursor is.
+// Redraw replaces the terminal's current line.
 func (o *Output) Redraw(line string) { _ = o.write("\r\x1b[K" + plain.Line(line)) }
 
-// DrawPicture writes what a terminal makes a picture of, and reports whether there was any. Only what
-// package picture has painted itself, from pixels, may go this way. Nothing is drawn where no terminal is.
+// DrawPicture writes the escape sequences of a picture and reports whether it drew anything. They are not
+// filtered, so they must come from package picture, which generates them from pixels. It draws only on a
+// terminal.
 func (o *Output) DrawPicture(painted string) bool {
 	return o.coloured && painted != "" && o.write(painted) == nil
 }
 
-// Clear empties a terminal, with what has scrolled out of it.
+// Clear clears the terminal and its scrollback.
 func (o *Output) Clear() {
 	if o.Screen() != nil {
 		_ = o.write("\x1b[H\x1b[2J\x1b[3J")
@@ -83,7 +83,7 @@ func (o *Output) write(text string) error {
 	if relayed, ok := errors.AsType[*Error](err); ok { // the Output of another process has failed
 		o.failed = relayed
 	} else if err != nil {
-		// Who reads a pipe and leaves has seen enough, as head does: the exit code says it.
+		// A reader such as head closes the pipe on purpose, so only the exit code reports it.
 		left := errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe)
 		o.failed = &Error{What: "the answer could not be written", Cause: err, Code: "OUT-100",
 			Exit: ExitFailed, Silent: left}
@@ -98,8 +98,8 @@ func (o *Output) Err() error {
 	return o.failed
 }
 
-// Screen returns the terminal behind the output, for who draws all of it; nil if there is none. Text of
-// others must be made plain before it is written there: nothing else does it.
+// Screen returns the underlying terminal for a full-screen program, or nil if there is none. Writes to it are
+// not filtered: the caller must sanitize text from others.
 func (o *Output) Screen() *os.File {
 	f, _ := o.to.(*os.File)
 	if f == nil || !term.IsTerminal(int(f.Fd())) {
@@ -108,8 +108,7 @@ func (o *Output) Screen() *os.File {
 	return f
 }
 
-// Fd returns the descriptor behind the output, for those who ask whether it is a terminal; no valid one if
-// there is none.
+// Fd returns the underlying file descriptor, for terminal checks. The result is invalid if there is none.
 func (o *Output) Fd() uintptr {
 	if f, ok := o.to.(interface{ Fd() uintptr }); ok {
 		return f.Fd()

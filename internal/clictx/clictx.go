@@ -1,18 +1,17 @@
-// Package clictx keeps the contexts of the command line: names for clusters, each with the cluster file to
-// use, and which of them is current. swarmd dev makes the context "dev"; sessionctl reads, adds and switches
-// them.
+// Package clictx stores the contexts of the command line. A context is a name for a cluster file, and one
+// context is current. swarmd dev creates the context "dev"; sessionctl lists, adds and switches contexts.
 //
-// Everything lies in sessionctl's home directory:
+// The files are in sessionctl's home directory:
 //
 //	contexts.json          {"v":1, "current":"dev", "contexts":{"dev":"clusters/dev.json"}}
 //	clusters/dev.json      a copy of the cluster file
 //
-// Paths in contexts.json are relative to the home directory unless they are absolute. Changes are made under
-// a file lock and by renaming, so that two commands at a time never leave half a file. The package parses no
-// cluster file and reads no environment except through the XDG defaults of DefaultHome.
+// Paths in contexts.json are relative to the home directory unless they are absolute. Changes take a file
+// lock and replace files by renaming, so concurrent commands never leave a partial file. The package does not
+// parse cluster files, and only DefaultHome reads the environment.
 //
-// Every function that changes the contexts reads them first, with the errors of Load. A file that cannot be
-// read or written gives the error of package os.
+// Every function that changes the contexts reads them first and can return the errors of Load. A file that
+// cannot be read or written gives the error of package os.
 package clictx
 
 import (
@@ -97,7 +96,7 @@ func (c *Contexts) Names() []string {
 	return names
 }
 
-// Path returns where the cluster file of a context of home lies. Errors: NotFound.
+// Path returns the path of the cluster file of a context in home. Errors: NotFound.
 func (c *Contexts) Path(home, name string) (string, error) {
 	p, ok := c.Contexts[name]
 	if !ok && len(c.Contexts) == 0 {
@@ -134,7 +133,7 @@ func Add(home, name string, clusterFile []byte) error {
 	})
 }
 
-// Use makes a context current and returns the one that was before. Errors: NotFound.
+// Use makes a context current and returns the previous one. Errors: NotFound.
 func Use(home, name string) (previous string, err error) {
 	err = update(home, func(c *Contexts) error {
 		if _, err := c.Path(home, name); err != nil {
@@ -146,8 +145,8 @@ func Use(home, name string) (previous string, err error) {
 	return previous, err
 }
 
-// Remove forgets a context and its copy of the cluster file. If it was current, fallback becomes current
-// where that name is known, else none. Errors: NotFound.
+// Remove deletes a context and its copy of the cluster file. If it was current, fallback becomes current,
+// provided that it exists. Errors: NotFound.
 func Remove(home, name, fallback string) error {
 	return update(home, func(c *Contexts) error {
 		p, err := c.Path(home, name)

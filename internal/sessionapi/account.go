@@ -2,7 +2,7 @@ package sessionapi
 
 import "github.com/starling-swarm/starling/client"
 
-// Account is who a profile is; kind account.
+// Account identifies the account of a profile; kind account.
 type Account struct {
 	AccountID string `json:"account_id"`
 	Name      string `json:"name"`
@@ -14,7 +14,7 @@ type Account struct {
 	Copied    bool   `json:"copied,omitempty"` // another copy of the profile is in use
 }
 
-// AccountOf is the document of an account.
+// AccountOf returns the document for an account.
 func AccountOf(acc client.Account) Account {
 	return Account{AccountID: acc.ID.String(), Name: acc.Name, DeviceID: acc.Device.String(),
 		Cluster: acc.ClusterName, ClusterID: acc.Cluster.String(), Link: acc.Link, Revoked: acc.Revoked,
@@ -29,14 +29,14 @@ type Init struct {
 	Name      string `json:"name,omitempty"`
 }
 
-// Restored is an account that was brought back on this device; kind restore.
+// Restored is an account that was restored on this device; kind restore.
 type Restored struct {
 	AccountID string `json:"account_id"`
 	DeviceID  string `json:"device_id"`
 	Recovered bool   `json:"recovered"`
 	Name      string `json:"name,omitempty"`
 
-	Missing []string `json:"missing,omitempty"` // what this device cannot have
+	Missing []string `json:"missing,omitempty"` // what could not be restored
 }
 
 // RestorePending is what a device shows while it waits for another one to approve it; kind restore.pending,
@@ -46,47 +46,47 @@ type RestorePending struct {
 	DeviceID string `json:"device_id"`
 }
 
-// Recovery says what this device knows of the recovery phrase; kind recovery.
+// Recovery is the state of the recovery phrase on this device; kind recovery.
 type Recovery struct {
 	AccountID string `json:"account_id"`
-	Valid     *bool  `json:"valid,omitempty"` // of verify
+	Valid     *bool  `json:"valid,omitempty"` // result of recovery verify
 	Kept      bool   `json:"kept"`            // the phrase is on this device
 }
 
-// Profiles are the accounts on this machine; kind profile.list.
+// Profiles lists the profiles on this machine; kind profile.list.
 type Profiles struct {
 	Home     string    `json:"home"`
 	Profiles []Profile `json:"profiles"`
 }
 
-// Profile is one account on this machine; also of kind profile.removed when it is gone.
+// Profile is one profile on this machine. It is also the document of kind profile.removed.
 type Profile struct {
 	Name string `json:"name"`
 	Dir  string `json:"dir"`
 	This bool   `json:"this"`
 }
 
-// ProfileFile is a profile that was written into a file, or made of one; kinds profile.exported and
+// ProfileFile is a profile that was exported to or imported from a file; kinds profile.exported and
 // profile.imported.
 type ProfileFile struct {
 	Name string `json:"name"`
 	File string `json:"file"`
 }
 
-// Repair is what became of a profile whose files were damaged; kind profile.repair.
+// Repair is the result of repairing a damaged profile; kind profile.repair.
 type Repair struct {
 	Damaged  []string `json:"damaged"`           // names of files
-	KeptIn   string   `json:"kept_in,omitempty"` // directory that has them as they were
+	KeptIn   string   `json:"kept_in,omitempty"` // directory that holds the original files
 	Messages int      `json:"messages"`          // that could be read
-	Fetched  int      `json:"fetched"`           // that came again from the cluster
+	Fetched  int      `json:"fetched"`           // fetched again from the cluster
 	Lost     bool     `json:"lost"`              // something could not be read
 	Keys     bool     `json:"keys"`              // the device is still part of its account
 }
 
-// Password says what opens a profile; kind password.
+// Password describes how a profile is unlocked; kind password.
 type Password struct {
 	Set     bool `json:"set"`
-	Keyring bool `json:"keyring"` // the system's keyring has it
+	Keyring bool `json:"keyring"` // stored in the system keyring
 }
 
 // Settings are the settings of an account; kind settings.list.
@@ -94,12 +94,11 @@ type Settings struct {
 	Settings []Setting `json:"settings"`
 }
 
-// Setting is a switch that all devices of an account share, or a value that is of this device alone; kind
-// setting.
+// Setting is a switch that all devices of an account share, or a value local to this device; kind setting.
 type Setting struct {
 	Name  string `json:"name"`
 	On    bool   `json:"on"`
 	Value string `json:"value,omitempty"`
-	Here  bool   `json:"here,omitempty"` // of this device alone
+	Here  bool   `json:"here,omitempty"` // local to this device
 	About string `json:"about"`
 }

@@ -10,7 +10,7 @@ type Attachment struct {
 	Size       uint64 `json:"size"`                  // bytes
 	Width      int    `json:"width,omitempty"`       // pixels
 	Height     int    `json:"height,omitempty"`      // pixels
-	DurationMS int64  `json:"duration_ms,omitempty"` // of sound and moving pictures
+	DurationMS int64  `json:"duration_ms,omitempty"` // of audio and video
 	Voice      bool   `json:"voice,omitempty"`       // a voice message
 }
 
@@ -24,7 +24,7 @@ type Attachments struct {
 	Attachments []AttachmentOfMessage `json:"attachments"`
 }
 
-// AttachmentOfMessage is a file with where it comes from.
+// AttachmentOfMessage is an attachment together with its message.
 type AttachmentOfMessage struct {
 	Attachment
 	Message string `json:"message"`
@@ -32,7 +32,7 @@ type AttachmentOfMessage struct {
 	SentAt  Millis `json:"sent_at"`
 }
 
-// AttachmentsOf are the files of a message.
+// AttachmentsOf returns the documents for the files of a message.
 func AttachmentsOf(m client.Message) (out []AttachmentOfMessage) {
 	for _, a := range m.Attachments {
 		out = append(out, AttachmentOfMessage{attachmentOf(a), m.ID.String(), m.From.String(), Millis(m.SentAt)})
@@ -46,7 +46,7 @@ type SavedAttachment struct {
 	Path string `json:"path"`
 }
 
-// SavedOf is the document of a file that lies at path now.
+// SavedOf returns the document for an attachment that was saved at path.
 func SavedOf(a client.Attachment, path string) SavedAttachment {
 	return SavedAttachment{attachmentOf(a), path}
 }

@@ -19,7 +19,7 @@ type BenchDeliver struct {
 	Received int `json:"received_bytes"`
 }
 
-// BenchStore is how many stores a second a majority of replicas had on disk; kind bench.store.
+// BenchStore is the rate of stores that a majority of replicas wrote to disk; kind bench.store.
 type BenchStore struct {
 	Cluster string          `json:"cluster"`
 	Size    int             `json:"size"`
@@ -27,7 +27,7 @@ type BenchStore struct {
 	Results []BenchStoreRun `json:"results"`
 }
 
-// BenchStoreRun is a run with so many clients at a time.
+// BenchStoreRun is one run with a given number of concurrent clients.
 type BenchStoreRun struct {
 	Clients   int     `json:"clients"`
 	Stores    int     `json:"stores"`
@@ -38,22 +38,22 @@ type BenchStoreRun struct {
 	Processor float64 `json:"processor_ms"` // of all processes that were counted, for each store
 }
 
-// BenchFailover is how long people waited while a node was killed; kind bench.failover.
+// BenchFailover is how long delivery stalled after a node was killed; kind bench.failover.
 type BenchFailover struct {
 	Nodes   int                 `json:"nodes"`
 	Rounds  int                 `json:"rounds"`
 	Results []BenchFailoverRole `json:"results"`
 }
 
-// BenchFailoverRole is over the rounds in which the node with one role was killed.
+// BenchFailoverRole summarizes the rounds in which the killed node had a given role.
 type BenchFailoverRole struct {
 	Role   string            `json:"role"`
-	Leads  int               `json:"leads"` // rounds in which the dead node led a swarm of the two
+	Leads  int               `json:"leads"` // rounds in which the killed node led either user's swarm
 	Stored BenchFailoverWait `json:"stored"`
 	Pushed BenchFailoverWait `json:"pushed"`
 }
 
-// BenchFailoverWait is over the longest wait of each round.
+// BenchFailoverWait summarizes the longest wait of each round.
 type BenchFailoverWait struct {
 	Median float64 `json:"median_ms"`
 	Max    float64 `json:"max_ms"`
@@ -72,24 +72,24 @@ type BenchGroup struct {
 	Enter    float64     `json:"enter_s"`
 	Push     BenchSpread `json:"push"` // each message at each member
 	All      BenchSpread `json:"all"`  // each message at the last member
-	// one text to the members' inboxes one by one, computed from some
+	// one text to each member's inbox in turn, extrapolated
 	Pairwise BenchPairwise `json:"pairwise"`
 	Removal  BenchRemoval  `json:"removal"`
 }
 
-// BenchSpread summarises how long things took.
+// BenchSpread summarizes a set of durations.
 type BenchSpread struct {
 	P50 float64 `json:"p50_ms"`
 	P99 float64 `json:"p99_ms"`
 	Max float64 `json:"max_ms"`
 }
 
-// BenchPairwise is the yardstick of a group: the same text to single inboxes, one after the other.
+// BenchPairwise is the baseline for a group: the same text sent to each inbox in turn.
 type BenchPairwise struct {
 	Measured int     `json:"measured"` // inboxes
 	Each     float64 `json:"mean_ms"`
-	All      float64 `json:"all_ms"`   // for as many as there are members
-	Ratio    float64 `json:"to_group"` // of all_ms to the median of the group's all
+	All      float64 `json:"all_ms"`   // extrapolated to all members
+	Ratio    float64 `json:"to_group"` // all_ms divided by the median of the group's all
 }
 
 // BenchRemoval is what the removal of one member cost.
@@ -105,8 +105,8 @@ type BenchRemoval struct {
 // Milliseconds is a duration in JSON, to the microsecond.
 func Milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// BenchFile is how fast a file came from one device to another; kind bench.file. Rates are in MB (1,000,000
-// bytes) a second.
+// BenchFile is the speed of a file transfer between two devices; kind bench.file. Rates are in MB (1,000,000
+// bytes) per second.
 type BenchFile struct {
 	Cluster   string  `json:"cluster"`
 	Size      int64   `json:"size"`
@@ -116,9 +116,9 @@ type BenchFile struct {
 	Up        float64 `json:"up_per_second"` // from then until the recipient had the message
 	Down      float64 `json:"down_per_second"`
 	FirstByte float64 `json:"first_byte_ms"`               // after the recipient asked for the file
-	Memory    int64   `json:"memory"`                      // the most that the process with both clients had, bytes
+	Memory    int64   `json:"memory"`                      // peak of the process with both clients, in bytes
 	Idle      float64 `json:"message_p50_ms"`              // of messages of 1 KiB, when nothing else is sent
-	Busy      float64 `json:"message_beside_p50_ms"`       // while the file is on its way to the nodes
+	Busy      float64 `json:"message_beside_p50_ms"`       // while the file is being uploaded
 	Direct    float64 `json:"direct_per_second,omitempty"` // the same chunks stored without relays
 	Copy      float64 `json:"copy_per_second,omitempty"`   // the file over TLS on loopback, to a synced file
 }

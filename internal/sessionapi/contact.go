@@ -2,12 +2,12 @@ package sessionapi
 
 import "github.com/starling-swarm/starling/client"
 
-// Contacts are the people an account knows; kind contact.list.
+// Contacts lists an account's contacts; kind contact.list.
 type Contacts struct {
 	Contacts []Contact `json:"contacts"`
 }
 
-// Contact is somebody an account knows; kind contact.
+// Contact is one contact; kind contact.
 type Contact struct {
 	AccountID string         `json:"account_id"`
 	Name      string         `json:"name"`
@@ -24,7 +24,7 @@ type ContactEvent struct {
 	At   Millis `json:"at"`
 }
 
-// ContactOf is the document of a contact.
+// ContactOf returns the document for a contact.
 func ContactOf(p client.Contact) Contact {
 	d := Contact{AccountID: p.ID.String(), Name: p.Name, Nick: p.Nick, Approved: p.Approved,
 		Blocked:  p.Blocked,
@@ -35,18 +35,17 @@ func ContactOf(p client.Contact) Contact {
 	return d
 }
 
-// Removed names the account that is no contact any more, or whose request is gone; kinds contact.removed and
-// request.declined.
+// Removed names the account whose contact or request was removed; kinds contact.removed and request.declined.
 type Removed struct {
 	AccountID string `json:"account_id"`
 }
 
-// Requests are people who wrote and are no contacts, and what claims to be of somebody; kind request.list.
+// Requests lists message requests, including those whose sender is not yet verified; kind request.list.
 type Requests struct {
 	Requests []Request `json:"requests"`
 }
 
-// Request is somebody who wrote and is no contact, with the last of their messages.
+// Request is a sender who is not a contact, with their latest message.
 type Request struct {
 	AccountID string `json:"account_id"`
 	Name      string `json:"name"`
@@ -56,7 +55,7 @@ type Request struct {
 	Claimed   bool   `json:"claimed,omitempty"` // nothing proves yet that the account wrote it
 }
 
-// Verification is what two people compare to know that nobody sits between them; kind contact.verify.
+// Verification is the safety number that two people compare to rule out an intermediary; kind contact.verify.
 type Verification struct {
 	AccountID    string `json:"account_id"`
 	SafetyNumber string `json:"safety_number"`

@@ -2,18 +2,18 @@ package sessionapi
 
 import "github.com/starling-swarm/starling/client"
 
-// Conversations are those of an account: pinned ones, then newest first; kind conv.list.
+// Conversations lists an account's conversations, pinned ones first and then newest first; kind conv.list.
 type Conversations struct {
 	Conversations []Conversation `json:"conversations"`
 }
 
-// Conversation is one with a person, a group or oneself; kind conversation.
+// Conversation is a conversation with a person, a group or oneself; kind conversation.
 type Conversation struct {
 	ID         string `json:"id"`
 	Type       string `json:"type"`
 	Name       string `json:"name"`
 	Unread     int    `json:"unread"`
-	Mentions   int    `json:"mentions"` // unread messages that name this account
+	Mentions   int    `json:"mentions"` // unread messages that mention this account
 	LastAt     Millis `json:"last_at"`
 	Request    bool   `json:"request"`
 	Pinned     bool   `json:"pinned"`
@@ -23,10 +23,10 @@ type Conversation struct {
 	Marked     bool   `json:"marked_unread"`
 	Expire     string `json:"expire,omitempty"` // as conv expire takes it
 	Draft      string `json:"draft,omitempty"`
-	Status     string `json:"status,omitempty"` // of a group, as group show has it
+	Status     string `json:"status,omitempty"` // of a group, as in group show
 }
 
-// ConversationOf is the document of a conversation.
+// ConversationOf returns the document for a conversation.
 func ConversationOf(v client.Conversation) Conversation {
 	d := Conversation{
 		ID: v.ID, Type: v.Type, Name: v.Name, Unread: v.Unread, Mentions: v.Mentions,
@@ -46,7 +46,7 @@ type Read struct {
 	Messages     int    `json:"messages"`
 }
 
-// FormatTimer says a timer as it is typed.
+// FormatTimer formats an expiry timer in the syntax that the commands accept.
 func FormatTimer(t client.Timer) string {
 	switch {
 	case t.After == 0:
@@ -57,7 +57,7 @@ func FormatTimer(t client.Timer) string {
 	return t.After.String()
 }
 
-// Export is where a conversation was written to; kind conv.export.
+// Export describes an exported conversation; kind conv.export.
 type Export struct {
 	File     string `json:"file"`
 	Messages int    `json:"messages"`

@@ -16,7 +16,7 @@ type Call struct {
 	Params  any    `json:"params,omitempty"`
 }
 
-// Reply is what a JSON-RPC 2.0 server says: the answer to a request, or a notification.
+// Reply is a message from a JSON-RPC 2.0 server: a response or a notification.
 type Reply struct {
 	ID     *json.RawMessage `json:"id"`
 	Method string           `json:"method"`
@@ -25,14 +25,14 @@ type Reply struct {
 	Error  *ReplyError      `json:"error"`
 }
 
-// ReplyError is why a call failed. Code is the exit code of the verb, or one of JSON-RPC's own, below zero.
+// ReplyError is the error of a failed call. Code is the command's exit code, or a negative JSON-RPC code.
 type ReplyError struct {
 	Code    int             `json:"code"`
 	Message string          `json:"message"`
 	Data    json.RawMessage `json:"data"`
 }
 
-// DaemonStatus is what a daemon says of itself; kinds daemon.ready and daemon.status.
+// DaemonStatus describes a running daemon; kinds daemon.ready and daemon.status.
 type DaemonStatus struct {
 	Profile   string `json:"profile"`
 	AccountID string `json:"account_id"`
@@ -47,36 +47,36 @@ type DaemonUnit struct {
 	File string `json:"file"`
 }
 
-// DaemonStopped names the profile that a daemon has left; kind daemon.stopped.
+// DaemonStopped names the profile whose daemon stopped; kind daemon.stopped.
 type DaemonStopped struct {
 	Profile string `json:"profile"`
 }
 
 // Hook is a program or a URL that a daemon hands events to; kind hook.
 type Hook struct {
-	Name      string `json:"name"` // also of its consumer
+	Name      string `json:"name"` // also the name of its consumer
 	Exec      string `json:"exec,omitempty"`
-	Dir       string `json:"dir,omitempty"` // where it runs
+	Dir       string `json:"dir,omitempty"` // working directory
 	Webhook   string `json:"webhook,omitempty"`
-	All       bool   `json:"all"` // every event, not only what others write
+	All       bool   `json:"all"` // every event, not only incoming messages
 	Answer    bool   `json:"answer"`
 	Strangers bool   `json:"strangers"`
 	Automatic bool   `json:"automatic,omitempty"` // also replies to automatic replies
-	Behind    int64  `json:"behind"`              // events that it has not dealt with
+	Behind    int64  `json:"behind"`              // events not yet handled
 }
 
-// KeptHook is a hook as the profile keeps it: with the secret that signs what is posted.
+// KeptHook is a hook as stored in the profile, including the secret that signs its requests.
 type KeptHook struct {
 	Hook
 	Secret string `json:"secret,omitempty"`
 }
 
-// Hooks are those of a profile; kind hook.list.
+// Hooks lists a profile's hooks; kind hook.list.
 type Hooks struct {
 	Hooks []Hook `json:"hooks"`
 }
 
-// HookRemoved names a hook that is gone; kind hook.removed.
+// HookRemoved names a removed hook; kind hook.removed.
 type HookRemoved struct {
 	Name string `json:"name"`
 }

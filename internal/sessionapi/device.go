@@ -2,7 +2,7 @@ package sessionapi
 
 import "github.com/starling-swarm/starling/client"
 
-// Devices are those of an account, those that ask to be linked, and what happened; kind device.list.
+// Devices lists an account's devices, pending links and device events; kind device.list.
 type Devices struct {
 	Devices []Device      `json:"devices"`
 	Pending []PendingLink `json:"pending"`
@@ -34,13 +34,13 @@ type DeviceEvent struct {
 	By   string `json:"by,omitempty"`
 }
 
-// DeviceOf is the document of a device.
+// DeviceOf returns the document for a device.
 func DeviceOf(d client.Device) Device {
 	return Device{ID: d.ID.String(), Label: d.Label, This: d.This, AddedAt: Millis(d.AddedAt),
 		LastSeen: Millis(d.LastSeen), Status: d.Status}
 }
 
-// DevicesOf is the document of all devices of an account.
+// DevicesOf returns the document for all devices of an account.
 func DevicesOf(ds client.Devices) Devices {
 	doc := Devices{Devices: []Device{}, Pending: []PendingLink{}, Events: []DeviceEvent{}}
 	for _, d := range ds.Devices {
@@ -60,42 +60,41 @@ func DevicesOf(ds client.Devices) Devices {
 	return doc
 }
 
-// DeviceInvite is what a new device shows, to be read by a device of the account; kind device.invite, on
-// stderr.
+// DeviceInvite is the invitation that a new device shows to an existing one; kind device.invite, on stderr.
 type DeviceInvite struct {
 	Invite   string `json:"invite"`
 	DeviceID string `json:"device_id"`
 }
 
-// DeviceJoined is what a new device has become; kind device.joined.
+// DeviceJoined describes a newly linked device; kind device.joined.
 type DeviceJoined struct {
 	AccountID string `json:"account_id"`
 	DeviceID  string `json:"device_id"`
 	Name      string `json:"name,omitempty"`
 }
 
-// DeviceContest says how far an objection to a recovery came; kind device.contest.
+// DeviceContest is the state of an objection to a recovery; kind device.contest.
 type DeviceContest struct {
 	Recorded bool `json:"recorded"`
 	Told     int  `json:"told"`
 	Failed   int  `json:"failed"`
 }
 
-// History is how far a history is on its way between two devices of an account; kind history.
+// History is the progress of a history transfer between two devices of an account; kind history.
 type History struct {
 	DeviceID string `json:"device_id"`
 	Outgoing bool   `json:"outgoing"`
 	Messages int    `json:"messages"`
 	Total    int    `json:"total"`
 
-	FileBytes      int64 `json:"file_bytes"` // of files that the nodes do not keep, which follow the messages
+	FileBytes      int64 `json:"file_bytes"` // of files that the nodes do not store, sent after the messages
 	FileBytesTotal int64 `json:"file_bytes_total"`
-	FilesLeft      int   `json:"files_left"` // that were too much to come along
+	FilesLeft      int   `json:"files_left"` // left out because of the size limit
 
 	Done bool `json:"done"`
 }
 
-// HistoryOf is the document of a history on its way.
+// HistoryOf returns the document for a history transfer.
 func HistoryOf(t client.HistoryTransfer) History {
 	return History{DeviceID: t.Device.String(), Outgoing: t.Outgoing, Messages: t.Messages, Total: t.Total,
 		FileBytes: t.Files, FileBytesTotal: t.FilesTotal, FilesLeft: t.FilesLeft, Done: t.Done}

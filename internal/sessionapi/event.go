@@ -59,25 +59,25 @@ var EventKinds = []EventKind{
 		[]string{"text"}},
 }
 
-// MessageEvent is a message that came, or that a device of the account has sent; kind message.
+// MessageEvent is a message that was received, or sent by a device of the account; kind message.
 type MessageEvent struct {
 	Logged
 	Message
 }
 
-// ChangeEvent is what was done to a message; kind message.changed.
+// ChangeEvent is an edit, deletion or reaction; kind message.changed.
 type ChangeEvent struct {
 	Logged
 	MessageChange
 }
 
-// SentEvent is a message of ours that came further; kind message.sent.
+// SentEvent is a change in the delivery status of an own message; kind message.sent.
 type SentEvent struct {
 	Logged
 	Sent
 }
 
-// EventOf is the document of an event of the log, and its kind.
+// EventOf returns the document for an event of the log, and its kind.
 func EventOf(e client.Event) (kind string, doc any) {
 	head := Logged{Seq: e.Seq, At: Millis(e.At)}
 	d := OtherEvent{Logged: head, Conversation: e.Conversation}
@@ -127,20 +127,20 @@ type Consumers struct {
 	Consumers []Consumer `json:"consumers"`
 }
 
-// Consumer is how far a named reader of the log has come; kind events.consumer.
+// Consumer is the position of a named reader of the log; kind events.consumer.
 type Consumer struct {
 	Name    string `json:"name"`
 	Seq     int64  `json:"seq"`    // the last event that it acknowledged
-	Behind  int64  `json:"behind"` // events since
+	Behind  int64  `json:"behind"` // events after that one
 	AckedAt Millis `json:"acked_at"`
 }
 
-// ConsumerOf is the document of a consumer.
+// ConsumerOf returns the document for a consumer.
 func ConsumerOf(s client.ConsumerStatus) Consumer {
 	return Consumer{Name: s.Name, Seq: s.Seq, Behind: s.Behind, AckedAt: Millis(s.AckedAt)}
 }
 
-// Asides are events that a consumer could not deal with; kind events.aside.
+// Asides lists the events that a consumer could not handle; kind events.aside.
 type Asides struct {
 	Events []AsideEvent `json:"events"`
 }
@@ -150,17 +150,17 @@ type AsideEvent struct {
 	Seq   int64           `json:"seq"`
 	At    Millis          `json:"at"`
 	Cause string          `json:"cause"`
-	Event json.RawMessage `json:"event,omitempty"` // missing: what it told of is gone
+	Event json.RawMessage `json:"event,omitempty"` // absent if its message is gone
 }
 
-// Received is what a bot must know of an event: whether it is a message for it, and where to answer.
+// Received holds the fields of an event that tell a bot whether to answer it, and where.
 type Received struct {
 	Kind         string  `json:"kind"`
 	Seq          int64   `json:"seq"`
 	ID           string  `json:"id"`
 	From         string  `json:"from"`
 	Conversation string  `json:"conversation"`
-	To           string  `json:"to"`    // of how far a message came: its conversation
+	To           string  `json:"to"`    // conversation of a delivery status
 	State        *string `json:"state"` // of our own messages
 	Request      bool    `json:"request"`
 	Deleted      bool    `json:"deleted"`

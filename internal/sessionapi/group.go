@@ -15,7 +15,7 @@ type Group struct {
 	Name        string                `json:"name"`
 	Description string                `json:"description"`
 	Status      string                `json:"status"`
-	Role        *string               `json:"role"` // of this account; null if it is no member
+	Role        *string               `json:"role"` // of this account; null if it is not a member
 	Form        *string               `json:"form"` // shared, own-keys or public; null if not known (yet)
 	Generation  ident.GroupGeneration `json:"generation"`
 	Commits     uint64                `json:"commits"`
@@ -30,12 +30,12 @@ type Group struct {
 	Cause       string                `json:"cause,omitempty"` // why this account could not join
 }
 
-// Groups are those of an account; kind group.list.
+// Groups lists an account's groups; kind group.list.
 type Groups struct {
 	Groups []Group `json:"groups"`
 }
 
-// GroupMember is somebody in a group, or invited to it.
+// GroupMember is a member of a group or a person invited to it.
 type GroupMember struct {
 	AccountID  string `json:"account_id"`
 	Name       string `json:"name"`
@@ -46,7 +46,7 @@ type GroupMember struct {
 	Invitation string `json:"invitation,omitempty"`
 }
 
-// GroupPending is something about a group that has not happened yet.
+// GroupPending is a change to a group that has not taken effect yet.
 type GroupPending struct {
 	Kind      string `json:"kind"`
 	AccountID string `json:"account_id,omitempty"`
@@ -58,7 +58,7 @@ type GroupPending struct {
 
 // GroupLink is a link by which people join a group.
 type GroupLink struct {
-	Serial  string `json:"serial"` // 64 bits, which not all readers of JSON take as a number
+	Serial  string `json:"serial"` // 64 bits, too large for a number in some JSON readers
 	Expires Millis `json:"expires"`
 	Uses    int    `json:"uses"`
 	Link    string `json:"link,omitempty"`
@@ -71,15 +71,15 @@ type GroupInvitation struct {
 	Expires  Millis `json:"expires"`
 }
 
-// What something that is pending waits for.
+// What a pending change waits for.
 const (
-	WaitsForCluster  = "cluster"  // a change of this device that the group's log does not have yet
-	WaitsForDevice   = "device"   // this account's device lets them in by itself
-	WaitsForApproval = "approval" // an admin's word
-	WaitsForAdmin    = "admin"    // an admin's device lets this account in
+	WaitsForCluster  = "cluster"  // the group's log does not hold this device's change yet
+	WaitsForDevice   = "device"   // this account's device admits them automatically
+	WaitsForApproval = "approval" // an admin must approve
+	WaitsForAdmin    = "admin"    // an admin's device must admit this account
 )
 
-// WaitsFor says what something that is pending waits for: one of the constants above.
+// WaitsFor returns what a pending change waits for, as one of the constants above.
 func WaitsFor(p client.GroupPending) string {
 	switch {
 	case p.Kind == "join" && p.Held:
@@ -92,7 +92,7 @@ func WaitsFor(p client.GroupPending) string {
 	return WaitsForDevice
 }
 
-// GroupOf is the document of a group; name says what an account is called.
+// GroupOf returns the document for a group; name returns an account's display name.
 func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	d := Group{
 		GroupID: g.ID.String(), Name: g.Name, Description: g.Description, Status: string(g.Status),
@@ -136,12 +136,12 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	return d
 }
 
-// GroupLinkOf is the document of a link.
+// GroupLinkOf returns the document for a link.
 func GroupLinkOf(l client.GroupLink) GroupLink {
 	return GroupLink{Serial: fmt.Sprint(l.Serial), Expires: Millis(l.Expires), Uses: l.Uses, Link: l.Link}
 }
 
-// SortedMembers puts those with more rights first, then orders by name; who was only invited comes last.
+// SortedMembers orders members by decreasing rights and then by name. Invited people come last.
 func SortedMembers(all []client.GroupMember) []client.GroupMember {
 	rank := func(m client.GroupMember) int {
 		switch {
@@ -164,7 +164,7 @@ func SortedMembers(all []client.GroupMember) []client.GroupMember {
 	return out
 }
 
-// GroupDeclined names a group whose invitation is forgotten; kind group.declined.
+// GroupDeclined names a group whose invitation was declined; kind group.declined.
 type GroupDeclined struct {
 	GroupID string `json:"group_id"`
 }

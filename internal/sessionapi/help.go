@@ -1,6 +1,6 @@
 package sessionapi
 
-// Command is what help --json says of one command; kind help.
+// Command describes one command for help --json; kind help.
 type Command struct {
 	Name     string    `json:"name"`
 	Path     string    `json:"path"`

@@ -41,7 +41,7 @@ type MessageChange struct {
 	By     string `json:"by,omitempty" jsonschema:"the account that edited or reacted"`
 }
 
-// MessageChangeOf is the document of a message's change.
+// MessageChangeOf returns the document for a message's change.
 func MessageChangeOf(e client.Event) MessageChange {
 	d := MessageChange{Message: MessageOf(*e.Message), Change: e.Text}
 	if e.Contact != nil {
@@ -50,7 +50,7 @@ func MessageChangeOf(e client.Event) MessageChange {
 	return d
 }
 
-// Notice says what happened to a group.
+// Notice describes a change to a group.
 type Notice struct {
 	Kind    string   `json:"kind"`
 	By      string   `json:"by,omitempty"`
@@ -77,7 +77,7 @@ func accountStrings(ids []ident.AccountID) []string {
 	return out
 }
 
-// Link is what a sender says of a web page.
+// Link is the sender's preview of a web page.
 type Link struct {
 	URL   string `json:"url"`
 	Title string `json:"title"`
@@ -90,7 +90,8 @@ type Reaction struct {
 	From  string `json:"from"`
 }
 
-// ShortRef is what people type for a message: the start of its ID, and of its author's if the ID is reused.
+// ShortRef returns the reference that people type for a message: a prefix of its ID, plus a prefix of its
+// author's ID if the message ID is reused.
 func ShortRef(m client.Message) string {
 	if m.IDReused {
 		return m.ID.Short() + "@" + m.From.Short()
@@ -98,7 +99,7 @@ func ShortRef(m client.Message) string {
 	return m.ID.Short()
 }
 
-// MessageOf is the document of a message.
+// MessageOf returns the document for a message.
 func MessageOf(m client.Message) Message {
 	d := Message{
 		ID: m.ID.String(), Short: ShortRef(m), Conversation: m.Conversation,
@@ -152,7 +153,7 @@ type Sent struct {
 	Times    SentTimes `json:"times"`
 }
 
-// SentTimes says when a message of ours came how far.
+// SentTimes holds the times at which an own message reached each status.
 type SentTimes struct {
 	Queued    Millis `json:"queued"`
 	Stored    Millis `json:"stored"`
@@ -160,7 +161,7 @@ type SentTimes struct {
 	Read      Millis `json:"read"`
 }
 
-// SentOf is the document of a receipt.
+// SentOf returns the document for a receipt.
 func SentOf(r client.Receipt) Sent {
 	return Sent{
 		ID: r.ID.String(), Short: r.ID.Short(), To: r.Conversation, Status: r.State.String(), Cause: causeOf(r.Cause),
@@ -175,12 +176,12 @@ type Typing struct {
 	To string `json:"to"`
 }
 
-// Schedule is what leaves later, the soonest first; kind schedule.list.
+// Schedule lists the scheduled messages, soonest first; kind schedule.list.
 type Schedule struct {
 	Messages []Scheduled `json:"messages"`
 }
 
-// Scheduled is a message that leaves later; kind schedule, and schedule.cancelled when it does not.
+// Scheduled is a message that will be sent later; kinds schedule and schedule.cancelled.
 type Scheduled struct {
 	ID    string `json:"id"`
 	Short string `json:"short"`
@@ -191,7 +192,7 @@ type Scheduled struct {
 	Attachments []Attachment `json:"attachments,omitempty"`
 }
 
-// ScheduledOf is the document of a message that leaves later.
+// ScheduledOf returns the document for a scheduled message.
 func ScheduledOf(s client.Scheduled) Scheduled {
 	d := Scheduled{ID: s.ID.String(), Short: s.ID.Short(), To: s.Peer.String(), At: Millis(s.At), Text: s.Text}
 	for _, f := range s.Files {

@@ -23,7 +23,7 @@ type Circuit struct {
 	RTTMS   float64  `json:"rtt_ms"`
 }
 
-// NetStatusOf is the document of the cluster as a client sees it.
+// NetStatusOf returns the document for the cluster as a client sees it.
 func NetStatusOf(n client.NetStatus) NetStatus {
 	doc := NetStatus{Nodes: n.Nodes, Swarms: n.Swarms, Version: n.Version, Circuits: []Circuit{},
 		ClockSkewMS: n.ClockSkew.Milliseconds(), Notes: []string{}}
@@ -49,7 +49,7 @@ type Contexts struct {
 	Contexts []Context `json:"contexts"`
 }
 
-// Context is a cluster by name; kind context.
+// Context is a named cluster; kind context.
 type Context struct {
 	Name      string `json:"name"`
 	Current   bool   `json:"current"`
@@ -58,7 +58,7 @@ type Context struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 }
 
-// Cluster is a cluster that answered; kind cluster.
+// Cluster describes a reachable cluster; kind cluster.
 type Cluster struct {
 	Cluster   string `json:"cluster"`
 	ClusterID string `json:"cluster_id"`

@@ -1,6 +1,6 @@
 package sessionapi
 
-// Note is something that people and scripts should know although nothing has failed; kind note, on stderr.
+// Note is a warning or notice that is not a failure; kind note, on stderr.
 type Note struct {
 	Text string `json:"text"`
 }

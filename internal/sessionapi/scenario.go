@@ -1,17 +1,17 @@
 package sessionapi
 
-// Scenario is a story that e2e can play.
+// Scenario is an end-to-end scenario.
 type Scenario struct {
 	Name  string `json:"name"`
 	About string `json:"about"`
 }
 
-// Scenarios are the stories that e2e can play; kind e2e.list.
+// Scenarios lists the scenarios that e2e can run; kind e2e.list.
 type Scenarios struct {
 	Scenarios []Scenario `json:"scenarios"`
 }
 
-// ScenarioPlay is what came of one scenario. P50 and P95 are times of convergence.
+// ScenarioPlay is the result of one scenario. P50 and P95 are convergence times.
 type ScenarioPlay struct {
 	Scenario string  `json:"scenario"`
 	Devices  int     `json:"devices"`
@@ -25,7 +25,7 @@ type ScenarioPlay struct {
 	P95      float64 `json:"p95_ms"`
 }
 
-// ScenarioRun is what came of a run of scenarios; kind e2e.run.
+// ScenarioRun is the result of a run of scenarios; kind e2e.run.
 type ScenarioRun struct {
 	Cluster string  `json:"cluster"`
 	Seed    uint64  `json:"seed"`
@@ -38,7 +38,7 @@ type ScenarioRun struct {
 	Plays []ScenarioPlay `json:"plays"`
 }
 
-// Demo is what the demo measured; kind demo.
+// Demo holds the measurements of the demo; kind demo.
 type Demo struct {
 	Lost    int          `json:"lost"`
 	Doubled int          `json:"doubled"`

@@ -2,7 +2,8 @@ package sessionapi
 
 import "github.com/starling-swarm/starling/client"
 
-// SyncStatus is what the devices of an account share, and how far each is; kind sync.status.
+// SyncStatus describes the documents that an account's devices share and the progress of each device; kind
+// sync.status.
 type SyncStatus struct {
 	Documents []Document   `json:"documents"`
 	Devices   []DeviceSync `json:"devices"`
@@ -11,18 +12,18 @@ type SyncStatus struct {
 // Document is a map of settings or contacts that all devices share.
 type Document struct {
 	Name     string `json:"name"`
-	Version  string `json:"version"` // equal on devices that hold the same
+	Version  string `json:"version"` // equal on devices with the same content
 	Pending  int    `json:"pending"`
 	MergedAt Millis `json:"merged_at"`
 }
 
-// DeviceSync is how far a device is.
+// DeviceSync is the sync progress of one device.
 type DeviceSync struct {
 	ID     string `json:"id"`
-	Behind *int   `json:"behind"` // null: it has not said yet
+	Behind *int   `json:"behind"` // null until the device reports
 }
 
-// SyncStatusOf is the document of what devices share.
+// SyncStatusOf returns the document for a sync status.
 func SyncStatusOf(s client.SyncStatus) SyncStatus {
 	doc := SyncStatus{[]Document{}, []DeviceSync{}}
 	for _, d := range s.Documents {
@@ -39,7 +40,7 @@ func SyncStatusOf(s client.SyncStatus) SyncStatus {
 	return doc
 }
 
-// SyncChange is something that another device changed; kind sync.change.
+// SyncChange is a change made by another device; kind sync.change.
 type SyncChange struct {
 	Document string `json:"document"`
 	Subject  string `json:"subject,omitempty"` // account or conversation ID

@@ -1,7 +1,7 @@
 package sessionapi
 
 // Token lets a program call a daemon over HTTP; kinds daemon.token and daemon.token.revoked. Its text is
-// shown once, when it is made.
+// shown only when it is created.
 type Token struct {
 	Name          string   `json:"name"`
 	Scope         string   `json:"scope"`                   // read, send or admin
@@ -9,12 +9,12 @@ type Token struct {
 	Token         string   `json:"token,omitempty"`
 }
 
-// Tokens are those of a profile; kind daemon.token.list.
+// Tokens lists a profile's tokens; kind daemon.token.list.
 type Tokens struct {
 	Tokens []Token `json:"tokens"`
 }
 
-// KeptToken is a token as the profile keeps it: the hash of its text.
+// KeptToken is a token as stored in the profile, with a hash instead of its text.
 type KeptToken struct {
 	Token
 	SHA256 []byte `json:"sha256"`
