@@ -24,12 +24,13 @@ func (a *app) exportCommand() *cobra.Command {
 	var passphrase, recipient string
 	c := &cobra.Command{
 		Use:   "export FILE",
-		Short: "Write the whole profile into one encrypted file",
-		Long: `export writes keys, messages and settings into a file that age encrypts (age-encryption.org): under a
-passphrase, or to an age recipient. The file is read back before it has its name.
-
-The file is this device, as it was. Only one of the two may run: to use the account on two machines, link the
-other one with "device link".`,
+		Short: "Export the whole profile to one encrypted file",
+		Long: "export writes the keys, messages and settings to a file encrypted with age " +
+			"(age-encryption.org), using\n" +
+			"a passphrase or an age recipient. The file is verified before it gets its final name.\n\n" +
+			"The file is a copy of this device, and only one copy may run. To use the account on two " +
+			"machines, use\n" +
+			"\"device link\" instead.",
 		Example: `  sessionctl profile export alice.age
   sessionctl profile export alice.age --recipient age1...
   sessionctl profile export alice.age --passphrase-file passphrase.txt`,
@@ -37,7 +38,7 @@ other one with "device link".`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			const what = "profile export"
 			if _, err := os.Lstat(args[0]); !errors.Is(err, fs.ErrNotExist) {
-				return cli.Fail(what, errors.Join(err, fault.New(fault.Exists, "", "%s is there already", args[0])))
+				return cli.Fail(what, errors.Join(err, fault.New(fault.Exists, "", "%s already exists", args[0])))
 			}
 			if _, err := a.Open(cmd.Context()); err != nil { // fail before asking for a passphrase
 				return err
@@ -61,7 +62,7 @@ other one with "device link".`,
 			}
 			return a.Answer("profile.exported", sessionapi.ProfileFile{Name: a.Profile, File: args[0]},
 				func(w io.Writer, st render.Style) {
-					fmt.Fprintf(w, "%s profile %s is in %s, and can be read back\n", st.Green("✓"), a.Profile,
+					fmt.Fprintf(w, "%s exported profile %s to %s and verified it\n", st.Green("✓"), a.Profile,
 						render.Printable(args[0]))
 				})
 		},
@@ -85,7 +86,7 @@ func (a *app) backupRecipients(passphrase, recipient string) (to []age.Recipient
 		}
 		return []age.Recipient{r, once.Recipient()}, once, nil
 	}
-	secret, err := a.NewPassword("A passphrase for the file", passphrase, "--passphrase-file")
+	secret, err := a.NewPassword("Passphrase for the file", passphrase, "--passphrase-file")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -122,7 +123,7 @@ func writeBackup(f *os.File, to []age.Recipient, back age.Identity, write func(i
 		_, err = io.Copy(read, opened)
 	}
 	if err == nil && string(read.Sum(nil)) != string(wrote.Sum(nil)) {
-		err = fault.New(fault.Corrupt, "read back", "the file is not what was written")
+		err = fault.New(fault.Corrupt, "read back", "the file differs from what was written")
 	}
 	return err
 }
@@ -131,9 +132,10 @@ func (a *app) importCommand() *cobra.Command {
 	var passphrase, identity string
 	c := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Make a profile of a file that profile export wrote",
-		Long: `import makes the profile that -p names. It is the device that was exported, as it was then: the other
-copy must not run any more, on whatever machine it is.`,
+		Short: "Create a profile from an exported file",
+		Long: "import creates the profile that -p names. It is the exported device as it was at the time " +
+			"of the\n" +
+			"export, so the original must no longer run anywhere.",
 		Example: `  sessionctl -p alice profile import alice.age
   sessionctl -p alice profile import alice.age --identity key.txt`,
 		Args: exactly("FILE"),
@@ -159,11 +161,12 @@ copy must not run any more, on whatever machine it is.`,
 			if err != nil {
 				return cli.Fail(what, err)
 			}
-			a.Warn("this is the same device as the one that was exported: never run both. If that one is still in "+
-				"use: %[1]s device link. If it was used since and is gone: %[1]s device resume", a.Self())
+			a.Warn("this is a copy of the exported device: never run both. If the original is still in "+
+				"use: %[1]s device link. If it was used after the export and is now lost: %[1]s device "+
+				"resume", a.Self())
 			return a.Answer("profile.imported", sessionapi.ProfileFile{Name: a.Profile, File: args[0]},
 				func(w io.Writer, st render.Style) {
-					fmt.Fprintf(w, "%s profile %s is here\n", st.Green("✓"), a.Profile)
+					fmt.Fprintf(w, "%s imported profile %s\n", st.Green("✓"), a.Profile)
 				})
 		},
 	}
@@ -182,11 +185,12 @@ func (a *app) backupIdentities(passphrase, identity string) ([]age.Identity, err
 		defer f.Close()
 		ids, err := age.ParseIdentities(f)
 		if err != nil {
-			return nil, cli.Fail("read identity", fault.New(fault.Invalid, "", "%s has none of age", identity))
+			return nil, cli.Fail("read identity", fault.New(fault.Invalid, "", "%s contains no age "+
+				"identity", identity))
 		}
 		return ids, nil
 	}
-	secret, err := a.ReadPassword("The passphrase of the file", passphrase, "--passphrase-file")
+	secret, err := a.ReadPassword("Passphrase of the file", passphrase, "--passphrase-file")
 	if err != nil {
 		return nil, err
 	}

@@ -43,9 +43,12 @@ func (a *app) benchCommand() *cobra.Command {
 	deliver := &cobra.Command{
 		Use:   "deliver [-n N] [--size BYTES]",
 		Short: "Time from Send to the message event in the online recipient's client",
-		Long: `deliver sends messages one after another between two fresh accounts in this process, so that one
-clock measures both ends: from the call of Send to the message event in the recipient's client, through three
-relays, stored on disk by a majority and pushed. No copies and no receipts travel.`,
+		Long: "deliver sends messages one after another between two new accounts in this process, so one " +
+			"clock\n" +
+			"measures both ends. It times each message from the call of Send to the recipient's " +
+			"message event: through\n" +
+			"three relays, onto the disks of a majority, and pushed to the recipient. No copies or " +
+			"receipts are sent.",
 		Example: `  sessionctl bench deliver -n 1000
   sessionctl bench deliver --cluster cluster.json --json`,
 		Args: exactly(),
@@ -64,7 +67,7 @@ relays, stored on disk by a majority and pushed. No copies and no receipts trave
 		},
 	}
 	deliver.Flags().IntVarP(&n, "number", "n", 500, "send `N` messages")
-	deliver.Flags().IntVar(&size, "size", 1024, "text of `BYTES` each")
+	deliver.Flags().IntVar(&size, "size", 1024, "`BYTES` of text per message")
 	var clients []int
 	var per time.Duration
 	var body int
@@ -72,9 +75,12 @@ relays, stored on disk by a majority and pushed. No copies and no receipts trave
 	store := &cobra.Command{
 		Use:   "store [--clients N,N] [--duration D]",
 		Short: "Acknowledged stores per second, through circuits",
-		Long: `store counts stores that a majority of replicas has on disk. Each client has a mailbox, a circuit
-through three relays and one store under way at a time. PROCESSOR is what a store takes of this process and of
-the nodes that --ops names: unlike the rate it says something on a busy machine, too.`,
+		Long: "store counts the stores that a majority of replicas has written to disk. Each client has " +
+			"its own\n" +
+			"mailbox and circuit through three relays, and one store in flight. PROCESSOR is the CPU " +
+			"time per store of this\n" +
+			"process and of the nodes that --ops names; unlike the rate, it is meaningful on a busy " +
+			"machine.",
 		Example: `  sessionctl bench store
   sessionctl bench store --cluster lab/cluster.json --ops 127.0.0.1:7703,127.0.0.1:7713
   sessionctl bench store --clients 16 --duration 10s --json`,
@@ -99,11 +105,12 @@ the nodes that --ops names: unlike the rate it says something on a busy machine,
 			})
 		},
 	}
-	store.Flags().IntSliceVar(&clients, "clients", []int{1, 16, 64, 256}, "how many clients at a time: `N,N`")
+	store.Flags().IntSliceVar(&clients, "clients", []int{1, 16, 64, 256}, "numbers of concurrent "+
+		"clients: `N,N`")
 	store.Flags().DurationVar(&per, "duration", 5*time.Second, "measure each for `D`")
 	store.Flags().IntVar(&body, "size", 1024, "bodies of `BYTES`")
 	store.Flags().StringSliceVar(&ops, "ops", nil,
-		"count the processor time of nodes whose metrics are at `ADDR` (listen.ops); several, with commas")
+		"include the CPU time of the nodes whose metrics are at `ADDR` (listen.ops); comma-separated")
 	c.AddCommand(deliver, store, a.benchFileCommand(), a.benchGroupCommand(), a.benchFailoverCommand())
 	return c
 }
@@ -157,13 +164,12 @@ func (a *app) benchGroupCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "group [--members N] [--messages M] [--form FORM]",
 		Short: "Time from a message to all members of a group, and what a removal costs",
-		Long: `group makes a group whose members are all online, each with a device that has a circuit through three
-relays, a subscription and the group's keys of its own; accounts and local stores are left out. It fills the
-group through a link, sends messages one after the other, and removes a member. All devices share this
-machine.
-
-As a yardstick the same text goes to single inboxes one after the other, as if the group were a list of
-people.`,
+		Long: "group creates a group whose members are all online. Each has its own circuit through " +
+			"three relays,\n" +
+			"subscription and group keys, but no account or local store. It fills the group through a " +
+			"link, sends messages\n" +
+			"one after another and removes a member. All devices share this machine.\n\n" +
+			"As a baseline, it sends the same text to individual inboxes one after another.",
 		Example: `  sessionctl bench group --members 100
   sessionctl bench group --members 100 --form own-keys
   sessionctl bench group --members 1000 --messages 20 --json`,
@@ -206,16 +212,17 @@ func (a *app) benchFailoverCommand() *cobra.Command {
 	var roles []string
 	var n int
 	c := &cobra.Command{
-		Use: "failover [--roles ROLE,ROLE] [-n N]",
-		Short: "Longest wait of a sender and of a recipient while a node is killed, by what the node was " +
-			"to them",
-		Long: `failover starts a cluster of 5 nodes in this process. In every round two fresh accounts talk, one
-message every 20 ms, and a node is killed as kill -9 would: the one that has the role. Counted are the longest
-time from Send to the acknowledgement and to the recipient's event, over all messages of the round; none may
-be lost. Then the node comes back. Nodes are other things as well: "leads" counts the rounds in which the dead
-node led a swarm of the two.
-
-Roles: ` + strings.Join(bench.Roles, ", ") + ".",
+		Use:   "failover [--roles ROLE,ROLE] [-n N]",
+		Short: "Longest wait of a sender and a recipient when a node is killed, by the node's role",
+		Long: "failover starts a cluster of 5 nodes in this process. In each round two new accounts " +
+			"exchange a\n" +
+			"message every 20 ms while the node with the given role is killed, as by kill -9. It " +
+			"reports the round's longest\n" +
+			"time from Send to the acknowledgement and to the recipient's event; no message may be " +
+			"lost. Then the node\n" +
+			"restarts. A node can have several roles: \"leads\" counts the rounds in which it also led " +
+			"either user's swarm.\n\n" +
+			"Roles: " + strings.Join(bench.Roles, ", ") + ".",
 		Example: `  sessionctl bench failover
   sessionctl bench failover --roles leader,middle -n 10 --json`,
 		Args: exactly(),
@@ -230,14 +237,14 @@ Roles: ` + strings.Join(bench.Roles, ", ") + ".",
 				return cli.Usage("bench failover: want -n of 1 or more")
 			}
 			if a.Cluster != "" {
-				return cli.Usage("bench failover kills nodes: it starts a cluster of its own, " +
-					"leave out --cluster")
+				return cli.Usage("bench failover kills nodes, so it starts its own cluster: omit " +
+					"--cluster")
 			}
 			return a.failover(cmd, roles, n)
 		},
 	}
 	c.Flags().StringSliceVar(&roles, "roles", bench.Roles,
-		"kill the node with `ROLE`; several, one after the other")
+		"kill the node with `ROLE`; comma-separated roles run in turn")
 	c.Flags().IntVarP(&n, "number", "n", 3, "`N` rounds for each role")
 	_ = c.RegisterFlagCompletionFunc("roles",
 		cobra.FixedCompletions(bench.Roles, cobra.ShellCompDirectiveNoFileComp))

@@ -26,14 +26,17 @@ func (a *app) benchFileCommand() *cobra.Command {
 	var size int64
 	c := &cobra.Command{
 		Use:   "file [--size BYTES]",
-		Short: "How fast a file comes from one device to another",
-		Long: `file sends a file five times between two fresh accounts: from Send, over three relays and onto the disks of a
-majority, to the last byte at the recipient, who asks for the file when the message is there. Its figures are
-those of the median time. Then it measures how long messages take alone, and while the file is sent once more.
-
-Without --cluster the nodes run in one process and both clients in another, so that the memory is that of the
-clients. Then the same amount is also stored without relays, and copied over a TLS connection on loopback into
-a file that is synced, as yardsticks.`,
+		Short: "Speed of a file transfer from one device to another",
+		Long: "file sends a file five times between two new accounts and reports the median run: from " +
+			"Send, through\n" +
+			"three relays and onto the disks of a majority, to the last byte at the recipient. Then it " +
+			"measures message\n" +
+			"latency with and without a concurrent transfer.\n\n" +
+			"Without --cluster the nodes run in one process and both clients in another, so the memory " +
+			"figure is the\n" +
+			"clients' alone. As baselines, it then stores the same amount without relays and copies it " +
+			"over a loopback TLS\n" +
+			"connection into a synced file.",
 		Example: `  sessionctl bench file
   sessionctl bench file --size 100000000 --json`,
 		Args: exactly(),

@@ -27,23 +27,24 @@ func (a *app) chatCommand() *cobra.Command {
 	var plain bool
 	c := &cobra.Command{
 		Use:   "chat [PEER]",
-		Short: "Read and write in a messenger that fills the terminal",
-		Long: `chat shows your conversations, and one of them in full, with a place to write. Everything has a
-key: F1 shows them all, Ctrl-K jumps to a conversation, Esc goes back.
-
-It works without a connection: what you write waits, and leaves by itself. Other commands of the profile work
-meanwhile, and it works beside a daemon or another messenger.
-
-A line that begins with / is a command of sessionctl, where a dot is the open conversation: "/log . --since
-2d", "/group add . carol". With two of them it is text.
-
-chat.yaml in the directory of all profiles has other keys and colours, as in:
-  keys: {jump: [ctrl+g], send: [ctrl+s]}
-  colours: {name: red bold, unread: "#ff8800"}
-A name that it does not know is answered with those that there are.
-
-With --plain, and through pipes, messages are printed line by line as they come, and each line that is typed
-is sent: for screen readers and slow lines.`,
+		Short: "Open the full-screen messenger",
+		Long: "chat shows your conversations and lets you read and write in them. F1 lists all keys, " +
+			"Ctrl-K jumps to\n" +
+			"a conversation and Esc goes back.\n\n" +
+			"It works offline: messages are queued and sent when the connection returns. Other " +
+			"commands, a daemon and other\n" +
+			"chats can use the profile at the same time.\n\n" +
+			"A line that begins with / runs a sessionctl command, in which a dot stands for the open " +
+			"conversation:\n" +
+			"\"/log . --since 2d\", \"/group add . carol\". Begin with // to send a text that starts with " +
+			"a slash.\n\n" +
+			"To change keys and colours, write chat.yaml in the --home directory:\n" +
+			"  keys: {jump: [ctrl+g], send: [ctrl+s]}\n" +
+			"  colours: {name: red bold, unread: \"#ff8800\"}\n" +
+			"The error for an unknown name lists the valid ones.\n\n" +
+			"With --plain, or in a pipe, chat prints messages line by line and sends each line that " +
+			"you type. This suits\n" +
+			"screen readers and slow connections.",
 		Example: `  sessionctl chat
   sessionctl chat bob
   sessionctl chat bob --plain`,
@@ -60,7 +61,7 @@ is sent: for screen readers and slow lines.`,
 
 func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 	if a.JSON {
-		e := cli.Usage("chat is for people")
+		e := cli.Usage("chat is interactive and has no JSON output")
 		e.Try = []string{a.Self() + " listen --json"}
 		return e
 	}

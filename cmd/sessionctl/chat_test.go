@@ -344,7 +344,7 @@ func TestFirstMinute(t *testing.T) {
 	s := term.sit(100, 30, "-p", "dora")
 	s.sees("cluster test", "What do others call you?")
 	s.press("Dora", enter)
-	s.sees("24 words", "Enter hides them")
+	s.sees("24 words", "Enter to hide them")
 	words := map[string]string{}
 	for _, m := range numbered.FindAllStringSubmatch(s.look(), -1) {
 		words[m[1]] = m[2]
@@ -355,20 +355,20 @@ func TestFirstMinute(t *testing.T) {
 			var asked [][]string
 			s.until("a question for a word", func(screen string) bool {
 				asked = number.FindAllStringSubmatch(screen, -1)
-				return len(asked) == i+1 && !strings.Contains(screen, "Enter hides them")
+				return len(asked) == i+1 && !strings.Contains(screen, "Enter to hide them")
 			})
 			s.press(words[asked[i][1]]+wrong, enter)
 		}
 	}
 	answer("x")
-	s.sees("once more", "Enter hides them")
+	s.sees("once more", "Enter to hide them")
 	answer("")
-	s.sees("online as Dora", "Nobody here yet", "starling:05")
+	s.sees("online as Dora", "No conversations", "starling:05")
 	s.press(ctrlQ)
 	if code := <-s.ended; code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 	s.ended <- 0
 	again := term.sit(100, 30, "-p", "dora")
-	again.sees("Dora", "nothing is unread", "-p dora chat")
+	again.sees("Dora", "no unread messages", "-p dora chat")
 }

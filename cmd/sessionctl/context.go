@@ -18,7 +18,7 @@ import (
 func (a *app) contextCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "context",
-		Short:   "The clusters this machine knows, by name",
+		Short:   "Manage the named clusters on this machine",
 		GroupID: "network",
 		Example: `  sessionctl context add work cluster.json
   sessionctl context use work`,
@@ -47,9 +47,10 @@ func (a *app) contextCommand() *cobra.Command {
 		},
 	}, &cobra.Command{
 		Use:   "add NAME FILE|LINK",
-		Short: "Remember a cluster by a name",
-		Long: "add checks the cluster file that a cluster's operator gave out and keeps a copy of it. The " +
-			"first context added becomes the current one.",
+		Short: "Add a cluster under a name",
+		Long: "add checks the cluster file from a cluster's operator and stores a copy. The first " +
+			"context that you add\n" +
+			"becomes the current one.",
 		Example: "  sessionctl context add work cluster.json",
 		Args:    exactly("NAME", "FILE or LINK"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,7 +60,7 @@ func (a *app) contextCommand() *cobra.Command {
 	c.AddCommand(&cobra.Command{
 		Use:               "remove NAME",
 		Aliases:           []string{"rm"},
-		Short:             "Forget a cluster; profiles that use it keep what they know of it",
+		Short:             "Remove a context; profiles that use its cluster keep working",
 		Example:           "  sessionctl context remove dev",
 		Args:              exactly("NAME"),
 		ValidArgsFunction: a.completeContexts,
@@ -68,7 +69,7 @@ func (a *app) contextCommand() *cobra.Command {
 				return a.contextError(args[0], err)
 			}
 			return a.Answer("context", sessionapi.Context{Name: args[0]}, func(w io.Writer, st render.Style) {
-				fmt.Fprintf(w, "%s context %s is forgotten\n", st.Green("✓"), args[0])
+				fmt.Fprintf(w, "%s removed context %s\n", st.Green("✓"), args[0])
 			})
 		},
 	})

@@ -80,10 +80,12 @@ WantedBy=default.target
 func (a *app) daemonInstallCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "install",
-		Short: "Write a systemd user unit that starts the daemon with your login",
-		Long: `install writes a systemd user unit for the profile, and says how to start it. The unit starts this
-program where it lies now. A profile with a password needs --password-file here, as nobody is there to be
-asked.`,
+		Short: "Write a systemd user unit that starts the daemon at login",
+		Long: "install writes a systemd user unit for the profile and prints how to start it. The unit " +
+			"runs this\n" +
+			"program from its current path. A profile with a password needs --password-file, because " +
+			"the unit cannot\n" +
+			"prompt.",
 		Example: "  sessionctl -p bot daemon install",
 		Args:    exactly(),
 		RunE: func(*cobra.Command, []string) error {

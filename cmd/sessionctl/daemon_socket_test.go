@@ -86,7 +86,7 @@ func TestForwardedCommandsUseTheTerminal(t *testing.T) {
 	s.sees(`Type "team" to continue`)
 	s.press("team", enter)
 	s.sees("#team is disbanded")
-	term.sit(100, 24, "-p", "alice").sees("nothing is unread")
+	term.sit(100, 24, "-p", "alice").sees("no unread messages")
 
 	heic := filepath.Join(t.TempDir(), "a.heic")
 	if err := os.WriteFile(heic, []byte("\x00\x00\x00\x18ftypheic\x00\x00\x00\x00"), 0o600); err != nil {

@@ -63,7 +63,7 @@ func (a *app) printOverview(cmd *cobra.Command, c *client.Client) error {
 		}
 		for _, line := range [][2]string{
 			{"chat", "read and write"}, {"send " + peer + ` "hello"`, "from a shell"},
-			{"contact add LINK", "somebody new; your own link stands above"}, {"--help", "everything else"}} {
+			{"contact add LINK", "add someone; your own link is above"}, {"--help", "everything else"}} {
 			fmt.Fprintf(w, "  %-40s %s\n", self+" "+line[0], st.Dim(line[1]))
 		}
 	})
@@ -87,7 +87,7 @@ func unreadSummary(list []client.Conversation, requests int, now time.Time) stri
 		}
 		where = append(where, fmt.Sprintf("%s %d", name, v.Unread))
 	}
-	out := "nothing is unread"
+	out := "no unread messages"
 	if total > 0 {
 		const most = 5
 		if len(where) > most {
@@ -110,6 +110,6 @@ func (a *app) printStartHint(ctx context.Context, w io.Writer, acc client.Accoun
 	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
 	if !isServing(ctx, cf) {
-		fmt.Fprintf(w, "its cluster on this machine is off: %s\n", a.localClusterCommand())
+		fmt.Fprintf(w, "its cluster on this machine is not running: %s\n", a.localClusterCommand())
 	}
 }

@@ -14,11 +14,13 @@ const demoTimeout = 2 * time.Minute
 func (a *app) demoCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "demo",
-		Short: "Start a cluster of 5 nodes here, and let Alice, Bob and Carol use it",
-		Long: `demo starts 5 real nodes in this process, on loopback, and plays a short story with real clients:
-messages through three relays, several devices of one account, a node killed in the middle of a burst, a new
-device that brings everything back, and a group that somebody joins by a link and another is removed from. It
-leaves nothing behind.`,
+		Short: "Run a demonstration on a local cluster of 5 nodes",
+		Long: "demo starts 5 real nodes in this process, on loopback, and runs real clients against " +
+			"them. It shows\n" +
+			"messages through three relays, several devices on one account, a node killed during a " +
+			"burst of messages, a new\n" +
+			"device restored from the recovery phrase, and a group with a join link and a removal. It " +
+			"leaves no files.",
 		Example: "  sessionctl demo",
 		GroupID: "start",
 		Args:    exactly(),

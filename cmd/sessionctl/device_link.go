@@ -53,7 +53,7 @@ func (a *app) join(cmd *cobra.Command) error {
 	err = a.Answer("device.joined",
 		sessionapi.DeviceJoined{AccountID: acc.ID.String(), DeviceID: acc.Device.String(), Name: acc.Name},
 		func(w io.Writer, st render.Style) {
-			fmt.Fprintf(w, "%s this device is now one of %s %s\n", st.Green("✓"), render.Printable(acc.Name),
+			fmt.Fprintf(w, "%s this device is now linked to %s %s\n", st.Green("✓"), render.Printable(acc.Name),
 				st.Bold(acc.ID.String()))
 			a.Next("%s contact list", a.Self())
 		})
@@ -65,11 +65,11 @@ func (a *app) joinError(err error) error {
 	again := a.Self() + " device link"
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return &cli.Error{What: "device link: nobody has read the invitation yet", Cause: err,
-			Try: []string{again + "   # goes on with the same invitation"}}
+		return &cli.Error{What: "device link: no device has accepted the invitation yet", Cause: err,
+			Try: []string{again + "   # continues with the same invitation"}}
 	case errors.Is(err, fault.Exists) && !client.IsBusy(err):
-		return cli.Fail("device link: profile "+a.Profile+" has an account already", err,
-			a.Other()+" device link   # a new device; what it shows is typed on this one")
+		return cli.Fail("device link: profile "+a.Profile+" already has an account", err,
+			a.Other()+" device link   # a new device; enter its invitation on this one")
 	case errors.Is(err, fault.Denied):
 		return cli.Fail("device link", err, a.Other()+" device link")
 	}
@@ -79,12 +79,13 @@ func (a *app) joinError(err error) error {
 func (a *app) deviceResumeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume",
-		Short: "Go on with this copy of a profile, whose other copy is gone",
-		Long: `resume is for a profile that came back from a backup, or from the image of a disk, while the original
-has been used since: a device can be in one place only, so the copy neither fetches nor sends. If the
-original is lost, resume makes this copy the device. If it is not, it is the original that stops.
-
-To keep both, use "device link" instead: it makes this copy a device of its own.`,
+		Short: "Continue with a restored copy of a profile whose original is lost",
+		Long: "resume is for a profile restored from a backup or disk image when the original was used " +
+			"afterwards.\n" +
+			"A device can run in only one place, so the copy refuses to fetch or send. resume makes " +
+			"this copy the device; if\n" +
+			"the original still exists, it stops working.\n\n" +
+			"To keep both, use \"device link\", which makes this copy a separate device.",
 		Example: "  sessionctl device resume",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -98,7 +99,7 @@ To keep both, use "device link" instead: it makes this copy a device of its own.
 			a.Start(cmd.Context(), c)
 			ctx, cancel := a.Deadline(cmd.Context(), session.DefaultTimeout)
 			defer cancel()
-			stop := a.Waiting("taking the device over")
+			stop := a.Waiting("taking over the device")
 			err = c.WaitAlone(ctx)
 			stop()
 			if err != nil {

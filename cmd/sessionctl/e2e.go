@@ -41,7 +41,7 @@ type e2eOptions struct {
 func (a *app) e2eCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "e2e",
-		Short:   "Play scenarios with several devices, and check that they stay in step",
+		Short:   "Run scenarios that check that several devices stay in sync",
 		GroupID: "test",
 		Example: `  sessionctl e2e list
   sessionctl e2e run
@@ -57,14 +57,17 @@ func (a *app) e2eCommand() *cobra.Command {
 	var o e2eOptions
 	run := &cobra.Command{
 		Use:   "run [NAME...] [--devices N,N] [--faults] [--junit FILE] [--seed N]",
-		Short: "Play scenarios on an embedded cluster of 5 nodes, or on --cluster",
-		Long: `run plays every scenario, or those named, with real clients through the onion network, once for each
-number of devices. P50 and P95 are times of convergence: from the moment a change is on the disk of the device
-where it was made to the event on the other ones. What goes to own devices as copies of messages (edits,
-reactions, deletions) takes 0.5 to 5 seconds on purpose, so that no node pairs the two by time.
-
-With --faults, on an embedded cluster only, everything is played again while the node that leads the account's
-mailbox is killed in the middle and leadership moves. The exit code is 7 if a scenario fails.`,
+		Short: "Run scenarios on an embedded cluster of 5 nodes, or on --cluster",
+		Long: "run runs the named scenarios, or all of them, with real clients through the onion " +
+			"network, once for\n" +
+			"each number of devices. P50 and P95 are convergence times: from a change being on one " +
+			"device's disk to the event\n" +
+			"on the others. Copies of messages for the account's own devices (edits, reactions, " +
+			"deletions) are delayed by 0.5\n" +
+			"to 5 seconds on purpose, so that no node can match them by time.\n\n" +
+			"With --faults, which needs an embedded cluster, each scenario runs again while the node " +
+			"that leads the account's\n" +
+			"mailbox is killed and leadership moves. The exit code is 7 if a scenario fails.",
 		Example: `  sessionctl e2e run
   sessionctl e2e run --devices 2 --faults
   sessionctl e2e run random --seed 42 --json
@@ -85,11 +88,11 @@ mailbox is killed in the middle and leadership moves. The exit code is 7 if a sc
 		},
 	}
 	f := run.Flags()
-	f.IntSliceVar(&o.devices, "devices", []int{2, 3}, "play with so many devices: `N,N`")
+	f.IntSliceVar(&o.devices, "devices", []int{2, 3}, "numbers of devices: `N,N`")
 	f.StringVar(&o.junit, "junit", "", "also write the results to `FILE`, for build servers")
 	f.Uint64Var(&o.seed, "seed", 0,
-		"what random scenarios draw from `N`; default another one each time, which is printed")
-	f.BoolVar(&o.faults, "faults", false, "play again with a node killed and leadership moved in the middle")
+		"seed `N` for the random scenarios; by default a new one, which is printed")
+	f.BoolVar(&o.faults, "faults", false, "run again while a node is killed and leadership moves")
 	c.AddCommand(run)
 	return c
 }
@@ -142,7 +145,7 @@ func (a *app) e2eRun(cmd *cobra.Command, o e2eOptions) error {
 		}
 	}
 	if o.faults && a.Cluster != "" {
-		return cli.Usage("--faults: only on an embedded cluster, whose nodes this process may kill")
+		return cli.Usage("--faults kills nodes, so it needs the embedded cluster")
 	}
 	ctx, cancel := a.Deadline(cmd.Context(), e2eTimeout)
 	defer cancel()
@@ -219,7 +222,7 @@ func (a *app) playAll(ctx context.Context, list []scenario.Scenario, o e2eOption
 	case ctx.Err() != nil:
 		return cli.Fail("e2e run", ctx.Err())
 	case doc.Failed > 0:
-		return &cli.Error{What: fmt.Sprintf("%d of %d plays failed", doc.Failed, doc.Failed+doc.Passed),
+		return &cli.Error{What: fmt.Sprintf("%d of %d runs failed", doc.Failed, doc.Failed+doc.Passed),
 			Code: "E2E-100", Exit: cli.ExitPartly,
 			Try: []string{fmt.Sprintf("sessionctl e2e run %s --seed %d -v", firstFailed(doc), o.seed)}}
 	}

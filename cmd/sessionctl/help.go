@@ -14,7 +14,7 @@ import (
 func (a *app) helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [VERB...]",
-		Short: "Explain a verb; with --json, describe all of them for tools",
+		Short: "Explain a command; with --json, describe all commands for tools",
 		Example: `  sessionctl help send
   sessionctl help --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -22,12 +22,12 @@ func (a *app) initCommand() *cobra.Command {
 	var name string
 	c := &cobra.Command{
 		Use:   "init [--name NAME]",
-		Short: "Make an account; prints its ID and, once, the recovery phrase",
-		Long: `init makes an account in the profile and publishes its keys in the cluster. It needs no form and no
-number.
-
-The recovery phrase is printed once and kept nowhere: whoever has it can bring the account back, and so can
-you.`,
+		Short: "Create an account and print its ID and recovery phrase",
+		Long: "init creates an account in the profile and publishes its keys in the cluster. It needs no " +
+			"phone\n" +
+			"number or email address.\n\n" +
+			"The recovery phrase is printed once and is not stored. Anyone who has it can restore the " +
+			"account.",
 		Example: `  sessionctl init --name Alice
   sessionctl -p work init --name Alice --json`,
 		GroupID: "start",
@@ -39,7 +39,7 @@ you.`,
 			}
 			ctx, cancel := a.Deadline(cmd.Context(), 30*time.Second)
 			defer cancel()
-			stop := a.Waiting("making the account")
+			stop := a.Waiting("creating the account")
 			var c *client.Client
 			var phrase string
 			err = a.WithLock(ctx, func(password string) (err error) {
@@ -58,8 +58,8 @@ you.`,
 				fmt.Fprintf(w, "%s %s\n\n", st.Dim("account"), st.Bold(acc.ID.String()))
 				fmt.Fprintf(w, "%s\n", st.Yellow(
 					"Recovery phrase: write these 24 words down on paper, in this order."))
-				fmt.Fprintln(w, "They are shown only now. They bring the account back on any machine; "+
-					"whoever has them can take it.")
+				fmt.Fprintln(w, "They are shown only once. Anyone who has them can restore the account "+
+					"on any machine.")
 				fmt.Fprintln(w)
 				terminal.WritePhrase(w, st, phrase)
 			}); err != nil {
@@ -81,9 +81,9 @@ func (a *app) discardAccount(unseen error) error {
 	a.Client = nil
 	e := cli.Describe(unseen)
 	e.What, e.Silent = "the recovery phrase could not be shown, so the account was not kept", false
-	e.Try = []string{a.Self() + " init   # where its answer can be read"}
+	e.Try = []string{a.Self() + " init   # with output that can be written"}
 	if err := c.Discard(); err != nil {
-		return cli.Fail("the recovery phrase could not be shown, and the account is still there", err,
+		return cli.Fail("the recovery phrase could not be shown, and the account could not be removed", err,
 			a.Self()+" profile remove")
 	}
 	_ = os.Remove(filepath.Join(a.ProfileDir(), "lock"))
@@ -96,9 +96,9 @@ func (a *app) createError(err error) error {
 	case client.IsBusy(err):
 		return a.OpenError(err)
 	case errors.Is(err, fault.Exists):
-		return cli.Fail("profile "+a.Profile+" has an account already", err,
+		return cli.Fail("profile "+a.Profile+" already has an account", err,
 			a.Self()+" account show", a.Other()+" init",
-			a.Self()+" profile remove   # forget it on this machine")
+			a.Self()+" profile remove   # delete it from this machine")
 	}
 	return a.WrapError("make account", err)
 }

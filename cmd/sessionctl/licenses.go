@@ -15,7 +15,7 @@ import (
 func (a *app) licensesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "licenses",
-		Short:   "The licence of this program and the modules it is built from",
+		Short:   "Print the licence of this program and the modules it is built from",
 		Example: "  sessionctl licenses",
 		Args:    exactly(),
 		RunE: func(*cobra.Command, []string) error {

@@ -33,8 +33,8 @@ func (a *app) askPassword(locked *client.Locked) (string, error) {
 	}
 	password, err := keyring.Get(keyringService, locked.Entry)
 	if err != nil {
-		return "", &cli.Error{What: "open profile " + a.Profile + ": its password is in the system's keyring, " +
-			"which does not give it", Cause: err, Code: "STO-107", Exit: cli.ExitDenied}
+		return "", &cli.Error{What: "open profile " + a.Profile + ": cannot get its password from the " +
+			"system keyring", Cause: err, Code: "STO-107", Exit: cli.ExitDenied}
 	}
 	return password, nil
 }
@@ -42,7 +42,7 @@ func (a *app) askPassword(locked *client.Locked) (string, error) {
 func (a *app) passwordCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "password",
-		Short:   "What opens the profile on this machine",
+		Short:   "Protect the profile on this machine with a password",
 		GroupID: "account",
 		Example: "  sessionctl password set",
 	}
@@ -50,20 +50,21 @@ func (a *app) passwordCommand() *cobra.Command {
 	var system bool
 	set := &cobra.Command{
 		Use:   "set [--keyring]",
-		Short: "Have the profile open with a password only",
-		Long: `set encrypts the key of everything that the profile has on this machine. Every command asks for the
-password then; scripts give it with --password-file. Nobody can open the profile without it: the recovery
-phrase brings the account back, not the messages.
-
-With --keyring a password that nobody needs to know is made and kept in the system's keyring, which opens
-with your login.`,
+		Short: "Require a password to open the profile",
+		Long: "set encrypts the key that protects the profile's data on this machine. Every command then " +
+			"asks for\n" +
+			"the password; scripts pass it with --password-file. The profile cannot be opened without " +
+			"it: the recovery\n" +
+			"phrase restores the account, but not the messages.\n\n" +
+			"With --keyring, a random password is generated and stored in the system keyring, which " +
+			"your login unlocks.",
 		Example: `  sessionctl password set
   sessionctl password set --keyring
   sessionctl password set --new-file password.txt`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if system && file != "" {
-				return cli.Usage("--keyring makes a password of its own: want no --new-file")
+				return cli.Usage("--keyring generates its own password: omit --new-file")
 			}
 			if _, err := a.Open(cmd.Context()); err != nil { // fail before asking for a new password
 				return err
@@ -73,19 +74,20 @@ with your login.`,
 			if system {
 				password, entry = rand.Text(), a.Profile+"-"+rand.Text()[:8]
 				if err := keyring.Set(keyringService, entry, password); err != nil {
-					return cli.Fail("password set: the system's keyring does not take it", err, a.Self()+" password set")
+					return cli.Fail("password set: cannot store the password in the system keyring", err, a.Self()+" password set")
 				}
 			} else if password, err = a.NewPassword("The new password", file, "--new-file"); err != nil {
 				return err
 			}
-			return a.setPassword(cmd, password, entry, "the profile opens with the new password only")
+			return a.setPassword(cmd, password, entry, "the profile now requires the new password")
 		},
 	}
 	set.Flags().StringVar(&file, "new-file", "", "`FILE` with the new password")
-	set.Flags().BoolVar(&system, "keyring", false, "make a password, and keep it in the system's keyring")
+	set.Flags().BoolVar(&system, "keyring", false, "generate a password and store it in the system "+
+		"keyring")
 	c.AddCommand(set, &cobra.Command{
 		Use:     "remove",
-		Short:   "Have the profile open without a password",
+		Short:   "Remove the profile's password",
 		Example: "  sessionctl password remove",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

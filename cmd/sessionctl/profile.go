@@ -18,7 +18,7 @@ import (
 func (a *app) profileCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "profile",
-		Short:   "The accounts on this machine",
+		Short:   "Manage the profiles on this machine",
 		GroupID: "account",
 		Example: `  sessionctl profile list
   sessionctl -p alice profile export alice.age
@@ -65,9 +65,10 @@ func (a *app) wipeCommand() *cobra.Command {
 func (a *app) removeCommand(kind string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove",
-		Short: "Remove the profile from this machine; the account itself stays",
-		Long: `remove deletes the profile's keys and messages from this machine. The account stays in the cluster: its
-other devices go on, and the recovery phrase brings it back.`,
+		Short: "Delete the profile from this machine; the account remains",
+		Long: "remove deletes the profile's keys and messages from this machine. The account remains in " +
+			"the cluster:\n" +
+			"its other devices keep working, and the recovery phrase restores it.",
 		Example: "  sessionctl -p old profile remove",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -88,7 +89,7 @@ other devices go on, and the recovery phrase brings it back.`,
 			}
 			var damage *client.Damage
 			if errors.As(err, &damage) {
-				a.Warn("it is damaged, and may still have what nothing else has: %s profile repair", a.Self())
+				a.Warn("it is damaged and may hold data that exists nowhere else: %s profile repair", a.Self())
 			}
 			if err := a.Confirm("Type the profile's name to delete its keys and messages from this machine",
 				a.Profile); err != nil {
@@ -100,7 +101,7 @@ other devices go on, and the recovery phrase brings it back.`,
 			}
 			return a.Answer(kind, sessionapi.Profile{Name: a.Profile, Dir: dir},
 				func(w io.Writer, st render.Style) {
-					fmt.Fprintf(w, "%s profile %s is gone from this machine\n", st.Green("✓"), a.Profile)
+					fmt.Fprintf(w, "%s removed profile %s from this machine\n", st.Green("✓"), a.Profile)
 				})
 		},
 	}

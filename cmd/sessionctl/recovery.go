@@ -18,16 +18,17 @@ import (
 func (a *app) recoveryCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "recovery",
-		Short:   "The recovery phrase: check it, draw it, take it off this device",
+		Short:   "Verify, display or remove the recovery phrase",
 		GroupID: "account",
 		Example: `  sessionctl recovery verify
   sessionctl recovery hide`,
 	}
 	c.AddCommand(a.recoveryVerifyCommand(), a.recoveryQRCommand(), &cobra.Command{
 		Use:   "hide",
-		Short: "Take the recovery phrase off this device, if it is kept here",
-		Long: "hide destroys the phrase that \"recovery verify --keep\" put on this device. The paper is " +
-			"then the only copy.",
+		Short: "Remove the recovery phrase from this device",
+		Long: "hide destroys the phrase that \"recovery verify --keep\" stored on this device. Your " +
+			"written copy is\n" +
+			"then the only one.",
 		Example: "  sessionctl recovery hide",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -58,9 +59,11 @@ func (a *app) recoveryVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify [--words-file FILE|-] [--keep]",
 		Short: "Check that the words you wrote down are this account's phrase",
-		Long: `verify reads the 24 words and says whether they bring this account back. Nothing is sent, and nothing
-is kept unless --keep asks for it: then "recovery qr" can draw the phrase later, and so can whoever takes the
-unlocked device.`,
+		Long: "verify reads the 24 words and reports whether they restore this account. It sends nothing " +
+			"and stores\n" +
+			"nothing, unless you pass --keep. A stored phrase can be shown by \"recovery qr\", and read " +
+			"by anyone who has the\n" +
+			"unlocked device.",
 		Example: `  sessionctl recovery verify
   sessionctl recovery verify --words-file phrase.txt`,
 		Args: exactly(),
@@ -87,7 +90,7 @@ unlocked device.`,
 			return a.Answer("recovery",
 				sessionapi.Recovery{AccountID: c.Account().ID.String(), Valid: &valid, Kept: isKept(c)},
 				func(w io.Writer, st render.Style) {
-					fmt.Fprintln(w, st.Green("✓")+" these words bring this account back")
+					fmt.Fprintln(w, st.Green("✓")+" these words restore this account")
 				})
 		},
 	}
@@ -101,8 +104,9 @@ func (a *app) recoveryQRCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "qr [--words-file FILE|-]",
 		Short: "Draw the recovery phrase as a QR code",
-		Long: `qr draws the phrase that is kept on this device or, since usually none is, the one that you give it.
-Whoever sees the picture can take the account.`,
+		Long: "qr draws the phrase that is stored on this device or, if there is none, the one that you " +
+			"enter.\n" +
+			"Anyone who sees the code can take over the account.",
 		Example: "  sessionctl recovery qr --words-file phrase.txt",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -123,7 +127,7 @@ Whoever sees the picture can take the account.`,
 				return err
 			}
 			if a.JSON {
-				return cli.Usage("recovery qr: a picture has no JSON form")
+				return cli.Usage("recovery qr: a QR code has no JSON form")
 			}
 			render.WriteQR(a.Out, words)
 			return nil

@@ -24,13 +24,15 @@ const repairTimeout = 30 * time.Second
 func (a *app) repairCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "repair",
-		Short: "Make a profile usable whose files are damaged or gone",
-		Long: `repair reads all of the profile. What is damaged is kept beside it, as it was; whatever can be read of
-the messages stays, and what the cluster still has comes again: messages of the last two weeks, contacts,
-settings, and keys of groups from your other devices or the groups' admins.
-
-If the keys of this device are lost, the recovery phrase or another device brings the account back; the
-messages that are here stay.`,
+		Short: "Repair a profile whose files are damaged or missing",
+		Long: "repair checks the whole profile and moves damaged files aside unchanged. It keeps every " +
+			"readable\n" +
+			"message and fetches what the cluster still has: the messages of the last two weeks, " +
+			"contacts, settings, and\n" +
+			"group keys from your other devices or the groups' admins.\n\n" +
+			"If this device's keys are lost, restore the account with the recovery phrase or another " +
+			"device; the messages\n" +
+			"that are here remain.",
 		Example: "  sessionctl -p alice profile repair",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -84,8 +86,8 @@ func (a *app) refill(ctx context.Context, had int) (int, error) {
 	limited, cancel := a.Deadline(ctx, repairTimeout)
 	defer cancel()
 	if err := c.Mend(limited); err != nil {
-		a.Warn("contacts, settings and groups are not all here yet: they come with the next command that gets "+
-			"through (%v)", err)
+		a.Warn("some contacts, settings or groups are still missing; the next command that connects "+
+			"fetches them (%v)", err)
 	}
 	all, err := c.Messages(ctx, client.Filter{})
 	return max(len(all)-had, 0), err
@@ -116,7 +118,8 @@ func writeRepair(w io.Writer, st render.Style, r sessionapi.Repair) {
 func (a *app) afterRepair(ctx context.Context, r client.Repaired) error {
 	if !r.Keys {
 		return &cli.Error{What: "the keys of this device are lost", Code: "STO-106", Exit: cli.ExitPartly,
-			Cause: errors.New("the recovery phrase or another device of the account brings it back here"),
+			Cause: errors.New("restore the account here with the recovery phrase or another of its " +
+				"devices"),
 			Try: []string{a.Self() + " restore       # with the phrase",
 				a.Self() + " device link   # with another device"}}
 	}

@@ -27,13 +27,14 @@ func (a *app) restoreCommand() *cobra.Command {
 	var o client.RestoreOptions
 	c := &cobra.Command{
 		Use:   "restore --words-file FILE|- [--name NAME] [--no-wait]",
-		Short: "Bring an account back from its recovery phrase, or link another device",
-		Long: `restore adds this device to the account of a recovery phrase.
-
-If another device of the account is alive, type the printed code there ("device approve CODE"): the new device
-is linked and contacts notice nothing. If none answers, --no-wait recovers the account at once, and contacts
-see that. Without --words-file the words are asked for. An interrupted restore goes on where it was when it is
-run again.`,
+		Short: "Restore an account from its recovery phrase",
+		Long: "restore adds this device to the account of a recovery phrase.\n\n" +
+			"If the account still has a working device, type the printed code there (\"device approve " +
+			"CODE\"); the new device\n" +
+			"is linked and contacts notice nothing. Otherwise --no-wait recovers the account at once, " +
+			"which contacts can\n" +
+			"see. Without --words-file, restore prompts for the words. Run it again to resume an " +
+			"interrupted restore.",
 		Example: `  sessionctl -p laptop restore --words-file phrase.txt
   sessionctl -p laptop restore --words-file - --no-wait < phrase.txt`,
 		GroupID: "start",
@@ -55,9 +56,9 @@ run again.`,
 	}
 	a.labelFlag(c)
 	c.Flags().StringVar(&wordsFile, "words-file", "", "`FILE` with the 24 words; - is stdin")
-	c.Flags().StringVar(&o.Name, "name", "", "`NAME` that contacts see, if the account itself does not say")
+	c.Flags().StringVar(&o.Name, "name", "", "`NAME` that contacts see, if the account has none")
 	c.Flags().BoolVar(&o.NoWait, "no-wait", false,
-		"recover at once without asking a live device; contacts see it")
+		"recover at once, without another device's approval; contacts can see that")
 	return c
 }
 
@@ -104,8 +105,8 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 		}
 		fmt.Fprintf(w, "%s %s %s\n", st.Green("✓"), how, st.Bold(acc.ID.String()))
 		if recovered {
-			fmt.Fprintln(w, "  Contacts and settings are here. Messages from before are not and cannot be "+
-				"fetched: only the devices of then could read them.")
+			fmt.Fprintln(w, "  Contacts and settings were restored. Earlier messages were not: only the "+
+				"devices that received them could decrypt them.")
 		}
 	})
 	a.Next("%s contact list", a.Self())
@@ -120,11 +121,11 @@ func (a *app) restoreError(err error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return &cli.Error{What: "restore: no device has approved yet", Cause: err, Try: []string{
-			again + "             # goes on with the same code",
+			again + "             # continues with the same code",
 			again + " --no-wait   # recover without them; contacts see it"}}
 	case errors.Is(err, context.Canceled):
 		return &cli.Error{What: "restore: stopped while waiting for approval", Cause: err,
-			Try: []string{again + "   # goes on with the same code"}}
+			Try: []string{again + "   # continues with the same code"}}
 	case errors.Is(err, fault.NotFound):
 		return cli.Fail("restore: this cluster does not know the account of the phrase", err,
 			"sessionctl context list   # see which cluster this is")

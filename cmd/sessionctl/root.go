@@ -105,11 +105,11 @@ An account lives in a profile (-p NAME) and is known by its account ID, which be
 account IDs or contents: every request travels through three relays.
 
 Without a command it leads you to an account, and later says what is unread.`,
-		Example: `  sessionctl demo                                # a whole cluster and three people, here and now
-  sessionctl -p alice init --name Alice          # make an account
-  sessionctl -p alice send 05... "hello"         # write to somebody
-  sessionctl -p bob receive                      # wait for a message
-  sessionctl -p alice log bob -n 20              # what was said`,
+		Example: "  sessionctl demo                                # a local cluster with three users\n" +
+			"  sessionctl -p alice init --name Alice          # create an account\n" +
+			"  sessionctl -p alice send 05... \"hello\"         # send a message\n" +
+			"  sessionctl -p bob receive                      # wait for a message\n" +
+			"  sessionctl -p alice log bob -n 20              # show the conversation",
 	}
 	cli.SetTyped(root, a.typedAs)
 	a.globalFlags(root.PersistentFlags())

@@ -37,10 +37,10 @@ const localClusterTimeout = 5 * time.Minute
 // welcome runs the guided setup: it selects a cluster, creates an account, and opens chat.
 func (a *app) welcome(cmd *cobra.Command) error {
 	ask := asker{app: a, lines: bufio.NewReader(io.LimitReader(a.In, 1<<20))}
-	a.Say("Welcome to Starling: private messages through a cluster of your own. Ctrl-C leaves at any time.\n")
+	a.Say("Welcome to Starling: private messages through a cluster of your own. Press Ctrl-C to quit.\n")
 	if others := a.ProfileNames(); len(others) > 0 {
 		a.Say("This machine has accounts in the profiles %s.", strings.Join(others, ", "))
-		name, err := ask.line(cmd.Context(), "Which one? Enter makes a new account")
+		name, err := ask.line(cmd.Context(), "Which one? Press Enter to create a new account")
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,8 @@ func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 	}
 	a.Say("An account lives in a cluster: a few servers that friends, a club or a company run.")
 	for {
-		typed, err := ask.line(ctx, "Paste its link, or the name of its file; enter starts one here")
+		typed, err := ask.line(ctx, "Paste its link or the path of its file, or press Enter to start one "+
+			"here")
 		if err != nil {
 			return err
 		}
@@ -170,11 +171,11 @@ func (a *app) startLocalCluster(ctx context.Context) error {
 		"nohup "+a.localClusterCommand()+" >"+render.Quote(log)+" 2>&1 </dev/null & echo $!")
 	started, err := start.Output()
 	if err != nil {
-		return cli.Fail("start a cluster here", err, a.localClusterCommand()+"   # in another terminal, then try again")
+		return cli.Fail("start a local cluster", err, a.localClusterCommand()+"   # in another terminal, then try again")
 	}
 	process, err := strconv.Atoi(strings.TrimSpace(string(started)))
 	if err != nil {
-		return cli.Fail("start a cluster here", err)
+		return cli.Fail("start a local cluster", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, localClusterTimeout)
 	defer cancel()
@@ -200,7 +201,7 @@ func (a *app) startLocalCluster(ctx context.Context) error {
 		said, _ := os.ReadFile(log)
 		if !isAlive(process) || bytes.Contains(said, []byte("error: ")) {
 			why := strings.TrimSpace(string(said[max(0, len(said)-500):]))
-			return cli.Fail("start a cluster here", fault.New(fault.Unavailable, "", "%s", why),
+			return cli.Fail("start a local cluster", fault.New(fault.Unavailable, "", "%s", why),
 				a.localClusterCommand()+"   # in another terminal")
 		}
 	}
@@ -227,7 +228,7 @@ func (a *app) makeAccount(ctx context.Context, ask *asker) error {
 		if err != nil {
 			return err
 		}
-		stop := a.Waiting("making the account")
+		stop := a.Waiting("creating the account")
 		a.Client, phrase, err = client.Create(ctx, cfg, cmp.Or(name, usual))
 		stop()
 		switch {
@@ -247,9 +248,9 @@ func (a *app) makeAccount(ctx context.Context, ask *asker) error {
 func (a *app) confirmPhrase(ctx context.Context, ask *asker, phrase string) error {
 	words := strings.Fields(phrase)
 	for {
-		a.Say("\nThese 24 words bring your account back on any machine. Write them on paper:\n")
+		a.Say("\nThese 24 words restore your account on any machine. Write them on paper:\n")
 		terminal.WritePhrase(a.Err, render.StyleFor(a.Err), phrase)
-		if _, err := ask.line(ctx, "\nEnter hides them; they are not shown again"); err != nil {
+		if _, err := ask.line(ctx, "\nPress Enter to hide them; they are not shown again"); err != nil {
 			return err
 		}
 		cli.NewOutput(a.Err).Clear()
@@ -266,6 +267,6 @@ func (a *app) confirmPhrase(ctx context.Context, ask *asker, phrase string) erro
 		if right {
 			return nil
 		}
-		a.Say("That is not what the paper should say. Here they are once more.")
+		a.Say("That is not the right word. Here is the phrase once more.")
 	}
 }

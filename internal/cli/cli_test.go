@@ -154,24 +154,24 @@ func TestHelpShowsExamplesFirst(t *testing.T) {
 }
 
 func TestExitCodesAreExplained(t *testing.T) {
-	readme, err := os.ReadFile("../../README.md")
+	guide, err := os.ReadFile("../../docs/guide.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rows := exitTable(&cobra.Command{Use: "sessionctl"}, "| %d | %s |\n")
-	if !strings.Contains(string(readme), rows) {
-		t.Errorf("the README has another table than\n%s", rows)
+	if !strings.Contains(string(guide), rows) {
+		t.Errorf("docs/guide.md lacks this table:\n%s", rows)
 	}
 	var out, errs bytes.Buffer
 	Main(t.Context(), testTree(nil), []string{"--help"}, nil, &out, &errs)
-	if !strings.Contains(out.String(), "\n  70  a bug of ours\n") {
+	if !strings.Contains(out.String(), "\n  70  a bug in the program\n") {
 		t.Errorf("no exit codes in\n%s", out.String())
 	}
 	dir := t.TempDir()
 	Main(t.Context(), testTree(nil), []string{"man", dir}, nil, &out, &errs)
 	page, err := os.ReadFile(filepath.Join(dir, "bird.1"))
 	if err != nil || !strings.Contains(string(page), ".SH EXIT STATUS") ||
-		!strings.Contains(string(page), "a bug of ours") {
+		!strings.Contains(string(page), "a bug in the program") {
 		t.Errorf("no exit codes in the man page (%v):\n%s", err, page)
 	}
 }

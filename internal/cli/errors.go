@@ -242,7 +242,7 @@ func WriteJSON(w io.Writer, kind string, v any) error {
 		return err
 	}
 	if len(body) < 2 || body[0] != '{' {
-		return fmt.Errorf("write %s: %T is no JSON object", kind, v)
+		return fmt.Errorf("write %s: %T is not a JSON object", kind, v)
 	}
 	head := fmt.Sprintf(`{"v":1,"kind":%q`, kind)
 	if len(body) > 2 {

@@ -14,20 +14,20 @@ var exitMeanings = []struct {
 	meaning, swarmd string
 }{
 	{ExitOK, "done", ""},
-	{ExitFailed, "failed, and you can fix it: a wrong argument, a port in use, a full disk", ""},
+	{ExitFailed, "a failure that you can fix: a wrong argument, a port in use, a full disk", ""},
 	{ExitUsage, "wrong command line", ""},
-	{ExitNetwork, "cluster out of reach; what was sent or changed here leaves with the next command that " +
-		"gets through", "no node answers, or this one cannot join"},
-	{ExitDenied, "denied: a key that is not trusted, not allowed, revoked",
-		"the data directory is of a newer version"},
+	{ExitNetwork, "cluster unreachable; queued messages and changes are sent by the next command that " +
+		"connects", "no node answers, or this one cannot join"},
+	{ExitDenied, "denied: an untrusted key, a missing permission or a revoked device",
+		"a newer version wrote the data directory"},
 	{ExitLimited, "a rate limit or quota", "-"},
 	{ExitTimeout, "timed out waiting for others", ""},
-	{ExitPartly, "done in part", "the node's disk hangs, is full or has failed"},
+	{ExitPartly, "partly done", "the node's disk hangs, is full or has failed"},
 	{ExitNotFound, "not found: a peer, message, node or file", ""},
-	{ExitBusy, "another command has the profile and did not end in time", "-"},
+	{ExitBusy, "another process holds the profile", "-"},
 	{ExitVersion, "a version that is too old or too new", "-"},
 	{ExitCancelled, "cancelled", "-"},
-	{ExitBug, "a bug of ours", ""},
+	{ExitBug, "a bug in the program", ""},
 }
 
 // exitTable returns one line for each exit code of root's program.

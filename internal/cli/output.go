@@ -85,7 +85,7 @@ func (o *Output) write(text string) error {
 	} else if err != nil {
 		// A reader such as head closes the pipe on purpose, so only the exit code reports it.
 		left := errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe)
-		o.failed = &Error{What: "the answer could not be written", Cause: err, Code: "OUT-100",
+		o.failed = &Error{What: "the output could not be written", Cause: err, Code: "OUT-100",
 			Exit: ExitFailed, Silent: left}
 	}
 	return o.failed

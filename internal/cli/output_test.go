@@ -27,7 +27,7 @@ func TestAnswerThatCannotBeWrittenIsAnError(t *testing.T) {
 		want  string
 	}{
 		{"full disk", syscall.ENOSPC,
-			"error: the answer could not be written: no space left on device [OUT-100]\n"},
+			"error: the output could not be written: no space left on device [OUT-100]\n"},
 		{"who read it has left", &os.PathError{Op: "write", Path: "|1", Err: syscall.EPIPE}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -103,7 +103,7 @@ func (c *Contexts) Path(home, name string) (string, error) {
 		return "", fault.New(fault.NotFound, "context "+name, "there are no contexts yet")
 	}
 	if !ok {
-		return "", fault.New(fault.NotFound, "context "+name, "not known; have %s",
+		return "", fault.New(fault.NotFound, "context "+name, "unknown; the contexts are %s",
 			strings.Join(c.Names(), ", "))
 	}
 	if !filepath.IsAbs(p) {

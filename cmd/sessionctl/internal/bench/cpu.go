@@ -62,7 +62,7 @@ func scrape(ctx context.Context, addr string) (seconds float64, err error) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	all, err := parser.TextToMetricFamilies(resp.Body)
 	if err != nil || len(all[spent].GetMetric()) == 0 {
-		return 0, fmt.Errorf("no metrics with %s: HTTP %s", spent, resp.Status)
+		return 0, fmt.Errorf("the metrics lack %s: HTTP %s", spent, resp.Status)
 	}
 	return all[spent].GetMetric()[0].GetCounter().GetValue(), nil
 }

@@ -85,7 +85,7 @@ func sendFile(ctx context.Context, from, to *testuser.User, size int64) (t fileT
 		return t, err
 	}
 	if len(m) != 1 || len(m[0].Attachments) != 1 {
-		return t, fault.New(fault.Internal, "measure file", "the message came without it")
+		return t, fault.New(fault.Internal, "measure file", "the message arrived without the file")
 	}
 	began = time.Now()
 	in, err := to.OpenAttachment(ctx, m[0].Attachments[0])

@@ -37,14 +37,14 @@ func ReadConfig(r io.Reader) (Keys, Theme, error) {
 	for _, does := range slices.Sorted(maps.Keys(c.Keys)) {
 		if !keys.set(does, c.Keys[does]) {
 			problems = append(problems,
-				"keys: there is no "+string(does)+", but "+strings.Join(keys.names(), ", "))
+				"keys: unknown action "+string(does)+"; want one of "+strings.Join(keys.names(), ", "))
 		}
 	}
 	problems = append(problems, keys.twice()...)
 	for _, part := range slices.Sorted(maps.Keys(c.Colours)) {
 		style, ok := styleOf(c.Colours[part])
 		if _, known := theme[part]; !known {
-			problems = append(problems, "colours: there is no "+part+", but "+
+			problems = append(problems, "colours: unknown element "+part+"; want one of "+
 				strings.Join(slices.Sorted(maps.Keys(theme)), ", "))
 		} else if !ok {
 			problems = append(problems, "colours: "+part+": want a colour ("+strings.Join(colours, ", ")+

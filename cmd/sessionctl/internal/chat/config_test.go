@@ -24,10 +24,10 @@ func TestKeysAndColoursOfAFile(t *testing.T) {
 		t.Errorf("an empty file: %v", err)
 	}
 	for text, want := range map[string]string{
-		"keys:\n  jmp: [x]\n":           "there is no jmp, but back",
+		"keys:\n  jmp: [x]\n":           "unknown action jmp; want one of back",
 		"keys:\n  jump: [ctrl+f]\n":     "ctrl+f is both jump and search",
 		"colours:\n  name: blau\n":      "want a colour",
-		"colours:\n  nam: red\n":        "there is no nam, but chosen",
+		"colours:\n  nam: red\n":        "unknown element nam; want one of chosen",
 		"keys:\n  - a\n":                "cannot unmarshal",
 		"kyes:\n  jump: [ctrl+f]\n":     "kyes",
 		"colours:\n  name: '#12345g'\n": "want a colour",

@@ -29,7 +29,7 @@ func (m *Model) event(e client.Event) tea.Cmd {
 		m.online, m.offline = true, ""
 		return nil
 	case client.EventOffline:
-		m.online, m.offline = false, "the connection broke off"
+		m.online, m.offline = false, "the connection was lost"
 		if e.Cause != nil {
 			m.offline = e.Cause.Error()
 		}

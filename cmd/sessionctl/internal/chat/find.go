@@ -59,7 +59,7 @@ func (m *Model) jumpMenu() *menu {
 						m.about.Name = p.Label()
 						return cmd
 					}
-					out = append(out, row{left: p.Label(), right: "nothing written yet", choose: begin})
+					out = append(out, row{left: p.Label(), right: "no messages yet", choose: begin})
 				}
 			}
 			if len(out) > 0 || typed == "" {
@@ -67,8 +67,8 @@ func (m *Model) jumpMenu() *menu {
 			}
 			id, err := m.svc.FindPeer(m.ctx, typed)
 			if err != nil {
-				return []row{{left: "nobody is known as " + refs.Say(typed),
-					right: "paste an ID or a link to write to somebody new"}}, nil
+				return []row{{left: "no match for " + refs.Say(typed),
+					right: "paste an ID or a link to write to someone new"}}, nil
 			}
 			return []row{{left: "write to " + id.String(), choose: open(id.String())}}, nil
 		}}
@@ -91,10 +91,10 @@ func (m *Model) searchMenu() *menu {
 	for i := range m.list.rows {
 		names[m.list.rows[i].ID] = titleOf(&m.list.rows[i])
 	}
-	return &menu{title: title, ask: asking("words: "), hint: "enter goes there",
+	return &menu{title: title, ask: asking("words: "), hint: "enter opens it",
 		fill: func(typed string) (out []row, err error) {
 			if typed == "" {
-				return []row{{left: "type what was written"}}, nil
+				return []row{{left: "type words to search for"}}, nil
 			}
 			all, err := m.svc.Search(m.ctx, sessionapi.SearchRequest{Words: []string{typed}, In: here, Number: found})
 			for _, hit := range slices.Backward(all) {

@@ -153,8 +153,8 @@ func (l *list) view(s screen, theme Theme, now time.Time, width, height int, foc
 		lines = append(lines, l.row(s, theme, now, &l.rows[i], width, focus)...)
 	}
 	if len(l.rows) == 0 && l.read {
-		lines = append(lines, "", s.fit(" Nobody here yet.", width), "",
-			s.fit(" Press ctrl+k and paste", width), s.fit(" somebody's link or ID.", width))
+		lines = append(lines, "", s.fit(" No conversations.", width), "",
+			s.fit(" Press ctrl+k and paste", width), s.fit(" a link or an ID.", width))
 	}
 	return slices.Grow(lines, height)[:min(len(lines), height)]
 }

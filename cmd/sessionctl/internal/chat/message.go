@@ -172,7 +172,7 @@ func (p *painter) quote(ref client.Ref) string {
 	m, ok := p.quoted[ref]
 	switch {
 	case !ok:
-		return "a message that is not here"
+		return "an unavailable message"
 	case m.Deleted:
 		return "a deleted message"
 	}

@@ -88,8 +88,8 @@ func (m *Model) react(on client.Message, emoji string) tea.Cmd {
 }
 
 func (m *Model) emojiMenu(on client.Message) *menu {
-	return &menu{title: "Put an emoji on the message", ask: asking("name: "),
-		hint: "enter puts it there, or takes yours off",
+	return &menu{title: "React to the message", ask: asking("name: "),
+		hint: "enter adds or removes your reaction",
 		fill: func(typed string) (out []row, _ error) {
 			for _, e := range emojiNamed(typed, 100) {
 				out = append(out, row{left: e.Character, right: e.UnicodeName, choose: func() tea.Cmd {
@@ -129,10 +129,10 @@ func (m *Model) deleteMenu(chosen client.Message) *menu {
 		}}
 	}
 	_, err := ident.ParseGroupID(chosen.Conversation)
-	return &menu{title: "Delete the message?", hint: "esc leaves it",
+	return &menu{title: "Delete the message?", hint: "esc cancels",
 		fill: func(string) (out []row, _ error) {
 			if chosen.Mine || err == nil { // moderators can delete the messages of others
-				out = append(out, way("for everyone", "a mark stays in its place", true))
+				out = append(out, way("for everyone", "a placeholder remains", true))
 			}
 			return append(out, way("for me", "on all my devices", false)), nil
 		}}

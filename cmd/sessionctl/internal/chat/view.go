@@ -181,7 +181,7 @@ func (m *Model) right(height int) (lines []string, pictures []tea.Image, cursor 
 		text := "\nChoose a conversation."
 		if m.list.read && len(m.list.rows) == 0 {
 			text = "\nGive others your link:\n\n" + m.account().Link + "\n\n" +
-				m.keys.first(everywhere, actAccount) + " has it as a code, and adds theirs."
+				m.keys.first(everywhere, actAccount) + " shows it as a QR code, and adds contacts."
 		}
 		return exactly(m.screen.text(text, width), height), nil, nil
 	}
@@ -220,7 +220,7 @@ func (m *Model) composerStatus() (lines []string) {
 	w := &m.write
 	switch {
 	case w.edits != nil:
-		say("✓ editing; esc leaves it as it was")
+		say("✓ editing; esc cancels")
 	case w.replyTo != nil:
 		say("↳ " + m.painter().quote(w.replyTo.Ref()))
 	}
@@ -249,7 +249,7 @@ func (m *Model) heading(width int) string {
 	case m.types():
 		about = append(about, "writes…")
 	case v.Request:
-		about = append(about, "a request: your answer accepts it")
+		about = append(about, "message request: replying accepts it")
 	}
 	if v.MutedUntil.After(m.now()) {
 		about = append(about, "muted")
@@ -282,7 +282,7 @@ func (m *Model) status() string {
 	case !m.online && m.offline == "":
 		left = " ○ connecting"
 	case !m.online:
-		left = " ○ offline, what you write waits: " + m.screen.line(m.offline)
+		left = " ○ offline, messages are queued: " + m.screen.line(m.offline)
 	}
 	if m.working != "" {
 		left = " … " + m.screen.line(m.working)

@@ -103,7 +103,8 @@ func (s *story) crash() (err error) {
 		slowest = max(slowest, at.Sub(queued[id]))
 	}
 	s.figure("longest wait while a node dies", slowest)
-	s.line("count", slowest, "%d sent, %d acknowledged, %d at Bob's, %d lost, %d doubled; the slowest took",
+	s.line("count", slowest, "%d sent, %d acknowledged, %d received, %d lost, %d duplicated; the slowest "+
+		"took",
 		burstMessages, acknowledged, len(came), lost, s.bob.Arrived.Doubled())
 	return nil
 }
@@ -114,7 +115,7 @@ func (s *story) restart(i int) error {
 	if err := s.cluster.Restart(s.ctx, i); err != nil {
 		return err
 	}
-	s.line("restart", time.Since(t), "n%d is back from its disk, and catches up", i+1)
+	s.line("restart", time.Since(t), "n%d restarts from its disk and catches up", i+1)
 	return nil
 }
 
@@ -137,7 +138,7 @@ func (s *story) countCopies() error {
 	if lost > 0 {
 		there = fmt.Sprintf("%d of %d", len(came), len(ids))
 	}
-	s.line("copies", time.Since(t), "laptop: %s messages of the conversation, %d lost, %d doubled", there,
+	s.line("copies", time.Since(t), "laptop: %s messages of the conversation, %d lost, %d duplicated", there,
 		lost,
 		s.laptop.Arrived.Doubled())
 	return nil

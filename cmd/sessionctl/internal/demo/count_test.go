@@ -26,7 +26,7 @@ func TestWhatIsLostOrDoubledIsCountedAndFails(t *testing.T) {
 		if err != nil || lost != 1 || len(came) != 2 {
 			t.Fatalf("got %d there, %d lost, %v; want 2 and 1", len(came), lost, err)
 		}
-		if err := s.finish(); err == nil || !strings.Contains(err.Error(), "1 messages lost, 1 doubled") {
+		if err := s.finish(); err == nil || !strings.Contains(err.Error(), "1 messages lost, 1 duplicated") {
 			t.Errorf("got %v, want an error with both counts", err)
 		}
 		if !strings.Contains(out.String(), `"lost":1,"doubled":1`) {

@@ -96,7 +96,8 @@ func (s *story) startCluster() error {
 	s.cluster = c
 	took := time.Since(t)
 	s.figure("cluster of 5 ready", took)
-	s.line("cluster", took, "%d nodes in one process, on loopback; every mailbox lies on three of them",
+	s.line("cluster", took, "%d nodes in one process, on loopback; every mailbox is stored on three of "+
+		"them",
 		nodeCount)
 	var names []string
 	for i, n := range c.Nodes() {
@@ -107,20 +108,20 @@ func (s *story) startCluster() error {
 }
 
 func (s *story) makeAccounts() error {
-	s.title("Alice and Bob make accounts")
+	s.title("Alice and Bob create accounts")
 	for _, who := range []struct {
 		p               **testuser.User
 		name, acc, dev  string
 		keep            *string
 		figureOfAccount string
 	}{
-		{&s.phone, "Alice's phone", "Alice", "phone", &s.phrase, "make an account"},
+		{&s.phone, "Alice's phone", "Alice", "phone", &s.phrase, "create an account"},
 		{&s.bob, "Bob", "Bob", "laptop", new(string), ""},
 	} {
 		t := time.Now()
 		p, phrase, err := testuser.New(s.ctx, who.name, who.acc, s.config(who.name, who.dev))
 		if err != nil {
-			return fmt.Errorf("make account of %s: %w", who.acc, err)
+			return fmt.Errorf("create account of %s: %w", who.acc, err)
 		}
 		took := time.Since(t)
 		*who.p, *who.keep = p, phrase
@@ -129,7 +130,7 @@ func (s *story) makeAccounts() error {
 		}
 		s.line("account", took, "%-5s is %s…", who.acc, p.Account().ID.String()[:40])
 	}
-	s.note("No number, no mail address, no password: an ID, and 24 words that bring it back.")
+	s.note("No phone number, email address or password: just an ID and 24 words that restore it.")
 	_, err := s.phone.AddContact(s.ctx, s.bob.Account().ID, "Bob")
 	return err
 }
@@ -164,8 +165,8 @@ func (s *story) talk() error {
 		s.laptop); err != nil {
 		return err
 	}
-	s.note("Alice's other device gets its copy 0.5 to 5 s later on purpose: a node must not pair the two " +
-		"by time.")
+	s.note("The copy for Alice's other device is delayed by 0.5 to 5 s, so no node can match the two by " +
+		"time.")
 	if err := s.say(s.bob, s.phone, "Hello Alice, on all your devices.", s.phone, s.laptop); err != nil {
 		return err
 	}

@@ -19,7 +19,8 @@ func (s *story) linkLaptop() error {
 	if err != nil {
 		return err
 	}
-	s.note("Approving made a fresh secret for all devices. The words alone read no message, old or new.")
+	s.note("Approving created a new secret for all devices. The words alone decrypt no message, old or " +
+		"new.")
 	s.laptop = p
 	s.figure("link a device", took)
 	return nil
@@ -47,7 +48,7 @@ func (s *story) link(name, label string) (*testuser.User, time.Duration, error) 
 	case <-s.ctx.Done():
 		return nil, 0, s.ctx.Err()
 	}
-	s.line("link", time.Since(t), "%s has the words, asks to be let in, and shows the code %s", label,
+	s.line("link", time.Since(t), "%s has the words, asks to be linked and shows the code %s", label,
 		refs.SplitCode(code))
 	select {
 	case <-s.phone.Links:

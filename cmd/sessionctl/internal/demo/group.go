@@ -63,7 +63,7 @@ func (s *story) makeGroup() (id ident.GroupID, err error) {
 	if err := s.inGroup(g.ID, 2, 0, s.phone, s.laptop, s.tablet, s.bob); err != nil {
 		return id, err
 	}
-	s.line("group", time.Since(t), "Alice makes the public group #%s; Bob and her other devices are in",
+	s.line("group", time.Since(t), "Alice creates the public group #%s; Bob and her other devices join",
 		groupName)
 	return g.ID, nil
 }
@@ -94,7 +94,7 @@ func (s *story) comeByLink(id ident.GroupID) (client.GroupLink, error) {
 		return l, fmt.Errorf("make link: %w", err)
 	}
 	if s.carol, _, err = testuser.New(s.ctx, "Carol", "Carol", s.config("Carol", "phone")); err != nil {
-		return l, fmt.Errorf("make account of Carol: %w", err)
+		return l, fmt.Errorf("create account of Carol: %w", err)
 	}
 	t := time.Now()
 	g, err := s.carol.JoinGroup(s.ctx, l.Link)
@@ -105,7 +105,7 @@ func (s *story) comeByLink(id ident.GroupID) (client.GroupLink, error) {
 		return l, fmt.Errorf("after the link Carol is %q, want joined at once; %v waits", g.Status, g.Pending)
 	}
 	s.line("join", time.Since(t),
-		"Carol follows a link to it: she is in at once, and nobody's device was asked")
+		"Carol follows a link and joins at once, without waiting for an admin")
 	return l, s.inGroup(id, 3, 0, s.phone, s.laptop, s.tablet, s.bob, s.carol)
 }
 
@@ -197,7 +197,6 @@ func (s *story) tryFetch(id ident.GroupID, link string, heard, secret ident.Mess
 			"the one after it: %t, want false", has(heard), has(secret))
 	}
 	s.line("out", time.Since(t),
-		"Bob's device starts, fetches all it can, and tries the link: he is out, and "+
-			"lacks it")
+		"Bob's device starts, syncs and tries the link: he stays out and cannot read it")
 	return nil
 }

@@ -67,7 +67,7 @@ func (s *story) finish() error {
 		return err
 	}
 	if lost, doubled := s.lost, s.allDoubled(); lost+doubled > 0 {
-		return cli.Fail("demo", fmt.Errorf("%d messages lost, %d doubled", lost, doubled), seeLog)
+		return cli.Fail("demo", fmt.Errorf("%d messages lost, %d duplicated", lost, doubled), seeLog)
 	}
 	return nil
 }

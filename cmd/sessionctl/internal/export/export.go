@@ -51,7 +51,7 @@ var Formats = map[string]string{"html": "index.html", "md": "conversation.md", "
 func Write(dir, format string, v Conversation) (string, error) {
 	path := filepath.Join(dir, Formats[format])
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return "", errors.Join(err, fault.New(fault.Exists, "export", "%s is there already", path))
+		return "", errors.Join(err, fault.New(fault.Exists, "export", "%s already exists", path))
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err

@@ -66,11 +66,13 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 	case errors.As(err, &damage):
 		return &cli.Error{What: "profile " + s.Profile + " is damaged", Cause: damage, Code: "STO-103",
 			Exit: cli.ExitFailed,
-			Try:  []string{s.Self() + " profile repair   # keeps what can be read, and the damaged files"}}
+			Try: []string{s.Self() + " profile repair   # recovers what is readable and keeps the " +
+				"damaged files"}}
 	case errors.As(err, &ours) && client.IsDiskFull(ours):
-		return &cli.Error{What: "the disk is full", Cause: errors.New("there is no room for the profile"),
+		return &cli.Error{What: "the disk is full", Cause: errors.New("there is no space for the profile"),
 			Code: "STO-104",
-			Exit: cli.ExitFailed, Try: []string{"df -h " + s.ProfileDir() + "   # make room, then try again"}}
+			Exit: cli.ExitFailed, Try: []string{"df -h " + s.ProfileDir() + "   # free some space, then " +
+				"try again"}}
 	case errors.Is(err, fault.Internal) && errors.As(err, &file): // a file of the profile
 		return &cli.Error{What: "profile " + s.Profile + " cannot be used", Cause: file, Code: "STO-105",
 			Exit: cli.ExitFailed, Try: []string{"ls -la " + s.ProfileDir() + "   # it must be yours, and writable"}}
@@ -93,7 +95,7 @@ func NetworkError(what string, cause error, try ...string) *cli.Error {
 // explainTimeout replaces a context's deadline error with a readable one.
 func explainTimeout(cause error) error {
 	if errors.Is(cause, context.DeadlineExceeded) && !errors.Is(cause, fault.ErrVersion) {
-		return fault.New(fault.Unavailable, "", "the cluster has not answered in time")
+		return fault.New(fault.Unavailable, "", "the cluster did not answer in time")
 	}
 	return cause
 }
@@ -128,13 +130,13 @@ func (s *Session) RemovedHints() []string {
 	me := s.Self() + " "
 	switch {
 	case acc.Replaced:
-		return []string{me + "device contest   # somebody else has restored the account: tell your contacts",
-			me + "device link      # it was you: make this device part of it again"}
+		return []string{me + "device contest   # if someone else restored the account: warn your contacts",
+			me + "device link      # if it was you: link this device again"}
 	case acc.Copied:
-		return []string{me + "device link     # make this copy a device of its own, with what is in it",
-			me + "device resume   # the other copy is gone, as after a lost disk: go on with this one"}
+		return []string{me + "device link     # make this copy a separate device and keep its data",
+			me + "device resume   # if the other copy is lost: continue with this one"}
 	case acc.Revoked:
-		return []string{me + "device link   # make this device part of the account again",
+		return []string{me + "device link   # link this device to the account again",
 			me + "restore       # the same with the recovery phrase, if no other device is left"}
 	}
 	return nil
@@ -147,8 +149,7 @@ func (s *Session) NetworkHints() []string {
 		acc := s.Client.Account()
 		if now, err := readCluster(s.Home, ""); err == nil && now.ID != acc.Cluster {
 			return []string{
-				s.Other() + " init   # the current context is another cluster than this " +
-					"profile's " +
+				s.Other() + " init   # the current context is not this profile's cluster " +
 					acc.Cluster.String()[:8],
 				"sessionctl context list",
 			}
@@ -156,12 +157,12 @@ func (s *Session) NetworkHints() []string {
 	}
 	if now, err := clictx.Load(s.Home); err == nil && s.Cluster == "" && now.Current == "dev" {
 		return []string{
-			"swarmd dev                       # context dev lives as long as this runs: start another",
-			s.Other() + " init   # then: an account belongs to one cluster",
+			"swarmd dev                       # context dev exists only while this runs",
+			s.Other() + " init   # an account belongs to one cluster",
 		}
 	}
 	if s.Client != nil {
-		return []string{s.Self() + " sync pull --timeout 10m   # tries until the cluster answers"}
+		return []string{s.Self() + " sync pull --timeout 10m   # retries until the cluster answers"}
 	}
 	return []string{"sessionctl wait cluster --timeout 10m   # until it answers"}
 }

@@ -216,7 +216,7 @@ func (s *Session) retryWhileBusy(ctx context.Context, open func() error) error {
 	}
 	limited, cancel := s.Deadline(ctx, DefaultTimeout)
 	defer cancel()
-	defer s.Report.Waiting("waiting for the other command of profile " + s.Profile)()
+	defer s.Report.Waiting("waiting for another command to release profile " + s.Profile)()
 	poll := time.NewTicker(lockPoll)
 	defer poll.Stop()
 	for client.IsBusy(err) {

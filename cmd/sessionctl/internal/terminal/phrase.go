@@ -71,7 +71,8 @@ func readWords(r io.Reader) (string, error) {
 		return "", fault.Wrap(fault.Invalid, "read recovery phrase", err)
 	}
 	if len(b) > MaxPhraseBytes {
-		return "", fault.New(fault.Invalid, "read recovery phrase", "longer than %d bytes: this is no phrase",
+		return "", fault.New(fault.Invalid, "read recovery phrase", "longer than %d bytes, so it is not "+
+			"a recovery phrase",
 			MaxPhraseBytes)
 	}
 	return strings.Join(wordsOf(string(b)), " "), nil

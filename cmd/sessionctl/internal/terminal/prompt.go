@@ -18,7 +18,7 @@ func (t *Terminal) Confirm(question, word string) error {
 		return nil
 	}
 	if t.NoInput || !render.IsTerminal(t.In) {
-		e := cli.Usage("this asks before it deletes: add --yes where nobody can answer")
+		e := cli.Usage("this command deletes data and cannot prompt here: add --yes to confirm")
 		e.Needs = []string{"--yes"}
 		return e
 	}
@@ -47,6 +47,6 @@ func (t *Terminal) Agree(question string) error {
 			return nil
 		}
 	}
-	return &cli.Error{What: "not done", Cause: fault.New(fault.Invalid, "agree", "you did not say yes"),
+	return &cli.Error{What: "not done", Cause: fault.New(fault.Invalid, "agree", "not confirmed"),
 		Exit: cli.ExitCancelled}
 }

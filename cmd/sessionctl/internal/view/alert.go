@@ -49,8 +49,8 @@ func (a *Alerts) groupWarning(ctx context.Context, c *client.Client, id ident.Gr
 	for _, p := range g.Pending {
 		if p.Held && p.Kind != "join" && once(p.Kind, p.Account) {
 			who := refs.Say(refs.Called(ctx, c, p.Account))
-			return fmt.Sprintf("%s asks to be let into %s again, after their account was restored. "+
-				"If it was them: %sapprove %s %s",
+			return fmt.Sprintf("%s restored their account and asks to rejoin %s. If it was really them: "+
+				"%sapprove %s %s",
 				who, refs.SayGroup(g), group, name, p.Account)
 		}
 	}
@@ -85,17 +85,18 @@ func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) str
 	case e.Kind == client.EventNotice:
 		return render.PrintableText(e.Text) // it can contain names chosen by others
 	case e.Kind == client.EventDisk && e.Cause != nil:
-		return "the disk is full: nothing that comes can be kept. It goes on by itself once there is room"
+		return "the disk is full, so incoming messages cannot be stored. Receiving resumes when there is " +
+			"space"
 	case e.Kind == client.EventDisk:
-		return "the disk has room again"
+		return "the disk has space again"
 	case e.Kind == client.EventGroup:
 		return a.groupWarning(ctx, c, *e.Group)
 	case e.Kind == client.EventContact && (e.Text == "recovered" || e.Text == "contested"):
 		name := a.nameOf(ctx, c, e)
 		if e.Text == "contested" {
-			return fmt.Sprintf("CONTESTED: one of %s's devices says that somebody else has restored the "+
-				"account. Nothing is sent to it until you have compared numbers in person: "+
-				"%s contact verify %s",
+			return fmt.Sprintf("CONTESTED: one of %s's devices reports that someone else restored the "+
+				"account. Nothing is sent to it until you compare safety numbers in person: %s contact "+
+				"verify %s",
 				name, me, e.Contact)
 		}
 		return fmt.Sprintf("%s restored the account from the recovery phrase."+
@@ -117,17 +118,17 @@ func (a *Alerts) deviceWarning(ctx context.Context, c *client.Client, e *client.
 	switch e.Kind {
 	case "recovered":
 		if acc.Revoked {
-			return fmt.Sprintf("ALARM: this account was restored from its recovery phrase on %s, "+
-				"and this device is no longer part of it. Was it not you? %s device contest. It was you? "+
-				"%s device link",
+			return fmt.Sprintf("ALARM: this account was restored from its recovery phrase on %s, and "+
+				"this device is no longer part of it. If it was not you: %s device contest. If it was: %s "+
+				"device link",
 				when, me, me)
 		}
-		return fmt.Sprintf("this account was changed with its recovery phrase on %s; contacts see it."+
-			" Look at its devices: %s device list", when, me)
+		return fmt.Sprintf("this account was changed with its recovery phrase on %s; contacts can see "+
+			"that. Check its devices: %s device list", when, me)
 	case "revoked":
 		if e.Device == acc.Device {
-			return fmt.Sprintf("this device was removed from the account: it can neither fetch nor send."+
-				" To bring it back: %s device link", me)
+			return fmt.Sprintf("this device was removed from the account and cannot fetch or send. To "+
+				"link it again: %s device link", me)
 		}
 		return fmt.Sprintf("a device was removed from the account: %s device list", me)
 	case "linked":
@@ -148,8 +149,8 @@ func (a *Alerts) deviceWarning(ctx context.Context, c *client.Client, e *client.
 		if acc.Revoked {
 			return "" // this device did it
 		}
-		return fmt.Sprintf("one of this account's former devices contests that it was restored."+
-			" Contacts write to it only after they have compared numbers: %s contact verify PEER shows yours",
+		return fmt.Sprintf("a former device of this account contests its recovery. Contacts cannot write "+
+			"to you until they compare safety numbers: %s contact verify PEER shows yours",
 			me)
 	}
 	return ""

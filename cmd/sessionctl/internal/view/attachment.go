@@ -23,7 +23,7 @@ func shortFileID(m client.Message, i int) string {
 func WriteAttachments(w io.Writer, st render.Style, m client.Message, draw func(io.Writer, []byte)) {
 	if m.Link != nil {
 		title := render.Printable(refs.Say(render.Shorten(m.Link.Title, 80)))
-		fmt.Fprintln(w, "  "+st.Dim("· link "+title+"  as its sender says"))
+		fmt.Fprintln(w, "  "+st.Dim("· link "+title+"  according to the sender"))
 		if draw != nil && len(m.Link.Picture) > 0 {
 			draw(w, m.Link.Picture)
 		}

@@ -75,7 +75,7 @@ func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.
 func WriteSafety(w io.Writer, st render.Style, s client.Safety, who string, zone *time.Location) {
 	if s.Contested {
 		fmt.Fprintf(w, "%s\n", st.Red("One of "+render.Printable(who)+
-			"'s devices says that somebody else has restored the account."))
+			"'s devices reports that someone else restored the account."))
 		fmt.Fprintf(w, "Compare this with what their device shows as its own number:\n\n  %s\n",
 			st.Bold(s.Theirs))
 	} else {

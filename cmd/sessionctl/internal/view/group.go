@@ -126,7 +126,7 @@ func StatusText(s client.GroupStatus) string {
 func (v Group) writeNext(w io.Writer, st render.Style, now time.Time) {
 	g := render.Quote(refs.GroupArg(v.Group))
 	if i := v.Invitation; i != nil && i.From != (ident.AccountID{}) {
-		fmt.Fprintf(w, "%s %s, good until %s\n", st.Dim("invited by"), refs.Say(v.Called(i.From)),
+		fmt.Fprintf(w, "%s %s, valid until %s\n", st.Dim("invited by"), refs.Say(v.Called(i.From)),
 			render.Until(i.Expires, now))
 	}
 	switch v.Status {
@@ -134,12 +134,12 @@ func (v Group) writeNext(w io.Writer, st render.Style, now time.Time) {
 		fmt.Fprintf(w, "%s join %s\n%s decline %s\n", v.Command, g, v.Command, g)
 	case client.GroupWaiting:
 		if _, held := JoinCause(v.Group); held {
-			fmt.Fprintln(w, "waits for an admin's device to be online and let this account in")
+			fmt.Fprintln(w, "waiting for an admin's device to come online and admit this account")
 		} else {
-			fmt.Fprintln(w, "this device joins by itself as soon as the cluster answers")
+			fmt.Fprintln(w, "this device joins as soon as the cluster answers")
 		}
 	case client.GroupReturning:
-		fmt.Fprintln(w, "waits for another device of this account, or for an admin, to hand over keys")
+		fmt.Fprintln(w, "waiting for keys from another device of this account or from an admin")
 	}
 }
 
@@ -171,7 +171,7 @@ func (v Group) writeMembers(w io.Writer, st render.Style) {
 	}
 	t.Write(w)
 	if unverified {
-		fmt.Fprintln(w, st.Dim("unverified: what their account says of their key has not been looked at yet"))
+		fmt.Fprintln(w, st.Dim("unverified: their key has not been checked against their account yet"))
 	}
 }
 
@@ -220,7 +220,7 @@ func (v Group) pendingText(p client.GroupPending) (what, who string) {
 	case "return":
 		return name + " lost their keys", who
 	case "info":
-		return "change what the group is", who
+		return "change the group's settings", who
 	}
 	return strings.TrimSpace(p.Kind + " " + name), who
 }
@@ -237,7 +237,7 @@ func (v Group) writeLinks(w io.Writer, now time.Time) {
 func WriteGroupLinks(w io.Writer, links []client.GroupLink, now time.Time) {
 	t := render.NewTable("LINK", "USES LEFT", "UNTIL", "")
 	for _, l := range links {
-		where := "its text is on the device that made it" // or on none, if its creation was interrupted
+		where := "shown only on the device that created it" // or on none, if its creation was interrupted
 		if l.Link != "" {
 			where = render.Shorten(l.Link, 28)
 		}
@@ -256,7 +256,7 @@ func WriteGroups(w io.Writer, all []client.Group, known int) {
 		fmt.Fprintln(w, "no groups yet")
 		return
 	case len(all) == 0:
-		fmt.Fprintln(w, "no groups any more; those that are over: group list --all")
+		fmt.Fprintln(w, "no active groups; to see past ones: group list --all")
 		return
 	}
 	t := render.NewTable("NAME", "YOU", "FORM", "MEMBERS", "PENDING", "ID")
@@ -284,9 +284,9 @@ func WriteGroups(w io.Writer, all []client.Group, known int) {
 func formText(f client.GroupForm) string {
 	switch f {
 	case client.GroupPublic:
-		return "public: whoever has a link is in at once"
+		return "public: anyone with a link joins at once"
 	case client.GroupOwnKeys:
-		return "own keys: nodes tell members apart, not who they are"
+		return "own keys: nodes can tell members apart but not identify them"
 	}
 	return ""
 }

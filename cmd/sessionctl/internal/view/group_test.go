@@ -111,7 +111,7 @@ func TestEmptyGroupListSaysWhereTheOldOnesAre(t *testing.T) {
 	for _, tc := range []struct {
 		known int
 		want  string
-	}{{0, "no groups yet\n"}, {1, "no groups any more; those that are over: group list --all\n"}} {
+	}{{0, "no groups yet\n"}, {1, "no active groups; to see past ones: group list --all\n"}} {
 		var out bytes.Buffer
 		if WriteGroups(&out, nil, tc.known); out.String() != tc.want {
 			t.Errorf("of %d groups: got %q, want %q", tc.known, out.String(), tc.want)

@@ -21,7 +21,7 @@ func WriteSync(w io.Writer, s client.SyncStatus, now time.Time) {
 	fmt.Fprintln(w)
 	t = render.NewTable("DEVICE", "BEHIND")
 	for _, d := range s.Devices {
-		id, behind := d.ID.String(), "has not said yet"
+		id, behind := d.ID.String(), "not reported yet"
 		if d.This {
 			id += " (this one)"
 		}

@@ -50,7 +50,7 @@ func (r Reader) client() *http.Client {
 	dialer := &net.Dialer{Timeout: patience, Control: func(_, address string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
 		if err != nil || !r.reachable(to.Addr()) {
-			return fault.New(fault.Denied, "read page", "%s is no address of the internet", address)
+			return fault.New(fault.Denied, "read page", "%s is not a public internet address", address)
 		}
 		return nil
 	}}
@@ -59,7 +59,8 @@ func (r Reader) client() *http.Client {
 			MaxResponseHeaderBytes: 64 << 10},
 		CheckRedirect: func(to *http.Request, via []*http.Request) error {
 			if len(via) > maxRedirect || to.URL.Scheme != "https" && to.URL.Scheme != "http" {
-				return fault.New(fault.Invalid, "read page", "it leads on too often, or elsewhere")
+				return fault.New(fault.Invalid, "read page", "too many redirects, or one to an "+
+					"unsupported address")
 			}
 			to.Header.Del("Referer")
 			return nil
@@ -75,11 +76,11 @@ func (r Reader) Read(ctx context.Context, link string) (p Page, err error) {
 		return p, err
 	}
 	if !strings.HasPrefix(kind, "text/html") && !strings.HasPrefix(kind, "application/xhtml") {
-		return p, fault.New(fault.Invalid, "read page", "it is %q", kind)
+		return p, fault.New(fault.Invalid, "read page", "its content type is %q", kind)
 	}
 	in, err := charset.NewReader(strings.NewReader(string(body)), kind)
 	if err != nil {
-		return p, fault.New(fault.Invalid, "read page", "its characters are unknown")
+		return p, fault.New(fault.Invalid, "read page", "its character encoding is unknown")
 	}
 	p, picture := parse(in)
 	if p.Title == "" {
