@@ -99,3 +99,20 @@ func TestFilesThatCannotBeUsedAreNoBugs(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairWarnsOfLostMessages(t *testing.T) {
+	term := newShell(t)
+	me := term.do("-p", "alice", "init")["account_id"].(string)
+	term.do("-p", "alice", "send", me, "a note")
+	if code, _, errs := term.try("-p", "alice", "profile", "repair"); code != 0 || errs != "" {
+		t.Errorf("repair of an intact profile: got exit code %d and %q, want 0 and no warning", code, errs)
+	}
+	store := filepath.Join(term.home, "profiles", "alice", "store.db")
+	if err := os.WriteFile(store, bytes.Repeat([]byte("x"), 8192), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	code, out, errs := term.try("-p", "alice", "-q", "profile", "repair")
+	if code != 0 || !strings.Contains(out, `"lost":true`) || !strings.Contains(errs, "messages may be lost") {
+		t.Errorf("got exit code %d, %s%s; want 0 and a warning", code, out, errs)
+	}
+}

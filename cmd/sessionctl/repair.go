@@ -32,7 +32,9 @@ func (a *app) repairCommand() *cobra.Command {
 			"group keys from your other devices or the groups' admins.\n\n" +
 			"If this device's keys are lost, restore the account with the recovery phrase or another " +
 			"device; the messages\n" +
-			"that are here remain.",
+			"that are here remain.\n\n" +
+			"The exit code is 0 if the profile is usable again, with a warning if messages may be lost,\n" +
+			"and 7 if the keys are lost.",
 		Example: "  sessionctl -p alice profile repair",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,6 +56,10 @@ func (a *app) repairCommand() *cobra.Command {
 				Keys: r.Keys}
 			if r.Keys && len(r.Damaged) > 0 {
 				doc.Fetched, err = a.refill(cmd.Context(), r.Messages)
+			}
+			if r.Lost {
+				a.Warn("part of the profile could not be read, so messages may be lost: the cluster keeps " +
+					"only the last two weeks, and nothing that was only on this device")
 			}
 			if told := a.Answer("profile.repair", doc, func(w io.Writer, st render.Style) {
 				writeRepair(w, st, doc)
@@ -107,9 +113,12 @@ func writeRepair(w io.Writer, st render.Style, r sessionapi.Repair) {
 		fmt.Fprintf(w, "fetched  %d messages that the cluster still had\n", r.Fetched)
 	}
 	if r.Lost {
-		fmt.Fprintln(w, "lost     what could not be read and is older than two weeks, or was only on this device")
+		fmt.Fprintln(w, "lost     unreadable messages that the cluster does not have")
 	}
-	if r.Keys {
+	switch {
+	case r.Keys && r.Lost:
+		fmt.Fprintf(w, "%s the profile can be used again, but is incomplete\n", st.Yellow("!"))
+	case r.Keys:
 		fmt.Fprintf(w, "%s the profile can be used again\n", st.Green("✓"))
 	}
 }
