@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Sends the alerts of a server to a person or a group: alerts.py DIR/profiles/NAME/socket PEER [PORT]
 
-It takes what Prometheus' Alertmanager posts (webhook_configs, url: http://127.0.0.1:9095/). Alertmanager posts
-again until it is answered; the ID of a message follows from its alert, so that each is sent once.
+It receives the webhooks of Prometheus Alertmanager (webhook_configs, url: http://127.0.0.1:9095/). Alertmanager
+retries until it gets a response, so the ID of a message is derived from its alert and each is sent once.
 """
 import hashlib
 import http.server

@@ -1,4 +1,4 @@
 #!/bin/sh
 # Answers each message in capitals: sessionctl -p PROFILE bot run --exec examples/shout.sh
-# The message comes as one line of JSON; jq would read it as well.
+# The message arrives as one line of JSON. A real bot should parse it with jq.
 sed 's/.*"text":"\(\([^"\\]\|\\.\)*\)".*/\1/' | tr '[:lower:]' '[:upper:]'

@@ -104,10 +104,18 @@ func TestExamples(t *testing.T) {
 		start()
 		term.awaitConsumer(consumer)
 	}
+	picture := filepath.Join(t.TempDir(), "photo.png")
+	if err := os.WriteFile(picture, photo(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// The bots must skip a message without text and the reply of another bot.
+	term.do("-p", "alice", "send", bot, "-f", picture)
+	term.do("-p", "alice", "send", bot, "from a bot", "--automatic")
 	term.do("-p", "alice", "send", bot, "hello")
 	got := map[any]bool{}
 	for range 2 {
-		got[term.do("-p", "alice", "receive", "--timeout", "3m")["text"]] = true
+		m := term.do("-p", "alice", "receive", "--timeout", "3m")
+		got[m["text"]] = m["automatic"] == true
 	}
 	if !got["hello"] || !got["HELLO"] {
 		t.Errorf("got %v, want an answer of the bot in Python and one of that in shell", got)
