@@ -26,7 +26,8 @@ var realTimeInGate = map[string][]string{
 	// The commands reach nodes and daemons only through sockets.
 	"cmd/sessionctl": {"testCluster", "runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
 		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensAllowWhatTheySay",
-		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection"},
+		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection", "TestGuide",
+		"TestDocumentedCommandsParse"},
 	"cmd/swarmd": {"TestScripts", "TestCheckDiskSaysWhatIsDamagedOfAStoppedNode"},
 
 	// These run the go command.
