@@ -1,14 +1,15 @@
-// Package onionrouter is the node's part in the onion network: the relay that moves cells along a circuit,
-// and the storage end where a circuit reaches a mailbox's swarm.
+// Package onionrouter implements a node's part in the onion network: the relay that forwards a circuit's
+// cells, and the storage end at which a circuit reaches a swarm. The package exists for Starling's own
+// commands.
 //
-// New checks a Config and loads onion keys and the replay set from disk; Run rotates the keys and ends every
-// circuit when its context ends; RegisterClient and RegisterPeer put the one gRPC method (a bidirectional
-// stream of raw cells, see internal/cellstream) on the two listeners, and TakeLink gets the connections that
-// circuits between nodes share. The node publishes what OnionKeys returns in the directory.
+// New validates a Config and loads the onion keys and the replay set. Run rotates the keys, and closes all
+// circuits when its context ends. RegisterClient and RegisterPeer register the gRPC stream of cells
+// (internal/cellstream) on the two listeners, and TakeLink accepts the connections that circuits between
+// nodes share. The node publishes OnionKeys in the directory.
 //
-// A relay keeps no log of circuits. Whatever goes wrong with one, its neighbours see the same: the stream
-// ends with one constant status. Only the client learns more, from a cell or a CREATED sealed for it. Formats
-// and keys: package onion and docs/formats.md, section 2.
+// A relay keeps no log of circuits. On any failure its neighbours see the stream end with one constant
+// status; only the client learns more, from a cell or a CREATED sealed for it. Formats and keys: package
+// onion and docs/formats.md, section 2.
 package onionrouter
 
 import (
@@ -31,14 +32,13 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
-// Storage is what a circuit ends at: the swarms of this node. Both methods are called from many goroutines.
+// Storage serves the requests of circuits that end at this node. It must be safe for concurrent use.
 type Storage interface {
-	// Do answers one encoded envelope.Signed with an encoded envelope.Response. Errors travel inside the
-	// response; it never returns nothing.
+	// Do answers an encoded envelope.Signed with an encoded envelope.Response, which also carries any error.
 	Do(ctx context.Context, tag [32]byte, signed []byte) []byte
-	// Subscribe calls send for every envelope (encoded) after the subscription's cursor, in order, until ctx
-	// ends, send fails, or the subscription is refused or over; it says why with a *fault.Error. send blocks
-	// while the client has not acknowledged what it was sent, so nothing may be held up behind it.
+	// Subscribe calls send with each encoded envelope after the subscription's cursor, in order. It returns a
+	// *fault.Error when ctx ends, send fails, or the subscription is rejected or ends. send blocks until the
+	// client acknowledges, so it must not delay other work.
 	Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 		send func(seq envelope.Seq, envelope []byte) error) error
 }
@@ -49,7 +49,7 @@ type Directory interface {
 	Current() (*directory.Directory, [32]byte)
 }
 
-// Config is what a Router is made of.
+// Config configures a Router.
 type Config struct {
 	Self      ident.NodeID // this node
 	Dir       string       // where onion keys and replay files live; made if absent (0700)
@@ -59,7 +59,7 @@ type Config struct {
 	// DialPeer returns the connection to another node's peer listener; it is shared and never closed here.
 	DialPeer func(ctx context.Context, node ident.NodeID) (grpc.ClientConnInterface, error)
 
-	// DialLink makes a connection whose other end goes to the other node's TakeLink. Nil: none is made.
+	// DialLink, if not nil, opens a connection to another node's TakeLink.
 	DialLink func(ctx context.Context, node ident.NodeID) (net.Conn, error)
 
 	NoRelay bool // hops 1 to 3 are refused: the node is a storage end only
@@ -68,7 +68,7 @@ type Config struct {
 	Logger *slog.Logger     // nil: nothing is logged
 }
 
-// Stats counts what a Router did. No number belongs to one circuit or client.
+// Stats holds a Router's counters. None identifies a circuit or a client.
 type Stats struct {
 	Circuits int    // circuits through or ending at this node now
 	Created  uint64 // create packets served
@@ -199,7 +199,7 @@ func (r *Router) inUse(now time.Time) uint32 {
 // OnionKeys returns the keys to publish: of this period and the next four.
 func (r *Router) OnionKeys() []directory.OnionKey { return r.keys.published(r.cfg.Now()) }
 
-// KeysChanged is signalled when OnionKeys has news. It has one receiver.
+// KeysChanged receives when the result of OnionKeys changes. Only one goroutine may receive from it.
 func (r *Router) KeysChanged() <-chan struct{} { return r.keys.changed }
 
 // Stats returns the counters.

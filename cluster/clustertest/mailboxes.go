@@ -1,6 +1,6 @@
-// Package clustertest gives tests of clients the mailboxes of a cluster without its nodes: the state machine
-// that replicas run, in memory, reached by a call. There is no consensus, relay or socket, so nothing lags or
-// is lost, and an account costs a few milliseconds. Only tests import it.
+// Package clustertest provides a cluster's mailboxes without its nodes, for tests of clients. It runs the
+// replicas' state machine in memory and calls it directly. There is no consensus, relay or socket, so nothing
+// lags or is lost, and an account costs a few milliseconds.
 package clustertest
 
 import (
@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Mailboxes is one swarm that has every mailbox, as a client's network reaches it. Any number of clients
-// share it; in a testing/synctest bubble it goes by the bubble's clock.
+// Mailboxes is a single swarm that holds every mailbox and acts as a client's network. Any number of clients
+// can share it. In a testing/synctest bubble it uses the bubble's clock.
 type Mailboxes struct {
 	file *directory.ClusterFile
 	dir  *directory.Directory
@@ -39,7 +39,7 @@ const replicas = 3
 // tag stands for the circuit that a request would come by.
 var tag = [32]byte{'t', 'a', 'g'}
 
-// New returns the mailboxes of a cluster of its own.
+// New returns the mailboxes of a new cluster.
 func New() *Mailboxes {
 	m := &Mailboxes{moved: map[ident.MailboxID]chan struct{}{}}
 	var key, salt [32]byte
@@ -68,7 +68,7 @@ func stamp() statemachine.Stamp {
 	return statemachine.Stamp{Time: now, Clock: now}
 }
 
-// ClusterFile returns what a client needs of the cluster.
+// ClusterFile returns the cluster file for clients.
 func (m *Mailboxes) ClusterFile() *directory.ClusterFile { return m.file }
 
 // Directory returns the cluster's only directory.
@@ -99,8 +99,8 @@ func (m *Mailboxes) Elsewhere(ident.MailboxID, ...ident.NodeID) {}
 // Probe returns nil.
 func (m *Mailboxes) Probe(context.Context) error { return nil }
 
-// Do carries out a request. One that waits for what the mailbox does not have yet is tried again until ctx
-// ends; then the error is Unavailable.
+// Do executes a request. One that waits for a sequence number is retried until ctx ends, and then fails with
+// Unavailable.
 func (m *Mailboxes) Do(ctx context.Context, _ string, mailbox ident.MailboxID, request []byte,
 	sign sign) (*envelope.Response, ident.Path, error) {
 	path := ident.Path{m.dir.Nodes[0].ID, m.dir.Nodes[1].ID, m.dir.Nodes[2].ID}
@@ -118,7 +118,7 @@ func (m *Mailboxes) Do(ctx context.Context, _ string, mailbox ident.MailboxID, r
 	return nil, ident.Path{}, fault.Wrap(fault.Unavailable, "reach mailbox", ctx.Err())
 }
 
-// Ask carries out a request once, in the name of a replica that is none of besides. Errors: NotFound.
+// Ask executes a request once, as a replica that is not in besides. Errors: NotFound.
 func (m *Mailboxes) Ask(_ context.Context, mailbox ident.MailboxID, request []byte, sign sign,
 	besides ...ident.NodeID) (*envelope.Response, error) {
 	for _, n := range m.dir.Nodes {
@@ -171,8 +171,8 @@ func (m *Mailboxes) watch(mailbox ident.MailboxID) <-chan struct{} {
 	return c
 }
 
-// Subscribe gives handle what lies in a mailbox and what comes, in order, until ctx ends, handle fails or the
-// key loses its rights.
+// Subscribe calls handle with each stored and each new envelope of a mailbox, in order, until ctx ends,
+// handle fails or the key loses its rights.
 func (m *Mailboxes) Subscribe(ctx context.Context, mailbox ident.MailboxID, build func() []byte, sign sign,
 	handle func(envelope.Envelope) error) error {
 	b := build()
@@ -224,7 +224,7 @@ func (m *Mailboxes) page(mailbox ident.MailboxID, sub *envelope.Subscribe, after
 	return page, m.watch(mailbox), nil
 }
 
-// Want makes the swarm ask strangers for stamps of so many bits, before the first client comes.
+// Want sets the proof of work, in bits, that strangers need. Call it before the first client connects.
 func (m *Mailboxes) Want(bits uint8) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -235,7 +235,7 @@ func (m *Mailboxes) Want(bits uint8) {
 	m.state.Apply(statemachine.EncodeCommand(&config))
 }
 
-// Held returns what lies in a namespace of a mailbox, whoever may read it.
+// Held returns the envelopes in a namespace of a mailbox, without checking access rights.
 func (m *Mailboxes) Held(mailbox ident.MailboxID, ns envelope.Namespace) []envelope.Envelope {
 	page, _, err := m.page(mailbox, &envelope.Subscribe{Namespaces: []envelope.Namespace{ns}}, 0,
 		func(*statemachine.View) *fault.Error { return nil })

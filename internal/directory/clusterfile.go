@@ -29,8 +29,8 @@ const (
 	linkFormatVersion = 1
 )
 
-// ClusterFile is what a client is given of a cluster and pins for ever: who may sign its directory, and where
-// to start. ID = SHA-256(label | name | admin key | signers | t | salt).
+// ClusterFile identifies a cluster to a client, which pins it permanently. It lists the first signers and the
+// bootstrap nodes. ID = SHA-256(label | name | admin key | signers | t | salt).
 type ClusterFile struct {
 	V        int             `json:"v"`
 	Name     string          `json:"name"`
@@ -44,13 +44,13 @@ type ClusterFile struct {
 	Digest    *HexKey     `json:"directory_digest,omitempty"`
 }
 
-// Bootstrap is a node to ask first.
+// Bootstrap is a node that a new client can contact first.
 type Bootstrap struct {
 	NodeID      ident.NodeID `json:"node_id"`
 	ClientAddrs []string     `json:"client_addrs"`
 }
 
-// HexKey is 32 bytes with hexadecimal text.
+// HexKey is 32 bytes that marshal as hexadecimal text.
 type HexKey [32]byte
 
 // MarshalText returns 64 lower-case hex digits.
@@ -68,8 +68,8 @@ func (k *HexKey) UnmarshalText(b []byte) error {
 }
 
 // Threshold returns how many of n signers must sign a directory: the least t > (n+f)/2 with f = (n-1)/3
-// liars, so that two different documents of one version cannot both reach it. Up to three signers this guards
-// against crashes and a lying follower, not against a lying leader.
+// faulty signers, so that two documents of one version cannot both reach it. With up to three signers this
+// protects against crashes and a faulty follower, but not a faulty leader.
 func Threshold(n int) int {
 	f := (n - 1) / 3
 	return (n+f)/2 + 1

@@ -28,7 +28,7 @@ const (
 
 const labelDigest = "starling/v1/directory-digest\x00"
 
-// Digest names the encoded directory body: SHA-256 over a label and the bytes.
+// Digest returns the SHA-256 of a label and an encoded directory.
 func Digest(body []byte) (d [32]byte) {
 	h := sha256.New()
 	h.Write([]byte(labelDigest))
@@ -145,7 +145,7 @@ func (s *Swarm) read(p *cryptobyte.String, legacy bool) bool {
 	return legacy || p.CopyBytes(s.Joining[:]) && p.CopyBytes(s.Leaving[:])
 }
 
-// Append writes what p had in it before there were Bounds: those are not chosen when a cluster is founded.
+// Append writes p without its Bounds, which are not set at bootstrap.
 func (p *Params) Append(b *cryptobyte.Builder) {
 	b.AddUint8(p.StampDifficulty)
 	b.AddUint64(p.QuotaBytes)

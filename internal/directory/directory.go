@@ -1,10 +1,10 @@
-// Package directory is the signed view of a cluster that clients and nodes trust: which nodes there are, with
-// which keys and addresses, which swarms they form, and which swarm stores a mailbox.
+// Package directory defines the signed view of a cluster that clients and nodes trust: the nodes with their
+// keys and addresses, the swarms, and the swarm that stores each mailbox.
 //
-// A Directory is computed by every directory node from the committed log and signed by each of them; a client
-// accepts it with t of n signatures of the signers that its cluster file pins, or of those who follow them by
-// a chain of signatures (SignerSet) that travels with each directory. The encoding is a fixed
-// big-endian layout (docs/formats.md, section 4); the digest and the signatures cover the bytes as received.
+// Each signer computes a Directory from the committed log and signs it. A client accepts it with t of n
+// signatures from the signers in its cluster file, or from their successors, whose chain of SignerSets
+// accompanies each directory. The encoding is a fixed big-endian layout (docs/formats.md, section 4). The
+// digest and the signatures cover the bytes as received.
 package directory
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Role is a set of what a node does.
+// Role is a set of a node's roles.
 type Role uint8
 
 const (
@@ -23,7 +23,7 @@ const (
 	RoleRelay
 )
 
-// State is what the directory holds of a node's life.
+// State is a node's lifecycle state.
 type State uint8
 
 const (
@@ -61,7 +61,7 @@ type Node struct {
 	Rebuilt     []Rebuilt  // rising groups; at most MaxRebuilt
 }
 
-// Rebuilt says that a node made its replica of a group anew, because what it had was damaged or gone.
+// Rebuilt records that a node rebuilt its replica of a group after damage or data loss.
 type Rebuilt struct {
 	Group ident.SwarmID // ident.DirectoryGroup is the directory's
 	Times uint16        // from 1
@@ -90,7 +90,7 @@ type Swarm struct {
 	Joining, Leaving ident.NodeID
 }
 
-// Members returns the nodes that may speak in the swarm's group: its replicas, and those that come and go.
+// Members returns the nodes in the swarm's Raft group: its replicas, and those that are joining or leaving.
 func (w *Swarm) Members() []ident.NodeID {
 	out := slices.Clone(w.Replicas)
 	for _, id := range []ident.NodeID{w.Joining, w.Leaving} {
@@ -106,7 +106,7 @@ func (w *Swarm) HasMember(id ident.NodeID) bool {
 	return slices.Contains(w.Replicas, id) || !id.IsZero() && (id == w.Joining || id == w.Leaving)
 }
 
-// Wanted returns the nodes that shall have a vote in the swarm's group.
+// Wanted returns the nodes that should be voters in the swarm's group.
 func (w *Swarm) Wanted() []ident.NodeID {
 	out := slices.Clone(w.Replicas)
 	if !w.Joining.IsZero() {
@@ -122,8 +122,8 @@ type SlotRange struct {
 	Config      uint64 // configuration number of these slots
 }
 
-// SlotMove is slots on their way from one swarm to another. The slots stay From's until the directory gives
-// them to To, which it does once most replicas of both have the same of them.
+// SlotMove is a move of slots between swarms. From owns the slots until the directory assigns them to To,
+// which it does once majorities of both swarms report the same digest.
 type SlotMove struct {
 	ID          uint64 // the version of the directory that began it
 	Number      uint64 // the version that began its last step
@@ -165,7 +165,7 @@ type Signature struct {
 	Sig    [64]byte
 }
 
-// Signed is a directory as it travels.
+// Signed is a directory in its wire form, with signatures.
 type Signed struct {
 	Sets       []SignerSet // lead from the cluster file's signers to those who signed, and on to the newest
 	Body       []byte      // an encoded Directory

@@ -8,8 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Bounds say what a node does for clients, besides what the other Params say. 0 stands for the default of
-// Limits.
+// Bounds are the limits on clients beyond those in Params. 0 selects the default in Limits.
 type Bounds struct {
 	CircuitsPerAddr uint32 // at once, of one IPv4 address or IPv6 /64
 	CreatesPerConn  uint32 // circuits that a connection begins, per second
@@ -41,7 +40,7 @@ func (b *Bounds) read(s *cryptobyte.String) bool {
 	return true
 }
 
-// Limit is one of the Params as operators see it.
+// Limit describes one of the Params for operators.
 type Limit struct {
 	Name        string
 	What        string // it bounds, and in which unit
@@ -58,7 +57,7 @@ func limit[T uint8 | uint16 | uint32 | uint64](l Limit, field func(*Params) *T) 
 	return l
 }
 
-// Limits are all of them (docs/operations.md has the same table).
+// Limits lists all limits. docs/operations.md has the same table.
 var Limits = []Limit{
 	limit(Limit{Name: "stamp-bits", What: "proof of work for a stranger's message, in bits",
 		Cost: "each extra bit doubles the sender's computing time", Default: 8, Most: 32},
@@ -95,7 +94,7 @@ var Limits = []Limit{
 		func(p *Params) *uint32 { return &p.UnreadBytes }),
 }
 
-// Of returns the limit as it holds.
+// Of returns the limit's effective value in p.
 func (l *Limit) Of(p Params) uint64 {
 	if n := l.get(&p); n != 0 || l.Least == 0 { // where 0 is a value it is no default
 		return n
@@ -112,7 +111,7 @@ func (l *Limit) Set(p *Params, n uint64) error {
 	return nil
 }
 
-// FindLimit returns the one of that name; nil if there is none.
+// FindLimit returns the limit with the given name, or nil.
 func FindLimit(name string) *Limit {
 	if i := slices.IndexFunc(Limits, func(l Limit) bool { return l.Name == name }); i >= 0 {
 		return &Limits[i]
@@ -120,7 +119,7 @@ func FindLimit(name string) *Limit {
 	return nil
 }
 
-// Full returns p with defaults where it says nothing.
+// Full returns p with defaults for its unset values.
 func (p Params) Full() Params {
 	for i := range Limits {
 		Limits[i].set(&p, Limits[i].Of(p))
@@ -128,7 +127,7 @@ func (p Params) Full() Params {
 	return p
 }
 
-// Check says whether all values are in their ranges. Errors: Invalid.
+// Check returns an error if a value is out of range. Errors: Invalid.
 func (p Params) Check() error {
 	for i := range Limits {
 		if n := Limits[i].get(&p); n != 0 {

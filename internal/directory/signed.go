@@ -13,8 +13,8 @@ import (
 
 const labelSign = "starling/v1/directory\x00"
 
-// Validity is how long a directory holds after it was issued; Grace is how long beyond that a client goes on
-// with it and a warning, if it finds no newer one.
+// Validity is how long a directory is valid after it was issued. Grace is how much longer a client uses it,
+// with a warning, if it finds no newer one.
 const (
 	Validity = 24 * time.Hour
 	Grace    = 24 * time.Hour
@@ -77,12 +77,12 @@ func DecodeSigned(b []byte) (*Signed, error) {
 	return s, nil
 }
 
-// Verify returns the directory inside s if it is of this cluster and exactly these bytes are signed by enough
-// of the signers who sign its version: the founders, or those to whom the sets in s lead. It looks neither at
-// the clock (see CheckTime) nor at versions seen before (see CheckNewer).
+// Verify returns the directory in s if it belongs to this cluster and enough signers of its version have
+// signed exactly these bytes. Those are the founders, or their successors by the sets in s. Verify checks
+// neither the time (CheckTime) nor earlier versions (CheckNewer).
 //
-// Errors: Denied (too few valid signatures, another cluster, signers whom nobody vouches for), Invalid
-// (format), Stale (sets out of order).
+// Errors: Denied (too few valid signatures, another cluster, or a broken chain of sets), Invalid (format),
+// Stale (sets out of order).
 func (f *ClusterFile) Verify(s *Signed) (*Directory, error) {
 	const op = "verify directory"
 	if err := f.CheckSets(s.Sets); err != nil {
@@ -126,9 +126,9 @@ func versionOf(body []byte) (number uint64, ok bool) {
 	return number, p.Skip(1+len(ident.ClusterID{})) && p.ReadUint64(&number)
 }
 
-// CheckTime says whether d may be used at the instant now: stale is true, without an error, in the grace time
-// after the end of its validity. Errors: Unavailable (it is over, or not issued yet: a clock is wrong, or the
-// cluster has stopped signing).
+// CheckTime checks that d may be used at now. During the grace period it sets stale and returns no error.
+// Errors: Unavailable (d has expired or is not issued yet: a clock is wrong, or the cluster has stopped
+// signing).
 func (d *Directory) CheckTime(now time.Time) (stale bool, err error) {
 	until := d.ValidUntil.Time()
 	switch {

@@ -13,9 +13,8 @@ import (
 )
 
 const (
-	// VersionsPerSet is how many versions a set of signers may sign: set n signs those from n*VersionsPerSet
-	// up to the next set's. Whoever has seen a version of a set is therefore out of reach of all sets before
-	// it.
+	// VersionsPerSet is how many versions a signer set may sign: set n signs from n*VersionsPerSet up to the
+	// next set's first. A client that has seen a version of one set therefore rejects all earlier sets.
 	VersionsPerSet = 1_000_000_000
 	// AdminSets: the cluster's admin key signs the sets whose numbers are multiples of it, and the signers of
 	// the set before sign all others. So the admin's set is always newer than what old signers could agree on
@@ -29,8 +28,8 @@ const (
 	labelSigners = "starling/v1/signers\x00"
 )
 
-// SignerSet is who signs the directory from some version on. Set 0 is in the cluster file; each other one is
-// signed by the set before it or by the admin key.
+// SignerSet lists the signers from some version on. Set 0 is in the cluster file. Each later set is signed by
+// its predecessor or by the admin key.
 type SignerSet struct {
 	Number uint32
 	// the number of the set that founded the directory's Raft group; 0: the cluster's founders. Another one
@@ -113,7 +112,7 @@ func (s *SignerSet) Vote(cluster ident.ClusterID, signer uint8, key private.Sign
 	return Signature{Signer: signer, Sig: key.Sign(s.body(cluster))}
 }
 
-// Valid reports whether v is a vote for s of somebody who has one.
+// Valid reports whether v is a valid vote for s by an eligible voter.
 func (f *ClusterFile) Valid(s, before *SignerSet, v Signature) bool {
 	key := f.AdminKey
 	switch {
@@ -184,7 +183,7 @@ func (f *ClusterFile) CheckSets(sets []SignerSet) error {
 	return nil
 }
 
-// Newest returns the last set; it need not have signed anything yet.
+// Newest returns the last set, which may not have signed anything yet.
 func (f *ClusterFile) Newest(sets []SignerSet) *SignerSet {
 	if len(sets) == 0 {
 		return f.Founders()
@@ -192,7 +191,7 @@ func (f *ClusterFile) Newest(sets []SignerSet) *SignerSet {
 	return &sets[len(sets)-1]
 }
 
-// NewSigners reports whether s, of a version, names signers who are newer than those who signed it.
+// NewSigners reports whether s has a signer set newer than the one that signed the given version.
 func (s *Signed) NewSigners(version uint64) bool {
 	n := len(s.Sets)
 	return n > 0 && uint64(s.Sets[n-1].Number) > version/VersionsPerSet
@@ -212,8 +211,8 @@ func (f *ClusterFile) SetOf(sets []SignerSet, version uint64) *SignerSet {
 	return nil
 }
 
-// Needed returns the sets without those that nobody needs who is given a directory of the version: what lies
-// before the newest set that the admin key signed, up to the version's own.
+// Needed returns the sets that are required to verify a version. It omits those before the newest
+// admin-signed set that is not later than the version's own.
 func Needed(sets []SignerSet, version uint64) []SignerSet {
 	for i, s := range slices.Backward(sets) {
 		if s.ByAdmin() && uint64(s.Number) <= version/VersionsPerSet {

@@ -1,18 +1,13 @@
-// Package netfault is the one place where a node's network can be made to fail on purpose: every dial, accept
-// and gossip packet between nodes passes a Switch.
+// Package netfault injects faults into a node's network and clock. Every dial, accept and gossip packet
+// between nodes passes through a Switch.
 //
-// Production passes a nil *Switch, which costs nothing: Dial is net.Dialer, Listen returns its argument.
-// Tests and the embedded cluster keep one Switch per node and call Cut to isolate that node from its peers,
-// or SetDelay to make its links slow and lossy. A cut node behaves as if its cable were pulled: what it
-// writes goes nowhere, what was on the way to it is never seen, and soon its connections are closed. Client
-// connections do not pass the Switch, so a cut node still hears its clients.
+// Production uses a nil *Switch, which has no overhead. Tests and the embedded cluster have one Switch per
+// node. Cut isolates the node as if its cable were pulled: data in both directions is dropped, and its
+// connections are closed soon after. SetDelay makes its links slow and lossy, and SetClock shifts its clock.
+// Client connections bypass the Switch, so a cut node still hears its clients.
 //
-// A node also reads its machine's clock through its Switch, so that SetClock makes it wrong.
-//
-// Under the Switch lies the machine's network, or another Network that it was made Over: a node has no other
-// way to listen or dial, so that a whole cluster can run on a network in memory.
-//
-// The package is impure: it dials, and it starts a goroutine for each connection that has a delay.
+// A Switch uses the machine's network, or the Network given to Over. A node has no other way to listen or
+// dial, so a whole cluster can run in memory.
 package netfault
 
 import (
@@ -35,7 +30,7 @@ const closeAfter = 100 * time.Millisecond
 // again.
 const retransmit = 200 * time.Millisecond
 
-// Network is what a node listens and dials on. Names of networks and addresses are those of package net.
+// Network lets a node listen and dial. Network names and addresses are those of package net.
 type Network interface {
 	DialContext(ctx context.Context, network, addr string) (net.Conn, error)
 	Listen(network, addr string) (net.Listener, error)
@@ -50,8 +45,8 @@ func (*machine) ListenPacket(network, addr string) (net.PacketConn, error) {
 	return net.ListenPacket(network, addr)
 }
 
-// Switch breaks and heals the network of one node. Its zero value passes everything, and so does a nil
-// Switch. All methods may be called at any time from any goroutine.
+// Switch injects faults into the network of one node. A zero or nil Switch passes everything. It is safe for
+// concurrent use.
 type Switch struct {
 	under Network // nil: the machine's; never changed
 
@@ -66,7 +61,7 @@ type Switch struct {
 // Over returns a Switch on another network than the machine's; nil is the machine's.
 func Over(under Network) *Switch { return &Switch{under: under} }
 
-// Under returns the network below the switch, where nothing fails on purpose.
+// Under returns the underlying network, which has no injected faults.
 func (s *Switch) Under() Network {
 	if s == nil || s.under == nil {
 		return new(machine)
@@ -74,7 +69,7 @@ func (s *Switch) Under() Network {
 	return s.under
 }
 
-// Cut isolates the node (true) or lets it back (false). Connections that exist at a cut do not survive it.
+// Cut isolates the node, or reconnects it if cut is false. Existing connections do not survive a cut.
 func (s *Switch) Cut(cut bool) {
 	s.mu.Lock()
 	was := s.cut
@@ -114,14 +109,14 @@ func (s *Switch) SetDelay(d time.Duration, loss float64) {
 	s.delay, s.loss = d, loss
 }
 
-// SetClock sets the node's clock ahead by d, or behind. Zero sets it right.
+// SetClock shifts the node's clock by d. Zero removes the shift.
 func (s *Switch) SetClock(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ahead = d
 }
 
-// Now returns what the node's clock shows.
+// Now returns the node's time.
 func (s *Switch) Now() time.Time {
 	if s == nil {
 		return time.Now()
@@ -171,7 +166,7 @@ func (s *Switch) Listen(l net.Listener) net.Listener {
 	return &listener{Listener: l, sw: s}
 }
 
-// DropPacket decides the fate of one packet that is sent or received.
+// DropPacket reports whether to drop the next packet.
 func (s *Switch) DropPacket() bool {
 	if s == nil {
 		return false

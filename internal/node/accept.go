@@ -9,13 +9,13 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// AcceptCopy asks a node to make its copy of a swarm the swarm, after most replicas were lost.
+// AcceptCopy asks a node to restart a swarm from its copy, after most replicas were lost.
 type AcceptCopy struct {
 	Swarm  ident.SwarmID `json:"swarm"`
 	DryRun bool          `json:"dry_run"` // only say what the copy has
 }
 
-// SwarmCopy is what a node has left of a swarm.
+// SwarmCopy describes the data that a node still has of a swarm.
 type SwarmCopy struct {
 	Swarm     ident.SwarmID `json:"swarm"`
 	Damaged   bool          `json:"damaged"` // it was set aside; what can be read of it goes on
@@ -51,8 +51,7 @@ func (p *parts) acceptCopy(w http.ResponseWriter, r *http.Request) {
 	answer(w, out, nil)
 }
 
-// AcceptCopy makes the node's copy of a swarm the swarm. Errors: Invalid (with what the node says),
-// Unavailable.
+// AcceptCopy restarts a swarm from the node's copy. Errors: Invalid (with the node's reason), Unavailable.
 func (a *Admin) AcceptCopy(ctx context.Context, q AcceptCopy) (*SwarmCopy, error) {
 	body, err := json.Marshal(q)
 	if err != nil {

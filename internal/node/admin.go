@@ -18,7 +18,7 @@ import (
 // maxAdminBody bounds requests and answers on the admin socket.
 const maxAdminBody = 16 << 20
 
-// Fault is a state of the test switch of a node.
+// Fault describes the faults to inject into a test node.
 type Fault struct {
 	Cut     bool    `json:"cut"`      // isolated from the other nodes
 	DelayMS int64   `json:"delay_ms"` // added to what it sends to them
@@ -65,7 +65,7 @@ func (p *parts) setFault(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// ErrNoAnswer is in the chain of the error when nobody listens where a node should.
+// ErrNoAnswer is in the chain of the error when nothing listens at a node's socket or address.
 var ErrNoAnswer = errors.New("it is not running, or does not answer")
 
 // noAnswer says so, without the request that the operator did not make.
@@ -77,7 +77,7 @@ func noAnswer(op string, err error) error {
 	return fault.Wrap(fault.Unavailable, op, fmt.Errorf("%w: %w", ErrNoAnswer, err))
 }
 
-// Admin speaks to a node over its admin socket, or read-only over its ops listener.
+// Admin is a client of a node's admin socket, or a read-only client of its ops listener.
 type Admin struct {
 	orders orderTimes
 	base   string
@@ -93,13 +93,13 @@ func DialAdmin(path string) *Admin {
 		DisableKeepAlives: true}}}
 }
 
-// DialOps returns a client of the ops listener at addr, which knows Status, Signers and health only.
+// DialOps returns a client of the ops listener at addr, which serves only Status, Signers and health.
 func DialOps(addr string) *Admin {
 	return &Admin{base: "http://" + addr + "/",
 		http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 }
 
-// Status returns what the node knows of its cluster. Errors: Unavailable when no node answers there.
+// Status returns the node's view of its cluster. Errors: Unavailable (no node answers).
 func (a *Admin) Status(ctx context.Context) (*Status, error) {
 	body, err := a.call(ctx, http.MethodGet, a.path("status"), nil)
 	if err != nil {
@@ -120,7 +120,7 @@ func (a *Admin) path(document string) string {
 	return document
 }
 
-// SetFault sets the node's test switch. Errors: Denied without test_faults in its configuration.
+// SetFault injects faults into the node. Errors: Denied (test_faults is not set).
 func (a *Admin) SetFault(ctx context.Context, f Fault) error {
 	body, err := json.Marshal(f)
 	if err != nil {
@@ -130,7 +130,7 @@ func (a *Admin) SetFault(ctx context.Context, f Fault) error {
 	return err
 }
 
-// Live and Ready ask an ops listener; they return its answer, and an error when it is no.
+// Live and Ready query an ops listener. They return its answer, and an error if the check fails.
 func (a *Admin) Live(ctx context.Context) (string, error)  { return a.health(ctx, "livez") }
 func (a *Admin) Ready(ctx context.Context) (string, error) { return a.health(ctx, "readyz?verbose") }
 

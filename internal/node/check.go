@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Checked is a part of a node's data that was read, or is being read.
+// Checked reports the progress or the result of checking one part of a node's data.
 type Checked = cluster.Checked
 
 // checkDisk reads everything that the node has on disk, and answers with a line of JSON for each part.
@@ -28,9 +28,8 @@ func (p *parts) checkDisk(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// CheckDisk has the node read everything that it has on disk, and tells of each part when it is read, and
-// every second meanwhile. Errors: Unavailable (no node answers there, or it ended meanwhile), and that of
-// ctx.
+// CheckDisk makes the node verify all its data. It reports each part when it is done, and its progress once a
+// second. Errors: Unavailable (the node does not answer, or has stopped), and ctx's.
 func (a *Admin) CheckDisk(ctx context.Context, tell func(Checked)) error {
 	const op = "check disk"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, a.base+"check", nil)
@@ -59,8 +58,8 @@ func (a *Admin) CheckDisk(ctx context.Context, tell func(Checked)) error {
 	}
 }
 
-// CheckData does the same with the data directory of a node that does not run, and changes nothing in it.
-// Errors: NotFound (there is none), Exists (a process has it open), and that of ctx.
+// CheckData verifies the data directory of a stopped node without changing it. Errors: NotFound, Exists (a
+// process has it open), and ctx's.
 func CheckData(ctx context.Context, dir string, tell func(Checked)) error {
 	op := "check data directory " + dir
 	lock := flock.New(filepath.Join(dir, "lock"), flock.SetFlag(0))

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Config is everything that one node is told. The yaml file, the environment (SWARMD_LISTEN_CLIENT) and flags
-// (--listen.client) use the same names. Paths in a file are relative to that file.
+// Config is the configuration of one node. The YAML file, the environment (SWARMD_LISTEN_CLIENT) and the
+// flags (--listen.client) use the same names. Paths in a file are relative to that file.
 type Config struct {
 	Name            string        `koanf:"name" doc:"name of this node in logs and status"`
 	ClusterFile     string        `koanf:"cluster_file" doc:"path of the cluster file (cluster.json)"`
@@ -49,7 +49,7 @@ type Advertise struct {
 	Gossip string   `koanf:"gossip" doc:"address for gossip, host:port; empty: advertise.peer's host with the gossip port"`
 }
 
-// Limits are parameters of the cluster that its directory publishes; they count at bootstrap.
+// Limits are cluster parameters that the directory publishes. They apply only at bootstrap.
 type Limits struct {
 	MailboxQuota    int `koanf:"mailbox_quota" doc:"bytes of one mailbox; 0 is the cluster's default"`
 	StampDifficulty int `koanf:"stamp_difficulty" doc:"bits of the proof-of-work stamp on unsigned requests, 0 to 32"`
@@ -63,7 +63,7 @@ type Log struct {
 	Format string `koanf:"format" doc:"text or json"`
 }
 
-// Defaults returns the configuration of a node that is told nothing.
+// Defaults returns the default configuration.
 func Defaults() Config {
 	return Config{
 		ClusterFile:  "cluster.json",

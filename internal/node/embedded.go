@@ -154,7 +154,7 @@ func StartEmbedded(ctx context.Context, cfg EmbeddedConfig) (_ *Embedded, err er
 	return e, e.WaitReady(ctx)
 }
 
-// ClusterFile returns what clients pin.
+// ClusterFile returns the cluster file for clients.
 func (e *Embedded) ClusterFile() *directory.ClusterFile { return e.file }
 
 // Dir returns the directory of the cluster's state, with cluster.json in it.
@@ -183,12 +183,11 @@ func (e *Embedded) Index(id ident.NodeID) (int, bool) {
 	return 0, false
 }
 
-// Crash stops node i as kill -9 would: no flush, no hand-over, no leave. It returns when the node is gone.
-// Errors: NotFound when it does not run.
+// Crash stops node i as kill -9 would, and waits until it has stopped. Errors: NotFound (it is not running).
 func (e *Embedded) Crash(i int) error { return e.member(i).stop((*Node).Crash) }
 
-// Stop stops node i as SIGTERM would, and returns when it has ended. Errors: NotFound when it does not run,
-// and what its Run said.
+// Stop stops node i as SIGTERM would, and waits until it has stopped. Errors: NotFound (it is not running),
+// and those of its Run.
 func (e *Embedded) Stop(i int) error { return e.member(i).stop(nil) }
 
 // Restart starts node i again from its disk, on its old addresses, and returns when it is ready. Errors:

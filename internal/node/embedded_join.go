@@ -66,12 +66,12 @@ func (e *Embedded) newcomer(j Joining, host Host) (*member, error) {
 	return newMember(filepath.Join(j.Out, "swarmd.yaml"), e.cfg, netfault.Over(under))
 }
 
-// Order gives an order about node i. Errors: those of cluster.Node.Operate.
+// Order submits an order about node i. Errors: those of cluster.Node.Operate.
 func (e *Embedded) Order(ctx context.Context, verb cluster.Verb, i int) error {
 	return e.order(ctx, cluster.Order{Verb: verb, Node: e.member(i).id})
 }
 
-// AcceptCopy makes node i's copy of a swarm the swarm. Errors: those of cluster.Node.AcceptCopy.
+// AcceptCopy restarts a swarm from node i's copy. Errors: those of cluster.Node.AcceptCopy.
 func (e *Embedded) AcceptCopy(ctx context.Context, i int, swarm ident.SwarmID) error {
 	r := e.member(i).run()
 	if r == nil {

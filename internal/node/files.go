@@ -35,8 +35,7 @@ const DataVersion = 2
 // ErrNewerData is in the chain of the error for a data directory that a newer swarmd has written.
 var ErrNewerData = fault.ErrNewer
 
-// ReadIdentity reads a node's private key: PKCS #8 in PEM, as openssl and age tools know it. Errors:
-// NotFound, Invalid.
+// ReadIdentity reads a node's private key, which is PKCS #8 in PEM. Errors: NotFound, Invalid.
 func ReadIdentity(path string) (key private.SigningKey, err error) {
 	body, err := os.ReadFile(path)
 	if err != nil {

@@ -34,8 +34,8 @@ const (
 	maxToken       = 8192 // characters
 )
 
-// JoinToken is all that a new machine needs to become a node of a cluster, once. Until it is used or over,
-// who has it can join instead.
+// JoinToken holds everything that a new machine needs to join a cluster once. Anyone who has it can join
+// until it is used or expires.
 type JoinToken struct {
 	Until  unixms.Time
 	Ticket private.Key // what the directory lets the node in for
@@ -114,7 +114,7 @@ func ParseJoinToken(s string) (*JoinToken, error) {
 	return t, err
 }
 
-// Joining says how a new machine becomes a node.
+// Joining configures Join.
 type Joining struct {
 	Token *JoinToken
 	Out   string // directory for its keys, configuration and data
@@ -127,10 +127,10 @@ type Joining struct {
 	File    *directory.ClusterFile // nil: fetched from the cluster
 }
 
-// Join writes what a new node needs to run into j.Out, and returns the path of its configuration. made is
-// false for a directory that has one: it is left as it is, so that the call can be repeated.
+// Join writes the files of a new node to j.Out and returns the path of its configuration. If one exists it
+// changes nothing and made is false, so Join can be repeated.
 //
-// Errors: Unavailable (no node of the cluster answers), Denied (token is over), Invalid.
+// Errors: Unavailable (no node answers), Denied (the token has expired), Invalid.
 func Join(ctx context.Context, j Joining) (config string, made bool, err error) {
 	config = filepath.Join(j.Out, "swarmd.yaml")
 	if _, err := os.Stat(config); err == nil {

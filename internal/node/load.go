@@ -24,7 +24,7 @@ const EnvPrefix = "SWARMD_"
 // EnvConfig names the configuration file.
 const EnvConfig = EnvPrefix + "CONFIG"
 
-// Layers are where a configuration comes from, weakest first: defaults, File, Env, Flags.
+// Layers are the sources of a configuration, in increasing priority: defaults, File, Env, Flags.
 type Layers struct {
 	File  string            // path of a yaml file; "" for none
 	Env   []string          // as os.Environ gives it; only SWARMD_* counts, and of that what is not empty
@@ -35,12 +35,12 @@ type Layers struct {
 type Loaded struct {
 	Config Config
 	Source map[string]string // key name: "default", "file PATH", "env NAME" or "flag --NAME"
-	// Ignored are variables that begin like ours and are no key: where a service is called swarmd, Kubernetes
-	// sets SWARMD_SERVICE_HOST and others.
+	// Ignored lists variables with EnvPrefix that match no key. They are not errors, because Kubernetes sets
+	// SWARMD_SERVICE_HOST and others for a service named swarmd.
 	Ignored []string
 }
 
-// Problems is every fault of a configuration at once. It is a fault of kind Invalid.
+// Problems lists all errors of a configuration. Its kind is Invalid.
 type Problems []string
 
 func (p Problems) Error() string {

@@ -25,27 +25,27 @@ var ErrDisk = cluster.ErrDisk
 // ErrClone is in the chain of the error of a node whose key another running node uses.
 var ErrClone = cluster.ErrClone
 
-// ErrKeyGone is in the chain of the error of a node whose key is not there any more: the cluster knows it by
-// that, so that only another node can take its place.
+// ErrKeyGone is in the chain of the error of a node whose key is missing. The key is the node's identity, so
+// without it the node must be replaced.
 var ErrKeyGone = errors.New("the node's key is missing: restore it from a backup, or replace the node")
 
 // errCrashed is what ends a Run whose node crashed on purpose.
 var errCrashed = errors.New("node crashed on purpose")
 
-// Options are what a Config cannot say.
+// Options holds the settings that have no place in a configuration file.
 type Options struct {
 	Logger *slog.Logger     // nil discards
 	Faults *netfault.Switch // nil: none, or one of its own with test_faults
-	// Storage stands between circuits and this node's mailboxes; nil: nothing does. Tests put a node there
-	// that lies.
+	// Storage, if not nil, wraps the node's mailboxes as circuits see them. Tests use it to make a node
+	// faulty.
 	Storage func(ident.NodeID, onionrouter.Storage) onionrouter.Storage
-	// OnHung is called when the disk has not answered for 20 s. Run cannot return then: the process has to
-	// exit. Nil ignores.
+	// OnHung, if not nil, is called when the disk has hung for 20 s. Run cannot return then, so the process
+	// must exit.
 	OnHung func(error)
 	Disk   cluster.DiskConfig // tests only: cluster.Config.Disk
 }
 
-// Node is one node. Its methods may be called from any goroutine.
+// Node is one node. It is safe for concurrent use.
 type Node struct {
 	cfg     Config
 	id      ident.NodeID
@@ -122,7 +122,7 @@ func (n *Node) Ready() error {
 	return c.Ready()
 }
 
-// WaitReady waits until the node runs and is ready. When ctx ends it returns what is missing.
+// WaitReady waits until the node is ready. If ctx ends first, it returns the reason why the node is not.
 func (n *Node) WaitReady(ctx context.Context) error {
 	select {
 	case <-n.up:
@@ -148,14 +148,15 @@ func (n *Node) running() (*cluster.Node, error) {
 	return n.cluster, nil
 }
 
-// Crash makes Run return at once, as kill -9 would: nothing is handed over, flushed or said to anyone.
+// Crash makes Run return at once, as kill -9 would, without transferring leadership, flushing or notifying
+// anyone.
 func (n *Node) Crash() { n.crashOnce.Do(func() { close(n.crashing) }) }
 
-// Run is the node's life. When ctx ends it stops being ready, takes leave of its clients, hands over what it
-// leads, flushes, leaves gossip, and returns nil, or the first error of a part that ended by itself. It may
-// be called once.
+// Run runs the node, and may be called once. When ctx ends the node stops being ready, disconnects its
+// clients, transfers its leaderships, flushes and leaves gossip. Run returns nil, or the first error of a
+// component that stopped by itself.
 //
-// Errors: those of the data directory (see New), Unavailable for a port in use, and what a failed disk said.
+// Errors: those of the data directory (see New), Unavailable (a port is in use), and those of the disk.
 func (n *Node) Run(ctx context.Context) error {
 	data, err := n.openData()
 	if err != nil {

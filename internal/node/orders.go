@@ -12,20 +12,20 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Move is a replica that goes from one node to another. Without To no node can take it.
+// Move is a replica that moves between nodes. To is empty if there is no destination.
 type Move struct {
 	Swarm uint32 `json:"swarm"`
 	From  string `json:"from,omitempty"`
 	To    string `json:"to,omitempty"`
 }
 
-// Foresight is what an order about a node would move.
+// Foresight is the result of a dry run of an order about a node.
 type Foresight struct {
 	Moves   []Move `json:"moves"`
 	Waiting []Move `json:"waiting"` // no node can take them
 }
 
-// Ticket is what lets nodes join: the directory's part of a join token.
+// Ticket is the directory's part of a join token.
 type Ticket struct {
 	ID    string `json:"id"` // the first digits of its key; "secret" if the cluster secret is enough
 	Nodes int    `json:"nodes"`
@@ -122,7 +122,7 @@ func (t *orderTimes) next() uint64 {
 	}
 }
 
-// Order has a node order what the cluster's admin key signs. about is a node, or a ticket. Errors: those of
+// Order signs an order with the admin key and submits it. about is a node or a ticket. Errors: those of
 // cluster.Node.Operate, as Invalid or Denied.
 func (a *Admin) Order(ctx context.Context, admin private.SigningKey, o cluster.Order) error {
 	i, err := a.introduction(ctx)
@@ -138,7 +138,7 @@ func (a *Admin) Foresee(ctx context.Context, verb cluster.Verb, id ident.NodeID)
 	return f, a.ask(ctx, http.MethodPost, "foresee", orderBody{Verb: verb, Node: id}, &f)
 }
 
-// Tickets returns what lets nodes join. Errors: Invalid when the node does not sign the directory.
+// Tickets returns the valid tickets. Errors: Invalid (the node is not a signer).
 func (a *Admin) Tickets(ctx context.Context) ([]Ticket, error) {
 	var body []ticketBody
 	err := a.ask(ctx, http.MethodGet, "tickets", nil, &body)
@@ -153,13 +153,13 @@ func (a *Admin) Tickets(ctx context.Context) ([]Ticket, error) {
 	return out, err
 }
 
-// Revoke takes a ticket back.
+// Revoke revokes a ticket.
 func (a *Admin) Revoke(ctx context.Context, admin private.SigningKey, t Ticket) error {
 	return a.Order(ctx, admin, cluster.Order{Verb: cluster.Revoke, Ticket: cluster.Ticket{Key: t.key}})
 }
 
-// Invite lets a number of nodes join until an instant and returns the token that they show; none if the
-// cluster secret shall be enough.
+// Invite lets a number of nodes join until the given time, and returns their token. There is no token if they
+// join by the cluster secret.
 func (a *Admin) Invite(ctx context.Context, admin private.SigningKey, nodes int, until time.Time,
 	bySecret bool) (*JoinToken, error) {
 	i, err := a.introduction(ctx)

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// Shape is how the nodes of a new cluster will run, which decides their addresses.
+// Shape is the kind of deployment of a new cluster. It determines the nodes' addresses.
 type Shape string
 
 // The shapes.
@@ -93,12 +93,11 @@ func (p *Plan) Validate() Problems {
 	return out
 }
 
-// Provision makes the keys and files of a cluster, and reports whether it made any: a cluster that exists is
-// left as it is. Every node directory gets swarmd.yaml, cluster.json, and the secrets node.key and
-// cluster.secret; Out gets cluster.json last, so that an interrupted call is known by its absence and starts
-// over as long as no node has run.
+// Provision creates the keys and files of a cluster and reports whether it did. It leaves an existing cluster
+// unchanged. Each node directory gets swarmd.yaml, cluster.json, node.key and cluster.secret. Out gets
+// cluster.json last, so that an interrupted call is detected, and starts over if no node has run.
 //
-// Errors: Invalid for a bad plan, Exists when Out holds another cluster or state that it does not explain.
+// Errors: Invalid (the plan), Exists (Out holds another cluster or unexpected data).
 func Provision(p Plan) (cf *directory.ClusterFile, made bool, err error) {
 	if problems := p.Validate(); len(problems) > 0 {
 		return nil, false, problems

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Signers says who signs the directory, and whom too few signers voted for yet.
+// Signers holds the current signer set and the proposed sets that lack votes.
 type Signers struct {
 	Cluster ident.ClusterID `json:"cluster"`
 	SignerSet
@@ -32,8 +32,7 @@ func signerSet(s *directory.SignerSet) SignerSet {
 	return SignerSet{Number: s.Number, Signers: s.Nodes(), T: int(s.T), Votes: len(s.Votes)}
 }
 
-// SignerChange says who shall sign the directory and who no longer. Recover founds the directory anew, Renew
-// changes nobody and has the admin key sign.
+// SignerChange describes a change of the directory's signers. See cluster.SignerChange.
 type SignerChange struct {
 	Add     []ident.NodeID `json:"add,omitempty"`
 	Remove  []ident.NodeID `json:"remove,omitempty"`
@@ -101,7 +100,7 @@ func answer(w http.ResponseWriter, v any, err error) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// Signers returns who signs the directory. Errors: Unavailable when no node answers there.
+// Signers returns the directory's signers. Errors: Unavailable (no node answers).
 func (a *Admin) Signers(ctx context.Context) (*Signers, error) {
 	s := new(Signers)
 	return s, a.ask(ctx, http.MethodGet, a.path("signers"), nil, s)

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Status is a cluster as one of its nodes sees it: what swarmd status prints, the status page shows and
-// scripts read. Times are Unix milliseconds.
+// Status is one node's view of its cluster, for swarmd status, the status page and scripts. Times are Unix
+// milliseconds.
 type Status struct {
 	Node             string          `json:"node"`
 	Name             string          `json:"name"`
@@ -51,7 +51,7 @@ type NodeStatus struct {
 	Leads            int      `json:"leads"` // swarms led
 }
 
-// SlotMove is slots on their way from one swarm to another.
+// SlotMove is a move of slots between swarms.
 type SlotMove struct {
 	SlotRange
 	From   uint32 `json:"from"`
@@ -89,7 +89,7 @@ type ReplicaStatus struct {
 	Lag     uint64 `json:"lag"`
 }
 
-// StatusProblem is what an operator should look at.
+// StatusProblem describes something that needs an operator's attention.
 type StatusProblem struct {
 	What string `json:"what"`
 	Try  string `json:"try"`
@@ -118,9 +118,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	return s
 }
 
-// Whole makes commands of what the problems say to try, for whoever reads them: program is how swarmd is
-// typed, target the flag with which it asks the node that s is of, such as "--ops 127.0.0.1:7703". An ops
-// listener only shows things: what changes them is typed with the configuration of the node.
+// Whole completes the commands that the problems suggest. program is the name of swarmd, and target the flag
+// that selects the node, such as "--ops 127.0.0.1:7703". An ops listener is read-only, so commands that
+// change the cluster get the node's configuration instead.
 func (s *Status) Whole(program, target string) {
 	for i := range s.Problems {
 		rest, ok := strings.CutPrefix(s.Problems[i].Try, "swarmd ")
@@ -275,7 +275,7 @@ func Short(id string) string {
 	return id[:min(8, len(id))]
 }
 
-// Bytes returns a size for people: "12 MiB".
+// Bytes formats a size, such as "12 MiB".
 func Bytes(n uint64) string {
 	const units = "KMGTPE"
 	if n < 1024 {
@@ -298,10 +298,10 @@ func (n NodeStatus) Short() string {
 	return Short(n.ID)
 }
 
-// Title is what people call a node, with the digits that verbs take.
+// Title returns the node's name together with its short ID.
 func (n NodeStatus) Title() string { return strings.TrimSpace(n.Name + " " + n.Short()) }
 
-// Condition is how a node is, in a word: what the directory says of it counts as long as it answers.
+// Condition returns the node's state in one word: its state in the directory, unless it does not answer.
 func (n NodeStatus) Condition() string {
 	if n.Reachable || n.State == stateName(directory.Dead) || n.State == stateName(directory.Removed) {
 		return n.State

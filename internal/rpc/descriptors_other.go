@@ -2,5 +2,5 @@
 
 package rpc
 
-// Descriptors is not known here.
+// Descriptors returns zeros: this platform does not report them.
 func Descriptors() (open, limit int) { return 0, 0 }

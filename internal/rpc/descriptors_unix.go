@@ -8,8 +8,7 @@ import (
 	"syscall"
 )
 
-// Descriptors returns how many file descriptors this process has open, and how many it may have; 0: that is
-// not known here.
+// Descriptors returns the number of open file descriptors and their limit, or 0 if they are unknown.
 func Descriptors() (open, limit int) {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {

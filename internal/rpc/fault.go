@@ -46,9 +46,8 @@ func kindOf(c codes.Code) fault.Kind {
 	return fault.Internal
 }
 
-// ToStatus turns an error of a handler into what leaves the node: nil and errors that are gRPC statuses
-// already pass; a *fault.Error travels whole but for its Op and Cause; anything else is Internal without
-// text.
+// ToStatus converts a handler's error to a gRPC status. Nil and existing statuses pass unchanged, a
+// *fault.Error loses its Op and Cause, and any other error becomes Internal without text.
 func ToStatus(err error) error {
 	if err == nil {
 		return nil

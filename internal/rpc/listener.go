@@ -35,7 +35,7 @@ const (
 	stopTimeout      = time.Second
 )
 
-// Trust is what a node is to another.
+// Trust is the level of access that a peer has.
 type Trust uint8
 
 const (
@@ -129,8 +129,8 @@ func (p *PeerListener) Close() {
 	}
 }
 
-// Recheck closes the connections of nodes that are not trusted any more, or less than they were: what they
-// have begun must end. Call it when the membership changed.
+// Recheck closes the connections of nodes whose Trust has decreased, to end their open calls. Call it when
+// the membership has changed.
 func (p *PeerListener) Recheck() {
 	p.mu.Lock()
 	var gone []*peerConn
@@ -212,9 +212,9 @@ func (p *PeerListener) track(c net.Conn, id ident.NodeID) (*peerConn, Trust) {
 	return pc, pc.trust
 }
 
-// DialLink makes a link to the node want at addr. That node opens circuits on it too, so it ends as those do
-// that were accepted: with the listener, and with the node's membership. Errors: Unavailable (also a node
-// that has no links), Denied.
+// DialLink opens a link to the node want at addr. Both sides open circuits on it, so like an accepted link it
+// closes with the listener or when the node's membership ends. Errors: Unavailable (also if the node has no
+// links), Denied.
 func (p *PeerListener) DialLink(ctx context.Context, d *PeerDialer, addr string,
 	want ident.NodeID) (net.Conn, error) {
 	c, err := dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoLink))

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Patient returns l with an Accept that does not fail while there is no file descriptor left: who connects
-// waits until there is one.
+// Patient wraps l so that Accept waits instead of failing while the process is out of file descriptors.
 func Patient(l net.Listener) net.Listener { return patient{l} }
 
 type patient struct{ net.Listener }

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Header is what a hop reads in its layer of a create packet.
+// Header is the content of one hop's layer of a create packet.
 type Header struct {
 	Class    Class
 	Hop      int // 1 to Hops
@@ -84,7 +84,7 @@ type Params struct {
 	Hops     [Hops]HopKey
 }
 
-// Pending is a circuit that the client has asked for.
+// Pending is a circuit that the client has requested.
 type Pending struct {
 	private.Redacted
 	Tag   [TagSize]byte // the circuit tag that requests are signed over
@@ -98,10 +98,10 @@ type pendingHop struct {
 	share  *ecdh.PrivateKey
 }
 
-// Build returns the create packet of a circuit, padded for the first link, and what Finish needs.
+// Build returns the create packet of a circuit, padded for the first link, and the state for Finish.
 //
-// rng gives the shares and the padding; the encapsulations draw from the system's source, as crypto/hpke
-// takes no other. Errors: Internal (rng failed, or a key of p is none).
+// rng supplies the key shares and the padding. The encapsulations use the system's source, because
+// crypto/hpke accepts no other. Errors: Internal (rng failed, or a key in p is invalid).
 func Build(rng io.Reader, p Params) (*Pending, []byte, error) {
 	const op = "build circuit"
 	pend := &Pending{class: p.Class}

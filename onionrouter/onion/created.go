@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Status is what a hop says of a create packet.
+// Status is a hop's answer to a create packet.
 type Status uint8
 
 const (
@@ -16,19 +16,19 @@ const (
 	StatusExtendFail Status = 1 // the next hop could not be reached or did not answer
 	StatusRefused    Status = 2 // this hop cannot be what the header asks for
 
-	// StatusForged is what Finish says of a layer that the hop did not seal. It is never sent.
+	// StatusForged is reported by Finish for a layer that the hop did not seal. It is never sent.
 	StatusForged Status = 0xff
 )
 
-// Answer is what a hop put into its layer of a CREATED.
+// Answer is the content of one hop's layer of a CREATED.
 type Answer struct {
 	Status Status
 	TimeMS unixms.Time // the hop's clock
 	Digest [32]byte    // of the directory that the hop goes by
 }
 
-// ExtendError is a circuit that ended before its storage node: hop Hop said so itself, under its own key, or
-// what came in the place of its answer is not its own.
+// ExtendError reports a circuit that did not reach its storage node. Either hop Hop reported the failure
+// under its own key, or its answer was forged.
 type ExtendError struct {
 	Hop    int // 1 to Hops: whose layer ends the answer
 	Status Status
@@ -44,8 +44,8 @@ func (e *ExtendError) Error() string {
 	return fmt.Sprintf("create circuit: hop %d did not reach hop %d", e.Hop, e.Hop+1)
 }
 
-// Missing returns the first hop, 1 to Hops, that did not do its part. Only itself and the hop before it can
-// be the reason: what others say stands in layers of their own.
+// Missing returns the first hop, 1 to Hops, that failed. Only that hop or the one before it can be at fault,
+// because each hop answers in its own layer.
 func (e *ExtendError) Missing() int {
 	if e.Status == StatusExtendFail {
 		return e.Hop + 1
@@ -80,8 +80,8 @@ func (h *Hop) SealCreated(frame []byte, a Answer) error {
 	return nil
 }
 
-// Finish opens the CREATED that came back, in place. Answers holds what the hops said, from the guard on, as
-// far as they did. Errors: *ExtendError, which is Unavailable and tells the hop at which the circuit ended.
+// Finish opens the CREATED in place. Answers holds the hops' answers, starting with the guard's. Errors:
+// *ExtendError, which is Unavailable and names the hop at which the circuit ended.
 func (p *Pending) Finish(frame []byte) (c *Circuit, answers []Answer, err error) {
 	if len(frame) != CellSize {
 		return nil, nil, &ExtendError{1, StatusForged}

@@ -32,7 +32,7 @@ func (c Class) Cells(n int) int {
 	return 0
 }
 
-// Message is a body on its way into cells.
+// Message splits a body into cells.
 type Message struct {
 	command Command
 	stream  uint16
@@ -58,7 +58,7 @@ func NewMessage(class Class, c Command, stream uint16, body []byte) (Message, er
 // SetStream numbers the message's stream, before the first Next.
 func (m *Message) SetStream(stream uint16) { m.stream = stream }
 
-// SetContinued says that the next message of the stream continues this one's body, before the first Next.
+// SetContinued marks the next message of the stream as a continuation of this one. Call it before Next.
 func (m *Message) SetContinued() { m.flags |= FlagContinued }
 
 // Left returns the number of cells that Next will still fill.

@@ -1,16 +1,15 @@
 // Package onion implements the create packet and the cells that carry a request from a client to a swarm
-// without any node learning both ends.
+// without any node learning both ends. The package exists for Starling's own commands.
 //
-// A client calls Build for a path and sends the packet; each relay calls OpenCreate on what reaches it,
-// forwards Create.Inner, and wraps the CREATED that comes back with Hop.SealCreated. Pending.Finish turns the
-// answer into a Circuit. From then on cells of one size travel both ways: Circuit.Seal and Circuit.Open at
-// the client, Hop.Forward, Hop.Backward and Hop.SealOwn at a hop. A Message cuts a body into cells, a
-// Reassembler puts it together again.
+// A client calls Build for a path and sends the packet. Each relay calls OpenCreate, forwards Create.Inner,
+// and wraps the returning CREATED with Hop.SealCreated. Pending.Finish turns the answer into a Circuit.
+// Fixed-size cells then travel both ways, through Circuit.Seal and Circuit.Open at the client, and
+// Hop.Forward, Hop.Backward and Hop.SealOwn at a hop. A Message splits a body into cells, and a Reassembler
+// joins them.
 //
-// The package is pure: it does no I/O and keeps no replay state; the caller drops create packets whose
-// ReplayTag it has seen (package onionrouter does). Nothing here is safe for concurrent use, but forward and
-// backward of one Hop or Circuit are independent of each other. Randomness for keys and padding comes in as
-// an argument; what crypto/hpke needs for its encapsulations it draws itself. Layouts, labels and the key
+// The package does no I/O and keeps no replay state: the caller must drop create packets whose ReplayTag it
+// has seen. Nothing is safe for concurrent use, but the two directions of a Hop or Circuit are independent.
+// Randomness for keys and padding is an argument; crypto/hpke draws its own. Layouts, labels and the key
 // schedule: docs/formats.md, section 2.
 package onion
 
@@ -81,7 +80,7 @@ const (
 // BucketSeconds is the length of the time bucket that a create packet names.
 const BucketSeconds = 300
 
-// BucketOf returns the time bucket that t lies in.
+// BucketOf returns the time bucket that contains t.
 func BucketOf(t time.Time) uint32 { return uint32(t.Unix() / BucketSeconds) }
 
 // Labels of everything that is hashed, derived or sealed here.

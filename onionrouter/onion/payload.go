@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Command says what a payload is.
+// Command is the type of a payload.
 type Command uint8
 
 // The commands. REQ, RESP, SUB and PUSH are messages of one or more cells, the others single cells.
@@ -37,7 +37,7 @@ func (c Command) String() string {
 	return commandNames[c]
 }
 
-// Message reports whether the command's data is cut over cells.
+// Message reports whether the command's data can span several cells.
 func (c Command) Message() bool { return c >= Req && c <= Push }
 
 // onStream reports whether the command belongs to a stream rather than to the circuit.
@@ -55,7 +55,7 @@ const (
 	EndFault = 1 // an encoded fault follows
 )
 
-// Payload is what one cell tells its hop or the client.
+// Payload is the decrypted content of one cell.
 type Payload struct {
 	Command Command
 	Stream  uint16

@@ -1,11 +1,11 @@
-// Package paths chooses which nodes a circuit goes through.
+// Package paths chooses the nodes of a circuit. The package exists for Starling's own commands.
 //
-// Choose draws middle, exit and storage node for a guard that is given; Sample keeps the guards and middles
-// of a profile, which change rarely: who meets new relays all the time meets a bad one soon. The package is
-// pure: the directory, the time and the randomness (a generator seeded by the caller) come in as arguments.
+// Choose draws a middle, an exit and a storage node for a given guard. Sample holds a profile's guards and
+// middles, which change rarely because a client that keeps picking new relays soon picks a hostile one. The
+// directory, the time and the randomness are all arguments.
 //
-// A path keeps all rules that the cluster is large enough for. In a small one rules are relaxed in a fixed
-// order, and the path says which ones it breaks (docs/threat-model.md).
+// A path obeys every rule that the cluster is large enough for. In a small cluster rules are relaxed in a
+// fixed order, and the path reports which (docs/threat-model.md).
 package paths
 
 import (
@@ -45,7 +45,7 @@ var ruleWords = map[Rules]string{
 	StorageOnPath:   "the node that stores the destination is also a hop of the path",
 }
 
-// Words says for people what each broken rule means.
+// Words describes each broken rule for users.
 func (r Rules) Words() []string {
 	var out []string
 	for b := Rules(1); b < ruleEnd; b <<= 1 {
@@ -67,7 +67,7 @@ func (p Path) Hops() [4]ident.NodeID {
 	return [4]ident.NodeID{p.Guard, p.Middle, p.Exit, p.Storage}
 }
 
-// Query says what a path is for.
+// Query specifies the path to choose.
 type Query struct {
 	Directory *directory.Directory
 	Period    uint32         // of onion keys; nodes without a key for it are passed over
@@ -77,8 +77,8 @@ type Query struct {
 	Middles   []ident.NodeID // preferred middles; may be empty
 	Storage   ident.NodeID   // the replica to end at; zero: any of Swarm
 
-	// Avoid tells nodes not to use as middle or exit (RoleRelay) or, unless Storage is given, as storage node
-	// (RoleStorage); nil: none.
+	// Avoid, if not nil, reports nodes not to use as middle or exit (RoleRelay) or, unless Storage is set, as
+	// the storage node (RoleStorage).
 	Avoid func(ident.NodeID, directory.Role) bool
 }
 
@@ -87,8 +87,8 @@ type Query struct {
 var relaxable = [...]Rules{SharedPrefix, SharedOperator, SharedZone, MiddleInSwarm,
 	ExitInSwarm, StorageOnPath}
 
-// Random is what a choice needs of a generator. *rand.Rand of math/rand/v2 is one; the caller seeds it from a
-// source that nobody can guess.
+// Random is a source of random numbers, such as a *rand.Rand of math/rand/v2. The caller must seed it
+// unpredictably.
 type Random interface {
 	IntN(n int) int
 	Int64N(n int64) int64
@@ -282,8 +282,8 @@ func addrs(n *directory.Node) (out []netip.Addr) {
 	return out
 }
 
-// Loopback reports whether all nodes with literal addresses are on loopback ones: a cluster on one machine,
-// where path rules say nothing.
+// Loopback reports whether all literal node addresses are loopback addresses. Path rules are meaningless for
+// such a cluster.
 func Loopback(d *directory.Directory) bool {
 	n := 0
 	for i := range d.Nodes {

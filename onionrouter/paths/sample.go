@@ -18,22 +18,22 @@ const (
 	goneAfter     = 7 * day // how long a guard that left the directory keeps its place
 )
 
-// Pin is a node that a profile holds on to.
+// Pin is a node that a profile keeps using.
 type Pin struct {
 	Node  ident.NodeID `json:"node"`
 	Until int64        `json:"until"`          // Unix seconds
 	Gone  int64        `json:"gone,omitempty"` // since when the directory does not list it; 0: it does
 }
 
-// Sample is what a profile keeps of the network over restarts: its guards in order of preference (all nodes,
-// so that there always is another) and a few middles.
+// Sample holds a profile's guards in order of preference and a few middles, across restarts. Every node is a
+// guard, so that there is always a fallback.
 type Sample struct {
 	Guards  []Pin `json:"guards"`
 	Middles []Pin `json:"middles"`
 }
 
-// Update drops what has expired or left the directory, and draws what is missing. It reports whether anything
-// changed and must be kept.
+// Update drops pins that have expired or left the directory, and draws replacements. It reports whether the
+// Sample has changed and must be saved.
 func (s *Sample) Update(r Random, d *directory.Directory, now time.Time) (changed bool) {
 	unix := now.Unix()
 	for i := range s.Guards {

@@ -2,32 +2,31 @@ package consensus
 
 import "time"
 
-// An entry costs each replica a sync and some messages, far more than a command in it. So commands that come
-// side by side wait for each other, and one that comes alone waits for nothing (group commit; PostgreSQL's
-// commit_delay and commit_siblings do the same with fixed numbers).
+// Each entry costs every replica a sync and several messages, far more than a command in it. Concurrent
+// commands therefore wait for each other, while a lone command does not wait (group commit, like PostgreSQL's
+// commit_delay and commit_siblings but adaptive).
 const (
-	// maxDelay is the longest that a command waits for others, and maxBehind for the entry before it, unless
-	// Config.InFlight entries are under way.
+	// maxDelay is the longest that a command waits for others. maxBehind is the longest that it waits for the
+	// previous entry, unless Config.InFlight entries are in flight.
 	maxDelay  = 30 * time.Millisecond
 	maxBehind = 12 * time.Millisecond
-	// minConcurrency is how many commands must have been there at a time for the next ones to wait for each
-	// other.
+	// minConcurrency is the number of concurrent commands from which on later ones wait for each other.
 	minConcurrency = 3
-	// enoughBytes of commands cost more than their entry, and wait for nothing.
+	// enoughBytes is the queue size at which commands cost more than their entry, and no longer wait.
 	enoughBytes = 128 << 10
 )
 
-// batching decides when the commands that wait become an entry. It reads no clock.
+// batching decides when the queued commands become an entry. It reads no clock.
 type batching struct {
 	queue    []*proposal
 	queued   int // bytes in queue
-	inFlight int // entries under way
+	inFlight int // entries in flight
 
-	concurrency int       // commands that were there when the last entry was applied, its own included
-	until       time.Time // as many are waited for
+	concurrency int       // commands pending when the last entry was applied, including its own
+	until       time.Time // the number of commands to wait for
 }
 
-// delay returns how much longer the queue, which is not empty, should wait; 0: no longer.
+// delay returns how much longer the non-empty queue should wait, or 0.
 func (b *batching) delay(now time.Time) time.Duration {
 	waited := now.Sub(b.queue[0].since)
 	switch {
@@ -41,7 +40,7 @@ func (b *batching) delay(now time.Time) time.Duration {
 	return max(min(maxDelay-waited, b.until.Sub(now)), 0)
 }
 
-// nextBatch removes from the queue what fits into one entry.
+// nextBatch removes as many commands from the queue as fit into one entry.
 func (b *batching) nextBatch() []*proposal {
 	n, size := 0, entryOverhead
 	for n < len(b.queue) && n < MaxCommands {
@@ -59,8 +58,8 @@ func (b *batching) nextBatch() []*proposal {
 	return batch
 }
 
-// entryDone notes the end of an entry of so many commands. The longer it took, the busier are processors and
-// disks, and the more is gained by waiting.
+// entryDone records that an entry has finished. The longer it took, the busier the CPUs and disks are, and
+// the more is gained by waiting.
 func (b *batching) entryDone(commands int, began, now time.Time) {
 	b.inFlight--
 	b.concurrency, b.until = commands+len(b.queue), now.Add(6*now.Sub(began))

@@ -11,29 +11,28 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// A fresh group would wait out a heartbeat timeout, seconds, before its first election. Instead every
-// replica, once it has written the founding configuration, calls the first server of that configuration with
-// a TimeoutNow, and the first server stands for election as soon as a majority, itself included, is ready to
-// vote.
+// A new group would wait for a heartbeat timeout, which takes seconds, before its first election. Instead,
+// each replica sends a TimeoutNow (a bootstrap call) to the first server once it has written the initial
+// configuration. That server starts an election as soon as a majority, including itself, is ready.
 
-// callBackoff is the pause between founding calls while the first server is not there yet; it doubles.
+// callBackoff is the first delay between bootstrap calls while the first server is unreachable. It doubles.
 const (
 	callBackoff    = 2 * time.Millisecond
 	maxCallBackoff = 100 * time.Millisecond
 )
 
-// bootstrapCalls collects the calls that reach the first server of a fresh group.
+// bootstrapCalls collects the calls that reach the first server of a new group.
 type bootstrapCalls struct {
 	mu    sync.Mutex
 	group *Group
-	ready map[raft.ServerID]bool // who has called
-	// how many must be ready; 0 until this replica is founded, or is not the first
+	ready map[raft.ServerID]bool // the replicas that have called
+	// the quorum; 0 unless this replica is the bootstrapped first server
 	quorum  int
 	elected bool
 }
 
-// intercept decides about a TimeoutNow. One from the known leader is a transfer of leadership and goes to
-// Raft; any other is a founding call, which a group that is not fresh ignores.
+// intercept handles a TimeoutNow. One from the known leader transfers leadership and goes to Raft. Any other
+// is a bootstrap call, which only a new group acts on.
 func (f *bootstrapCalls) intercept(req *raft.TimeoutNowRequest) bool {
 	from := raft.ServerID(req.ID)
 	f.mu.Lock()
@@ -52,15 +51,14 @@ func (f *bootstrapCalls) intercept(req *raft.TimeoutNowRequest) bool {
 	return true
 }
 
-// opened ties the calls to the group once Raft runs.
+// opened connects the calls to the group once Raft runs.
 func (f *bootstrapCalls) opened(g *Group) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.group = g
 }
 
-// bootstrapped says that this replica is the first server, has the configuration, and needs quorum replicas
-// to be ready.
+// bootstrapped records that this replica is the first server and needs quorum replicas to be ready.
 func (f *bootstrapCalls) bootstrapped(quorum int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -69,7 +67,7 @@ func (f *bootstrapCalls) bootstrapped(quorum int) {
 	f.electLocked()
 }
 
-// electLocked makes this replica stand for election, once, when enough are ready and nothing happened yet.
+// electLocked starts the first election, once, when enough replicas are ready.
 func (f *bootstrapCalls) electLocked() {
 	if f.elected || f.quorum == 0 || len(f.ready) < f.quorum || f.group.raft.State() != raft.Follower {
 		return
@@ -81,8 +79,8 @@ func (f *bootstrapCalls) electLocked() {
 	f.group.spawn(f.group.startElection)
 }
 
-// reportReady tells the first server that this replica is ready, until it has heard or there is a leader.
-// After two election timeouts Raft's own elections are under way and the call is pointless.
+// reportReady calls the first server until it answers or there is a leader. It gives up after two election
+// timeouts, when Raft's own elections have started.
 func (g *Group) reportReady(first ServerID) {
 	ctx, cancel := context.WithTimeout(g.ctx, 2*g.cfg.ElectionTimeout)
 	defer cancel()
@@ -108,9 +106,9 @@ func (g *Group) reportReady(first ServerID) {
 	}
 }
 
-// Bootstrap founds the group with the given servers. Every voter of a new group calls it with the same list;
-// the first server becomes the leader within milliseconds of a majority having called. On a replica that
-// belongs to a group already it does nothing.
+// Bootstrap creates the group with the given servers. Every voter must call it with the same list. The first
+// server becomes the leader within milliseconds of a majority having called. Bootstrap does nothing on a
+// replica that already belongs to a group.
 func (g *Group) Bootstrap(servers []Server) error {
 	op := g.op("bootstrap")
 	var conf raft.Configuration

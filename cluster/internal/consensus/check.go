@@ -13,11 +13,10 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Reading everything that a replica keeps on disk finds what is damaged before it is needed. read is called
-// with the bytes of each read, in all functions here: it may wait, so that others come first, and an error of
-// it ends the check.
+// The functions in this file read all of a replica's files, to find damage before the data is needed. They
+// call read with the size of each read. It may block to limit the rate, and its error ends the check.
 
-// CheckLog reads every entry of the log while the replica runs. Damage is reported as if Raft had met it.
+// CheckLog verifies every entry of a running replica's log. Damage is handled as if Raft had found it.
 // Errors: Corrupt, Unavailable (closed), and those of read.
 func (g *Group) CheckLog(read func(bytes int) error) error {
 	first, err := g.log.FirstIndex()
@@ -28,7 +27,7 @@ func (g *Group) CheckLog(read func(bytes int) error) error {
 	for i := first; err == nil && i > 0 && i <= last; i++ {
 		var l raft.Log
 		if err = g.log.read(i, &l); errors.Is(err, raft.ErrLogNotFound) {
-			err = nil // a snapshot has taken its place meanwhile
+			err = nil // it was compacted in the meantime
 			continue
 		}
 		if err == nil {
@@ -44,8 +43,8 @@ func (g *Group) CheckLog(read func(bytes int) error) error {
 	return err
 }
 
-// CheckLog reads every entry in the log of a replica that does not run, in its directory, and changes
-// nothing. Errors: Corrupt, and those of read.
+// CheckLog verifies every entry in the log of a stopped replica, and changes nothing. Errors: Corrupt, and
+// those of read.
 func CheckLog(dir string, read func(bytes int) error) error {
 	dir = filepath.Join(dir, "log")
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -54,8 +53,8 @@ func CheckLog(dir string, read func(bytes int) error) error {
 	return inspect(dir, new(walMeta), false, read)
 }
 
-// CheckSnapshots reads the replica's snapshots while it runs. A damaged one is set aside, and the leader
-// takes another. Errors: Corrupt, and those of read.
+// CheckSnapshots verifies a running replica's snapshots. A damaged one is set aside, and the leader takes a
+// new one. Errors: Corrupt, and those of read.
 func (g *Group) CheckSnapshots(read func(bytes int) error) error {
 	return checkSnapshots(g.snaps.dir, read, func(id string) {
 		if _, r, err := g.snaps.Open(id); err == nil { // which sets it aside
@@ -64,8 +63,8 @@ func (g *Group) CheckSnapshots(read func(bytes int) error) error {
 	})
 }
 
-// CheckSnapshots reads the snapshots of a replica that does not run, in its directory, and changes nothing.
-// Errors: Corrupt, and those of read.
+// CheckSnapshots verifies the snapshots of a stopped replica, and changes nothing. Errors: Corrupt, and those
+// of read.
 func CheckSnapshots(dir string, read func(bytes int) error) error {
 	return checkSnapshots(filepath.Join(dir, "snapshots"), read, func(string) {})
 }
@@ -75,7 +74,7 @@ func checkSnapshots(dir string, read func(bytes int) error, damaged func(id stri
 	for _, file := range files {
 		one := checkSnapshot(file, read)
 		switch {
-		case errors.Is(one, fs.ErrNotExist): // a newer one has taken its place meanwhile
+		case errors.Is(one, fs.ErrNotExist): // a newer one has replaced it
 		case errors.Is(one, fault.Corrupt):
 			damaged(strings.TrimSuffix(filepath.Base(file), snapshotSuffix))
 			err = errors.Join(err, one)
@@ -105,10 +104,10 @@ func checkSnapshot(path string, read func(bytes int) error) error {
 	return err
 }
 
-// meteredReader tells what is read.
+// meteredReader reports the size of each read.
 type meteredReader struct {
 	io.Reader
-	read func(bytes int) error // nil: nobody wants to know
+	read func(bytes int) error // may be nil
 }
 
 func (p meteredReader) Read(b []byte) (int, error) {

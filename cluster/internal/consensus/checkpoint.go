@@ -12,35 +12,38 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// A snapshot replaces all that a replica knows, so one replica's word is not enough for it. All replicas
-// take theirs after the same entries, the checkpoints. Equal states are equal bytes: whoever is sent a
-// snapshot asks the others for the digest of theirs, and installs what a majority has.
+// A snapshot replaces a replica's whole state, so it must not be accepted from the leader alone. All replicas
+// take their snapshots after the same entries, the checkpoints. Equal states encode to equal bytes, so a
+// replica that is offered a snapshot asks the others for their digests, and installs only what a majority
+// has.
 //
-// A checkpoint is an entry with the list of members. There are few of them, and the leader can put the list
-// into the log again as it is. Replicas of earlier versions, which know nothing of all this, append it.
+// A checkpoint is a configuration entry. These are rare, the leader can append the unchanged configuration at
+// any time, and replicas of earlier releases accept it.
 //
-// Raft takes a snapshot of the newest state at some moment. So the state is captured when the checkpoint is
-// applied, Raft is asked at once, gets what was captured, and the file says which entry it ends with.
+// Raft snapshots whatever state is current when it asks. The state is therefore captured when the checkpoint
+// is applied, Raft is asked for a snapshot at once and given the captured state, and the file records its
+// real last entry.
 
-// isCheckpoint reports whether every replica takes a snapshot after an entry. The first one founds the group:
-// there is no state yet.
+// isCheckpoint reports whether every replica takes a snapshot after an entry. The first entry only creates
+// the group, which has no state yet.
 func isCheckpoint(l *raft.Log) bool { return l.Type == raft.LogConfiguration && l.Index > 1 }
 
-// renewAfter is the least time between two snapshots that are taken because others had none to compare.
+// renewAfter is the least time between two snapshots taken because the others had none to compare.
 const renewAfter = time.Minute
 
-// Sum is what replicas compare of a snapshot.
+// Sum identifies the contents of a snapshot, for comparison between replicas.
 type Sum struct {
 	Index, Term uint64   // the last entry in it
-	Size        uint64   // bytes that travel
-	Digest      [32]byte // their SHA-256
+	Size        uint64   // the size of the state
+	Digest      [32]byte // its SHA-256
 }
 
-// unconfirmed is what a replica answers that cannot compare a snapshot. The leader looks for the text.
+// unconfirmed is the error of a replica that cannot compare a snapshot. Leaders match this text, so it is
+// part of the protocol.
 const unconfirmed = "the snapshot is not confirmed by other replicas"
 
-// TakeSnapshot makes every replica take a snapshot and shorten its log, and returns when this one, which must
-// lead, has.
+// TakeSnapshot makes every replica take a snapshot and compact its log, and waits until this one has. This
+// replica must lead.
 func (g *Group) TakeSnapshot(ctx context.Context) error {
 	f := g.raft.AddVoter(g.id(), raft.ServerAddress(g.id()), 0, timeoutOf(ctx)) // which it is already
 	if err := g.await(ctx, "snapshot", f); err != nil {
@@ -60,8 +63,8 @@ func (g *Group) TakeSnapshot(ctx context.Context) error {
 	}
 }
 
-// capture holds the state as of a checkpoint until Raft fetches it. It runs on the state machine's goroutine,
-// and returns a channel that gets the outcome.
+// capture holds the state at a checkpoint until Raft fetches it, and returns a channel for the outcome. It
+// runs on the state machine's goroutine.
 func (a *adapter) capture() chan error {
 	taken := make(chan error, 1)
 	a.release()
@@ -84,14 +87,14 @@ func (a *adapter) holds() bool {
 	return a.held != nil
 }
 
-// release drops what Raft has not fetched.
+// release drops a captured state that Raft has not fetched.
 func (a *adapter) release() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.releaseLocked()
 }
 
-// drop releases what is held because the state machine waits for it.
+// drop releases the captured state because it blocks the state machine.
 func (a *adapter) drop() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -106,7 +109,7 @@ func (a *adapter) releaseLocked() bool {
 	return s != nil
 }
 
-// captured has Raft write down what the adapter holds.
+// captured asks Raft to write the captured state.
 func (g *Group) captured(taken chan error) {
 	g.log.snapshotBegins()
 	g.spawn(func() {
@@ -126,13 +129,13 @@ func (g *Group) captured(taken chan error) {
 	})
 }
 
-// confirm asks whether a snapshot that the leader offers is what others have.
+// confirm checks the leader's snapshot against those of the other replicas.
 func (g *Group) confirm(c *raft.InstallSnapshotRequest) error {
 	if g.cfg.Validator == nil {
 		return nil
 	}
 	if own := g.snaps.newest(); own.Index == c.LastLogIndex && own.Term == c.LastLogTerm {
-		g.snaps.expect(&own) // the answer to an earlier call was lost, or somebody copied it by hand
+		g.snaps.expect(&own) // the answer to an earlier call was lost, or the file was copied by hand
 		return nil
 	}
 	want, err := g.cfg.Validator.Snapshot(nodeOf(raft.ServerID(c.ID)), c.LastLogIndex, c.LastLogTerm)
@@ -148,14 +151,14 @@ func (g *Group) confirm(c *raft.InstallSnapshotRequest) error {
 	return err
 }
 
-// snapshotFailure is why a follower did not take the snapshot that it needs.
+// snapshotFailure records why a follower rejected a snapshot that it needs.
 type snapshotFailure struct {
 	term uint64 // in which this replica led
 	err  error
 }
 
-// sentSnapshot notes whether a follower took a snapshot, and takes another if the others had none to compare
-// with the last.
+// sentSnapshot records whether a follower accepted a snapshot. It takes a new one if the others had none to
+// compare.
 func (g *Group) sentSnapshot(to raft.ServerID, err error) {
 	g.mu.Lock()
 	delete(g.snapshotFailures, to)
@@ -177,7 +180,7 @@ func (g *Group) sentSnapshot(to raft.ServerID, err error) {
 	}
 }
 
-// snapshotFailuresLocked says which members of the group, which this replica leads, do not take a snapshot.
+// snapshotFailuresLocked returns the errors of followers that reject this leader's snapshot.
 func (g *Group) snapshotFailuresLocked() (out []error) {
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		if u, ok := g.snapshotFailures[s.ID]; ok && u.term == g.raft.CurrentTerm() {
@@ -189,7 +192,7 @@ func (g *Group) snapshotFailuresLocked() (out []error) {
 	return out
 }
 
-// lostSnapshot takes note of a snapshot that was damaged and set aside.
+// lostSnapshot records that a damaged snapshot was set aside.
 func (g *Group) lostSnapshot(err error) {
 	g.cfg.Logger.Warn("damaged snapshot is set aside, the leader will take another", "err", err)
 	g.missing.Store(true)
@@ -202,21 +205,20 @@ func (g *Group) lostSnapshot(err error) {
 	})
 }
 
-// replaceSnapshot takes a snapshot in place of one that was damaged, if this replica leads: a follower may
-// wait for it.
+// replaceSnapshot replaces a damaged snapshot if this replica leads, since a follower may need it.
 func (g *Group) replaceSnapshot() {
 	if g.missing.Load() && g.IsLeader() && g.missing.CompareAndSwap(true, false) {
 		g.spawn(g.snapshot)
 	}
 }
 
-// Snapshot returns what the newest snapshot adds up to; zero: there is none, or it is not read yet.
+// Snapshot returns the Sum of the newest snapshot. It is zero if there is none or it has not been read yet.
 func (g *Group) Snapshot() Sum { return g.snaps.newest() }
 
-// Confirm looks for a snapshot in what other replicas have. others has one for each that answered, nil for
-// one of an earlier version, which has nothing to compare and counts as if it had the same: otherwise a
-// replica could stay behind for as long as an upgrade takes. members is how many replicas there are, the one
-// that asks and the leader included. Nil: any snapshot will do. Errors: Unavailable.
+// Confirm returns the Sum that a majority has for a snapshot, or nil if any snapshot is acceptable. others
+// has an element for each replica that answered. A nil element stands for an earlier release, which has no
+// Sum and counts as agreeing; otherwise a replica could lag for the length of an upgrade. members counts all
+// replicas, including the caller and the leader. Errors: Unavailable.
 func Confirm(index, term uint64, others []*Sum, members int) (*Sum, error) {
 	need := min(members/2, members-2) // the leader counts
 	count := make(map[Sum]int)

@@ -10,9 +10,9 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Every entry on disk carries a checksum of ours, in Raft's field for extensions, which nothing else uses:
-// version u8 | index of the first entry of its write u64 | CRC-32C u32 of both, index, term, type and data.
-// The log checks it at every read, so that nothing damaged is applied or sent to a follower.
+// Every entry on disk has a checksum in Raft's otherwise unused Extensions field: version u8 | index of the
+// first entry of its write u64 | CRC-32C u32 of both, index, term, type and data. Each read verifies it, so
+// that no damaged entry is applied or replicated.
 const (
 	checksumVersion = 1
 	checksumSize    = 1 + 8 + 4
@@ -22,8 +22,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// addChecksum returns a copy of an entry with its checksum; first is the first entry written together with
-// it.
+// addChecksum returns a copy of an entry with its checksum. first is the first entry of the same write.
 func addChecksum(l *raft.Log, first uint64) *raft.Log {
 	sealed := *l
 	sealed.Extensions = appendChecksum(l, first)
@@ -39,8 +38,8 @@ func appendChecksum(l *raft.Log, first uint64) []byte {
 	return binary.BigEndian.AppendUint32(b, sum)
 }
 
-// verifyChecksum checks an entry that was read and takes the checksum off it. It returns the first entry that
-// was written together with it. Errors: Corrupt.
+// verifyChecksum verifies and removes an entry's checksum. It returns the first entry of the same write.
+// Errors: Corrupt.
 func verifyChecksum(l *raft.Log) (first uint64, err error) {
 	if len(l.Extensions) != checksumSize || l.Extensions[0] != checksumVersion {
 		return 0, fault.New(fault.Corrupt, fmt.Sprintf("read entry %d", l.Index), "it has no checksum")

@@ -1,23 +1,25 @@
-// Package consensus replicates commands with Raft: many groups per node, over one listener.
+// Package consensus replicates commands with Raft, for many groups per node over one listener.
 //
-// A node has one Mux, which takes connections from an authenticated listener and dials its peers by NodeID.
-// Each replica of a swarm, and of the directory, is a Group: Open starts it on a directory and an FSM,
-// Bootstrap founds it, Propose replicates a command and returns what the FSM answered. An acknowledgement
-// means that a majority has the command on disk. The FSM's own durability is never on that path: after a
-// restart the log is replayed from the index that the FSM says it has.
+// A node has one Mux, which accepts authenticated connections and dials peers by NodeID. Each replica of a
+// swarm or of the directory is a Group: Open starts it on a directory and an FSM, Bootstrap creates the
+// group, and Propose replicates a command and returns the FSM's result. An acknowledged command is on the
+// disks of a majority. The FSM need not be durable by then, because a restart replays the log from the FSM's
+// applied index.
 //
-// The package wraps hashicorp/raft and closes the gaps that a mailbox store would fall into: a follower that
-// commits entries of its own divergent tail (see clamp.go), one that is sent the same snapshot for ever
-// (align.go), a fresh group that waits out an election timeout (bootstrap.go), a leader whose disk hangs and
-// who leads on (diskwatch.go), logs and snapshots counted in entries instead of bytes (logstore.go,
-// retention.go), a log that is written to after a failed fsync (logstore.go), and groups that keep a node
-// busy while nothing happens (quiescence.go). Terms and indexes do not leave this package and the FSM.
+// The package wraps hashicorp/raft and handles cases that it does not:
 //
-// Failures are fault errors: Unavailable with ErrNotLeader when nothing was proposed, Unavailable with
-// ErrOutcomeUnknown when the command may still be committed. Both are safe to retry if commands are
-// idempotent.
+//   - a follower that would commit its own divergent tail (clamp.go);
+//   - a follower that would be sent the same snapshot forever (align.go);
+//   - slow elections in a new group or after a leader has exited (bootstrap.go, failover.go);
+//   - a leader whose disk hangs (diskwatch.go), and writes after a failed fsync (logstore.go);
+//   - retention in bytes instead of entries (logstore.go, retention.go);
+//   - the cost of idle groups (quiescence.go);
+//   - faulty peers (validate.go, checkpoint.go, terms.go) and rolled-back disks (history.go).
 //
-// The package is impure: it owns goroutines, files and connections. Layouts: docs/formats.md, section 8.
+// Failures are Unavailable with ErrNotLeader if nothing was proposed, and Unavailable with ErrOutcomeUnknown
+// if the command may still be committed. Both are safe to retry if commands are idempotent.
+//
+// Layouts: docs/formats.md, section 8.
 package consensus
 
 import (
@@ -36,11 +38,11 @@ import (
 
 // Causes of an Unavailable error, for errors.Is.
 var (
-	// ErrNotLeader says that this replica does not lead: nothing was proposed, ask the leader.
+	// ErrNotLeader means that nothing was proposed because this replica is not the leader.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrOutcomeUnknown says that the command was proposed and may or may not be committed.
+	// ErrOutcomeUnknown means that the command was proposed and may or may not be committed.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
-	// ErrClosed says that the group is closed, crashed, or stopped itself after a failed write.
+	// ErrClosed means that the group was closed, has crashed, or stopped after a failed write.
 	ErrClosed = errors.New("group is closed")
 )
 
@@ -56,7 +58,7 @@ func (s ServerID) String() string {
 	return s.Node.String() + "." + strconv.FormatUint(uint64(s.Incarnation), 10)
 }
 
-// ParseServerID reads what String writes.
+// ParseServerID parses the result of String.
 func ParseServerID(text string) (ServerID, error) {
 	node, inc, ok := strings.Cut(text, ".")
 	if !ok {
@@ -78,32 +80,32 @@ func ParseServerID(text string) (ServerID, error) {
 	return s, nil
 }
 
-// Server is a member of a group. A non-voter receives the log and counts for no majority.
+// Server is a member of a group. A non-voter receives the log but does not count towards a majority.
 type Server struct {
 	ID       ServerID
 	NonVoter bool
 }
 
-// Batch is the part of one Raft entry that concerns the FSM: the commands that were coalesced into it, in the
-// order of their proposal. A batch without commands is a change of membership: it only moves Applied.
+// Batch holds the commands of one Raft entry, in the order in which they were proposed. A batch without
+// commands only advances Applied.
 type Batch struct {
 	Index, Term uint64
 	Commands    [][]byte
 }
 
-// FSM is what a group replicates. ApplyBatch, Snapshot and Restore are called by one goroutine, one at a
-// time; Applied and a Snapshot's Persist may run beside them.
+// FSM is the state machine that a group replicates. It must be deterministic.
 //
-// It must be deterministic: the same batches give the same state on every replica.
+// ApplyBatch, Snapshot and Restore are called from one goroutine. Applied and a Snapshot's Persist may run
+// concurrently with them.
 type FSM interface {
-	// ApplyBatch applies batches in order and returns for each one result per command. Batches up to Applied
-	// are not passed. When it returns, Applied is the last batch's index; that need not be durable yet.
+	// ApplyBatch applies batches in order and returns one result for each command of each. It never gets
+	// batches up to Applied. Afterwards Applied is the last batch's index, which need not be durable yet.
 	ApplyBatch([]Batch) [][]any
-	// Applied returns the index and term of the last batch in the state. After a restart it is what is
-	// durable.
+	// Applied returns the index and term of the last applied batch. After a restart it is the last durable
+	// one.
 	Applied() (index, term uint64)
-	// Snapshot captures the state as of now. That is durable by the time Persist returns nil: the log behind
-	// it will be deleted.
+	// Snapshot captures the current state. That state must be durable when Persist returns nil, because the
+	// log before it will be deleted.
 	Snapshot() (Snapshot, error)
 	// Restore replaces the state with that of a snapshot, durably, including Applied.
 	Restore(io.Reader) error
@@ -132,40 +134,40 @@ const DefaultSegmentBytes = 32 << 20
 type Config struct {
 	Group ident.SwarmID // which group; ident.DirectoryGroup is the directory's
 	Self  ServerID      // this replica's name, required
-	// required, created if absent; holds the log, votes and snapshots of this replica alone
+	// required, created if absent; holds only this replica's files
 	Dir       string
 	FSM       FSM          // required
-	Mux       *Mux         // required: how this replica hears its peers, and dials them
-	Validator Validator    // nil takes what has the right form
+	Mux       *Mux         // required
+	Validator Validator    // nil accepts every well-formed entry
 	Logger    *slog.Logger // nil discards
-	// OnFatal is called once, in a goroutine of its own, when a write to the log or to the votes fails, or
-	// when an entry is damaged (Corrupt). The replica has fallen silent by then and writes no more. After a
-	// failed write the process should exit, or Crash and reopen the group; a damaged replica is closed and
-	// opened again, and if Open finds the damage as well it must be rebuilt under a new name.
+	// OnFatal is called once, in its own goroutine, when a write to the log or the votes fails or an entry is
+	// damaged (Corrupt). The replica has stopped sending and writing by then. After a failed write the
+	// process should exit, or Crash and reopen the group. A damaged replica should be reopened, and rebuilt
+	// under a new name if Open finds the damage too.
 	OnFatal func(error)
-	Disk    *disk.Disk // the one that Dir lies on; nil: nobody watches it
-	// Wrote says that this replica has written to its log before: if nothing is there, it is lost.
+	Disk    *disk.Disk // monitors Dir; may be nil
+	// Wrote is set if this replica has written to its log before, so that an empty log means data loss.
 	Wrote bool
-	// OnWrite is called after the first write since Open, before the write counts. Nil: nothing is called.
+	// OnWrite, if not nil, is called after the first write since Open, before that is acknowledged.
 	OnWrite func() error
 	// Required is passed to Group.RequireEntry before the replica can vote.
 	Required Position
 
-	// without a leader for 1 to 2 times this a follower stands for election (1.5 s)
+	// a follower starts an election after 1 to 2 times this (1.5 s)
 	HeartbeatTimeout time.Duration
-	ElectionTimeout  time.Duration // an election without a winner is repeated after 1 to 2 times this (2 s)
+	ElectionTimeout  time.Duration // a failed election is repeated after 1 to 2 times this (2 s)
 	LeaseTimeout     time.Duration // a leader without a majority for this long steps down (1 s)
-	CommitTimeout    time.Duration // how often a leader looks for what a follower has not been told (150 ms)
+	CommitTimeout    time.Duration // how often a leader checks for an unsent commit index (150 ms)
 
 	InFlight        int // entries in flight, at most (4)
-	QueueBytes      int // bytes of commands that wait; beyond it Propose answers Limited (32 MiB)
+	QueueBytes      int // bytes of queued commands; beyond it Propose returns Limited (32 MiB)
 	WALSegmentBytes int // preallocated size of a log segment (32 MiB; 4 MiB suits tests)
 	CacheBytes      int // newest log entries kept in memory for followers (4 MiB)
-	// log kept behind a snapshot, so that followers catch up without it (32 MiB)
+	// log kept behind a snapshot for lagging followers (32 MiB)
 	RetainBytes   int64
-	SnapshotBytes int64         // take a snapshot when the log has grown by this (64 MiB); see Group.grew
-	SnapshotAge   time.Duration // or when it has grown at all and the last snapshot is this old (1 h)
-	CheckInterval time.Duration // between two tallies (1 min); see Group.Tally
+	SnapshotBytes int64         // log growth that triggers a snapshot (64 MiB); see onLogGrowth
+	SnapshotAge   time.Duration // snapshot age at which any growth triggers one (1 h)
+	CheckInterval time.Duration // between two consistency checks (1 min)
 
 	unclamped bool     // tests only: leave the hazard of clamp.go open
 	hooks     logHooks // tests only: stall or fail the log

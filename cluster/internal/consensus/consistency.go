@@ -7,24 +7,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Replicas apply the same entries and so have the same state, unless a disk, memory, a bug or a leader that
-// lies has changed one of them. Snapshots show it (checkpoint.go), but there are few. So the leader puts a
-// tally into the log every minute in which something was applied: an entry without commands, after which
-// every replica adds up its state. Their owners compare the sums.
+// Replicas that apply the same entries have the same state, unless a disk, memory, a bug or a faulty leader
+// has changed one. Snapshots would reveal that (checkpoint.go), but they are rare. So in every minute with
+// activity the leader appends a consistency check: an entry without commands, at which every replica hashes
+// its state. The replicas' owners compare the digests.
 
-// checkVersion is the only byte of a tally, where other entries have their version.
+// checkVersion is the only byte of a consistency check. Other entries have their version there.
 const checkVersion = 2
 
-// Hasher is an FSM that can add up its state: equal states have equal digests.
+// Hasher is an FSM that can hash its state. Equal states have equal digests.
 type Hasher interface {
-	// Digest is called as ApplyBatch is. It should take milliseconds.
+	// Digest is called on the same goroutine as ApplyBatch. It should take milliseconds.
 	Digest() ([32]byte, error)
 }
 
 func isConsistencyCheck(data []byte) bool { return len(data) == 1 && data[0] == checkVersion }
 
-// CheckConsistency makes every replica add up its state, if the last time is long enough ago and something
-// was applied since. This replica must lead.
+// CheckConsistency makes every replica hash its state, if a check is due and something was applied since the
+// last. This replica must lead.
 func (g *Group) CheckConsistency(ctx context.Context) error {
 	if _, ok := g.cfg.FSM.(Hasher); !ok {
 		return nil
@@ -42,15 +42,15 @@ func (g *Group) CheckConsistency(ctx context.Context) error {
 	return g.await(ctx, "add up", g.raft.Apply([]byte{checkVersion}, timeoutOf(ctx)))
 }
 
-// State returns what the state added up to after the newest tally that this replica has applied, with Size 0,
-// and a channel that is closed at the next one. Zero: there was none since Open.
+// State returns the digest at the last applied consistency check, and a channel that is closed at the next.
+// The Sum has Size 0, and is zero if there was no check since Open.
 func (g *Group) State() (Sum, <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.sum, g.checked.Watch()
 }
 
-// hashState notes what the state adds up to after a tally. It runs on the state machine's goroutine.
+// hashState records the digest at a consistency check. It runs on the state machine's goroutine.
 func (g *Group) hashState(l *raft.Log) {
 	fsm, ok := g.cfg.FSM.(Hasher)
 	if !ok {
@@ -67,8 +67,8 @@ func (g *Group) hashState(l *raft.Log) {
 	g.checked.Fire()
 }
 
-// Diverged reports whether a replica's state differs from what most of a group have after the same entry.
-// others has the sums of those that answered; members is how many replicas there are.
+// Diverged reports whether a replica's state differs from that of a majority at the same entry. others has
+// the Sums of the replicas that answered, and members counts all replicas.
 func Diverged(own Sum, others []Sum, members int) bool {
 	count := make(map[Sum]int)
 	for _, s := range others {

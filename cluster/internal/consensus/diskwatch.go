@@ -8,15 +8,15 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 )
 
-// A leader whose disk hangs stays the leader: Raft waits for its own log before it looks at anything else,
-// while its heartbeats go on by themselves. So the replica is led from outside then: it asks the follower
-// that is furthest to stand for election, and nobody hears it any more until the disk answers. What it was
-// writing counts only if that follower has it.
+// A leader whose disk hangs would stay the leader: Raft's main loop blocks on the log while its heartbeats
+// continue. This file therefore transfers leadership from outside Raft. It asks the most up-to-date follower
+// to start an election, and disconnects the replica until the disk responds. The pending write survives only
+// if that follower has it.
 
-// transferTimeout is how long a follower may take to say that it stands.
+// transferTimeout is how long a follower may take to confirm that it has started an election.
 const transferTimeout = 500 * time.Millisecond
 
-// watchDisk keeps the replica silent while its disk hangs, and its log short while the disk is full.
+// watchDisk disconnects the replica while its disk hangs, and compacts its log while the disk is full.
 func (g *Group) watchDisk() {
 	for hung := false; ; {
 		changes := g.cfg.Disk.Changes()
@@ -41,8 +41,8 @@ func (g *Group) watchDisk() {
 	}
 }
 
-// forceLeadershipTransfer asks one follower after the other to stand for election, until one says that it
-// does. Raft's own transfer of leadership would wait for the disk.
+// forceLeadershipTransfer asks the followers in turn to start an election, until one does. Raft's own
+// transfer would block on the disk.
 func (g *Group) forceLeadershipTransfer() {
 	for _, id := range g.trans.stats.furthest(g.otherVoters()) {
 		answer := make(chan error, 1)
@@ -63,7 +63,7 @@ func (g *Group) forceLeadershipTransfer() {
 	}
 }
 
-// otherVoters are the voters besides this replica.
+// otherVoters returns the voters other than this replica.
 func (g *Group) otherVoters() (out []raft.ServerID) {
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter && s.ID != g.id() {

@@ -9,37 +9,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower knows that its leader is silent only after a heartbeat timeout, which must be long: on a busy
-// machine a leader that lives may say nothing for a second. But that a leader's process has ended shows at
-// once: its connections close, and its address refuses new ones, which no machine that is merely slow does.
-// So a group need not wait for the timeout then:
+// A follower detects a silent leader only after the heartbeat timeout, which must be long because a busy
+// leader can pause for a second. An exited process is detected at once: its connections close and its address
+// refuses new ones, which a slow machine never does. In that case the group skips the timeout:
 //
-//   - when a connection from a peer closes, and the leader says nothing more, a follower dials the leader;
-//   - refused, it asks the other voters whether they would vote for it, by Raft's pre-vote, which changes
-//     nothing;
-//   - a replica that was refused as well answers by the two logs and, if they are equal, by name, so that of
-//     all survivors one gets every vote; every other replica answers as Raft does: no, as long as it has a
-//     leader;
-//   - with a majority, and nobody against it, the follower stands for election as if leadership were handed
-//     to it.
+//   - When a peer's connection closes and the leader sends nothing more, a follower dials the leader.
+//   - If the connection is refused, it sends a pre-vote, which changes no state, to the other voters.
+//   - A voter that was refused too decides by comparing logs and then names, so that one survivor gets every
+//     vote. Any other voter lets Raft answer, which says no while it has a leader.
+//   - With a majority and no objection, the follower starts an election as in a leadership transfer.
 //
-// A leader that sends what it should not (validate.go) is replaced in the same way by those who refused it.
-// Here a majority is enough: others may not have been sent the like.
+// A leader that sent invalid data (validate.go) is replaced in the same way. There a majority is enough,
+// because some followers may not have received that data.
 //
-// Whatever else happens (a host that vanishes, a cut cable, survivors that disagree) is left to Raft and its
-// timeouts.
+// All other cases, such as a vanished host or a partition, are left to Raft's timeouts.
 
 const (
-	// Between two looks at a leader whose connection closed; it doubles.
+	// The first delay between probes of a leader whose connection closed. It doubles.
 	probeDelay    = 10 * time.Millisecond
 	maxProbeDelay = 100 * time.Millisecond
-	// Between two attempts to replace a leader that others may trust, at most.
+	// The longest delay between attempts to replace a leader that others may still trust.
 	maxDeposeDelay = 2 * time.Second
-	// A voter that has not answered by then is counted as absent.
+	// A voter that has not answered within this time counts as absent.
 	preVoteTimeout = 250 * time.Millisecond
 )
 
-// watchLeader looks at the leader whenever a connection from a peer closes.
+// watchLeader probes the leader whenever a connection from a peer closes.
 func (g *Group) watchLeader() {
 	for {
 		select {
@@ -51,13 +46,13 @@ func (g *Group) watchLeader() {
 	}
 }
 
-// probeLeader returns when the leader has spoken, or there is another, or when it is for Raft to decide.
-// That there is none is no end: what the dead leader sent last may be stored after the voters were asked, and
-// then the election is lost to the longer log, whose replica has to stand in turn.
+// probeLeader runs until the leader responds, another is elected, or the case is left to Raft. It continues
+// while there is no leader: the dead leader's last entries may be stored after the pre-vote, so that the
+// election is lost to a longer log, whose replica must then start its own.
 func (g *Group) probeLeader() {
 	_, leader := g.raft.LeaderWithID()
 	lost, terms := time.Now(), termWatch{now: g.raft.CurrentTerm()}
-	if leader == "" { // another survivor has stood before the connection closed here
+	if leader == "" { // another survivor started an election before the connection closed here
 		g.mu.Lock()
 		leader, terms.since = g.lastLeader, lost
 		g.mu.Unlock()
@@ -83,7 +78,7 @@ func (g *Group) probeLeader() {
 	}
 }
 
-// depose returns when another replica leads than one that was refused, or when that is long ago.
+// depose tries to replace a leader whose data was rejected, until another leads or the rejection is old.
 func (g *Group) depose(leader raft.ServerID) {
 	terms := termWatch{now: g.raft.CurrentTerm()}
 	for pause := probeDelay; g.distrusts(leader); pause = min(2*pause, maxDeposeDelay) {
@@ -103,11 +98,11 @@ func (g *Group) depose(leader raft.ServerID) {
 	}
 }
 
-// termWatch notes when the term changed. Then somebody stands, and to stand as well would end what it may
-// have won.
+// termWatch records when the term changed. That means an election is running, which a second one would
+// disrupt.
 type termWatch struct {
 	now   uint64
-	since time.Time // zero: it has not changed
+	since time.Time // zero if it has not changed
 }
 
 // stable reports whether no election is under way.
@@ -120,8 +115,8 @@ func (t *termWatch) stable(now uint64) bool {
 
 func (g *Group) id() raft.ServerID { return raft.ServerID(g.cfg.Self.String()) }
 
-// refusesConnections reports whether nobody listens at a replica's address. That a connection is not made for
-// another reason, or not in time, says nothing.
+// refusesConnections reports whether nothing listens at a replica's address. Timeouts and other errors prove
+// nothing.
 func (g *Group) refusesConnections(id raft.ServerID) bool {
 	c, err := g.stream.Dial(raft.ServerAddress(id), g.cfg.HeartbeatTimeout)
 	if err == nil {
@@ -136,8 +131,8 @@ func (g *Group) setDeadLeader(leader raft.ServerID) {
 	g.deadLeader = leader
 }
 
-// campaign stands for election in place of a leader that is gone, or was refused, if the other voters agree
-// and nobody stood since the given term.
+// campaign starts an election to replace a dead or rejected leader, if the other voters agree and the term
+// has not changed.
 func (g *Group) campaign(leader raft.ServerID, term uint64, unopposed bool) {
 	if !g.winsPreVote(leader, term, unopposed) {
 		return
@@ -148,8 +143,8 @@ func (g *Group) campaign(leader raft.ServerID, term uint64, unopposed bool) {
 	}
 }
 
-// startElection makes Raft start an election now. A candidate that has lost one would wait for its timeout
-// first.
+// startElection makes Raft start an election now. A candidate that has lost one would otherwise wait for its
+// timeout.
 func (g *Group) startElection() {
 	if g.raft.State() == raft.Candidate {
 		g.advanceTerm(g.raft.CurrentTerm())
@@ -161,8 +156,8 @@ func (g *Group) startElection() {
 	})
 }
 
-// winsPreVote asks the voters besides the leader: a majority must be for this replica and, if it wants to be
-// unopposed, nobody against it.
+// winsPreVote polls the voters other than the leader. It requires a majority and, if unopposed is set, no
+// objection.
 func (g *Group) winsPreVote(leader raft.ServerID, term uint64, unopposed bool) bool {
 	req := &raft.RequestPreVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.id()),
@@ -229,8 +224,8 @@ func (g *Group) lastEntry() (index, term uint64, err error) {
 	return index, last.Term, err
 }
 
-// answerPreVote answers a pre-vote if this replica knows that its leader is gone, or refused it; nil leaves
-// it to Raft.
+// answerPreVote answers a pre-vote if this replica knows that its leader is dead or has rejected it. It
+// returns nil to let Raft answer.
 func (g *Group) answerPreVote(req *raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse {
 	g.mu.Lock()
 	gone := g.deadLeader

@@ -11,15 +11,14 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// newGroupTermJump is how far the term of a group that is founded anew is ahead of all that its members may
-// have seen.
+// newGroupTermJump puts the term of a forced group above any that its old members may have seen.
 const newGroupTermJump = 1 << 16
 
-// ForceNewGroup makes a replica the only member of its group, under the name cfg.Self, because most others
-// have lost what they had. Its state is what cfg.FSM has, and after that what can be read of its snapshots
-// and its log; entries that no majority had may be among them. Then Open it as usual.
+// ForceNewGroup makes a replica the only member of its group, under the name cfg.Self. Use it when a majority
+// has lost its data, and then call Open. The new state is that of cfg.FSM plus whatever is readable of the
+// snapshots and the log, which may include uncommitted entries.
 //
-// Errors: Corrupt (there is no state to go on from), Internal.
+// Errors: Corrupt (no state is readable), Internal.
 func ForceNewGroup(cfg Config) error {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -70,7 +69,7 @@ func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err erro
 	}
 	applied, _ := a.fsm.Applied()
 	for l := readable[applied+1]; l != nil && l.Index <= limit; l = readable[l.Index+1] {
-		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration { // what Raft passes on
+		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration { // the entry types that Raft applies
 			a.Apply(l)
 			a.release() // a held checkpoint would block a store that has to grow
 		}
@@ -88,7 +87,7 @@ func (g *Group) forceNewGroup() (err error) {
 	if index == 0 {
 		return fault.New(fault.Corrupt, "", "nothing of the replica can be read")
 	}
-	// The snapshot replaces everything else, so it is whole before that goes.
+	// The snapshot replaces everything else, so it must be complete before that is deleted.
 	next := filepath.Join(g.cfg.Dir, "snapshots.refounded")
 	if err := os.RemoveAll(next); err != nil {
 		return err
@@ -115,7 +114,7 @@ func (g *Group) forceNewGroup() (err error) {
 	return w.SetUint64([]byte("CurrentTerm"), term+newGroupTermJump)
 }
 
-// restoreNewest takes the state from the newest snapshot that is whole, if there is one.
+// restoreNewest restores the newest intact snapshot, if there is one.
 func (g *Group) restoreNewest(a *adapter) error {
 	if err := g.snaps.findIntact(); err != nil {
 		return err
@@ -154,7 +153,7 @@ func (g *Group) snapshotAlone(index, term uint64) error {
 	return file.Close()
 }
 
-// readIntactEntries reads every entry of a log that carries a right checksum, whatever else is damaged.
+// readIntactEntries returns every entry of a log that has a valid checksum, regardless of other damage.
 func readIntactEntries(dir string) (map[uint64]*raft.Log, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.wal"))
 	if err != nil {

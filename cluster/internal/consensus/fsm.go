@@ -11,36 +11,35 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// adapter makes an FSM of ours one of Raft's: it unpacks coalesced commands, skips what the FSM has from
-// before a restart, and puts the FSM's applied index in front of its snapshots.
+// adapter implements raft.FSM over an FSM. It unpacks batched commands, skips entries that the FSM applied
+// before a restart, and prefixes snapshots with the FSM's applied index.
 type adapter struct {
 	fsm FSM
 	// restored is called after the state was replaced by that of a snapshot, with the last entry in it.
 	restored func(index, term uint64) error
 	// onUndecodable is called with a committed entry that does not decode.
 	onUndecodable func(index uint64, err error)
-	// halted reports whether what Raft has read may be damaged: then nothing is applied any more.
+	// halted reports whether Raft may have read a damaged entry. Nothing is applied after that.
 	halted func() bool
-	// onCheck is called after a tally was applied.
+	// onCheck is called after a consistency check was applied.
 	onCheck func(*raft.Log)
-	// captured is called when held was set; the channel wants to know when it is written.
+	// captured is called when held was set. The channel receives the result of writing it.
 	captured func(taken chan error)
 	// committed, if not nil, is called with the last index of each batch before it is applied.
 	committed func(index uint64)
 
 	mu   sync.Mutex
-	held *captured // the state as of the last checkpoint; nil: Raft has it
+	held *captured // the state at the last checkpoint; nil once Raft has it
 	late bool      // it was dropped, see holdLimit
 }
 
-// holdLimit is how long the state machine may wait for somebody who reads it, while a captured state is held
-// for Raft: a store that grows waits for all readers, and Raft fetches what is held on the very goroutine
-// that waits then. So it is dropped; the next checkpoint brings another.
+// holdLimit is how long a captured state may block the state machine. A store that grows waits for all
+// readers, including the captured state, which Raft fetches on the same blocked goroutine. The state is then
+// dropped, and the next checkpoint captures another.
 const holdLimit = time.Second
 
-// ApplyBatch applies committed entries. One that does not decode changes nothing, on every replica alike: no
-// replica appends it since they screen what they are sent, but what got into a log before must not end the
-// process at every start.
+// ApplyBatch applies committed entries. An entry that does not decode is skipped on every replica. Followers
+// reject such entries, but one that is already in a log must not crash the process at every start.
 func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	if a.halted() {

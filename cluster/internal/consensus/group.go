@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
-// Group is this node's replica of one Raft group. All methods may be called from any goroutine.
+// Group is this node's replica of one Raft group. It is safe for concurrent use.
 type Group struct {
 	cfg       Config
 	stream    *stream
@@ -31,30 +31,30 @@ type Group struct {
 	ctx         context.Context // ends when the group closes
 	cancel      context.CancelFunc
 	background  sync.WaitGroup
-	futures     sync.WaitGroup        // of Raft, that somebody asked for
+	futures     sync.WaitGroup        // Raft futures to wait for
 	wake        chan raft.Observation // from Raft: leader or state changed
 	snapshotDue chan struct{}         // from the log: time for a snapshot
 
 	mu               sync.Mutex
 	batching         batching
-	due              *time.Timer   // calls launch
-	submitted        chan struct{} // closed when Raft has the newest entry; see fly
+	due              *time.Timer   // calls flushQueue
+	submitted        chan struct{} // closed when Raft has the newest entry; see proposeBatch
 	closing          bool
 	changed          notify.Broadcast // fired at every change of leader
 	fatal            error
 	undecodable      error                             // the last committed entry that did not decode
-	snapshotFailures map[raft.ServerID]snapshotFailure // whom this replica could not send a snapshot
-	renewed          time.Time                         // the last snapshot because others had none to compare
-	// The leader that was found dead, last; see failover.go.
+	snapshotFailures map[raft.ServerID]snapshotFailure // followers that rejected a snapshot
+	renewed          time.Time                         // when a snapshot was last taken for others to compare
+	// The last leader that was found dead; see failover.go.
 	deadLeader raft.ServerID
 	lastLeader raft.ServerID // the last leader that this replica has known
-	// who led, and what was refused of it; see validate.go
+	// past leaders and their rejected data; see validate.go
 	leader    leaderRecord
 	badAnswer refusal // the last answer whose term was too high; see terms.go
 
-	sum       Sum              // after the newest tally; see consistency.go
-	checked   notify.Broadcast // fired at every tally
-	lastCheck time.Time        // when this replica asked for the last
+	sum       Sum              // at the last consistency check; see consistency.go
+	checked   notify.Broadcast // fired at every consistency check
+	lastCheck time.Time        // when this replica proposed the last one
 
 	quiescence quiescence
 
@@ -63,16 +63,16 @@ type Group struct {
 
 	commands, entries atomic.Uint64
 	snapshotting      atomic.Bool
-	missing           atomic.Bool // a damaged snapshot was set aside, and no other was taken
+	missing           atomic.Bool // a damaged snapshot was set aside and not yet replaced
 	stopOnce          sync.Once
 	stopErr           error
 }
 
-// Open starts this node's replica of a group from what its directory holds; a replica whose directory is
-// empty waits for Bootstrap, or for a leader that has it as a member.
+// Open starts this node's replica of a group from its directory. An empty replica waits for Bootstrap, or for
+// a leader that has it as a member.
 //
-// Errors: Invalid (Config), Exists (open already), Corrupt (log, snapshot and state machine do not fit
-// together: the replica must be rebuilt under a new incarnation), Internal.
+// Errors: Invalid (Config), Exists (already open), Corrupt (log, snapshot and state machine are inconsistent:
+// rebuild the replica under a new incarnation), Internal.
 func Open(cfg Config) (*Group, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -186,14 +186,14 @@ func (g *Group) open() (err error) {
 	return nil
 }
 
-// checkHistory refuses a replica that wrote to its log and has nothing of it, or whose log does not reach
-// back to its newest snapshot.
+// checkHistory rejects a replica whose log is empty although it was written to, or does not reach back to the
+// newest snapshot.
 func (g *Group) checkHistory(snapshot uint64) error {
 	first, err := g.log.FirstIndex()
 	if err != nil {
 		return err
 	}
-	term, err := g.log.GetUint64([]byte("CurrentTerm")) // as Raft calls it
+	term, err := g.log.GetUint64([]byte("CurrentTerm")) // Raft's key
 	if err != nil {
 		return err
 	}
@@ -210,8 +210,8 @@ func (g *Group) checkHistory(snapshot uint64) error {
 	return nil
 }
 
-// committedIn returns the last committed entry as the leader of a term knows it; false if this replica leads
-// that term no longer. The term is read after the entry: a later leader may have committed others.
+// committedIn returns the commit index of the leader of a term, or false if this replica no longer leads that
+// term. It reads the term after the index, because a later leader may have committed other entries.
 func (g *Group) committedIn(term uint64) (uint64, bool) {
 	<-g.opened
 	index := g.raft.CommitIndex()
@@ -250,14 +250,14 @@ func (g *Group) raftConfig() *raft.Config {
 	c.BatchApplyCh, c.MaxAppendEntries = true, 64
 	c.ShutdownOnRemove = false // a removed replica is closed by its owner
 	c.NoLegacyTelemetry = true
-	// Raft's own snapshots count entries; ours are asked for in watch, and what they leave of the log is
-	// decided in logStore.DeleteRange. One trailing entry keeps the log from running empty.
+	// Raft counts snapshot thresholds in entries. Here watch triggers snapshots by size, and
+	// logStore.DeleteRange decides how much log to keep. One trailing entry keeps the log from becoming
+	// empty.
 	c.SnapshotInterval, c.SnapshotThreshold, c.TrailingLogs = 10000*time.Hour, 1<<62, 1
 	return c
 }
 
-// fsmIsAhead reports whether the FSM has all that the newest snapshot has, so that it need not be restored
-// from it.
+// fsmIsAhead reports whether the FSM has reached the newest snapshot, so that it need not be restored.
 func (g *Group) fsmIsAhead() (bool, error) {
 	op := g.op("open")
 	applied, _ := g.cfg.FSM.Applied()
@@ -288,7 +288,8 @@ func (g *Group) spawn(f func()) {
 	}
 }
 
-// onFatal falls silent and reports. It runs inside the failed write, before Raft learns of it.
+// onFatal disconnects the replica and reports the error. It runs inside the failed write, before Raft sees
+// it.
 func (g *Group) onFatal(err error) {
 	if g.stream != nil {
 		g.stream.silence()
@@ -327,17 +328,17 @@ func (g *Group) await(ctx context.Context, verb string, f raft.Future) error {
 	}
 }
 
-// Compact makes all replicas take a snapshot, if this one leads and a log segment or more can go then: for
-// disks that fill up.
+// Compact frees disk space by making all replicas take a snapshot. It does so only if this replica leads and
+// at least one log segment can then be deleted.
 func (g *Group) Compact() {
 	if g.log.grown() >= int64(g.cfg.WALSegmentBytes) {
 		notify.Wake(g.snapshotDue)
 	}
 }
 
-// onLogGrowth asks for a snapshot once the log has grown by as much as the last one has, too: a snapshot
-// writes the whole state, and at fixed distances a large one would be all that the disk does (D. Ongaro,
-// "Consensus: Bridging Theory and Practice", 5.1.2).
+// onLogGrowth requests a snapshot once the log has also grown by the size of the last one. A snapshot writes
+// the whole state, so at fixed intervals a large one would saturate the disk (D. Ongaro, "Consensus: Bridging
+// Theory and Practice", 5.1.2).
 func (g *Group) onLogGrowth() {
 	if uint64(g.log.grown()) >= g.snaps.newest().Size {
 		notify.Wake(g.snapshotDue)
@@ -371,5 +372,5 @@ func (g *Group) snapshot() {
 		return
 	}
 	defer g.snapshotting.Store(false)
-	_ = g.TakeSnapshot(g.ctx) // what fails is in the log, or another replica leads
+	_ = g.TakeSnapshot(g.ctx) // a failure was logged, or another replica leads
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// The heartbeats of all resting groups (quiescence.go) travel to a node on one connection, which opens with
-// the number heartbeatGroup. A node of an earlier version closes it, and gets heartbeats as before. Layout:
-// docs/formats.md, section 8.1.
+// The heartbeats of all quiesced groups (quiescence.go) for one node share a connection, which opens with the
+// group number heartbeatGroup. A node of an earlier release closes it, and gets ordinary Raft heartbeats.
+// Layout: docs/formats.md, section 8.1.
 const (
 	heartbeatGroup ident.SwarmID = math.MaxUint32
 	heartbeatSize                = 3*4 + 2*8
 	maxHeartbeats                = 1024
 
-	heartbeatConnIdle = time.Minute // after which a connection without heartbeats is closed
-	heartbeatRedial   = time.Second // between the end of one that failed and the next
+	heartbeatConnIdle = time.Minute // an idle connection is closed after this
+	heartbeatRedial   = time.Second // delay before a failed connection is retried
 )
 
-// heartbeat is the heartbeat of a resting group for one follower.
+// heartbeat is the heartbeat of a quiesced group for one follower.
 type heartbeat struct {
 	group           ident.SwarmID
 	from, to        uint32 // incarnations
@@ -67,11 +67,11 @@ func readHeartbeats(r io.Reader) ([]heartbeat, error) {
 // heartbeatCall is a heartbeat that waits for its answer.
 type heartbeatCall struct {
 	heartbeat
-	agreed chan bool // has room for the answer
+	agreed chan bool // buffered
 }
 
-// sendHeartbeat sends a heartbeat to a node with all others that wait, and reports whether the follower there
-// has agreed in time.
+// sendHeartbeat sends a heartbeat in the next batch for a node, and reports whether the follower accepted it
+// in time.
 func (m *Mux) sendHeartbeat(to ident.NodeID, b heartbeat, patience time.Duration) bool {
 	call := heartbeatCall{b, make(chan bool, 1)}
 	m.mu.Lock()
@@ -97,7 +97,7 @@ func (m *Mux) sendHeartbeat(to ident.NodeID, b heartbeat, patience time.Duration
 	}
 }
 
-// runHeartbeats brings heartbeats to a node until that fails, and then refuses them for a while.
+// runHeartbeats sends heartbeats to a node until that fails, and then rejects them for a while.
 func (m *Mux) runHeartbeats(ctx context.Context, to ident.NodeID, calls <-chan heartbeatCall) {
 	defer func() {
 		m.mu.Lock()
@@ -143,15 +143,15 @@ func (m *Mux) exchangeHeartbeats(ctx context.Context, to ident.NodeID, calls <-c
 	return err
 }
 
-// sendHeartbeatBatch sends one heartbeat and those behind it, and answers their calls.
+// sendHeartbeatBatch sends one heartbeat with those queued behind it, and answers their calls.
 func sendHeartbeatBatch(c net.Conn, first heartbeatCall, more <-chan heartbeatCall) error {
-	runtime.Gosched() // the other groups are at it, too
+	runtime.Gosched() // let the other groups queue theirs
 	calls, batch := []heartbeatCall{first}, []heartbeat{first.heartbeat}
 	for len(more) > 0 && len(calls) < maxHeartbeats {
 		call := <-more
 		calls, batch = append(calls, call), append(batch, call.heartbeat)
 	}
-	_ = c.SetDeadline(time.Now().Add(rpcTimeout)) // or what follows fails, too
+	_ = c.SetDeadline(time.Now().Add(rpcTimeout)) // on error the next call fails too
 	answers := make([]byte, len(calls))
 	_, err := c.Write(appendHeartbeats(nil, batch))
 	if err == nil {
@@ -166,7 +166,7 @@ func sendHeartbeatBatch(c net.Conn, first heartbeatCall, more <-chan heartbeatCa
 // serveHeartbeats serves a node's connection for heartbeats until it ends.
 func (m *Mux) serveHeartbeats(c net.Conn) error {
 	for {
-		_ = c.SetDeadline(time.Now().Add(2 * heartbeatConnIdle)) // or what follows fails, too
+		_ = c.SetDeadline(time.Now().Add(2 * heartbeatConnIdle)) // on error the next call fails too
 		batch, err := readHeartbeats(c)
 		if err != nil {
 			return err

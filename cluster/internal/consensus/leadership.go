@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// IsLeader reports whether this replica leads. A new leader may not have applied yet what its predecessor
-// committed: call Barrier before serving from its state.
+// IsLeader reports whether this replica leads. A new leader may not have applied all committed entries yet,
+// so call Barrier before serving from its state.
 func (g *Group) IsLeader() bool {
 	return g.raft.State() == raft.Leader && g.Fatal() == nil && g.cfg.Disk.Hung() == nil
 }
@@ -22,8 +22,8 @@ func (g *Group) Leader() (ident.NodeID, bool) {
 	return id.Node, err == nil
 }
 
-// LeaderChanges returns a channel that is closed when the leader, or this replica's role, next changes. Take
-// the channel first, then read Leader or IsLeader, then wait.
+// LeaderChanges returns a channel that is closed when the leader or this replica's role next changes. Call it
+// before Leader or IsLeader.
 func (g *Group) LeaderChanges() <-chan struct{} { return g.changed.Watch() }
 
 // Barrier returns once this replica, which must lead, has applied everything committed before the call.
@@ -31,12 +31,12 @@ func (g *Group) Barrier(ctx context.Context) error {
 	return g.await(ctx, "wait for barrier in", g.raft.Barrier(0))
 }
 
-// TransferLeadership hands leadership to the most up-to-date follower.
+// TransferLeadership transfers leadership to the most up-to-date follower.
 func (g *Group) TransferLeadership(ctx context.Context) error {
 	return g.await(ctx, "transfer leadership of", g.raft.LeadershipTransfer())
 }
 
-// TransferLeadershipTo hands leadership to the replica of a node. Errors: Unavailable.
+// TransferLeadershipTo transfers leadership to a node's replica. Errors: Unavailable.
 func (g *Group) TransferLeadershipTo(ctx context.Context, to ident.NodeID) error {
 	for _, id := range g.otherVoters() {
 		if nodeOf(id) == to {
@@ -47,7 +47,7 @@ func (g *Group) TransferLeadershipTo(ctx context.Context, to ident.NodeID) error
 	return fault.New(fault.Unavailable, g.op("transfer leadership of"), "node %s has no vote", to.Short())
 }
 
-// roleChanged wakes those who wait on LeaderChanges.
+// roleChanged wakes the waiters of LeaderChanges.
 func (g *Group) roleChanged() {
 	g.unquiesce()
 	_, leader := g.raft.LeaderWithID()

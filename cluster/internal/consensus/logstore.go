@@ -31,13 +31,11 @@ type logHooks struct {
 	vote  func() error                 // before a write of term or vote
 }
 
-// logStore puts three things in front of a durable log: a cache of the newest entries bounded in bytes, the
-// accounts from which snapshots and retention are decided, and the rule that nothing is written after a write
-// has failed.
+// logStore wraps a durable log. It caches the newest entries, tracks sizes for snapshots and retention, and
+// allows no write after a failed one.
 //
-// A failed fsync leaves pages that the kernel may have dropped and marked clean: a second fsync would report
-// success for bytes that are lost. So the first failure is the last write; the replica falls silent and the
-// process exits.
+// After a failed fsync the kernel may have dropped the pages and marked them clean, so a second fsync would
+// report success for lost data. The first failure therefore stops the replica, and the process exits.
 type logStore struct {
 	disk          durable
 	watched       *disk.Disk // what the files lie on
@@ -90,9 +88,9 @@ func (s *logStore) wrote() error {
 func (s *logStore) FirstIndex() (uint64, error) { return s.disk.FirstIndex() }
 func (s *logStore) LastIndex() (uint64, error)  { return s.disk.LastIndex() }
 
-// GetLog reads an entry, from memory if it is one of the newest. Raft panics when it cannot read one that it
-// is to apply. So once it runs it gets an empty entry instead of a damaged one: the replica has fallen silent
-// by then, and applies nothing any more.
+// GetLog reads an entry, from the cache if possible. Raft panics if it cannot read an entry to apply, so a
+// running Raft gets an empty entry instead of a damaged one. By then the replica has stopped and applies
+// nothing.
 func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	s.mu.Lock()
 	hit := s.cache.get(index, out)
@@ -231,9 +229,9 @@ func (s *logStore) write(logs []*raft.Log) error {
 	return s.wrote()
 }
 
-// DeleteRange deletes a prefix or a suffix of the log. A prefix is deleted to make room behind a snapshot: of
-// that, the newest bytes stay, for followers that are a little behind. All other deletions are part of the
-// protocol and are carried out as told.
+// DeleteRange deletes a prefix or a suffix of the log. When Raft compacts the prefix behind a snapshot, the
+// newest bytes are kept for lagging followers. All other deletions are part of the protocol and are carried
+// out exactly.
 func (s *logStore) DeleteRange(first, last uint64) error {
 	if s.isStopped() {
 		return errStopped

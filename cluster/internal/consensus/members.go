@@ -32,8 +32,8 @@ func (g *Group) Servers() ([]Server, uint64, error) {
 	return servers, version, nil
 }
 
-// versionOf returns the index of the entry, or of the snapshot's entry, that holds the list conf. Raft does
-// not tell, and the newest list in the log may be one that is not in force yet.
+// versionOf returns the index of the entry or snapshot that holds the configuration conf. Raft does not
+// expose it, and the newest configuration in the log may not be in force yet.
 func (g *Group) versionOf(conf raft.Configuration) (uint64, error) {
 	if index := g.log.indexOf(conf); index > 0 {
 		return index, nil
@@ -47,7 +47,7 @@ func (g *Group) versionOf(conf raft.Configuration) (uint64, error) {
 			return m.ConfigurationIndex, nil
 		}
 	}
-	return 0, nil // no list yet: the replica was never founded
+	return 0, nil // the replica was never bootstrapped
 }
 
 // AddServer adds a member, or makes a non-voter a voter, if the list of members still has the given version

@@ -27,24 +27,24 @@ type MuxConfig struct {
 	// Listener yields connections of authenticated peers, each with a method Peer that names the node at its
 	// other end. The Mux closes it.
 	Listener net.Listener
-	// Dial connects to a peer and authenticates it. Addresses are looked up at every call. An error that is
-	// syscall.ECONNREFUSED says that no process listens at the peer's address.
+	// Dial connects to a peer and authenticates it, looking up its address on every call. An error that
+	// matches syscall.ECONNREFUSED means that no process listens there.
 	Dial func(ctx context.Context, node ident.NodeID) (net.Conn, error)
 	// Admit may refuse an accepted connection for a group; nil admits every authenticated peer.
 	Admit  func(c net.Conn, group ident.SwarmID) error
 	Logger *slog.Logger
 }
 
-// Mux shares one listener among the groups of a node: a connection opens with the number of the group that it
-// is for. Run accepts; groups register themselves when they open.
+// Mux shares one listener among the groups of a node. Each connection starts with the number of its group.
+// Groups register themselves when they open.
 type Mux struct {
 	cfg     MuxConfig
-	created time.Time // resting groups count their beats from it
+	created time.Time // quiesced groups align their heartbeats to it
 
 	mu         sync.Mutex
 	running    context.Context // of Run; nil before and after
 	groups     map[ident.SwarmID]*stream
-	heartbeats map[ident.NodeID]chan heartbeatCall // what waits for each node
+	heartbeats map[ident.NodeID]chan heartbeatCall // queued heartbeats, by node
 	wait       sync.WaitGroup
 }
 
@@ -57,9 +57,8 @@ func NewMux(cfg MuxConfig) *Mux {
 		heartbeats: make(map[ident.NodeID]chan heartbeatCall)}
 }
 
-// Run accepts connections and hands them to their groups until ctx ends or the listener fails. It closes the
-// listener and the connections for heartbeats, and waits for the handshakes under way. The end of ctx is no
-// error.
+// Run accepts connections and passes them to their groups until ctx ends, which is not an error, or the
+// listener fails. It closes the listener and the heartbeat connections, and waits for pending handshakes.
 func (m *Mux) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer m.wait.Wait()

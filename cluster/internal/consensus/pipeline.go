@@ -61,7 +61,7 @@ type follower struct {
 	// longer
 	committed func(term uint64) (uint64, bool)
 	busy      func() bool            // whether further entries follow soon
-	quiesced  func() <-chan struct{} // see quiescence.go; nil: the group never does
+	quiesced  func() <-chan struct{} // see quiescence.go; nil: the group never quiesces
 	onClose   func(*pipeline)        // called when it closes
 }
 
@@ -138,7 +138,8 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	return p.send(req, resp)
 }
 
-// quiescedUntil returns what is closed when the group's rest ends, if it rests and req has no entries.
+// quiescedUntil returns a channel that is closed when quiescence ends, if the group is quiesced and req has
+// no entries.
 func (p *pipeline) quiescedUntil(req *raft.AppendEntriesRequest) <-chan struct{} {
 	if p.quiesced == nil || len(req.Entries) > 0 {
 		return nil

@@ -24,13 +24,13 @@ type outcome struct {
 	err    error
 }
 
-// Propose replicates a command and returns what the FSM answered, once a majority has it on disk and this
-// replica has applied it. Commands proposed one after the other are applied in that order. The caller must
-// not change command afterwards.
+// Propose replicates a command and returns the FSM's result, once a majority has it on disk and this replica
+// has applied it. Commands are applied in the order of their proposal. The caller must not modify command
+// afterwards.
 //
-// Errors: Invalid (empty, or longer than MaxCommand), Limited (too much is waiting, or the disk is full),
-// Unavailable with ErrNotLeader or ErrClosed (not proposed), Unavailable with ErrOutcomeUnknown (leadership
-// or ctx ended before the result, or the disk hangs).
+// Errors: Invalid (empty, or longer than MaxCommand), Limited (the queue or the disk is full), Unavailable
+// with ErrNotLeader or ErrClosed (not proposed), Unavailable with ErrOutcomeUnknown (leadership or ctx ended
+// first, or the disk hangs).
 func (g *Group) Propose(ctx context.Context, command []byte) (any, error) {
 	p, err := g.enqueue(command)
 	if err != nil {
@@ -55,7 +55,7 @@ func (g *Group) Propose(ctx context.Context, command []byte) (any, error) {
 	}
 }
 
-// enqueue appends a command to the queue and sees to it that somebody empties it.
+// enqueue appends a command to the queue and schedules its flush.
 func (g *Group) enqueue(command []byte) (*proposal, error) {
 	op := g.op("propose to")
 	if len(command) == 0 || len(command) > MaxCommand {
@@ -84,7 +84,7 @@ func (g *Group) enqueue(command []byte) (*proposal, error) {
 	return p, nil
 }
 
-// flushQueueLocked makes entries of what has waited enough, and sets the timer for the rest.
+// flushQueueLocked proposes the commands that are due, and sets the timer for the rest.
 func (g *Group) flushQueueLocked() {
 	b := &g.batching
 	for len(b.queue) > 0 && b.inFlight < g.cfg.InFlight {
@@ -99,15 +99,15 @@ func (g *Group) flushQueueLocked() {
 	g.due.Stop()
 }
 
-// flushQueue is what the timer does.
+// flushQueue is the timer's callback.
 func (g *Group) flushQueue() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.flushQueueLocked()
 }
 
-// proposeBatch proposes commands as one entry and hands out their results. Raft gets it once before is
-// closed, and then submitted is: so entries have the order of the queue.
+// proposeBatch proposes commands as one entry and delivers their results. It waits for before to be closed
+// and closes submitted afterwards, so that entries keep the order of the queue.
 func (g *Group) proposeBatch(batch []*proposal, before <-chan struct{}, submitted chan<- struct{}) {
 	began := time.Now()
 	commands := make([][]byte, len(batch))
@@ -138,11 +138,11 @@ func (g *Group) proposeBatch(batch []*proposal, before <-chan struct{}, submitte
 	}
 }
 
-// resultsOf waits for an entry of so many commands.
+// resultsOf waits for an entry and returns the results of its commands.
 func (g *Group) resultsOf(future raft.ApplyFuture, commands int) ([]any, error) {
 	err := future.Error()
 	if err == nil && g.log.isDamaged() {
-		err = raft.ErrRaftShutdown // committed perhaps, and not applied
+		err = raft.ErrRaftShutdown // possibly committed, but not applied
 	}
 	if err != nil {
 		return nil, g.classify("propose to", err)
@@ -164,7 +164,7 @@ func (g *Group) busy() bool {
 	return len(g.batching.queue) > 0
 }
 
-// classify turns an error of Raft into one that says what the caller can do.
+// classify converts a Raft error into one that tells the caller whether to retry.
 func (g *Group) classify(verb string, err error) error {
 	if err == nil {
 		return nil

@@ -7,33 +7,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft gives each follower of each group two timers and a heartbeat of its own, so a node with many groups is
-// never idle. A group whose log has stood still for a while therefore rests (CockroachDB calls it quiescence,
-// TiKV hibernation):
+// Raft has two timers and a heartbeat for each follower of each group, so a node with many groups is never
+// idle. A group whose log has not changed for a while therefore quiesces, as in CockroachDB and TiKV:
 //
-//   - all resting groups of a node send their heartbeats at the same instants, and those to one node travel
-//     in one message (heartbeats.go); Raft's own timer for them is set so late that it only fires if that
-//     fails;
-//   - the leader no longer looks for what a follower has not been told (pipeline.go).
+//   - All quiesced groups of a node send their heartbeats at the same time, in one message for each peer
+//     (heartbeats.go). Raft's own heartbeat timer is set so late that it fires only if that fails.
+//   - The leader stops checking for an unsent commit index (pipeline.go).
 //
-// Followers and the leader's lease go by heartbeats as ever, so a leader that is lost is noticed as soon. An
-// entry, a change of role, or a follower that is not quick to say that it has all ends the rest.
+// Followers and the leader's lease still depend on heartbeats, so a lost leader is detected just as quickly.
+// A new entry, a change of role, or a follower that does not promptly confirm its log ends quiescence.
 
-// quiesceAfter is for how many beats nothing must have happened.
+// quiesceAfter is the number of idle ticks before a group quiesces.
 const quiesceAfter = 5
 
-// quiescence says whether a group rests.
+// quiescence tracks whether a group is quiesced.
 type quiescence struct {
 	mu        sync.Mutex
-	ended     chan struct{} // closed when the rest ends; nil: the group does not rest
-	idleTicks int           // beats since something happened
-	last      uint64        // entry of the log at the last beat
+	ended     chan struct{} // closed when quiescence ends; nil if not quiesced
+	idleTicks int           // ticks since the last activity
+	last      uint64        // the last log index at the last tick
 }
 
-// quiescedInterval is the time between two heartbeats of a resting group: one may be lost within the lease.
+// quiescedInterval returns the heartbeat interval of a quiesced group. One heartbeat may be lost within the
+// lease.
 func (c *Config) quiescedInterval() time.Duration { return c.LeaseTimeout * 2 / 5 }
 
-// runQuiescence lets the group rest when it can, and has its heartbeats sent then.
+// runQuiescence quiesces the group when it is idle, and then triggers its heartbeats.
 func (g *Group) runQuiescence() {
 	defer g.unquiesce()
 	every := g.cfg.quiescedInterval()
@@ -47,7 +46,7 @@ func (g *Group) runQuiescence() {
 		select {
 		case <-tick.C:
 			if g.tickQuiescence() {
-				g.raft.VerifyLeader() // is Raft's way to send heartbeats now; the lease sees to the answer
+				g.raft.VerifyLeader() // makes Raft send heartbeats now; the lease checks the answers
 			}
 		case <-changes:
 		case <-g.ctx.Done():
@@ -56,7 +55,7 @@ func (g *Group) runQuiescence() {
 	}
 }
 
-// tickQuiescence counts a beat, and reports whether the group rests from it on.
+// tickQuiescence counts a tick, and reports whether the group is quiesced.
 func (g *Group) tickQuiescence() bool {
 	r, last := &g.quiescence, g.raft.LastIndex()
 	r.mu.Lock()
@@ -67,20 +66,20 @@ func (g *Group) tickQuiescence() bool {
 	}
 	if r.idleTicks++; r.idleTicks > quiesceAfter && r.ended == nil {
 		r.ended = make(chan struct{})
-		// Raft sends after a tenth to a fifth of it.
+		// Raft sends after a tenth to a fifth of this timeout.
 		g.setTimeouts(11*g.cfg.quiescedInterval(), 11*g.cfg.quiescedInterval())
 	}
 	return r.ended != nil
 }
 
-// quiesced returns a channel that is closed when the group's rest ends; nil: it does not rest.
+// quiesced returns a channel that is closed when quiescence ends, or nil if the group is not quiesced.
 func (g *Group) quiesced() <-chan struct{} {
 	g.quiescence.mu.Lock()
 	defer g.quiescence.mu.Unlock()
 	return g.quiescence.ended
 }
 
-// unquiesce ends a rest, or puts the next one off.
+// unquiesce ends or postpones quiescence.
 func (g *Group) unquiesce() {
 	g.quiescence.mu.Lock()
 	defer g.quiescence.mu.Unlock()
@@ -102,8 +101,8 @@ func (g *Group) setTimeouts(heartbeat, election time.Duration) {
 	_ = g.raft.ReloadConfig(c) // neither is shorter than the lease
 }
 
-// sendHeartbeat sends a heartbeat to a follower: with those of other groups if this one rests, else, or if
-// that has failed, alone.
+// sendHeartbeat sends a heartbeat to a follower. A quiesced group batches it with those of other groups, and
+// sends it alone if that fails.
 func (g *Group) sendHeartbeat(to raft.ServerID, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse, alone func() error) error {
 	if g.quiesced() != nil {
@@ -125,8 +124,8 @@ func (g *Group) sendHeartbeat(to raft.ServerID, req *raft.AppendEntriesRequest,
 	return err
 }
 
-// onHeartbeat passes the heartbeat of a resting leader to Raft, and reports whether all is as that one
-// thinks. If not, it will send one in the usual way: nothing here waits for a disk.
+// onHeartbeat passes the heartbeat of a quiesced leader to Raft, and reports whether this replica's state
+// matches it. If not, the leader sends an ordinary heartbeat. Nothing here blocks on the disk.
 func (g *Group) handleHeartbeat(from ServerID, b heartbeat) bool {
 	select {
 	case <-g.opened:

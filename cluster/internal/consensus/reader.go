@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// peerReader reads what one peer asks. Raft's messages name their sender, and only the connection proves it;
-// so each peer has a reader of its own, and nobody can speak for the leader but the leader.
+// peerReader reads the calls of one peer. Raft's messages name their sender, but only the connection
+// authenticates it. With a reader for each peer, no node can impersonate the leader.
 type peerReader struct {
 	*raft.NetworkTransport
 	prefix string // of the server IDs that the peer may use
@@ -28,7 +28,7 @@ func newPeerReader(s *stream, peer ident.NodeID, logger hclog.Logger) *peerReade
 	return c
 }
 
-// checkSender refuses a call in the name of another node.
+// checkSender rejects a call in the name of another node.
 func (c *peerReader) checkSender(call any) error {
 	m, ok := call.(raft.WithRPCHeader)
 	if !ok {
@@ -42,7 +42,7 @@ func (c *peerReader) checkSender(call any) error {
 	return nil
 }
 
-// accepting is a stream that takes the connections of one peer.
+// accepting is a stream that accepts the connections of one peer.
 type accepting struct {
 	*stream
 	in     chan net.Conn

@@ -30,7 +30,7 @@ const (
 	temporarySuffix   = ".tmp"
 	maxSnapshotHeader = 64 << 10
 	retainedSnapshots = 2
-	roomCheck         = 4 << 20 // bytes of a snapshot between two looks at the disk
+	roomCheck         = 4 << 20 // bytes written between two checks of free space
 )
 
 // snapshotStore keeps the snapshots of one group in one directory. It implements raft.SnapshotStore.
@@ -41,8 +41,8 @@ type snapshotStore struct {
 	lost  func(error)              // called when a damaged snapshot was set aside, if not nil
 
 	mu       sync.Mutex
-	sum      Sum  // of the newest snapshot; zero: not known
-	expected *Sum // of the one that a leader sends; nil: any
+	sum      Sum  // of the newest snapshot; zero if unknown
+	expected *Sum // required of a snapshot from the leader; nil accepts any
 }
 
 func openSnapshots(dir string, on *disk.Disk) (*snapshotStore, error) {
@@ -79,21 +79,21 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 		}}, nil
 }
 
-// expect says what the next snapshot that a leader sends has to add up to; nil: anything.
+// expect sets the Sum that the next snapshot from the leader must have. Nil accepts any.
 func (s *snapshotStore) expect(sum *Sum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.expected = sum
 }
 
-// newest returns what the newest snapshot adds up to, once that is known.
+// newest returns the Sum of the newest snapshot, once it is known.
 func (s *snapshotStore) newest() Sum {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.sum
 }
 
-// read finds out what the newest snapshot adds up to that an earlier run left.
+// read computes the Sum of the newest snapshot from an earlier run.
 func (s *snapshotStore) read() error {
 	metas, err := s.List()
 	if err != nil || len(metas) == 0 {
@@ -112,8 +112,7 @@ func (s *snapshotStore) read() error {
 	return nil
 }
 
-// findIntact reads the snapshots until one is whole; those before it are set aside. The log may reach back to
-// it.
+// findIntact returns the newest intact snapshot and sets newer ones aside. The log may reach back to it.
 func (s *snapshotStore) findIntact() error {
 	metas, err := s.List()
 	for _, m := range metas {
@@ -136,7 +135,7 @@ func (s *snapshotStore) recordSum(sum Sum) {
 	}
 }
 
-// List returns what is known of the snapshots, the newest first. Those whose header is damaged are set aside.
+// List returns the snapshots' metadata, newest first. It sets aside those with a damaged header.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -162,7 +161,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	return metas, nil
 }
 
-// setAside takes a damaged snapshot out of use, since Raft would offer it again and again.
+// setAside takes a damaged snapshot out of use, because Raft would keep offering it.
 func (s *snapshotStore) setAside(id string, why error) error {
 	err := os.Rename(filepath.Join(s.dir, id+snapshotSuffix), filepath.Join(s.dir, damagedSnapshot))
 	if s.lost != nil {
@@ -171,7 +170,7 @@ func (s *snapshotStore) setAside(id string, why error) error {
 	return errors.Join(why, err)
 }
 
-// Open returns a snapshot's state for reading, after it has checked all of it. A damaged one is set aside.
+// Open verifies a snapshot and returns its state for reading. It sets a damaged snapshot aside.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	op := fmt.Sprintf("open snapshot %q", id)
 	meta, f, err := s.open(id)
@@ -196,11 +195,11 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return meta, r, nil
 }
 
-// stateReader reads the state in a snapshot that was checked. A disk may give other bytes the second time, so
-// it keeps the last ones back unless the digest is right again.
+// stateReader reads the state of a verified snapshot. A disk may return different bytes on the second read,
+// so it withholds the last bytes until the digest has matched again.
 type stateReader struct {
 	file *os.File
-	sum  hash.Hash // of all that lies before
+	sum  hash.Hash // of the bytes read so far
 	left int64
 }
 

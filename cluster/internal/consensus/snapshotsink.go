@@ -19,15 +19,15 @@ type sink struct {
 	meta       raft.SnapshotMeta
 	file       *os.File
 	sum, state hash.Hash // of the whole file, and of the state in it
-	sent       bool      // by a leader
+	sent       bool      // sent by a leader
 	begun      bool      // the header is written
-	unchecked  int       // bytes for which there is room
+	unchecked  int       // bytes for which space was checked
 	done       bool
 }
 
 func (k *sink) ID() string { return fmt.Sprintf("%020d-%020d", k.meta.Index, k.meta.Term) }
 
-// endAt says with which entry the snapshot ends that this replica takes itself.
+// endAt sets the last entry of a snapshot that this replica takes itself.
 func (k *sink) endAt(index, term uint64) { k.meta.Index, k.meta.Term, k.sent = index, term, false }
 
 func (k *sink) Write(p []byte) (int, error) {
@@ -44,7 +44,7 @@ func (k *sink) write(p []byte) (int, error) {
 	if k.unchecked -= len(p); k.unchecked < 0 {
 		k.unchecked = roomCheck
 		if !k.store.disk.Spares(roomCheck) {
-			return 0, disk.NoRoom("write snapshot") // the log needs what is left
+			return 0, disk.NoRoom("write snapshot") // the log needs the remaining space
 		}
 	}
 	n, err := k.file.Write(p)
@@ -65,7 +65,7 @@ func (k *sink) begin() error {
 	return err
 }
 
-// check compares what a leader sent with what was expected of it.
+// check compares a snapshot from the leader with the expected Sum.
 func (k *sink) check(got Sum) error {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()
@@ -76,7 +76,7 @@ func (k *sink) check(got Sum) error {
 	return nil
 }
 
-// Close makes the snapshot durable and gives it its name. After Cancel, or a second time, it does nothing.
+// Close syncs the snapshot and gives it its final name. It does nothing after Cancel or Close.
 func (k *sink) Close() error {
 	if k.done {
 		return nil

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// followerStats is what a leader knows of its followers from their answers.
+// followerStats holds what a leader has measured of its followers.
 type followerStats struct {
 	mu sync.Mutex
 	of map[raft.ServerID]*followerStat
 }
 
-// followerStat is how a follower keeps up.
+// followerStat describes one follower.
 type followerStat struct {
-	last    uint64        // entry in its log
-	latency time.Duration // to store entries and say so, on average of the last ones
-	// when it last answered a message that was sent alone, as heartbeats are, and when it last did not
+	last    uint64        // the last index in its log
+	latency time.Duration // moving average of its append latency
+	// when it last answered and last missed a heartbeat or other single message
 	heard, missed time.Time
 }
 
@@ -37,7 +37,7 @@ func (p *followerStats) followerLocked(id raft.ServerID) *followerStat {
 	return f
 }
 
-// recordContact notes whether a follower answered a message that was sent alone.
+// recordContact records whether a follower answered a message outside the pipeline.
 func (p *followerStats) recordContact(id raft.ServerID, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,7 +56,7 @@ func (p *followerStats) steady(id raft.ServerID, since time.Time, limit time.Dur
 	return f.missed.Before(since) && time.Since(f.heard) < limit
 }
 
-// recordAppend takes an answer to entries that were sent.
+// recordAppend records a follower's answer to an append.
 func (p *followerStats) recordAppend(id raft.ServerID, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
 	took time.Duration) {
@@ -86,8 +86,8 @@ func (p *followerStats) furthest(ids []raft.ServerID) []raft.ServerID {
 	return ids
 }
 
-// AppendLatency returns how long the replica of a node takes to store what this one sends it, the way
-// included; 0: it is not known.
+// AppendLatency returns how long a node's replica takes to store entries, including the network, or 0 if that
+// is unknown.
 func (g *Group) AppendLatency(node ident.NodeID) time.Duration {
 	p := &g.trans.stats
 	p.mu.Lock()

@@ -16,8 +16,8 @@ func (g *Group) Fatal() error {
 	return g.fatal
 }
 
-// Problems returns what is wrong with this replica, as far as it knows: a write that failed, a leader that it
-// refused lately, a committed entry that did not decode, a follower that it leads and cannot send a snapshot.
+// Problems returns this replica's known problems: a failed write, a recently rejected leader, a committed
+// entry that did not decode, a follower that rejects snapshots, or a peer with implausible terms.
 func (g *Group) Problems() (out []error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -42,12 +42,12 @@ type Stats struct {
 	Leader                                ident.NodeID
 	Term, LastIndex, CommitIndex, Applied uint64
 	FirstIndex                            uint64
-	Queued                                int    // bytes of commands that wait
+	Queued                                int    // bytes of queued commands
 	Commands, Entries                     uint64 // committed by this replica as leader
 	Servers                               []Server
 }
 
-// Stats returns the replica's figures.
+// Stats returns the replica's current statistics.
 func (g *Group) Stats() Stats {
 	s := Stats{
 		Role: roleNames[g.raft.State()], Term: g.raft.CurrentTerm(), LastIndex: g.raft.LastIndex(),

@@ -11,13 +11,13 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Close hands leadership over if this replica has it, stops the replica and closes its files.
+// Close transfers leadership if this replica leads, stops the replica and closes its files.
 func (g *Group) Close() error {
 	g.stopOnce.Do(func() {
 		g.stopAccepting()
 		if g.raft.State() == raft.Leader && g.Fatal() == nil {
 			ctx, cancel := context.WithTimeout(g.ctx, g.cfg.ElectionTimeout)
-			_ = g.TransferLeadership(ctx) // nobody may be there to take it
+			_ = g.TransferLeadership(ctx) // no other replica may be available
 			cancel()
 		}
 		g.stopErr = g.halt()
@@ -25,8 +25,8 @@ func (g *Group) Close() error {
 	return g.stopErr
 }
 
-// Crash stops the replica as a kill would: silent at once, nothing written, nothing handed over. The
-// directory can be opened again when it returns.
+// Crash stops the replica as a kill would, without writing or transferring leadership. The directory can be
+// reopened when it returns.
 func (g *Group) Crash() {
 	g.stopOnce.Do(func() {
 		g.stream.silence()
@@ -43,12 +43,12 @@ func (g *Group) stopAccepting() {
 	g.flushQueueLocked()
 }
 
-// halt stops everything and waits for it. Nothing may be written any more, and no peer is heard.
+// halt stops all goroutines and waits for them. Writes and connections must already be disabled.
 func (g *Group) halt() error {
 	g.mu.Lock()
 	g.cancel() // await asks for no more futures
 	g.mu.Unlock()
-	_ = g.stream.Close() // first, so that no call to a peer holds Raft up
+	_ = g.stream.Close() // first, so that no call to a peer blocks Raft
 	g.stepDown()
 	g.background.Wait()
 	g.futures.Wait() // Raft answers none after its shutdown
@@ -64,8 +64,8 @@ func (g *Group) halt() error {
 	return nil
 }
 
-// stepDown makes a leader answer all that it was asked: Raft's shutdown would leave those who wait for an
-// entry waiting for ever. With the log stopped, the next entry fails, and that ends leadership.
+// stepDown makes a leader answer all pending futures, which Raft's shutdown would leave waiting forever. With
+// the log stopped, the next entry fails, and that ends the leadership.
 func (g *Group) stepDown() {
 	g.log.stop()
 	for g.raft.State() == raft.Leader {

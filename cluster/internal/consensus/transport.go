@@ -21,9 +21,9 @@ const rpcTimeout = 4 * time.Second
 // maxPool is how many idle connections to a peer are kept.
 const maxPool = 2
 
-// transport carries one group's calls. It is raft's own transport, with every message passing filters on its
-// way out and in: the clamp (clamp.go), the founding call (bootstrap.go), the pre-vote after a leader's death
-// (failover.go), and what a replica takes from a leader that may lie (validate.go).
+// transport carries one group's calls. It wraps Raft's network transport and filters every message: it clamps
+// the commit index (clamp.go), handles bootstrap calls (bootstrap.go) and failover pre-votes (failover.go),
+// and validates what the leader sends (validate.go).
 type transport struct {
 	*raft.NetworkTransport // for calls to peers
 	filters
@@ -60,7 +60,7 @@ type filters struct {
 	onBadAnswer func(error)
 	// why this replica may not stand with the given log, if not nil; see history.go
 	checkOwnLog func(last Position) error
-	// see quiescence.go; nil: the group never rests
+	// see quiescence.go; nil: the group never quiesces
 	quiesced      func() <-chan struct{}
 	sendHeartbeat func(to raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 		alone func() error) error
@@ -276,9 +276,8 @@ func (t *transport) askForVote(last Position, call func() error) error {
 	return retryOnStaleConn(call)
 }
 
-// retryOnStaleConn repeats a call as often as there may be idle connections that the peer has closed since: a
-// peer that was restarted lately would count as one that does not vote, and with two votes needed of two, the
-// election would be lost for a timeout. Votes may be asked for twice.
+// retryOnStaleConn retries a call once for each pooled connection that the peer may have closed. Otherwise a
+// restarted peer would count as not voting, which can cost an election timeout. Vote requests are idempotent.
 func retryOnStaleConn(call func() error) (err error) {
 	for range maxPool + 1 {
 		var timeout interface{ Timeout() bool }

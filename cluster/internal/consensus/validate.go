@@ -13,40 +13,38 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Raft trusts whoever leads. Our replicas belong to several people, and one of them may lie: so a follower
-// looks at what it is sent before it appends and acknowledges it, and what it refuses no majority can commit
-// without it. The form of messages is checked here; what entries say is for the Judge. A leader that was
-// refused is replaced as soon as a majority has refused it (failover.go).
+// Raft trusts its leader, but these replicas have different operators and one may be faulty. A follower
+// therefore validates entries before it appends them, so that no majority can commit an invalid one. This
+// file checks the form of messages, and the Validator checks their contents. A leader is replaced once a
+// majority has rejected it (failover.go).
 //
-// What remains: a leader that sends different followers different entries, each of them valid, makes replicas
-// differ. Who reads compares replicas for that reason.
+// A leader can still make replicas diverge by sending different valid entries to different followers. Readers
+// compare replicas for that reason.
 
-// Validator says what a replica takes from a leader that may lie. Its methods may be called side by side. An
-// error of kind Unavailable says that the replica cannot tell yet: the leader tries again, and is blamed only
-// if that goes on.
+// Validator decides which entries a replica accepts from its leader. Its methods may be called concurrently.
+// An Unavailable error means that the replica cannot decide yet: the leader retries, and is blamed only if
+// that persists.
 type Validator interface {
-	// Commands looks at the commands of one entry.
+	// Commands validates the commands of one entry.
 	Commands(o Offer, commands [][]byte) error
-	// Members looks at a change of the group's members; had is empty on a new replica.
+	// Members validates a change of the group's members. had is empty on a new replica.
 	Members(o Offer, had, want []Server) error
-	// Snapshot finds out what other replicas have of the snapshot that ends with an entry, which the leader
-	// is about to send. Nil: there is nobody to ask. See Confirm.
+	// Snapshot returns the Sum that other replicas have for the snapshot that the leader is about to send, or
+	// nil if there is none to ask. See Confirm.
 	Snapshot(leader ident.NodeID, index, term uint64) (*Sum, error)
 }
 
-// Offer is an entry that a leader wants to have appended.
+// Offer is an entry that a leader asks this replica to append.
 type Offer struct {
 	Leader ident.NodeID
 	Index  uint64
-	// Entries that were committed long ago come late to a replica that was away. Recent says that this
-	// replica was not, so that nothing it gets is old.
+	// Recent is set if this replica has been following the leader, so that the entry cannot be an old one.
 	Recent bool
-	// Digest is what replicas that have the entry return for it from Group.EntryDigest; nil: a snapshot has
-	// taken its place.
+	// Digest is the entry's Group.EntryDigest, or nil if a snapshot has replaced the entry.
 	Digest func() [32]byte
 }
 
-// EntryDigest tells an entry in this replica's log from any other; nil: the log does not have it.
+// EntryDigest returns a digest that identifies an entry of this replica's log, or nil if the log lacks it.
 func (g *Group) EntryDigest(index uint64) *[32]byte {
 	var l raft.Log
 	if g.log.read(index, &l) != nil {
@@ -59,31 +57,31 @@ func (g *Group) EntryDigest(index uint64) *[32]byte {
 func digestOf(l *raft.Log) [32]byte { return sha256.Sum256(append([]byte{byte(l.Type)}, l.Data...)) }
 
 const (
-	// maxTermJump is how far a call may be ahead of this replica's term. A term is never lowered, and behind
-	// the highest there is none to elect a leader in.
+	// maxTermJump is how far a call's term may be ahead of this replica's. Terms never decrease, and no
+	// leader can be elected after the highest.
 	maxTermJump = 1 << 20
-	// distrustFor is how long a leader that was refused gets no vote, and may not lead in a later term.
+	// distrustFor is how long a rejected leader gets no vote and may not lead a later term.
 	distrustFor = time.Minute
-	// undecidedLimit is how long a leader may send what this replica cannot judge.
+	// undecidedLimit is how long a leader may keep sending entries that this replica cannot validate.
 	undecidedLimit = 10 * time.Second
-	// A replica that has heard its leader for catchUpLimit, without a pause longer than pauseLimit, has had
-	// the time to get what it missed.
+	// A replica has had time to catch up once it has heard from its leader for catchUpLimit, with no gap
+	// above pauseLimit.
 	catchUpLimit = 5 * time.Minute
 	pauseLimit   = 10 * time.Second
 )
 
-// leaderRecord is what a replica remembers of those who led it; Group.mu guards it.
+// leaderRecord is what a replica remembers of its leaders. Group.mu guards it.
 type leaderRecord struct {
-	term        uint64 // the newest in which somebody led
+	term        uint64 // the newest term that had a leader
 	leader      raft.ServerID
-	heard       time.Time // any word of the leader
-	wrote       bool      // this replica took entries of it
-	since, last time.Time // it spoke of its log without a pause
-	undecided   time.Time // since when it sends what this replica cannot judge; zero: it does not
+	heard       time.Time // the last message from the leader
+	wrote       bool      // this replica accepted entries from it
+	since, last time.Time // it has sent appends without a gap
+	undecided   time.Time // since when its entries cannot be validated, or zero
 	refused     refusal   // the last
 }
 
-// refusal is a leader that sent what it should not have.
+// refusal records a leader that sent invalid data.
 type refusal struct {
 	leader raft.ServerID
 	term   uint64
@@ -91,7 +89,7 @@ type refusal struct {
 	err    error
 }
 
-// validate returns why this replica does not take a call of a peer; nil: Raft answers it.
+// validate returns the reason to reject a peer's call, or nil to pass it to Raft.
 func (g *Group) validate(call any) error {
 	switch call.(type) {
 	case *raft.TimeoutNowRequest:
@@ -105,7 +103,7 @@ func (g *Group) validate(call any) error {
 	switch c := call.(type) {
 	case *raft.AppendEntriesRequest:
 		if c.Term < g.raft.CurrentTerm() {
-			return nil // Raft tells it
+			return nil // Raft rejects it
 		}
 		if err := g.validateLeader(raft.ServerID(c.ID), c.Term); err != nil {
 			return err
@@ -131,7 +129,7 @@ func (g *Group) validate(call any) error {
 		if err := g.validateLeader(raft.ServerID(c.ID), c.Term); err != nil {
 			return err
 		}
-		if !g.cfg.Disk.Spares(2 * uint64(c.Size)) { // the snapshot, and the state made of it
+		if !g.cfg.Disk.Spares(2 * uint64(c.Size)) { // the snapshot, and the state restored from it
 			return disk.NoRoom(g.op("install snapshot in"))
 		}
 		err := g.validateSnapshot(c)
@@ -162,11 +160,11 @@ func (g *Group) validateCandidate(id raft.ServerID, term uint64, last Position) 
 	return cmp.Or(g.validateTerm(term), g.checkCandidateLog(last))
 }
 
-// validateLeader lets one replica lead in each term, and none that was refused in an earlier one.
+// validateLeader accepts one leader in each term, and none that was rejected in an earlier term.
 //
-// Whoever says first that it leads may be the one that lies. When it has fallen silent, the other takes its
-// place. If this replica has entries of it, of the same index and term as the other's may be, then only a new
-// term tells them apart.
+// The first node to claim a term may be the faulty one, so another may replace it once it is silent. If this
+// replica has entries from the first, they may have the same index and term as the other's, and only a new
+// term can tell them apart.
 func (g *Group) validateLeader(id raft.ServerID, term uint64) error {
 	if err := g.validateTerm(term); err != nil {
 		return err
@@ -194,8 +192,8 @@ func (g *Group) validateLeader(id raft.ServerID, term uint64) error {
 	return nil
 }
 
-// advanceTerm makes Raft go on to a new term, in which whoever leads in this one has to be elected again. It
-// does so when it is asked for its vote; this call gets none, for a log that is empty.
+// advanceTerm moves Raft to a new term, so that the leader must be elected again. It sends Raft a vote
+// request for an empty log, which raises the term and gets no vote.
 func (g *Group) advanceTerm(term uint64) {
 	g.trans.deliver(raft.RPC{
 		Command: &raft.RequestVoteRequest{Term: term + 1, LeadershipTransfer: true,
@@ -205,7 +203,7 @@ func (g *Group) advanceTerm(term uint64) {
 	})
 }
 
-// recordAppend notes that this replica takes entries of a leader.
+// recordAppend records that this replica accepts entries from a leader.
 func (g *Group) recordAppend(leader raft.ServerID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -214,11 +212,11 @@ func (g *Group) recordAppend(leader raft.ServerID) {
 	}
 }
 
-// isRecent notes that the leader speaks of its log, and reports whether this replica has heard it for so long
-// that it has all that is old.
+// isRecent records an append from the leader, and reports whether this replica has followed it long enough to
+// have all old entries.
 func (g *Group) isRecent(c *raft.AppendEntriesRequest) bool {
 	if c.PrevLogEntry == 0 && len(c.Entries) == 0 {
-		return false // a heartbeat, which comes even when the log does not
+		return false // a heartbeat, which arrives even when appends do not
 	}
 	return g.recordLogContact()
 }
@@ -235,9 +233,8 @@ func (g *Group) recordLogContact() (recent bool) {
 	return now.Sub(w.since) > catchUpLimit
 }
 
-// appendPrefix takes the first n entries of a message, and what it says is committed. It is refused as a
-// whole, so that the leader counts nothing of it, but what this replica cannot judge yet may follow from
-// them.
+// appendPrefix appends the first n entries of a message and applies its commit index. The message is still
+// rejected, so the leader counts none of it, but validating the later entries may depend on these.
 func (g *Group) appendPrefix(c *raft.AppendEntriesRequest, n int) {
 	first := *c
 	first.Entries = c.Entries[:n]
@@ -246,8 +243,8 @@ func (g *Group) appendPrefix(c *raft.AppendEntriesRequest, n int) {
 	g.trans.deliver(raft.RPC{Command: &first, RespChan: make(chan raft.RPCResponse, 1)})
 }
 
-// validateEntries looks at the entries that this replica does not have yet. It returns how many come before
-// the one that it refuses.
+// validateEntries validates the entries that this replica does not have yet. It returns the number of entries
+// before the first rejected one.
 func (g *Group) validateEntries(c *raft.AppendEntriesRequest) (good int, err error) {
 	op := g.op("append entries to")
 	refuse := func(format string, args ...any) error { return fault.New(fault.Denied, op, format, args...) }
@@ -262,7 +259,7 @@ func (g *Group) validateEntries(c *raft.AppendEntriesRequest) (good int, err err
 		if has && l.Index <= last {
 			var own raft.Log
 			if g.log.GetLog(l.Index, &own) != nil || own.Term == l.Term {
-				continue // Raft does not look at it either
+				continue // Raft ignores it too
 			}
 			if l.Index <= committed && !g.cfg.unclamped {
 				return i, refuse("entry %d of term %d is committed, want %d", l.Index, own.Term, l.Term)
@@ -291,7 +288,7 @@ func (g *Group) validateEntries(c *raft.AppendEntriesRequest) (good int, err err
 	return len(c.Entries), nil
 }
 
-// validateSnapshot looks at what is said of a snapshot.
+// validateSnapshot validates a snapshot's metadata.
 func (g *Group) validateSnapshot(c *raft.InstallSnapshotRequest) error {
 	op := g.op("install snapshot in")
 	if c.SnapshotVersion != raft.SnapshotVersionMax {
@@ -322,8 +319,8 @@ func (g *Group) validateCommands(o Offer, data []byte) error {
 	return g.cfg.Validator.Commands(o, commands)
 }
 
-// validateMembers returns the list of members in an entry; had is the one before it, nil for the one in
-// force.
+// validateMembers validates and returns the members in an entry. had is the previous list, or nil for the
+// current one.
 func (g *Group) validateMembers(o Offer, had []Server, data []byte) ([]Server, error) {
 	want, err := decodeMembers(data)
 	if err != nil || g.cfg.Validator == nil {
@@ -358,7 +355,7 @@ func decodeMembers(data []byte) (servers []Server, err error) {
 	return servers, nil
 }
 
-// recordVerdict remembers that a leader sent what it should not have, and has it replaced.
+// recordVerdict records that a leader sent invalid data, and starts replacing it.
 func (g *Group) recordVerdict(leader raft.ServerID, term uint64, err error) error {
 	now := time.Now()
 	g.mu.Lock()
@@ -383,7 +380,7 @@ func (g *Group) recordVerdict(leader raft.ServerID, term uint64, err error) erro
 	return err
 }
 
-// distrusts reports whether what a replica sent as the leader was refused lately.
+// distrusts reports whether a replica was recently rejected as the leader.
 func (g *Group) distrusts(id raft.ServerID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -25,13 +25,13 @@ const (
 	maxWALMetaSize = 16 << 20
 )
 
-// walMeta is what a log must know beside its segments: which there are, and the replica's term and vote. It
-// is one small file with a checksum, replaced as a whole: a replica that misreads its vote could vote twice.
-// It implements types.MetaStore. Layout: docs/formats.md, section 8.
+// walMeta holds a log's list of segments and the replica's term and vote. It is one small checksummed file
+// that is replaced atomically, because a replica that misreads its vote could vote twice. It implements
+// types.MetaStore. Layout: docs/formats.md, section 8.
 type walMeta struct {
-	disk *disk.Disk // what keeps room for the file; nil: nothing does
+	disk *disk.Disk // reserves space for the file; may be nil
 
-	failed atomic.Pointer[error] // why a segment could not be made or entered; nil: all could
+	failed atomic.Pointer[error] // why a segment could not be created or recorded, or nil
 
 	mu   sync.Mutex
 	path string
@@ -40,11 +40,11 @@ type walMeta struct {
 
 type walMetaContent struct {
 	State types.PersistentState `json:"state"`
-	Votes map[string][]byte     `json:"votes"` // what Raft keeps, by its own names
-	Made  uint64                `json:"made"`  // the segments below this number have had their files made
+	Votes map[string][]byte     `json:"votes"` // Raft's stable values, by key
+	Made  uint64                `json:"made"`  // the files of the segments below this ID were created
 }
 
-// Load reads the table in dir; without a file it is empty. Errors: Corrupt.
+// Load reads the metadata in dir. A missing file gives an empty state. Errors: Corrupt.
 func (t *walMeta) Load(dir string) (types.PersistentState, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,7 +56,7 @@ func (t *walMeta) Load(dir string) (types.PersistentState, error) {
 	if err != nil {
 		return types.PersistentState{}, err
 	}
-	for _, f := range left { // of a crash
+	for _, f := range left { // left by a crash
 		if err := os.Remove(f); err != nil {
 			return types.PersistentState{}, err
 		}
@@ -79,14 +79,14 @@ func (t *walMeta) Load(dir string) (types.PersistentState, error) {
 	return t.state(), nil
 }
 
-// state returns the segments as the caller may change them.
+// state returns a copy of the list of segments.
 func (t *walMeta) state() types.PersistentState {
 	s := t.now.State
 	s.Segments = slices.Clone(s.Segments)
 	return s
 }
 
-// change makes a change durable.
+// change applies a change and stores it durably.
 func (t *walMeta) change(f func(*walMetaContent)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -109,8 +109,8 @@ func (t *walMeta) change(f func(*walMetaContent)) error {
 	return err
 }
 
-// overwrite writes a file in the room that it has, for a disk without a byte left. A crash meanwhile damages
-// it: then the replica is rebuilt.
+// overwrite rewrites the file in place, for a disk with no free space. A crash during that damages the file,
+// and the replica is rebuilt.
 func overwrite(path string, b []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -133,7 +133,7 @@ func (t *walMeta) noteFailure(err error) {
 	}
 }
 
-// SetStable stores a value of Raft's; nil deletes it.
+// SetStable stores one of Raft's values. Nil deletes it.
 func (t *walMeta) SetStable(key, value []byte) error {
 	return t.change(func(c *walMetaContent) {
 		if delete(c.Votes, string(key)); value != nil {
@@ -142,14 +142,14 @@ func (t *walMeta) SetStable(key, value []byte) error {
 	})
 }
 
-// GetStable returns a value of Raft's; nil: there is none.
+// GetStable returns one of Raft's values, or nil.
 func (t *walMeta) GetStable(key []byte) ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.now.Votes[string(key)]), nil
 }
 
-// made notes that the file of a segment is there: from now on it can only be lost.
+// made records that a segment's file exists, so that its absence means data loss.
 func (t *walMeta) made(segment uint64) error {
 	return t.change(func(c *walMetaContent) { c.Made = segment + 1 })
 }

@@ -46,8 +46,8 @@ type Command interface {
 	body(b *cryptobyte.Builder)
 }
 
-// Found is the first command of a cluster, proposed by the first leader: how many nodes found it, and what is
-// made when they have registered. A second one changes nothing.
+// Found is the first command of a cluster, proposed by the first leader. It sets the number of founding nodes
+// and the swarms to create once they have registered. A second Found changes nothing.
 type Found struct {
 	Now         unixms.Time // the leader's
 	Expect      uint16      // nodes that found the cluster
@@ -75,7 +75,7 @@ type Sign struct {
 	Sig     [64]byte
 }
 
-// Reissue makes a new version without another change, so that its validity begins anew.
+// Reissue creates a new version with no other change, to renew the directory's validity.
 type Reissue struct{ Now unixms.Time }
 
 func (*Found) kind() commandKind    { return kindFound }
@@ -113,7 +113,7 @@ func (c *Sign) body(b *cryptobyte.Builder) {
 
 func (c *Reissue) body(b *cryptobyte.Builder) { b.AddUint64(uint64(c.Now)) }
 
-// MadeAt returns when a leader made c; 0 if it does not say.
+// MadeAt returns the leader's timestamp on c, or 0 if it has none.
 func MadeAt(c Command) unixms.Time {
 	switch c := c.(type) {
 	case *Found:
@@ -231,8 +231,7 @@ func readTime(s *cryptobyte.String, t *unixms.Time) bool {
 	return true
 }
 
-// Descriptor is what a node says of itself: its directory entry, for one cluster. Of two descriptors the one
-// with the higher serial holds.
+// Descriptor is a node's own directory entry for one cluster. The descriptor with the highest serial applies.
 type Descriptor struct {
 	Cluster ident.ClusterID
 	Serial  uint64

@@ -7,14 +7,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Move is a replica that goes from one node to another; a swarm that had too few has none that it goes from.
+// Move is a replica that moves between nodes. It has no source if the swarm had too few replicas.
 type Move struct {
 	Swarm    ident.SwarmID
 	From, To ident.NodeID
 }
 
-// Foresee returns what an order about a node would make move, and which replicas would wait because no node
-// can take them. A verb of 0 orders nothing. What is decided between now and then may change it.
+// Foresee returns the replicas that an order about a node would move, and those that would wait for a
+// destination. Verb 0 stands for no order. Later decisions may change the outcome.
 func Foresee(d *directory.Directory, order Verb, node ident.NodeID) (moves, waiting []Move) {
 	s := new(State)
 	for _, n := range d.Nodes {
@@ -48,7 +48,7 @@ func Foresee(d *directory.Directory, order Verb, node ident.NodeID) (moves, wait
 	return moves, s.waiting()
 }
 
-// Waiting returns the replicas of a directory that have to go and cannot, because no node can take them.
+// Waiting returns the replicas that must move and have no destination.
 func Waiting(d *directory.Directory) []Move {
 	_, waiting := Foresee(d, 0, ident.NodeID{})
 	return waiting

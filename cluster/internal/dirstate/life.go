@@ -16,13 +16,13 @@ import (
 
 const labelAbsent = "starling/v1/absent-nodes\x00"
 
-// Missed is which nodes a signer of the directory does not reach.
+// Missed lists the nodes that a signer cannot reach.
 type Missed struct {
 	Dead []ident.NodeID // for so long that their replicas shall move
 	Down []ident.NodeID // for less: they keep what they have, and others get replicas before them
 }
 
-// Absent is what one signer misses. It replaces what the signer said before.
+// Absent is one signer's report of unreachable nodes. It replaces the signer's previous report.
 type Absent struct {
 	Key    [32]byte // the signer's
 	Serial uint64   // rises
@@ -99,7 +99,7 @@ func (c *Absent) signed(cluster ident.ClusterID) []byte {
 	return b.BytesOrPanic()
 }
 
-// NewAbsent signs what a signer of the directory says.
+// NewAbsent returns a signer's signed report.
 func NewAbsent(key private.SigningKey, cluster ident.ClusterID, serial uint64, nodes Missed) *Absent {
 	c := &Absent{Key: key.Public(), Serial: serial, Missed: nodes}
 	c.Signature = key.Sign(c.signed(cluster))
@@ -124,7 +124,7 @@ func (s *State) absent(c *Absent) Result {
 	return s.settle(s.clock, false)
 }
 
-// Said returns what a signer said last: the serial, and the nodes that it missed.
+// Said returns the serial and the nodes of a signer's last report.
 func (s *State) Said(key [32]byte) (serial uint64, nodes Missed) {
 	for _, a := range s.absences {
 		if a.key == key {

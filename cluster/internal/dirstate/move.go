@@ -25,8 +25,8 @@ const (
 	maxComing  = 4  // replicas that a node gets at a time
 )
 
-// Report says that a swarm's group has the members that the directory wants in a configuration; and of a
-// swarm without slots that nothing is left in it.
+// Report confirms that a swarm's Raft group has the members of a configuration. For a swarm without slots it
+// also confirms that the swarm is empty.
 type Report struct {
 	Swarm     ident.SwarmID
 	Config    uint64
@@ -57,7 +57,7 @@ func (c *Report) signed(cluster ident.ClusterID) []byte {
 	return b.BytesOrPanic()
 }
 
-// NewReport signs what the leader of a swarm says of it.
+// NewReport returns the signed report of a swarm's leader.
 func NewReport(key private.SigningKey, cluster ident.ClusterID, w *directory.Swarm) *Report {
 	c := &Report{Swarm: w.ID, Config: w.Config, Key: key.Public()}
 	c.Signature = key.Sign(c.signed(cluster))

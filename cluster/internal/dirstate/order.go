@@ -19,14 +19,14 @@ const (
 	labelOrder  = "starling/v1/operator-order\x00"
 	labelTicket = "starling/v1/join-ticket\x00"
 
-	// MaxTicketLife is how long a ticket may hold.
+	// MaxTicketLife is the longest lifetime of a ticket.
 	MaxTicketLife = time.Hour
 	// orderSlack is how far the operator's clock may be off that of the directory's leader.
 	orderSlack = 15 * time.Minute
 	maxTickets = 64
 )
 
-// Verb is what an operator orders.
+// Verb is the kind of an order.
 type Verb uint8
 
 // The verbs. Drain, Undrain and Remove are about a node, Admit and Revoke about a ticket, Limit about all.
@@ -46,7 +46,7 @@ const (
 	Halt      Verb = 10 // slots that have not moved yet stay where they are
 )
 
-// Ticket lets nodes join a cluster that was founded.
+// Ticket lets nodes join an existing cluster. It is the directory's part of a join token.
 type Ticket struct {
 	// public key of the secret in a join token; zero: the cluster secret is enough
 	Key   [32]byte
@@ -54,13 +54,13 @@ type Ticket struct {
 	Nodes uint16 // how many more may come
 }
 
-// TicketProof shows that a node has the secret of a ticket.
+// TicketProof proves that a node has the secret of a ticket.
 type TicketProof struct {
 	Key       [32]byte
 	Signature [64]byte // by that key, over label and descriptor: nobody else can use it
 }
 
-// Order is what an operator wants, for one cluster. Serials rise: an order cannot be given again by others.
+// Order is an operator's instruction to one cluster. Serials must increase, so an order cannot be replayed.
 type Order struct {
 	Cluster ident.ClusterID
 	Serial  uint64 // Unix milliseconds when it was given
@@ -71,8 +71,8 @@ type Order struct {
 	Slots   Transfer         // of the verbs about slots
 }
 
-// Encode returns version u8 | cluster 32 | serial u64 | verb u8 | node 32 | ticket, of Limit the parameters,
-// and of verbs about slots the transfer.
+// Encode returns version u8 | cluster 32 | serial u64 | verb u8 | node 32 | ticket, followed by the
+// parameters for Limit or the transfer for verbs about slots.
 func (o *Order) Encode() []byte {
 	var b cryptobyte.Builder
 	b.AddUint8(commandVersion)
@@ -112,7 +112,7 @@ func (t *Ticket) read(s *cryptobyte.String) bool {
 	return s.CopyBytes(t.Key[:]) && readTime(s, &t.Until) && s.ReadUint16(&t.Nodes)
 }
 
-// Operate carries an order. The cluster's admin key signs it, so that no node can give one.
+// Operate carries an order. The cluster's admin key signs it, so that no node can forge one.
 type Operate struct {
 	Now       unixms.Time // the leader's
 	Order     []byte      // an encoded Order
@@ -141,7 +141,7 @@ func NewOperate(admin private.SigningKey, o *Order) *Operate {
 	return c
 }
 
-// UseTicket adds to r what shows that the node has the secret of a ticket.
+// UseTicket adds the proof of a ticket's secret to r.
 func (r *Register) UseTicket(secret private.SigningKey) {
 	r.Ticket = &TicketProof{Key: secret.Public(),
 		Signature: secret.Sign(append([]byte(labelTicket), r.Descriptor...))}
@@ -246,7 +246,7 @@ func (s *State) dropTickets(now unixms.Time) {
 	s.tickets = slices.DeleteFunc(s.tickets, func(t Ticket) bool { return t.Nodes == 0 || t.Until <= now })
 }
 
-// Tickets returns what still lets nodes join at an instant.
+// Tickets returns the tickets that are valid at the given time.
 func (s *State) Tickets(now unixms.Time) []Ticket {
 	return slices.DeleteFunc(slices.Clone(s.tickets), func(t Ticket) bool { return t.Until <= now })
 }
@@ -264,7 +264,7 @@ func (s *State) admit(op string, c *Register, now unixms.Time) error {
 	return nil
 }
 
-// Invited returns why a new node may not register at an instant; nil: it may. Errors: Unauthenticated.
+// Invited returns nil if a new node may register at the given time. Errors: Unauthenticated.
 func (s *State) Invited(c *Register, id ident.NodeID, now unixms.Time) error {
 	_, err := s.invitation("register node "+id.Short(), c, now)
 	return err

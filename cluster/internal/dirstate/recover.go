@@ -14,8 +14,8 @@ const recoverPart = 24 << 10
 // maxRecovery is the size in bytes of the largest Recovery.
 const maxRecovery = directory.MaxSize + 1<<20
 
-// Recover is a part of the first words in the log of a directory group that is founded anew: the newest
-// signed directory, from which everything goes on.
+// Recover is one of the first commands of a recovered directory group. Together they carry the newest signed
+// directory, from which the group continues.
 type Recover struct {
 	Now    unixms.Time // the leader's
 	Offset uint32      // of Part; 0 begins anew
@@ -41,9 +41,9 @@ func (c *Recover) read(s *cryptobyte.String) bool {
 	return ok
 }
 
-// Recovery returns the commands that found a directory group anew from a signed directory, whose newest set
-// of signers says that it is, or which has format 1. proof gives each node's knowledge of the cluster secret.
-// Errors: Invalid.
+// Recovery returns the commands that start a new directory group from a signed directory. Either its newest
+// signer set must order the recovery, or it must have format 1. proof returns each node's proof of the
+// cluster secret. Errors: Invalid.
 func Recovery(now unixms.Time, signed *directory.Signed, proof func(key [32]byte) [32]byte) ([]Command,
 	error) {
 	d, err := signed.Decode()

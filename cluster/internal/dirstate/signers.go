@@ -18,8 +18,8 @@ type signers struct {
 	proposed []directory.SignerSet
 }
 
-// Appoint carries votes for the next set of signers: one of a signer of the present set, or the admin key's,
-// which is enough alone.
+// Appoint carries votes for the next signer set: a current signer's, or the admin key's, which is sufficient
+// alone.
 type Appoint struct{ Set directory.SignerSet }
 
 func (*Appoint) kind() commandKind            { return kindAppoint }
@@ -42,16 +42,16 @@ func (s *signers) read(in *cryptobyte.String) bool {
 	return directory.ReadSets(in, &s.sets) && directory.ReadSets(in, &s.proposed)
 }
 
-// Signers returns the newest set of signers: who signs the current version, and who forms the directory's
-// Raft group.
+// Signers returns the newest signer set, which signs the current version and forms the directory's Raft
+// group.
 func (s *State) Signers() *directory.SignerSet { return s.signers.file.Newest(s.signers.sets) }
 
-// Proposed returns the sets that have votes, but too few.
+// Proposed returns the sets that do not have enough votes yet.
 func (s *State) Proposed() []directory.SignerSet { return s.signers.proposed }
 
-// Successor returns the set that a signer votes for when it wants the given keys to sign from now on: one
-// that others proposed, or a new one. It gives no signer two sets of one number, whose votes could both
-// count. Errors: Denied (it is time for the admin key to sign one).
+// Successor returns the set for which a signer votes to make keys the signers: one that others have proposed,
+// or a new one. It never gives a signer two sets with one number, whose votes could both count. Errors:
+// Denied (the admin key must sign the next set).
 func (s *State) Successor(voter uint8, keys []directory.HexKey) (directory.SignerSet, error) {
 	now := s.Signers()
 	next := directory.SignerSet{Number: now.Number + 1, Group: now.Group, Signers: keys,
@@ -145,10 +145,10 @@ func (s *State) withRole(n directory.Node) directory.Node {
 	return n
 }
 
-// Heirs returns who should sign the directory, if somebody else than now: in place of a signer that is dead,
-// or that the operator drains or removes, the first other node by rank. Without another it stays, unless it
-// is to be removed; the next node that comes then makes their number odd again, since an even one bears no
-// more losses than one less. All members come to the same answer, so that nobody has to propose one.
+// Heirs returns the nodes that should sign the directory, if they differ from the current signers. A dead,
+// drained or removed signer is replaced by the highest-ranked other node. If there is none it stays, unless
+// it is being removed; the next node to join then makes the number odd again, since an even number tolerates
+// no more losses than one less. The result is deterministic, so no member has to propose it.
 func (s *State) Heirs() []directory.HexKey {
 	now := s.Signers()
 	heirs := slices.Clone(now.Signers)

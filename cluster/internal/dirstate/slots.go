@@ -28,7 +28,7 @@ const (
 	maxTransfers = 64
 )
 
-// Transfer is slots that shall go from one swarm to another.
+// Transfer is a pending move of slots between swarms.
 type Transfer struct {
 	First, Last ident.Slot
 	From, To    ident.SwarmID // From 0: whichever has them
@@ -53,8 +53,8 @@ type slotVote struct {
 	digest [32]byte
 }
 
-// SlotReport says what a replica has of slots that move. Before they are frozen a replica of the swarm that
-// gets them says with it that they can be.
+// SlotReport carries a replica's digest of the moving slots. Before they are frozen, a replica of the
+// destination sends one to report that they can be.
 type SlotReport struct {
 	Number    uint64 // of the move
 	Swarm     ident.SwarmID
@@ -64,7 +64,7 @@ type SlotReport struct {
 	Signature [64]byte // by Key, over label, cluster and what is above
 }
 
-// Thaw takes back that slots are frozen: the replicas did not agree in time.
+// Thaw unfreezes slots whose replicas did not agree in time.
 type Thaw struct{ Number uint64 }
 
 func (*SlotReport) kind() commandKind { return kindSlots }
@@ -97,7 +97,7 @@ func (c *SlotReport) signed(cluster ident.ClusterID) []byte {
 	return b.BytesOrPanic()
 }
 
-// NewSlotReport signs what a replica says of the slots that move.
+// NewSlotReport returns a replica's signed report on the moving slots.
 func NewSlotReport(key private.SigningKey, cluster ident.ClusterID, number uint64, swarm ident.SwarmID,
 	digest [32]byte, bytes uint64) *SlotReport {
 	c := &SlotReport{Number: number, Swarm: swarm, Digest: digest, Bytes: bytes, Key: key.Public()}
@@ -410,5 +410,5 @@ func (s *State) readSlotMoves(in *cryptobyte.String) bool {
 	return true
 }
 
-// Moving returns the slots that move now; nil: none. Callers must not change it.
+// Moving returns the current slot move, or nil. Callers must not modify it.
 func (s *State) Moving() *directory.SlotMove { return s.moving }

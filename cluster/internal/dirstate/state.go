@@ -16,7 +16,7 @@ import (
 // version is overtaken before all have signed it; it may still be the newest that gets enough.
 const keepVersions = 8
 
-// State is the replicated directory. One caller at a time.
+// State is the replicated directory. It is not safe for concurrent use.
 type State struct {
 	cluster ident.ClusterID
 	signers signers
@@ -63,7 +63,7 @@ type version struct {
 	sigs   []directory.Signature // rising signers
 }
 
-// Result is what a command did.
+// Result is the outcome of a command.
 type Result struct {
 	Version uint64       // the current version after it
 	Changed bool         // it made that version
@@ -107,8 +107,7 @@ func (s *State) Node(id ident.NodeID) (*directory.Node, bool) {
 	return nil, false
 }
 
-// Proofs calls yield with the key and the proof of each node; a member of the directory looks at them before
-// it signs.
+// Proofs calls yield with the key and the proof of each node. Members verify these before they sign.
 func (s *State) Proofs(yield func(key, proof [32]byte) bool) {
 	for i := range s.nodes {
 		if !yield(s.nodes[i].node.Key, s.nodes[i].proof) {
@@ -139,7 +138,7 @@ func (s *State) find(id ident.NodeID) (int, bool) {
 		func(m member, id ident.NodeID) int { return bytes.Compare(m.node.ID[:], id[:]) })
 }
 
-// Apply carries out one encoded command.
+// Apply applies one encoded command.
 func (s *State) Apply(command []byte) Result {
 	c, err := Decode(command)
 	if err != nil {

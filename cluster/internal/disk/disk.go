@@ -1,9 +1,7 @@
-// Package disk watches the disk that holds a node's data: whether writes end, how long they take, and how
-// much room is left.
+// Package disk monitors the disk that holds a node's data: hung writes, write latency and free space.
 //
-// Whoever writes what others wait for does so through Write. A write that hangs cannot be taken back, and the
-// goroutine that makes it cannot be ended; what can be done is to say so at once, so that another node takes
-// over, and to end the process when it goes on.
+// All latency-critical writes go through Write. A hung write cannot be cancelled, so the package reports it
+// at once, which lets another node take over, and asks the process to exit if it persists.
 package disk
 
 import (
@@ -20,16 +18,15 @@ type Config struct {
 	HangAfter   time.Duration // a write that takes longer hangs (3 s)
 	GiveUpAfter time.Duration // a write that takes longer will never end (20 s)
 	SlowFor     time.Duration // how long a disk must be slow before it is called so (30 s)
-	// OnGiveUp is called for the first of those, in a goroutine of its own. Nothing that waits for the disk
-	// can be closed any more: the process has to exit. Nil ignores.
+	// OnGiveUp, if not nil, is called in its own goroutine for the first such write. Files on the disk can no
+	// longer be closed, so the process must exit.
 	OnGiveUp func(error)
 	Before   func() // tests only: called before each write, may hang
-	// FreeBytes says how much may still be written below a directory, and how much it holds at all (asks the
-	// system).
+	// FreeBytes returns the free and the total space below a directory (asks the system).
 	FreeBytes func(dir string) (free, total uint64, err error)
 }
 
-// Disk is watched by all who write to it. A nil Disk watches nothing.
+// Disk monitors the writes to one disk. A nil Disk monitors nothing.
 type Disk struct {
 	cfg       Config
 	measuring sync.Mutex
@@ -50,7 +47,7 @@ type write struct {
 	giveUp *time.Timer // guarded by Disk.mu
 }
 
-// New returns a Disk on which nothing hangs.
+// New returns a Disk with no pending writes.
 func New(cfg Config) *Disk {
 	if cfg.HangAfter == 0 {
 		cfg.HangAfter = 3 * time.Second
@@ -73,7 +70,7 @@ func New(cfg Config) *Disk {
 	return &Disk{cfg: cfg, hanging: make(map[*write]struct{}), changed: make(chan struct{})}
 }
 
-// Write runs f, which writes to the disk, and returns its error. what names the thing written, for people.
+// Write runs f, which writes to the disk, and returns its error. what names the write in messages.
 func (d *Disk) Write(what string, f func() error) error {
 	if d == nil {
 		return f()
@@ -140,7 +137,7 @@ func (d *Disk) change() {
 	d.changed = make(chan struct{})
 }
 
-// Hung returns an error of kind Unavailable that says what hangs and for how long; nil: every write ends.
+// Hung returns an Unavailable error that names a hung write and its age, or nil.
 func (d *Disk) Hung() error {
 	if d == nil {
 		return nil
@@ -164,8 +161,8 @@ func hung(w *write) error {
 		int(time.Since(w.since).Seconds()))
 }
 
-// Changes returns a channel that is closed when a disk that worked hangs, or works again, or has another
-// level. Take it before Hung and Room.
+// Changes returns a channel that is closed when the disk hangs, recovers or changes its Level. Call it before
+// Hung and Room.
 func (d *Disk) Changes() <-chan struct{} {
 	if d == nil {
 		return nil

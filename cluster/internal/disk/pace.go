@@ -29,8 +29,8 @@ func (p *pace) note(began, ended time.Time) {
 	p.last = ended
 }
 
-// Slow returns how long a write takes if that has been too long for Config.SlowFor; 0: the disk is fast
-// enough, or has nothing to do.
+// Slow returns the write latency if it has been too high for Config.SlowFor. It returns 0 for a fast or idle
+// disk.
 func (d *Disk) Slow() time.Duration {
 	if d == nil {
 		return 0

@@ -30,7 +30,7 @@ const (
 	Out         // nothing
 )
 
-// Room is what a disk had left when it was last measured.
+// Room is the result of the last measurement of free space.
 type Room struct {
 	Level       Level
 	Free, Total uint64 // bytes
@@ -70,7 +70,7 @@ func (d *Disk) keep(total uint64) uint64 {
 	return min(max(total/10, segment*5/4), max(4*segment, 16<<20))
 }
 
-// Measure looks at how much room there is, and keeps the reserve in step with it.
+// Measure measures the free space, and creates or releases the reserve accordingly.
 func (d *Disk) Measure() {
 	if d == nil || d.cfg.Dir == "" {
 		return
@@ -103,7 +103,7 @@ func (d *Disk) Measure() {
 	}
 }
 
-// Touch changes the date of the reserve: a node with nothing to write would not notice that its disk hangs.
+// Touch updates the reserve's modification time, so that an idle node notices a hung disk.
 func (d *Disk) Touch() {
 	now := time.Now()
 	_ = d.watch("reserve", func() error { return os.Chtimes(d.reservePath(), now, now) }) // it may be in use
@@ -153,7 +153,7 @@ func (d *Disk) reserve(size int64) error {
 	return errors.Join(err, os.Remove(next))
 }
 
-// Room returns what was last measured.
+// Room returns the last measurement.
 func (d *Disk) Room() Room {
 	if d == nil {
 		return Room{}
@@ -163,7 +163,7 @@ func (d *Disk) Room() Room {
 	return d.room
 }
 
-// Fits reports whether n more bytes can be written that cannot wait. It gives up the reserve if that helps.
+// Fits reports whether an urgent write of n bytes fits. It releases the reserve if that helps.
 func (d *Disk) Fits(n uint64) bool {
 	if d.Spares(n) {
 		return true
@@ -172,7 +172,7 @@ func (d *Disk) Fits(n uint64) bool {
 	return d.Room().Free >= n
 }
 
-// Spares reports whether n more bytes leave the disk with what it needs to go on.
+// Spares reports whether writing n bytes leaves enough space for urgent writes.
 func (d *Disk) Spares(n uint64) bool {
 	if d == nil || d.cfg.Dir == "" {
 		return true
@@ -181,8 +181,8 @@ func (d *Disk) Spares(n uint64) bool {
 	return err != nil || free >= n+d.keep(total)/4
 }
 
-// Create calls make, which makes a file that others wait for, and once more without the reserve if there was
-// no room.
+// Create calls make, which creates an urgently needed file. If the disk is full it releases the reserve and
+// retries once.
 func (d *Disk) Create(make func() error) error {
 	err := make()
 	if d == nil || !errors.Is(err, syscall.ENOSPC) || os.Remove(d.reservePath()) != nil {
@@ -192,17 +192,17 @@ func (d *Disk) Create(make func() error) error {
 	return make()
 }
 
-// NoRoom is why something was not written on this disk.
+// NoRoom returns the error for a write that did not fit on this disk.
 func NoRoom(op string) error { return fault.New(fault.Limited, op, "not enough disk space") }
 
-// ErrTight is what a node answers that keeps what room is left for messages.
+// ErrTight is the error of a node that reserves its remaining space for messages.
 func ErrTight(op string) error {
 	return &fault.Error{Kind: fault.Limited, Op: op, RetryAfter: comeAgain,
 		Detail: "the cluster has no space for more files, only for messages; pending files are sent when " +
 			"space is free"}
 }
 
-// ErrFull is what a node answers that cannot store more, or knows that its swarm cannot.
+// ErrFull is the error of a node that cannot store more, or whose swarm cannot.
 func ErrFull(op string) error {
 	return &fault.Error{Kind: fault.Limited, Op: op, RetryAfter: comeAgain,
 		Detail: "the disks of the cluster are full; pending messages are sent when space is free"}

@@ -1,13 +1,13 @@
-// Package gossip finds the nodes of a cluster and tells who is reachable. It decides nothing: membership is
-// the directory's, and what a member says of itself here is a hint that its receiver verifies.
+// Package gossip discovers the nodes of a cluster and reports which are reachable. It decides nothing: the
+// directory defines membership, and the receiver must verify a member's metadata.
 //
-// New validates a Config and opens the sockets, Run gossips until its context ends. Members lists every node
-// heard of in this run, with the opaque metadata it announces; Changes says when to look again. Nodes that
-// fell silent are looked for again, at the addresses of Config.Join (whose names are resolved at every
-// attempt) and where they were last seen, so that a healed partition closes by itself.
+// New validates a Config and opens the sockets, and Run gossips until its context ends. Members lists every
+// node seen in this run with its opaque metadata, and Changes signals updates. Silent nodes are retried at
+// their last address and at those of Config.Join, which are resolved on every attempt, so a partition heals
+// by itself.
 //
-// Everything on the wire is encrypted under a key derived from the cluster secret. The package wraps
-// hashicorp/memberlist and is impure. Key and names: docs/formats.md, section 8.
+// All traffic is encrypted under a key derived from the cluster secret. The package wraps
+// hashicorp/memberlist. Key and names: docs/formats.md, section 8.
 package gossip
 
 import (
@@ -51,7 +51,7 @@ type Config struct {
 	Logger    *slog.Logger // nil discards
 }
 
-// State is what gossip believes of a member.
+// State is a member's state according to gossip.
 type State uint8
 
 // The states.
@@ -79,7 +79,7 @@ type Member struct {
 	Since time.Time // when it took this state
 }
 
-// Gossip is this node's part in the gossip. All methods may be called from any goroutine.
+// Gossip is this node's gossip endpoint. It is safe for concurrent use.
 type Gossip struct {
 	cfg   Config
 	socks *sockets
@@ -132,7 +132,7 @@ func New(cfg Config) (*Gossip, error) {
 // Addr returns the bound address, with the port that was taken for port 0.
 func (g *Gossip) Addr() string { return g.socks.tcp.Addr().String() }
 
-// Run gossips until ctx ends, then says farewell and closes the sockets. The end of ctx is no error.
+// Run gossips until ctx ends, which is not an error. It then announces its departure and closes the sockets.
 func (g *Gossip) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -165,7 +165,7 @@ func (g *Gossip) Close() {
 	}
 }
 
-// Crash ends Run without a farewell: peers find out by themselves, as after a kill.
+// Crash ends Run without announcing it, as a kill would.
 func (g *Gossip) Crash() {
 	g.crash.Store(true)
 	g.Close()
@@ -205,8 +205,7 @@ func (g *Gossip) Members() []Member {
 	return members
 }
 
-// Changes returns a channel that is closed when Members next changes. Take the channel first, then read
-// Members, then wait.
+// Changes returns a channel that is closed when Members next changes. Call it before Members.
 func (g *Gossip) Changes() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()

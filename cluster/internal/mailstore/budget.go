@@ -6,11 +6,11 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 )
 
-// Budget is memory for changes that are not in their files yet, which the stores of a node share evenly. The
-// more changes a flush has, the more of them meet in one page of the tree, or came and went.
+// Budget is the memory for unflushed changes, shared evenly by a node's stores. A larger flush is cheaper per
+// change, because more changes share a page or cancel out.
 type Budget struct {
-	// Bytes may come together in all stores before they are written. While that lasts twice as many may come,
-	// and a crash leaves all of them to replay.
+	// Bytes is the total that all stores may buffer before they flush. Twice as much may accumulate during a
+	// flush, and all of it is replayed after a crash.
 	Bytes int
 
 	stores atomic.Int64

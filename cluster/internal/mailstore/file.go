@@ -135,8 +135,8 @@ func openBolt(path string, access int, in *segments) (*database, error) {
 	return nil, classified("open mailbox store", err)
 }
 
-// CheckFile reads the store in dir as Check does, without changing it, while no process has it open. Errors:
-// Corrupt, Unavailable (in use), and those of read.
+// CheckFile verifies the closed store in dir as Check does, without changing it. Errors: Corrupt, Unavailable
+// (in use), and those of read.
 func CheckFile(dir string, read func(bytes int) error) error {
 	return checkFile(filepath.Join(dir, fileName), read)
 }
@@ -343,8 +343,8 @@ func removeIfThere(path string) error {
 	return nil
 }
 
-// Discard moves a damaged store in dir aside, as mailboxes.db.damaged and segments.damaged, for people to
-// look at; Open then makes an empty one, which the replica fills from a snapshot and its log.
+// Discard renames the damaged store in dir to mailboxes.db.damaged and segments.damaged, for inspection. Open
+// then creates an empty one, which the replica fills from a snapshot and its log.
 func Discard(dir string) error {
 	for _, name := range []string{fileName, segmentsDir} {
 		path := filepath.Join(dir, name)

@@ -1,19 +1,17 @@
-// Package mailstore keeps a replica's mailboxes on disk: the state machine's tables in one bbolt file, and
-// the envelopes in append-only segments beside it.
+// Package mailstore stores a replica's mailboxes: the state machine's tables in one bbolt file, and the
+// envelopes in append-only segments beside it.
 //
-// Open a directory, feed committed Raft entries to ApplyBatch in order, and read with Read, ReadAfter and
-// Mailbox. An acknowledgement rests on Raft's log, not on this file: ApplyBatch changes a memtable, which
-// readers see before the file. When it has used its share of Options.Budget it is written to the file in one
-// synced transaction, while further entries go to a new one. Each transaction carries the applied index, so
-// the file is always the exact state after some entry: after kill -9 at any point the rest is replayed from
-// the log.
+// Pass committed Raft entries to ApplyBatch in order, and read with Read, ReadAfter and Mailbox. Durability
+// comes from Raft's log, so ApplyBatch only changes a memtable, which readers consult before the file. A
+// memtable that has used its share of Options.Budget is flushed in one synced transaction while a new one
+// takes further entries. Each transaction includes the applied index, so after a crash the file is the exact
+// state at some entry, and the log supplies the rest.
 //
-// Damage is found and never served. Open reads all files, Check does so while the store is in use, every
-// row's checksum is looked at whenever the row is read, and a panic or a fault within bbolt counts as damage
-// too. Open and Restore return it as Corrupt. Options.OnFatal gets it from a store that is in use, which
-// fails with Corrupt from then on. The log is not touched by it, so the replica may keep its votes: it closes
-// the store, calls Discard, and opens an empty one, which Raft fills from the newest snapshot and the log; or
-// Restore puts another replica's snapshot in its place.
+// Damaged data is never served. Open and Check read all files, every read verifies the row's checksum, and a
+// panic or fault in bbolt counts as damage. Open and Restore return Corrupt; a store in use calls
+// Options.OnFatal and then fails every call with Corrupt. The Raft log is not affected, so the replica keeps
+// its vote. It can call Discard and refill an empty store from its snapshot and log, or Restore another
+// replica's snapshot.
 //
 // Rows and the snapshot stream: docs/formats.md, section 8.
 package mailstore
@@ -51,17 +49,17 @@ type Batch struct {
 	Commands [][]byte
 }
 
-// Options tune a store. The zero value is right.
+// Options configure a store. The zero value is valid.
 type Options struct {
-	// OnFatal is called once, from the goroutine that met it, when the store must not go on: Corrupt for
-	// damage, Internal for a failed write. All calls fail with that kind then, until a Restore. It must not
-	// call the store. Nil: nothing is called.
+	// OnFatal, if not nil, is called once when the store fails: with Corrupt for damage, or Internal for a
+	// failed write. All calls then fail with that kind until Restore. It runs on the failing goroutine and
+	// must not call the store.
 	OnFatal func(error)
-	// Budget is the memory that the store shares with others. Nil: it has 8 MiB alone.
+	// Budget is the memory that the store shares with others. If nil, the store uses 8 MiB.
 	Budget *Budget
-	// SegmentBytes is the size from which on a segment takes no more envelopes. 0: 16 MiB.
+	// SegmentBytes is the size at which a segment is full; 0 means 16 MiB.
 	SegmentBytes uint32
-	// Signatures knows requests that were verified before they came into the log. Nil: none.
+	// Signatures, if not nil, caches the requests that were verified before they entered the log.
 	Signatures *Signatures
 	Disk       *disk.Disk // what the store lies on; nil: nobody watches it
 }
@@ -90,11 +88,10 @@ type Store struct {
 	index, term atomic.Uint64
 }
 
-// Open opens or makes the store in dir, which must exist. It reads every row once, so that damage is found
-// before a replica serves from it.
+// Open opens or creates the store in dir, which must exist. It reads every row, to find damage before the
+// replica serves.
 //
-// Errors: Invalid (made by a newer program: ErrNewer), Corrupt (see Discard), Unavailable (in use by another
-// process), Internal.
+// Errors: Invalid (ErrNewer), Corrupt (see Discard), Unavailable (in use by another process), Internal.
 func Open(dir string, o Options) (*Store, error) {
 	s := &Store{dir: dir, path: filepath.Join(dir, fileName), onFatal: o.OnFatal, signatures: o.Signatures,
 		budget: cmp.Or(o.Budget, &Budget{Bytes: 8 << 20}), pending: pending{disk: o.Disk}}
@@ -211,8 +208,8 @@ func (s *Store) note(clock unixms.Time, config statemachine.Config, index, term 
 	s.index.Store(index)
 }
 
-// Read answers a read-only request, which it verifies. behind: this replica has not applied r.MinSeq yet, and
-// resp is Unavailable.
+// Read verifies and answers a read-only request. If this replica has not applied r.MinSeq yet, behind is true
+// and resp is Unavailable.
 func (s *Store) Read(in statemachine.Ingress, r *envelope.Request) (resp *envelope.Response, behind bool) {
 	err := s.view(func(v *statemachine.View) {
 		resp, behind = v.Read(&in, r)
@@ -235,8 +232,8 @@ func (s *Store) VerifySubscribe(in statemachine.Ingress, sub *envelope.Subscribe
 	return orNil(refused)
 }
 
-// Authenticate says why the signature of a request counts for nothing here; nil: it does count. Errors:
-// Unauthenticated, Denied, NotFound, Corrupt.
+// Authenticate returns nil if a request's signature is valid in this state. Errors: Unauthenticated, Denied,
+// NotFound, Corrupt.
 func (s *Store) Authenticate(in statemachine.Ingress, r *envelope.Request) error {
 	var refused *fault.Error
 	if err := s.view(func(v *statemachine.View) { refused = v.Authenticate(&in, r) }); err != nil {
@@ -284,7 +281,7 @@ func (s *Store) Mailbox(m ident.MailboxID) (statemachine.Mailbox, error) {
 	return box, nil
 }
 
-// NextExpiry returns the earliest instant at which something is due for Expire; false: nothing is.
+// NextExpiry returns the earliest time at which Expire has work to do, or false if there is none.
 func (s *Store) NextExpiry() (at unixms.Time, ok bool) {
 	if err := s.view(func(v *statemachine.View) { at, ok = v.NextDue() }); err != nil {
 		return 0, false
@@ -292,7 +289,7 @@ func (s *Store) NextExpiry() (at unixms.Time, ok bool) {
 	return at, ok
 }
 
-// Slot returns the digest and the figures of one slot. Errors: Corrupt.
+// Slot returns the digest and the counters of one slot. Errors: Corrupt.
 func (s *Store) Slot(slot ident.Slot) (st statemachine.SlotState, err error) {
 	if ferr := s.view(func(v *statemachine.View) { st = v.Slot(slot) }); ferr != nil {
 		return statemachine.SlotState{}, ferr
@@ -300,8 +297,8 @@ func (s *Store) Slot(slot ident.Slot) (st statemachine.SlotState, err error) {
 	return st, nil
 }
 
-// Digest adds up the state: the clock, the configuration, and every slot's digest and figures. Equal states
-// have equal digests. Errors: Corrupt.
+// Digest hashes the clock, the configuration, and every slot's digest and counters. Equal states have equal
+// digests. Errors: Corrupt.
 func (s *Store) Digest() (sum [32]byte, err error) {
 	h := sha256.New()
 	ferr := s.view(func(v *statemachine.View) {
@@ -324,13 +321,13 @@ func (s *Store) Digest() (sum [32]byte, err error) {
 	return sum, nil
 }
 
-// Stats are figures for status pages.
+// Stats holds statistics for status pages.
 type Stats struct {
 	Mailboxes, Envelopes uint64
 	Bytes                uint64 // of bodies and their overhead, as quotas count them
 }
 
-// Stats returns the store's figures. Errors: Corrupt.
+// Stats returns the store's statistics. Errors: Corrupt.
 func (s *Store) Stats() (st Stats, err error) {
 	ferr := s.view(func(v *statemachine.View) {
 		for slot := range ident.Slot(ident.SlotCount) {
@@ -355,10 +352,9 @@ const (
 
 var errGaveWay = fault.New(fault.Unavailable, "check mailbox store", "it is too busy: try again later")
 
-// Check reads the whole file while the store is in use, and compares it with its checksums. read is called
-// with the bytes of each read: it may wait, so that others come first, and an error of it ends the check.
-// Errors: Corrupt, and the store has failed then; Unavailable (closed, being restored, or too busy); those of
-// read.
+// Check verifies the whole store while it is in use. It calls read with the size of each read; read may block
+// to limit the rate, and its error ends the check. Errors: Corrupt (the store has then failed), Unavailable
+// (closed, being restored, or too busy), and those of read.
 func (s *Store) Check(read func(bytes int) error) (err error) {
 	for range checkTries {
 		if err = s.check(read); !errors.Is(err, errGaveWay) {
@@ -437,7 +433,7 @@ func orNil(e *fault.Error) error {
 	return e
 }
 
-// Close flushes, unless the store has failed, and closes the file, after the snapshots that are out.
+// Close flushes the store unless it has failed, waits for open snapshots, and closes the file.
 func (s *Store) Close() error { return s.close(s.failed.Load() == nil) }
 
 // Crash closes the file without a flush, as the end of the process would.

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Export returns a part of the rows that leave with a move of slots, and the position in the log that they
-// are of. Errors: Unavailable (this replica does not know of the move yet), Invalid (the cursor), Corrupt.
+// Export returns a batch of the rows of outgoing slots, and the log index that they reflect. Errors:
+// Unavailable (this replica does not know of the move yet), Invalid (the cursor), Corrupt.
 func (s *Store) Export(move uint64, cursor []byte) (p statemachine.Portion, index uint64, err error) {
 	var refused *fault.Error
 	if err := s.view(func(v *statemachine.View) {
@@ -21,7 +21,7 @@ func (s *Store) Export(move uint64, cursor []byte) (p statemachine.Portion, inde
 	return p, index, orNil(refused)
 }
 
-// Imported returns how far the slots that come to the swarm are. Errors: Corrupt.
+// Imported returns the progress of the last import. Errors: Corrupt.
 func (s *Store) Imported() (i statemachine.Imported, err error) {
 	if ferr := s.view(func(v *statemachine.View) { i = v.Imported() }); ferr != nil {
 		return i, ferr
@@ -29,13 +29,13 @@ func (s *Store) Imported() (i statemachine.Imported, err error) {
 	return i, nil
 }
 
-// Untidy reports whether a Tidy of these slots has something to do.
+// Untidy reports whether Tidy has rows of these slots to remove.
 func (s *Store) Untidy(first, last ident.Slot) (left bool) {
 	return s.view(func(v *statemachine.View) { left = v.Untidy(first, last) }) == nil && left
 }
 
-// MoveDigest sums up all rows of the slots that move, and their bytes: both swarms have the same while these
-// rest. Errors: Corrupt, Unavailable (another step of the move came meanwhile).
+// MoveDigest returns the digest and size of all rows of the moving slots. Both swarms have the same result
+// while the slots are frozen. Errors: Corrupt, Unavailable (the move has advanced).
 func (s *Store) MoveDigest(number uint64) (sum [32]byte, bytes uint64, err error) {
 	h := sha256.New()
 	for cursor := []byte{}; cursor != nil; {

@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 )
 
-// Signatures verifies requests before they are in the log, and remembers them until they are applied, so that
-// a replica pays for each signature once. The zero value is ready; it may be used concurrently.
+// Signatures verifies requests before they enter the log and caches the result until they are applied, so
+// that a replica verifies each signature once. The zero value is ready, and safe for concurrent use.
 type Signatures struct {
 	mu sync.Mutex
 	// Commands without their stamps, cut by apart. When the younger ones have grown to signaturesKept the

@@ -44,8 +44,8 @@ type Snapshot struct {
 	err   error
 }
 
-// Snapshot freezes the current state for Persist. The state is brought to the disk beside the entries that
-// follow, and Persist waits for that. It must be released, and is called as ApplyBatch is.
+// Snapshot captures the current state for Persist, which waits until that state has been flushed. Call it on
+// the goroutine of ApplyBatch, and release the result.
 func (s *Store) Snapshot() (*Snapshot, error) {
 	if err := s.failed.Load(); err != nil {
 		return nil, err

@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Audit reads every row and checks that they agree: counts and bytes of mailboxes and namespaces, digests of
-// slots, and one way from each envelope, hash and due row to the others. Errors: Corrupt.
+// Audit reads every row and checks the tables against each other: the counters of mailboxes and namespaces,
+// the digests of slots, and the links between envelope, hash and expiry rows. Errors: Corrupt.
 func Audit(r Reader) error {
 	a := &audit{v: NewView(r), boxes: make(map[owner]*mailbox), slots: make(map[ident.Slot]*SlotState)}
 	for _, step := range []func() error{a.mailboxes, a.mails, a.dups, a.dues, a.keys, a.groups, a.sums} {

@@ -9,26 +9,26 @@ import (
 )
 
 const (
-	// MaxSkew is how far a stamp may be ahead of the clock of a replica that is to append it, milliseconds.
-	// One that was away gets stamps that are older by right.
+	// MaxSkew is how far, in milliseconds, a stamp may be ahead of the appending replica's clock. Older
+	// stamps are legitimate for a replica that is catching up.
 	MaxSkew = 60_000
 	// maxStep is how far a stamp may lie before the one that came before it: two leaders may be off by
 	// MaxSkew each, and by what honest clocks differ.
 	maxStep = 2*MaxSkew + 60_000
 )
 
-// StampedAt returns the instant that the leader put on a command.
+// StampedAt returns the leader's timestamp on a command.
 func (s Stamp) StampedAt() unixms.Time { return s.Time }
 
-// Says reports whether c and o configure a swarm alike.
+// Says reports whether c and o describe the same configuration.
 func (c *Config) Says(o *Config) bool {
 	return c.Slots == o.Slots && c.QuotaBytes == o.QuotaBytes && c.StampDifficulty == o.StampDifficulty &&
 		c.Replicas == o.Replicas && c.Move == o.Move
 }
 
-// CheckTime says whether a command's stamp is one that an honest leader gives. now is the replica's own clock
-// and latest the newest stamp that it knows, both Unix milliseconds; recent says that the replica was not
-// away, so that the command was made just now. Errors: Denied.
+// CheckTime checks that an honest leader could have given a command its stamp. now is the replica's clock and
+// latest the newest stamp that it has seen. recent is set if the replica has been following the leader, so
+// that the command must be new. Errors: Denied.
 func CheckTime(c Command, now, latest unixms.Time, recent bool) error {
 	_, stamp := c.command()
 	refuse := func(format string, args ...any) error {
@@ -50,9 +50,9 @@ func CheckTime(c Command, now, latest unixms.Time, recent bool) error {
 	return nil
 }
 
-// Check decodes a command, and refuses a request that no state lets pass: one whose signature does not
-// verify, or that has none and does nothing for which none is wanted. signed says that there was a signature.
-// Errors: Invalid, Unauthenticated.
+// Check decodes a command and rejects a request that is invalid in every state: its signature does not
+// verify, or it lacks one that is required. signed reports whether there was a signature. Errors: Invalid,
+// Unauthenticated.
 func Check(p []byte) (c Command, signed bool, err error) {
 	if isLegacy(p) { // their leaders appended requests unchecked, and Apply verifies them
 		old, err := decodeLegacy(p)
@@ -79,10 +79,10 @@ func Check(p []byte) (c Command, signed bool, err error) {
 	return c, true, nil
 }
 
-// Unstamped returns what an encoded command holds behind its stamp.
+// Unstamped returns the part of an encoded command after its stamp.
 func Unstamped(p []byte) []byte { return p[min(len(p), 1+1+8+8):] }
 
-// Authenticate says why the signature of a request counts for nothing in this state; nil: it does count.
+// Authenticate returns nil if a request's signature is valid in this state.
 func (v *View) Authenticate(in *Ingress, r *envelope.Request) *fault.Error {
 	change, err := r.AuthorityChange()
 	if err != nil {

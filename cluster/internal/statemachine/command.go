@@ -24,11 +24,11 @@ const (
 	kindReplay  commandKind = 7
 )
 
-// Stamp is what a swarm's leader puts on a command that it proposes.
+// Stamp is the timestamp that a swarm's leader puts on a command.
 //
-// Time and Clock are the same as long as all clocks are right. What they differ for: that a clock was wrong
-// for a while must neither end mail early nor, once it is right again, have anybody refused. So mail ends by
-// the swarm's clock, which never goes back and waits where it is too far on; all else goes by Time.
+// Time and Clock are equal while all clocks are right. They are separate so that a clock that was wrong for a
+// while neither expires mail early nor causes rejections once it is corrected. Mail expires by Clock, which
+// never goes back and pauses when it is ahead. Everything else uses Time.
 type Stamp struct {
 	Time  unixms.Time // when it did so: requests are judged by it, and envelopes dated
 	Clock unixms.Time // what the swarm's clock becomes, unless it is past that; not after Time
@@ -41,7 +41,7 @@ type Command interface {
 	body(b *cryptobyte.Builder)
 }
 
-// Ingress is a client's request or subscription with the place where it came in, which its signature covers.
+// Ingress is a client's request or subscription together with its point of entry, which its signature covers.
 type Ingress struct {
 	Node   ident.NodeID // the replica that the client spoke to
 	Tag    [32]byte     // of the circuit
@@ -57,14 +57,15 @@ type Request struct {
 	Ingress
 }
 
-// Expire removes what expired up to an instant (and not past the clock): at most Max envelopes and leftovers.
+// Expire removes at most Max envelopes and other rows that expired by a given time, or by the clock if that
+// is earlier.
 type Expire struct {
 	Stamp
 	UpTo unixms.Time
 	Max  uint32
 }
 
-// Config is what the directory decided for this swarm. One with a Number not above the last is ignored.
+// Config is the swarm's configuration from the directory. It is ignored unless its Number is above the last.
 type Config struct {
 	Stamp
 	Number           uint64

@@ -1,11 +1,10 @@
-// Package statemachine is what a swarm replicates: mailboxes, and what every command does to them.
+// Package statemachine implements the replicated state of a swarm: its mailboxes and the effect of each
+// command.
 //
-// A replica decodes the commands of each committed Raft entry with DecodeCommand and runs them through Apply,
-// which reads and writes ordered tables in one storage transaction (Tx). Requests that change nothing go to
-// Read on any replica, subscriptions through VerifySubscribe and ReadAfter. cluster/internal/mailstore
-// provides the transaction, durability and snapshots.
+// A replica passes the commands of each committed Raft entry to Apply, which reads and writes ordered tables
+// in one transaction (Tx). Any replica can serve read-only requests with Read, and subscriptions with
+// VerifySubscribe and ReadAfter. Package mailstore provides the transactions, durability and snapshots.
 //
-// The package is pure: equal tables and equal commands give equal tables and results on every replica,
-// whatever its wall clock. Time comes with the commands (Stamp), signatures are checked here again on every
-// replica, and nothing depends on map order. Layouts: docs/formats.md, sections 3 and 8.
+// The package is deterministic: time comes only from the commands (Stamp), every replica verifies signatures,
+// and nothing depends on map order. Layouts: docs/formats.md, sections 3 and 8.
 package statemachine

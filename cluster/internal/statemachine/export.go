@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Portion is a part of the rows of a move.
+// Portion is a batch of the rows of a move.
 type Portion struct {
 	Rows   []byte
 	Cursor []byte // where the next one begins
@@ -29,7 +29,7 @@ const (
 	changing byte = 1
 )
 
-// Export returns the rows of the slots that leave with a move, from a cursor on; none: from the beginning.
+// Export returns rows of the outgoing slots, starting at a cursor or, if that is empty, at the beginning.
 // Errors: Unavailable (this replica does not know of the move), Invalid.
 func (v *View) Export(move uint64, cursor []byte) (Portion, *fault.Error) {
 	m := &v.config.Move
@@ -58,8 +58,8 @@ func errCursor() *fault.Error {
 	return fault.New(fault.Invalid, "export slots", "the cursor is malformed")
 }
 
-// Scan returns rows of the slots that move, in order, from a cursor on, and the next cursor; nil: that was
-// all. Swarms with the same rows return the same bytes in all.
+// Scan returns rows of the moving slots in order, starting at a cursor, and the next cursor, which is nil at
+// the end. Swarms with the same rows return the same sequence of bytes.
 func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
 	own, table, key := slotKey(v.config.Move.First), 0, []byte(nil)
 	if len(cursor) > 0 {
@@ -197,5 +197,5 @@ func (m *Machine) noteChange(t Table, key []byte) {
 	m.tx.Tx.Put(TableState, keyChange, number)
 }
 
-// Scanned reports whether a cursor of Export lies behind the rows in order: only changes come after it.
+// Scanned reports whether an Export cursor has passed all rows, so that only changes follow.
 func Scanned(cursor []byte) bool { return len(cursor) > 0 && cursor[0] == changing }

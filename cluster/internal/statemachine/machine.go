@@ -19,7 +19,7 @@ var (
 	keyFloor  = []byte("floor")
 )
 
-// View is the state as a reader sees it. It is good for one transaction.
+// View is a read-only view of the state, valid for one transaction.
 type View struct {
 	r      Reader
 	clock  unixms.Time // mail ends by it; it never goes back
@@ -136,7 +136,7 @@ func (v *View) dup(o owner, h shortHash) (dup, bool) {
 	return d, ok
 }
 
-// Slot returns what the envelopes of a slot add up to.
+// Slot returns the digest and counters of a slot.
 func (v *View) Slot(s ident.Slot) SlotState {
 	p := v.r.Get(TableSlot, slotKey(s))
 	if p == nil {
@@ -158,7 +158,7 @@ func (v *View) Mailbox(m ident.MailboxID) (Mailbox, bool) {
 	return Mailbox{Authority: box.authority, Head: box.next - 1, CertsHead: box.certsHead()}, true
 }
 
-// NextDue returns the instant of the first row that Expire would take; false: there is none.
+// NextDue returns the time of the first row that Expire would remove, or false if there is none.
 func (v *View) NextDue() (unixms.Time, bool) {
 	k, _ := v.r.Next(TableDue, nil)
 	if len(k) != 8+ownerSize+8 {
@@ -183,8 +183,8 @@ func New(tx Tx) *Machine {
 	return m
 }
 
-// Apply runs one encoded command. Every replica gets the same Result and the same tables. verified says that
-// the command passed Check here before: its signature is not verified again.
+// Apply applies one encoded command. Every replica gets the same Result and the same tables. If verified is
+// set, the command has passed Check and its signature is not verified again.
 func (m *Machine) Apply(p []byte, verified bool) Result {
 	if isLegacy(p) {
 		return m.applyLegacy(p)

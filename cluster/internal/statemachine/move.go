@@ -22,7 +22,7 @@ import (
 // The swarm that gets the slots asks the other one for Portions: first all rows in order, then those that
 // changed meanwhile. Rows travel without the number that their mailbox has as an owner.
 
-// Move says which slots come to the swarm or leave it.
+// Move describes the slots that are entering or leaving the swarm.
 type Move struct {
 	ID          uint64 // of the move; 0: none
 	Number      uint64 // rises with each of its steps
@@ -57,7 +57,7 @@ func (m *Move) read(s *cryptobyte.String) bool {
 // resting reports whether slots rest: the rows of both swarms have to be the same.
 func (c *Config) resting() bool { return c.Move.ID != 0 && !c.Slots.Has(c.Move.First) }
 
-// Import brings rows of a move into the swarm that gets its slots.
+// Import stores rows of a move in the destination swarm.
 type Import struct {
 	Stamp
 	Move   uint64 // its ID
@@ -67,7 +67,7 @@ type Import struct {
 	Rows   []byte
 }
 
-// Tidy removes what is left of slots that the swarm does not have: at most Max rows.
+// Tidy removes at most Max leftover rows of slots that the swarm does not own.
 type Tidy struct {
 	Stamp
 	First, Last ident.Slot
@@ -96,13 +96,13 @@ func (c *Tidy) body(b *cryptobyte.Builder) {
 	b.AddUint32(c.Max)
 }
 
-// Imported is how far a swarm is with the slots that come to it.
+// Imported is the progress of an import.
 type Imported struct {
 	Move, Source, Done uint64 // as in the last Import
 	Cursor             []byte
 }
 
-// Imported returns how far the last import is.
+// Imported returns the progress of the last import.
 func (v *View) Imported() (i Imported) {
 	if p := v.r.Get(TableState, keyImport); len(p) >= 24 {
 		i = Imported{binary.BigEndian.Uint64(p), binary.BigEndian.Uint64(p[8:]),

@@ -31,8 +31,8 @@ func (p party) reached(box *mailbox, namespaces []envelope.Namespace) (seq envel
 	return seq
 }
 
-// Read answers a read-only request outside of the log, on any replica. behind: the replica has not applied
-// r.MinSeq of the mailbox yet, and the answer is Unavailable. Envelope bodies alias what the reader returned.
+// Read answers a read-only request on any replica, without the log. If the replica has not applied r.MinSeq
+// yet, behind is true and the answer is Unavailable. Envelope bodies alias the Reader's memory.
 func (v *View) Read(in *Ingress, r *envelope.Request) (resp *envelope.Response, behind bool) {
 	if err := v.owns(r.Mailbox); err != nil {
 		return v.refuse(nil, err).Response, false

@@ -14,10 +14,10 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// LabelDigest opens what a slot's digest is made of.
+// LabelDigest is the domain separator of slot digests.
 const LabelDigest = "starling/v1/slot-digest\x00"
 
-// EntryOverhead is what an envelope counts for in a mailbox's quota beside its body.
+// EntryOverhead is the quota that an envelope uses in addition to its body.
 const EntryOverhead = 64
 
 // maxHeads bounds the namespaces that one mailbox has ever stored to.
@@ -250,7 +250,7 @@ func decodeDup(p []byte) (d dup, ok bool) {
 	return d, true
 }
 
-// SlotState is what a replica's envelopes of one slot add up to: equal on every replica at the same index.
+// SlotState is the digest and the counters of one slot. It is equal on all replicas at the same index.
 type SlotState struct {
 	Digest    [32]byte // exclusive or over the envelopes
 	Count     uint64   // envelopes

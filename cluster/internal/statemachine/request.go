@@ -6,10 +6,9 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// SignedFor is how long after its signature a request may still be proposed, milliseconds. The ingress
-// replica is stricter (60 s); this bound is what a replica that replays old requests meets. It looks at the
-// time that the leader put on the command, which its followers have checked, and never at the swarm's clock:
-// that may have run ahead while a clock was wrong, and nobody is refused for it.
+// SignedFor is how long after its signature a request may be proposed, in milliseconds. The receiving replica
+// is stricter (60 s); this bound stops a replica that replays old requests. It applies to the leader's
+// timestamp, which followers have checked, and not to the swarm's clock, which may have run ahead.
 const SignedFor = 10 * 60_000
 
 // signer says whose signature a request carries.

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Result is what one command gave.
+// Result is the outcome of one command.
 type Result struct {
 	Response *envelope.Response // Request: the answer; never nil for one
 	Events   []Event            // what subscribers learn, in order
@@ -33,14 +33,14 @@ type Event struct {
 	Authority [32]byte          // AuthorityChanged: the new key
 }
 
-// Page is what ReadAfter found.
+// Page is the result of ReadAfter.
 type Page struct {
 	Envelopes []envelope.Envelope
 	Seq       envelope.Seq // last sequence number looked at: the next cursor
 	More      bool         // there is more after Seq
 }
 
-// Mailbox is what a replica knows of a mailbox.
+// Mailbox summarizes a mailbox on one replica.
 type Mailbox struct {
 	Authority [32]byte
 	Head      envelope.Seq // last sequence number given

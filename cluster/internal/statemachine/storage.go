@@ -40,10 +40,10 @@ type Reader interface {
 	Get(t Table, key []byte) []byte
 	// Next returns the first row whose key is not below from; a nil key: there is none.
 	Next(t Table, from []byte) (key, value []byte)
-	// NextIn is Next among the keys with a prefix: the row behind them, which may be large, is not read.
+	// NextIn is Next restricted to a prefix. It does not read the following row, which may be large.
 	NextIn(t Table, prefix, from []byte) (key, value []byte)
-	// Fail marks the transaction as having met damage: its results are thrown away. A reader that fails by
-	// itself answers as if rows were absent.
+	// Fail marks the transaction as damaged, so that its results are discarded. A Reader that has failed
+	// behaves as if rows were absent.
 	Fail(err error)
 }
 
@@ -51,7 +51,8 @@ type Reader interface {
 type Tx interface {
 	Reader
 	Put(t Table, key, value []byte)
-	// Insert is Put under a key that has no row, as one with a new sequence number: none is looked for.
+	// Insert is Put for a key that is known to be new, such as one with a new sequence number. It skips the
+	// lookup.
 	Insert(t Table, key, value []byte)
 	Delete(t Table, key []byte)
 }
