@@ -154,7 +154,7 @@ func (k *keyring) rotate(now time.Time, inUse uint32) error {
 	if !dirty {
 		if current != k.current { // back to a period that has its keys: the time was wrong
 			k.current = current
-			k.tell()
+			k.notifyChanged()
 		}
 		return nil
 	}
@@ -170,12 +170,12 @@ func (k *keyring) rotate(now time.Time, inUse uint32) error {
 		return fault.Wrap(fault.Internal, "write onion keys", err)
 	}
 	k.keys, k.current = keys, current
-	k.tell()
+	k.notifyChanged()
 	return nil
 }
 
-// tell says that there are other keys to publish.
-func (k *keyring) tell() {
+// notifyChanged signals that there are new keys to publish.
+func (k *keyring) notifyChanged() {
 	select {
 	case k.changed <- struct{}{}:
 	default:

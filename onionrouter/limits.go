@@ -199,8 +199,8 @@ func newCredit(n int) *credit {
 	return c
 }
 
-// take draws one, waiting until there is one.
-func (c *credit) take(ctx context.Context) error {
+// acquire takes one credit, and waits for it if necessary.
+func (c *credit) acquire(ctx context.Context) error {
 	select {
 	case <-c.more:
 	case <-ctx.Done():

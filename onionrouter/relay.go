@@ -24,14 +24,14 @@ func (c *circuit) relay(cr *onion.Create, forward chan<- func(cellstream.Frame) 
 		_ = c.created(cellstream.Get(onion.CellSize), onion.StatusExtendFail)
 		return
 	}
-	forward <- func(f cellstream.Frame) bool { return c.onward(f, next) }
+	forward <- func(f cellstream.Frame) bool { return c.relayFromClient(f, next) }
 	// A Send that a client does not take ends with the stream, and that when this returns.
-	c.r.running.Go(func() { c.home(next) })
+	c.r.running.Go(func() { c.relayToClient(next) })
 	<-c.ctx.Done()
 }
 
-// home moves cells towards the client, until one of the two links ends.
-func (c *circuit) home(next cellstream.Stream) {
+// relayToClient moves cells towards the client, until one of the two links ends.
+func (c *circuit) relayToClient(next cellstream.Stream) {
 	defer c.cancel()
 	for {
 		f, err := next.Recv()
@@ -59,8 +59,8 @@ func (c *circuit) backward(f cellstream.Frame) error {
 	return c.send(f)
 }
 
-// onward handles one cell from the client's side; false ends the circuit.
-func (c *circuit) onward(f cellstream.Frame, next cellstream.Stream) bool {
+// relayFromClient handles one cell from the client's side; false ends the circuit.
+func (c *circuit) relayFromClient(f cellstream.Frame, next cellstream.Stream) bool {
 	mine, err := c.hop.Forward(*f)
 	if err != nil {
 		cellstream.Put(f)

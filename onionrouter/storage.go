@@ -249,7 +249,7 @@ func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 func (e *storageEnd) subscribe(ctx context.Context, s *inbound, m onion.Received) {
 	var lost error // of our own link: not the storage's
 	err := e.c.r.cfg.Storage.Subscribe(ctx, e.tag, m.Body, func(seq envelope.Seq, env []byte) error {
-		if err := s.window.take(ctx); err != nil {
+		if err := s.window.acquire(ctx); err != nil {
 			return err
 		}
 		s.mu.Lock()
@@ -316,7 +316,7 @@ func (e *storageEnd) finish(stream uint16, f *fault.Error) error {
 func (e *storageEnd) send(m *onion.Message, credit *credit) error {
 	for m.Left() > 0 {
 		if credit != nil {
-			if err := credit.take(e.c.ctx); err != nil {
+			if err := credit.acquire(e.c.ctx); err != nil {
 				return err
 			}
 		}

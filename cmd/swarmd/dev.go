@@ -96,7 +96,7 @@ func (a *app) dev(cmd *cobra.Command, o devOptions) (err error) {
 		return cli.Fail("make context "+devContext, err)
 	}
 	defer forget()
-	all := people{home: a.sessionctlHome(), clusterFile: path}
+	all := devUsers{home: a.sessionctlHome(), clusterFile: path}
 	if o.dataDir == "" {
 		defer func() {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(cmd.Context()), devStart)

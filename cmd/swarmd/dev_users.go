@@ -13,15 +13,15 @@ import (
 	"github.com/starling-swarm/starling/internal/plain"
 )
 
-// people makes accounts in sessionctl's profiles, who know each other by the names of these. It has
-// sessionctl do it, so that a node's daemon has no client in it.
-type people struct {
+// devUsers creates sessionctl profiles whose accounts know each other by the profiles' names. It runs
+// sessionctl, so that swarmd need not link the client.
+type devUsers struct {
 	home, clusterFile string
 	made              []string // profiles that were not there before
 }
 
 // make gives each profile an account, unless it has one in this cluster.
-func (p *people) make(ctx context.Context, names []string) error {
+func (p *devUsers) make(ctx context.Context, names []string) error {
 	ids := map[string]string{}
 	for _, name := range names {
 		var a struct {
@@ -50,7 +50,7 @@ func (p *people) make(ctx context.Context, names []string) error {
 }
 
 // remove takes the accounts away that make made, but for those that a command has open.
-func (p *people) remove(ctx context.Context) error {
+func (p *devUsers) remove(ctx context.Context) error {
 	var failed []error
 	for _, name := range p.made {
 		failed = append(failed, p.ask(ctx, name, nil, "profile", "remove", "--yes", "--timeout", "1s"))
@@ -59,7 +59,7 @@ func (p *people) remove(ctx context.Context) error {
 }
 
 // ask has sessionctl do something in a profile, and reads its answer.
-func (p *people) ask(ctx context.Context, profile string, answer any, args ...string) error {
+func (p *devUsers) ask(ctx context.Context, profile string, answer any, args ...string) error {
 	line := cli.Typed("sessionctl")
 	args = append([]string{"--json", "--home", p.home, "--cluster", p.clusterFile, "-p", profile}, args...)
 	for _, arg := range args {

@@ -81,7 +81,7 @@ func (a *app) limitSet() *cobra.Command {
 func (v *orderVerb) limits(s *node.Status, args []string) (p directory.Params, err error) {
 	for _, l := range directory.Limits {
 		if err := l.Set(&p, s.Limits[l.Name]); err != nil {
-			return p, cli.Fail("read the limits", err, v.typed("status"))
+			return p, cli.Fail("read the limits", err, v.commandLine("status"))
 		}
 	}
 	for _, arg := range args {

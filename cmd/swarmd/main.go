@@ -16,7 +16,7 @@ import (
 func main() {
 	// Not for commands that end at once.
 	if slices.Contains(os.Args, "run") || slices.Contains(os.Args, "dev") {
-		oversleep()
+		raiseTimerSlack()
 	}
 	os.Exit(run(os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr))
 }

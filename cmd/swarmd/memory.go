@@ -16,8 +16,8 @@ const garbage = 32 << 20
 // gcPercent returns how much garbage may gather, in percent of the bytes in use.
 func gcPercent(used uint64) int { return int(min(max(garbage*100/max(used, 1), 25), 100)) }
 
-// boundGarbage keeps to gcPercent until ctx ends, unless GOGC says otherwise.
-func boundGarbage(ctx context.Context) {
+// tuneGC applies gcPercent until ctx ends, unless GOGC is set.
+func tuneGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}

@@ -95,12 +95,13 @@ func (a *app) nodeOrder(o nodeOrder) *cobra.Command {
 		Example: "  swarmd node " + strings.Replace(o.use, "NODE", "node-3", 1) +
 			" --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := v.give(cmd, o.verb, args)
+			id, err := v.orderNode(cmd, o.verb, args)
 			if err != nil || v.dryRun {
 				return err
 			}
 			if detach || !o.moves {
-				fmt.Fprintf(cmd.OutOrStdout(), "order accepted; see %s\n", v.typed("node show "+id.Short()))
+				fmt.Fprintf(cmd.OutOrStdout(), "order accepted; see %s\n",
+					v.commandLine("node show "+id.Short()))
 				return nil
 			}
 			return v.follow(cmd, o, id)
@@ -113,13 +114,14 @@ func (a *app) nodeOrder(o nodeOrder) *cobra.Command {
 	return c
 }
 
-// typed is a command as it is typed to ask the same node.
-func (v *orderVerb) typed(verb string) string {
+// commandLine returns a swarmd command with the flags that select the same node.
+func (v *orderVerb) commandLine(verb string) string {
 	return strings.TrimSpace(cli.Typed("swarmd") + " " + verb + " " + v.t.String())
 }
 
-// give orders something about the node that args names, or with --dry-run prints what that would move.
-func (v *orderVerb) give(cmd *cobra.Command, verb cluster.Verb, args []string) (id ident.NodeID, err error) {
+// orderNode submits an order about the node in args. With --dry-run it prints what would move.
+func (v *orderVerb) orderNode(cmd *cobra.Command, verb cluster.Verb, args []string) (id ident.NodeID,
+	err error) {
 	s, err := v.a.ask(cmd.Context(), v.t)
 	if err != nil {
 		return id, err
@@ -129,7 +131,7 @@ func (v *orderVerb) give(cmd *cobra.Command, verb cluster.Verb, args []string) (
 		return id, err
 	}
 	if v.dryRun {
-		return ids[0], v.foresee(cmd, s, verb, ids[0])
+		return ids[0], v.printPlan(cmd, s, verb, ids[0])
 	}
 	return ids[0], v.order(cmd.Context(), cluster.Order{Verb: verb, Node: ids[0]})
 }
@@ -151,8 +153,8 @@ func (v *orderVerb) order(ctx context.Context, o cluster.Order) error {
 	return nil
 }
 
-// foresee prints what an order would move.
-func (v *orderVerb) foresee(cmd *cobra.Command, s *node.Status, verb cluster.Verb, id ident.NodeID) error {
+// printPlan prints what an order would move.
+func (v *orderVerb) printPlan(cmd *cobra.Command, s *node.Status, verb cluster.Verb, id ident.NodeID) error {
 	admin, err := v.a.admin(v.t)
 	if err != nil {
 		return err
@@ -210,13 +212,13 @@ func (v *orderVerb) follow(cmd *cobra.Command, o nodeOrder, id ident.NodeID) err
 			case left == 0 && slices.Contains(n.Roles, "directory") && time.Since(began) > heirsWithin:
 				return &cli.Error{What: nameOf(s, n.ID) + " has no replicas left, but stays because it " +
 					"signs the directory",
-					Exit: cli.ExitFailed, Code: "NET-105", Try: []string{v.typed("signer list") +
+					Exit: cli.ExitFailed, Code: "NET-105", Try: []string{v.commandLine("signer list") +
 						"   # then replace it there"}}
 			case len(moves) == 0 && left > 0 && len(s.Moves) == 0 && stuckIn(s, id):
 				return &cli.Error{What: fmt.Sprintf("%d replicas of %s wait: no other node can take them",
 					left, nameOf(s,
 						n.ID)), Exit: cli.ExitFailed, Code: "NET-106",
-					Try: []string{v.typed("join-token create")}}
+					Try: []string{v.commandLine("join-token create")}}
 			case text != shown && text != "":
 				fmt.Fprintln(cmd.ErrOrStderr(), text)
 				shown = text
@@ -273,7 +275,7 @@ which joins with its own key. Replicas that no other node can take wait for the 
 			"./home/node-1/swarmd.yaml",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := v.give(cmd, cluster.Remove, args); err != nil || v.dryRun {
+			if _, err := v.orderNode(cmd, cluster.Remove, args); err != nil || v.dryRun {
 				return err
 			}
 			return v.invite(cmd, 1, cluster.MaxTicketLife, false)

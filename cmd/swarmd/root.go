@@ -48,14 +48,14 @@ both the client and the mailbox.`,
 		a.faultCommand())
 	add("repair", a.tokenCommand(), a.limitCommand(), a.signerCommand(), a.recoverCommand())
 	add("", cli.ManCommand("8"), cli.VersionCommand())
-	explainSilence(root)
+	explainNoAnswer(root)
 	return root
 }
 
-// explainSilence makes all verbs that ask a node say the same when there is none.
-func explainSilence(c *cobra.Command) {
+// explainNoAnswer gives all commands that query a node the same error when none answers.
+func explainNoAnswer(c *cobra.Command) {
 	for _, sub := range c.Commands() {
-		explainSilence(sub)
+		explainNoAnswer(sub)
 	}
 	run := c.RunE
 	if run == nil || c.Flags().Lookup("admin") == nil {

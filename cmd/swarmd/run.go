@@ -63,7 +63,7 @@ stderr. SIGHUP reloads log.level.`,
 		defer stop()
 		ctx, end := context.WithCancel(cmd.Context())
 		var beside sync.WaitGroup
-		beside.Go(func() { boundGarbage(ctx) })
+		beside.Go(func() { tuneGC(ctx) })
 		defer beside.Wait()
 		defer end()
 		return runError(cfg, n.Run(cmd.Context()))

@@ -148,7 +148,7 @@ func (a *app) signerList() *cobra.Command {
 					names(status,
 						p.Signers))
 			}
-			if command := ifGone(status, s); command != "" {
+			if command := replaceHint(status, s); command != "" {
 				fmt.Fprintf(cmd.ErrOrStderr(), "if a signer that does not answer is permanently lost: %s\n",
 					command)
 			}
@@ -159,20 +159,20 @@ func (a *app) signerList() *cobra.Command {
 	return c
 }
 
-// ifGone returns what to type if the signers that do not answer are gone for good; "" if all answer.
-func ifGone(status *node.Status, s *node.Signers) string {
+// replaceHint returns the command that replaces unreachable signers, or "" if all answer.
+func replaceHint(status *node.Status, s *node.Signers) string {
 	i := slices.IndexFunc(s.Signers, func(id ident.NodeID) bool { return !nodeOf(status, id).Reachable })
 	switch {
 	case i < 0:
 		return ""
-	case leads(status):
+	case hasLeader(status):
 		return "swarmd signer replace " + s.Signers[i].Short() + " NEW"
 	}
 	return "swarmd recover-directory"
 }
 
-// leads reports whether the directory has a leader, who can carry out changes.
-func leads(s *node.Status) bool {
+// hasLeader reports whether the directory has a leader.
+func hasLeader(s *node.Status) bool {
 	return slices.ContainsFunc(s.Swarms, func(w node.SwarmStatus) bool { return w.ID == 0 && w.Leader != "" })
 }
 
@@ -233,7 +233,7 @@ func (v *signerVerb) run(cmd *cobra.Command, s *node.Status, c node.SignerChange
 	if err != nil {
 		return cli.Fail("change the signers", err, strings.TrimSpace("swarmd signer list "+v.t.String()))
 	}
-	if away := v.away(s, next); away > len(next.Signers)-int(next.T) {
+	if away := v.countUnreachable(s, next); away > len(next.Signers)-int(next.T) {
 		return &cli.Error{What: "change the signers", Exit: cli.ExitFailed, Code: "NET-104", Cause: fault.New(
 			fault.Unavailable, "", "%d of %d new signers do not answer, and %d must sign", away,
 			len(next.Signers), next.T),
@@ -261,8 +261,8 @@ func (v *signerVerb) run(cmd *cobra.Command, s *node.Status, c node.SignerChange
 	return v.wait(cmd, next)
 }
 
-// away counts the new signers that do not answer.
-func (v *signerVerb) away(s *node.Status, set *directory.SignerSet) (n int) {
+// countUnreachable counts the new signers that do not answer.
+func (v *signerVerb) countUnreachable(s *node.Status, set *directory.SignerSet) (n int) {
 	for _, id := range set.Nodes() {
 		if !nodeOf(s, id).Reachable {
 			n++
@@ -337,7 +337,7 @@ only unreachable stop signing when they learn of the recovery.`,
 			if err != nil {
 				return err
 			}
-			if leads(s) {
+			if hasLeader(s) {
 				return cli.Fail("recover the directory", errLeads, strings.TrimSpace("swarmd signer list "+
 					v.t.String()))
 			}

@@ -2,5 +2,5 @@
 
 package main
 
-// oversleep has nothing to set here.
-func oversleep() {}
+// raiseTimerSlack has nothing to set here.
+func raiseTimerSlack() {}

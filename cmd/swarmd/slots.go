@@ -161,7 +161,7 @@ func (a *app) slotCommand(use, short, long, example string, args int,
 				return err
 			}
 			if detach {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "order accepted; see %s\n", v.typed("status"))
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "order accepted; see %s\n", v.commandLine("status"))
 				return err
 			}
 			return v.followSlots(cmd, o)
@@ -195,7 +195,7 @@ func (v *orderVerb) followSlots(cmd *cobra.Command, o slotOrder) error {
 		case time.Since(still) > orderSeen:
 			return &cli.Error{What: "the slots did not move: the move was halted, or the swarms' copies " +
 				"differ",
-				Exit: cli.ExitFailed, Code: "NET-108", Try: []string{v.typed("status")}}
+				Exit: cli.ExitFailed, Code: "NET-108", Try: []string{v.commandLine("status")}}
 		}
 		select {
 		case <-time.After(500 * time.Millisecond):

@@ -46,7 +46,7 @@ func (a *app) admin(t target) (*node.Admin, error) {
 	case a.configFile(t.file) == "":
 		return nil, &cli.Error{What: "no node specified", Cause: errNoNode, Code: "CFG-102",
 			Exit: cli.ExitUsage,
-			Try:  aNode()}
+			Try:  findNodeHint()}
 	}
 	loaded, err := a.load(t.file, nil)
 	if err != nil {
@@ -55,8 +55,9 @@ func (a *app) admin(t target) (*node.Admin, error) {
 	return node.DialAdmin(loaded.Config.AdminSocket), nil
 }
 
-// aNode says how to ask a node whose configuration lies below this directory, or how to start one.
-func aNode() []string {
+// findNodeHint suggests how to query a node whose configuration is below the current directory, or how to
+// start one.
+func findNodeHint() []string {
 	for _, pattern := range []string{"*/swarmd.yaml", "*/*/swarmd.yaml"} {
 		if found, _ := filepath.Glob(pattern); len(found) > 0 {
 			return []string{"swarmd status --config " + plain.Arg(found[0])}

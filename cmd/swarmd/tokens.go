@@ -149,7 +149,7 @@ func (a *app) tokenRevoke() *cobra.Command {
 				fmt.Fprintln(cmd.OutOrStdout(), "revoked")
 				return nil
 			}
-			return cli.Fail("find join token "+args[0], fault.NotFound, v.typed("join-token list"))
+			return cli.Fail("find join token "+args[0], fault.NotFound, v.commandLine("join-token list"))
 		},
 	}
 	v.flags(c)

@@ -369,7 +369,7 @@ func (d *Directory) check() error {
 				return bad("swarm %s: replica %s is not a node", w.ID, id.Short())
 			}
 		}
-		if !d.movesWell(w) {
+		if !d.validReplicaMove(w) {
 			return bad("swarm %s: the move of a replica is malformed", w.ID)
 		}
 	}
@@ -389,14 +389,14 @@ func (d *Directory) check() error {
 	if n := len(d.Swarms); n > 0 && d.LastSwarm != 0 && d.LastSwarm <= d.Swarms[n-1].ID {
 		return bad("swarm %s was made last, and there is swarm %s", d.LastSwarm, d.Swarms[n-1].ID)
 	}
-	if m := d.Moving; m != nil && !d.slotsMoveWell(m) {
+	if m := d.Moving; m != nil && !d.validSlotMove(m) {
 		return bad("the move of slots %d to %d is malformed", m.First, m.Last)
 	}
 	return nil
 }
 
-// slotsMoveWell reports whether a move takes slots from the swarm that has them to another.
-func (d *Directory) slotsMoveWell(m *SlotMove) bool {
+// validSlotMove reports whether a move takes slots from their owner to another swarm.
+func (d *Directory) validSlotMove(m *SlotMove) bool {
 	if _, ok := d.Swarm(m.To); !ok || m.From == m.To || m.ID == 0 || m.Number < m.ID ||
 		m.Number > d.Version ||
 		m.First > m.Last || m.Last >= ident.SlotCount {
@@ -410,8 +410,8 @@ func (d *Directory) slotsMoveWell(m *SlotMove) bool {
 	return len(d.Slots) > 0
 }
 
-// movesWell reports whether what joins and leaves a swarm fits together.
-func (d *Directory) movesWell(w *Swarm) bool {
+// validReplicaMove reports whether a swarm's joining and leaving nodes are consistent.
+func (d *Directory) validReplicaMove(w *Swarm) bool {
 	for _, id := range []ident.NodeID{w.Joining, w.Leaving} {
 		if _, ok := d.Node(id); !ok && !id.IsZero() {
 			return false

@@ -150,7 +150,7 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 		return "", false, err
 	}
 	if j.Host == "" {
-		if j.Host, err = wayTo(j.Token.Link.Bootstrap[0].ClientAddrs); err != nil {
+		if j.Host, err = localAddrFor(j.Token.Link.Bootstrap[0].ClientAddrs); err != nil {
 			return "", false, err
 		}
 	}
@@ -251,8 +251,8 @@ func fetchClusterFile(ctx context.Context, link directory.Link) (*directory.Clus
 	return nil, fault.Wrap(fault.Unavailable, "fetch cluster file", last)
 }
 
-// wayTo returns the address from which this machine reaches others. Nothing is sent.
-func wayTo(addrs []string) (string, error) {
+// localAddrFor returns the address from which this machine reaches others. Nothing is sent.
+func localAddrFor(addrs []string) (string, error) {
 	var last error
 	for _, a := range addrs {
 		conn, err := net.Dial("udp", a)

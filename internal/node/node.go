@@ -190,12 +190,12 @@ func (n *Node) Run(ctx context.Context) error {
 		n.mu.Unlock()
 	}()
 	n.serve(end, p)
-	return n.whoWasIt(p.cluster, end.err())
+	return n.explainRejection(p.cluster, end.err())
 }
 
-// whoWasIt looks at why the cluster refuses a node that is configured as one of its founders. If it does not
-// know the key then this is another than the founder's.
-func (n *Node) whoWasIt(c *cluster.Node, err error) error {
+// explainRejection looks at why the cluster refuses a node that is configured as one of its founders. If it
+// does not know the key then this is another than the founder's.
+func (n *Node) explainRejection(c *cluster.Node, err error) error {
 	if !errors.Is(err, fault.Unauthenticated) || n.cfg.BootstrapExpect == 0 || !n.ticket.IsZero() {
 		return err
 	}

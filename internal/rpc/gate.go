@@ -76,7 +76,7 @@ func (g gate) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		return nil, ToStatus(err)
 	}
 	resp, err := handle(ctx, req)
-	return resp, g.told(info.FullMethod, err)
+	return resp, g.publicError(info.FullMethod, err)
 }
 
 func (g gate) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo,
@@ -84,12 +84,11 @@ func (g gate) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo,
 	if err := g.allow(ss.Context(), info.FullMethod); err != nil {
 		return ToStatus(err)
 	}
-	return g.told(info.FullMethod, handle(srv, ss))
+	return g.publicError(info.FullMethod, handle(srv, ss))
 }
 
-// told is what the caller is told of a handler's error. An unclassified one keeps its text on this node: in
-// the log.
-func (g gate) told(method string, err error) error {
+// publicError returns the error to send to the caller. The text of an unclassified error is only logged.
+func (g gate) publicError(method string, err error) error {
 	st := ToStatus(err)
 	var f *fault.Error
 	if _, isStatus := status.FromError(err); status.Code(st) == codes.Internal && !isStatus &&

@@ -138,7 +138,8 @@ func (g *Replica) replaceLostSigners(ctx context.Context) {
 		var err error
 		changed := g.fsm.with(func(s *dirstate.State) {
 			signer, listed := s.Signers().Index(g.svc.id)
-			if successors := s.Heirs(); listed && successors != nil && !s.HasVoted(signer, successors) {
+			if successors := s.WantedSigners(); listed && successors != nil &&
+				!s.HasVoted(signer, successors) {
 				set, err = g.vote(s, signer, successors)
 			}
 		})

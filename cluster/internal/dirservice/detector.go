@@ -87,7 +87,7 @@ func (g *Replica) watchNodes(ctx context.Context) {
 		gone := g.svc.detector.probe(ctx, g.svc, d)
 		var serial uint64
 		var reported dirstate.Missed
-		g.fsm.with(func(s *dirstate.State) { serial, reported = s.Said(g.svc.cfg.Identity.Public()) })
+		g.fsm.with(func(s *dirstate.State) { serial, reported = s.LastReport(g.svc.cfg.Identity.Public()) })
 		if slices.Equal(reported.Dead, gone.Dead) && slices.Equal(reported.Down, gone.Down) {
 			continue
 		}

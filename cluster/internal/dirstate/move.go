@@ -74,15 +74,15 @@ func (s *State) report(c *Report) Result {
 		return s.refuse(fault.New(fault.Denied, op, "the reporter has no replica of it"))
 	case !ed25519.Verify(c.Key[:], c.signed(s.cluster), c.Signature[:]):
 		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporter"))
-	case c.Config == s.swarms[i].Config && s.spare(c.Swarm):
+	case c.Config == s.swarms[i].Config && s.isRetired(c.Swarm):
 		s.swarms = slices.Delete(slices.Clone(s.swarms), i, i+1)
 		s.wantSwarms = max(s.wantSwarms, 1) - 1
-		return s.settle(s.clock, true)
+		return s.reconcile(s.clock, true)
 	case c.Config != s.swarms[i].Config || !moving(&s.swarms[i]):
 		return s.unchanged() // said already
 	}
 	s.advance(&s.swarms[i])
-	return s.settle(s.clock, true)
+	return s.reconcile(s.clock, true)
 }
 
 func moving(w *directory.Swarm) bool { return !w.Joining.IsZero() || !w.Leaving.IsZero() }
@@ -91,15 +91,15 @@ func moving(w *directory.Swarm) bool { return !w.Joining.IsZero() || !w.Leaving.
 func (s *State) advance(w *directory.Swarm) {
 	w.Config++
 	if !w.Joining.IsZero() {
-		arrive(w)
+		promoteJoining(w)
 		return
 	}
 	s.rename(w.Leaving, w.ID)
 	w.Leaving = ident.NodeID{}
 }
 
-// arrive makes who joins a replica, in place of who leaves.
-func arrive(w *directory.Swarm) {
+// promoteJoining makes the joining node a replica in place of the leaving one.
+func promoteJoining(w *directory.Swarm) {
 	replicas := slices.DeleteFunc(w.Wanted(), func(id ident.NodeID) bool { return id == w.Leaving })
 	slices.SortFunc(replicas, compareIDs)
 	w.Replicas, w.Joining = replicas, ident.NodeID{}
@@ -130,7 +130,7 @@ func (s *State) move() (changed bool) {
 	l := s.layout()
 	for i := range s.swarms {
 		w := &s.swarms[i]
-		if n := l.nodes[w.Joining]; n != nil && (!n.homes() || n.down && l.hasOtherHome(w)) {
+		if n := l.nodes[w.Joining]; n != nil && (!n.acceptsReplicas() || n.down && l.hasOtherDestination(w)) {
 			// It will not get there: it leaves as if it had been a replica.
 			w.Joining, w.Leaving = ident.NodeID{}, w.Joining
 			w.Config++
@@ -141,12 +141,12 @@ func (s *State) move() (changed bool) {
 	ill := false
 	for i := range s.swarms {
 		w := &s.swarms[i]
-		from, needs := l.ill(w)
+		from, needs := l.replicaToReplace(w)
 		ill = ill || needs
 		if !needs || moving(w) {
 			continue
 		}
-		if to := l.home(w, from); to != nil {
+		if to := l.bestDestination(w, from); to != nil {
 			l.begin(w, from, to)
 			changed = true
 		}
@@ -179,14 +179,14 @@ func (s *State) layout() *layout {
 		_, c.down = s.missing(c.node.ID)
 		l.nodes[c.node.ID] = c
 		l.sorted = append(l.sorted, c)
-		if c.homes() {
+		if c.acceptsReplicas() {
 			total += weight(c.node)
 			homes++
 		}
 	}
 	l.replication = min(int(s.replication), homes)
 	for _, c := range l.sorted {
-		if c.homes() {
+		if c.acceptsReplicas() {
 			c.limit = limit(len(s.swarms)*l.replication, weight(c.node), total)
 		}
 	}
@@ -204,8 +204,8 @@ func (s *State) layout() *layout {
 	return l
 }
 
-// homes reports whether a node may get replicas.
-func (c *candidate) homes() bool {
+// acceptsReplicas reports whether a node may get replicas.
+func (c *candidate) acceptsReplicas() bool {
 	return c.node.Roles&directory.RoleStorage != 0 && c.node.State == directory.Alive
 }
 
@@ -220,40 +220,40 @@ func (l *layout) begin(w *directory.Swarm, from ident.NodeID, to *candidate) {
 	}
 }
 
-// ill returns the replica of a swarm that has to go, the dead before the drained, and whether the swarm needs
-// another one.
-func (l *layout) ill(w *directory.Swarm) (from ident.NodeID, needs bool) {
+// replicaToReplace returns the replica of a swarm that must move, dead before drained, and whether the swarm
+// needs another.
+func (l *layout) replicaToReplace(w *directory.Swarm) (from ident.NodeID, needs bool) {
 	if len(w.Replicas) < l.replication {
 		return from, true
 	}
 	for _, id := range w.Replicas {
 		n := l.nodes[id]
-		if !n.homes() && (!needs || n.node.State == directory.Dead) {
+		if !n.acceptsReplicas() && (!needs || n.node.State == directory.Dead) {
 			from, needs = id, true
 		}
 	}
 	return from, needs
 }
 
-// home returns the best node for a replica that from has now; nil if there is none.
-func (l *layout) home(w *directory.Swarm, from ident.NodeID) (best *candidate) {
+// bestDestination returns the best node for the replica on from, or nil.
+func (l *layout) bestDestination(w *directory.Swarm, from ident.NodeID) (best *candidate) {
 	rest := l.without(w, from)
 	for _, c := range l.sorted {
-		if l.takes(c, w) && c.coming < maxComing && (best == nil || l.compare(w.ID, rest, c, best) < 0) {
+		if l.canHost(c, w) && c.coming < maxComing && (best == nil || l.compare(w.ID, rest, c, best) < 0) {
 			best = c
 		}
 	}
 	return best
 }
 
-// hasOtherHome reports whether a node that is reached could get the replica that is on its way.
-func (l *layout) hasOtherHome(w *directory.Swarm) bool {
-	other := l.home(w, w.Leaving)
+// hasOtherDestination reports whether another reachable node could host the moving replica.
+func (l *layout) hasOtherDestination(w *directory.Swarm) bool {
+	other := l.bestDestination(w, w.Leaving)
 	return other != nil && !other.down
 }
 
-func (l *layout) takes(c *candidate, w *directory.Swarm) bool {
-	return c.homes() && c.load < maxPerNode && len(c.node.Rebuilt) < directory.MaxRebuilt &&
+func (l *layout) canHost(c *candidate, w *directory.Swarm) bool {
+	return c.acceptsReplicas() && c.load < maxPerNode && len(c.node.Rebuilt) < directory.MaxRebuilt &&
 		!slices.Contains(w.Members(), c.node.ID)
 }
 
@@ -273,7 +273,8 @@ func (l *layout) without(w *directory.Swarm, from ident.NodeID) (rest []*candida
 func (l *layout) compare(swarm ident.SwarmID, rest []*candidate, a, b *candidate) int {
 	full := func(c *candidate) int { return int(flag(c.load >= c.limit)) }
 	for _, d := range []int{
-		int(flag(a.down)) - int(flag(b.down)), full(a) - full(b), clashes(rest, a) - clashes(rest, b),
+		int(flag(a.down)) - int(flag(b.down)), full(a) - full(b),
+		sharedDomains(rest, a) - sharedDomains(rest, b),
 		a.load*weight(b.node) - b.load*weight(a.node),
 	} {
 		if d != 0 {
@@ -283,8 +284,9 @@ func (l *layout) compare(swarm ident.SwarmID, rest []*candidate, a, b *candidate
 	return compareRank(swarm, a.node, b.node)
 }
 
-// clashes counts what c shares with other replicas of a swarm: a zone counts more than a host.
-func clashes(rest []*candidate, c *candidate) (n int) {
+// sharedDomains scores the failure domains that c shares with a swarm's other replicas. A zone counts more
+// than a host.
+func sharedDomains(rest []*candidate, c *candidate) (n int) {
 	for _, o := range rest {
 		if o.node.Zone != "" && o.node.Zone == c.node.Zone {
 			n += 2
@@ -302,10 +304,10 @@ func (l *layout) better(w *directory.Swarm) (from, to *candidate) {
 	for _, id := range w.Replicas {
 		f, rest := l.nodes[id], l.without(w, id)
 		for _, t := range l.sorted {
-			if !l.takes(t, w) || t.coming > 0 || t.down {
+			if !l.canHost(t, w) || t.coming > 0 || t.down {
 				continue
 			}
-			before, after := clashes(rest, f), clashes(rest, t)
+			before, after := sharedDomains(rest, f), sharedDomains(rest, t)
 			apart := after < before && t.load < t.limit
 			lighter := after <= before && 10*f.load*weight(t.node) > 11*(t.load+1)*weight(f.node)
 			if !apart && !lighter {

@@ -170,14 +170,14 @@ func (s *State) operate(c *Operate) Result {
 	changed := false
 	switch o.Verb {
 	case Drain, Undrain, Remove:
-		err = s.intend(o)
+		err = s.setIntent(o)
 	case Admit, Revoke:
 		err = s.ticket(o, max(s.clock, c.Now))
 	case Limit:
 		err = o.Params.Check()
 		if err == nil {
 			s.params = o.Params
-			s.follow(o, c)
+			s.applyOrder(o, c)
 			return s.commit(c.Now)
 		}
 	case Split, Merge, MoveSlots:
@@ -190,16 +190,18 @@ func (s *State) operate(c *Operate) Result {
 	if err != nil {
 		return s.refuse(err)
 	}
-	s.follow(o, c)
-	return s.settle(c.Now, changed)
+	s.applyOrder(o, c)
+	return s.reconcile(c.Now, changed)
 }
 
-func (s *State) follow(o *Order, c *Operate) { s.ordered, s.followed = o.Serial, bytes.Clone(c.Order) }
+func (s *State) applyOrder(o *Order, c *Operate) {
+	s.ordered, s.followed = o.Serial, bytes.Clone(c.Order)
+}
 
 func text(t unixms.Time) string { return t.Time().UTC().Format("2006-01-02 15:04:05 UTC") }
 
-// intend notes what the operator wants of a node.
-func (s *State) intend(o *Order) error {
+// setIntent records the operator's order for a node.
+func (s *State) setIntent(o *Order) error {
 	op := "change node " + o.Node.Short()
 	i, ok := s.find(o.Node)
 	switch {
@@ -255,7 +257,7 @@ func (s *State) Tickets(now unixms.Time) []Ticket {
 // Unauthenticated.
 func (s *State) admit(op string, c *Register, now unixms.Time) error {
 	s.dropTickets(now)
-	i, err := s.invitation(op, c, now)
+	i, err := s.findTicket(op, c, now)
 	if err != nil {
 		return err
 	}
@@ -266,12 +268,12 @@ func (s *State) admit(op string, c *Register, now unixms.Time) error {
 
 // Invited returns nil if a new node may register at the given time. Errors: Unauthenticated.
 func (s *State) Invited(c *Register, id ident.NodeID, now unixms.Time) error {
-	_, err := s.invitation("register node "+id.Short(), c, now)
+	_, err := s.findTicket("register node "+id.Short(), c, now)
 	return err
 }
 
-// invitation finds the ticket that lets a new node in.
-func (s *State) invitation(op string, c *Register, now unixms.Time) (int, error) {
+// findTicket returns the ticket that admits a new node.
+func (s *State) findTicket(op string, c *Register, now unixms.Time) (int, error) {
 	refuse := func(why string) (int, error) {
 		return 0, fault.New(fault.Unauthenticated, op, "%s: create one with swarmd join-token create", why)
 	}

@@ -34,7 +34,7 @@ func place(count, replication int, nodes []directory.Node) [][]ident.NodeID {
 	var all []*candidate
 	total := 0
 	for i := range nodes {
-		if c := (&candidate{node: &nodes[i]}); c.homes() {
+		if c := (&candidate{node: &nodes[i]}); c.acceptsReplicas() {
 			all = append(all, c)
 			total += weight(c.node)
 		}

@@ -84,14 +84,14 @@ func (s *State) recover(c *Recover) Result {
 	}
 	all := s.recovery
 	s.recovery = nil
-	if err := s.goOn(all); err != nil {
+	if err := s.adoptDirectory(all); err != nil {
 		return s.refuse(err)
 	}
 	return s.commit(c.Now)
 }
 
-// goOn takes over a signed directory as the state of a group that has none.
-func (s *State) goOn(recovery []byte) error {
+// adoptDirectory initializes an empty state from a signed directory.
+func (s *State) adoptDirectory(recovery []byte) error {
 	const op = "recover directory"
 	in := cryptobyte.String(recovery)
 	signed, ok := readSigned(&in)

@@ -103,7 +103,7 @@ func (s *State) appoint(c *Appoint) Result {
 	}
 	s.signers.sets = append(slices.Clone(directory.Needed(s.signers.sets, s.signedNo)), set)
 	s.signers.proposed = nil
-	return s.settle(s.clock, true) // who signs no more may leave
+	return s.reconcile(s.clock, true) // who signs no more may leave
 }
 
 // eligible wants signers that are nodes of the cluster, and a set that goes on with this log.
@@ -145,11 +145,11 @@ func (s *State) withRole(n directory.Node) directory.Node {
 	return n
 }
 
-// Heirs returns the nodes that should sign the directory, if they differ from the current signers. A dead,
-// drained or removed signer is replaced by the highest-ranked other node. If there is none it stays, unless
-// it is being removed; the next node to join then makes the number odd again, since an even number tolerates
-// no more losses than one less. The result is deterministic, so no member has to propose it.
-func (s *State) Heirs() []directory.HexKey {
+// WantedSigners returns the nodes that should sign the directory, if they differ from the current signers. A
+// dead, drained or removed signer is replaced by the highest-ranked other node. If there is none it stays,
+// unless it is being removed; the next node to join then makes the number odd again, since an even number
+// tolerates no more losses than one less. The result is deterministic, so no member has to propose it.
+func (s *State) WantedSigners() []directory.HexKey {
 	now := s.Signers()
 	heirs := slices.Clone(now.Signers)
 	for i, id := range now.Nodes() {
@@ -157,14 +157,14 @@ func (s *State) Heirs() []directory.HexKey {
 		if !listed || s.nodes[at].node.State == directory.Alive { // a founder may be yet to come
 			continue
 		}
-		if heir := s.heir(heirs); heir != nil {
+		if heir := s.replacementSigner(heirs); heir != nil {
 			heirs[i] = heir.Key
 		} else if s.nodes[at].wanted == Remove {
 			heirs[i] = directory.HexKey{}
 		}
 	}
 	heirs = slices.DeleteFunc(heirs, func(k directory.HexKey) bool { return k == directory.HexKey{} })
-	if heir := s.heir(heirs); len(heirs) > 0 && len(heirs)%2 == 0 && heir != nil {
+	if heir := s.replacementSigner(heirs); len(heirs) > 0 && len(heirs)%2 == 0 && heir != nil {
 		heirs = append(heirs, heir.Key)
 	}
 	if len(heirs) == 0 || slices.Equal(heirs, now.Signers) {
@@ -173,8 +173,8 @@ func (s *State) Heirs() []directory.HexKey {
 	return heirs
 }
 
-// heir returns the first node by rank that lives and is not among the signers; nil: there is none.
-func (s *State) heir(signers []directory.HexKey) (best *directory.Node) {
+// replacementSigner returns the highest-ranked live node that is not a signer, or nil.
+func (s *State) replacementSigner(signers []directory.HexKey) (best *directory.Node) {
 	for i := range s.nodes {
 		n := &s.nodes[i].node
 		if n.State == directory.Alive && !slices.Contains(signers, n.Key) &&

@@ -198,17 +198,17 @@ func TestSignersThatAreDeadOrDrainedHaveHeirs(t *testing.T) {
 		n, _ := s.Node(entry(node, nil).ID)
 		n.State = to
 	}
-	if heirs := s.Heirs(); heirs != nil {
+	if heirs := s.WantedSigners(); heirs != nil {
 		t.Fatalf("got %d heirs while all signers live", len(heirs))
 	}
 	state(1, directory.Dead)
-	heirs := s.Heirs()
+	heirs := s.WantedSigners()
 	if len(heirs) != 5 || heirs[0] != publicOf(nodeKey(0)) || heirs[1] == publicOf(nodeKey(1)) {
 		t.Fatalf("got %x, want another in place of node 1", heirs)
 	}
 	for _, signer := range []int{0, 2, 3, 4} { // each votes by itself
-		if !s.HasVoted(uint8(signer), s.Heirs()) {
-			set, err := s.Successor(uint8(signer), s.Heirs())
+		if !s.HasVoted(uint8(signer), s.WantedSigners()) {
+			set, err := s.Successor(uint8(signer), s.WantedSigners())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -216,25 +216,26 @@ func TestSignersThatAreDeadOrDrainedHaveHeirs(t *testing.T) {
 			apply(t, s, Encode(&Appoint{Set: set}))
 		}
 	}
-	if got := s.Signers(); got.Number != 1 || got.Signers[1] != heirs[1] || s.Heirs() != nil {
-		t.Errorf("got set %d, heirs %x", got.Number, s.Heirs())
+	if got := s.Signers(); got.Number != 1 || got.Signers[1] != heirs[1] || s.WantedSigners() != nil {
+		t.Errorf("got set %d, heirs %x", got.Number, s.WantedSigners())
 	}
 	for _, other := range []int{1, 5, 6} {
 		state(other, directory.Dead)
 	}
-	if n := len(s.Heirs()); n != 0 {
+	if n := len(s.WantedSigners()); n != 0 {
 		t.Errorf("with nobody in place of a dead signer: got %d heirs, want it to stay", n)
 	}
 	state(0, directory.Draining)
 	at, _ := s.find(entry(0, nil).ID)
-	if s.nodes[at].wanted = Remove; len(s.Heirs()) != 4 {
-		t.Errorf("with nobody in place of a signer that is removed: got %d heirs, want 4", len(s.Heirs()))
+	if s.nodes[at].wanted = Remove; len(s.WantedSigners()) != 4 {
+		t.Errorf("with nobody in place of a signer that is removed: got %d heirs, want 4",
+			len(s.WantedSigners()))
 	}
-	s.signers.sets[len(s.signers.sets)-1].Signers = s.Heirs()
+	s.signers.sets[len(s.signers.sets)-1].Signers = s.WantedSigners()
 	for _, other := range []int{1, 5, 6} {
 		state(other, directory.Alive)
 	}
-	if len(s.Heirs()) != 5 {
-		t.Errorf("with others again: got %d heirs, want 5", len(s.Heirs()))
+	if len(s.WantedSigners()) != 5 {
+		t.Errorf("with others again: got %d heirs, want 5", len(s.WantedSigners()))
 	}
 }

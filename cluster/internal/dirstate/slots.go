@@ -119,25 +119,25 @@ func (s *State) slotReport(c *SlotReport) Result {
 		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporter"))
 	case !m.Frozen:
 		s.step(func(m *directory.SlotMove) { m.Frozen = true })
-		return s.settle(s.clock, true)
+		return s.reconcile(s.clock, true)
 	}
 	s.votes = slices.DeleteFunc(s.votes,
 		func(v slotVote) bool { return v.node == node && v.swarm == c.Swarm })
 	s.votes = append(s.votes, slotVote{node, c.Swarm, c.Digest})
-	from, sure := s.agreed(m.From)
-	to, same := s.agreed(m.To)
+	from, sure := s.majorityDigest(m.From)
+	to, same := s.majorityDigest(m.To)
 	switch {
 	case !sure || !same:
 		return s.unchanged()
 	case from == to:
-		s.give(m)
+		s.assignSlots(m)
 		slots := uint64(m.Last-m.First) + 1
 		s.perStep = uint16(min(max(slots*stepBytes/max(c.Bytes, 1), 1), 4*slots, maxStep))
 	case !s.allHave(3): // earlier releases give the transfer up
 		s.transfers = s.transfers[1:]
 	} // otherwise the exporter may have sent false rows, and the step begins again under a new ID
 	s.moving, s.votes = nil, nil
-	return s.settle(s.clock, true)
+	return s.reconcile(s.clock, true)
 }
 
 // allHave reports whether every node has announced protocol p.
@@ -156,8 +156,8 @@ func (s *State) swarm(id ident.SwarmID) *directory.Swarm {
 	return new(directory.Swarm)
 }
 
-// agreed returns the digest that most replicas of a swarm have.
-func (s *State) agreed(id ident.SwarmID) (digest [32]byte, ok bool) {
+// majorityDigest returns the digest that most replicas of a swarm have.
+func (s *State) majorityDigest(id ident.SwarmID) (digest [32]byte, ok bool) {
 	replicas := s.swarm(id).Replicas
 	count := make(map[[32]byte]int)
 	for _, v := range s.votes {
@@ -183,12 +183,12 @@ func (s *State) thaw(c *Thaw) Result {
 		return s.unchanged()
 	}
 	s.step(func(m *directory.SlotMove) { m.Frozen = false })
-	return s.settle(s.clock, true)
+	return s.reconcile(s.clock, true)
 }
 
-// give hands slots over. Their configuration number rises; what lies side by side in one swarm shares the
-// higher one.
-func (s *State) give(m *directory.SlotMove) {
+// assignSlots gives slots to their new swarm and raises their configuration number. Adjacent ranges of one
+// swarm merge, with the higher number.
+func (s *State) assignSlots(m *directory.SlotMove) {
 	var out []directory.SlotRange
 	add := func(r directory.SlotRange) {
 		if r.First > r.Last {
@@ -282,7 +282,7 @@ func (s *State) split(op string, id ident.SwarmID) (t Transfer, err error) {
 	next := directory.Swarm{ID: s.lastSwarm + 1, Config: 1}
 	l := s.layout()
 	for len(next.Replicas) < l.replication {
-		home := l.home(&next, ident.NodeID{})
+		home := l.bestDestination(&next, ident.NodeID{})
 		if home == nil {
 			return t, fault.New(fault.Limited, op, "no node can take another replica: add one")
 		}
@@ -303,7 +303,7 @@ func (s *State) split(op string, id ident.SwarmID) (t Transfer, err error) {
 func (s *State) grow() bool {
 	homes := 0
 	for _, c := range s.layout().sorted {
-		if c.homes() {
+		if c.acceptsReplicas() {
 			homes++
 		}
 	}
@@ -351,8 +351,8 @@ func (s *State) nextStep() bool {
 	return false
 }
 
-// spare reports whether a swarm has no slots and shall get none.
-func (s *State) spare(id ident.SwarmID) bool {
+// isRetired reports whether a swarm has no slots and will get none.
+func (s *State) isRetired(id ident.SwarmID) bool {
 	return s.count(id, 0) == 0 &&
 		!slices.ContainsFunc(s.transfers, func(t Transfer) bool { return t.To == id })
 }

@@ -153,7 +153,7 @@ func (s *State) Apply(command []byte) Result {
 	}
 	switch c := c.(type) {
 	case *Found:
-		return s.found(c)
+		return s.bootstrap(c)
 	case *Register:
 		return s.register(c)
 	case *Sign:
@@ -186,7 +186,7 @@ func (s *State) refuse(err error) Result {
 	return Result{Version: s.Version(), Err: e}
 }
 
-func (s *State) found(c *Found) Result {
+func (s *State) bootstrap(c *Found) Result {
 	switch {
 	case s.founded:
 		return s.unchanged()
@@ -227,7 +227,7 @@ func (s *State) register(c *Register) Result {
 		if founds && len(s.nodes) >= int(s.expect) {
 			s.makeSwarms()
 		}
-		return s.settle(c.Now, true)
+		return s.reconcile(c.Now, true)
 	}
 	m := &s.nodes[i]
 	switch {
@@ -257,7 +257,7 @@ func (s *State) register(c *Register) Result {
 		return s.unchanged()
 	}
 	m.node = d.Node
-	return s.settle(c.Now, true)
+	return s.reconcile(c.Now, true)
 }
 
 func (s *State) sign(c *Sign) Result {
@@ -314,7 +314,7 @@ func (s *State) makeSwarms() {
 	for s.move() { // what would move at once is there from the beginning
 		for i := range s.swarms {
 			if w := &s.swarms[i]; moving(w) {
-				arrive(w)
+				promoteJoining(w)
 				w.Leaving, w.Config = ident.NodeID{}, 1
 			}
 		}

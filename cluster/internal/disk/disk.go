@@ -35,7 +35,7 @@ type Disk struct {
 	hanging map[*write]struct{}
 	gaveUp  bool
 	room    Room
-	pace    pace
+	pace    latency
 	changed chan struct{} // closed and replaced when Hung or the level of Room changes
 }
 
@@ -76,7 +76,7 @@ func (d *Disk) Write(what string, f func() error) error {
 		return f()
 	}
 	began := time.Now()
-	defer func() { d.pace.note(began, time.Now()) }()
+	defer func() { d.pace.record(began, time.Now()) }()
 	return d.watch(what, f)
 }
 
@@ -101,7 +101,7 @@ func (d *Disk) hangs(w *write) {
 	if w.ended {
 		return
 	}
-	w.giveUp = time.AfterFunc(time.Until(w.since.Add(d.cfg.GiveUpAfter)), func() { d.lost(w) })
+	w.giveUp = time.AfterFunc(time.Until(w.since.Add(d.cfg.GiveUpAfter)), func() { d.giveUp(w) })
 	if d.hanging[w] = struct{}{}; len(d.hanging) == 1 {
 		d.change()
 	}
@@ -120,8 +120,8 @@ func (d *Disk) ended(w *write) {
 	}
 }
 
-// lost gives the disk up, once.
-func (d *Disk) lost(w *write) {
+// giveUp reports the disk as lost, once.
+func (d *Disk) giveUp(w *write) {
 	d.mu.Lock()
 	first := !w.ended && !d.gaveUp
 	d.gaveUp = d.gaveUp || first

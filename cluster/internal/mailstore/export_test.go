@@ -24,7 +24,7 @@ func SetSchema(t *testing.T, path string, version uint16) {
 		t.Fatal(err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketMeta).Put(keySchema, seal(metaTable, keySchema,
+		return tx.Bucket(bucketMeta).Put(keySchema, appendChecksum(metaTable, keySchema,
 			binary.BigEndian.AppendUint16(nil, version)))
 	})
 	if err != nil {
@@ -110,7 +110,7 @@ func ReadPages(file []byte, root uint64, pageSize int) (uint64, error) {
 // PutInTree writes a row as schema 3 did, whatever its size.
 func (s *Store) PutInTree(key, value []byte) error {
 	return s.db.Update(func(tx *bbolt.Tx) error {
-		stored := seal(statemachine.TableMail, key, value)
+		stored := appendChecksum(statemachine.TableMail, key, value)
 		if err := writeMeta(tx, position{index: 1, sum: weight(stored)}); err != nil {
 			return err
 		}

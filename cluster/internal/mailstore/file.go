@@ -201,7 +201,7 @@ func checkRows(p *pages, root uint64) (segmentTable, error) {
 			pointed[to.segment] += to.length
 			return err
 		}
-		value, err := unseal(t, key, stored)
+		value, err := verifyChecksum(t, key, stored)
 		if t == metaTable && bytes.Equal(key, keyApplied) && len(value) == positionSize {
 			applied = decodePosition(value)
 		}
@@ -298,7 +298,7 @@ func metaRow(tx *bbolt.Tx, key []byte, size int) ([]byte, error) {
 	if b == nil {
 		return nil, fault.New(fault.Corrupt, "open mailbox store", "the bucket %s is missing", bucketMeta)
 	}
-	p, err := unseal(metaTable, key, b.Get(key))
+	p, err := verifyChecksum(metaTable, key, b.Get(key))
 	if err != nil || len(p) != size {
 		return nil, fault.New(fault.Corrupt, "open mailbox store", "the row %s is damaged or missing", key)
 	}
@@ -308,11 +308,11 @@ func metaRow(tx *bbolt.Tx, key []byte, size int) ([]byte, error) {
 func writeMeta(tx *bbolt.Tx, p position) error {
 	b := tx.Bucket(bucketMeta)
 	version := binary.BigEndian.AppendUint16(nil, schema)
-	if err := b.Put(keySchema, seal(metaTable, keySchema, version)); err != nil {
+	if err := b.Put(keySchema, appendChecksum(metaTable, keySchema, version)); err != nil {
 		return err
 	}
 	value := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(u64(p.index), p.term), p.sum)
-	return b.Put(keyApplied, seal(metaTable, keyApplied, value))
+	return b.Put(keyApplied, appendChecksum(metaTable, keyApplied, value))
 }
 
 // guard turns a panic of bbolt, which is how it meets a damaged page, into Corrupt.

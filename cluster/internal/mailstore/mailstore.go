@@ -156,7 +156,7 @@ func (s *Store) apply(entries []Batch, results [][]any) error {
 				}
 				results[i] = make([]any, len(e.Commands))
 				for j, c := range e.Commands {
-					res := m.Apply(c, s.signatures.take(c))
+					res := m.Apply(c, s.signatures.popVerified(c))
 					detach(res.Response)
 					results[i][j] = res
 				}

@@ -140,7 +140,7 @@ func (m *memtable) put(t statemachine.Table, key, value []byte, had bool) (store
 	m.bytes += overhead + len(key) + size
 	c := m.arena.at(s.ref)
 	if value != nil {
-		seal(t, key, append(c.stored[:0], value...))
+		appendChecksum(t, key, append(c.stored[:0], value...))
 	}
 	switch {
 	case c.void() && x.sorted != nil:

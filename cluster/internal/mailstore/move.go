@@ -29,9 +29,9 @@ func (s *Store) Imported() (i statemachine.Imported, err error) {
 	return i, nil
 }
 
-// Untidy reports whether Tidy has rows of these slots to remove.
-func (s *Store) Untidy(first, last ident.Slot) (left bool) {
-	return s.view(func(v *statemachine.View) { left = v.Untidy(first, last) }) == nil && left
+// HasLeftovers reports whether Tidy has rows of these slots to remove.
+func (s *Store) HasLeftovers(first, last ident.Slot) (left bool) {
+	return s.view(func(v *statemachine.View) { left = v.HasLeftovers(first, last) }) == nil && left
 }
 
 // MoveDigest returns the digest and size of all rows of the moving slots. Both swarms have the same result

@@ -31,13 +31,13 @@ var tableSums = func() (sums [256]uint32) {
 
 const crc32Size = 4
 
-// seal appends a row's checksum to its value.
-func seal(t statemachine.Table, key, value []byte) []byte {
+// appendChecksum appends a row's checksum to its value.
+func appendChecksum(t statemachine.Table, key, value []byte) []byte {
 	return binary.BigEndian.AppendUint32(value, checksum(t, key, value))
 }
 
-// unseal checks and removes the checksum.
-func unseal(t statemachine.Table, key, stored []byte) ([]byte, error) {
+// verifyChecksum checks and removes the checksum.
+func verifyChecksum(t statemachine.Table, key, stored []byte) ([]byte, error) {
 	n := len(stored) - 4
 	if n < 0 || binary.BigEndian.Uint32(stored[n:]) != checksum(t, key, stored[:n]) {
 		return nil, fault.New(fault.Corrupt, "read mailbox store", "row %x of table %d fails its checksum",
@@ -141,7 +141,7 @@ func (r *rows) value(t statemachine.Table, of row) (value []byte) {
 	case of.inFile:
 		value, err = r.files.value(t, of.key, of.stored)
 	default:
-		value, err = unseal(t, of.key, of.stored)
+		value, err = verifyChecksum(t, of.key, of.stored)
 	}
 	if err != nil {
 		r.Fail(err)

@@ -50,7 +50,7 @@ type segmentTable map[uint32]segment
 
 // add takes a row of bucketSegments.
 func (t segmentTable) add(key, stored []byte) error {
-	b, err := unseal(metaTable, key, stored)
+	b, err := verifyChecksum(metaTable, key, stored)
 	if err != nil || len(key) != 4 || len(b) != segmentSize {
 		return fault.New(fault.Corrupt, "read mailbox store", "the row of segment %x is damaged", key)
 	}
@@ -79,11 +79,11 @@ func isPointer(t statemachine.Table, stored []byte) bool {
 // encode ends in the checksum of the row, as the row does: both have the same weight.
 func (p pointer) encode(key, stored []byte) []byte {
 	b := appendU32(make([]byte, 0, pointerSize), p.segment, p.offset, p.length)
-	return append(seal(metaTable, key, b), stored[len(stored)-4:]...)
+	return append(appendChecksum(metaTable, key, b), stored[len(stored)-4:]...)
 }
 
 func decodePointer(key, stored []byte) (p pointer, err error) {
-	b, err := unseal(metaTable, key, stored[:pointerSize-4])
+	b, err := verifyChecksum(metaTable, key, stored[:pointerSize-4])
 	if err == nil {
 		p = pointer{binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]),
 			binary.BigEndian.Uint32(b[8:])}
@@ -217,7 +217,7 @@ func (r *records) next() (key, stored []byte, err error) {
 		return nil, nil, err
 	}
 	key, stored = r.buf[:keySize], r.buf[keySize:]
-	_, err = unseal(statemachine.TableMail, key, stored)
+	_, err = verifyChecksum(statemachine.TableMail, key, stored)
 	return key, stored, err
 }
 
@@ -235,7 +235,7 @@ type resolver struct {
 // value returns the value of a row of which the tree has stored. Errors: Corrupt, Internal.
 func (r *resolver) value(t statemachine.Table, key, stored []byte) ([]byte, error) {
 	if !isPointer(t, stored) {
-		return unseal(t, key, stored)
+		return verifyChecksum(t, key, stored)
 	}
 	p, err := decodePointer(key, stored)
 	if err != nil {
@@ -250,7 +250,7 @@ func (r *resolver) value(t statemachine.Table, key, stored []byte) ([]byte, erro
 		return nil, unreadable(p.segment, fault.New(fault.Corrupt, "", "row %x is not at its recorded "+
 			"offset", key))
 	}
-	return unseal(t, key, row)
+	return verifyChecksum(t, key, row)
 }
 
 // readAhead bounds the bytes that are read beyond a record.

@@ -32,18 +32,18 @@ func (s *Signatures) Check(command []byte) (statemachine.Command, error) {
 	if s.younger == nil || s.size > signaturesKept {
 		s.younger, s.older, s.size = make(map[string][]byte), s.younger, 0
 	}
-	head, rest := apart(command)
+	head, rest := cacheKey(command)
 	s.younger[string(head)] = rest
 	s.size += len(command)
 	return c, nil
 }
 
-// take reports whether command passed Check, and forgets it.
-func (s *Signatures) take(command []byte) bool {
+// popVerified reports whether command passed Check, and forgets it.
+func (s *Signatures) popVerified(command []byte) bool {
 	if s == nil {
 		return false
 	}
-	head, rest := apart(command)
+	head, rest := cacheKey(command)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, m := range []map[string][]byte{s.younger, s.older} {
@@ -55,8 +55,8 @@ func (s *Signatures) take(command []byte) bool {
 	return false
 }
 
-// apart cuts what follows a command's stamp behind the signature: what comes before tells requests apart.
-func apart(command []byte) (head, rest []byte) {
+// cacheKey splits the unstamped part of a command after its signature. The first part identifies the request.
+func cacheKey(command []byte) (head, rest []byte) {
 	const signed = 32 + 32 + 8 + 64 // node, circuit, time and signature
 	p := statemachine.Unstamped(command)
 	n := min(len(p), signed)

@@ -240,7 +240,7 @@ func (i *snapshotReader) copyTo(w *writer, at *position) (done bool, err error) 
 		if err != nil || t == 0 {
 			return true, err
 		}
-		stored := seal(t, k, v)
+		stored := appendChecksum(t, k, v)
 		b, err := w.table(t)
 		if err == nil {
 			err = w.put(b, t, change{key: k, stored: stored})

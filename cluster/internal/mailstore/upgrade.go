@@ -74,5 +74,5 @@ func writeLegacy(tx *bbolt.Tx, w io.Writer) error {
 	}
 	out := &snapshotWriter{w: bufio.NewWriterSize(w, 64<<10), sum: sha256.New()}
 	out.write([]byte(snapshotMagic), []byte{1}, applied)
-	return out.tables(tx, statemachine.TableGroupKey+1, unseal)
+	return out.tables(tx, statemachine.TableGroupKey+1, verifyChecksum)
 }

@@ -240,7 +240,7 @@ func (w *writer) commit(at position) (dead []uint32, err error) {
 		case s.live == 0:
 			dead, err = append(dead, id), b.Delete(key)
 		case s != w.before[id]:
-			err = b.Put(key, seal(metaTable, key, s.encode()))
+			err = b.Put(key, appendChecksum(metaTable, key, s.encode()))
 		}
 		if err != nil {
 			return nil, err

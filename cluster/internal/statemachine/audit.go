@@ -110,7 +110,7 @@ func (a *audit) mails() error {
 // took in.
 func (a *audit) slotLife(o owner, e *mail) bool {
 	g, ok := decodeGroup(a.v.r.Get(TableGroup, o.key()))
-	generation, taken := e.taken()
+	generation, taken := e.committedIn()
 	if !ok || taken && (generation == 0 || generation > g.generation) {
 		return false
 	}
@@ -209,7 +209,7 @@ func (a *audit) sums() error {
 				return false
 			}
 		}
-		return box.count == 0 && box.bytes == 0 && box.strangers == tally{}
+		return box.count == 0 && box.bytes == 0 && box.strangers == usage{}
 	})
 	if err != nil {
 		return err

@@ -11,11 +11,11 @@ import (
 // maxCapabilities bounds the delegates of one mailbox that are remembered.
 const maxCapabilities = 4096
 
-// dead reports whether c was revoked.
-func (c *capability) dead(g *group) bool { return c.revoked || uint64(c.generation) < g.floor }
+// isRevoked reports whether c was revoked.
+func (c *capability) isRevoked(g *group) bool { return c.revoked || uint64(c.generation) < g.floor }
 
-// over reports whether the end of c lies before now.
-func (c *capability) over(now unixms.Time) bool { return c.notAfter != 0 && c.notAfter < now }
+// expired reports whether the end of c lies before now.
+func (c *capability) expired(now unixms.Time) bool { return c.notAfter != 0 && c.notAfter < now }
 
 // grants reports whether c gives a right in ns.
 func (c *capability) grants(right envelope.Rights, ns envelope.Namespace) bool {
@@ -59,11 +59,11 @@ func (x *run) delegate(op envelope.Delegate, before appended) (envelope.Result, 
 		return envelope.Result{}, fault.New(kind, "delegate", format, args...)
 	}
 	g, want := x.box.group, capabilityOf(op)
-	if k, ok := x.groupKey(x.box.owner, op.Key); ok && k.use == useDelegate && !k.cap.dead(g) &&
+	if k, ok := x.groupKey(x.box.owner, op.Key); ok && k.use == useDelegate && !k.cap.isRevoked(g) &&
 		k.cap.equal(&want) {
 		return envelope.Result{Existed: true}, nil
 	}
-	if err := x.ended(); err != nil {
+	if err := x.checkNotDisbanded(); err != nil {
 		return envelope.Result{}, err
 	}
 	switch {
@@ -140,7 +140,7 @@ func (x *run) revoke(op envelope.Revoke) (envelope.Result, *fault.Error) {
 		if c.serial != op.Serial {
 			return true
 		}
-		if err, res.Existed = nil, c.dead(g); !res.Existed {
+		if err, res.Existed = nil, c.isRevoked(g); !res.Existed {
 			c.revoked = true
 			x.m.tx.Put(TableGroupKey, key, (&groupKey{use: useDelegate, cap: c}).encode())
 			x.revoked()
@@ -158,7 +158,7 @@ func (x *run) revokeKeys(op envelope.RevokeKeys) (envelope.Result, *fault.Error)
 	res := envelope.Result{Existed: true}
 	for _, key := range op.Keys {
 		k, ok := x.groupKey(x.box.owner, key)
-		if !ok || k.use != useDelegate || k.cap.dead(x.box.group) {
+		if !ok || k.use != useDelegate || k.cap.isRevoked(x.box.group) {
 			continue
 		}
 		k.cap.revoked, res.Existed = true, false
@@ -178,7 +178,7 @@ func (x *run) revoked() {
 // forgetCapabilities makes room: what was revoked or is over gives nobody anything.
 func (x *run) forgetCapabilities() {
 	x.eachCapability(func(key []byte, c capability) bool {
-		if c.dead(x.box.group) || c.over(x.now) {
+		if c.isRevoked(x.box.group) || c.expired(x.now) {
 			x.m.tx.Delete(TableGroupKey, key)
 			x.box.group.caps--
 			x.dirty = true

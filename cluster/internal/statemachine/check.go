@@ -20,8 +20,8 @@ const (
 // StampedAt returns the leader's timestamp on a command.
 func (s Stamp) StampedAt() unixms.Time { return s.Time }
 
-// Says reports whether c and o describe the same configuration.
-func (c *Config) Says(o *Config) bool {
+// Equivalent reports whether c and o describe the same configuration.
+func (c *Config) Equivalent(o *Config) bool {
 	return c.Slots == o.Slots && c.QuotaBytes == o.QuotaBytes && c.StampDifficulty == o.StampDifficulty &&
 		c.Replicas == o.Replicas && c.Move == o.Move
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// kept reports whether nobody, not even the authority, deletes from ns.
-func kept(ns envelope.Namespace) bool {
+// undeletable reports whether ns allows no deletion, not even by the authority.
+func undeletable(ns envelope.Namespace) bool {
 	return ns == envelope.Certs || ns == envelope.Contest || ns == envelope.GroupLog
 }
 
@@ -20,7 +20,7 @@ func (x *run) mayDelete(ns envelope.Namespace) *fault.Error {
 	return may(x.party, envelope.Authority, x.box)
 }
 
-func keptError(ns envelope.Namespace) *fault.Error {
+func errUndeletable(ns envelope.Namespace) *fault.Error {
 	rules, _ := envelope.RulesOf(ns)
 	return fault.New(fault.Denied, "delete envelopes", "%s does not allow deletion", rules.Name)
 }
@@ -39,8 +39,8 @@ func (x *run) delete(op envelope.Delete) (envelope.Result, *fault.Error) {
 			ok = ok && !x.expired(e.expiry) && (op.Namespace == 0 || op.Namespace == d.ns)
 		}
 		switch {
-		case ok && kept(d.ns):
-			return envelope.Result{}, keptError(d.ns)
+		case ok && undeletable(d.ns):
+			return envelope.Result{}, errUndeletable(d.ns)
 		case ok:
 			found = append(found, d)
 		case op.Required:
@@ -65,8 +65,8 @@ func (x *run) deleteBefore(op envelope.DeleteBefore) (envelope.Result, *fault.Er
 	if err := may(x.party, envelope.Authority, x.box); err != nil {
 		return envelope.Result{}, err
 	}
-	if kept(op.Namespace) {
-		return envelope.Result{}, keptError(op.Namespace)
+	if undeletable(op.Namespace) {
+		return envelope.Result{}, errUndeletable(op.Namespace)
 	}
 	var res envelope.Result
 	for from := mailKey(x.box.owner, op.Namespace, 0); ; {
@@ -76,7 +76,7 @@ func (x *run) deleteBefore(op envelope.DeleteBefore) (envelope.Result, *fault.Er
 			return res, nil
 		}
 		from = mailKey(o, ns, seq+1)
-		if kept(ns) {
+		if undeletable(ns) {
 			from = mailKey(o, ns+1, 0)
 			continue
 		}

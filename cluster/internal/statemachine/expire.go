@@ -15,7 +15,7 @@ const idleFor = 400 * dayMS
 func (m *Machine) expire(upTo unixms.Time, limit int) Result {
 	limit = max(limit, 1)
 	var res Result
-	if m.config.resting() {
+	if m.config.frozen() {
 		return res // the other swarm has to have the same rows
 	}
 	var box *mailbox // the rows of one mailbox often come together
@@ -46,7 +46,7 @@ func (m *Machine) expire(upTo unixms.Time, limit int) Result {
 		res.Expired++
 		if box == nil || box.owner != o {
 			flush()
-			box = m.named(o)
+			box = m.mailboxOf(o)
 		}
 		switch {
 		case box == nil:
@@ -78,8 +78,8 @@ func (m *Machine) expire(upTo unixms.Time, limit int) Result {
 	return res
 }
 
-// named returns the mailbox of an owner number.
-func (m *Machine) named(o owner) *mailbox {
+// mailboxOf returns the mailbox of an owner number.
+func (m *Machine) mailboxOf(o owner) *mailbox {
 	id := m.r.Get(TableName, o.key())
 	if len(id) != 32 {
 		m.r.Fail(damaged("owner", o.key()))

@@ -48,7 +48,7 @@ func (v *View) Export(move uint64, cursor []byte) (Portion, *fault.Error) {
 		return Portion{}, errCursor()
 	}
 	p := v.changes(binary.BigEndian.Uint64(cursor[1:]))
-	if v.config.resting() {
+	if v.config.frozen() {
 		p.Frozen = m.Number
 	}
 	return p, nil
@@ -149,8 +149,8 @@ func (v *View) changes(after uint64) (p Portion) {
 	return p
 }
 
-// leaver notes what changes in the slots that leave.
-type leaver struct {
+// changeTracker records changes to outgoing slots.
+type changeTracker struct {
 	owner owner // whose row changed last
 	box   ident.MailboxID
 	in    bool   // its slot leaves
@@ -159,7 +159,7 @@ type leaver struct {
 
 // watchLeaving notes changes from now on if slots leave.
 func (m *Machine) watchLeaving() {
-	m.tx.note, m.leaver = nil, leaver{}
+	m.tx.note, m.leaver = nil, changeTracker{}
 	if !m.config.Move.Out {
 		return
 	}

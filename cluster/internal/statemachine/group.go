@@ -260,8 +260,8 @@ func (x *run) unused(key [32]byte) bool {
 		x.r.Get(TablePast, pastKey(x.box.owner, key)) == nil
 }
 
-// taken returns the generation whose commit took a slot in; false: none did, it is staged.
-func (e *mail) taken() (generation ident.GroupGeneration, ok bool) {
+// committedIn returns the generation whose commit included a slot, or false if it is only staged.
+func (e *mail) committedIn() (generation ident.GroupGeneration, ok bool) {
 	return ident.GroupGeneration(e.ttl &^ takenIn), e.ttl&takenIn != 0
 }
 
@@ -282,7 +282,7 @@ func (x *run) stagedSlots(root [32]byte) (out []staged) {
 		seq := envelope.Seq(binary.BigEndian.Uint64(p))
 		if e, ok := x.mail(x.box.owner, envelope.GroupSlots, seq); ok && !x.expired(e.expiry) &&
 			bytes.HasPrefix(e.body, root[:]) {
-			if _, taken := e.taken(); !taken {
+			if _, taken := e.committedIn(); !taken {
 				out = append(out, staged{seq, e})
 			}
 		}
@@ -331,7 +331,7 @@ func (x *run) dropRetired(count int, bytes uint64, replaced [envelope.KeySize]by
 	var size uint64
 	enough := func() bool { return len(found) >= count && size >= bytes }
 	x.eachSlot(func(s staged) bool {
-		switch g, taken := s.e.taken(); {
+		switch g, taken := s.e.committedIn(); {
 		case taken && uint64(g)+keptGenerations > uint64(x.box.group.generation):
 			return false
 		case taken && s.e.key != replaced:
@@ -386,15 +386,15 @@ func (x *run) install(c *envelope.Commit, slots []staged, body []byte) {
 func (x *run) checkSlot(op envelope.Store) *fault.Error {
 	seq := x.keyed(x.box.owner, op.Namespace, op.Key)
 	if e, ok := x.mail(x.box.owner, op.Namespace, seq); ok && !x.expired(e.expiry) {
-		if _, taken := e.taken(); taken {
+		if _, taken := e.committedIn(); taken {
 			return stale(x.box.certsHead(), "a commit has already included the slot")
 		}
 	}
 	return nil
 }
 
-// ended refuses what changes a disbanded group.
-func (x *run) ended() *fault.Error {
+// checkNotDisbanded refuses what changes a disbanded group.
+func (x *run) checkNotDisbanded() *fault.Error {
 	if x.box.group != nil && x.box.group.ended {
 		return fault.New(fault.Denied, "change group", "the group is disbanded")
 	}

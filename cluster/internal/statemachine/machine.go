@@ -171,7 +171,7 @@ func (v *View) NextDue() (unixms.Time, bool) {
 type Machine struct {
 	View
 	tx     journal
-	leaver leaver
+	leaver changeTracker
 	row    []byte // of the last envelope, kept for its room
 }
 
@@ -206,7 +206,7 @@ func (m *Machine) execute(c Command, verified bool) Result {
 	case *Expire:
 		return m.expire(min(c.UpTo, m.clock), int(c.Max))
 	case *Import:
-		return m.takeIn(c)
+		return m.applyImport(c)
 	case *Tidy:
 		return m.tidy(c)
 	case *Floor:
@@ -312,7 +312,7 @@ func (m *Machine) remove(box *mailbox, ns envelope.Namespace, seq envelope.Seq, 
 		m.tx.Delete(TableKey, keyKey(box.owner, ns, e.key))
 	}
 	if ns == envelope.Inbox {
-		m.unmark(box, seq, e)
+		m.unmarkStranger(box, seq, e)
 	}
 	if e.expiry == 0 {
 		until := m.begin() + dupKeep

@@ -54,8 +54,8 @@ func (m *Move) read(s *cryptobyte.String) bool {
 	return ok
 }
 
-// resting reports whether slots rest: the rows of both swarms have to be the same.
-func (c *Config) resting() bool { return c.Move.ID != 0 && !c.Slots.Has(c.Move.First) }
+// frozen reports whether the moving slots are frozen, so that both swarms must have the same rows.
+func (c *Config) frozen() bool { return c.Move.ID != 0 && !c.Slots.Has(c.Move.First) }
 
 // Import stores rows of a move in the destination swarm.
 type Import struct {
@@ -150,16 +150,16 @@ func (r *movedRow) read(s *cryptobyte.String) bool {
 	return true
 }
 
-// takeIn applies an Import: all of it, or nothing.
-func (m *Machine) takeIn(c *Import) Result {
+// applyImport applies an Import atomically.
+func (m *Machine) applyImport(c *Import) Result {
 	refuse := func(kind fault.Kind, format string, args ...any) Result {
 		return Result{Err: fault.New(kind, "import slots", format, args...)}
 	}
 	move := &m.config.Move
 	switch {
-	case move.ID != c.Move || move.Out || !m.config.resting():
+	case move.ID != c.Move || move.Out || !m.config.frozen():
 		return refuse(fault.Stale, "the swarm is not the destination of move %d", c.Move)
-	case m.Imported().Move != c.Move && m.Untidy(move.First, move.Last):
+	case m.Imported().Move != c.Move && m.HasLeftovers(move.First, move.Last):
 		return refuse(fault.Stale, "the swarm still has rows of these slots")
 	}
 	m.tx.keep = true
@@ -292,8 +292,8 @@ func (m *Machine) purge(box *mailbox, limit int) (n int) {
 	return n + 1
 }
 
-// left returns the first mailbox in a slot from first to last that the swarm has no use for.
-func (v *View) left(first, last ident.Slot) (box ident.MailboxID, ok bool) {
+// firstLeftover returns the first mailbox in the slots from first to last that the swarm no longer needs.
+func (v *View) firstLeftover(first, last ident.Slot) (box ident.MailboxID, ok bool) {
 	for slot := first; slot <= last; slot++ {
 		k, _ := v.r.Next(TableSlot, slotKey(slot))
 		if len(k) != 2 {
@@ -314,12 +314,12 @@ func (v *View) left(first, last ident.Slot) (box ident.MailboxID, ok bool) {
 	return box, false
 }
 
-// Untidy reports whether Tidy has something to remove.
-func (v *View) Untidy(first, last ident.Slot) bool {
+// HasLeftovers reports whether Tidy has something to remove.
+func (v *View) HasLeftovers(first, last ident.Slot) bool {
 	if k, _ := v.r.Next(TableChange, nil); k != nil && !v.config.Move.Out {
 		return true
 	}
-	_, ok := v.left(first, last)
+	_, ok := v.firstLeftover(first, last)
 	return ok
 }
 
@@ -334,7 +334,7 @@ func (m *Machine) tidy(c *Tidy) (res Result) {
 		res.Expired++
 	}
 	for res.Expired < limit {
-		id, ok := m.left(c.First, c.Last)
+		id, ok := m.firstLeftover(c.First, c.Last)
 		if !ok {
 			return res
 		}

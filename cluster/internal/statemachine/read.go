@@ -131,7 +131,7 @@ func (v *View) page(box *mailbox, namespaces []envelope.Namespace, after envelop
 		return page
 	}
 	last, size := after, 0
-	for e := range v.living(box.owner, namespaces, after) {
+	for e := range v.liveEnvelopes(box.owner, namespaces, after) {
 		size += e.EncodedSize()
 		if len(page.Envelopes) == maxCount || size > room || len(page.Envelopes) > 0 && size > maxBytes {
 			page.More, page.Seq = true, last
@@ -143,13 +143,14 @@ func (v *View) page(box *mailbox, namespaces []envelope.Namespace, after envelop
 	return page
 }
 
-// living gives the live envelopes of the namespaces above after, in the order of their sequence numbers.
-func (v *View) living(o owner, namespaces []envelope.Namespace,
+// liveEnvelopes gives the live envelopes of the namespaces above after, in the order of their sequence
+// numbers.
+func (v *View) liveEnvelopes(o owner, namespaces []envelope.Namespace,
 	after envelope.Seq) iter.Seq[envelope.Envelope] {
 	return func(yield func(envelope.Envelope) bool) {
 		next := make([]envelope.Envelope, len(namespaces)) // the next of each namespace; Seq 0: none
 		for i, ns := range namespaces {
-			next[i] = v.following(o, ns, after)
+			next[i] = v.nextLive(o, ns, after)
 		}
 		for {
 			least := -1
@@ -161,13 +162,13 @@ func (v *View) living(o owner, namespaces []envelope.Namespace,
 			if least < 0 || !yield(next[least]) {
 				return
 			}
-			next[least] = v.following(o, next[least].Namespace, next[least].Seq)
+			next[least] = v.nextLive(o, next[least].Namespace, next[least].Seq)
 		}
 	}
 }
 
-// following returns the first live envelope of ns above after; Seq 0: there is none.
-func (v *View) following(o owner, ns envelope.Namespace, after envelope.Seq) envelope.Envelope {
+// nextLive returns the first live envelope of ns above after. Its Seq is 0 if there is none.
+func (v *View) nextLive(o owner, ns envelope.Namespace, after envelope.Seq) envelope.Envelope {
 	prefix := mailKey(o, ns, 0)[:ownerSize+2]
 	for from := mailKey(o, ns, after+1); ; {
 		k, p := v.r.NextIn(TableMail, prefix, from)
@@ -244,7 +245,7 @@ func (x *run) digest(op envelope.Digest) (envelope.Result, *fault.Error) {
 	}
 	res := envelope.Result{Seq: max(op.After, min(op.UpTo, x.reached(x.box, op.Namespaces))), Running: op.Sum}
 	last, looked := op.After, 0
-	for e := range x.living(x.box.owner, op.Namespaces, op.After) {
+	for e := range x.liveEnvelopes(x.box.owner, op.Namespaces, op.After) {
 		if e.Seq > op.UpTo {
 			res.More = true
 			break
@@ -284,7 +285,7 @@ func (x *run) info() envelope.Result {
 		return res
 	}
 	i.NextSeq, i.Bytes, i.Count, i.StampDifficulty = x.box.next, x.box.bytes, x.box.count, x.difficulty(x.box)
-	i.Filled = x.filled()
+	i.Filled = x.percentFull()
 	if x.box.group != nil {
 		res.Running = x.box.group.running
 	}

@@ -44,12 +44,12 @@ type mailbox struct {
 	signedAt  unixms.Time // clock when the authority or the mailbox key last signed a write
 	idleAt    unixms.Time // when Expire next asks whether the mailbox is idle: its row in TableDue
 	heads     []head      // by namespace
-	strangers tally       // of the inbox: what came without an access key
+	strangers usage       // of the inbox: what came without an access key
 	group     *group      // nil: an account's or a one-time mailbox
 }
 
-// tally counts envelopes as quotas do.
-type tally struct {
+// usage counts envelopes as quotas do.
+type usage struct {
 	count uint32
 	bytes uint64
 }
@@ -126,7 +126,7 @@ func (m *mailbox) encode() []byte {
 		b.AddUint32(h.count)
 		b.AddUint64(h.bytes)
 	}
-	if m.strangers != (tally{}) {
+	if m.strangers != (usage{}) {
 		b.AddUint32(m.strangers.count)
 		b.AddUint64(m.strangers.bytes)
 	}
@@ -159,7 +159,7 @@ func decodeMailbox(id ident.MailboxID, p []byte) (*mailbox, error) {
 		}
 	}
 	if !s.Empty() && (!s.ReadUint32(&m.strangers.count) || !s.ReadUint64(&m.strangers.bytes) ||
-		m.strangers == tally{} || !s.Empty()) {
+		m.strangers == usage{} || !s.Empty()) {
 		return nil, damaged("mailbox row", id[:])
 	}
 	return m, nil

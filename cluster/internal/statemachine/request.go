@@ -80,7 +80,7 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 		return party{who: superseded}, nil
 	case box.group == nil && v.legacy:
 		return refuse("the key is not an authority of this mailbox")
-	case box.group == nil && v.opens(box, key):
+	case box.group == nil && v.isAccessKey(box, key):
 		return party{who: contact}, nil
 	case box.group == nil:
 		return party{who: stranger}, nil // perhaps an access key of the past: as good as none
@@ -97,16 +97,16 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 		return party{who: writer}, nil
 	case k.use == useMod && key == g.mod:
 		return party{who: moderator}, nil
-	case k.use == useDelegate && !k.cap.dead(g) && k.cap.over(v.now):
+	case k.use == useDelegate && !k.cap.isRevoked(g) && k.cap.expired(v.now):
 		return refuse("the capability has expired")
-	case k.use == useDelegate && !k.cap.dead(g):
+	case k.use == useDelegate && !k.cap.isRevoked(g):
 		return party{who: delegate, key: key, cap: k.cap}, nil
 	}
 	return party{who: superseded}, nil
 }
 
-// opens reports whether key is an access key of an account's mailbox.
-func (v *View) opens(box *mailbox, key [32]byte) bool {
+// isAccessKey reports whether key is an access key of an account's mailbox.
+func (v *View) isAccessKey(box *mailbox, key [32]byte) bool {
 	seq := v.keyed(box.owner, envelope.Access, envelope.AccessEntry(key))
 	if seq == 0 {
 		return false

@@ -31,14 +31,14 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 			x.appended = repeated
 		}
 		if right != nil {
-			return x.placed(again(seen), op.Namespace), nil
+			return x.storeResult(duplicateResult(seen), op.Namespace), nil
 		}
-		return x.placed(x.extend(op, seen), op.Namespace), nil
+		return x.storeResult(x.extend(op, seen), op.Namespace), nil
 	}
 	if right != nil {
 		return envelope.Result{}, right
 	}
-	if err := x.ended(); err != nil {
+	if err := x.checkNotDisbanded(); err != nil {
 		return envelope.Result{}, err
 	}
 	if err := x.conditions(op); err != nil {
@@ -59,7 +59,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 		return envelope.Result{}, err
 	}
 	if op.Namespace == envelope.Inbox {
-		x.makeWay(e)
+		x.evictStrangers(e)
 	}
 	if known {
 		x.m.forget(x.box, short(hash), seen)
@@ -78,7 +78,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	x.box.next = seq + 1
 	x.m.insert(x.box, op.Namespace, seq, e)
 	if op.Namespace == envelope.Inbox && x.unsolicited() && !x.legacy {
-		x.m.mark(x.box, seq, e)
+		x.m.markStranger(x.box, seq, e)
 	}
 	h := x.box.head(op.Namespace)
 	h.seq = seq
@@ -96,7 +96,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 		x.spend()
 		x.appended = added
 	}
-	return x.placed(envelope.Result{Seq: seq, Expiry: e.expiry}, op.Namespace), nil
+	return x.storeResult(envelope.Result{Seq: seq, Expiry: e.expiry}, op.Namespace), nil
 }
 
 // number returns the number of a new envelope: the next one. What anyone may read in an account's mailbox is
@@ -110,8 +110,8 @@ func (x *run) number(rules envelope.Rules) envelope.Seq {
 	return next
 }
 
-// placed is the answer to a store. A stranger or contact does not learn its number in the inbox.
-func (x *run) placed(res envelope.Result, ns envelope.Namespace) envelope.Result {
+// storeResult is the answer to a store. A stranger or contact does not learn its number in the inbox.
+func (x *run) storeResult(res envelope.Result, ns envelope.Namespace) envelope.Result {
 	if ns == envelope.Inbox && !x.insider(x.box) {
 		res.Seq = 0
 	}
@@ -123,7 +123,8 @@ func (x *run) mayStore(op envelope.Store, rules envelope.Rules) *fault.Error {
 	if x.who == mailboxKey && x.box.group != nil && !x.born {
 		return stale(x.box.certsHead(), "the group has begun")
 	}
-	if err := mayIn(x.party, op.Namespace, x.storers(op, rules), envelope.MayWrite, x.box); err != nil {
+	if err := mayIn(x.party, op.Namespace, x.allowedWriters(op, rules), envelope.MayWrite,
+		x.box); err != nil {
 		return err
 	}
 	switch {
@@ -157,9 +158,9 @@ func namesGeneration(op envelope.Store) bool {
 	return true
 }
 
-// storers returns who may store op beside delegates. The write key stores joins to the log of a public group;
-// what members write it stores only where they share it.
-func (x *run) storers(op envelope.Store, rules envelope.Rules) envelope.Who {
+// allowedWriters returns who may store op beside delegates. The write key stores joins to the log of a public
+// group; what members write it stores only where they share it.
+func (x *run) allowedWriters(op envelope.Store, rules envelope.Rules) envelope.Who {
 	if x.box.group == nil {
 		return rules.Store
 	}
@@ -201,14 +202,14 @@ func (x *run) expiry(op envelope.Store) unixms.Time {
 // after returns the end of a life that begins now, in seconds.
 func (x *run) after(ttl uint32) unixms.Time { return x.begin() + unixms.Time(ttl)*1000 }
 
-// again answers a store that was done before.
-func again(seen dup) envelope.Result {
+// duplicateResult returns the result of a repeated store.
+func duplicateResult(seen dup) envelope.Result {
 	return envelope.Result{Seq: seen.seq, Expiry: seen.until, Existed: true}
 }
 
 // extend is again for who may store the envelope: if it lives, its expiry may move.
 func (x *run) extend(op envelope.Store, seen dup) envelope.Result {
-	res := again(seen)
+	res := duplicateResult(seen)
 	e, ok := x.mail(x.box.owner, seen.ns, seen.seq)
 	if !ok || e.expiry == 0 {
 		return res

@@ -87,7 +87,7 @@ func (r *Replica) hasFrozenSlots(d *directory.Directory) bool {
 // tidy deletes the rows of slots that have moved away, and tells the directory when a merged swarm is empty.
 func (r *Replica) tidy(ctx context.Context) error {
 	d, _ := r.svc.view.Current()
-	if !r.store.Untidy(0, ident.SlotCount-1) {
+	if !r.store.HasLeftovers(0, ident.SlotCount-1) {
 		r.leftoverSince = time.Time{}
 		w, ok := d.Swarm(r.id)
 		if !ok || slices.ContainsFunc(d.Slots, func(s directory.SlotRange) bool { return s.Swarm == r.id }) ||

@@ -141,7 +141,7 @@ func (r *Replica) configure(ctx context.Context) error {
 	}
 	have := r.store.Config()
 	want.Number = have.Number + 1
-	if have.Number > 0 && have.Says(&want) || have.DirectoryVersion > d.Version {
+	if have.Number > 0 && have.Equivalent(&want) || have.DirectoryVersion > d.Version {
 		return nil
 	}
 	// A replica without this directory would reject the command and delay the swarm.

@@ -207,7 +207,7 @@ func (r *Replica) prepareImport(ctx context.Context, m *directory.SlotMove) erro
 
 // remove deletes leftover rows of slots that the swarm does not own.
 func (r *Replica) remove(ctx context.Context, first, last ident.Slot) error {
-	for r.store.Untidy(first, last) {
+	for r.store.HasLeftovers(first, last) {
 		if _, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
 			return &statemachine.Tidy{Stamp: s, First: first, Last: last, Max: expireBatch}
 		}); err != nil {

@@ -75,7 +75,7 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 		if d == nil { // this node never saw that version
 			return j.svc.sup.CommittedElsewhere(j.id, j.replicas(), o)
 		}
-		if want, err := configOf(d, j.id); err == nil && got.Says(&want) {
+		if want, err := configOf(d, j.id); err == nil && got.Equivalent(&want) {
 			return nil
 		}
 	}

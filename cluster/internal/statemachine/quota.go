@@ -79,7 +79,7 @@ func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
 		quota -= quota / 2
 		switch {
 		case x.changesKeys():
-			return held, quota + x.beyond(quota)
+			return held, quota + x.keyChangeAllowance(quota)
 		case ns >= envelope.Application: // no device of the account knows what to delete there
 			return held, quota / 2
 		}
@@ -95,10 +95,10 @@ func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
 // changesKeys reports whether the request changes the authority of an account's mailbox, or nothing.
 func (x *run) changesKeys() bool { return x.change != 0 && x.whole }
 
-// beyond returns how much more than its half of the quota a change of the keys may fill: a device that has
-// filled the half does not keep others from removing it. One that changes the keys again and again fills an
-// eighth more; as much is left to the phrase, which outranks it.
-func (x *run) beyond(half uint64) uint64 {
+// keyChangeAllowance returns how much more than its half of the quota a change of the keys may fill: a device
+// that has filled the half does not keep others from removing it. One that changes the keys again and again
+// fills an eighth more; as much is left to the phrase, which outranks it.
+func (x *run) keyChangeAllowance(half uint64) uint64 {
 	if x.change == envelope.Recover {
 		return half / 4
 	}
@@ -123,9 +123,9 @@ func (x *run) dropCerts(n int) {
 	}
 }
 
-// filled returns how many percent of the room are taken, where least is left: for mail, or for what an
-// account's devices tell each other.
-func (x *run) filled() (percent uint8) {
+// percentFull returns the percentage in use of the fuller quota: that for mail, or that for an account's own
+// devices.
+func (x *run) percentFull() (percent uint8) {
 	for _, ns := range []envelope.Namespace{envelope.Inbox, envelope.Sync, envelope.GroupMail} {
 		if x.box.serves(ns) {
 			held, quota := x.share(ns)
@@ -138,10 +138,10 @@ func (x *run) filled() (percent uint8) {
 // unsolicited reports whether what the party stores in the inbox is a stranger's: it shows no access key.
 func (x *run) unsolicited() bool { return x.who != authority && x.who != contact }
 
-// makeWay drops strangers' messages, the oldest first, until e has room in the inbox. room has checked that
-// it can have it. They are forgotten whole: what cost its sender little leaves nothing behind.
-func (x *run) makeWay(e *mail) {
-	most := tally{maxStrangers, maxStrangerBytes}
+// evictStrangers drops strangers' messages, the oldest first, until e has room in the inbox. room has checked
+// that it can have it. They are forgotten whole: what cost its sender little leaves nothing behind.
+func (x *run) evictStrangers(e *mail) {
+	most := usage{maxStrangers, maxStrangerBytes}
 	for {
 		s := &x.box.strangers
 		full := x.box.head(envelope.Inbox).bytes+e.size() > x.config.QuotaBytes/2
@@ -174,15 +174,15 @@ func strangerKey(o owner, seq envelope.Seq) []byte {
 	return keyKey(o, envelope.Inbox, key)
 }
 
-// mark counts a message that was just inserted as a stranger's; the caller saves box.
-func (m *Machine) mark(box *mailbox, seq envelope.Seq, e *mail) {
+// markStranger counts a message that was just inserted as a stranger's; the caller saves box.
+func (m *Machine) markStranger(box *mailbox, seq envelope.Seq, e *mail) {
 	m.tx.Insert(TableKey, strangerKey(box.owner, seq), binary.BigEndian.AppendUint64(nil, uint64(seq)))
 	box.strangers.count++
 	box.strangers.bytes += e.size()
 }
 
-// unmark is what mark did, undone, if the message was a stranger's.
-func (m *Machine) unmark(box *mailbox, seq envelope.Seq, e *mail) {
+// unmarkStranger undoes markStranger if the message was a stranger's.
+func (m *Machine) unmarkStranger(box *mailbox, seq envelope.Seq, e *mail) {
 	k := strangerKey(box.owner, seq)
 	if m.tx.Get(TableKey, k) == nil {
 		return

@@ -121,11 +121,11 @@ func (s *State) absent(c *Absent) Result {
 		s.absences = slices.Insert(s.absences, at, absence{})
 	}
 	s.absences[at] = absence{c.Key, c.Serial, c.Missed}
-	return s.settle(s.clock, false)
+	return s.reconcile(s.clock, false)
 }
 
-// Said returns the serial and the nodes of a signer's last report.
-func (s *State) Said(key [32]byte) (serial uint64, nodes Missed) {
+// LastReport returns the serial and the nodes of a signer's last report.
+func (s *State) LastReport(key [32]byte) (serial uint64, nodes Missed) {
 	for _, a := range s.absences {
 		if a.key == key {
 			return a.serial, a.Missed
@@ -134,8 +134,9 @@ func (s *State) Said(key [32]byte) (serial uint64, nodes Missed) {
 	return 0, Missed{}
 }
 
-// witnesses returns how many signers must miss a node for it to be dead, or down: two, and more than may lie.
-func witnesses(signers int) int { return min(signers, max(2, (signers-1)/3+1)) }
+// reportsNeeded returns how many signers must report a node for it to be dead or down: at least two, and more
+// than may be faulty.
+func reportsNeeded(signers int) int { return min(signers, max(2, (signers-1)/3+1)) }
 
 // missing reports whether enough signers call a node dead, and whether enough call it at least down.
 func (s *State) missing(id ident.NodeID) (dead, down bool) {
@@ -152,14 +153,14 @@ func (s *State) missing(id ident.NodeID) (dead, down bool) {
 	if long+short == 0 {
 		return false, false
 	}
-	need := witnesses(len(s.Signers().Signers))
+	need := reportsNeeded(len(s.Signers().Signers))
 	return long >= need, long+short >= need
 }
 
 // stateOf returns what a node is: by the operator's word, then by the signers'.
 func (s *State) stateOf(m *member) directory.State {
 	if m.node.State == directory.Removed || m.wanted == Remove && !s.signs(m.node.Key) &&
-		!s.holds(m.node.ID) {
+		!s.hasReplicas(m.node.ID) {
 		return directory.Removed
 	}
 	switch dead, _ := s.missing(m.node.ID); {
@@ -171,15 +172,15 @@ func (s *State) stateOf(m *member) directory.State {
 	return directory.Alive
 }
 
-// holds reports whether a node has to do with any swarm.
-func (s *State) holds(id ident.NodeID) bool {
+// hasReplicas reports whether a node is a member of any swarm.
+func (s *State) hasReplicas(id ident.NodeID) bool {
 	return slices.ContainsFunc(s.swarms,
 		func(w directory.Swarm) bool { return slices.Contains(w.Members(), id) })
 }
 
-// settle works out what follows from a change: the nodes' states, and the next moves of replicas and slots.
-// It makes a version if that, or the caller, changed the directory.
-func (s *State) settle(now unixms.Time, changed bool) Result {
+// reconcile derives the nodes' states and the next moves of replicas and slots. It creates a version if that,
+// or the caller, changed the directory.
+func (s *State) reconcile(now unixms.Time, changed bool) Result {
 	for again := true; again; {
 		again = s.move()
 		for i := range s.nodes {

@@ -8,15 +8,15 @@ import (
 // slowWrite is more than a write takes on a disk that is in order.
 const slowWrite = 80 * time.Millisecond
 
-// pace is how long writes take.
-type pace struct {
+// latency tracks how long writes take.
+type latency struct {
 	mu      sync.Mutex
 	average time.Duration // of the last ones, about eight
 	since   time.Time     // when the average became that of a slow disk; zero: it is not
 	last    time.Time
 }
 
-func (p *pace) note(began, ended time.Time) {
+func (p *latency) record(began, ended time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.average += (ended.Sub(began) - p.average) / 8

@@ -38,11 +38,11 @@ type Room struct {
 }
 
 func (r Room) String() string {
-	return fmt.Sprintf("%s of %s left", inWords(r.Free), inWords(r.Total))
+	return fmt.Sprintf("%s of %s left", formatBytes(r.Free), formatBytes(r.Total))
 }
 
-// inWords writes a number of bytes as people read it.
-func inWords(n uint64) string {
+// formatBytes formats a size for messages.
+func formatBytes(n uint64) string {
 	for _, unit := range []struct {
 		size float64
 		name string
@@ -63,9 +63,8 @@ const (
 	tight = 3
 )
 
-// keep is how many bytes are kept back: four log segments, or 16 MB for mailboxes if these are small, or less
-// on a small disk.
-func (d *Disk) keep(total uint64) uint64 {
+// reserveSize returns the size of the reserve: four log segments but at least 16 MB, or less on a small disk.
+func (d *Disk) reserveSize(total uint64) uint64 {
 	segment := uint64(d.cfg.Segment)
 	return min(max(total/10, segment*5/4), max(4*segment, 16<<20))
 }
@@ -81,7 +80,7 @@ func (d *Disk) Measure() {
 	if err != nil {
 		return // unknown is not full
 	}
-	keep := d.keep(total)
+	keep := d.reserveSize(total)
 	held := d.reserved()
 	switch {
 	case held && free < keep/4:
@@ -178,7 +177,7 @@ func (d *Disk) Spares(n uint64) bool {
 		return true
 	}
 	free, total, err := d.cfg.FreeBytes(d.cfg.Dir)
-	return err != nil || free >= n+d.keep(total)/4
+	return err != nil || free >= n+d.reserveSize(total)/4
 }
 
 // Create calls make, which creates an urgently needed file. If the disk is full it releases the reserve and

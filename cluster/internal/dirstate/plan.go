@@ -59,7 +59,7 @@ func (s *State) waiting() (out []Move) {
 	for i := range s.swarms {
 		w := &s.swarms[i]
 		for _, id := range w.Replicas {
-			if !l.nodes[id].homes() {
+			if !l.nodes[id].acceptsReplicas() {
 				out = append(out, Move{Swarm: w.ID, From: id})
 			}
 		}
