@@ -1,0 +1,145 @@
+package dirstate
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// halt ends all transfers, and reports whether one was under way.
+func (s *State) halt() bool {
+	moved := s.moving != nil
+	s.transfers, s.moving, s.votes = nil, nil, nil
+	return moved
+}
+
+// count returns how many slots a swarm has from a slot on.
+func (s *State) count(id ident.SwarmID, from ident.Slot) (n int) {
+	for _, r := range s.slots {
+		if r.Swarm == id && r.Last >= from {
+			n += int(r.Last-max(r.First, from)) + 1
+		}
+	}
+	return n
+}
+
+// transfer adds what an operator ordered to what shall move; the same order again changes nothing.
+func (s *State) transfer(o *Order) (t Transfer, err error) {
+	t = o.Slots
+	op := "move slots of swarm " + t.From.String()
+	if o.Verb == MoveSlots {
+		op, t.From = "move slots to swarm "+t.To.String(), 0
+	} else {
+		t.First, t.Last = 0, ident.SlotCount-1
+	}
+	for _, id := range []ident.SwarmID{t.From, t.To} {
+		if id != 0 && s.swarm(id).ID == 0 {
+			return t, fault.New(fault.NotFound, op, "there is no swarm %s", id)
+		}
+	}
+	switch i := slices.IndexFunc(s.transfers, func(x Transfer) bool { return x.From == t.From }); {
+	case o.Verb == Split && t.From != 0 && i >= 0:
+		return s.transfers[i], nil // it is being split
+	case o.Verb == Split && t.From != 0:
+		if t, err = s.split(op, t.From); err == nil {
+			s.wantSwarms++
+		}
+		return t, err
+	case o.Verb == Split, t.To == 0, o.Verb == Merge && (t.From == 0 || t.From == t.To), t.First > t.Last:
+		return t, fault.New(fault.Invalid, op, "from %s to %s, slots %d to %d: malformed", t.From, t.To,
+			t.First, t.Last)
+	case slices.Contains(s.transfers, t):
+		return t, nil
+	case len(s.transfers) == maxTransfers:
+		return t, fault.New(fault.Limited, op, "%d transfers are already waiting", maxTransfers)
+	}
+	s.transfers = append(s.transfers, t)
+	return t, nil
+}
+
+// split makes a new swarm that gets the upper half of another one's slots.
+func (s *State) split(op string, id ident.SwarmID) (t Transfer, err error) {
+	half := s.count(id, 0) / 2
+	if half == 0 || len(s.swarms) == directory.MaxSwarms || len(s.transfers) == maxTransfers {
+		return t, fault.New(fault.Limited, op, "it has %d slots, and there are %d swarms", s.count(id, 0),
+			len(s.swarms))
+	}
+	next := directory.Swarm{ID: s.lastSwarm + 1, Config: 1}
+	l := s.layout()
+	for len(next.Replicas) < l.replication {
+		home := l.bestDestination(&next, ident.NodeID{})
+		if home == nil {
+			return t, fault.New(fault.Limited, op, "no node can take another replica: add one")
+		}
+		home.load++
+		next.Replicas = append(next.Replicas, home.node.ID)
+	}
+	slices.SortFunc(next.Replicas, compareIDs)
+	t = Transfer{Last: ident.SlotCount - 1, From: id, To: next.ID}
+	for s.count(id, t.First) > half {
+		t.First++
+	}
+	s.lastSwarm, s.swarms, s.transfers = next.ID, append(slices.Clip(s.swarms), next), append(s.transfers, t)
+	return t, nil
+}
+
+// grow splits the largest swarm if nodes have come since the cluster was founded: there is one more swarm for
+// each node beyond those that founded it, and beyond three.
+func (s *State) grow() bool {
+	homes := 0
+	for _, c := range s.layout().sorted {
+		if c.acceptsReplicas() {
+			homes++
+		}
+	}
+	if len(s.swarms) == 0 || len(s.transfers) > 0 || slices.ContainsFunc(s.swarms,
+		func(w directory.Swarm) bool { return moving(&w) }) ||
+		len(s.swarms) >= int(s.wantSwarms)+homes-max(int(s.expect), 3) {
+		return false
+	}
+	largest := s.swarms[0].ID
+	for _, w := range s.swarms {
+		if s.count(w.ID, 0) > s.count(largest, 0) {
+			largest = w.ID
+		}
+	}
+	_, err := s.split("split swarm", largest)
+	return err == nil
+}
+
+// nextStep begins the next step of a transfer if none is under way.
+func (s *State) nextStep() bool {
+	if s.perStep == 0 {
+		s.perStep = firstStep
+	}
+	for s.moving == nil && len(s.transfers) > 0 {
+		t := &s.transfers[0]
+		var m directory.SlotMove
+		for _, r := range s.slots {
+			first, last := max(r.First, t.First), min(r.Last, t.Last)
+			if first > last || r.Swarm == t.To || t.From != 0 && r.Swarm != t.From {
+				continue
+			}
+			if m.ID == 0 {
+				m = directory.SlotMove{ID: s.nextVersion(), Number: s.nextVersion(), First: first,
+					Last: min(last, first+ident.Slot(s.perStep)-1), From: r.Swarm, To: t.To}
+				first = m.Last + 1
+			}
+			m.Behind += uint16(last + 1 - first)
+		}
+		if m.ID != 0 && s.swarm(t.To).ID != 0 {
+			s.moving, s.votes = &m, nil
+			return true
+		}
+		s.transfers = s.transfers[1:]
+	}
+	return false
+}
+
+// isRetired reports whether a swarm has no slots and will get none.
+func (s *State) isRetired(id ident.SwarmID) bool {
+	return s.count(id, 0) == 0 &&
+		!slices.ContainsFunc(s.transfers, func(t Transfer) bool { return t.To == id })
+}
