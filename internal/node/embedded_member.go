@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/onionrouter"
 )
 
-// member is one node of an embedded cluster over all its lives.
+// member is one node of an embedded cluster, across restarts.
 type member struct {
 	cfg    Config
 	id     ident.NodeID

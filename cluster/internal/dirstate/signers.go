@@ -151,26 +151,26 @@ func (s *State) withRole(n directory.Node) directory.Node {
 // tolerates no more losses than one less. The result is deterministic, so no member has to propose it.
 func (s *State) WantedSigners() []directory.HexKey {
 	now := s.Signers()
-	heirs := slices.Clone(now.Signers)
+	wanted := slices.Clone(now.Signers)
 	for i, id := range now.Nodes() {
 		at, listed := s.find(id)
 		if !listed || s.nodes[at].node.State == directory.Alive { // a founder may be yet to come
 			continue
 		}
-		if heir := s.replacementSigner(heirs); heir != nil {
-			heirs[i] = heir.Key
+		if next := s.replacementSigner(wanted); next != nil {
+			wanted[i] = next.Key
 		} else if s.nodes[at].wanted == Remove {
-			heirs[i] = directory.HexKey{}
+			wanted[i] = directory.HexKey{}
 		}
 	}
-	heirs = slices.DeleteFunc(heirs, func(k directory.HexKey) bool { return k == directory.HexKey{} })
-	if heir := s.replacementSigner(heirs); len(heirs) > 0 && len(heirs)%2 == 0 && heir != nil {
-		heirs = append(heirs, heir.Key)
+	wanted = slices.DeleteFunc(wanted, func(k directory.HexKey) bool { return k == directory.HexKey{} })
+	if next := s.replacementSigner(wanted); len(wanted) > 0 && len(wanted)%2 == 0 && next != nil {
+		wanted = append(wanted, next.Key)
 	}
-	if len(heirs) == 0 || slices.Equal(heirs, now.Signers) {
+	if len(wanted) == 0 || slices.Equal(wanted, now.Signers) {
 		return nil
 	}
-	return heirs
+	return wanted
 }
 
 // replacementSigner returns the highest-ranked live node that is not a signer, or nil.
