@@ -104,7 +104,7 @@ func (a *app) rootCommand() *cobra.Command {
 An account lives in a profile (-p NAME) and is known by its account ID, which begins with 05. Nodes never see
 account IDs or contents: every request travels through three relays.
 
-Without a command it leads you to an account, and later says what is unread.`,
+Without a command it shows what is unread, or helps you create an account.`,
 		Example: "  sessionctl demo                                # a local cluster with three users\n" +
 			"  sessionctl -p alice init --name Alice          # create an account\n" +
 			"  sessionctl -p alice send 05... \"hello\"         # send a message\n" +

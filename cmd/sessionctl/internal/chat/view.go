@@ -56,9 +56,9 @@ func (m *Model) notes() []string {
 	for i, line := range lines {
 		lead := "  "
 		switch {
-		case i == 0 && m.noteFades:
+		case i == 0 && m.noteFades && len(lines) == 1:
 			lead = ""
-		case i == 0:
+		case i == 0 && !m.noteFades:
 			lead = "! "
 		}
 		if i == len(lines)-1 {
