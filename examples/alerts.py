@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Sends the alerts of a server to a person or a group: alerts.py DIR/profiles/NAME/socket PEER [PORT]
 
-It receives the webhooks of Prometheus Alertmanager (webhook_configs, url: http://127.0.0.1:9095/). Alertmanager
+It receives the webhooks of Prometheus Alertmanager (webhook_configs, url: http://127.0.0.1:9095/), which
 retries until it gets a response, so the ID of a message is derived from its alert and each is sent once.
 """
 import hashlib
@@ -16,7 +16,8 @@ path, peer = sys.argv[1:3]
 def send(alert):
     known = [alert.get(key, "") for key in ("fingerprint", "startsAt", "status")]
     labels, notes = alert.get("labels", {}), alert.get("annotations", {})
-    text = f"{alert.get('status', 'alert')}: {labels.get('alertname', '?')} {notes.get('summary', '')}".strip()
+    status = alert.get("status", "alert")
+    text = f"{status}: {labels.get('alertname', '?')} {notes.get('summary', '')}".strip()
     params = {"to": peer, "text": text, "id": hashlib.sha256("\0".join(known).encode()).hexdigest()[:32]}
     with socket.socket(socket.AF_UNIX) as daemon:
         daemon.connect(path)

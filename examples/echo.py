@@ -38,9 +38,8 @@ def call(method: str, **params: Any) -> Any:
 
 def wants_reply(event: dict[str, Any]) -> bool:
     """Skips own messages (they have a state), requests, other bots' replies and messages without text."""
-    if event["kind"] != "message" or any(event.get(key) for key in ("state", "request", "automatic", "notice")):
-        return False
-    return bool(event["text"].strip())
+    skipped = any(event.get(key) for key in ("state", "request", "automatic", "notice"))
+    return event["kind"] == "message" and not skipped and bool(event["text"].strip())
 
 
 def echo(message: dict[str, Any]) -> None:

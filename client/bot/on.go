@@ -40,8 +40,8 @@ type onClient struct {
 // own replies are marked as automatic.
 func On(c *client.Client, name string) Log[client.Message] { return onClient{c: c, name: name} }
 
-// OnIncludingAutomatic is like [On], but the bot also handles the automatic replies of other bots. The handler
-// must then prevent loops itself; see [client.Message.Automatic].
+// OnIncludingAutomatic is like [On], but the bot also handles the automatic replies of other bots. The
+// handler must then prevent loops itself; see [client.Message.Automatic].
 func OnIncludingAutomatic(c *client.Client, name string) Log[client.Message] {
 	return onClient{c: c, name: name, automatic: true}
 }

@@ -57,8 +57,8 @@ func (a *app) accountAvatarCommand() *cobra.Command {
 	var r sessionapi.AvatarRequest
 	c := bind(a, &cobra.Command{
 		Use: "avatar FILE|--none",
-		Long: `avatar makes a thumbnail of FILE (JPEG, PNG, GIF or WebP) and removes its metadata. Contacts and
-groups receive it with your next message.`,
+		Long: `avatar makes a thumbnail of FILE (JPEG, PNG, GIF or WebP) and removes its metadata.
+Contacts and groups receive it with your next message.`,
 		Example: `  sessionctl account avatar me.jpg
   sessionctl account avatar --none`,
 		Args: lastUnless(&r.None, "FILE"),

@@ -26,11 +26,12 @@ func (a *app) attachmentCommand() *cobra.Command {
 	c.AddCommand(a.attachmentListCommand(), a.attachmentGetCommand(), a.attachmentSaveAllCommand(),
 		bind(a, &cobra.Command{
 			Use: "open ID",
-			Long: `open saves the file in a new temporary directory, where it stays, and opens it. ID is as for
-"attachment get".
+			Long: `open saves the file in a new temporary directory, where it stays, and opens it. ID is as
+for "attachment get".
 
-Without a desktop, for example over ssh, a picture is drawn in the terminal (see the setting pictures). A
-voice message is played with the command in the setting player, if there is one.`,
+Without a desktop, for example over ssh, a picture is drawn in the terminal (see the
+setting pictures). A voice message is played with the command in the setting player, if
+there is one.`,
 			Example: "  sessionctl attachment open last:bob",
 			Args:    exactly("ID"),
 		}, (*service.Service).OpenAttachment, withArgs(&open, &open.ID), writeSaved))
@@ -59,11 +60,12 @@ func (a *app) attachmentGetCommand() *cobra.Command {
 	var r sessionapi.AttachmentGetRequest
 	c := bind(a, &cobra.Command{
 		Use: "get ID [--out DIR]",
-		Long: `get saves files in a directory. ID names one file, such as 3f9a2c1b.2, or all files of a message,
-such as 3f9a2c1b or last:bob.
+		Long: `get saves files in a directory. ID names one file, such as 3f9a2c1b.2, or all files of a
+message, such as 3f9a2c1b or last:bob.
 
-A file gets its name only when it is complete and verified. An existing file is not overwritten; the new one
-gets a number. If the download is interrupted, the same command resumes it.`,
+A file gets its name only when it is complete and verified. An existing file is not
+overwritten; the new one gets a number. If the download is interrupted, the same command
+resumes it.`,
 		Example: `  sessionctl attachment get 3f9a2c1b
   sessionctl attachment get last:bob --out Downloads`,
 		Args: exactly("ID"),

@@ -25,12 +25,12 @@ func (a *app) exportCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export FILE",
 		Short: "Export the whole profile to one encrypted file",
-		Long: "export writes the keys, messages and settings to a file encrypted with age " +
-			"(age-encryption.org), using\n" +
-			"a passphrase or an age recipient. The file is verified before it gets its final name.\n\n" +
-			"The file is a copy of this device, and only one copy may run. To use the account on two " +
-			"machines, use\n" +
-			"\"device link\" instead.",
+		Long: `export writes the keys, messages and settings to a file encrypted with age
+(age-encryption.org), using a passphrase or an age recipient. The file is verified before
+it gets its final name.
+
+The file is a copy of this device, and only one copy may run. To use the account on two
+machines, use "device link" instead.`,
 		Example: `  sessionctl profile export alice.age
   sessionctl profile export alice.age --recipient age1...
   sessionctl profile export alice.age --passphrase-file passphrase.txt`,
@@ -74,7 +74,8 @@ func (a *app) exportCommand() *cobra.Command {
 
 // backupRecipients returns the recipients of a backup and an identity for verifying it. The user's own
 // identity is not available here, so a throwaway recipient is added.
-func (a *app) backupRecipients(passphrase, recipient string) (to []age.Recipient, back age.Identity, err error) {
+func (a *app) backupRecipients(passphrase,
+	recipient string) (to []age.Recipient, back age.Identity, err error) {
 	if recipient != "" {
 		r, err := age.ParseX25519Recipient(recipient)
 		if err != nil {
@@ -133,9 +134,8 @@ func (a *app) importCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Create a profile from an exported file",
-		Long: "import creates the profile that -p names. It is the exported device as it was at the time " +
-			"of the\n" +
-			"export, so the original must no longer run anywhere.",
+		Long: `import creates the profile that -p names. It is the exported device as it was at the time
+of the export, so the original must no longer run anywhere.`,
 		Example: `  sessionctl -p alice profile import alice.age
   sessionctl -p alice profile import alice.age --identity key.txt`,
 		Args: exactly("FILE"),

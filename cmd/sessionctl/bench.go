@@ -43,12 +43,10 @@ func (a *app) benchCommand() *cobra.Command {
 	deliver := &cobra.Command{
 		Use:   "deliver [-n N] [--size BYTES]",
 		Short: "Time from Send to the message event in the online recipient's client",
-		Long: "deliver sends messages one after another between two new accounts in this process, so one " +
-			"clock\n" +
-			"measures both ends. It times each message from the call of Send to the recipient's " +
-			"message event: through\n" +
-			"three relays, onto the disks of a majority, and pushed to the recipient. No copies or " +
-			"receipts are sent.",
+		Long: `deliver sends messages one after another between two new accounts in this process, so one
+clock measures both ends. It times each message from the call of Send to the recipient's
+message event: through three relays, onto the disks of a majority, and pushed to the
+recipient. No copies or receipts are sent.`,
 		Example: `  sessionctl bench deliver -n 1000
   sessionctl bench deliver --cluster cluster.json --json`,
 		Args: exactly(),
@@ -75,12 +73,10 @@ func (a *app) benchCommand() *cobra.Command {
 	store := &cobra.Command{
 		Use:   "store [--clients N,N] [--duration D]",
 		Short: "Acknowledged stores per second, through circuits",
-		Long: "store counts the stores that a majority of replicas has written to disk. Each client has " +
-			"its own\n" +
-			"mailbox and circuit through three relays, and one store in flight. PROCESSOR is the CPU " +
-			"time per store of this\n" +
-			"process and of the nodes that --ops names; unlike the rate, it is meaningful on a busy " +
-			"machine.",
+		Long: `store counts the stores that a majority of replicas has written to disk. Each client has
+its own mailbox and circuit through three relays, and one store in flight. PROCESSOR is
+the CPU time per store of this process and of the nodes that --ops names; unlike the rate,
+it is meaningful on a busy machine.`,
 		Example: `  sessionctl bench store
   sessionctl bench store --cluster lab/cluster.json --ops 127.0.0.1:7703,127.0.0.1:7713
   sessionctl bench store --clients 16 --duration 10s --json`,
@@ -164,12 +160,12 @@ func (a *app) benchGroupCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "group [--members N] [--messages M] [--form FORM]",
 		Short: "Time from a message to all members of a group, and what a removal costs",
-		Long: "group creates a group whose members are all online. Each has its own circuit through " +
-			"three relays,\n" +
-			"subscription and group keys, but no account or local store. It fills the group through a " +
-			"link, sends messages\n" +
-			"one after another and removes a member. All devices share this machine.\n\n" +
-			"As a baseline, it sends the same text to individual inboxes one after another.",
+		Long: `group creates a group whose members are all online. Each has its own circuit through three
+relays, subscription and group keys, but no account or local store. It fills the group
+through a link, sends messages one after another and removes a member. All devices share
+this machine.
+
+As a baseline, it sends the same text to individual inboxes one after another.`,
 		Example: `  sessionctl bench group --members 100
   sessionctl bench group --members 100 --form own-keys
   sessionctl bench group --members 1000 --messages 20 --json`,
@@ -214,15 +210,13 @@ func (a *app) benchFailoverCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "failover [--roles ROLE,ROLE] [-n N]",
 		Short: "Longest wait of a sender and a recipient when a node is killed, by the node's role",
-		Long: "failover starts a cluster of 5 nodes in this process. In each round two new accounts " +
-			"exchange a\n" +
-			"message every 20 ms while the node with the given role is killed, as by kill -9. It " +
-			"reports the round's longest\n" +
-			"time from Send to the acknowledgement and to the recipient's event; no message may be " +
-			"lost. Then the node\n" +
-			"restarts. A node can have several roles: \"leads\" counts the rounds in which it also led " +
-			"either user's swarm.\n\n" +
-			"Roles: " + strings.Join(bench.Roles, ", ") + ".",
+		Long: `failover starts a cluster of 5 nodes in this process. In each round two new accounts
+exchange a message every 20 ms while the node with the given role is killed, as by kill
+-9. It reports the round's longest time from Send to the acknowledgement and to the
+recipient's event; no message may be lost. Then the node restarts. A node can have several
+roles: "leads" counts the rounds in which it also led either user's swarm.
+
+Roles: ` + strings.Join(bench.Roles, ", ") + ".",
 		Example: `  sessionctl bench failover
   sessionctl bench failover --roles leader,middle -n 10 --json`,
 		Args: exactly(),

@@ -27,16 +27,13 @@ func (a *app) benchFileCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "file [--size BYTES]",
 		Short: "Speed of a file transfer from one device to another",
-		Long: "file sends a file five times between two new accounts and reports the median run: from " +
-			"Send, through\n" +
-			"three relays and onto the disks of a majority, to the last byte at the recipient. Then it " +
-			"measures message\n" +
-			"latency with and without a concurrent transfer.\n\n" +
-			"Without --cluster the nodes run in one process and both clients in another, so the memory " +
-			"figure is the\n" +
-			"clients' alone. As baselines, it then stores the same amount without relays and copies it " +
-			"over a loopback TLS\n" +
-			"connection into a synced file.",
+		Long: `file sends a file five times between two new accounts and reports the median run: from
+Send, through three relays and onto the disks of a majority, to the last byte at the
+recipient. Then it measures message latency with and without a concurrent transfer.
+
+Without --cluster the nodes run in one process and both clients in another, so the memory
+figure is the clients' alone. As baselines, it then stores the same amount without relays
+and copies it over a loopback TLS connection into a synced file.`,
 		Example: `  sessionctl bench file
   sessionctl bench file --size 100000000 --json`,
 		Args: exactly(),

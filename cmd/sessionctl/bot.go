@@ -29,18 +29,19 @@ func (a *app) botCommand() *cobra.Command {
 	run := &cobra.Command{
 		Use:   "run --exec CMD|--webhook URL",
 		Short: "Pass each message to a command or a URL, and send its output as a reply",
-		Long: `run passes each incoming message to a command, as one line of JSON on stdin, or posts it to a URL.
-The command's output, or a text/plain response, is sent as the reply.
+		Long: `run passes each incoming message to a command, as one line of JSON on stdin, or posts it
+to a URL. The command's output, or a text/plain response, is sent as the reply.
 
-Messages of one conversation are handled in order, and different conversations concurrently. If the command
-fails or the URL's status is not 2xx, the message is tried nine times in about four minutes and then set aside;
-see "events aside" and "events replay". Even after a crash, each message is handled at least once and answered
-once.
+Messages of one conversation are handled in order, and different conversations
+concurrently. If the command fails or the URL's status is not 2xx, the message is tried
+nine times in about four minutes and then set aside; see "events aside" and "events
+replay". Even after a crash, each message is handled at least once and answered once.
 
-Webhooks carry a Standard Webhooks signature made with the secret in --secret-file. The bot handles messages
-from contacts and group members; with --strangers also from others, whom a reply makes contacts. Its replies are
-marked as automatic, and it skips the automatic replies of other bots. It uses the profile's daemon if one is
-running, and otherwise acts as the daemon.`,
+Webhooks carry a Standard Webhooks signature made with the secret in --secret-file. The
+bot handles messages from contacts and group members; with --strangers also from others,
+whom a reply makes contacts. Its replies are marked as automatic, and it skips the
+automatic replies of other bots. It uses the profile's daemon if one is running, and
+otherwise acts as the daemon.`,
 		Example: `  sessionctl -p bot bot run --exec 'jq -r .text'
   sessionctl -p bot bot run --exec ./answer.py --name answers --strangers
   sessionctl -p bot bot run --webhook https://example.org/hook --secret-file hook.secret`,
@@ -79,7 +80,8 @@ func (a *app) runBot(ctx context.Context, r sessionapi.HookAddRequest) error {
 }
 
 // callService calls a method in this process.
-func (a *app) callService(ctx context.Context, method string, params map[string]any) (json.RawMessage, error) {
+func (a *app) callService(ctx context.Context, method string,
+	params map[string]any) (json.RawMessage, error) {
 	encoded, err := json.Marshal(params)
 	if err != nil {
 		return nil, err

@@ -190,7 +190,8 @@ func TestHooksRunWithTheDaemon(t *testing.T) {
 	term.do("-p", "bot", "send", "me", "a note")
 	defer term.daemon("bot")()
 	said := ""
-	for deadline := time.Now().Add(patience); !strings.Contains(said, "a note"); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); !strings.Contains(said,
+		"a note"); time.Sleep(10 * time.Millisecond) {
 		if b, _ := os.ReadFile(out); time.Now().After(deadline) {
 			t.Fatalf("the archive has %s, want the note that came without a daemon", b)
 		} else {

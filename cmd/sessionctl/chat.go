@@ -28,23 +28,23 @@ func (a *app) chatCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "chat [PEER]",
 		Short: "Open the full-screen messenger",
-		Long: "chat shows your conversations and lets you read and write in them. F1 lists all keys, " +
-			"Ctrl-K jumps to\n" +
-			"a conversation and Esc goes back.\n\n" +
-			"It works offline: messages are queued and sent when the connection returns. Other " +
-			"commands, a daemon and other\n" +
-			"chats can use the profile at the same time.\n\n" +
-			"A line that begins with / runs a sessionctl command, in which a dot stands for the open " +
-			"conversation:\n" +
-			"\"/log . --since 2d\", \"/group add . carol\". Begin with // to send a text that starts with " +
-			"a slash.\n\n" +
-			"To change keys and colours, write chat.yaml in the --home directory:\n" +
-			"  keys: {jump: [ctrl+g], send: [ctrl+s]}\n" +
-			"  colours: {name: red bold, unread: \"#ff8800\"}\n" +
-			"The error for an unknown name lists the valid ones.\n\n" +
-			"With --plain, or in a pipe, chat prints messages line by line and sends each line that " +
-			"you type. This suits\n" +
-			"screen readers and slow connections.",
+		Long: `chat shows your conversations and lets you read and write in them. F1 lists all keys,
+Ctrl-K jumps to a conversation and Esc goes back.
+
+It works offline: messages are queued and sent when the connection returns. Other
+commands, a daemon and other chats can use the profile at the same time.
+
+A line that begins with / runs a sessionctl command, in which a dot stands for the open
+conversation: "/log . --since 2d", "/group add . carol". Begin with // to send a text that
+starts with a slash.
+
+To change keys and colours, write chat.yaml in the --home directory:
+  keys: {jump: [ctrl+g], send: [ctrl+s]}
+  colours: {name: red bold, unread: "#ff8800"}
+The error for an unknown name lists the valid ones.
+
+With --plain, or in a pipe, chat prints messages line by line and sends each line that you
+type. This suits screen readers and slow connections.`,
 		Example: `  sessionctl chat
   sessionctl chat bob
   sessionctl chat bob --plain`,

@@ -47,7 +47,8 @@ func (term *shell) sitAt(screen *cvt.Emulator, play func(context.Context, *os.Fi
 	if err != nil {
 		term.t.Skipf("no terminal to be had: %v", err)
 	}
-	if err := pty.Setsize(tty, &pty.Winsize{Cols: uint16(screen.Width()), Rows: uint16(screen.Height())}); err != nil {
+	if err := pty.Setsize(tty, &pty.Winsize{Cols: uint16(screen.Width()),
+		Rows: uint16(screen.Height())}); err != nil {
 		term.t.Fatal(err)
 	}
 	s := &seat{t: term.t, keys: keys, screen: screen, changed: make(chan struct{}, 1), ended: make(chan int, 1)}

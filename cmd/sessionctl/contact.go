@@ -69,12 +69,13 @@ func (a *app) contactVerifyCommand() *cobra.Command {
 	var r sessionapi.ContactVerifyRequest
 	c := &cobra.Command{
 		Use: "verify PEER [--number DIGITS]",
-		Long: `verify shows the safety number. Compare it with the contact's, in person or on a call where you know
-the voice. If the numbers match, nobody is intercepting your messages. The number does not change when devices
-are added or removed.
+		Long: `verify shows the safety number. Compare it with the contact's, in person or on a call
+where you know the voice. If the numbers match, nobody is intercepting your messages. The
+number does not change when devices are added or removed.
 
-While the contact's account is contested, you compare the number of its certificate chain instead, which their
-own "contact verify" shows. --number does the comparison for you; -y says that you have done it.`,
+While the contact's account is contested, you compare the number of its certificate chain
+instead, which their own "contact verify" shows. --number does the comparison for you; -y
+says that you have done it.`,
 		Example: `  sessionctl contact verify bob
   sessionctl contact verify bob --number "12345 67890 ..."`,
 		Args:              exactly("PEER"),

@@ -48,9 +48,8 @@ func (a *app) contextCommand() *cobra.Command {
 	}, &cobra.Command{
 		Use:   "add NAME FILE|LINK",
 		Short: "Add a cluster under a name",
-		Long: "add checks the cluster file from a cluster's operator and stores a copy. The first " +
-			"context that you add\n" +
-			"becomes the current one.",
+		Long: `add checks the cluster file from a cluster's operator and stores a copy. The first context
+that you add becomes the current one.`,
 		Example: "  sessionctl context add work cluster.json",
 		Args:    exactly("NAME", "FILE or LINK"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -40,8 +40,8 @@ func (a *app) convCommand() *cobra.Command {
 			a.writeConversation),
 		bind(a, &cobra.Command{
 			Use: "expire PEER D[:read]|off", Args: exactly("PEER", "D"), ValidArgsFunction: a.completePeers,
-			Long: `expire makes new messages disappear for everyone in a conversation, D after they are sent or,
-with ":read", after they are read. In a group only admins can set it.`,
+			Long: `expire makes new messages disappear for everyone in a conversation, D after they are sent
+or, with ":read", after they are read. In a group only admins can set it.`,
 			Example: `  sessionctl conv expire bob 1d
   sessionctl conv expire bob 1h:read
   sessionctl conv expire bob off`,
@@ -86,8 +86,9 @@ func (a *app) convExportCommand() *cobra.Command {
 	c := bind(a, a.peerCommand("export PEER --out DIR [--format html|md|jsonl]", "conv export bob --out bob",
 		"conv export bob --files --out bob-with-pictures", "conv export team --format jsonl --out backup"),
 		(*service.Service).Export, withArgs(&r, &r.Peer), writeSummary)
-	c.Long = `export writes the messages that this device has of a conversation: as a web page that loads nothing
-from the network, as Markdown, or as one line of JSON per message. The export is not encrypted.`
+	c.Long = `export writes the messages that this device has of a conversation: as a web page that
+loads nothing from the network, as Markdown, or as one line of JSON per message. The
+export is not encrypted.`
 	c.Flags().StringVar(&r.Format, "format", "html", "`FORMAT`: html, md or jsonl")
 	c.Flags().BoolVar(&r.Files, "files", false, "include attachments, downloading them if needed")
 	c.Flags().StringVar(&r.Out, "out", "", "write into `DIR`, which is created if needed")
@@ -98,7 +99,7 @@ from the network, as Markdown, or as one line of JSON per message. The export is
 func (a *app) readCommand() *cobra.Command {
 	c := bind(a, a.peerCommand("read PEER", "read bob"), (*service.Service).MarkRead, peerArg, writeSummary)
 	c.GroupID = "talk"
-	c.Long = `read marks a conversation as read on all your devices. A contact gets a read receipt if the setting
-receipts is on.`
+	c.Long = `read marks a conversation as read on all your devices. A contact gets a read receipt if
+the setting receipts is on.`
 	return c
 }

@@ -22,9 +22,10 @@ func (a *app) daemonCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "daemon",
 		Short: "Keep a profile connected and serve other programs",
-		Long: `"daemon run" keeps a profile open and connected. Other commands of the profile use it automatically,
-which makes them faster. Programs call it with JSON-RPC 2.0, one object per line, on the socket in the profile's
-directory. "sessionctl schema" lists the methods, and "sessionctl rpc" calls one.`,
+		Long: `"daemon run" keeps a profile open and connected. Other commands of the profile use it
+automatically, which makes them faster. Programs call it with JSON-RPC 2.0, one object per
+line, on the socket in the profile's directory. "sessionctl schema" lists the methods, and
+"sessionctl rpc" calls one.`,
 		GroupID: "bots",
 		Example: `  sessionctl daemon run
   sessionctl --profile alice,bob daemon run      # two profiles, one process
@@ -34,11 +35,12 @@ directory. "sessionctl schema" lists the methods, and "sessionctl rpc" calls one
 	run := &cobra.Command{
 		Use:   "run [--stdio] [--http ADDR]",
 		Short: "Keep the profile connected until stopped",
-		Long: `run keeps the profile open and connected until Ctrl-C or "daemon stop". With --stdio it also serves
-its standard input and output, and exits when the input ends.
+		Long: `run keeps the profile open and connected until Ctrl-C or "daemon stop". With --stdio it
+also serves its standard input and output, and exits when the input ends.
 
-With --http it also serves a loopback port, for programs with a token (see "daemon token"). POST / takes
-JSON-RPC, and GET /events streams the event log as server-sent events.`,
+With --http it also serves a loopback port, for programs with a token (see "daemon
+token"). POST / takes JSON-RPC, and GET /events streams the event log as server-sent
+events.`,
 		Example: `  sessionctl daemon run
   echo '{"jsonrpc":"2.0","id":1,"method":"conv.list"}' | sessionctl daemon run --stdio`,
 		Args: exactly(),
@@ -81,11 +83,9 @@ func (a *app) daemonInstallCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "install",
 		Short: "Write a systemd user unit that starts the daemon at login",
-		Long: "install writes a systemd user unit for the profile and prints how to start it. The unit " +
-			"runs this\n" +
-			"program from its current path. A profile with a password needs --password-file, because " +
-			"the unit cannot\n" +
-			"prompt.",
+		Long: `install writes a systemd user unit for the profile and prints how to start it. The unit
+runs this program from its current path. A profile with a password needs --password-file,
+because the unit cannot prompt.`,
 		Example: "  sessionctl -p bot daemon install",
 		Args:    exactly(),
 		RunE: func(*cobra.Command, []string) error {

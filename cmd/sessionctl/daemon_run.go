@@ -91,7 +91,8 @@ func (a *app) runDaemon(ctx context.Context, stdio bool, httpAddr string) error 
 // startDaemon opens and connects the profile, runs its hooks and serves its socket until stop. The returned
 // context ends when the daemon is asked to stop. Without needsSocket, a socket that cannot be created is only
 // a warning.
-func (a *app) startDaemon(ctx context.Context, needsSocket bool) (running context.Context, stop func(), err error) {
+func (a *app) startDaemon(ctx context.Context,
+	needsSocket bool) (running context.Context, stop func(), err error) {
 	c, err := a.Open(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -149,7 +150,8 @@ func (d *daemonState) Status() sessionapi.DaemonStatus {
 	if _, statErr := os.Stat(socket); err != nil || statErr != nil {
 		socket = ""
 	}
-	return sessionapi.DaemonStatus{Profile: a.Profile, AccountID: a.Client.Account().ID.String(), PID: os.Getpid(),
+	return sessionapi.DaemonStatus{Profile: a.Profile, AccountID: a.Client.Account().ID.String(),
+		PID:    os.Getpid(),
 		Socket: socket, Online: a.Client.Net().Connected, Since: sessionapi.Millis(d.since)}
 }
 

@@ -69,7 +69,8 @@ func TestUnwrittenMessageStaysUnreceivedThroughADaemon(t *testing.T) {
 	term.introduce("alice", "bob")
 	defer term.daemon("alice")()
 	term.do("-p", "bob", "send", "alice", "hello")
-	if code, errs := term.unseen(syscall.EPIPE, "-p", "alice", "receive", "--timeout", "3m"); code != 1 || errs != "" {
+	if code, errs := term.unseen(syscall.EPIPE, "-p", "alice", "receive", "--timeout", "3m"); code != 1 ||
+		errs != "" {
 		t.Errorf("receive into a closed pipe: got exit code %d and %q, want 1 and silence", code, errs)
 	}
 	if m := term.do("-p", "alice", "receive"); m["text"] != "hello" {

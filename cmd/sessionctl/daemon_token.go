@@ -17,9 +17,10 @@ func (a *app) tokenCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "token",
 		Short: "Manage tokens for the daemon's HTTP interface",
-		Long: `token manages the tokens for "daemon run --http". Scope read can read messages and events; send can
-also write, react and mark as read; admin can call every method. --conversation limits a token to some
-conversations. The profile stores only hashes, so a token is shown once.`,
+		Long: `token manages the tokens for "daemon run --http". Scope read can read messages and events;
+send can also write, react and mark as read; admin can call every method. --conversation
+limits a token to some conversations. The profile stores only hashes, so a token is shown
+once.`,
 		Example: `  sessionctl daemon token create monitor --scope send --conversation ops`,
 	}
 	var r sessionapi.TokenCreateRequest
@@ -31,7 +32,8 @@ conversations. The profile stores only hashes, so a token is shown once.`,
 	}, (*service.Service).CreateToken, withArgs(&r, &r.Name),
 		func(w io.Writer, _ render.Style, t sessionapi.Token) { fmt.Fprintln(w, t.Token) })
 	create.Flags().StringVar(&r.Scope, "scope", service.ScopeRead, "`SCOPE`: read, send or admin")
-	create.Flags().StringArrayVar(&r.Conversations, "conversation", nil, "limit it to the conversation with `PEER`")
+	create.Flags().StringArrayVar(&r.Conversations, "conversation", nil,
+		"limit it to the conversation with `PEER`")
 	c.AddCommand(create,
 		bind(a, listCommand("daemon token"), (*service.Service).ListTokens, noParams,
 			func(w io.Writer, _ render.Style, all sessionapi.Tokens) {

@@ -15,12 +15,10 @@ func (a *app) demoCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "demo",
 		Short: "Run a demonstration on a local cluster of 5 nodes",
-		Long: "demo starts 5 real nodes in this process, on loopback, and runs real clients against " +
-			"them. It shows\n" +
-			"messages through three relays, several devices on one account, a node killed during a " +
-			"burst of messages, a new\n" +
-			"device restored from the recovery phrase, and a group with a join link and a removal. It " +
-			"leaves no files.",
+		Long: `demo starts 5 real nodes in this process, on loopback, and runs real clients against them.
+It shows messages through three relays, several devices on one account, a node killed
+during a burst of messages, a new device restored from the recovery phrase, and a group
+with a join link and a removal. It leaves no files.`,
 		Example: "  sessionctl demo",
 		GroupID: "start",
 		Args:    exactly(),

@@ -26,15 +26,17 @@ func (a *app) deviceCommand() *cobra.Command {
   sessionctl device approve 7K2M-9QXD`,
 	}
 	var rename sessionapi.DeviceRenameRequest
-	c.AddCommand(a.deviceLinkCommand(), a.deviceApproveCommand(), a.historySendCommand(), a.deviceRevokeCommand(),
+	c.AddCommand(a.deviceLinkCommand(), a.deviceApproveCommand(), a.historySendCommand(),
+		a.deviceRevokeCommand(),
 		a.deviceContestCommand(), a.deviceResumeCommand(),
 		bind(a, listCommand("device"), (*service.Service).ListDevices, noParams,
 			func(w io.Writer, st render.Style, all client.Devices) {
 				view.WriteDevices(w, st, all, a.Self(), a.now())
 			}),
 		bind(a, &cobra.Command{
-			Use:     "rename DEVICE LABEL",
-			Long:    "rename changes a device's label on all your devices. DEVICE is an ID, an ID prefix or a label.",
+			Use: "rename DEVICE LABEL",
+			Long: `rename changes a device's label on all your devices. DEVICE is an ID, an ID prefix or a
+label.`,
 			Example: `  sessionctl device rename 3f2a9c01 "kitchen tablet"`,
 			Args:    exactly("DEVICE", "LABEL"),
 		}, (*service.Service).RenameDevice, withArgs(&rename, &rename.Device, &rename.Label), writeSummary))
@@ -43,10 +45,12 @@ func (a *app) deviceCommand() *cobra.Command {
 
 // labelFlag adds --label to a command that creates a device.
 func (a *app) labelFlag(c *cobra.Command) {
-	c.Flags().StringVar(&a.Label, "label", "", "`NAME` of this device in your device list (default PROFILE@HOST)")
+	c.Flags().StringVar(&a.Label, "label", "",
+		"`NAME` of this device in your device list (default PROFILE@HOST)")
 }
 
-// historyFlags adds the flags for transferring a history. noHistory is nil if the command always transfers one.
+// historyFlags adds the flags for transferring a history. noHistory is nil if the command always transfers
+// one.
 func historyFlags(c *cobra.Command, noHistory *bool, files *sessionapi.HistoryFiles) {
 	if noHistory != nil {
 		c.Flags().BoolVar(noHistory, "no-history", false, "do not transfer this device's messages to the new one")
@@ -60,16 +64,18 @@ func (a *app) deviceLinkCommand() *cobra.Command {
 	var r sessionapi.DeviceLinkRequest
 	c := &cobra.Command{
 		Use: "link [INVITATION]",
-		Long: `On the new device, run link without an argument, in a profile that has no account. It shows an
-invitation as a QR code and as text, and waits. A revoked device can return in the same way.
+		Long: `On the new device, run link without an argument, in a profile that has no account. It
+shows an invitation as a QR code and as text, and waits. A revoked device can return in
+the same way.
 
-On a device of the account, run link INVITATION to admit the new one; - reads the invitation from stdin.
+On a device of the account, run link INVITATION to admit the new one; - reads the
+invitation from stdin.
 
-An invitation is valid for one device and one use. Keep it private: the new device joins the account of whoever
-uses it first, and then shows which account that is.
+An invitation is valid for one device and one use. Keep it private: the new device joins
+the account of whoever uses it first, and then shows which account that is.
 
-The new device receives this device's messages, and any files that the nodes no longer store or will soon
-drop, unless you pass --no-history or --no-files.`,
+The new device receives this device's messages, and any files that the nodes no longer
+store or will soon drop, unless you pass --no-history or --no-files.`,
 		Example: `  sessionctl -p tablet device link                      # on the new device
   sessionctl device link STARLING-LINK-04H2-...         # on a device of the account`,
 		Args: between(0, "INVITATION"),
@@ -97,11 +103,11 @@ func (a *app) deviceApproveCommand() *cobra.Command {
 	var r sessionapi.DeviceApproveRequest
 	c := bind(a, &cobra.Command{
 		Use: "approve CODE",
-		Long: `approve admits a device to the account. Read CODE from the new device's own screen, never from a
-message: anyone else who has the recovery phrase could send you their code.
+		Long: `approve admits a device to the account. Read CODE from the new device's own screen, never
+from a message: anyone else who has the recovery phrase could send you their code.
 
-The new device receives this device's messages, and any files that the nodes no longer store or will soon
-drop, unless you pass --no-history or --no-files.`,
+The new device receives this device's messages, and any files that the nodes no longer
+store or will soon drop, unless you pass --no-history or --no-files.`,
 		Example: "  sessionctl device approve 7K2M-9QXD",
 		Args:    exactly("CODE"),
 	}, (*service.Service).ApproveDevice, withArgs(&r, &r.Code), writeSummary)
@@ -113,16 +119,17 @@ func (a *app) historySendCommand() *cobra.Command {
 	var r sessionapi.HistorySendRequest
 	c := bind(a, &cobra.Command{
 		Use: "history-send [DEVICE]",
-		Long: `history-send copies all conversations to another device, with their states, reactions and edits. The
-other device keeps what it has. A new device gets this automatically from the device that links it; use the
-command if that was declined or interrupted for more than two weeks, or if another device has more.
+		Long: `history-send copies all conversations to another device, with their states, reactions and
+edits. The other device keeps what it has. A new device gets this automatically from the
+device that links it; use the command if that was declined or interrupted for more than
+two weeks, or if another device has more.
 
-Files that the nodes no longer store, or will drop within a week, are included if this device has them: the
-smallest first, up to --files-limit.
+Files that the nodes no longer store, or will drop within a week, are included if this
+device has them: the smallest first, up to --files-limit.
 
-DEVICE is an ID, an ID prefix or a label; the default is the newest other device. The cluster stores the
-encrypted history until that device fetches it, for two weeks at most. After Ctrl-C, the next command or the
-daemon resumes the transfer.`,
+DEVICE is an ID, an ID prefix or a label; the default is the newest other device. The
+cluster stores the encrypted history until that device fetches it, for two weeks at most.
+After Ctrl-C, the next command or the daemon resumes the transfer.`,
 		Example: `  sessionctl device history-send
   sessionctl device history-send "kitchen tablet" --files-limit 2000`,
 		Args: between(0, "DEVICE"),
@@ -136,12 +143,13 @@ func (a *app) deviceRevokeCommand() *cobra.Command {
 	var wordsFile string
 	c := &cobra.Command{
 		Use: "revoke DEVICE [--lost [--words-file FILE|-]]",
-		Long: `revoke replaces the account's keys and leaves the device out. The device keeps the messages that it
-already has. Contacts are not notified.
+		Long: `revoke replaces the account's keys and leaves the device out. The device keeps the
+messages that it already has. Contacts are not notified.
 
-Use --lost if someone else may have the device. The removal is then signed with the recovery phrase, which
-overrides any device. If the thief has already removed this device, --lost restores the account to this device
-alone. Contacts see that the account was restored.`,
+Use --lost if someone else may have the device. The removal is then signed with the
+recovery phrase, which overrides any device. If the thief has already removed this device,
+--lost restores the account to this device alone. Contacts see that the account was
+restored.`,
 		Example: `  sessionctl device revoke tablet
   sessionctl device revoke 3f2a9c01 --lost --words-file phrase.txt`,
 		Args: exactly("DEVICE"),
@@ -167,9 +175,9 @@ alone. Contacts see that the account was restored.`,
 func (a *app) deviceContestCommand() *cobra.Command {
 	return bind(a, &cobra.Command{
 		Use: "contest",
-		Long: `Use contest if someone else has restored your account from its recovery phrase. It stores an objection
-that nobody can delete, and notifies your recent contacts. They stop writing to the account until they have
-compared safety numbers with you.
+		Long: `Use contest if someone else has restored your account from its recovery phrase. It stores
+an objection that nobody can delete, and notifies your recent contacts. They stop writing
+to the account until they have compared safety numbers with you.
 
 If you restored the account yourself, use "device link" to add this device again.`,
 		Example: "  sessionctl device contest",

@@ -80,12 +80,11 @@ func (a *app) deviceResumeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume",
 		Short: "Continue with a restored copy of a profile whose original is lost",
-		Long: "resume is for a profile restored from a backup or disk image when the original was used " +
-			"afterwards.\n" +
-			"A device can run in only one place, so the copy refuses to fetch or send. resume makes " +
-			"this copy the device; if\n" +
-			"the original still exists, it stops working.\n\n" +
-			"To keep both, use \"device link\", which makes this copy a separate device.",
+		Long: `resume is for a profile restored from a backup or disk image when the original was used
+afterwards. A device can run in only one place, so the copy refuses to fetch or send.
+resume makes this copy the device; if the original still exists, it stops working.
+
+To keep both, use "device link", which makes this copy a separate device.`,
 		Example: "  sessionctl device resume",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -16,12 +16,14 @@ func (a *app) eventsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "events",
 		Short: "Read the durable event log",
-		Long: `events reads the profile's event log: messages and their changes, receipts, requests, and changes of
-devices, contacts and groups. Each event has a number, "seq". "sessionctl schema" lists all kinds.
+		Long: `events reads the profile's event log: messages and their changes, receipts, requests, and
+changes of devices, contacts and groups. Each event has a number, "seq". "sessionctl
+schema" lists all kinds.
 
-A consumer is a named reader. Events that it has not acknowledged are delivered again, in the same order and
-with the same numbers, even after a crash. A new consumer starts at the end of the log. The log keeps 30 days
-and at most a million events; an event of kind events.gap replaces any that were dropped unread.`,
+A consumer is a named reader. Events that it has not acknowledged are delivered again, in
+the same order and with the same numbers, even after a crash. A new consumer starts at the
+end of the log. The log keeps 30 days and at most a million events; an event of kind
+events.gap replaces any that were dropped unread.`,
 		GroupID: "bots",
 		Example: `  sessionctl events read archive --json --wait 1m
   sessionctl events ack archive 42
@@ -30,7 +32,8 @@ and at most a million events; an event of kind events.gap replaces any that were
 	var ack sessionapi.EventsAckRequest
 	var name sessionapi.ConsumerRequest
 	var aside sessionapi.EventsSetAsideRequest
-	setAside := bind(a, &cobra.Command{Use: "set-aside CONSUMER SEQ [--cause TEXT]", Args: exactly("CONSUMER", "SEQ"),
+	setAside := bind(a, &cobra.Command{Use: "set-aside CONSUMER SEQ [--cause TEXT]",
+		Args:    exactly("CONSUMER", "SEQ"),
 		Example: `  sessionctl events set-aside archive 42 --cause "no room"`},
 		(*service.Service).SetAside, withArgs(&aside, &aside.Consumer, &aside.Seq), writeSummary)
 	setAside.Flags().StringVar(&aside.Cause, "cause", "", "the reason, as `TEXT`")

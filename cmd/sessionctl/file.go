@@ -16,8 +16,8 @@ func (a *app) fileCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "file",
 		Short: "Share personal files between your devices",
-		Long: `file stores files in your conversation with yourself ("log me"). For get and rm, FILE is an ID from
-"file list" or a name; of several files with one name, the newest is used.`,
+		Long: `file stores files in your conversation with yourself ("log me"). For get and rm, FILE is
+an ID from "file list" or a name; of several files with one name, the newest is used.`,
 		GroupID: "talk",
 		Example: `  sessionctl file put notes.pdf
   sessionctl file list
@@ -35,8 +35,8 @@ func (a *app) fileCommand() *cobra.Command {
 			func(w io.Writer, _ render.Style, all []client.Message) { view.WriteAttachmentTable(w, all, a.now()) }),
 		bind(a, &cobra.Command{
 			Use: "rm FILE",
-			Long: `rm deletes the message that holds the file, everywhere. For a message with several files, use
-"delete", which removes all of them.`,
+			Long: `rm deletes the message that holds the file, everywhere. For a message with several files,
+use "delete", which removes all of them.`,
 			Example: "  sessionctl file rm notes.pdf",
 			Args:    exactly("FILE"),
 		}, (*service.Service).RemoveFile, withArgs(&rm, &rm.File), writeSummary))
@@ -47,8 +47,8 @@ func (a *app) filePutCommand() *cobra.Command {
 	var r sessionapi.FilePutRequest
 	c := &cobra.Command{
 		Use: "put FILE... [--keep D]",
-		Long: `put sends each file to yourself, unchanged. Your other devices can download it as long as the nodes
-store it, and this device keeps it until you remove it. FILE "-" is stdin.`,
+		Long: `put sends each file to yourself, unchanged. Your other devices can download it as long as
+the nodes store it, and this device keeps it until you remove it. FILE "-" is stdin.`,
 		Example: `  sessionctl file put notes.pdf --keep 30d
   tar cz notes | sessionctl file put - --name notes.tar.gz`,
 		Args: atLeast("FILE"),

@@ -47,7 +47,8 @@ func TestKilledTransfersGoOn(t *testing.T) {
 		time.Sleep(400 * time.Millisecond)
 		kill()
 	}
-	if code, _, errs := term.try("-p", "alice", "resend", "last"); code != 0 && !strings.Contains(errs, "stored") {
+	if code, _, errs := term.try("-p", "alice", "resend", "last"); code != 0 &&
+		!strings.Contains(errs, "stored") {
 		t.Errorf("the sender does not go on: exit code %d, %s", code, errs)
 	}
 	term.do("-p", "bob", "receive")

@@ -115,8 +115,8 @@ func (a *app) execute(ctx context.Context, args []string, stdout, stderr io.Writ
 	return f.run(ctx, args)
 }
 
-// loadZone returns the time zone whose time.Location has the given name in another process on this machine. If
-// it cannot be loaded, the zone has the fixed offset.
+// loadZone returns the time zone whose time.Location has the given name in another process on this machine.
+// If it cannot be loaded, the zone has the fixed offset.
 func loadZone(name string, offset int) *time.Location {
 	if name == time.Local.String() {
 		return time.Local
@@ -210,7 +210,8 @@ func (a *app) runRemotely(cmd *cobra.Command, conn net.Conn) (exit int, err erro
 }
 
 // runOnScreen forwards a command that fills the terminal.
-func (a *app) runOnScreen(ctx context.Context, conn net.Conn, caller daemon.Caller, line sessionapi.CommandLine,
+func (a *app) runOnScreen(ctx context.Context, conn net.Conn, caller daemon.Caller,
+	line sessionapi.CommandLine,
 	screen *os.File) (exit int, err error) {
 	line.Live, line.Screen = true, &sessionapi.Screen{Env: os.Environ()}
 	if line.Screen.Width, line.Screen.Height, err = term.GetSize(int(screen.Fd())); err != nil {
@@ -246,7 +247,8 @@ func (a *app) commandLine(cmd *cobra.Command) (line sessionapi.CommandLine, err 
 	}
 	// Text from a pipe is sent in advance, because daemons of earlier releases cannot ask for it.
 	args := cmd.Flags().Args()
-	piped := verb(cmd) == "send" && len(args) == 1 && !cmd.Flags().Changed("file") && !cmd.Flags().Changed("record")
+	piped := verb(cmd) == "send" && len(args) == 1 && !cmd.Flags().Changed("file") &&
+		!cmd.Flags().Changed("record")
 	if !line.Person && (piped || slices.Contains(args, "-")) {
 		_, err = a.readInput(2 * client.MaxText)
 	}

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// listenAsAlice returns once her listen has printed a message of Bob. stop ends it, and returns its exit code.
+// listenAsAlice returns once her listen has printed a message of Bob. stop ends it, and returns its exit
+// code.
 func listenAsAlice(t *testing.T, term *shell, alice string) (stop func() int) {
 	ctx, cancel := context.WithCancel(t.Context())
 	came, ended := make(chan string, 64), make(chan int, 1)

@@ -66,7 +66,8 @@ func TestFullDisk(t *testing.T) {
 		_, err = f.Write(make([]byte, 4096))
 	}
 	_ = f.Close()
-	for _, args := range [][]string{{"send", me, strings.Repeat("no room ", 2_000)}, {"receive", "--timeout", "20s"}} {
+	for _, args := range [][]string{{"send", me, strings.Repeat("no room ", 2_000)},
+		{"receive", "--timeout", "20s"}} {
 		code, out, errs := term.try(append([]string{"-p", "bob"}, args...)...)
 		if code != 1 || !strings.Contains(errs, "STO-104") {
 			t.Errorf("%s on a full disk: got exit code %d, %s%s", args[0], code, out, errs)

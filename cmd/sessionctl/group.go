@@ -20,12 +20,14 @@ func (a *app) groupCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "group",
 		Short: "Create, join and manage groups",
-		Long: `A group has members, who write; moderators, who can also delete and pin messages; and admins, who can
-also change the group. After each removal the remaining members get new keys. Nodes see neither members nor
-names. Anyone with a link to a public group joins at once (see "group create --help").
+		Long: `A group has members, who write; moderators, who can also delete and pin messages; and
+admins, who can also change the group. After each removal the remaining members get new
+keys. Nodes see neither members nor names. Anyone with a link to a public group joins at
+once (see "group create --help").
 
-G is a group's name, a unique prefix of it, or its ID (03...). The name can begin with #, which needs quotes
-in a shell. To write to a group, use "send G TEXT"; @name in the text mentions a member.`,
+G is a group's name, a unique prefix of it, or its ID (03...). The name can begin with #,
+which needs quotes in a shell. To write to a group, use "send G TEXT"; @name in the text
+mentions a member.`,
 		GroupID: "talk",
 		Example: `  sessionctl group create team bob carol --describe "Who fixes what"
   sessionctl group create club --public
@@ -64,9 +66,10 @@ func (a *app) groupCreateCommand() *cobra.Command {
 	var r sessionapi.GroupCreateRequest
 	c := &cobra.Command{
 		Use: "create NAME [MEMBER...] [--public | --own-keys]",
-		Long: `create makes a group with you as its admin, and invites the members. Someone who has you as a contact
-joins as soon as one of their devices is online, even if none of yours is. Others must accept the invitation.
-Invitees can read messages from the time of the invitation. "group show" lists the state of each invitation.
+		Long: `create makes a group with you as its admin, and invites the members. Someone who has you
+as a contact joins as soon as one of their devices is online, even if none of yours is.
+Others must accept the invitation. Invitees can read messages from the time of the
+invitation. "group show" lists the state of each invitation.
 
 The form of a group cannot be changed later:
   (default)   Invitees join at once; an admin's device admits people with a link. Members share a write key,
@@ -111,14 +114,18 @@ func (a *app) groupJoinCommand() *cobra.Command {
 	var r sessionapi.GroupJoinRequest
 	c := a.groupVerb("join LINK|G", exactly("LINK|G"), "join starling:group/...", "join team",
 		"join team --wait joined --timeout 10m")
-	c.Long = `join accepts an invitation or follows a link. With an invitation, or a link to a public group, you
-join at once without an admin; if that fails, join says why and asks the admins. With any other link it always
-asks them. The request is stored until an admin's device is online, and your next command completes the join.`
+	c.Long = `join accepts an invitation or follows a link. With an invitation, or a link to a public
+group, you join at once without an admin; if that fails, join says why and asks the
+admins. With any other link it always asks them. The request is stored until an admin's
+device is online, and your next command completes the join.`
 	c.ValidArgsFunction = a.completeInvitations
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		a.alerts.Joining = true
 		g, err := a.svc.JoinGroup(cmd.Context(), withArgs(&r, &r.Link)(args))
-		return show(a, cmd, g, err, func(w io.Writer, st render.Style, g view.Group) { view.WriteJoin(w, st, g.Group) })
+		return show(a, cmd, g, err, func(w io.Writer, st render.Style,
+			g view.Group) {
+			view.WriteJoin(w, st, g.Group)
+		})
 	}
 	c.Flags().StringVar(&r.Wait, "wait", "asked", "wait until you have `STATE`: asked or joined")
 	choices(c, "wait", "asked", "joined")

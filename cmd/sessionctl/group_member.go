@@ -24,8 +24,9 @@ func (a *app) groupMemberCommands() []*cobra.Command {
 	var r sessionapi.GroupMemberRequest
 	approve := bind(a, a.groupVerb("approve G MEMBER", exactly("G", "MEMBER"), "approve team bob"),
 		(*service.Service).ApproveMember, withArgs(&r, &r.Group, &r.Member), writeSummary)
-	approve.Long = `approve admits a member who recently restored their account from the recovery phrase and lost
-the group's keys. First make sure that it was really them, with "contact verify MEMBER".`
+	approve.Long = `approve admits a member who recently restored their account from the recovery phrase and
+lost the group's keys. First make sure that it was really them, with "contact verify
+MEMBER".`
 	return []*cobra.Command{a.groupAddCommand(), a.groupRemoveCommand(), promote, demote, approve}
 }
 
@@ -37,10 +38,11 @@ func (a *app) groupAddCommand() *cobra.Command {
 			r.Group, r.Members = args[0], args[1:]
 			return r
 		}, writeSummary)
-	c.Long = `add invites people, including anyone who was banned or who lost or declined an invitation. Someone
-who has you as a contact joins as soon as one of their devices is online, even if none of yours is. Others must
-accept the invitation, which is valid once and for 14 days. --history lets them read recent messages, as far
-back as this device has keys: about 16 days.`
+	c.Long = `add invites people, including anyone who was banned or who lost or declined an invitation.
+Someone who has you as a contact joins as soon as one of their devices is online, even if
+none of yours is. Others must accept the invitation, which is valid once and for 14 days.
+--history lets them read recent messages, as far back as this device has keys: about 16
+days.`
 	historyFlag(c, &r.History)
 	c.Flags().StringVar(&r.Wait, "wait", "invited", "wait until they are `STATE`: invited or joined")
 	choices(c, "wait", "invited", "joined")
@@ -59,9 +61,9 @@ func (a *app) groupRemoveCommand() *cobra.Command {
 			r.Group, r.Members = args[0], args[1:]
 			return r
 		}, writeSummary)
-	c.Long = `remove removes members and gives the others new keys. In a public group with an open link, removed
-members cannot write or rejoin by that link, but they can still read. To stop that, also run
-"group link revoke G --all".`
+	c.Long = `remove removes members and gives the others new keys. In a public group with an open link,
+removed members cannot write or rejoin by that link, but they can still read. To stop
+that, also run "group link revoke G --all".`
 	c.Aliases = []string{"rm"}
 	c.Flags().BoolVar(&r.Ban, "ban", false, "they cannot rejoin until an admin adds them")
 	return c

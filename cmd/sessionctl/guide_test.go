@@ -24,7 +24,8 @@ func codeLines(t *testing.T, file string, languages ...string) []string {
 		t.Fatal(err)
 	}
 	var lines []string
-	for _, block := range regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)\n```$").FindAllStringSubmatch(string(page), -1) {
+	blocks := regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)\n```$")
+	for _, block := range blocks.FindAllStringSubmatch(string(page), -1) {
 		for _, language := range languages {
 			if block[1] == language {
 				lines = append(lines, strings.Split(block[2], "\n")...)
@@ -61,8 +62,8 @@ var placeholders = map[string]*regexp.Regexp{
 	"CODE":       regexp.MustCompile(`sessionctl device approve (\S+)$`),
 }
 
-// TestGuide runs the sh blocks of docs/guide.md in order. A comment "prints NAME" defines a placeholder, and a
-// command whose comment ends in "waits" keeps running during the next one.
+// TestGuide runs the sh blocks of docs/guide.md in order. A comment "prints NAME" defines a placeholder, and
+// a command whose comment ends in "waits" keeps running during the next one.
 func TestGuide(t *testing.T) {
 	testenv.NoRace(t)
 	cluster, dir := testCluster(t), t.TempDir()

@@ -16,16 +16,19 @@ func (a *app) hookCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hook",
 		Short: "Have the daemon pass messages to a command or a URL",
-		Long: `A hook is a bot that is stored in the profile and run by its daemon (see "bot run"). It receives each
-event as one line of JSON on stdin, or as an HTTP POST. When the daemon restarts, it receives what it missed.
+		Long: `A hook is a bot that is stored in the profile and run by its daemon (see "bot run"). It
+receives each event as one line of JSON on stdin, or as an HTTP POST. When the daemon
+restarts, it receives what it missed.
 
-An event that fails nine times is set aside; see "events aside NAME" and "events replay NAME".`,
+An event that fails nine times is set aside; see "events aside NAME" and "events replay
+NAME".`,
 		GroupID: "bots",
 		Example: `  sessionctl hook add notify --exec 'jq -r .text | xargs -0 notify-send --'
   sessionctl hook list
   sessionctl hook rm notify`,
 	}
-	c.AddCommand(a.hookAddCommand(), bind(a, listCommand("hook"), (*service.Service).ListHooks, noParams, writeHooks),
+	c.AddCommand(a.hookAddCommand(), bind(a, listCommand("hook"), (*service.Service).ListHooks,
+		noParams, writeHooks),
 		bind(a, &cobra.Command{Use: "rm NAME", Example: "  sessionctl hook rm notify", Args: exactly("NAME")},
 			(*service.Service).RemoveHook, nameArg, writeSummary))
 	return c
@@ -35,12 +38,13 @@ func (a *app) hookAddCommand() *cobra.Command {
 	var r sessionapi.HookAddRequest
 	c := &cobra.Command{
 		Use: "add NAME --exec CMD|--webhook URL",
-		Long: `add passes each incoming message to a command, or posts it to a URL with a Standard Webhooks
-signature. The command runs in the current directory, with the daemon's environment. With --all it receives
-every event; with --answer its output is sent as a reply. NAME is also the name of its consumer in
-"events list".
+		Long: `add passes each incoming message to a command, or posts it to a URL with a Standard
+Webhooks signature. The command runs in the current directory, with the daemon's
+environment. With --all it receives every event; with --answer its output is sent as a
+reply. NAME is also the name of its consumer in "events list".
 
-Anyone who can write to you chooses the text. If you pass it to another program, put -- before it.`,
+Anyone who can write to you chooses the text. If you pass it to another program, put --
+before it.`,
 		Example: `  sessionctl hook add notify --exec 'jq -r .text | xargs -0 notify-send --'
   sessionctl hook add archive --all --webhook https://example.org/hook --secret-file hook.secret
   sessionctl hook add shout --answer --exec 'jq -r .text | tr a-z A-Z'`,

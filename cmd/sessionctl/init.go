@@ -23,11 +23,11 @@ func (a *app) initCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "init [--name NAME]",
 		Short: "Create an account and print its ID and recovery phrase",
-		Long: "init creates an account in the profile and publishes its keys in the cluster. It needs no " +
-			"phone\n" +
-			"number or email address.\n\n" +
-			"The recovery phrase is printed once and is not stored. Anyone who has it can restore the " +
-			"account.",
+		Long: `init creates an account in the profile and publishes its keys in the cluster. It needs no
+phone number or email address.
+
+The recovery phrase is printed once and is not stored. Anyone who has it can restore the
+account.`,
 		Example: `  sessionctl init --name Alice
   sessionctl -p work init --name Alice --json`,
 		GroupID: "start",

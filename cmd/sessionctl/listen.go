@@ -22,17 +22,19 @@ func (a *app) listenCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "listen [--since CURSOR] [--ack] [--consumer NAME]",
 		Short: "Print messages as they arrive, until stopped",
-		Long: `listen prints new messages, including those sent from your other devices, until Ctrl-C. Edits,
-deletions and reactions get their own lines; in JSON they have the kind message.changed, with the message's
-current state and the fields "change" and "by". Other commands of the profile work meanwhile.
+		Long: `listen prints new messages, including those sent from your other devices, until Ctrl-C.
+Edits, deletions and reactions get their own lines; in JSON they have the kind
+message.changed, with the message's current state and the fields "change" and "by". Other
+commands of the profile work meanwhile.
 
-In JSON every message has a cursor. --since first prints the messages after a cursor (0 for all). --ack marks
-printed messages, so that "receive" skips them; without --since it begins with the unmarked ones.
+In JSON every message has a cursor. --since first prints the messages after a cursor (0
+for all). --ack marks printed messages, so that "receive" skips them; without --since it
+begins with the unmarked ones.
 
---consumer NAME reads the event log instead, which also has receipts and changes of devices, contacts and
-groups. Events that the consumer has not acknowledged are printed again next time, even after a crash; --ack
-acknowledges each printed event. A new consumer starts at the end of the log, or after the event --since. The
-log keeps 30 days.`,
+--consumer NAME reads the event log instead, which also has receipts and changes of
+devices, contacts and groups. Events that the consumer has not acknowledged are printed
+again next time, even after a crash; --ack acknowledges each printed event. A new consumer
+starts at the end of the log, or after the event --since. The log keeps 30 days.`,
 		Example: `  sessionctl listen
   sessionctl listen --json --ack
   sessionctl listen --json --since 42

@@ -34,7 +34,8 @@ func bind[R, T any](a *app, c *cobra.Command, op func(*service.Service, context.
 }
 
 // show prints the result of an operation, if it has one, and returns its error.
-func show[T any](a *app, cmd *cobra.Command, result T, err error, write func(io.Writer, render.Style, T)) error {
+func show[T any](a *app, cmd *cobra.Command, result T, err error,
+	write func(io.Writer, render.Style, T)) error {
 	m := methodOf(cmd)
 	if !m.HasResult(result, err) {
 		return err

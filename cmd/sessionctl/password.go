@@ -51,13 +51,12 @@ func (a *app) passwordCommand() *cobra.Command {
 	set := &cobra.Command{
 		Use:   "set [--keyring]",
 		Short: "Require a password to open the profile",
-		Long: "set encrypts the key that protects the profile's data on this machine. Every command then " +
-			"asks for\n" +
-			"the password; scripts pass it with --password-file. The profile cannot be opened without " +
-			"it: the recovery\n" +
-			"phrase restores the account, but not the messages.\n\n" +
-			"With --keyring, a random password is generated and stored in the system keyring, which " +
-			"your login unlocks.",
+		Long: `set encrypts the key that protects the profile's data on this machine. Every command then
+asks for the password; scripts pass it with --password-file. The profile cannot be opened
+without it: the recovery phrase restores the account, but not the messages.
+
+With --keyring, a random password is generated and stored in the system keyring, which
+your login unlocks.`,
 		Example: `  sessionctl password set
   sessionctl password set --keyring
   sessionctl password set --new-file password.txt`,
@@ -74,7 +73,8 @@ func (a *app) passwordCommand() *cobra.Command {
 			if system {
 				password, entry = rand.Text(), a.Profile+"-"+rand.Text()[:8]
 				if err := keyring.Set(keyringService, entry, password); err != nil {
-					return cli.Fail("password set: cannot store the password in the system keyring", err, a.Self()+" password set")
+					return cli.Fail("password set: cannot store the password in the system keyring", err,
+						a.Self()+" password set")
 				}
 			} else if password, err = a.NewPassword("The new password", file, "--new-file"); err != nil {
 				return err

@@ -66,9 +66,8 @@ func (a *app) removeCommand(kind string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove",
 		Short: "Delete the profile from this machine; the account remains",
-		Long: "remove deletes the profile's keys and messages from this machine. The account remains in " +
-			"the cluster:\n" +
-			"its other devices keep working, and the recovery phrase restores it.",
+		Long: `remove deletes the profile's keys and messages from this machine. The account remains in
+the cluster: its other devices keep working, and the recovery phrase restores it.`,
 		Example: "  sessionctl -p old profile remove",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -26,9 +26,8 @@ func (a *app) recoveryCommand() *cobra.Command {
 	c.AddCommand(a.recoveryVerifyCommand(), a.recoveryQRCommand(), &cobra.Command{
 		Use:   "hide",
 		Short: "Remove the recovery phrase from this device",
-		Long: "hide destroys the phrase that \"recovery verify --keep\" stored on this device. Your " +
-			"written copy is\n" +
-			"then the only one.",
+		Long: `hide destroys the phrase that "recovery verify --keep" stored on this device. Your written
+copy is then the only one.`,
 		Example: "  sessionctl recovery hide",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -59,11 +58,9 @@ func (a *app) recoveryVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify [--words-file FILE|-] [--keep]",
 		Short: "Check that the words you wrote down are this account's phrase",
-		Long: "verify reads the 24 words and reports whether they restore this account. It sends nothing " +
-			"and stores\n" +
-			"nothing, unless you pass --keep. A stored phrase can be shown by \"recovery qr\", and read " +
-			"by anyone who has the\n" +
-			"unlocked device.",
+		Long: `verify reads the 24 words and reports whether they restore this account. It sends nothing
+and stores nothing, unless you pass --keep. A stored phrase can be shown by "recovery qr",
+and read by anyone who has the unlocked device.`,
 		Example: `  sessionctl recovery verify
   sessionctl recovery verify --words-file phrase.txt`,
 		Args: exactly(),
@@ -104,9 +101,8 @@ func (a *app) recoveryQRCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "qr [--words-file FILE|-]",
 		Short: "Draw the recovery phrase as a QR code",
-		Long: "qr draws the phrase that is stored on this device or, if there is none, the one that you " +
-			"enter.\n" +
-			"Anyone who sees the code can take over the account.",
+		Long: `qr draws the phrase that is stored on this device or, if there is none, the one that you
+enter. Anyone who sees the code can take over the account.`,
 		Example: "  sessionctl recovery qr --words-file phrase.txt",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

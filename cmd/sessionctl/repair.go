@@ -25,16 +25,15 @@ func (a *app) repairCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "repair",
 		Short: "Repair a profile whose files are damaged or missing",
-		Long: "repair checks the whole profile and moves damaged files aside unchanged. It keeps every " +
-			"readable\n" +
-			"message and fetches what the cluster still has: the messages of the last two weeks, " +
-			"contacts, settings, and\n" +
-			"group keys from your other devices or the groups' admins.\n\n" +
-			"If this device's keys are lost, restore the account with the recovery phrase or another " +
-			"device; the messages\n" +
-			"that are here remain.\n\n" +
-			"The exit code is 0 if the profile is usable again, with a warning if messages may be lost,\n" +
-			"and 7 if the keys are lost.",
+		Long: `repair checks the whole profile and moves damaged files aside unchanged. It keeps every
+readable message and fetches what the cluster still has: the messages of the last two
+weeks, contacts, settings, and group keys from your other devices or the groups' admins.
+
+If this device's keys are lost, restore the account with the recovery phrase or another
+device; the messages that are here remain.
+
+The exit code is 0 if the profile is usable again, with a warning if messages may be lost,
+and 7 if the keys are lost.`,
 		Example: "  sessionctl -p alice profile repair",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -141,7 +140,8 @@ func (a *app) afterRepair(ctx context.Context, r client.Repaired) error {
 	}
 	for _, d := range ds.Devices {
 		if !d.This && d.Status == "active" {
-			a.Next("sessionctl device history-send %s   # on %s: it has older messages", a.Client.Account().Device.String()[:8],
+			a.Next("sessionctl device history-send %s   # on %s: it has older messages",
+				a.Client.Account().Device.String()[:8],
 				render.Printable(d.Label))
 			break
 		}

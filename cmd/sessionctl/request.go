@@ -25,9 +25,9 @@ func (a *app) requestCommand() *cobra.Command {
 		func(w io.Writer, _ render.Style, all []client.Request) {
 			view.WriteRequests(w, all, func(p client.Contact) bool { return a.isNamesake(p.ID, p.Name) }, a.now())
 		})
-	list.Long = `list shows who has written to you without being a contact. "claims to be NAME" marks a message
-whose sender is not verified yet. It moves to that conversation once it is verified, and is deleted if it is
-forged.`
+	list.Long = `list shows who has written to you without being a contact. "claims to be NAME" marks a
+message whose sender is not verified yet. It moves to that conversation once it is
+verified, and is deleted if it is forged.`
 	var r sessionapi.DeclineRequest
 	decline := bind(a, &cobra.Command{
 		Use: "decline PEER", Args: exactly("PEER"), ValidArgsFunction: a.completeRequests,

@@ -28,13 +28,12 @@ func (a *app) restoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore --words-file FILE|- [--name NAME] [--no-wait]",
 		Short: "Restore an account from its recovery phrase",
-		Long: "restore adds this device to the account of a recovery phrase.\n\n" +
-			"If the account still has a working device, type the printed code there (\"device approve " +
-			"CODE\"); the new device\n" +
-			"is linked and contacts notice nothing. Otherwise --no-wait recovers the account at once, " +
-			"which contacts can\n" +
-			"see. Without --words-file, restore prompts for the words. Run it again to resume an " +
-			"interrupted restore.",
+		Long: `restore adds this device to the account of a recovery phrase.
+
+If the account still has a working device, type the printed code there ("device approve
+CODE"); the new device is linked and contacts notice nothing. Otherwise --no-wait recovers
+the account at once, which contacts can see. Without --words-file, restore prompts for the
+words. Run it again to resume an interrupted restore.`,
 		Example: `  sessionctl -p laptop restore --words-file phrase.txt
   sessionctl -p laptop restore --words-file - --no-wait < phrase.txt`,
 		GroupID: "start",

@@ -101,8 +101,8 @@ func (a *app) rootCommand() *cobra.Command {
 		Short: "Private messages through a cluster of your own",
 		Long: `sessionctl sends and receives private messages through a Starling cluster.
 
-An account lives in a profile (-p NAME) and is known by its account ID, which begins with 05. Nodes never see
-account IDs or contents: every request travels through three relays.
+An account lives in a profile (-p NAME) and is known by its account ID, which begins with
+05. Nodes never see account IDs or contents: every request travels through three relays.
 
 Without a command it shows what is unread, or helps you create an account.`,
 		Example: "  sessionctl demo                                # a local cluster with three users\n" +
@@ -200,8 +200,8 @@ func (a *app) prepare(cmd *cobra.Command) error {
 	return nil
 }
 
-// finishCommands gives each command below c the summary of its method, and makes it complete its operation and
-// report damage to the profile. prefix begins the names of their methods.
+// finishCommands gives each command below c the summary of its method, and makes it complete its operation
+// and report damage to the profile. prefix begins the names of their methods.
 func (a *app) finishCommands(c *cobra.Command, prefix string) {
 	for _, sub := range c.Commands() {
 		if m := service.Lookup(prefix + sub.Name()); m != nil {

@@ -20,8 +20,8 @@ func (a *app) rpcCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "rpc METHOD [JSON]",
 		Short: "Call a method of the daemon and print its result",
-		Long: `rpc calls a method of the running daemon and prints the result as JSON. "sessionctl schema" lists the
-methods, and "sessionctl schema METHOD" describes one.`,
+		Long: `rpc calls a method of the running daemon and prints the result as JSON. "sessionctl
+schema" lists the methods, and "sessionctl schema METHOD" describes one.`,
 		GroupID: "bots",
 		Example: `  sessionctl rpc conv.list
   sessionctl rpc send '{"to": "bob", "text": "lunch?", "wait": "delivered"}'`,
@@ -58,9 +58,9 @@ func (a *app) schemaCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema [METHOD|EVENT]",
 		Short: "Describe the daemon's methods and events",
-		Long: `schema prints the API reference in Markdown or, with --json, the JSON Schemas of all methods and
-events. With a METHOD it prints the schema of its parameters, whose key "result" describes the result. With a
-kind of EVENT it prints that event's schema.`,
+		Long: `schema prints the API reference in Markdown or, with --json, the JSON Schemas of all
+methods and events. With a METHOD it prints the schema of its parameters, whose key
+"result" describes the result. With a kind of EVENT it prints that event's schema.`,
 		GroupID: "bots",
 		Example: `  sessionctl schema
   sessionctl schema group.add

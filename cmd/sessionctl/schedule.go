@@ -15,9 +15,9 @@ func (a *app) scheduleCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "schedule",
 		Short: "List or cancel messages scheduled with send --at",
-		Long: `schedule shows the messages that "send --at" has scheduled on any of your devices. A message is sent
-once it is due and one of your devices is connected: by a daemon, by "listen", or by the next command. Its files
-wait in a note to yourself, for up to a week.`,
+		Long: `schedule shows the messages that "send --at" has scheduled on any of your devices. A
+message is sent once it is due and one of your devices is connected: by a daemon, by
+"listen", or by the next command. Its files wait in a note to yourself, for up to a week.`,
 		GroupID: "talk",
 		Example: `  sessionctl send bob "happy birthday" --at 08:00
   sessionctl schedule list`,

@@ -95,7 +95,8 @@ func (s script) startDaemon(args []string) (stop func()) {
 		err = cmd.ParseFlags(rest)
 	}
 	ctx := context.Background()
-	if err != nil || a.applyDefaults() != nil || !isForwardable(cmd) || !isEndless(cmd) && client.InUse(a.ProfileDir()) {
+	if err != nil || a.applyDefaults() != nil || !isForwardable(cmd) || !isEndless(cmd) &&
+		client.InUse(a.ProfileDir()) {
 		return func() {}
 	}
 	a.Timeout = 0

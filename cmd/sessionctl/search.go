@@ -17,9 +17,9 @@ func (a *app) searchCommand() *cobra.Command {
 	var r sessionapi.SearchRequest
 	c := &cobra.Command{
 		Use: "search WORD... [--in PEER] [--from PEER] [--has link]",
-		Long: `search finds the messages on this device that contain all the words, even as parts of longer words.
-It ignores case and accents unless --exact is given. It prints the newest matches, oldest first, each with the
-command that shows its context.`,
+		Long: `search finds the messages on this device that contain all the words, even as parts of
+longer words. It ignores case and accents unless --exact is given. It prints the newest
+matches, oldest first, each with the command that shows its context.`,
 		Example: `  sessionctl search lunch
   sessionctl search lunch friday --in team --from bob -n 5
   sessionctl search --has link --since 30d

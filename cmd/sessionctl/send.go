@@ -22,18 +22,20 @@ func (a *app) sendCommand() *cobra.Command {
 	var r sessionapi.SendRequest
 	c := &cobra.Command{
 		Use: "send PEER... TEXT|- [-f FILE...]",
-		Long: `send adds a message to the durable outbox and waits until a majority of replicas has it on disk.
+		Long: `send adds a message to the durable outbox and waits until a majority of replicas has it on
+disk.
 
-PEER is a name from "contact list" or "group list", a unique prefix of one, an account ID (05...), a group ID
-(03...), a link, or "me". Your nicknames take precedence over the names that others choose. In a group, @name
-mentions a member. TEXT "-" is stdin.
+PEER is a name from "contact list" or "group list", a unique prefix of one, an account ID
+(05...), a group ID (03...), a link, or "me". Your nicknames take precedence over the
+names that others choose. In a group, @name mentions a member. TEXT "-" is stdin.
 
-If the cluster is unreachable, send exits with code 3 after a few seconds, or after --timeout. The message
-stays queued, and the next command sends it. Repeating an --id never sends a message twice.
+If the cluster is unreachable, send exits with code 3 after a few seconds, or after
+--timeout. The message stays queued, and the next command sends it. Repeating an --id
+never sends a message twice.
 
-With -f, TEXT is optional (for several peers, pass ""). Files are read at once and kept encrypted in the
-profile until they are uploaded. "resend" resumes an interrupted upload, and other messages do not wait for
-it. The cluster limits the size of each file.`,
+With -f, TEXT is optional (for several peers, pass ""). Files are read at once and kept
+encrypted in the profile until they are uploaded. "resend" resumes an interrupted upload,
+and other messages do not wait for it. The cluster limits the size of each file.`,
 		Example: `  sessionctl send bob "lunch?"
   uname -a | sessionctl send bob carol -
   sessionctl send bob "lunch?" --wait delivered --timeout 1m
@@ -112,8 +114,8 @@ func (a *app) replyCommand() *cobra.Command {
 func (a *app) forwardCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "forward MESSAGE PEER...",
-		Long: `forward sends a message's text and files as a message of your own, without naming its author. Files
-are not uploaded again if the nodes will store them long enough.`,
+		Long: `forward sends a message's text and files as a message of your own, without naming its
+author. Files are not uploaded again if the nodes will store them long enough.`,
 		Example: "  sessionctl forward last:bob carol",
 		GroupID: "talk",
 		Args:    atLeast("MESSAGE", "PEER"),
@@ -152,8 +154,8 @@ func (a *app) sendArgs(args, files []string, record bool) (peers []string, text 
 	return peers, strings.TrimSuffix(string(b), "\n"), nil
 }
 
-// suggestQuotes improves the error for an unknown peer that follows a known one. It is probably the first word
-// of a text without quotes.
+// suggestQuotes improves the error for an unknown peer that follows a known one. It is probably the first
+// word of a text without quotes.
 func (a *app) suggestQuotes(args []string, err error) error {
 	unknown, ok := errors.AsType[*service.RecipientError](err)
 	if !ok || unknown.Index == 0 || args[len(args)-1] == "-" || !errors.Is(err, fault.NotFound) {

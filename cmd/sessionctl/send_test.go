@@ -36,7 +36,8 @@ func TestSendArguments(t *testing.T) {
 }
 
 func TestSendRefusesEmptyAndOverlongInput(t *testing.T) {
-	for stdin, want := range map[string]int{"": cli.ExitUsage, strings.Repeat("x", client.MaxText+1): cli.ExitFailed} {
+	for stdin, want := range map[string]int{"": cli.ExitUsage,
+		strings.Repeat("x", client.MaxText+1): cli.ExitFailed} {
 		args := []string{"--home", t.TempDir(), "send", "bob", "-"}
 		if got := run(t.Context(), args, strings.NewReader(stdin), io.Discard, io.Discard); got != want {
 			t.Errorf("%d bytes: got exit code %d, want %d", len(stdin), got, want)
@@ -81,7 +82,8 @@ func TestSendWithoutClusterQueuesAndLeavesLater(t *testing.T) {
 				t.Errorf("%s while offline: got exit code %d and %s, want 3 and why", change, code, errs)
 			}
 		}
-		term.try("-p", "alice", "--timeout", "300ms", "send", bob["account_id"].(string), "never mind", "--id", second)
+		term.try("-p", "alice", "--timeout", "300ms", "send", bob["account_id"].(string),
+			"never mind", "--id", second)
 		if code, _, errs := term.try("-p", "alice", "--timeout", "300ms", "resend", second); code != 3 {
 			t.Errorf("resend while offline: got exit code %d and %s, want 3", code, errs)
 		}

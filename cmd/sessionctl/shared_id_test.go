@@ -55,9 +55,11 @@ func TestReusedIDLeavesTheOriginalUsable(t *testing.T) {
 	}
 
 	var stderr bytes.Buffer
-	code := run(t.Context(), term.args([]string{"-p", "bot", "delete", id}), strings.NewReader(""), io.Discard, &stderr)
+	code := run(t.Context(), term.args([]string{"-p", "bot", "delete", id}), strings.NewReader(""),
+		io.Discard, &stderr)
 	if code != 2 || !strings.Contains(stderr.String(), id+"@"+alice) {
-		t.Errorf("delete of another author's shared ID: got exit code %d and %q, want 2 and the authors", code, &stderr)
+		t.Errorf("delete of another author's shared ID: got exit code %d and %q, want 2 and the authors",
+			code, &stderr)
 	}
 	if got := as("alice", "delete", id, "--for-everyone"); got["from"] != alice || got["deleted"] != true {
 		t.Errorf("the author deletes the original: got %v", got)

@@ -23,9 +23,9 @@ func (a *app) syncCommand() *cobra.Command {
 	c.AddCommand(
 		bind(a, &cobra.Command{
 			Use: "status",
-			Long: `status shows each document's version (equal on devices in the same state), its unsent changes,
-and when a change from another device was last merged. A device is behind by the changes that were stored since
-it last reported a complete fetch.`,
+			Long: `status shows each document's version (equal on devices in the same state), its unsent
+changes, and when a change from another device was last merged. A device is behind by the
+changes that were stored since it last reported a complete fetch.`,
 			Example: "  sessionctl sync status --json",
 			Args:    exactly(),
 		}, (*service.Service).SyncStatus, noParams, write),

@@ -171,7 +171,8 @@ func (a *app) startLocalCluster(ctx context.Context) error {
 		"nohup "+a.localClusterCommand()+" >"+render.Quote(log)+" 2>&1 </dev/null & echo $!")
 	started, err := start.Output()
 	if err != nil {
-		return cli.Fail("start a local cluster", err, a.localClusterCommand()+"   # in another terminal, then try again")
+		return cli.Fail("start a local cluster", err,
+			a.localClusterCommand()+"   # in another terminal, then try again")
 	}
 	process, err := strconv.Atoi(strings.TrimSpace(string(started)))
 	if err != nil {

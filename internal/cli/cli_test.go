@@ -186,7 +186,8 @@ func TestErrorsDoNotRepeatThemselves(t *testing.T) {
 			"send to bob: the text is empty"},
 		{Fail("send x.txt", missing), "send x.txt: file does not exist"},
 		{Fail("import", missing), "import: open /home/a/x.txt: file does not exist"},
-		{Fail("group show", fault.New(fault.NotFound, "group 03ab12", "unknown")), "group show: group 03ab12: unknown"},
+		{Fail("group show", fault.New(fault.NotFound, "group 03ab12", "unknown")),
+			"group show: group 03ab12: unknown"},
 		{Fail("edit", fault.New(fault.Corrupt, "read store", "bad page")), "edit: read store: bad page"},
 	} {
 		if what, cause := tc.err.Parts(); tc.err.Error() != tc.want || what+": "+cause != tc.want {

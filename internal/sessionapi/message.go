@@ -104,7 +104,8 @@ func MessageOf(m client.Message) Message {
 	d := Message{
 		ID: m.ID.String(), Short: ShortRef(m), Conversation: m.Conversation,
 		From: m.From.String(), FromName: m.FromName, Request: m.Request, Unverified: m.Unverified,
-		Played: m.Played, Text: m.Text, SentAt: Millis(m.SentAt), ReceivedAt: Millis(m.ReceivedAt), Edited: m.Edited,
+		Played: m.Played, Text: m.Text, SentAt: Millis(m.SentAt), ReceivedAt: Millis(m.ReceivedAt),
+		Edited:    m.Edited,
 		Deleted:   m.Deleted,
 		Reactions: []Reaction{}, Attachments: []Attachment{}, Cursor: m.Seq,
 		Mentions: accountStrings(m.Mentions), MentionsMe: m.MentionsMe, Notice: noticeOf(m.Notice),
@@ -164,7 +165,8 @@ type SentTimes struct {
 // SentOf returns the document for a receipt.
 func SentOf(r client.Receipt) Sent {
 	return Sent{
-		ID: r.ID.String(), Short: r.ID.Short(), To: r.Conversation, Status: r.State.String(), Cause: causeOf(r.Cause),
+		ID: r.ID.String(), Short: r.ID.Short(), To: r.Conversation, Status: r.State.String(),
+		Cause:   causeOf(r.Cause),
 		Request: r.Request, Replicas: r.Replicas, Path: pathIDs(r.Path),
 		Times: SentTimes{Queued: Millis(r.Queued), Stored: Millis(r.Stored), Delivered: Millis(r.Delivered),
 			Read: Millis(r.Read)},

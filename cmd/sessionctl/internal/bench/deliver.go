@@ -59,7 +59,8 @@ func deliver(ctx context.Context, from, to *testuser.User, text string) (time.Du
 }
 
 // pair creates a sender and a recipient.
-func (r *Run) pair(ctx context.Context, sender client.Config) (from, to *testuser.User, leave func(), err error) {
+func (r *Run) pair(ctx context.Context,
+	sender client.Config) (from, to *testuser.User, leave func(), err error) {
 	if from, _, err = testuser.New(ctx, "sender", "Sender", sender); err != nil {
 		return nil, nil, nil, err
 	}

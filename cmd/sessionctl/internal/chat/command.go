@@ -100,5 +100,6 @@ func (m *Model) commandHelpMenu() *menu {
 		}
 	}
 	rows = append(append(rows, row{}), m.keys.rows(width)...)
-	return &menu{title: "Help", wide: true, hint: "esc closes", fill: func(string) ([]row, error) { return rows, nil }}
+	return &menu{title: "Help", wide: true, hint: "esc closes",
+		fill: func(string) ([]row, error) { return rows, nil }}
 }

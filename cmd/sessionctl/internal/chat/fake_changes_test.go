@@ -56,7 +56,10 @@ func (f *fake) Send(_ context.Context, r sessionapi.SendRequest) ([]service.Sent
 }
 
 func (f *fake) Edit(_ context.Context, r sessionapi.EditRequest) (client.Message, error) {
-	return f.changeMessage(r.Message, "edit "+r.Text, func(m *client.Message) { m.Text, m.Edited = r.Text, true })
+	return f.changeMessage(r.Message, "edit "+r.Text, func(m *client.Message) {
+		m.Text,
+			m.Edited = r.Text, true
+	})
 }
 
 func (f *fake) React(_ context.Context, r sessionapi.ReactRequest) (client.Message, error) {
@@ -73,7 +76,8 @@ func (f *fake) Delete(_ context.Context, r sessionapi.DeleteRequest) (client.Mes
 		func(m *client.Message) { m.Text, m.Deleted = "", true })
 }
 
-func (f *fake) MarkRead(_ context.Context, r sessionapi.PeerRequest) (c service.Change[sessionapi.Read], _ error) {
+func (f *fake) MarkRead(_ context.Context,
+	r sessionapi.PeerRequest) (c service.Change[sessionapi.Read], _ error) {
 	peer, _ := ident.ParsePeer(r.Peer)
 	v := f.conversation(peer)
 	v.Unread, v.Mentions = 0, 0
@@ -87,7 +91,8 @@ func (f *fake) SetDraft(_ context.Context, id, text string) error {
 	return f.refuse
 }
 
-func (f *fake) Typing(context.Context, sessionapi.TypingRequest) (c service.Change[sessionapi.Typing], _ error) {
+func (f *fake) Typing(context.Context,
+	sessionapi.TypingRequest) (c service.Change[sessionapi.Typing], _ error) {
 	return c, nil
 }
 
@@ -97,38 +102,47 @@ func record[T any](f *fake, op string, request any) (service.Change[T], error) {
 	return service.Change[T]{Summary: "done"}, f.refuse
 }
 
-func (f *fake) PinConversation(_ context.Context, r sessionapi.ConvSwitchRequest) (service.Change[client.Conversation], error) {
+func (f *fake) PinConversation(_ context.Context,
+	r sessionapi.ConvSwitchRequest) (service.Change[client.Conversation], error) {
 	return record[client.Conversation](f, "PinConversation", r)
 }
 
-func (f *fake) AcceptRequest(_ context.Context, r sessionapi.PeerRequest) (service.Change[client.Contact], error) {
+func (f *fake) AcceptRequest(_ context.Context,
+	r sessionapi.PeerRequest) (service.Change[client.Contact], error) {
 	return record[client.Contact](f, "AcceptRequest", r)
 }
 
-func (f *fake) DeclineRequest(_ context.Context, r sessionapi.DeclineRequest) (service.Change[sessionapi.Removed], error) {
+func (f *fake) DeclineRequest(_ context.Context,
+	r sessionapi.DeclineRequest) (service.Change[sessionapi.Removed], error) {
 	return record[sessionapi.Removed](f, "DeclineRequest", r)
 }
 
-func (f *fake) SetNick(_ context.Context, r sessionapi.ContactNickRequest) (service.Change[client.Contact], error) {
+func (f *fake) SetNick(_ context.Context,
+	r sessionapi.ContactNickRequest) (service.Change[client.Contact], error) {
 	return record[client.Contact](f, "SetNick", r)
 }
 
-func (f *fake) ApproveDevice(_ context.Context, r sessionapi.DeviceApproveRequest) (service.Change[client.Device], error) {
+func (f *fake) ApproveDevice(_ context.Context,
+	r sessionapi.DeviceApproveRequest) (service.Change[client.Device], error) {
 	return record[client.Device](f, "ApproveDevice", r)
 }
 
-func (f *fake) RevokeDevice(_ context.Context, r sessionapi.DeviceRequest) (service.Change[client.Device], error) {
+func (f *fake) RevokeDevice(_ context.Context,
+	r sessionapi.DeviceRequest) (service.Change[client.Device], error) {
 	return record[client.Device](f, "RevokeDevice", r)
 }
 
-func (f *fake) SetSetting(_ context.Context, r sessionapi.SettingRequest) (service.Change[sessionapi.Setting], error) {
+func (f *fake) SetSetting(_ context.Context,
+	r sessionapi.SettingRequest) (service.Change[sessionapi.Setting], error) {
 	return record[sessionapi.Setting](f, "SetSetting", r)
 }
 
-func (f *fake) Promote(_ context.Context, r sessionapi.GroupPromoteRequest) (service.Change[view.Group], error) {
+func (f *fake) Promote(_ context.Context,
+	r sessionapi.GroupPromoteRequest) (service.Change[view.Group], error) {
 	return record[view.Group](f, "Promote", r)
 }
 
-func (f *fake) AddMembers(_ context.Context, r sessionapi.GroupAddRequest) (service.Change[view.Group], error) {
+func (f *fake) AddMembers(_ context.Context,
+	r sessionapi.GroupAddRequest) (service.Change[view.Group], error) {
 	return record[view.Group](f, "AddMembers", r)
 }

@@ -139,7 +139,8 @@ func (f *fake) ListDevices(context.Context, sessionapi.NoParams) (client.Devices
 }
 
 func (f *fake) ShowGroup(context.Context, sessionapi.GroupRequest) (view.Group, error) {
-	return view.Group{Group: client.Group{ID: team, Name: "team", Role: client.RoleAdmin, Status: client.GroupJoined,
+	return view.Group{Group: client.Group{ID: team, Name: "team", Role: client.RoleAdmin,
+		Status: client.GroupJoined,
 		Members: []client.GroupMember{
 			{Account: alice, Name: "Alice", Role: client.RoleAdmin, Status: "member"},
 			{Account: bob, Name: "Bob", Role: client.RoleMember, Status: "member"}}}}, nil

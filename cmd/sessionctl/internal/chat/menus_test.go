@@ -32,7 +32,8 @@ func withCommands(t *testing.T, conversation string) *tester {
 
 func TestSlashCommands(t *testing.T) {
 	d := withCommands(t, bob.String())
-	if d.press("/help", "enter"); !strings.Contains(d.frame(), "/quit") || !strings.Contains(d.frame(), "ctrl+k") {
+	if d.press("/help", "enter"); !strings.Contains(d.frame(), "/quit") ||
+		!strings.Contains(d.frame(), "ctrl+k") {
 		t.Errorf("/help does not list commands and keys:\n%s", d.frame())
 	}
 	if d.press("esc", "/sync pull", "enter"); d.write.Value() != "" {
@@ -63,7 +64,8 @@ func TestQueuedMessageDoesNotReturnToTheComposer(t *testing.T) {
 
 	d.acct.refuse = errors.New("no such file")
 	d.attach("b.heic")
-	if d.press("again", "enter"); d.write.Value() != "again" || !slices.Equal(d.write.files, []string{"b.heic"}) {
+	if d.press("again", "enter"); d.write.Value() != "again" || !slices.Equal(d.write.files,
+		[]string{"b.heic"}) {
 		t.Errorf("a message that was not queued is lost: the composer has %q, %q", d.write.Value(), d.write.files)
 	}
 }

@@ -46,7 +46,8 @@ func (p *painter) message(before, m *client.Message) (lines []string, pictures [
 		lines = append(lines, p.rule("new", paintUnread))
 	}
 	if m.Notice != nil {
-		return append(lines, p.remark("·", m.SentAt.In(p.now.Location()).Format("15:04")+" "+m.Text, paintDim)...), nil
+		return append(lines, p.remark("·", m.SentAt.In(p.now.Location()).Format("15:04")+" "+m.Text,
+			paintDim)...), nil
 	}
 	marks := p.marks(m)
 	if day || len(marks) > 0 || m.Seq == p.fresh || before.Notice != nil || before.From != m.From ||
@@ -126,7 +127,8 @@ func (p *painter) heading(m *client.Message, marks []string) string {
 	case m.FromName == "":
 		name = refs.ShortAccount(m.From)
 	}
-	line := p.theme.paint(paint, p.line(name)) + p.theme.paint(paintDim, " "+m.SentAt.In(p.now.Location()).Format("15:04"))
+	line := p.theme.paint(paint, p.line(name)) + p.theme.paint(paintDim,
+		" "+m.SentAt.In(p.now.Location()).Format("15:04"))
 	if m.MentionsMe {
 		line += " " + p.theme.paint(paintMention, "mentions you")
 	}

@@ -82,7 +82,8 @@ type Model struct {
 
 // New returns the chat for a service, which it calls with ctx.
 func New(ctx context.Context, svc Service, o Options) *Model {
-	m := &Model{ctx: ctx, svc: svc, first: o.Conversation, dir: o.Dir, note: o.Note, keys: o.Keys, theme: o.Theme,
+	m := &Model{ctx: ctx, svc: svc, first: o.Conversation, dir: o.Dir, note: o.Note,
+		keys: o.Keys, theme: o.Theme,
 		now: o.Now, alert: o.Alert, execute: o.Execute, picture: o.Picture, screen: screen{ascii: o.ASCII},
 		pictures: map[string]image.Image{}, typists: map[ident.AccountID]time.Time{}, drafts: map[string]string{}}
 	if m.keys == nil {

@@ -71,7 +71,8 @@ func (m *Model) accountRows() []row {
 	}
 }
 
-// requestRows returns the rows that accept, decline, and decline and block a request. newRow is does or closes.
+// requestRows returns the rows that accept, decline, and decline and block a request. newRow is does or
+// closes.
 func (m *Model) requestRows(id string, newRow func(left, right string, t task) row) []row {
 	return []row{
 		newRow("Accept", "they become a contact", change(m.svc.AcceptRequest, sessionapi.PeerRequest{Peer: id})),

@@ -40,7 +40,8 @@ func change[R, T any](op func(context.Context, R) (service.Change[T], error), r 
 }
 
 // report returns the task that calls op and shows what write makes of the result.
-func report[R, T any](op func(context.Context, R) (T, error), r R, write func(io.Writer, render.Style, T)) task {
+func report[R, T any](op func(context.Context, R) (T, error), r R,
+	write func(io.Writer, render.Style, T)) task {
 	return func(ctx context.Context) (outcome, error) {
 		result, err := op(ctx, r)
 		if err != nil {
@@ -53,7 +54,8 @@ func report[R, T any](op func(context.Context, R) (T, error), r R, write func(io
 }
 
 // opening is change for an operation that starts a conversation, which is then opened.
-func opening[R, T any](op func(context.Context, R) (service.Change[T], error), r R, peer func(T) ident.Peer) task {
+func opening[R, T any](op func(context.Context, R) (service.Change[T], error), r R,
+	peer func(T) ident.Peer) task {
 	return func(ctx context.Context) (outcome, error) {
 		c, err := op(ctx, r)
 		return outcome{text: "✓ " + c.Summary, open: peer(c.Value).String()}, err

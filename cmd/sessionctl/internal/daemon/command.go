@@ -97,8 +97,8 @@ type stream struct {
 	terminal *sessionapi.Terminal
 }
 
-// Write returns once the caller has written b, so that a command never takes lost output for delivered. A live
-// command does not wait: its input would queue up in front of the acknowledgement.
+// Write returns once the caller has written b, so that a command never takes lost output for delivered. A
+// live command does not wait: its input would queue up in front of the acknowledgement.
 func (s *stream) Write(b []byte) (int, error) {
 	c, piece := s.command, sessionapi.CommandOutput{Out: b}
 	if s.stderr {

@@ -40,7 +40,8 @@ type exchange struct {
 // log as server-sent events. Calls are cancelled when ctx ends.
 func (s *Server) HTTP(ctx context.Context) http.Handler {
 	mux := http.NewServeMux()
-	for route, handle := range map[string]func(exchange){"POST /{$}": exchange.post, "GET /events": exchange.stream} {
+	for route, handle := range map[string]func(exchange){"POST /{$}": exchange.post,
+		"GET /events": exchange.stream} {
 		mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()

@@ -120,7 +120,8 @@ func encodeResponse(id string, result any, failure *sessionapi.ReplyError) []byt
 
 // errorResponse is the response to a message whose ID is not known.
 func errorResponse(code jrpc2.Code, format string, args ...any) []byte {
-	return encodeResponse("", nil, &sessionapi.ReplyError{Code: int(code), Message: fmt.Sprintf(format, args...)})
+	return encodeResponse("", nil, &sessionapi.ReplyError{Code: int(code),
+		Message: fmt.Sprintf(format, args...)})
 }
 
 func tooLong() []byte {

@@ -23,8 +23,8 @@ const (
 	hangupPoll = 50 * time.Millisecond
 )
 
-// Serve answers calls on a connection until its input ends or ctx does. Calls that were read before the end of
-// the input are still answered. The caller closes the connection afterwards.
+// Serve answers calls on a connection until its input ends or ctx does. Calls that were read before the end
+// of the input are still answered. The caller closes the connection afterwards.
 func (s *Server) Serve(ctx context.Context, in io.Reader, out io.Writer) {
 	caller, hangUp := context.WithCancel(ctx)
 	defer hangUp()

@@ -120,7 +120,8 @@ func TestStreamAndHTTPConformAlike(t *testing.T) {
 			var stream strings.Builder
 			srv.Serve(t.Context(), strings.NewReader(tc.request), &stream)
 			web := httptest.NewRecorder()
-			srv.HTTP(t.Context()).ServeHTTP(web, httpRequest(t.Context(), "POST", "http://127.0.0.1:7788/", tc.request))
+			srv.HTTP(t.Context()).ServeHTTP(web, httpRequest(t.Context(), "POST",
+				"http://127.0.0.1:7788/", tc.request))
 			if got := summarize(t, stream.String()); got != tc.want || web.Body.String() != stream.String() {
 				t.Errorf("%.80s: got %s, and over HTTP %.200s; want %s", tc.request, got, web.Body, tc.want)
 			}
@@ -149,7 +150,8 @@ func TestBatchesTakeLittleMemory(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	requests, response := parse(huge)
 	runtime.ReadMemStats(&after)
-	if allocated := after.TotalAlloc - before.TotalAlloc; requests != nil || response == nil || allocated > 8<<20 {
+	if allocated := after.TotalAlloc - before.TotalAlloc; requests != nil || response == nil ||
+		allocated > 8<<20 {
 		t.Errorf("a batch of %d bytes: got %d requests for %d bytes of memory", len(huge), len(requests), allocated)
 	}
 	requests, _ = parse([]byte(batchOf(maxBatch, call)))

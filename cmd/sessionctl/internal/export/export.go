@@ -140,7 +140,8 @@ func (v Conversation) entries() (out []entry) {
 		for _, f := range m.Attachments {
 			if v.Save != nil {
 				if path := v.Save(f, ""); path != "" {
-					e.Saved = append(e.Saved, saved{filesDir + "/" + filepath.Base(path), strings.HasPrefix(f.Type, "image/")})
+					e.Saved = append(e.Saved, saved{filesDir + "/" + filepath.Base(path),
+						strings.HasPrefix(f.Type, "image/")})
 				}
 			}
 			e.Marks = append(e.Marks, fmt.Sprintf("file %s, %d bytes", refs.Say(render.Printable(f.Name)), f.Size))

@@ -46,7 +46,8 @@ func read(answer string, getenv func(string) string) Screen {
 	}
 	m := attributes.FindStringSubmatch(answer)
 	switch {
-	case strings.Contains(answer, "\x1b_Gi=31;OK"), m == nil && getenv("TMUX") == "" && getenv("KITTY_WINDOW_ID") != "":
+	case strings.Contains(answer, "\x1b_Gi=31;OK"), m == nil && getenv("TMUX") == "" &&
+		getenv("KITTY_WINDOW_ID") != "":
 		s.Way = Kitty
 	case m != nil && slices.Contains(strings.Split(m[1], ";")[1:], "4"):
 		s.Way = Sixel

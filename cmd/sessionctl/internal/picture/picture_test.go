@@ -80,8 +80,9 @@ func TestWhatIsNoPictureIsNotDrawn(t *testing.T) {
 	binary.BigEndian.PutUint32(bomb[16:], 20_000)
 	binary.BigEndian.PutUint32(bomb[20:], 20_000)
 	binary.BigEndian.PutUint32(bomb[29:], crc32.ChecksumIEEE(bomb[12:29]))
-	for name, b := range map[string][]byte{"none": nil, "text": []byte("\x1b]0;owned\a"), "20,000 x 20,000": bomb,
-		"cut": flag(t, 64, 64)[:60]} {
+	for name, b := range map[string][]byte{"none": nil, "text": []byte("\x1b]0;owned\a"),
+		"20,000 x 20,000": bomb,
+		"cut":             flag(t, 64, 64)[:60]} {
 		for _, way := range []Way{Off, Blocks, Sixel, Kitty} {
 			if got := (Screen{Way: way}).Paint(b, image.Pt(8, 8), MaxSmall); got != "" {
 				t.Errorf("%s, %s: got %q, want nothing", name, way, got)
@@ -107,7 +108,8 @@ func TestTerminalsSayWhatTheyShow(t *testing.T) {
 			Screen{Way: Sixel, Cell: image.Pt(9, 18), Deep: true}},
 		{"class 4 is no sixel", "\x1b[?4;6c", nil, Screen{Way: Blocks}},
 		{"absurd cells", "\x1b[6;999;0t\x1b[?1;2c", nil, Screen{Way: Blocks}},
-		{"tmux in kitty", "\x1b[?1;2;4c", map[string]string{"TMUX": "1", "KITTY_WINDOW_ID": "1"}, Screen{Way: Sixel}},
+		{"tmux in kitty",
+			"\x1b[?1;2;4c", map[string]string{"TMUX": "1", "KITTY_WINDOW_ID": "1"}, Screen{Way: Sixel}},
 		{"silent kitty", "", map[string]string{"KITTY_WINDOW_ID": "1"}, Screen{Way: Kitty}},
 		{"silent", "", nil, Screen{Way: Blocks}},
 	} {

@@ -28,8 +28,8 @@ type Process interface {
 	ReadPassword() ([]byte, error)
 	// Pictures asks the terminal how it can draw pictures.
 	Pictures() picture.Screen
-	// Record runs a shell command until it exits or, with prompt, until the user presses Enter. It returns the
-	// Ogg Opus stream that the command wrote.
+	// Record runs a shell command until it exits or, with prompt, until the user presses Enter. It returns
+	// the Ogg Opus stream that the command wrote.
 	Record(ctx context.Context, recorder string, prompt bool) (*File, error)
 	// Launch opens a file with a shell command, or with the desktop's default program if the command is
 	// empty, and waits for it to exit.

@@ -48,7 +48,8 @@ func (f Finder) MessageToDelete(ctx context.Context, ref string) (client.Message
 	return f.OwnMessage(ctx, ref)
 }
 
-func (f Finder) message(ctx context.Context, ref string, prefer func(client.Message) bool) (client.Message, error) {
+func (f Finder) message(ctx context.Context, ref string,
+	prefer func(client.Message) bool) (client.Message, error) {
 	found, err := f.messages(ctx, ref)
 	if err != nil {
 		return client.Message{}, err
@@ -105,7 +106,8 @@ func (f Finder) messages(ctx context.Context, typed string) ([]client.Message, e
 
 func isHex(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
 
-// ambiguous is the error of a reference that fits several messages. It lists exact references to the first few.
+// ambiguous is the error of a reference that fits several messages. It lists exact references to the first
+// few.
 func ambiguous(ref string, found []client.Message) error {
 	e := cli.Usage("message %s: the ID is ambiguous; use one of these", render.Printable(ref))
 	for _, m := range found[:min(len(found), 8)] {

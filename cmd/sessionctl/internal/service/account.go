@@ -18,7 +18,8 @@ func (s *Service) Account(ctx context.Context, _ sessionapi.NoParams) (client.Ac
 }
 
 // RenameAccount changes the name that contacts see.
-func (s *Service) RenameAccount(ctx context.Context, r sessionapi.NameRequest) (Change[client.Account], error) {
+func (s *Service) RenameAccount(ctx context.Context,
+	r sessionapi.NameRequest) (Change[client.Account], error) {
 	return s.changeAccount(ctx, "account rename", "your name is now "+r.Name,
 		func(c *client.Client) error { return c.Rename(ctx, r.Name) })
 }

@@ -73,7 +73,8 @@ func (s *Service) GetAttachment(ctx context.Context, r sessionapi.AttachmentGetR
 }
 
 // SaveAllAttachments is GetAttachment for all attachments of a conversation.
-func (s *Service) SaveAllAttachments(ctx context.Context, r sessionapi.AttachmentSaveAllRequest) ([]Saved, error) {
+func (s *Service) SaveAllAttachments(ctx context.Context,
+	r sessionapi.AttachmentSaveAllRequest) ([]Saved, error) {
 	messages, err := s.ListAttachments(ctx, sessionapi.AttachmentListRequest{Peer: r.Peer})
 	if err != nil {
 		return nil, err
@@ -115,7 +116,8 @@ func (s *Service) save(ctx context.Context, files []client.Attachment, dir, comm
 }
 
 // transferProgress shows the progress of a message's uploads or downloads until stop is called.
-func (s *Service) transferProgress(c *client.Client, what string, id ident.MessageID, upload bool) (stop func()) {
+func (s *Service) transferProgress(c *client.Client, what string, id ident.MessageID,
+	upload bool) (stop func()) {
 	return s.ui.ProgressOfBytes(what, func() (done, total int64) {
 		for _, t := range c.FileTransfers() {
 			if t.Message == id && t.Outgoing == upload {
@@ -210,7 +212,8 @@ func (s *Service) ListFiles(ctx context.Context, _ sessionapi.NoParams) ([]clien
 }
 
 // findFile returns the newest personal file with a name or an attachment ID, and its message.
-func (s *Service) findFile(ctx context.Context, name string) (m client.Message, f client.Attachment, err error) {
+func (s *Service) findFile(ctx context.Context,
+	name string) (m client.Message, f client.Attachment, err error) {
 	all, err := s.ListFiles(ctx, sessionapi.NoParams{})
 	if err != nil {
 		return m, f, err

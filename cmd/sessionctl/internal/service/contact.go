@@ -96,7 +96,8 @@ func (s *Service) changeContact(ctx context.Context, what, name, summary string,
 }
 
 // SetNick sets or removes a contact's nickname.
-func (s *Service) SetNick(ctx context.Context, r sessionapi.ContactNickRequest) (Change[client.Contact], error) {
+func (s *Service) SetNick(ctx context.Context,
+	r sessionapi.ContactNickRequest) (Change[client.Contact], error) {
 	return s.changeContact(ctx, "contact nick", r.Peer, "the contact is now called %s",
 		func(h client.ContactHandle, ctx context.Context) error { return h.SetNick(ctx, r.Name) })
 }
@@ -131,7 +132,8 @@ type Safety struct {
 
 // VerifyContact returns a contact's safety number. If the request says so, it first sets or clears the
 // verified mark.
-func (s *Service) VerifyContact(ctx context.Context, r sessionapi.ContactVerifyRequest) (out Safety, err error) {
+func (s *Service) VerifyContact(ctx context.Context,
+	r sessionapi.ContactVerifyRequest) (out Safety, err error) {
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return out, err
@@ -174,7 +176,8 @@ func (s *Service) ListRequests(ctx context.Context, _ sessionapi.NoParams) ([]cl
 }
 
 // AcceptRequest makes the sender of a message request a contact.
-func (s *Service) AcceptRequest(ctx context.Context, r sessionapi.PeerRequest) (Change[client.Contact], error) {
+func (s *Service) AcceptRequest(ctx context.Context,
+	r sessionapi.PeerRequest) (Change[client.Contact], error) {
 	return changePeer(ctx, s, "request accept", r.Peer, refs.Finder.Requester,
 		func(c *client.Client, id ident.AccountID) (out Change[client.Contact], err error) {
 			if err := s.sess.Sync(ctx, c); err != nil {

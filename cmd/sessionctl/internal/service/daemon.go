@@ -171,7 +171,8 @@ func (s *Service) ListHooks(ctx context.Context, _ sessionapi.NoParams) (session
 }
 
 // RemoveHook stops and removes a hook, and discards its undelivered events.
-func (s *Service) RemoveHook(ctx context.Context, r sessionapi.NameRequest) (out Change[sessionapi.HookRemoved],
+func (s *Service) RemoveHook(ctx context.Context,
+	r sessionapi.NameRequest) (out Change[sessionapi.HookRemoved],
 	err error) {
 	hooksMu.Lock()
 	defer hooksMu.Unlock()

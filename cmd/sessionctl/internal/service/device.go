@@ -31,7 +31,8 @@ func (s *Service) ListDevices(ctx context.Context, _ sessionapi.NoParams) (clien
 }
 
 // ApproveDevice links the device that shows the given code. Finish transfers the history to it.
-func (s *Service) ApproveDevice(ctx context.Context, r sessionapi.DeviceApproveRequest) (DeviceChange, error) {
+func (s *Service) ApproveDevice(ctx context.Context,
+	r sessionapi.DeviceApproveRequest) (DeviceChange, error) {
 	return s.addDevice(ctx, "device approve", r.NoHistory, r.HistoryFiles,
 		func(ctx context.Context, c *client.Client) (client.Device, error) {
 			d, err := c.Approve(ctx, refs.PlainCode(r.Code))
@@ -154,7 +155,8 @@ func (s *Service) RevokeLostDevice(ctx context.Context, r sessionapi.DeviceReque
 }
 
 // Contest tells the cluster and recent contacts that someone else has restored the account.
-func (s *Service) Contest(ctx context.Context, _ sessionapi.NoParams) (out sessionapi.DeviceContest, err error) {
+func (s *Service) Contest(ctx context.Context,
+	_ sessionapi.NoParams) (out sessionapi.DeviceContest, err error) {
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return out, err

@@ -106,7 +106,8 @@ func (s *Service) groupError(what string, g client.Group, err error) error {
 
 // CreateGroup creates a group with this account as its admin, and invites the members. If only the
 // invitations fail, it returns the group as well as an error.
-func (s *Service) CreateGroup(ctx context.Context, r sessionapi.GroupCreateRequest) (out GroupChange, err error) {
+func (s *Service) CreateGroup(ctx context.Context,
+	r sessionapi.GroupCreateRequest) (out GroupChange, err error) {
 	info, form, err := parseGroupCreate(r)
 	if err != nil {
 		return out, err
@@ -145,7 +146,8 @@ func (s *Service) CreateGroup(ctx context.Context, r sessionapi.GroupCreateReque
 	return s.groupChange(ctx, c, g.ID, summary)
 }
 
-func parseGroupCreate(r sessionapi.GroupCreateRequest) (info client.GroupInfo, form client.GroupForm, err error) {
+func parseGroupCreate(r sessionapi.GroupCreateRequest) (
+	info client.GroupInfo, form client.GroupForm, err error) {
 	info, form = client.GroupInfo{Name: &r.Name}, client.GroupShared
 	switch {
 	case r.Name == "":
@@ -208,7 +210,8 @@ func (s *Service) SetGroupTimer(ctx context.Context, r sessionapi.GroupExpireReq
 }
 
 // SetGroupPicture sets or removes a group's picture.
-func (s *Service) SetGroupPicture(ctx context.Context, r sessionapi.GroupPictureRequest) (GroupChange, error) {
+func (s *Service) SetGroupPicture(ctx context.Context,
+	r sessionapi.GroupPictureRequest) (GroupChange, error) {
 	picture, err := s.thumbnail("group picture", r.AvatarRequest)
 	if err != nil {
 		return GroupChange{}, err

@@ -57,7 +57,8 @@ func (s *Service) openForInvitation(ctx context.Context) (*client.Client, error)
 }
 
 // joinOnce sends a join request and waits for the outcome.
-func (s *Service) joinOnce(ctx context.Context, c *client.Client, ref string, wait bool) (client.Group, error) {
+func (s *Service) joinOnce(ctx context.Context, c *client.Client, ref string,
+	wait bool) (client.Group, error) {
 	g, err := s.requestJoin(ctx, c, ref)
 	if err != nil {
 		return g, err

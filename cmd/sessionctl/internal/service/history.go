@@ -70,7 +70,8 @@ func (s *Service) SendHistory(ctx context.Context,
 }
 
 // historyTarget returns the named device, or the newest other active one.
-func (s *Service) historyTarget(ctx context.Context, c *client.Client, name string) (d client.Device, err error) {
+func (s *Service) historyTarget(ctx context.Context, c *client.Client,
+	name string) (d client.Device, err error) {
 	if name != "" {
 		return s.find(c).Device(ctx, name)
 	}
@@ -164,8 +165,8 @@ func (s *Service) reportHistoryUpload(ctx context.Context, c *client.Client, d c
 	}
 }
 
-// AwaitHistory connects a newly linked device, waits for its history and reports the outcome to the UI. It can
-// be cancelled safely: the next command resumes the transfer.
+// AwaitHistory connects a newly linked device, waits for its history and reports the outcome to the UI. It
+// can be cancelled safely: the next command resumes the transfer.
 func (s *Service) AwaitHistory(ctx context.Context) {
 	c := s.sess.Client
 	ctx, cancel := s.historyDeadline(ctx, c)
@@ -207,7 +208,8 @@ func historyOffered(ctx context.Context, c *client.Client, events *client.Subscr
 }
 
 // historyDeadline ends ctx after the caller's timeout, or by default after historyTimeout without progress.
-func (s *Service) historyDeadline(ctx context.Context, c *client.Client) (context.Context, context.CancelFunc) {
+func (s *Service) historyDeadline(ctx context.Context,
+	c *client.Client) (context.Context, context.CancelFunc) {
 	if s.sess.Timeout > 0 {
 		return s.sess.Deadline(ctx, historyTimeout)
 	}

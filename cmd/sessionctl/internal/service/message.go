@@ -120,7 +120,8 @@ type MessageDetails struct {
 }
 
 // ShowMessage returns everything that this device knows about a message.
-func (s *Service) ShowMessage(ctx context.Context, r sessionapi.MessageRequest) (d MessageDetails, err error) {
+func (s *Service) ShowMessage(ctx context.Context,
+	r sessionapi.MessageRequest) (d MessageDetails, err error) {
 	c, err := s.sess.Open(ctx)
 	if err != nil {
 		return d, err

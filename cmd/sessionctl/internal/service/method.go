@@ -163,10 +163,12 @@ func (s *Service) Call(ctx context.Context, m *Method, params json.RawMessage,
 	if err != nil {
 		return out, err
 	}
-	f := s.fork(Unattended{Yes: common.Yes, OnWarn: func(text string) { out.Warnings = append(out.Warnings, text) }})
+	f := s.fork(Unattended{Yes: common.Yes,
+		OnWarn: func(text string) { out.Warnings = append(out.Warnings, text) }})
 	f.token, f.sess.Timeout = token, common.Timeout
 	if common.Sync != nil {
-		f.sess.SyncMode = map[bool]session.SyncMode{false: session.SyncNever, true: session.SyncAlways}[*common.Sync]
+		f.sess.SyncMode = map[bool]session.SyncMode{false: session.SyncNever,
+			true: session.SyncAlways}[*common.Sync]
 	}
 	value, err := m.call(ctx, f, request)
 	hasResult := m.HasResult(value, err)

@@ -37,7 +37,8 @@ func TestParametersAreDecoded(t *testing.T) {
 		{"conv.list", `[1]`, nil},
 	} {
 		got, _, err := Lookup(tc.method).decode(json.RawMessage(tc.params), nil)
-		if _, invalid := errors.AsType[*ParamError](err); !reflect.DeepEqual(got, tc.want) || invalid != (tc.want == nil) {
+		if _, invalid := errors.AsType[*ParamError](err); !reflect.DeepEqual(got, tc.want) ||
+			invalid != (tc.want == nil) {
 			t.Errorf("%s %s: got %+v, %v; want %+v", tc.method, tc.params, got, err, tc.want)
 		}
 	}

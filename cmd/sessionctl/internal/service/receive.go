@@ -75,7 +75,8 @@ func (s *Service) Receive(ctx context.Context, r sessionapi.ReceiveRequest,
 }
 
 // receiveAll is Receive for callers that want the messages as a result.
-func (s *Service) receiveAll(ctx context.Context, r sessionapi.ReceiveRequest) (all []client.Message, err error) {
+func (s *Service) receiveAll(ctx context.Context,
+	r sessionapi.ReceiveRequest) (all []client.Message, err error) {
 	err = s.Receive(ctx, r, func(m client.Message) error {
 		all = append(all, m)
 		return ctx.Err()

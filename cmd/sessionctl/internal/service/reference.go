@@ -59,8 +59,9 @@ func WriteReference(w io.Writer) {
 			writeParams(w, m.Params)
 		}
 	}
-	fmt.Fprint(w, "\n## Results\n\nEach has the fields v and kind, and warnings if there are any. Fields marked "+
-		"? can be absent. Times are\nUnix milliseconds, or null.\n\n")
+	fmt.Fprint(w,
+		"\n## Results\n\nEach has the fields v and kind, and warnings if there are any. Fields marked "+
+			"? can be absent. Times are\nUnix milliseconds, or null.\n\n")
 	for _, kind := range slices.Sorted(maps.Keys(results)) {
 		line := "`" + kind + "`: " + fieldList(objectSchema(results[kind].typ, kind))
 		fmt.Fprintf(w, "- %s\n", strings.Join(render.Wrap(line, 108), "\n  "))

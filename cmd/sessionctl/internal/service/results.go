@@ -23,7 +23,9 @@ var (
 	settingDoc      = document("setting", itself[sessionapi.Setting])
 	syncDoc         = document("sync.status", sessionapi.SyncStatusOf)
 
-	groupDoc = document("group", func(g view.Group) sessionapi.Group { return sessionapi.GroupOf(g.Group, g.Called) })
+	groupDoc = document("group", func(g view.Group) sessionapi.Group {
+		return sessionapi.GroupOf(g.Group, g.Called)
+	})
 	savedDoc = document("attachment.saved",
 		func(f Saved) sessionapi.SavedAttachment { return sessionapi.SavedOf(f.Attachment, f.Path) })
 	sentDoc = part(receiptDoc, func(s Sent) client.Receipt { return s.Receipt })

@@ -235,7 +235,8 @@ func TestEventsMatchTheirSchemas(t *testing.T) {
 		kinds := map[any]bool{}
 		for _, e := range page.Events {
 			kinds[e["kind"]] = true
-			i := slices.IndexFunc(sessionapi.EventKinds, func(k sessionapi.EventKind) bool { return k.Name == e["kind"] })
+			i := slices.IndexFunc(sessionapi.EventKinds,
+				func(k sessionapi.EventKind) bool { return k.Name == e["kind"] })
 			if i < 0 {
 				t.Fatalf("no schema for %v", e)
 			}

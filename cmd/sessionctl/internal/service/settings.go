@@ -71,7 +71,8 @@ func SettingText(s sessionapi.Setting) string {
 }
 
 // ListSettings returns the account's settings, followed by this device's.
-func (s *Service) ListSettings(ctx context.Context, _ sessionapi.NoParams) (out sessionapi.Settings, err error) {
+func (s *Service) ListSettings(ctx context.Context,
+	_ sessionapi.NoParams) (out sessionapi.Settings, err error) {
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return out, err
@@ -94,7 +95,8 @@ func (s *Service) ListSettings(ctx context.Context, _ sessionapi.NoParams) (out 
 }
 
 // GetSetting returns one setting. It does not connect for a setting of this device.
-func (s *Service) GetSetting(ctx context.Context, r sessionapi.NameRequest) (out sessionapi.Setting, err error) {
+func (s *Service) GetSetting(ctx context.Context,
+	r sessionapi.NameRequest) (out sessionapi.Setting, err error) {
 	if p, ok := findPreference(r.Name); ok {
 		c, err := s.sess.Open(ctx)
 		if err != nil {

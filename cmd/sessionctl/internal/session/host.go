@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// A profile belongs to one process at a time. A long-running process serves the others through a socket in the
-// profile's directory, which only its owner can enter.
+// A profile belongs to one process at a time. A long-running process serves the others through a socket in
+// the profile's directory, which only its owner can enter.
 
 // Socket returns the path of the profile's socket.
 func (s *Session) Socket() string { return filepath.Join(s.ProfileDir(), "socket") }

@@ -39,8 +39,8 @@ func (s *Session) OpenSynced(ctx context.Context) (*client.Client, error) {
 	return c, nil
 }
 
-// OpenCached opens the profile for a read. It fetches first unless IsCurrent, and falls back to local state if
-// no node responds; WarnIfStale then reports that. Errors: those of Open and Sync.
+// OpenCached opens the profile for a read. It fetches first unless IsCurrent, and falls back to local state
+// if no node responds; WarnIfStale then reports that. Errors: those of Open and Sync.
 func (s *Session) OpenCached(ctx context.Context) (*client.Client, error) {
 	c, err := s.Online(ctx)
 	if err != nil || s.IsCurrent() {
@@ -91,8 +91,8 @@ func (s *Session) KeepCurrent() (stop func()) {
 	}
 }
 
-// awaitLinkChange waits until the connection changes or wait has passed, and clears caughtUp if the connection
-// may have been lost. It returns false once there can be no more events.
+// awaitLinkChange waits until the connection changes or wait has passed, and clears caughtUp if the
+// connection may have been lost. It returns false once there can be no more events.
 func awaitLinkChange(ctx context.Context, events *client.Subscription, wait time.Duration,
 	caughtUp *atomic.Bool) bool {
 	limited, cancel := context.WithTimeout(ctx, wait)
@@ -147,8 +147,8 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
-// ifReachable returns a context that is cancelled as soon as no node responds to a probe. There is no probe if
-// the user has set a timeout.
+// ifReachable returns a context that is cancelled as soon as no node responds to a probe. There is no probe
+// if the user has set a timeout.
 func (s *Session) ifReachable(ctx context.Context, c *client.Client) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	if s.Timeout == 0 {

@@ -21,7 +21,8 @@ func (t *Terminal) Screen() (in, out *os.File) {
 	return in, out
 }
 
-// ForwardInput puts the terminal into raw mode and passes keys and new sizes to send, until restore is called.
+// ForwardInput puts the terminal into raw mode and passes keys and new sizes to send, until restore is
+// called.
 func (t *Terminal) ForwardInput(send func(sessionapi.CommandInput) error) (restore func(), err error) {
 	in, out := t.Screen()
 	keys, err := cancelreader.NewReader(in)

@@ -326,7 +326,8 @@ func WriteJoin(w io.Writer, st render.Style, g client.Group) {
 
 // LinkTerms says what a new link allows and how to revoke it. prefix is what is typed before a command.
 func LinkTerms(g client.Group, l client.GroupLink, prefix string, now time.Time) string {
-	text := fmt.Sprintf("valid for %s until %s; to revoke it: %sgroup link revoke %s %s", render.Count(l.Uses, "use"),
+	text := fmt.Sprintf("valid for %s until %s; to revoke it: %sgroup link revoke %s %s",
+		render.Count(l.Uses, "use"),
 		render.Until(l.Expires, now), prefix, render.Quote(refs.GroupArg(g)), ShortSerial(l.Serial))
 	if g.Form == client.GroupPublic {
 		return "anyone with the link can join at once, and can read the group until it is revoked\n" + text

@@ -95,7 +95,8 @@ func (r Reader) Read(ctx context.Context, link string) (p Page, err error) {
 }
 
 // get returns the first most bytes at link, and the final URL after redirects.
-func get(ctx context.Context, c *http.Client, link string, most int64) (b []byte, kind string, at *url.URL, err error) {
+func get(ctx context.Context, c *http.Client, link string,
+	most int64) (b []byte, kind string, at *url.URL, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, link, nil)
 	if err != nil || req.URL.Scheme != "https" && req.URL.Scheme != "http" || req.URL.User != nil {
 		return nil, "", nil, fault.New(fault.Invalid, "read page", "want an http or https address")

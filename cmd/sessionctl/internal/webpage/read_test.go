@@ -25,7 +25,8 @@ func TestPagesSayWhatTheyAre(t *testing.T) {
 			http.Redirect(w, r, "/a/page", http.StatusFound)
 		case "/a/page":
 			w.Header().Set("Content-Type", "text/html; charset=iso-8859-1")
-			_, _ = w.Write([]byte("<html><head><title>old</title><meta property=og:title content=' Caf\xe9\n au lait '>" +
+			_, _ = w.Write([]byte("<html><head><title>old</title><meta property=og:title content=' " +
+				"Caf\xe9\n au lait '>" +
 				"<meta name=description content='How &amp; why'><meta property=og:image content=dot.png></head><body>" +
 				"<title>not this</title>"))
 		case "/a/dot.png":
@@ -59,8 +60,9 @@ func TestPagesSayWhatTheyAre(t *testing.T) {
 }
 
 func TestOnlyTheInternetIsRead(t *testing.T) {
-	for address, want := range map[string]bool{"93.184.216.34": true, "2606:2800:220:1::1": true, "127.0.0.1": false,
-		"10.1.2.3": false, "192.168.0.1": false, "169.254.169.254": false, "100.64.0.1": false, "0.0.0.0": false,
+	for address, want := range map[string]bool{"93.184.216.34": true, "2606:2800:220:1::1": true,
+		"127.0.0.1": false,
+		"10.1.2.3":  false, "192.168.0.1": false, "169.254.169.254": false, "100.64.0.1": false, "0.0.0.0": false,
 		"::1": false, "fe80::1": false, "fd00::1": false, "::ffff:127.0.0.1": false, "224.0.0.1": false} {
 		if got := (Reader{}).reachable(netip.MustParseAddr(address)); got != want {
 			t.Errorf("%s: got %v, want %v", address, got, want)
