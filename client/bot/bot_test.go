@@ -75,7 +75,7 @@ func of(conversation byte, all []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return s[0] != conversation })
 }
 
-func TestFailureHoldsUpItsConversationAlone(t *testing.T) {
+func TestFailureDelaysOnlyItsConversation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory(20, "ab")
 		fails := 3
@@ -98,7 +98,7 @@ func TestFailureHoldsUpItsConversationAlone(t *testing.T) {
 	})
 }
 
-func TestWhatNeverWorksIsSetAside(t *testing.T) {
+func TestPermanentFailureIsSetAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, tries := newMemory(4, "a"), 0
 		m.live(t, time.Hour, func(_ context.Context, text string) (string, error) {

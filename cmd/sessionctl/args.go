@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
-// verb returns a command's path without the program's name, such as "group add".
-func verb(cmd *cobra.Command) string {
+// commandName returns a command's path without the program's name, such as "group add".
+func commandName(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 

@@ -23,7 +23,7 @@ import (
 
 var killMessages = flag.Int("messages", 60, "messages of TestBotSurvivesKills")
 
-// process is a verb in a process of its own.
+// process is a command in a process of its own.
 func (term *shell) process(args ...string) (kill func()) {
 	cmd := exec.Command("sessionctl", term.args(args)...)
 	cmd.Stderr = os.Stderr

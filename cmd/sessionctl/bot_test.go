@@ -39,7 +39,7 @@ func (term *shell) asks(bot, text, want string) {
 	}
 }
 
-// begin runs a verb until the end of the test.
+// begin runs a command until the end of the test.
 func (term *shell) begin(args ...string) {
 	ctx, stop := context.WithCancel(term.t.Context())
 	ended := make(chan int, 1)

@@ -21,7 +21,7 @@ import (
 // What a terminal says when its window loses the user's attention, and gets it again.
 const looksAway, looksBack = "\x1b[O", "\x1b[I"
 
-func TestMessengerTellsOfWhatNobodySees(t *testing.T) {
+func TestMessengerNotifiesOfUnseenMessages(t *testing.T) {
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	term.do("-p", "alice", "settings", "set", "bell", "on")

@@ -40,7 +40,7 @@ func (term *shell) sit(width, height int, args ...string) *seat {
 	})
 }
 
-// sitAt has play use a terminal, and returns its exit code to whoever waits for the end.
+// sitAt runs play on a terminal, and returns its exit code to whoever waits for the end.
 func (term *shell) sitAt(screen *cvt.Emulator, play func(context.Context, *os.File) int) *seat {
 	term.t.Helper()
 	keys, tty, err := pty.Open()
@@ -272,7 +272,7 @@ func TestMessengersOfOneProfile(t *testing.T) {
 	b := term.sit(40, 16, "-p", "bob", "chat", "alice")
 	a.sees("online as alice")
 	b.sees("online as bob")
-	// Another command of the profile is played by the messenger.
+	// Another command of the profile is forwarded to the messenger.
 	if got := term.do("-p", "alice", "send", "bob", "from a shell"); got["status"] != "stored" {
 		t.Errorf("send beside the messenger: got %v", got)
 	}
@@ -301,7 +301,7 @@ func TestMessengersOfOneProfile(t *testing.T) {
 	a.sees("draft")
 }
 
-func TestMessengerInLines(t *testing.T) {
+func TestPlainMessenger(t *testing.T) {
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	term.talkInLines()

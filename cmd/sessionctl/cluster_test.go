@@ -77,8 +77,8 @@ func stopShared() {
 // TestOnCluster runs the scripts that talk to a cluster.
 func TestOnCluster(t *testing.T) { runScripts(t, "") }
 
-// TestScriptsSayTheSameThroughADaemon runs them with a daemon that plays the commands.
-func TestScriptsSayTheSameThroughADaemon(t *testing.T) { runScripts(t, "yes") }
+// TestScriptsPassThroughADaemon runs them with a daemon that runs the commands.
+func TestScriptsPassThroughADaemon(t *testing.T) { runScripts(t, "yes") }
 
 func runScripts(t *testing.T, beside string) {
 	testenv.NoRace(t)
@@ -87,7 +87,7 @@ func runScripts(t *testing.T, beside string) {
 		Dir:                 "testdata/cluster",
 		RequireExplicitExec: true,
 		Cmds:                commands,
-		Condition: func(name string) (bool, error) { // [alone]: no daemon plays the commands
+		Condition: func(name string) (bool, error) { // [alone]: no daemon runs the commands
 			if name != "alone" {
 				return false, fmt.Errorf("unknown condition %q", name)
 			}

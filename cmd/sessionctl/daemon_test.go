@@ -41,8 +41,8 @@ func (term *shell) rpc(method, params string) map[string]any {
 	return term.do("-p", "alice", "rpc", method, params)
 }
 
-// TestCommandsSayTheSameThroughADaemon wants the same bytes with and without one.
-func TestCommandsSayTheSameThroughADaemon(t *testing.T) {
+// TestCommandsPrintTheSameThroughADaemon wants the same bytes with and without one.
+func TestCommandsPrintTheSameThroughADaemon(t *testing.T) {
 	testenv.NoRace(t)
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
@@ -69,9 +69,9 @@ func TestCommandsSayTheSameThroughADaemon(t *testing.T) {
 	}
 }
 
-// TestWhoTypesIsToldWhatTheDaemonWouldTell has Bob invited while nobody is there, and while he waits for
+// TestNextCommandShowsTheDaemonsAlerts has Bob invited while nobody is there, and while he waits for
 // mail.
-func TestWhoTypesIsToldWhatTheDaemonWouldTell(t *testing.T) {
+func TestNextCommandShowsTheDaemonsAlerts(t *testing.T) {
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	said := make(chan string, 8)

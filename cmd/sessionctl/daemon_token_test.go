@@ -36,7 +36,7 @@ func request(t *testing.T, url, token, method, params string) map[string]any {
 	return answer
 }
 
-func TestTokensAllowWhatTheySay(t *testing.T) {
+func TestTokensEnforceTheirScopes(t *testing.T) {
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)

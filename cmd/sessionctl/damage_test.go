@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// TestDamageIsSaidAtOnceWithWhatToType flips bits all over the store of a profile: each command answers as
+// TestDamageIsReportedWithAHint flips bits all over the store of a profile: each command answers as
 // before, or says that the profile is damaged and how to go on.
-func TestDamageIsSaidAtOnceWithWhatToType(t *testing.T) {
+func TestDamageIsReportedWithAHint(t *testing.T) {
 	term := newShell(t)
 	me := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	term.do("-p", "alice", "send", me, "a note")
@@ -84,8 +84,8 @@ func TestDamageIsSaidAtOnceWithWhatToType(t *testing.T) {
 	}
 }
 
-// TestFilesThatCannotBeUsedAreNoBugs puts directories in the place of a profile's files.
-func TestFilesThatCannotBeUsedAreNoBugs(t *testing.T) {
+// TestUnusableFilesAreNotReportedAsBugs puts directories in the place of a profile's files.
+func TestUnusableFilesAreNotReportedAsBugs(t *testing.T) {
 	for _, name := range []string{"key", "secrets", "store.db", "lock", "network"} {
 		home := t.TempDir()
 		if err := os.MkdirAll(filepath.Join(home, "profiles", "alice", name), 0o700); err != nil {

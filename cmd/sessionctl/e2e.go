@@ -173,9 +173,9 @@ func (a *app) playAll(ctx context.Context, list []scenario.Scenario, o e2eOption
 	where, dir string, kill scenario.Disturb) error {
 	doc := sessionapi.ScenarioRun{Cluster: where, Seed: o.seed, Plays: []sessionapi.ScenarioPlay{}}
 	var times []time.Duration
-	plays := o.plays(list, kill)
-	for i, next := range plays {
-		what := fmt.Sprintf("%d of %d: %s with %d devices", i+1, len(plays), next.Name, next.devices)
+	runs := o.runs(list, kill)
+	for i, next := range runs {
+		what := fmt.Sprintf("%d of %d: %s with %d devices", i+1, len(runs), next.Name, next.devices)
 		stop := a.Waiting(what)
 		r := scenario.Play(ctx, next.Scenario, scenario.Config{
 			Cluster: cf, Dir: dir, Devices: next.devices, Seed: o.seed, Pause: e2ePause, Disturb: next.disturb,
@@ -228,24 +228,24 @@ func (a *app) playAll(ctx context.Context, list []scenario.Scenario, o e2eOption
 	return nil
 }
 
-// e2ePlay is one run of a scenario.
-type e2ePlay struct {
+// e2eRun is one run of a scenario.
+type e2eRun struct {
 	scenario.Scenario
 	devices int
 	disturb scenario.Disturb // nil: no fault
 }
 
-// plays returns the runs that the options select. With --faults, each is repeated with a node killed.
-func (o *e2eOptions) plays(list []scenario.Scenario, kill scenario.Disturb) (out []e2ePlay) {
+// runs returns the runs that the options select. With --faults, each is repeated with a node killed.
+func (o *e2eOptions) runs(list []scenario.Scenario, kill scenario.Disturb) (out []e2eRun) {
 	for _, s := range list {
 		devices := o.devices
 		if s.Fixed {
 			devices = devices[:1]
 		}
 		for _, n := range devices {
-			out = append(out, e2ePlay{s, n, nil})
+			out = append(out, e2eRun{s, n, nil})
 			if o.faults {
-				out = append(out, e2ePlay{s, n, kill})
+				out = append(out, e2eRun{s, n, kill})
 			}
 		}
 	}

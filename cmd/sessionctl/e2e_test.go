@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-func TestReportHasEveryPlay(t *testing.T) {
+func TestReportHasEveryRun(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report.xml")
 	run := sessionapi.ScenarioRun{Seed: 7, Passed: 1, Failed: 1, Plays: []sessionapi.ScenarioPlay{
 		{Scenario: "petname", Devices: 2, OK: true, MS: 1500},

@@ -14,9 +14,9 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-// TestKilledTransfersGoOn kills who sends a file and then who fetches it, each in the middle, as kill -9
+// TestKilledTransfersResume kills who sends a file and then who fetches it, each in the middle, as kill -9
 // does.
-func TestKilledTransfersGoOn(t *testing.T) {
+func TestKilledTransfersResume(t *testing.T) {
 	testenv.Long(t)
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init")["account_id"].(string)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestWhatIsDoneToMessagesShowsAsLines(t *testing.T) {
+func TestMessageChangesArePrintedAsLines(t *testing.T) {
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	term.do("-p", "bob", "init", "--name", "Bob")

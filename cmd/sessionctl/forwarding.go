@@ -47,15 +47,15 @@ var endlessCommands = []string{"chat", "listen", "sync watch"}
 var forwardedEnv = []string{"DISPLAY", "WAYLAND_DISPLAY", "TMPDIR"}
 
 func isForwardable(cmd *cobra.Command) bool {
-	noun, _, _ := strings.Cut(verb(cmd), " ")
-	joins := verb(cmd) == "device link" && cmd.Flags().NArg() == 0
+	noun, _, _ := strings.Cut(commandName(cmd), " ")
+	joins := commandName(cmd) == "device link" && cmd.Flags().NArg() == 0
 	return cmd.RunE != nil && !joins && !slices.Contains(localCommands, noun) &&
-		!slices.Contains(localCommands, verb(cmd))
+		!slices.Contains(localCommands, commandName(cmd))
 }
 
 func isEndless(cmd *cobra.Command) bool {
 	follow, _ := cmd.Flags().GetBool("follow")
-	return follow || slices.Contains(endlessCommands, verb(cmd))
+	return follow || slices.Contains(endlessCommands, commandName(cmd))
 }
 
 // host serves other processes until stop, and keeps the client caught up so that their reads are local. stop
@@ -172,7 +172,7 @@ func (a *app) forward(cmd *cobra.Command) (forwarded bool, err error) {
 	defer conn.Close()
 	exit, err := a.runRemotely(cmd, conn)
 	switch {
-	case errors.Is(err, io.EOF) && verb(cmd) == "chat":
+	case errors.Is(err, io.EOF) && commandName(cmd) == "chat":
 		a.note = "the daemon has stopped; chat continues without it"
 		time.Sleep(restartDelay)
 		return a.forward(cmd)
@@ -194,7 +194,7 @@ func (a *app) runRemotely(cmd *cobra.Command, conn net.Conn) (exit int, err erro
 	}
 	caller := daemon.Caller{Process: a.Process, In: a.In, Out: cli.NewOutput(a.Out).Relay,
 		Err: cli.NewOutput(a.Err).Relay}
-	if verb(cmd) != "chat" {
+	if commandName(cmd) != "chat" {
 		return caller.Run(cmd.Context(), conn, line)
 	}
 	plain, _ := cmd.Flags().GetBool("plain")
@@ -247,7 +247,7 @@ func (a *app) commandLine(cmd *cobra.Command) (line sessionapi.CommandLine, err 
 	}
 	// Text from a pipe is sent in advance, because daemons of earlier releases cannot ask for it.
 	args := cmd.Flags().Args()
-	piped := verb(cmd) == "send" && len(args) == 1 && !cmd.Flags().Changed("file") &&
+	piped := commandName(cmd) == "send" && len(args) == 1 && !cmd.Flags().Changed("file") &&
 		!cmd.Flags().Changed("record")
 	if !line.Person && (piped || slices.Contains(args, "-")) {
 		_, err = a.readInput(2 * client.MaxText)

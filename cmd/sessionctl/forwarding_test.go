@@ -24,7 +24,7 @@ func listenAsAlice(t *testing.T, term *shell, alice string) (stop func() int) {
 	}
 }
 
-func TestOthersWorkBesideListen(t *testing.T) {
+func TestCommandsWorkWhileListenRuns(t *testing.T) {
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)
@@ -59,7 +59,7 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 // A command finds nobody to ask. While it reads its text, listen takes the profile.
-func TestCommandThatIsOvertakenByListenAsksIt(t *testing.T) {
+func TestWaitingCommandIsForwardedToANewListen(t *testing.T) {
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)

@@ -13,7 +13,7 @@ import (
 
 func (a *app) helpCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "help [VERB...]",
+		Use:   "help [COMMAND...]",
 		Short: "Explain a command; with --json, describe all commands for tools",
 		Example: `  sessionctl help send
   sessionctl help --json`,

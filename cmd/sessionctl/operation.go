@@ -20,7 +20,7 @@ import (
 
 // methodOf returns the method that cmd runs, or nil.
 func methodOf(cmd *cobra.Command) *service.Method {
-	return service.Lookup(strings.ReplaceAll(verb(cmd), " ", "."))
+	return service.Lookup(strings.ReplaceAll(commandName(cmd), " ", "."))
 }
 
 // bind makes c run op with the request built from its arguments. write prints the result for people.

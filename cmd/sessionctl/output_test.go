@@ -21,7 +21,7 @@ func (term *shell) unseen(cause error, args ...string) (code int, stderr string)
 	return code, errs.String()
 }
 
-func TestNothingCountsAsShownThatNobodySaw(t *testing.T) {
+func TestUnwrittenOutputIsNotMarkedAsShown(t *testing.T) {
 	term := newShell(t)
 	code, errs := term.unseen(syscall.ENOSPC, "-p", "alice", "init", "--name", "Alice")
 	if code != 1 || !strings.Contains(errs, "the account was not kept") {

@@ -175,7 +175,7 @@ func (a *app) prepare(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("timeout") {
 		a.Timeout = a.timeout
 	}
-	a.Program, a.manyProfiles = cli.Invocation(cmd.Root()), verb(cmd) == "daemon run"
+	a.Program, a.manyProfiles = cli.Invocation(cmd.Root()), commandName(cmd) == "daemon run"
 	if err := a.applyDefaults(); err != nil {
 		return err
 	}
@@ -191,11 +191,11 @@ func (a *app) prepare(cmd *cobra.Command) error {
 		if isForwardable(cmd) {
 			a.forwardOrRun(cmd)
 		}
-	case slices.Contains(harmlessCommands, verb(cmd)):
+	case slices.Contains(harmlessCommands, commandName(cmd)):
 	case a.inChat && (!isForwardable(cmd) || isEndless(cmd) || profile != a.Profile):
-		return cli.Usage("%s cannot run inside chat; run it in a shell", verb(cmd))
+		return cli.Usage("%s cannot run inside chat; run it in a shell", commandName(cmd))
 	case !isForwardable(cmd):
-		return cli.Usage("%s cannot run in the process that holds the profile", verb(cmd))
+		return cli.Usage("%s cannot run in the process that holds the profile", commandName(cmd))
 	}
 	return nil
 }

@@ -26,16 +26,16 @@ func TestCommandsAndMethodsMatch(t *testing.T) {
 	commands := map[string]*cobra.Command{"__complete": nil, "__completeNoDesc": nil}
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
-		commands[verb(c)] = c
+		commands[commandName(c)] = c
 		for _, sub := range c.Commands() {
 			walk(sub)
 		}
-		takesPhrase := strings.HasPrefix(verb(c), "recovery ")
+		takesPhrase := strings.HasPrefix(commandName(c), "recovery ")
 		if isForwardable(c) && !isEndless(c) && !takesPhrase && methodOf(c) == nil {
-			t.Errorf("%s is not a method", verb(c))
+			t.Errorf("%s is not a method", commandName(c))
 		}
 		if c.Short == "" {
-			t.Errorf("%s has no summary", verb(c))
+			t.Errorf("%s has no summary", commandName(c))
 		}
 	}
 	walk(root)

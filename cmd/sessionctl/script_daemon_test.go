@@ -22,7 +22,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
-// throughDaemon says in the environment of a script that its commands are played by a daemon.
+// throughDaemon says in the environment of a script that its commands run in a daemon.
 const throughDaemon = "TEST_BESIDE_DAEMON"
 
 // command is the program as scripts start it.
@@ -68,7 +68,7 @@ func (s script) newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 	return a
 }
 
-// run returns the exit code of a command. Beside a daemon, each command has one of its own for as long as it
+// run returns the exit code of a command. In daemon mode, each command has its own daemon for as long as it
 // runs, and what it says must be what the schema of its method describes.
 func (s script) run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if s.getenv(throughDaemon) == "" {
@@ -86,7 +86,7 @@ func (s script) run(ctx context.Context, args []string, stdin io.Reader, stdout,
 	return code
 }
 
-// startDaemon keeps the profile that a command is about, if a daemon would play the command and none is
+// startDaemon keeps the profile that a command is about, if a daemon would run the command and none is
 // there.
 func (s script) startDaemon(args []string) (stop func()) {
 	a := s.newApp(strings.NewReader(""), io.Discard, io.Discard)

@@ -56,8 +56,8 @@ func setup(env *testscript.Env) error {
 
 // commands of the scripts:
 //
-//	run sessionctl ...   exec within the process of the tests: no stdin, and only a verb that a daemon
-//	                     plays finds files in the directory of the script
+//	run sessionctl ...   exec within the process of the tests: no stdin, and only a command that a daemon
+//	                     can run finds files in the directory of the script
 //	exit N COMMAND...    COMMAND ends with exit code N, and what it says to try are commands
 //	held PROFILE         waits until a command in the background has the profile
 //	typed                what the last command said to try works as it stands

@@ -45,7 +45,7 @@ func TestSendRefusesEmptyAndOverlongInput(t *testing.T) {
 	}
 }
 
-func TestSendWithoutClusterQueuesAndLeavesLater(t *testing.T) {
+func TestSendWithoutClusterQueuesAndSendsLater(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	const id = "00112233445566778899aabbccddeeff"
@@ -99,7 +99,7 @@ func TestSendWithoutClusterQueuesAndLeavesLater(t *testing.T) {
 	both.Wait()
 
 	everyNode(t, func(i int) error { return c.Restart(t.Context(), i) })
-	term.do("-p", "alice", "cancel", second) // before it leaves with whatever connects
+	term.do("-p", "alice", "cancel", second) // before the next connection sends it
 	if code, _, errs := term.try("-p", "alice", "cancel", id); code != 1 {
 		t.Errorf("cancel what is stored: got exit code %d and %s, want 1", code, errs)
 	}

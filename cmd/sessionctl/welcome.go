@@ -86,7 +86,7 @@ func (a *asker) line(ctx context.Context, question string) (string, error) {
 		return "", ctx.Err()
 	case got := <-came:
 		if got.err != nil {
-			return "", &cli.Error{What: "nobody answers", Cause: got.err, Code: "USE-101",
+			return "", &cli.Error{What: "no input to read", Cause: got.err, Code: "USE-101",
 				Exit: cli.ExitCancelled}
 		}
 		return got.text, nil

@@ -16,7 +16,7 @@ var realTimeInGate = map[string][]string{
 	"cluster/internal/gossip": {"TestNodesFindEachOtherThroughOne", "TestNewRejectsBadConfigurations",
 		"TestCloseWithoutRunFreesTheAddress"},
 	"cmd/sessionctl/internal/bench":   {"TestProcessorTimeOfNodesIsAddedUp"},
-	"cmd/sessionctl/internal/webpage": {"TestPagesSayWhatTheyAre"},
+	"cmd/sessionctl/internal/webpage": {"TestPageMetadataIsRead"},
 	"internal/netfault": {"pair", "TestCutListenerClosesWhatComes", "TestCutRefusesDialsUntilHealed",
 		"TestDialReportsAnAddressWithoutListener", "TestNilSwitchPassesEverything"},
 	"internal/node": {"TestClusterGoesOnFromItsDirectory", "TestOpsListenerTellsTheStateOfTheNode",
@@ -25,7 +25,7 @@ var realTimeInGate = map[string][]string{
 
 	// The commands reach nodes and daemons only through sockets.
 	"cmd/sessionctl": {"testCluster", "runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
-		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensAllowWhatTheySay",
+		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensEnforceTheirScopes",
 		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection", "TestGuide",
 		"TestDocumentedCommandsParse"},
 	"cmd/swarmd": {"TestScripts", "TestCheckDiskSaysWhatIsDamagedOfAStoppedNode"},

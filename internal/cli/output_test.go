@@ -20,7 +20,7 @@ type failing struct{ error }
 
 func (f failing) Write([]byte) (int, error) { return 0, f.error }
 
-func TestAnswerThatCannotBeWrittenIsAnError(t *testing.T) {
+func TestUnwritableOutputIsAnError(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		cause error
@@ -43,7 +43,7 @@ func TestAnswerThatCannotBeWrittenIsAnError(t *testing.T) {
 	}
 }
 
-func TestNothingFollowsWhatCouldNotBeWritten(t *testing.T) {
+func TestOutputStopsAfterAFailedWrite(t *testing.T) {
 	var got bytes.Buffer
 	full := io.ErrShortWrite
 	out := NewOutput(writes{&got, &full})

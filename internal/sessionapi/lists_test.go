@@ -28,7 +28,7 @@ func TestListsAreNeverNull(t *testing.T) {
 	}
 }
 
-func TestTimersAreSaidAsTheyAreTyped(t *testing.T) {
+func TestTimersAreFormattedAsTyped(t *testing.T) {
 	for want, timer := range map[string]client.Timer{
 		"off": {}, "1h0m0s": {After: time.Hour}, "1h0m0s:read": {After: time.Hour, AfterRead: true},
 	} {

@@ -66,7 +66,7 @@ func (r *Run) failoverRole(ctx context.Context, c *node.Embedded, role string,
 	var stored, pushed []time.Duration
 	for i := range n {
 		f := round{run: r, ctx: ctx, c: c, dir: fmt.Sprintf("%s-%d", role, i)}
-		if err := f.play(role); err != nil {
+		if err := f.measure(role); err != nil {
 			return doc, err
 		}
 		stored, pushed = append(stored, f.stored), append(pushed, f.pushed)
@@ -95,7 +95,7 @@ type round struct {
 	leads          bool
 }
 
-func (f *round) play(role string) (err error) {
+func (f *round) measure(role string) (err error) {
 	for _, p := range []struct {
 		who  **testuser.User
 		name string

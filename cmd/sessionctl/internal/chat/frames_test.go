@@ -83,8 +83,8 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// TestNothingOfOthersDrivesTheTerminal sends what a terminal acts on through everything that others choose.
-func TestNothingOfOthersDrivesTheTerminal(t *testing.T) {
+// TestForeignTextCannotControlTheScreen sends what a terminal acts on through everything that others choose.
+func TestForeignTextCannotControlTheScreen(t *testing.T) {
 	evil := "\x1b]0;owned\a\x1b[2J\x9b31m\u202egnp.exe\r\n"
 	f := newFake()
 	m := f.say(bob, bob, evil, time.Minute)

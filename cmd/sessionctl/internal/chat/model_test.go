@@ -127,7 +127,7 @@ func TestLongConversationsAreReadInPieces(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatSomebodyLooksAtIsRead(t *testing.T) {
+func TestOnlyVisibleMessagesAreMarkedRead(t *testing.T) {
 	d := open(t)
 	come := func(peer ident.Peer, from ident.AccountID) {
 		m := d.acct.say(peer, from, "news", 0)

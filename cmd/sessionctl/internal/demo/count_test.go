@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-func TestWhatIsLostOrDoubledIsCountedAndFails(t *testing.T) {
+func TestLostAndDuplicatedMessagesFailTheDemo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		s := &story{ctx: t.Context(), out: &terminal.Terminal{JSON: true, Out: &out}, started: time.Now(),

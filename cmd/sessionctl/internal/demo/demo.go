@@ -53,7 +53,7 @@ func Run(ctx context.Context, out *terminal.Terminal, logger *slog.Logger) error
 	defer dir.Remove()
 	s := &story{out: out, ctx: ctx, logger: logger, dir: dir.Path, started: time.Now()}
 	defer s.end()
-	if err := s.play(); err != nil {
+	if err := s.run(); err != nil {
 		return cli.Fail("demo", err, seeLog)
 	}
 	return s.finish()
@@ -61,7 +61,7 @@ func Run(ctx context.Context, out *terminal.Terminal, logger *slog.Logger) error
 
 const seeLog = "sessionctl demo -v   # the log shows what the nodes were doing"
 
-func (s *story) play() error {
+func (s *story) run() error {
 	for _, chapter := range []func() error{
 		s.startCluster, s.makeAccounts, s.linkLaptop, s.talk, s.crash, s.linkTablet, s.countCopies, s.group,
 	} {

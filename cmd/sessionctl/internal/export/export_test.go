@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-func TestWhatOthersWroteStaysText(t *testing.T) {
+func TestForeignTextIsEscaped(t *testing.T) {
 	bad := "<script>alert(1)</script>\n# no title\n12. no list\n![x](https://evil.example/a.png)\x1b[31m\u202e"
 	v := Conversation{Name: bad, Called: func(ident.AccountID) string { return bad }, Messages: []client.Message{
 		{ID: ident.MessageID{1}, Text: bad, SentAt: time.Unix(1, 0),

@@ -75,7 +75,7 @@ func TestPicturesAreSeenAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoPictureIsNotDrawn(t *testing.T) {
+func TestInvalidPicturesAreNotDrawn(t *testing.T) {
 	bomb := flag(t, 8, 8)
 	binary.BigEndian.PutUint32(bomb[16:], 20_000)
 	binary.BigEndian.PutUint32(bomb[20:], 20_000)
@@ -97,7 +97,7 @@ func TestWhatIsNoPictureIsNotDrawn(t *testing.T) {
 	}
 }
 
-func TestTerminalsSayWhatTheyShow(t *testing.T) {
+func TestTerminalCapabilitiesAreDetected(t *testing.T) {
 	for _, tc := range []struct {
 		name, answer string
 		env          map[string]string

@@ -64,7 +64,7 @@ func TestHighlight(t *testing.T) {
 	}
 }
 
-func TestNobodyTakesTheMentionsOfOthers(t *testing.T) {
+func TestNamesCannotStealMentions(t *testing.T) {
 	bob, mallory := Named{ID: ident.AccountID{5, 1}}, Named{ID: ident.AccountID{5, 2}}
 	for _, tt := range []struct {
 		name         string

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-func TestWhatIsCompletedLeadsToWhomItStandsFor(t *testing.T) {
+func TestCompletionsResolveToTheirPeer(t *testing.T) {
 	id := func(n byte) ident.AccountID { return ident.AccountID{5, n} }
 	all := []client.NamedPeer{
 		{ID: id(1), Called: naming.Called{Nick: "bobby", Name: "Bob"}},

@@ -194,5 +194,5 @@ func (s *Service) RemoveHook(ctx context.Context,
 	if err := s.sess.Client.Consumer(r.Name).Forget(ctx); err != nil {
 		return out, wrap("hook rm", err)
 	}
-	return changed(sessionapi.HookRemoved{Name: r.Name}, "%s is removed", r.Name)
+	return changed(sessionapi.HookRemoved(r), "%s is removed", r.Name)
 }

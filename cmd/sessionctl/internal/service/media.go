@@ -184,7 +184,7 @@ var webLink = regexp.MustCompile(`(?i)\bhttps?://[^\s<>"]+`)
 
 // previewLink fetches a preview of the first link in text. It returns nil if previews are off or the page
 // cannot be read.
-func (s *Service) previewLink(ctx context.Context, c *client.Client, text string) *client.Link {
+func (s *Service) previewLink(ctx context.Context, text string) *client.Link {
 	link := strings.TrimRight(webLink.FindString(text), ".,;:!?)'")
 	if link == "" {
 		return nil

@@ -92,7 +92,7 @@ func (s *Service) Send(ctx context.Context, r sessionapi.SendRequest) ([]Sent, e
 			return nil, err
 		}
 	}
-	out.Link = s.previewLink(ctx, c, r.Text)
+	out.Link = s.previewLink(ctx, r.Text)
 	if r.At != "" {
 		return s.schedule(ctx, c, to, out, at)
 	}

@@ -68,7 +68,7 @@ func TestNoClusterSaysHowToGetOne(t *testing.T) {
 	}
 }
 
-func TestUnreachableKeepsWhatAnErrorSaysAlready(t *testing.T) {
+func TestUnreachableKeepsExistingErrorDetails(t *testing.T) {
 	s := &Session{Home: t.TempDir()}
 	own := cli.Usage("wrong")
 	if got := s.WrapError("send", own); got != error(own) {
@@ -116,7 +116,7 @@ func TestLoadClusterNamesWhatItCannotFind(t *testing.T) {
 	}
 }
 
-func TestWhoReadsNoMoreHoldsNoProcessUp(t *testing.T) {
+func TestStalledReaderDoesNotBlockTheProcess(t *testing.T) {
 	s := &Session{Home: t.TempDir(), Profile: "a"}
 	if err := os.MkdirAll(s.ProfileDir(), 0o755); err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func TestPeopleAndScriptsGetTheSameAnswer(t *testing.T) {
 	}
 }
 
-func TestNobodyIsAskedWhoCannotAnswer(t *testing.T) {
+func TestNoPromptWithoutATerminal(t *testing.T) {
 	term := &Terminal{In: strings.NewReader("yes\n"), Err: io.Discard}
 	if e := cli.Describe(term.Confirm("Type team", "team")); e == nil || e.Exit != cli.ExitUsage {
 		t.Errorf("confirm through a pipe: got %+v, want exit code %d", e, cli.ExitUsage)

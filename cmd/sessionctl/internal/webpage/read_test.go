@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-func TestPagesSayWhatTheyAre(t *testing.T) {
+func TestPageMetadataIsRead(t *testing.T) {
 	var dot bytes.Buffer
 	if err := png.Encode(&dot, image.NewGray(image.Rect(0, 0, 4, 4))); err != nil {
 		t.Fatal(err)
