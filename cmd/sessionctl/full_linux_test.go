@@ -86,7 +86,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	term.do("-p", "bob", "attachment", "get", sent, "--out", folder)
 	term.do("-p", "bob", "send", me, "room again")
-	hears("room again")
+	hears("space again")
 	stop()
 	if code := await(t, "the end of listen", listening); code != 0 {
 		t.Errorf("listen: got exit code %d", code)
