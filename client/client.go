@@ -18,6 +18,7 @@
 //	c.Contact(id).SetNick(ctx, "bob")
 //	c.Group(id).Add(ctx, 0, id)
 //	c.Device(id).Revoke(ctx)
+//	c.Username("@bob").Resolve(ctx)
 //
 // Changes are published as events once they are on disk; see [Client.Events] and [Consumer].
 //
@@ -47,6 +48,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/client/internal/usernames"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -83,6 +85,7 @@ type Config struct {
 type Account struct {
 	ID          ident.AccountID
 	Name        string
+	Username    string // without the @: the one that it shows, or else any that it holds
 	Device      ident.DeviceID
 	Label       string
 	Cluster     ident.ClusterID
@@ -96,14 +99,15 @@ type Account struct {
 
 // Client is one open profile. Its methods may be called concurrently.
 type Client struct {
-	core      *core.Core           // the door to the store, the keys, the documents, the line to the cluster
-	people    *people.People       // what is known of other accounts
-	convs     *conv.Conversations  // of conversations
-	in        *inbox.Inbox         // what comes
-	out       *outbox.Outbox       // what leaves
-	groups    *groupchat.Groups    // closed groups
-	docs      *docsync.Syncer      // documents shared between devices
-	devices   *devices.Manager     // devices and their keys
+	core      *core.Core          // the door to the store, the keys, the documents, the line to the cluster
+	people    *people.People      // what is known of other accounts
+	convs     *conv.Conversations // of conversations
+	in        *inbox.Inbox        // what comes
+	out       *outbox.Outbox      // what leaves
+	groups    *groupchat.Groups   // closed groups
+	docs      *docsync.Syncer     // documents shared between devices
+	devices   *devices.Manager    // devices and their keys
+	names     *usernames.Names
 	unindexed notify.Broadcast     // messages that the index of texts does not have
 	mail      atomic.Int64         // how many came since upkeep was last woken for them
 	histories *histories.Histories // messages for a device that joins
@@ -190,15 +194,18 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.histories = histories.New(k, c.people, c.convs, c.files, c.in)
 	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups, c.upkeep.wake, c.scheduled.Fire)
 	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.docs, c.upkeep.wake, c.SyncToHeads)
+	c.names = usernames.New(k, c.people, c.in, c.docs)
 	c.in.OnCopy(account.CopySent, c.applySentCopy)
 	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.handleTyping)
 	k.OnEvents(c.render)
 	k.OnOnline(c.upkeep.wake)
+	k.OnOnline(c.names.Wake)
 	k.OnRestored(c.onRestored)
 	k.OnAdopted(func(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 		c.devices.RecordChanges(tx, fx, a)
 		c.docs.NoteRemoval(tx, a)
 		fx.Then(c.upkeep.wake)
+		fx.Then(c.names.Wake)
 		return tx.Err()
 	})
 	return c, nil
@@ -262,6 +269,7 @@ func (c *Client) Run(ctx context.Context) error {
 	g.Go(func() error { return c.convs.ExpireLoop(ctx) })
 	g.Go(func() error { return c.groups.Run(ctx) })
 	g.Go(func() error { return c.files.Run(ctx) })
+	g.Go(func() error { return c.names.Run(ctx) })
 	err = g.Wait()
 	c.core.Link.Reset()
 	return runEnded(err)
@@ -283,7 +291,7 @@ func (c *Client) Account() Account {
 	a.Copied = c.core.Keys.Copied()
 	c.core.Keys.Read(func(s *account.State) { _, a.Replaced = s.Contestable() })
 	c.core.View(func(*store.Tx) error {
-		a.Name = c.core.ProfileName()
+		a.Name, a.Username = c.core.ProfileName(), c.mainUsername()
 		return nil
 	})
 	return a

@@ -23,6 +23,7 @@ type Contact struct {
 	Name     string // from their profile
 	Nick     string // the nickname that the user gave them
 	Known    string // their name when they became a contact, or before they first changed it
+	Username string // without the @; set only after it was checked against the name's record
 	Approved bool
 	Blocked  bool
 	Verified bool
@@ -69,7 +70,7 @@ func (c *Client) Contacts(ctx context.Context) (out []Contact, err error) {
 }
 
 func (c Contact) label() string {
-	for _, s := range []string{c.Nick, c.Name} {
+	for _, s := range []string{c.Nick, c.Name, c.Username} {
 		if s != "" {
 			return strings.ToLower(s)
 		}
@@ -90,6 +91,9 @@ func (c *Client) contact(tx *store.Tx, id ident.AccountID) Contact {
 		out.Verified = devicesync.AsUint(b) != 0
 	}
 	out.Known = out.Name
+	if u := tx.Username(id); u.Valid {
+		out.Username = u.Name
+	}
 	p := tx.Peer(id)
 	if p.Name != "" {
 		out.Name = p.Name

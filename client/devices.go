@@ -184,6 +184,7 @@ func (h DeviceHandle) Rename(ctx context.Context, label string) (Device, error) 
 //
 // Errors: Invalid (this device), NotFound (no such device), Denied (this device was revoked), Unavailable.
 func (h DeviceHandle) Revoke(ctx context.Context) error {
+	defer h.c.names.CatchUp(ctx) // replaces the keys of usernames, which the device knows
 	return h.c.devices.Revoke(ctx, h.id)
 }
 
@@ -194,5 +195,6 @@ func (h DeviceHandle) Revoke(ctx context.Context) error {
 // Errors: Invalid (a mistyped phrase, or this device), Denied (another account's phrase), NotFound (no such
 // device), Unavailable.
 func (h DeviceHandle) Expel(ctx context.Context, words string) error {
+	defer h.c.names.CatchUp(ctx)
 	return h.c.devices.Expel(ctx, h.id, words)
 }

@@ -181,7 +181,9 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 		}
 		for _, r := range tx.UnverifiedRows() {
 			if id := r.Last.Sender; !c.people.Blocked(id) {
-				out = append(out, Request{Contact: c.contact(tx, id), Messages: r.Count, Claimed: true,
+				claimed := c.contact(tx, id)
+				claimed.Username = "" // the sender may be somebody else
+				out = append(out, Request{Contact: claimed, Messages: r.Count, Claimed: true,
 					Last: Message{From: id, FromName: c.people.Name(tx, id), Request: true, Unverified: true,
 						Text: r.Last.Text, SentAt: r.Last.SentAt.Time(), ReceivedAt: r.Last.ReceivedAt.Time()}})
 			}

@@ -33,7 +33,7 @@ func (e *UnclearError) Error() string {
 	return fmt.Sprintf("%q is ambiguous, with %d matches: %s", e.Typed, len(fits), strings.Join(fits, ", "))
 }
 
-// pick returns whom s means. what is what all of them are.
+// pick returns the one of all that s names. what describes them for an error.
 func pick(s string, all []NamedPeer, what string) (ident.Peer, error) {
 	called := make([]naming.Called, len(all))
 	for i := range all {
@@ -51,6 +51,16 @@ func pick(s string, all []NamedPeer, what string) (ident.Peer, error) {
 		unclear.Fits = append(unclear.Fits, all[i])
 	}
 	return nil, fault.Wrap(fault.Invalid, "find peer", unclear)
+}
+
+// pickOrPinned is pick, which falls back to the pinned username of one of all.
+func (c *Client) pickOrPinned(ctx context.Context, s string, all []NamedPeer, what string) (ident.Peer, error) {
+	p, err := pick(s, all, what)
+	id, _ := c.Username(s).Pinned()
+	if errors.Is(err, fault.NotFound) && slices.ContainsFunc(all, func(p NamedPeer) bool { return p.ID == id }) {
+		return c.Username(s).Resolve(ctx)
+	}
+	return p, err
 }
 
 // chosen reports whether the user has anything to do with somebody by their own choice.
@@ -126,13 +136,17 @@ func (c *Client) Strangers(ctx context.Context) (out []NamedPeer, err error) {
 	return out, err
 }
 
-// ResolvePeer resolves "me", a name or its prefix, an account ID or a share link. Nicknames take precedence.
-// A contact's own name matches only if it is unambiguous, and a stranger's never does. Errors: NotFound (no
-// match, or an invalid ID), Invalid with an UnclearError.
+// ResolvePeer resolves "me", a name or its prefix, @ and a username, an account ID or a share link. Nicknames
+// take precedence. A contact's own name matches only if it is unambiguous, and a stranger's never does.
+// Errors: NotFound (no match, or an invalid ID), Invalid with an UnclearError, and those of
+// UsernameHandle.Resolve.
 func (c *Client) ResolvePeer(ctx context.Context, s string) (ident.AccountID, error) {
 	s = strings.TrimSpace(s)
 	if strings.EqualFold(s, "me") {
 		return c.core.Me, nil
+	}
+	if id, ok, err := c.resolveUsername(ctx, s); ok {
+		return id, err
 	}
 	if id, ok, err := parsePeer(s); ok || err != nil {
 		return id, err
@@ -141,7 +155,7 @@ func (c *Client) ResolvePeer(ctx context.Context, s string) (ident.AccountID, er
 	if err != nil {
 		return ident.AccountID{}, err
 	}
-	found, err := pick(s, all, "contact")
+	found, err := c.pickOrPinned(ctx, s, all, "contact")
 	if err != nil {
 		return ident.AccountID{}, err
 	}
@@ -151,6 +165,11 @@ func (c *Client) ResolvePeer(ctx context.Context, s string) (ident.AccountID, er
 // ResolveConversation is like ResolvePeer, and also resolves group IDs and the names of current groups, or
 // else past ones. Errors: as for ResolvePeer.
 func (c *Client) ResolveConversation(ctx context.Context, s string) (ident.Peer, error) {
+	if id, ok, err := c.resolveUsername(ctx, s); ok && err != nil {
+		return nil, err
+	} else if ok {
+		return id, nil
+	}
 	p, err := c.resolve(ctx, s, c.Peers, "contact or group")
 	if errors.Is(err, fault.NotFound) {
 		if past, err := c.resolve(ctx, s, c.pastGroups, "group"); err == nil {
@@ -185,7 +204,7 @@ func (c *Client) resolve(ctx context.Context, s string, among func(context.Conte
 	if err != nil {
 		return nil, err
 	}
-	return pick(s, all, what)
+	return c.pickOrPinned(ctx, s, all, what)
 }
 
 // parsePeer reads an account ID or a share link, also as it is copied out of a text. What looks like an ID

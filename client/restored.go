@@ -28,6 +28,8 @@ func (c *Client) onRestored(tx *store.Tx, fx *core.Effects) error {
 	tx.SetNumber(store.MetaRestore, restoreAll)
 	tx.SetNumber(store.MetaRecordsUntil, 0)
 	tx.SetMeta(store.MetaAccess, nil)
+	tx.SetMeta(store.MetaNames, nil)
+	fx.Then(c.names.Wake)
 	fx.Then(c.upkeep.wake)
 	return tx.Err()
 }

@@ -19,6 +19,7 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 	if err := c.out.FailExpired(ctx, func(context.Context) error { return nil }); err != nil {
 		return err
 	}
+	c.names.CatchUp(ctx)
 	c.groups.ApplyHandovers(ctx)
 	return c.groups.CatchUpAll(ctx)
 }

@@ -15,7 +15,7 @@ const (
 	Conversations Doc = 3 // subject: account or group ID, 33 bytes
 	Groups        Doc = 4 // subject: group ID, 33 bytes
 	Settings      Doc = 5 // one subject: ""; what is absent is on
-	Names         Doc = 6 // subject: the name
+	Names         Doc = 6 // subject: a username, with confusable characters unified
 	Scheduled     Doc = 7 // subject: message ID, 16 bytes
 )
 
@@ -39,9 +39,10 @@ type Field struct {
 
 // The fields of this version. Unknown fields of later versions are kept and merged.
 var (
-	ProfileName    = Field{Profile, 1, Latest}
-	ProfilePicture = Field{Profile, 2, Latest}
-	ProfileAccess  = Field{Profile, 3, Latest} // seed of the access key that contacts get
+	ProfileName     = Field{Profile, 1, Latest}
+	ProfilePicture  = Field{Profile, 2, Latest}
+	ProfileAccess   = Field{Profile, 3, Latest} // seed of the access key that contacts get
+	ProfileUsername = Field{Profile, 4, Latest} // the username that others see; empty: none
 
 	// the contact's own name when it was approved, or its first one
 	ContactName     = Field{Contacts, 1, Latest}
@@ -73,6 +74,11 @@ var (
 	GroupAdmins   = Field{Groups, 4, Set}    // account IDs to ask for a rejoin, at most MaxGroupAdmins
 	GroupSpare    = Field{Groups, 5, Latest} // secret recovery keys of a sole admin; empty: none
 	GroupKnown    = Field{Groups, 6, Latest} // its name when the account joined, or as the user set it
+
+	// the account's state of its own username, encoded by package client
+	NameHolding = Field{Names, 1, Latest}
+	NameKeys    = Field{Names, 2, Set}    // secret keys for the mailbox of an own username
+	NamePin     = Field{Names, 3, Latest} // the account ID that a username stands for, and its spelling
 
 	ScheduledMessage = Field{Scheduled, 1, Latest} // time, recipient and contents, encoded by package client
 	ScheduledPicture = Field{Scheduled, 2, Latest} // picture of the link preview

@@ -37,10 +37,13 @@ func (a *app) writeAccount(w io.Writer, st render.Style, acc client.Account) {
 	a.drawAvatar(w, acc.ID)
 	for _, r := range [][2]string{
 		{"account", st.Bold(acc.ID.String())}, {"name", render.Printable(acc.Name)},
+		{"username", "@" + acc.Username},
 		{"device", acc.Device.String() + " (" + render.Printable(acc.Label) + ")"},
 		{"cluster", render.Printable(acc.ClusterName)}, {"link", acc.Link},
 	} {
-		fmt.Fprintf(w, "%s %s\n", st.Dim(fmt.Sprintf("%-8s", r[0])), r[1])
+		if r[0] != "username" || acc.Username != "" {
+			fmt.Fprintf(w, "%s %s\n", st.Dim(fmt.Sprintf("%-8s", r[0])), r[1])
+		}
 	}
 	if acc.Revoked {
 		fmt.Fprintln(w, st.Red("This device was removed from the account: it can neither fetch nor send."))

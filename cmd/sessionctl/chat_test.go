@@ -364,6 +364,10 @@ func TestFirstMinute(t *testing.T) {
 	answer("x")
 	s.sees("once more", "Enter to hide them")
 	answer("")
+	s.sees("Choose a username")
+	s.press("do", enter)
+	s.sees("3 to 32")
+	s.press("@Dora", enter)
 	s.sees("online as Dora", "No conversations", "starling:05")
 	s.press(ctrlQ)
 	if code := <-s.ended; code != 0 {

@@ -23,8 +23,9 @@ func (a *app) contactCommand() *cobra.Command {
 	}
 	var add sessionapi.ContactAddRequest
 	addCommand := bind(a, &cobra.Command{
-		Use: "add ID|LINK [--nick NAME]", Args: exactly("ID"),
-		Example: `  sessionctl contact add 05... --nick bob
+		Use: "add @USERNAME|ID|LINK [--nick NAME]", Args: exactly("ID"),
+		Example: `  sessionctl contact add @bob
+  sessionctl contact add 05... --nick bob
   sessionctl contact add "$(cat bob.link)"`,
 	}, (*service.Service).AddContact, withArgs(&add, &add.ID), writeSummary)
 	addCommand.Flags().StringVar(&add.Nick, "nick", "", "a `NAME` that only you see")

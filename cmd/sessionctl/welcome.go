@@ -56,6 +56,9 @@ func (a *app) welcome(cmd *cobra.Command) error {
 	if err := a.makeAccount(cmd.Context(), &ask); err != nil {
 		return err
 	}
+	if err := a.offerUsername(cmd.Context(), &ask); err != nil {
+		return err
+	}
 	a.Close() // chat opens it again
 	return a.chat(cmd, nil, false)
 }

@@ -32,6 +32,8 @@ var clientRooms = []part{
 		"closed groups know no other use of the account"},
 	{"docsync", []string{"core", "store", "people", "conv", "inbox", "outbox", "groupchat"},
 		"documents are merged in the same way however a device joined"},
+	{"usernames", []string{"core", "store", "people", "inbox", "docsync"},
+		"everything else addresses accounts by ID"},
 	{"attachments", []string{"core", "store", "conv", "content", "onetime", "outbox"},
 		"a file is the same whoever it is for"},
 	{"histories", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "attachments"},

@@ -58,7 +58,11 @@ func (d *Directory) Encode() ([]byte, error) {
 	}
 	b.AddUint16(uint16(len(d.Nodes)))
 	for i := range d.Nodes {
-		d.Nodes[i].Append(&b)
+		var options Options
+		if i == 0 {
+			options = d.Params.Options
+		}
+		d.Nodes[i].withOptions(options).Append(&b)
 	}
 	b.AddUint16(uint16(len(d.Swarms)))
 	for i := range d.Swarms {
@@ -251,6 +255,11 @@ func decode(body []byte, legacy bool) (*Directory, error) {
 		var n Node
 		if !n.read(&s, legacy) {
 			return bad("has a malformed node")
+		}
+		if options := n.takeOptions(); len(d.Nodes) == 0 {
+			d.Params.Options = options
+		} else if options != (Options{}) {
+			return bad("has options in a node other than the first")
 		}
 		d.Nodes = append(d.Nodes, n)
 	}

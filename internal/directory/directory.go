@@ -140,6 +140,7 @@ type Params struct {
 	CircuitsPerConn uint16 // circuits that a client may hold on one guard
 	MaxFileBytes    uint64
 	Bounds
+	Options Options
 }
 
 // Directory is one version of the view. Nodes are sorted by ID, swarms by ID, slot ranges by First; the

@@ -92,6 +92,19 @@ var Limits = []Limit{
 	limit(Limit{Name: "unread-bytes", What: "unread responses buffered at a node, in bytes",
 		Cost: "the same in the node's memory", Default: 64 << 20, Least: 8 << 20, Most: 1<<32 - 1},
 		func(p *Params) *uint32 { return &p.UnreadBytes }),
+	option(Limit{Name: "names", What: "usernames: 1 for on, 0 for off",
+		Cost: "1 KiB per name on each replica's disk", Default: 1, Most: 1},
+		optionNames, func(p Params) uint64 {
+			if p.Names() {
+				return 1
+			}
+			return 0
+		}),
+	option(Limit{Name: "name-stamp-bits",
+		What: "proof of work for claiming a username, in bits; 0 by default if stamp-bits is 0",
+		Cost: "about 5 s of one core; each extra bit doubles it", Default: DefaultNameStampBits,
+		Most: maxNameStampBits},
+		optionNameStampBits, func(p Params) uint64 { return uint64(p.NameStampBits()) }),
 }
 
 // Of returns the limit's effective value in p.

@@ -50,7 +50,7 @@ func (r *Request) AuthorityChange() (*SetAuthority, error) {
 			}
 			change = &op
 		case Store:
-			certs = certs || op.Namespace == Certs
+			certs = certs || op.Namespace == Certs || op.Namespace == Name
 			if op.Namespace == GroupLog {
 				commits++
 			}

@@ -22,6 +22,7 @@ const (
 	Contest     Namespace = 7      // a replaced authority's one objection
 	Blobs       Namespace = 8      // chunks of files in one-time mailboxes
 	Access      Namespace = 9      // access keys: whose mail is no stranger's
+	Name        Namespace = 10     // the record of a username, in a mailbox of its own
 	GroupLog    Namespace = 16     // group commits
 	GroupSlots  Namespace = 17     // staged slots, keyed by locator
 	GroupMail   Namespace = 18     // group messages
@@ -102,6 +103,8 @@ var rules = map[Namespace]Rules{
 		MinTTL: 10 * second, MaxTTL: 30 * day, MaxBody: 32, MaxEntries: 8},
 	Blobs: {Name: "blobs", Store: Authority, Read: Anyone, Keyed: true, MinTTL: 10 * second,
 		MaxTTL: 30 * day, MaxBody: MaxBody},
+	Name: {Name: "username", Store: Authority | MailboxKey, Read: Anyone, Keyed: true, Conditional: true,
+		MinTTL: 10 * second, MaxTTL: MaxNameLife, MaxBody: 512, MaxEntries: 1},
 
 	GroupLog: {Name: "group log", Store: AdminKey | MailboxKey, Read: ReadKey | AdminKey,
 		Conditional: true, Permanent: true, TTLOnly0: true, MaxBody: 96 << 10},

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Omissions returns lies that change no field but drop something: a request that is acknowledged all the same,
@@ -60,5 +61,12 @@ func AboutTransfers(lie Lie) Lie {
 		return ok
 	}
 	lie.concernsPush = func(e envelope.Envelope) bool { return e.Namespace == envelope.Blobs }
+	return lie
+}
+
+// AboutMailbox limits a lie to requests for one mailbox.
+func AboutMailbox(m ident.MailboxID, lie Lie) Lie {
+	lie.concerns = func(r *envelope.Request) bool { return r.Mailbox == m }
+	lie.concernsPush = func(envelope.Envelope) bool { return false }
 	return lie
 }

@@ -18,7 +18,7 @@ import (
 // it is ready. host is its network in a cluster that has Hosts, nil in one on loopback.
 func (e *Embedded) Join(ctx context.Context, host Host) (int, error) {
 	ticket := private.KeyOf([32]byte{1, byte(len(e.all()))}) // nobody else reaches this cluster
-	err := e.order(ctx, cluster.Order{Verb: cluster.Admit, Ticket: cluster.Ticket{
+	err := e.Submit(ctx, cluster.Order{Verb: cluster.Admit, Ticket: cluster.Ticket{
 		Key: ticket.Signing().Public(), Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}})
 	if err != nil {
 		return 0, err
@@ -68,7 +68,7 @@ func (e *Embedded) newcomer(j Joining, host Host) (*member, error) {
 
 // Order submits an order about node i. Errors: those of cluster.Node.Operate.
 func (e *Embedded) Order(ctx context.Context, verb cluster.Verb, i int) error {
-	return e.order(ctx, cluster.Order{Verb: verb, Node: e.member(i).id})
+	return e.Submit(ctx, cluster.Order{Verb: verb, Node: e.member(i).id})
 }
 
 // AcceptCopy restarts a swarm from node i's copy. Errors: those of cluster.Node.AcceptCopy.
@@ -84,8 +84,8 @@ func (e *Embedded) AcceptCopy(ctx context.Context, i int, swarm ident.SwarmID) e
 	return err
 }
 
-// order has the first node that runs bring an order to the directory.
-func (e *Embedded) order(ctx context.Context, o cluster.Order) error {
+// Submit signs an order and gives it to the first running node. Errors: those of cluster.Node.Operate.
+func (e *Embedded) Submit(ctx context.Context, o cluster.Order) error {
 	admin, err := ReadIdentity(filepath.Join(e.dir, "admin.key"))
 	if err != nil {
 		return err

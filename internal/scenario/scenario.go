@@ -107,7 +107,7 @@ func Play(ctx context.Context, s Scenario, cfg Config) Result {
 
 // All returns every scenario, in the order in which they are played.
 func All() []Scenario {
-	return slices.Concat(linking, documents, conversations, messages, apart, clocks, trouble,
+	return slices.Concat(linking, documents, usernames, conversations, messages, apart, clocks, trouble,
 		large, files, groupPlays)
 }
 

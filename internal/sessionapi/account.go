@@ -6,6 +6,7 @@ import "github.com/starling-swarm/starling/client"
 type Account struct {
 	AccountID string `json:"account_id"`
 	Name      string `json:"name"`
+	Username  string `json:"username,omitempty"` // without the @
 	DeviceID  string `json:"device_id"`
 	Cluster   string `json:"cluster"`
 	ClusterID string `json:"cluster_id"`
@@ -16,8 +17,9 @@ type Account struct {
 
 // AccountOf returns the document for an account.
 func AccountOf(acc client.Account) Account {
-	return Account{AccountID: acc.ID.String(), Name: acc.Name, DeviceID: acc.Device.String(),
-		Cluster: acc.ClusterName, ClusterID: acc.Cluster.String(), Link: acc.Link, Revoked: acc.Revoked,
+	return Account{AccountID: acc.ID.String(), Name: acc.Name, Username: acc.Username,
+		DeviceID: acc.Device.String(),
+		Cluster:  acc.ClusterName, ClusterID: acc.Cluster.String(), Link: acc.Link, Revoked: acc.Revoked,
 		Copied: acc.Copied}
 }
 

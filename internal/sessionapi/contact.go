@@ -12,6 +12,7 @@ type Contact struct {
 	AccountID string         `json:"account_id"`
 	Name      string         `json:"name"`
 	Nick      string         `json:"nick"`
+	Username  string         `json:"username,omitempty"` // without the @; verified
 	Approved  bool           `json:"approved"`
 	Blocked   bool           `json:"blocked"`
 	Verified  bool           `json:"verified"`
@@ -26,7 +27,8 @@ type ContactEvent struct {
 
 // ContactOf returns the document for a contact.
 func ContactOf(p client.Contact) Contact {
-	d := Contact{AccountID: p.ID.String(), Name: p.Name, Nick: p.Nick, Approved: p.Approved,
+	d := Contact{AccountID: p.ID.String(), Name: p.Name, Nick: p.Nick, Username: p.Username,
+		Approved: p.Approved,
 		Blocked:  p.Blocked,
 		Verified: p.Verified, Events: []ContactEvent{}}
 	for _, e := range p.Events {
@@ -49,6 +51,7 @@ type Requests struct {
 type Request struct {
 	AccountID string `json:"account_id"`
 	Name      string `json:"name"`
+	Username  string `json:"username,omitempty"` // without the @; verified
 	Messages  int    `json:"messages"`
 	LastAt    Millis `json:"last_at"`
 	Text      string `json:"text"`

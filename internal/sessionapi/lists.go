@@ -30,8 +30,9 @@ func ScheduleOf(all []client.Scheduled) Schedule { return Schedule{convertAll(al
 // RequestsOf returns the document for a list of message requests.
 func RequestsOf(all []client.Request) Requests {
 	return Requests{convertAll(all, func(r client.Request) Request {
-		return Request{AccountID: r.Contact.ID.String(), Name: r.Contact.Name, Messages: r.Messages,
-			LastAt: Millis(r.Last.SentAt), Text: r.Last.Text, Claimed: r.Claimed}
+		return Request{AccountID: r.Contact.ID.String(), Name: r.Contact.Name, Username: r.Contact.Username,
+			Messages: r.Messages,
+			LastAt:   Millis(r.Last.SentAt), Text: r.Last.Text, Claimed: r.Claimed}
 	})}
 }
 

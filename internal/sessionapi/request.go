@@ -22,7 +22,7 @@ type CallOptions struct {
 // NoParams is the request of a method without parameters.
 type NoParams struct{}
 
-// NameRequest names a setting, a token, a hook or the account.
+// NameRequest names a setting, a token, a hook, a username or the account.
 type NameRequest struct {
 	Name string `json:"name" required:"true"`
 }
@@ -49,7 +49,7 @@ type SettingRequest struct {
 
 // ContactAddRequest adds a contact.
 type ContactAddRequest struct {
-	ID   string `json:"id" required:"true" help:"account ID or link"`
+	ID   string `json:"id" required:"true" help:"@username, account ID or link"`
 	Nick string `json:"nick" help:"a name that only you see"`
 }
 

@@ -24,6 +24,8 @@ type Range struct {
 	// given a moment.
 	MinSeq envelope.Seq
 	Extra  []envelope.Op // read with the first page, on one replica's word
+	// Peek, if set, sees each non-empty page before it is confirmed. It may be false.
+	Peek func([]envelope.Envelope)
 
 	doubtful bool // somebody said that there is more
 }
@@ -97,6 +99,9 @@ func (s *Range) prove(page *envelope.Result) (*proof, error) {
 		return nil, err
 	}
 	n := len(page.Envelopes)
+	if n > 0 && s.Peek != nil {
+		s.Peek(page.Envelopes)
+	}
 	want := envelope.Digest{Namespaces: s.Namespaces, After: s.After, UpTo: math.MaxUint64,
 		Lasting: minComparedLife.Milliseconds()}
 	if n > 0 {

@@ -33,7 +33,8 @@ func (c *Syncer) SetName(tx *store.Tx, name string, now unixms.Time) error {
 // contacts keep the newest profile whichever device sends it.
 func (c *Syncer) NoteProfile(tx *store.Tx) {
 	tx.SetNumber(store.MetaProfileChanged, uint64(max(c.core.Docs.ChangedAt(devicesync.ProfileName, ""),
-		c.core.Docs.ChangedAt(devicesync.ProfilePicture, ""))))
+		c.core.Docs.ChangedAt(devicesync.ProfilePicture, ""),
+		c.core.Docs.ChangedAt(devicesync.ProfileUsername, ""))))
 }
 
 // Push stores one delta of local changes and reports whether there were any. Entries stay dirty until the
@@ -146,7 +147,7 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Scheduled:
 			fx.Then(c.scheduleChanged)
-		case t.Doc == devicesync.Settings:
+		case t.Doc == devicesync.Settings, t.Doc == devicesync.Names:
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Conversations && len(t.Subject) == len(ident.AccountID{}):
 			c.convs.ConversationMerged(tx, fx, hex.EncodeToString([]byte(t.Subject)))

@@ -88,6 +88,11 @@ func (c *Inbox) applyMail(tx *store.Tx, fx *core.Effects, o *opened) error {
 		return c.holdUnverified(tx, fx, m)
 	}
 	c.people.LearnProfile(tx, fx, &m.From, body.GetProfile())
+	if body.GetProfile() != nil && c.handlers.profile != nil {
+		if err := c.handlers.profile(tx, fx, m); err != nil {
+			return err
+		}
+	}
 	if c.people.LearnAccess(tx, &m.From, body.GetAccess()) && c.accepted != nil {
 		defer c.accepted(tx, fx, in.Sender.Key()) // after the receipt that m may be
 	}

@@ -39,6 +39,7 @@ type handlers struct {
 	mail       map[reflect.Type]MailHandler
 	unverified map[reflect.Type]MailHandler
 	rest       MailHandler
+	profile    MailHandler
 	copies     map[account.CopyKind]CopyHandler
 	delta      DeltaHandler
 	link       LinkHandler
@@ -54,6 +55,9 @@ func (c *Inbox) OnMail(example any, f MailHandler) { c.handlers.mail[reflect.Typ
 func (c *Inbox) OnUnverifiedMail(example any, f MailHandler) {
 	c.handlers.unverified[reflect.TypeOf(example)] = f
 }
+
+// OnProfile registers a handler that also sees every verified message with a profile.
+func (c *Inbox) OnProfile(f MailHandler) { c.handlers.profile = f }
 
 // OnCopy registers who applies copies of a kind from own devices.
 func (c *Inbox) OnCopy(kind account.CopyKind, f CopyHandler) { c.handlers.copies[kind] = f }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/unixms"
+	"github.com/starling-swarm/starling/internal/username"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -84,10 +85,13 @@ const maxBeside = 80_000
 func (c *People) AddProfile(tx *store.Tx, b *bodyv1.Body, told unixms.Time) bool {
 	name, at := c.core.ProfileName(), unixms.Time(tx.Number(store.MetaProfileChanged))
 	picture, _ := c.core.Docs.Get(devicesync.ProfilePicture, "")
-	if told >= at || name == "" && len(picture) == 0 || len(picture) > 0 && proto.Size(b) > maxBeside {
+	stored, hadUsername := c.core.Docs.Get(devicesync.ProfileUsername, "")
+	shown, _ := username.Parse(string(stored)) // another device wrote it; an invalid name counts as none
+	if told >= at || name == "" && len(picture) == 0 && !hadUsername ||
+		len(picture) > 0 && proto.Size(b) > maxBeside {
 		return false
 	}
-	b.Profile = &bodyv1.Profile{Name: name, ChangedAt: int64(at)}
+	b.Profile = &bodyv1.Profile{Name: name, ChangedAt: int64(at), Username: string(shown)}
 	if len(picture) > 0 {
 		b.Profile.Picture = &bodyv1.Attachment{MediaType: "image/jpeg", Preview: picture}
 	}

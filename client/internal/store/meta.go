@@ -25,6 +25,8 @@ const (
 
 	// package client
 	MetaRestore        = "restore"         // what remains to be stored again after a restore
+	MetaNames          = "names"           // fingerprint of the own usernames when they were last reconciled
+	MetaNamesDue       = "names_due"       // when to check them next
 	MetaProfileChanged = "profile_changed" // when the account got its name or picture; people reads it
 	MetaSnapshot       = "snapshot"        // the newest snapshot of the documents that is known
 	MetaSnapshotGen    = "snapshot_gen"    // the oldest generation whose data key opens it

@@ -306,7 +306,7 @@ INSERT INTO messages_text (messages_text) VALUES ('rebuild');
 UPDATE messages_text_upto SET seq = (SELECT coalesce(max(seq), 0) FROM messages);
 `
 
-// schema23 records the data to store again if the cluster loses it.
+// schema23 adds the data to store again if the cluster loses it, and usernames.
 const schema23 = `
 CREATE TABLE journal (
   mailbox BLOB NOT NULL, n INTEGER NOT NULL, at INTEGER NOT NULL, signer BLOB, requests BLOB NOT NULL,
@@ -316,6 +316,12 @@ CREATE TABLE undelivered (
   message BLOB PRIMARY KEY, kind INTEGER NOT NULL, peer BLOB NOT NULL, sent_at INTEGER NOT NULL,
   body BLOB NOT NULL, hash BLOB NOT NULL, expires INTEGER NOT NULL
 ) WITHOUT ROWID;
+CREATE TABLE usernames (
+  account BLOB PRIMARY KEY, name TEXT NOT NULL, shown_at INTEGER NOT NULL, checked_at INTEGER NOT NULL,
+  valid INTEGER NOT NULL
+) WITHOUT ROWID;
+CREATE TABLE name_offers (sender BLOB NOT NULL, name TEXT NOT NULL, seed BLOB NOT NULL,
+	UNIQUE (sender, name));
 `
 
 // timerWaits selects the messages that disappear some time after they are read, and were not.

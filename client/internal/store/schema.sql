@@ -274,3 +274,10 @@ CREATE TABLE undelivered (
   message BLOB PRIMARY KEY, kind INTEGER NOT NULL, peer BLOB NOT NULL, sent_at INTEGER NOT NULL,
   body BLOB NOT NULL, hash BLOB NOT NULL, expires INTEGER NOT NULL
 ) WITHOUT ROWID;
+
+-- Usernames of other accounts, and those offered to this one: see usernames.go.
+CREATE TABLE usernames (
+  account BLOB PRIMARY KEY, name TEXT NOT NULL, shown_at INTEGER NOT NULL, checked_at INTEGER NOT NULL,
+  valid INTEGER NOT NULL
+) WITHOUT ROWID;
+CREATE TABLE name_offers (sender BLOB NOT NULL, name TEXT NOT NULL, seed BLOB NOT NULL, UNIQUE (sender, name));

@@ -63,7 +63,8 @@ func TestOldConversationsLoseWhatNobodyProved(t *testing.T) {
 			"TRIGGER messages_text_update", "TRIGGER messages_text_delete", "TABLE messages_text_upto",
 			"TRIGGER message_counts_insert", "TRIGGER message_counts_delete", "TRIGGER message_counts_update",
 			"TABLE message_counts", "TRIGGER message_times_insert", "TRIGGER message_times_update",
-			"TRIGGER message_times_delete", "TABLE message_times", "TABLE journal", "TABLE undelivered"} {
+			"TRIGGER message_times_delete", "TABLE message_times", "TABLE journal", "TABLE undelivered",
+			"TABLE usernames", "TABLE name_offers"} {
 			tx.Exec("DROP " + later)
 		}
 		for _, later := range []string{"messages DROP COLUMN placed", "history_chunks DROP COLUMN files",

@@ -83,6 +83,9 @@ func (o *Order) Encode() []byte {
 	o.Ticket.append(&b)
 	if o.Verb == Limit {
 		o.Params.AppendAll(&b)
+		if o.Params.Options != (directory.Options{}) {
+			o.Params.Options.Append(&b)
+		}
 	}
 	if o.Verb >= Split {
 		o.Slots.append(&b)
@@ -97,7 +100,8 @@ func decodeOrder(p []byte) (*Order, bool) {
 	return o, s.ReadUint8(&version) && version == commandVersion && s.CopyBytes(o.Cluster[:]) &&
 		s.ReadUint64(&o.Serial) && o.Serial <= maxTime && s.ReadUint8((*uint8)(&o.Verb)) &&
 		s.CopyBytes(o.Node[:]) && o.Ticket.read(&s) &&
-		(o.Verb != Limit || o.Params.Read(&s) && o.Params.ReadBounds(&s)) &&
+		(o.Verb != Limit || o.Params.Read(&s) && o.Params.ReadBounds(&s) &&
+			(s.Empty() || o.Params.Options.Read(&s))) &&
 		(o.Verb < Split || o.Slots.read(&s)) && s.Empty()
 }
 
@@ -175,6 +179,9 @@ func (s *State) operate(c *Operate) Result {
 		err = s.ticket(o, max(s.clock, c.Now))
 	case Limit:
 		err = o.Params.Check()
+		if err == nil && o.Params.Options != (directory.Options{}) {
+			err = s.require("this setting", 3)
+		}
 		if err == nil {
 			s.params = o.Params
 			s.applyOrder(o, c)
@@ -295,4 +302,14 @@ func (s *State) findTicket(op string, c *Register, now unixms.Time) (int, error)
 		return refuse("its join token was used or revoked, or has expired")
 	}
 	return refuse("the cluster was founded without this node, which needs a join token")
+}
+
+// require returns an error unless all nodes have protocol p. Earlier replicas cannot decode the command that
+// needs it, so all replicas then agree in refusing it.
+func (s *State) require(feature string, p directory.Protocol) error {
+	var d directory.Directory
+	for i := range s.nodes {
+		d.Nodes = append(d.Nodes, s.nodes[i].node)
+	}
+	return d.Require(feature, p)
 }

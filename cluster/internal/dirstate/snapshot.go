@@ -12,13 +12,20 @@ import (
 // either.
 const snapshotVersion = 4
 
+// optionsVersion adds directory.Options. It is written only if one is set, which needs protocol 3.
+const optionsVersion = 5
+
 // MaxSnapshot is the size in bytes of the largest snapshot.
 const MaxSnapshot = (keepVersions + 4) * directory.MaxSize
 
 // Snapshot returns the whole state. Equal states give equal bytes.
 func (s *State) Snapshot() []byte {
 	var b cryptobyte.Builder
-	b.AddUint8(snapshotVersion)
+	version := uint8(snapshotVersion)
+	if s.params.Options != (directory.Options{}) {
+		version = optionsVersion
+	}
+	b.AddUint8(version)
 	b.AddBytes(s.cluster[:])
 	s.signers.append(&b)
 	b.AddUint32LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(s.recovery) })
@@ -27,6 +34,9 @@ func (s *State) Snapshot() []byte {
 	b.AddUint16(s.wantSwarms)
 	b.AddUint8(s.replication)
 	s.params.AppendAll(&b)
+	if version == optionsVersion {
+		s.params.Options.Append(&b)
+	}
 	b.AddUint64(uint64(s.clock))
 	b.AddUint16(uint16(len(s.nodes)))
 	for i := range s.nodes {
@@ -73,11 +83,12 @@ func (s *State) Restore(p []byte) error {
 	var version, founded uint8
 	var nodes, swarms, slots uint16
 	var recovery uint32
-	if !in.ReadUint8(&version) || version < 2 || version > snapshotVersion || !in.CopyBytes(n.cluster[:]) ||
+	if !in.ReadUint8(&version) || version < 2 || version > optionsVersion || !in.CopyBytes(n.cluster[:]) ||
 		!n.signers.read(&in) || !in.ReadUint32(&recovery) || recovery > maxRecovery ||
 		!in.ReadBytes(&n.recovery, int(recovery)) || !in.ReadUint8(&founded) || founded > 1 ||
 		!in.ReadUint16(&n.expect) || !in.ReadUint16(&n.wantSwarms) || !in.ReadUint8(&n.replication) ||
 		!n.params.Read(&in) || version > 2 && !n.params.ReadBounds(&in) ||
+		version == optionsVersion && !n.params.Options.Read(&in) ||
 		!readTime(&in, &n.clock) || !in.ReadUint16(&nodes) || nodes > directory.MaxNodes {
 		return bad
 	}

@@ -153,13 +153,15 @@ func (v *View) Adopt(signed *directory.Signed) error {
 	}
 	v.now.Store(&verified{d, signed})
 	light := *d
-	light.Nodes = nil
+	light.Nodes = make([]directory.Node, 1)
+	light.Nodes[0].Announce(d.Protocol())
 	v.past = append(v.past[max(0, len(v.past)+1-historySize):], &light)
 	v.changed.Fire()
 	return nil
 }
 
-// Earlier returns an earlier directory without its nodes, or nil if it is not in the history.
+// Earlier returns an earlier directory, or nil if it is not in the history. Of its nodes, only their common
+// protocol is kept.
 func (v *View) Earlier(version uint64) *directory.Directory {
 	v.mu.Lock()
 	defer v.mu.Unlock()

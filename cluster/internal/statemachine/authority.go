@@ -68,6 +68,9 @@ func (x *run) create(genesis *envelope.SetAuthority) {
 // admitGenesis wants the stamp of one of the request's stores, where the swarm wants stamps: a genesis costs
 // its sender as much as an unsolicited message does.
 func (x *run) admitGenesis(r *envelope.Request) *fault.Error {
+	if record, ok := r.Claim(); ok {
+		return x.admitClaim(record)
+	}
 	err := envelope.CheckStamp(nil, x.id, envelope.Hash{}, x.now, x.config.StampDifficulty)
 	for _, op := range r.Ops {
 		if st, ok := op.(envelope.Store); ok && err != nil && len(st.Admission) > 0 {

@@ -23,7 +23,8 @@ func (s Stamp) StampedAt() unixms.Time { return s.Time }
 // Equivalent reports whether c and o describe the same configuration.
 func (c *Config) Equivalent(o *Config) bool {
 	return c.Slots == o.Slots && c.QuotaBytes == o.QuotaBytes && c.StampDifficulty == o.StampDifficulty &&
-		c.Replicas == o.Replicas && c.Move == o.Move
+		c.Replicas == o.Replicas && c.Move == o.Move && c.Names == o.Names &&
+		c.NameStampBits == o.NameStampBits
 }
 
 // CheckTime checks that an honest leader could have given a command its stamp. now is the replica's clock and
@@ -89,7 +90,7 @@ func (v *View) Authenticate(in *Ingress, r *envelope.Request) *fault.Error {
 		return err.(*fault.Error)
 	}
 	_, ferr := v.authenticate(r.Mailbox, v.mailbox(r.Mailbox), in, envelope.LabelRequest, r.Authority,
-		change != nil && change.Change != envelope.Rotate)
+		purposeOf(r, change))
 	return ferr
 }
 

@@ -15,13 +15,14 @@ const commandVersion = 2
 type commandKind uint8
 
 const (
-	kindRequest commandKind = 1
-	kindExpire  commandKind = 2
-	kindConfig  commandKind = 3
-	kindImport  commandKind = 4
-	kindTidy    commandKind = 5
-	kindFloor   commandKind = 6
-	kindReplay  commandKind = 7
+	kindRequest         commandKind = 1
+	kindExpire          commandKind = 2
+	kindConfig          commandKind = 3
+	kindImport          commandKind = 4
+	kindTidy            commandKind = 5
+	kindFloor           commandKind = 6
+	kindReplay          commandKind = 7
+	kindConfigWithNames commandKind = 8
 )
 
 // Stamp is the timestamp that a swarm's leader puts on a command.
@@ -75,6 +76,9 @@ type Config struct {
 	Replicas         uint8
 	Slots            SlotSet
 	Move             Move // zero: no slots come or go
+	// Names turns usernames on. It needs protocol 3 on all nodes.
+	Names         bool
+	NameStampBits uint8 // 0 unless Names is set
 }
 
 // DefaultQuota is the bytes that a mailbox may hold where Config names none: 32 MiB.
@@ -104,8 +108,14 @@ func (c *Request) command() (commandKind, Stamp) {
 	return kindRequest, c.Stamp
 }
 
+func (c *Config) command() (commandKind, Stamp) {
+	if c.Names {
+		return kindConfigWithNames, c.Stamp
+	}
+	return kindConfig, c.Stamp
+}
+
 func (c *Expire) command() (commandKind, Stamp) { return kindExpire, c.Stamp }
-func (c *Config) command() (commandKind, Stamp) { return kindConfig, c.Stamp }
 func (c *Import) command() (commandKind, Stamp) { return kindImport, c.Stamp }
 func (c *Tidy) command() (commandKind, Stamp)   { return kindTidy, c.Stamp }
 
@@ -127,6 +137,9 @@ func (c *Config) body(b *cryptobyte.Builder) {
 	b.AddUint8(c.StampDifficulty)
 	b.AddUint8(c.Replicas)
 	b.AddBytes(c.Slots[:])
+	if c.Names {
+		b.AddUint8(c.NameStampBits)
+	}
 	if c.Move != (Move{}) {
 		c.Move.append(b)
 	}
@@ -172,11 +185,11 @@ func DecodeCommand(p []byte) (Command, error) {
 		e := &Expire{Stamp: stamp}
 		ok = readTime(&s, &e.UpTo) && s.ReadUint32(&e.Max)
 		c = e
-	case kindConfig:
-		f := &Config{Stamp: stamp}
+	case kindConfig, kindConfigWithNames:
+		f := &Config{Stamp: stamp, Names: commandKind(kind) == kindConfigWithNames}
 		ok = s.ReadUint64(&f.Number) && s.ReadUint64(&f.DirectoryVersion) && s.ReadUint64(&f.QuotaBytes) &&
 			s.ReadUint8(&f.StampDifficulty) && s.ReadUint8(&f.Replicas) && s.CopyBytes(f.Slots[:]) &&
-			(s.Empty() || f.Move.read(&s))
+			(!f.Names || s.ReadUint8(&f.NameStampBits)) && (s.Empty() || f.Move.read(&s))
 		c = f
 	case kindImport:
 		i := &Import{Stamp: stamp}

@@ -111,7 +111,7 @@ func (m *Machine) empty(box *mailbox, limit int) (n int, done bool) {
 // spent reports whether box is a one-time mailbox whose last envelope went: it held chunks of files, and no
 // certificate says that it belongs to an account.
 func (m *Machine) spent(box *mailbox) bool {
-	return box.count == 0 && box.head(envelope.Blobs).seq != 0 && box.certsHead() == 0
+	return box.count == 0 && (box.isName() || box.head(envelope.Blobs).seq != 0 && box.certsHead() == 0)
 }
 
 // drop removes what is left of a mailbox without envelopes.

@@ -98,7 +98,9 @@ func (m *mailbox) certsHead() envelope.Seq {
 }
 
 // serves reports whether the mailbox is of the kind that has ns.
-func (m *mailbox) serves(ns envelope.Namespace) bool { return ns.IsGroup() == (m.group != nil) }
+func (m *mailbox) serves(ns envelope.Namespace) bool {
+	return ns.IsGroup() == (m.group != nil) && (ns == envelope.Name) == m.isName()
+}
 
 func (m *mailbox) clone() mailbox {
 	c := *m

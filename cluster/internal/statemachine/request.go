@@ -37,12 +37,24 @@ type party struct {
 }
 
 // purpose is what a key is used for.
-type purpose bool
+type purpose uint8
 
 const (
-	ordinary         purpose = false
-	genesisOrRecover purpose = true // all that the mailbox key signs
+	ordinary         purpose = iota
+	genesisOrRecover         // all that the mailbox key signs
+	claim                    // of a username; see envelope.Request.Claim
 )
+
+// purposeOf returns the purpose of the key that signs r. change is r's change of authority, or nil.
+func purposeOf(r *envelope.Request, change *envelope.SetAuthority) purpose {
+	if _, ok := r.Claim(); ok {
+		return claim
+	}
+	if change != nil && change.Change != envelope.Rotate {
+		return genesisOrRecover
+	}
+	return ordinary
+}
 
 // authenticate tells who signed.
 func (v *View) authenticate(id ident.MailboxID, box *mailbox, in *Ingress, label string, key [32]byte,
@@ -68,7 +80,7 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 	switch {
 	case ident.MailboxID(key) == id && use == ordinary:
 		return refuse("the mailbox key signs genesis and recover, nothing else")
-	case ident.MailboxID(key) == id:
+	case ident.MailboxID(key) == id, use == claim:
 		return party{who: mailboxKey}, nil
 	case box == nil:
 		return party{}, noMailbox()
@@ -212,7 +224,7 @@ func (m *Machine) request(c *Request) Result {
 	}
 	box := m.mailbox(r.Mailbox)
 	p, ferr := m.authenticate(r.Mailbox, box, &c.Ingress, envelope.LabelRequest, r.Authority,
-		purpose(change != nil && change.Change != envelope.Rotate))
+		purposeOf(r, change))
 	if ferr == nil && c.Replay {
 		ferr = m.shortenForReplay(r, &c.Ingress)
 	} else if ferr == nil && p.who != nobody && c.Signed.TimeMS < m.now-SignedFor {
@@ -259,6 +271,9 @@ func (x *run) prepare(r *envelope.Request, change *envelope.SetAuthority) *fault
 			return err
 		}
 		x.create(change)
+		if _, ok := r.Claim(); ok {
+			x.box.setHead(head{ns: envelope.Name})
+		}
 		return nil
 	}
 	if x.box.group != nil && change.Change != envelope.Genesis {

@@ -128,6 +128,8 @@ func (x *run) mayStore(op envelope.Store, rules envelope.Rules) *fault.Error {
 		return err
 	}
 	switch {
+	case op.Namespace == envelope.Name:
+		return x.mayStoreName()
 	case x.who != delegate:
 	case op.Namespace == envelope.GroupLog && !isJoin(op):
 		return fault.New(fault.Denied, "authorize operation", "a delegate commits a join and nothing else")

@@ -163,6 +163,9 @@ func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, 
 		DirectoryVersion: d.Version, QuotaBytes: d.Params.QuotaBytes,
 		StampDifficulty: d.Params.StampDifficulty, Replicas: uint8(len(w.Replicas)),
 	}
+	if d.Protocol() >= 3 && d.Params.Names() {
+		c.Names, c.NameStampBits = true, d.Params.NameStampBits()
+	}
 	if m := d.Moving; m != nil && (m.From == id || m.To == id) {
 		c.Move = statemachine.Move{ID: m.ID, Number: m.Number, First: m.First, Last: m.Last,
 			Out: m.From == id}

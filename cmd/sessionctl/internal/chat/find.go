@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/internal/username"
 )
 
 // found is how many messages a search shows.
@@ -33,9 +35,12 @@ func (m *Model) helpMenu() *menu {
 // jumpMenu finds a conversation or a contact, or starts a conversation by ID or link.
 func (m *Model) jumpMenu() *menu {
 	now := m.now()
-	return &menu{title: "Jump to", ask: asking("name, ID or link: "), hint: "enter opens",
+	return &menu{title: "Jump to", ask: asking("name, @username, ID or link: "), hint: "enter opens",
 		fill: func(typed string) (out []row, err error) {
 			open := func(id string) func() tea.Cmd { return func() tea.Cmd { return m.open(id, 0) } }
+			if username.HasMark(typed) {
+				return []row{m.usernameRow(typed)}, nil
+			}
 			all, err := m.svc.ListConversations(m.ctx, sessionapi.ConvListRequest{})
 			if err != nil {
 				return nil, err
@@ -68,10 +73,25 @@ func (m *Model) jumpMenu() *menu {
 			id, err := m.svc.FindPeer(m.ctx, typed)
 			if err != nil {
 				return []row{{left: "no match for " + refs.Say(typed),
-					right: "paste an ID or a link to write to someone new"}}, nil
+					right: "type an @username, an ID or a link for someone new"}}, nil
 			}
 			return []row{{left: "write to " + id.String(), choose: open(id.String())}}, nil
 		}}
+}
+
+// usernameRow looks a username up only when it is chosen, and not at every keystroke.
+func (m *Model) usernameRow(typed string) row {
+	name, err := username.Parse(typed)
+	if err != nil {
+		return row{left: "a username has 3 to 32 of a-z, 0-9, _ and -"}
+	}
+	return m.closes("write to @"+string(name), "", func(ctx context.Context) (outcome, error) {
+		peer, err := m.svc.FindPeer(ctx, typed)
+		if err != nil {
+			return outcome{}, err
+		}
+		return outcome{open: peer.String()}, nil
+	})
 }
 
 // matches reports whether name contains typed, ignoring case and character variants.

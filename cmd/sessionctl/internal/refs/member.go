@@ -11,12 +11,16 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/username"
 )
 
 // Member resolves a name, an ID or an ID prefix for a current or future member of g. Contacts outside the
 // group are candidates too, so that a member cannot impersonate one.
 func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.AccountID, error) {
 	people := PeopleOf(ctx, f.Client, g)
+	if username.HasMark(s) {
+		return f.Account(ctx, s)
+	}
 	contacts, err := f.Client.People(ctx)
 	if err != nil {
 		return ident.AccountID{}, err

@@ -8,15 +8,20 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/username"
 )
 
-// ContactName returns a contact's nickname, their own name, or their short ID.
+// ContactName returns a contact's nickname, their own name, their username or their short ID.
 func ContactName(p client.Contact) string {
 	switch {
 	case p.Nick != "":
 		return p.Nick
+	case username.HasMark(p.Name) && p.Name != "@"+p.Username: // it would pass for a verified username
+		return `"` + p.Name + `"`
 	case p.Name != "":
 		return p.Name
+	case p.Username != "":
+		return "@" + p.Username
 	}
 	return ShortAccount(p.ID)
 }

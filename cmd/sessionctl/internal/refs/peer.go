@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/username"
 )
 
 // A Finder resolves references. Its errors carry suggestions: NotFound for an unknown reference, and a usage
@@ -64,6 +65,9 @@ func (f Finder) Account(ctx context.Context, s string) (ident.AccountID, error) 
 // AnyPeer is like Peer, but falls back to requests, invitations and blocked accounts. It is for operations
 // that send nothing to the peer.
 func (f Finder) AnyPeer(ctx context.Context, s string) (ident.Peer, error) {
+	if id, ok := f.pinned(ctx, s); ok {
+		return id, nil
+	}
 	p, err := f.Peer(ctx, s)
 	if errors.Is(err, fault.NotFound) {
 		if other, unclear := f.stranger(ctx, s); other != nil || unclear != nil {
@@ -99,12 +103,18 @@ func (f Finder) Requester(ctx context.Context, s string) (ident.AccountID, error
 		return id, nil
 	}
 	e := f.noPeer(ctx, s, err, f.Client.Strangers)
+	if username.HasMark(s) {
+		return id, e
+	}
 	e.Try = append(e.Try[:max(0, len(e.Try)-1)], f.Self+" request list")
 	return id, e
 }
 
 // stranger returns the non-contact or the inviting group with the name s, or nil. It fails if s is ambiguous.
 func (f Finder) stranger(ctx context.Context, s string) (ident.Peer, error) {
+	if username.HasMark(s) { // anybody can call themselves "@alice"
+		return nil, nil
+	}
 	p, err := f.Client.ResolveStranger(ctx, s)
 	switch {
 	case err == nil:
@@ -133,6 +143,9 @@ func isGroupID(s string) bool {
 // noPeer returns the error for an unknown or ambiguous peer.
 func (f Finder) noPeer(ctx context.Context, s string, err error,
 	among func(context.Context) ([]client.NamedPeer, error)) *cli.Error {
+	if _, moved := errors.AsType[*client.UsernameChangedError](err); moved || username.HasMark(s) {
+		return f.usernameError(s, err)
+	}
 	e := cli.Fail("no such peer "+strings.TrimSpace(render.Printable(s)), err)
 	var unclear *client.UnclearError
 	switch {

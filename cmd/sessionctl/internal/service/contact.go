@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/internal/username"
 )
 
 // ListContacts returns contacts, blocked accounts and the senders of message requests.
@@ -214,11 +215,16 @@ func (s *Service) Peers(ctx context.Context) ([]client.NamedPeer, error) {
 	return c.Peers(ctx)
 }
 
-// FindPeer resolves a name, an ID or a link from local state. It also finds requests and invitations.
+// FindPeer resolves a name, an ID or a link from local state, and a username in the cluster. It also finds
+// requests and invitations.
 func (s *Service) FindPeer(ctx context.Context, name string) (ident.Peer, error) {
 	c, err := s.sess.Open(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if username.HasMark(name) {
+		s.sess.Start(ctx, c)
+		return s.find(c).Peer(ctx, name)
 	}
 	return s.find(c).AnyPeer(ctx, name)
 }

@@ -58,6 +58,9 @@ func (s *Session) IsCurrent() bool {
 		s.Client.Out() == nil
 }
 
+// Fetched reports whether this session has fetched from the cluster.
+func (s *Session) Fetched() bool { return s.synced }
+
 // KeepCurrent catches up each time the running client connects, until stop is called. From then on the
 // cluster pushes every change, so reads in forks of the session are local.
 func (s *Session) KeepCurrent() (stop func()) {

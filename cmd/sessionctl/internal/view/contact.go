@@ -22,7 +22,7 @@ func WriteContacts(w io.Writer, contacts []client.Contact, zone *time.Location) 
 		names[i], ids[i] = refs.ContactName(p), p.ID.String()
 	}
 	names = disambiguate(names, ids)
-	t := render.NewTable("NAME", "THEIR NAME", "STATUS", "ACCOUNT")
+	t := render.NewTable("NAME", "THEIR NAME", "STATUS", "ACCOUNT", "")
 	for i, p := range contacts {
 		var status []string
 		if !p.Approved && !p.Blocked {
@@ -43,9 +43,17 @@ func WriteContacts(w io.Writer, contacts []client.Contact, zone *time.Location) 
 		if status == nil {
 			status = []string{"contact"}
 		}
-		t.Row(names[i], refs.Cell(p.Name), strings.Join(status, ", "), ids[i])
+		t.Row(names[i], refs.Cell(p.Name), strings.Join(status, ", "), ids[i], handle(p))
 	}
 	t.Write(w)
+}
+
+// handle returns a verified username for the column after the account ID, which no other text can reach.
+func handle(p client.Contact) string {
+	if p.Username == "" {
+		return ""
+	}
+	return "@" + p.Username
 }
 
 // WriteRequests lists message requests. namesake reports whether a sender uses a contact's name.
@@ -55,7 +63,7 @@ func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.
 		fmt.Fprintln(w, "no requests")
 		return
 	}
-	t := render.NewTable("NAME", "MESSAGES", "LAST", "", "ACCOUNT")
+	t := render.NewTable("NAME", "MESSAGES", "LAST", "", "ACCOUNT", "")
 	for _, r := range requests {
 		name := refs.Cell(r.Contact.Name)
 		switch {
@@ -66,7 +74,7 @@ func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.
 		}
 		t.Row(name, fmt.Sprint(r.Messages), render.Ago(r.Last.SentAt, now),
 			render.Shorten(strings.ReplaceAll(r.Last.Text, "\n", " "), 40),
-			r.Contact.ID.String())
+			r.Contact.ID.String(), handle(r.Contact))
 	}
 	t.Write(w)
 }

@@ -10,11 +10,12 @@
 package bodyv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -269,7 +270,7 @@ func (x CallSignal_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallSignal_Kind.Descriptor instead.
 func (CallSignal_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type MediaNotice_Kind int32
@@ -318,7 +319,7 @@ func (x MediaNotice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MediaNotice_Kind.Descriptor instead.
 func (MediaNotice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24, 0}
 }
 
 // Body is what one envelope says. The envelope carries sender, message ID and time.
@@ -345,6 +346,7 @@ type Body struct {
 	//	*Body_Pin
 	//	*Body_Notice
 	//	*Body_Played
+	//	*Body_NameOffer
 	Kind isBody_Kind `protobuf_oneof:"kind"`
 	// The sender's profile, when it is new to the recipient or has changed.
 	Profile *Profile `protobuf:"bytes,14,opt,name=profile,proto3" json:"profile,omitempty"`
@@ -565,6 +567,15 @@ func (x *Body) GetPlayed() *Played {
 	return nil
 }
 
+func (x *Body) GetNameOffer() *NameOffer {
+	if x != nil {
+		if x, ok := x.Kind.(*Body_NameOffer); ok {
+			return x.NameOffer
+		}
+	}
+	return nil
+}
+
 func (x *Body) GetProfile() *Profile {
 	if x != nil {
 		return x.Profile
@@ -669,6 +680,10 @@ type Body_Played struct {
 	Played *Played `protobuf:"bytes,24,opt,name=played,proto3,oneof"`
 }
 
+type Body_NameOffer struct {
+	NameOffer *NameOffer `protobuf:"bytes,25,opt,name=name_offer,json=nameOffer,proto3,oneof"`
+}
+
 func (*Body_Text) isBody_Kind() {}
 
 func (*Body_Reaction) isBody_Kind() {}
@@ -706,6 +721,8 @@ func (*Body_Pin) isBody_Kind() {}
 func (*Body_Notice) isBody_Kind() {}
 
 func (*Body_Played) isBody_Kind() {}
+
+func (*Body_NameOffer) isBody_Kind() {}
 
 // Access is the sender's access key (docs/formats.md, section 3.4).
 type Access struct {
@@ -1804,7 +1821,9 @@ type Profile struct {
 	// Only its preview and media type are set.
 	Picture *Attachment `protobuf:"bytes,2,opt,name=picture,proto3" json:"picture,omitempty"`
 	// Unix milliseconds; the newest wins.
-	ChangedAt     int64 `protobuf:"varint,3,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
+	ChangedAt int64 `protobuf:"varint,3,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
+	// Without the @. Recipients show it only after checking the name's record.
+	Username      string `protobuf:"bytes,4,opt,name=username,proto3" json:"username,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1860,6 +1879,68 @@ func (x *Profile) GetChangedAt() int64 {
 	return 0
 }
 
+func (x *Profile) GetUsername() string {
+	if x != nil {
+		return x.Username
+	}
+	return ""
+}
+
+// NameOffer offers the recipient a username.
+type NameOffer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Without the @.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Seed of the Ed25519 key that controls the name's mailbox, 32 bytes.
+	Seed          []byte `protobuf:"bytes,2,opt,name=seed,proto3" json:"seed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NameOffer) Reset() {
+	*x = NameOffer{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NameOffer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NameOffer) ProtoMessage() {}
+
+func (x *NameOffer) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NameOffer.ProtoReflect.Descriptor instead.
+func (*NameOffer) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *NameOffer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NameOffer) GetSeed() []byte {
+	if x != nil {
+		return x.Seed
+	}
+	return nil
+}
+
 // RequestResponse answers a message request.
 type RequestResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1870,7 +1951,7 @@ type RequestResponse struct {
 
 func (x *RequestResponse) Reset() {
 	*x = RequestResponse{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1882,7 +1963,7 @@ func (x *RequestResponse) String() string {
 func (*RequestResponse) ProtoMessage() {}
 
 func (x *RequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1895,7 +1976,7 @@ func (x *RequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestResponse.ProtoReflect.Descriptor instead.
 func (*RequestResponse) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RequestResponse) GetAccepted() bool {
@@ -1923,7 +2004,7 @@ type GroupInvitation struct {
 
 func (x *GroupInvitation) Reset() {
 	*x = GroupInvitation{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2016,7 @@ func (x *GroupInvitation) String() string {
 func (*GroupInvitation) ProtoMessage() {}
 
 func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2029,7 @@ func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInvitation.ProtoReflect.Descriptor instead.
 func (*GroupInvitation) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GroupInvitation) GetGroupId() []byte {
@@ -2009,7 +2090,7 @@ type GroupReturn struct {
 
 func (x *GroupReturn) Reset() {
 	*x = GroupReturn{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2021,7 +2102,7 @@ func (x *GroupReturn) String() string {
 func (*GroupReturn) ProtoMessage() {}
 
 func (x *GroupReturn) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2034,7 +2115,7 @@ func (x *GroupReturn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReturn.ProtoReflect.Descriptor instead.
 func (*GroupReturn) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GroupReturn) GetGroupId() []byte {
@@ -2070,7 +2151,7 @@ type CallSignal struct {
 
 func (x *CallSignal) Reset() {
 	*x = CallSignal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +2163,7 @@ func (x *CallSignal) String() string {
 func (*CallSignal) ProtoMessage() {}
 
 func (x *CallSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +2176,7 @@ func (x *CallSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallSignal.ProtoReflect.Descriptor instead.
 func (*CallSignal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CallSignal) GetKind() CallSignal_Kind {
@@ -2130,7 +2211,7 @@ type MediaNotice struct {
 
 func (x *MediaNotice) Reset() {
 	*x = MediaNotice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2223,7 @@ func (x *MediaNotice) String() string {
 func (*MediaNotice) ProtoMessage() {}
 
 func (x *MediaNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2236,7 @@ func (x *MediaNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaNotice.ProtoReflect.Descriptor instead.
 func (*MediaNotice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MediaNotice) GetKind() MediaNotice_Kind {
@@ -2185,7 +2266,7 @@ type Draft struct {
 
 func (x *Draft) Reset() {
 	*x = Draft{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2278,7 @@ func (x *Draft) String() string {
 func (*Draft) ProtoMessage() {}
 
 func (x *Draft) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2291,7 @@ func (x *Draft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draft.ProtoReflect.Descriptor instead.
 func (*Draft) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Draft) GetConversation() string {
@@ -2245,7 +2326,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2338,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2351,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Contest) GetEntry() []byte {
@@ -2284,7 +2365,8 @@ var File_starling_body_v1_body_proto protoreflect.FileDescriptor
 
 const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
-	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\xe2\t\n" +
+	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\xa0\n" +
+	"\n" +
 	"\x04Body\x12,\n" +
 	"\x04text\x18\x01 \x01(\v2\x16.starling.body.v1.TextH\x00R\x04text\x128\n" +
 	"\breaction\x18\x02 \x01(\v2\x1a.starling.body.v1.ReactionH\x00R\breaction\x12,\n" +
@@ -2306,7 +2388,9 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\fgroup_return\x18\x14 \x01(\v2\x1d.starling.body.v1.GroupReturnH\x00R\vgroupReturn\x12)\n" +
 	"\x03pin\x18\x15 \x01(\v2\x15.starling.body.v1.PinH\x00R\x03pin\x122\n" +
 	"\x06notice\x18\x16 \x01(\v2\x18.starling.body.v1.NoticeH\x00R\x06notice\x122\n" +
-	"\x06played\x18\x18 \x01(\v2\x18.starling.body.v1.PlayedH\x00R\x06played\x123\n" +
+	"\x06played\x18\x18 \x01(\v2\x18.starling.body.v1.PlayedH\x00R\x06played\x12<\n" +
+	"\n" +
+	"name_offer\x18\x19 \x01(\v2\x1b.starling.body.v1.NameOfferH\x00R\tnameOffer\x123\n" +
 	"\aprofile\x18\x0e \x01(\v2\x19.starling.body.v1.ProfileR\aprofile\x12/\n" +
 	"\x06expire\x18\x0f \x01(\v2\x17.starling.body.v1.TimerR\x06expire\x120\n" +
 	"\x06access\x18\x17 \x01(\v2\x18.starling.body.v1.AccessR\x06accessB\x06\n" +
@@ -2421,12 +2505,16 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x0fMODE_AFTER_SEND\x10\x02\x12\x13\n" +
 	"\x0fMODE_AFTER_READ\x10\x03\"\"\n" +
 	"\x06Typing\x12\x18\n" +
-	"\astopped\x18\x01 \x01(\bR\astopped\"t\n" +
+	"\astopped\x18\x01 \x01(\bR\astopped\"\x90\x01\n" +
 	"\aProfile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x126\n" +
 	"\apicture\x18\x02 \x01(\v2\x1c.starling.body.v1.AttachmentR\apicture\x12\x1d\n" +
 	"\n" +
-	"changed_at\x18\x03 \x01(\x03R\tchangedAt\"-\n" +
+	"changed_at\x18\x03 \x01(\x03R\tchangedAt\x12\x1a\n" +
+	"\busername\x18\x04 \x01(\tR\busername\"3\n" +
+	"\tNameOffer\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04seed\x18\x02 \x01(\fR\x04seed\"-\n" +
 	"\x0fRequestResponse\x12\x1a\n" +
 	"\baccepted\x18\x01 \x01(\bR\baccepted\"\xb0\x01\n" +
 	"\x0fGroupInvitation\x12\x19\n" +
@@ -2488,7 +2576,7 @@ func file_starling_body_v1_body_proto_rawDescGZIP() []byte {
 }
 
 var file_starling_body_v1_body_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_starling_body_v1_body_proto_goTypes = []any{
 	(Notice_Kind)(0),        // 0: starling.body.v1.Notice.Kind
 	(Receipt_Kind)(0),       // 1: starling.body.v1.Receipt.Kind
@@ -2514,13 +2602,14 @@ var file_starling_body_v1_body_proto_goTypes = []any{
 	(*Timer)(nil),           // 21: starling.body.v1.Timer
 	(*Typing)(nil),          // 22: starling.body.v1.Typing
 	(*Profile)(nil),         // 23: starling.body.v1.Profile
-	(*RequestResponse)(nil), // 24: starling.body.v1.RequestResponse
-	(*GroupInvitation)(nil), // 25: starling.body.v1.GroupInvitation
-	(*GroupReturn)(nil),     // 26: starling.body.v1.GroupReturn
-	(*CallSignal)(nil),      // 27: starling.body.v1.CallSignal
-	(*MediaNotice)(nil),     // 28: starling.body.v1.MediaNotice
-	(*Draft)(nil),           // 29: starling.body.v1.Draft
-	(*Contest)(nil),         // 30: starling.body.v1.Contest
+	(*NameOffer)(nil),       // 24: starling.body.v1.NameOffer
+	(*RequestResponse)(nil), // 25: starling.body.v1.RequestResponse
+	(*GroupInvitation)(nil), // 26: starling.body.v1.GroupInvitation
+	(*GroupReturn)(nil),     // 27: starling.body.v1.GroupReturn
+	(*CallSignal)(nil),      // 28: starling.body.v1.CallSignal
+	(*MediaNotice)(nil),     // 29: starling.body.v1.MediaNotice
+	(*Draft)(nil),           // 30: starling.body.v1.Draft
+	(*Contest)(nil),         // 31: starling.body.v1.Contest
 }
 var file_starling_body_v1_body_proto_depIdxs = []int32{
 	7,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
@@ -2530,42 +2619,43 @@ var file_starling_body_v1_body_proto_depIdxs = []int32{
 	20, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
 	21, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
 	22, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
-	24, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
+	25, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
 	10, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
-	25, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
-	27, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
-	28, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
-	29, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
-	30, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
+	26, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
+	28, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
+	29, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
+	30, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
+	31, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
 	17, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
-	26, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
+	27, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
 	15, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
 	16, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
 	18, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
-	23, // 19: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
-	21, // 20: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
-	6,  // 21: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
-	8,  // 22: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
-	9,  // 23: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
-	11, // 24: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
-	9,  // 25: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
-	9,  // 26: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
-	7,  // 27: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
-	19, // 28: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
-	19, // 29: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
-	0,  // 30: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
-	19, // 31: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
-	19, // 32: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
-	1,  // 33: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
-	2,  // 34: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
-	9,  // 35: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
-	3,  // 36: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
-	4,  // 37: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	24, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
+	23, // 20: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
+	21, // 21: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
+	6,  // 22: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
+	8,  // 23: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
+	9,  // 24: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
+	11, // 25: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
+	9,  // 26: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
+	9,  // 27: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
+	7,  // 28: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
+	19, // 29: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
+	19, // 30: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
+	0,  // 31: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
+	19, // 32: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
+	19, // 33: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
+	1,  // 34: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
+	2,  // 35: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
+	9,  // 36: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
+	3,  // 37: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
+	4,  // 38: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_starling_body_v1_body_proto_init() }
@@ -2593,6 +2683,7 @@ func file_starling_body_v1_body_proto_init() {
 		(*Body_Pin)(nil),
 		(*Body_Notice)(nil),
 		(*Body_Played)(nil),
+		(*Body_NameOffer)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2600,7 +2691,7 @@ func file_starling_body_v1_body_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_body_v1_body_proto_rawDesc), len(file_starling_body_v1_body_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

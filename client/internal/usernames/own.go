@@ -1,0 +1,193 @@
+package usernames
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/username"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// Own returns the names that the account holds or has lost, and the one that it shows. Call it inside a
+// transaction.
+func (n *Names) Own() (all []Holding, shown username.Name) {
+	return slices.DeleteFunc(n.holdings(), func(h Holding) bool { return !h.owned() && h.State != Lost }),
+		n.shown()
+}
+
+func (n *Names) get(name username.Name) (h Holding, offers []store.NameOffer, err error) {
+	err = n.core.View(func(tx *store.Tx) error {
+		h, offers = n.holding(name.Skeleton()), tx.NameOffers()
+		return tx.Err()
+	})
+	return h, offers, err
+}
+
+func errNotHeld(name username.Name) error {
+	return fault.New(fault.NotFound, "", "@%s is not one of your usernames", name)
+}
+
+func errTaken(name username.Name, e entry) error {
+	if e.record != nil && e.record.Name != name {
+		return fault.New(fault.Exists, "", "@%s looks too much like @%s, which is taken", name, e.record.Name)
+	}
+	return fault.New(fault.Exists, "", "the username @%s is taken", name)
+}
+
+// Claim implements client.UsernameHandle.Claim.
+func (n *Names) Claim(ctx context.Context, name username.Name, progress func(done, total int)) error {
+	unlock, err := n.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	e, err := n.read(ctx, name, 0)
+	if err != nil {
+		return err
+	}
+	was, offers, err := n.get(name)
+	if err != nil {
+		return err
+	}
+	offer := offerFor(e.record, offers)
+	mine := was.controls(e.record) != nil && e.record.Account == n.core.Me
+	if e.stored != nil && !mine && offer == nil {
+		return errTaken(name, e)
+	}
+	h, err := n.change(name, func(h *Holding) {
+		if offer != nil {
+			n.addKey(h, offer)
+		}
+		if !mine || h.State != Held { // a new key also withdraws an offer
+			n.addKey(h, nil)
+			h.State, h.Peer = claiming, ident.AccountID{}
+		}
+		if h.Name = name; mine {
+			h.State = Held
+		}
+	})
+	if err == nil {
+		err = n.backUp(ctx)
+	}
+	if h.State = Held; err == nil {
+		e, err = n.reconcile(ctx, &h, progress)
+	}
+	if err != nil {
+		return err
+	}
+	won := e.record != nil && e.record.Account == n.core.Me
+	if _, err := n.change(name, func(h *Holding) {
+		if h.State = none; won {
+			h.State, h.Until = Held, e.record.Until
+		}
+	}); err != nil {
+		return err
+	}
+	if !won {
+		return errTaken(name, e)
+	}
+	return n.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		tx.DropNameOffers(string(name))
+		return tx.Err()
+	})
+}
+
+// offerFor returns the seed of the offered key that controls the name of r, or nil.
+func offerFor(r *username.Record, offers []store.NameOffer) []byte {
+	for _, o := range offers {
+		if r != nil && private.KeyOf([private.Size]byte(o.Seed)).Signing().Public() == r.Authority {
+			return o.Seed
+		}
+	}
+	return nil
+}
+
+// Show makes name the one that other accounts see; "" shows none. Errors: NotFound.
+func (n *Names) Show(name username.Name) error {
+	return n.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if h := n.holding(name.Skeleton()); name != "" && (!h.owned() || h.Name != name) {
+			return errNotHeld(name)
+		}
+		fx.Emit(core.Event{Kind: core.EventAccount, Text: "profile"})
+		return n.show(tx, name)
+	})
+}
+
+// alter applies f to a name of the account, and reconciles its mailbox.
+func (n *Names) alter(ctx context.Context, name username.Name, f func(*Holding)) (Holding, entry, error) {
+	unlock, err := n.lock(ctx)
+	if err != nil {
+		return Holding{}, entry{}, err
+	}
+	defer unlock()
+	h, _, err := n.get(name)
+	if err == nil && (h.Name != name || !h.owned() && h.State != Lost) {
+		err = errNotHeld(name)
+	}
+	if err == nil {
+		h, err = n.change(name, f)
+	}
+	if err == nil {
+		err = n.backUp(ctx)
+	}
+	if err != nil {
+		return h, entry{}, err
+	}
+	e, err := n.reconcile(ctx, &h, nil)
+	return h, e, err
+}
+
+// Release implements client.UsernameHandle.Release.
+func (n *Names) Release(ctx context.Context, name username.Name) error {
+	_, _, err := n.alter(ctx, name, func(h *Holding) { h.State = released })
+	if !errors.Is(err, fault.NotFound) {
+		return err
+	}
+	return n.core.Update(func(tx *store.Tx, _ *core.Effects) error { // declines an offer
+		if !slices.ContainsFunc(tx.NameOffers(),
+			func(o store.NameOffer) bool { return o.Name == string(name) }) {
+			return err
+		}
+		tx.DropNameOffers(string(name))
+		return tx.Err()
+	})
+}
+
+// Offer gives a name a key that only this account and peer will know, and returns the message for peer.
+func (n *Names) Offer(ctx context.Context, name username.Name, peer ident.AccountID) (*bodyv1.Body, error) {
+	h, e, err := n.alter(ctx, name, func(h *Holding) {
+		n.addKey(h, nil)
+		h.State, h.Peer = Offered, peer
+	})
+	if err != nil {
+		return nil, err
+	}
+	if h.controls(e.record) != h.newest() {
+		return nil, errNotHeld(name)
+	}
+	return &bodyv1.Body{Kind: &bodyv1.Body_NameOffer{
+		NameOffer: &bodyv1.NameOffer{Name: string(name), Seed: h.newest().seed()}}}, nil
+}
+
+func (n *Names) handleOffer(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+	offer := m.Body.GetNameOffer()
+	name, err := username.Parse(offer.GetName())
+	if err != nil || len(offer.GetSeed()) != private.Size || n.holding(name.Skeleton()).State == Held {
+		return nil
+	}
+	tx.AddNameOffer(store.NameOffer{Sender: m.Sender, Name: string(name), Seed: offer.GetSeed()})
+	if m.From.Approved { // a stranger's offer only appears in the list
+		fx.Emit(core.Event{Kind: core.EventNotice, Contact: &m.Sender,
+			Text: fmt.Sprintf("%s offers you the username @%s; claim it to accept", core.Short(m.Sender),
+				name)})
+	}
+	return tx.Err()
+}

@@ -1,0 +1,102 @@
+package directory
+
+import (
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Options holds the operator's settings that were added in protocol 3 and later. An element is 0 for the
+// default and otherwise the value plus one. Elements that this release does not know are passed on.
+type Options [16]uint16
+
+// Indexes into Options.
+const (
+	optionNames = iota
+	optionNameStampBits
+)
+
+// DefaultNameStampBits makes a claim take about 5 s of one core.
+const DefaultNameStampBits = 25
+
+// Names reports whether the cluster serves usernames.
+func (p Params) Names() bool { return p.Options[optionNames] != 1 }
+
+// NameStampBits returns the proof of work for claiming a username. By default, a cluster without stamps for
+// messages has none for names either.
+func (p Params) NameStampBits() uint8 {
+	if n := p.Options[optionNameStampBits]; n != 0 {
+		return uint8(min(n-1, maxNameStampBits))
+	}
+	if p.StampDifficulty == 0 {
+		return 0
+	}
+	return DefaultNameStampBits
+}
+
+const maxNameStampBits = 32
+
+// option returns the Limit for an element of Options, whose effective value is get(p).
+func option(l Limit, index int, get func(Params) uint64) Limit {
+	l.get = func(p *Params) uint64 { return get(*p) }
+	l.set = func(p *Params, n uint64) {
+		if p.Options[index] = 0; get(*p) != n { // defaults stay implicit, so that older nodes accept p
+			p.Options[index] = uint16(n + 1)
+		}
+	}
+	return l
+}
+
+// Append writes o to b.
+func (o *Options) Append(b *cryptobyte.Builder) {
+	for _, n := range o {
+		b.AddUint16(n)
+	}
+}
+
+// Read reads the output of Append. It fails for the zero Options, which formats omit.
+func (o *Options) Read(s *cryptobyte.String) bool {
+	for i := range o {
+		if !s.ReadUint16(&o[i]) {
+			return false
+		}
+	}
+	return *o != Options{}
+}
+
+// firstOptionGroup begins a range of numbers that no Raft group has. A directory encodes its Options as the
+// first node's Rebuilt entries for that range, because clients of protocol 2 refuse any new field.
+const firstOptionGroup = protocolGroup - ident.SwarmID(len(Options{}))
+
+func isOption(r Rebuilt) bool { return r.Group >= firstOptionGroup && r.Group < protocolGroup }
+
+// withOptions returns a copy of n that carries o, and no options that the node announced itself.
+func (n Node) withOptions(o Options) *Node {
+	n.Rebuilt = slices.DeleteFunc(slices.Clone(n.Rebuilt), isOption)
+	at := slices.IndexFunc(n.Rebuilt, func(r Rebuilt) bool { return r.Group >= protocolGroup })
+	if at < 0 {
+		at = len(n.Rebuilt)
+	}
+	for i, value := range slices.Backward(o[:]) {
+		if value != 0 {
+			r := Rebuilt{Group: firstOptionGroup + ident.SwarmID(i), Times: value}
+			n.Rebuilt = slices.Insert(n.Rebuilt, at, r)
+		}
+	}
+	return &n
+}
+
+// takeOptions reverses withOptions.
+func (n *Node) takeOptions() (o Options) {
+	for _, r := range n.Rebuilt {
+		if isOption(r) {
+			o[r.Group-firstOptionGroup] = r.Times
+		}
+	}
+	if n.Rebuilt = slices.DeleteFunc(n.Rebuilt, isOption); len(n.Rebuilt) == 0 {
+		n.Rebuilt = nil
+	}
+	return o
+}

@@ -1,0 +1,31 @@
+package directory
+
+import (
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+func TestOptionsTravelInTheFormatOfProtocol2(t *testing.T) {
+	n := Node{Roles: RoleRelay, State: Alive, PeerAddr: "a:1",
+		Rebuilt: []Rebuilt{{Group: 1, Times: 2}, {Group: firstOptionGroup, Times: 1}}} // it tries to set one
+	n.ID = ident.NodeIDOf(n.Key[:])
+	n.Announce(3)
+	d := &Directory{Nodes: []Node{n}, Params: Params{StampDifficulty: 8}}
+	d.Params.Options[len(Options{})-1] = 7 // of a later release
+	if err := FindLimit("name-stamp-bits").Set(&d.Params, 0); err != nil {
+		t.Fatal(err)
+	}
+	body, err := d.Encode()
+	if err != nil || body[0] != FormatVersion {
+		t.Fatalf("encode: %v", err)
+	}
+	got, err := Decode(body)
+	if err != nil || got.Params != d.Params || !got.Params.Names() || got.Params.NameStampBits() != 0 ||
+		len(got.Nodes[0].Rebuilt) != 2 || got.Protocol() != 3 {
+		t.Errorf("got %+v, %v; want %+v", got, err, d.Params)
+	}
+	if p := (Params{StampDifficulty: 8}).Full(); p.Options != (Options{}) || p.NameStampBits() != 25 {
+		t.Errorf("defaults: got options %v and %d bits", p.Options, p.NameStampBits())
+	}
+}

@@ -1,0 +1,100 @@
+// Package username implements the spelling rules, keys and records of usernames.
+//
+// A username is a mailbox. Its keys are derived from the name with Argon2id, so that everybody who knows the
+// name can read its record and a node can only guess. The record is signed by the account that it names.
+//
+// The package is pure. The layouts are in docs/formats.md.
+package username
+
+import (
+	"crypto/hkdf"
+	"crypto/sha256"
+	"strings"
+	"unicode"
+
+	"golang.org/x/crypto/argon2"
+
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
+)
+
+// The length of a name, in characters.
+const (
+	MinLength = 3
+	MaxLength = 32
+)
+
+// Name is a valid username in lower case, without the leading @.
+type Name string
+
+// Parse validates a name as a user typed it. It ignores case, a leading @ and surrounding spaces. Errors:
+// Invalid.
+func Parse(typed string) (Name, error) {
+	const op, rule = "read username", "use 3 to 32 of the characters a-z, 0-9, _ and -"
+	s := strings.TrimPrefix(strings.TrimFunc(typed, isPadding), "@")
+	for _, r := range s {
+		switch {
+		case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', r == '_', r == '-':
+		case unicode.IsSpace(r):
+			return "", fault.New(fault.Invalid, op, "it contains a space; %s", rule)
+		case r > unicode.MaxASCII: // the code point exposes a look-alike
+			return "", fault.New(fault.Invalid, op, "it contains %q (%U); %s", r, r, rule)
+		default:
+			return "", fault.New(fault.Invalid, op, "it contains %q; %s", r, rule)
+		}
+	}
+	if len(s) < MinLength || len(s) > MaxLength {
+		return "", fault.New(fault.Invalid, op, "its length is %d; %s", len(s), rule)
+	}
+	return Name(strings.ToLower(s)), nil
+}
+
+// isPadding also covers the invisible marks that come along when a name is copied from a page or a chat.
+func isPadding(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
+
+// HasMark reports whether typed begins with the @ that marks a username.
+func HasMark(typed string) bool { return strings.HasPrefix(strings.TrimFunc(typed, isPadding), "@") }
+
+// Expanding "m" instead of contracting "rn" gives overlapping spellings such as "vw" and "wv" one skeleton.
+var confusables = strings.NewReplacer("m", "rn", "w", "vv", "0", "o", "1", "l", "_", "-")
+
+// Skeleton returns the text that all confusable spellings of n share. It has at most 64 bytes.
+func (n Name) Skeleton() string { return confusables.Replace(string(n)) }
+
+// Keys are the keys of a name in one cluster.
+type Keys struct {
+	private.Redacted
+	Mailbox ident.MailboxID
+	Claim   private.SigningKey // signs the genesis of the mailbox, and nothing else
+
+	skeleton string
+	record   private.Key
+}
+
+// The cost of testing one guess. Changing it moves every name to another mailbox.
+const (
+	argonPasses = 2
+	argonKiB    = 32 << 10
+)
+
+const (
+	labelSeed   = "starling/v1/name-seed\x00"
+	labelRecord = "starling/v1/name-record\x00"
+)
+
+// Keys derives the keys of n. It takes 32 MiB and some tens of milliseconds.
+func (n Name) Keys(cluster ident.ClusterID) *Keys {
+	k := &Keys{skeleton: n.Skeleton()}
+	seed := argon2.IDKey([]byte(k.skeleton), append([]byte(labelSeed), cluster[:]...), argonPasses, argonKiB,
+		1,
+		private.Size)
+	expand := func(use string) private.Key {
+		key, _ := hkdf.Expand(sha256.New, seed, use, private.Size) // fails only for a longer key
+		return private.KeyOf([private.Size]byte(key))
+	}
+	k.Claim, k.record = expand("claim").Signing(), expand("record")
+	k.Mailbox = envelope.NameMailbox(k.Claim.Public())
+	return k
+}
