@@ -6,8 +6,8 @@
 # `init` runs once: it makes keys and configurations into one volume per node and writes ./out/cluster.json for clients.
 # Nodes speak to each other on the network "peers" under the names peer-1 to peer-5, which exist on that network only:
 # disconnecting a node from it cuts it off from the others. Clients in containers join "clients" and use node-1 to
-# node-5; clients on this machine use the ports published on 127.0.0.1. Ports: 17700 to 17704 for clients, 17710 to 17714
-# for health, metrics and the status page.
+# node-5; clients on this machine use the ports published on 127.0.0.1. Ports: 17700 to 17704 for clients (UDP carries
+# calls), 17710 to 17714 for health, metrics and the status page.
 
 x-node: &node
   image: starling/swarmd:local
@@ -66,7 +66,7 @@ services:
   node-1:
     <<: *node
     volumes: ["node-1:/node"]
-    ports: ["127.0.0.1:17700:7700", "127.0.0.1:17710:7703"]
+    ports: ["127.0.0.1:17700:7700", "127.0.0.1:17700:7700/udp", "127.0.0.1:17710:7703"]
     networks:
       peers: {aliases: [peer-1]}
       clients: {}
@@ -74,7 +74,7 @@ services:
   node-2:
     <<: *node
     volumes: ["node-2:/node"]
-    ports: ["127.0.0.1:17701:7700", "127.0.0.1:17711:7703"]
+    ports: ["127.0.0.1:17701:7700", "127.0.0.1:17701:7700/udp", "127.0.0.1:17711:7703"]
     networks:
       peers: {aliases: [peer-2]}
       clients: {}
@@ -82,7 +82,7 @@ services:
   node-3:
     <<: *node
     volumes: ["node-3:/node"]
-    ports: ["127.0.0.1:17702:7700", "127.0.0.1:17712:7703"]
+    ports: ["127.0.0.1:17702:7700", "127.0.0.1:17702:7700/udp", "127.0.0.1:17712:7703"]
     networks:
       peers: {aliases: [peer-3]}
       clients: {}
@@ -90,7 +90,7 @@ services:
   node-4:
     <<: *node
     volumes: ["node-4:/node"]
-    ports: ["127.0.0.1:17703:7700", "127.0.0.1:17713:7703"]
+    ports: ["127.0.0.1:17703:7700", "127.0.0.1:17703:7700/udp", "127.0.0.1:17713:7703"]
     networks:
       peers: {aliases: [peer-4]}
       clients: {}
@@ -98,7 +98,7 @@ services:
   node-5:
     <<: *node
     volumes: ["node-5:/node"]
-    ports: ["127.0.0.1:17704:7700", "127.0.0.1:17714:7703"]
+    ports: ["127.0.0.1:17704:7700", "127.0.0.1:17704:7700/udp", "127.0.0.1:17714:7703"]
     networks:
       peers: {aliases: [peer-5]}
       clients: {}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -21,6 +22,8 @@ type Host struct {
 	ip   netip.Addr
 
 	up, down line // guarded by Network.mu
+
+	noPackets atomic.Bool
 
 	mu        sync.Mutex
 	listeners map[int]*listener
@@ -119,13 +122,16 @@ func (n *Network) find(addr string) (*Host, int, error) {
 	return h, port, nil
 }
 
-// DialContext connects to host:port, where host is a name or an IP. The network is "tcp". A dial takes a
+// DialContext connects to host:port, where host is a name or an IP, by "tcp" or "udp". A TCP dial takes a
 // round trip; while either direction is cut it waits for the end of the cut or of ctx. Errors: ECONNREFUSED
 // when nobody listens there, a *net.DNSError for an unknown host, and that of ctx.
 func (h *Host) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	to, port, err := h.net.find(addr)
 	if err != nil {
 		return nil, opError("dial", network, nil, nil, err)
+	}
+	if network == "udp" {
+		return h.dialPackets(to, port)
 	}
 	far := to.tcp(port)
 	forth, back := h.net.link(h, to), h.net.link(to, h)

@@ -75,7 +75,7 @@ func (c *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	}
 	l := c.host.net.link(c.host, host)
 	delay, lost := l.draw(len(b))
-	if cut, _ := l.isCut(); lost || cut {
+	if cut, _ := l.isCut(); lost || cut || c.host.noPackets.Load() || host.noPackets.Load() {
 		return len(b), nil
 	}
 	host.mu.Lock()
@@ -157,3 +157,32 @@ func (c *packetConn) SetReadDeadline(t time.Time) error {
 
 // SetWriteDeadline does nothing: sending a packet never waits.
 func (c *packetConn) SetWriteDeadline(time.Time) error { return nil }
+
+// connected is a port for packets that exchanges them with one address.
+type connected struct {
+	net.PacketConn
+	far *net.UDPAddr
+}
+
+func (h *Host) dialPackets(to *Host, port int) (net.Conn, error) {
+	c, err := h.ListenPacket("udp", ":0")
+	if err != nil {
+		return nil, err
+	}
+	return connected{c, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to.ip, uint16(port)))}, nil
+}
+
+func (c connected) RemoteAddr() net.Addr        { return c.far }
+func (c connected) Write(b []byte) (int, error) { return c.WriteTo(b, c.far) }
+
+func (c connected) Read(b []byte) (int, error) {
+	for {
+		n, from, err := c.ReadFrom(b)
+		if err != nil || from.(*net.UDPAddr).AddrPort() == c.far.AddrPort() {
+			return n, err
+		}
+	}
+}
+
+// BlockPackets makes a firewall drop all packets to and from the host, or stop doing so. Streams still pass.
+func (h *Host) BlockPackets(block bool) { h.noPackets.Store(block) }

@@ -29,6 +29,7 @@ type Config struct {
 	Replication     int           `koanf:"replication" doc:"replicas of a swarm, 1 to 7; 0 is 3"`
 	WALSegment      int           `koanf:"wal_segment" doc:"bytes of a Raft log segment, preallocated per swarm; 0 is 33554432"`
 	Limits          Limits        `koanf:"limits"`
+	Calls           Calls         `koanf:"calls"`
 	Log             Log           `koanf:"log"`
 	ShutdownGrace   time.Duration `koanf:"shutdown_grace" doc:"time to transfer leadership and flush after SIGTERM"`
 	TestFaults      bool          `koanf:"test_faults" doc:"enable the swarmd fault commands; for tests only"`
@@ -77,6 +78,7 @@ func Defaults() Config {
 		AdminSocket:  "admin.sock",
 		Log:          Log{Level: "info", Format: "text"},
 		Limits:       Limits{StampDifficulty: 8},
+		Calls:        defaultCalls(),
 
 		ShutdownGrace: 10 * time.Second,
 	}

@@ -41,6 +41,9 @@ var (
 	descProblems  = desc("problems", "problems that swarmd status lists")
 	descCircuits  = desc("circuits", "circuits through or ending at this node now")
 	descCreates   = desc("creates_total", "create packets by result", "result")
+	descCalls     = desc("call_participants", "participants of calls that this node relays now")
+	descCallBytes = desc("call_bytes_total", "bytes of calls accepted from clients")
+	descCallDrops = desc("call_rejected_total", "participants refused, and datagrams above the rate", "what")
 	descBuildInfo = desc("build_info", "version of this binary", "version", "go")
 )
 
@@ -59,7 +62,8 @@ func newMetrics(p *parts) *metrics {
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descReady, descVersion, descValid, descNodes, descHosted,
 		descLeader, descLeads,
-		descApplied, descLag, descDisk, descProblems, descCircuits, descCreates, descBuildInfo} {
+		descApplied, descLag, descDisk, descProblems, descCircuits, descCreates, descBuildInfo,
+		descCalls, descCallBytes, descCallDrops} {
 		ch <- d
 	}
 }
@@ -75,6 +79,14 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	for result, n := range map[string]uint64{"served": relay.Created, "refused": relay.Refused,
 		"failed": relay.Failed} {
 		ch <- prometheus.MustNewConstMetric(descCreates, prometheus.CounterValue, float64(n), result)
+	}
+	if m.parts.calls != nil {
+		calls := m.parts.calls.Stats()
+		gauge(descCalls, float64(calls.Allocations))
+		ch <- prometheus.MustNewConstMetric(descCallBytes, prometheus.CounterValue, float64(calls.Forwarded))
+		for what, n := range map[string]uint64{"participant": calls.Refused, "datagram": calls.Dropped} {
+			ch <- prometheus.MustNewConstMetric(descCallDrops, prometheus.CounterValue, float64(n), what)
+		}
 	}
 	v := cli.ReadVersion()
 	gauge(descBuildInfo, 1, v.Version, v.Go)

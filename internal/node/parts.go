@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster"
+	"github.com/starling-swarm/starling/internal/callrelay"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -24,6 +25,7 @@ type parts struct {
 	node    *Node
 	cluster *cluster.Node
 	router  *onionrouter.Router
+	calls   *callrelay.Relay // nil: off
 	peer    *rpc.PeerListener
 	client  *rpc.ClientListener
 	ops     net.Listener // nil: none
@@ -42,7 +44,10 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 	if p.cluster, err = cluster.New(n.clusterConfig(data, end, p.hung)); err != nil {
 		return nil, err
 	}
-	if p.router, err = onionrouter.New(n.routerConfig(p.cluster)); err != nil {
+	p.calls = n.newCallRelay(p.cluster)
+	routing := n.routerConfig(p.cluster)
+	routing.Storage = callTickets{p.calls, routing.Storage}
+	if p.router, err = onionrouter.New(routing); err != nil {
 		return nil, err
 	}
 	if err = p.cluster.PublishOnionKeys(end.ctx, p.router.OnionKeys()); err != nil {
@@ -61,7 +66,8 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 	if err != nil {
 		return nil, err
 	}
-	p.client = rpc.NewClientListener(client, rpc.ClientConfig{Identity: p.cluster.Identity(), Logger: n.log})
+	p.client = rpc.NewClientListener(client, rpc.ClientConfig{Identity: p.cluster.Identity(), Logger: n.log,
+		Call: p.takeCall()})
 	if n.cfg.Listen.Ops != "" {
 		if p.ops, err = n.listen("ops", n.cfg.Listen.Ops); err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
 )
@@ -85,6 +86,12 @@ func (c *Config) Validate() Problems {
 	between("limits.client_circuits", c.Limits.ClientCircuits, 0, 65_535)
 	between("limits.mailbox_quota", c.Limits.MailboxQuota, 0, min(1<<40, math.MaxInt))
 	between("limits.max_file", c.Limits.MaxFile, 0, min(1<<40, math.MaxInt))
+	between("calls.max", c.Calls.Max, 1, 100_000)
+	between("calls.per_address", c.Calls.PerAddress, 1, 100_000)
+	between("calls.kbits", c.Calls.Kbits, 150, 1_000_000)
+	if c.Calls.MaxDuration < time.Minute {
+		bad("calls.max_duration", "is %v, want 1m or more", c.Calls.MaxDuration)
+	}
 	if c.WALSegment != 0 {
 		between("wal_segment", c.WALSegment, 1<<20, 1<<30)
 	}

@@ -29,15 +29,22 @@ type ClientListener struct {
 type ClientConfig struct {
 	Identity *Identity
 	Logger   *slog.Logger // nil discards
+	// Call takes over a connection that was made with DialCall, and must not block. Nil: they are refused.
+	Call func(net.Conn)
 }
 
 // NewClientListener takes over l and starts nothing. Register services on Server before Serve.
 func NewClientListener(l net.Listener, cfg ClientConfig) *ClientListener {
+	protos := []string{protoGRPC}
+	if cfg.Call != nil {
+		protos = append(protos, protoCall)
+	}
 	creds := credentials.NewTLS(&tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{cfg.Identity.cert},
-		NextProtos:   []string{protoGRPC},
+		NextProtos:   protos,
 	})
+	creds = callDispatcher{creds, cfg.Call}
 	opts := append(serverOptions(clientGate(orDiscard(cfg.Logger))), grpc.Creds(creds),
 		grpc.MaxRecvMsgSize(maxFromClient),
 		grpc.MaxConcurrentStreams(maxClientStreams), grpc.ConnectionTimeout(handshakeTimeout))

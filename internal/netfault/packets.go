@@ -1,0 +1,33 @@
+package netfault
+
+import (
+	"context"
+	"net"
+	"time"
+)
+
+// DialPackets returns a connected UDP socket whose outgoing packets pass the switch. It keeps the slices that
+// it is given to write.
+func (s *Switch) DialPackets(ctx context.Context, addr string) (net.Conn, error) {
+	c, err := s.Under().DialContext(ctx, "udp", addr)
+	if err != nil || s == nil {
+		return c, err
+	}
+	return packets{c, s}, nil
+}
+
+type packets struct {
+	net.Conn
+	sw *Switch
+}
+
+func (p packets) Write(b []byte) (int, error) {
+	switch delay := p.sw.PacketDelay(); {
+	case p.sw.DropPacket():
+	case delay > 0:
+		time.AfterFunc(delay, func() { _, _ = p.Conn.Write(b) })
+	default:
+		return p.Conn.Write(b)
+	}
+	return len(b), nil
+}
