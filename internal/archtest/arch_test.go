@@ -77,12 +77,8 @@ var (
 	pure = []string{"internal/media",
 		"internal/account", "cluster/internal/statemachine", "cluster/internal/dirstate", "onionrouter/onion",
 		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",
-<<<<<<< HEAD
 		"internal/username",
-		"internal/plain", "internal/sealedfile",
-=======
 		"internal/plain", "internal/sealedfile", "internal/callwire",
->>>>>>> cf6e6a2 (node: relay the datagrams of calls)
 	}
 	clocks = []string{"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.Tick",
 		"time.Since", "time.Until"}
