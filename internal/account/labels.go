@@ -10,6 +10,8 @@ import (
 const (
 	labelRoot         = "starling/v1/root\x00"
 	labelVault        = "starling/v1/vault\x00"
+	labelAdmission    = "starling/v1/admission\x00"
+	labelLinkGuest    = "starling/v1/link-guest\x00"
 	labelMailboxBlind = "starling/v1/mailbox-blind\x00"
 	labelBlindNonce   = "starling/v1/blind-nonce\x00"
 
@@ -58,7 +60,7 @@ const (
 
 // labels lists the constants above for the test of their uniqueness.
 var labels = []string{
-	labelRoot, labelVault, labelMailboxBlind, labelBlindNonce,
+	labelRoot, labelVault, labelAdmission, labelLinkGuest, labelMailboxBlind, labelBlindNonce,
 	labelAsk, labelSx, labelAuth, labelChain, labelEpochSeed, labelNext, labelKem, labelAx, labelSync,
 	labelGenCert, labelEpochRecord, labelRecordWrap, labelGroup, labelGroupSlot, labelVaultWrap,
 	labelMessage, labelMessageExport, labelMessageAuth, labelMessageLink, labelLink, labelLinkCode,

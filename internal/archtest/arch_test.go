@@ -78,7 +78,7 @@ var (
 		"internal/account", "cluster/internal/statemachine", "cluster/internal/dirstate", "onionrouter/onion",
 		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",
 		"internal/username",
-		"internal/plain", "internal/sealedfile", "internal/callwire",
+		"internal/plain", "internal/sealedfile", "internal/callwire", "internal/admission",
 	}
 	clocks = []string{"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.Tick",
 		"time.Since", "time.Until"}

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 
 	"golang.org/x/crypto/cryptobyte"
 
@@ -216,6 +216,12 @@ func (f *ClusterFile) Link() Link {
 func (l Link) String() string {
 	var b cryptobyte.Builder
 	b.AddUint8(linkFormatVersion)
+	l.Append(&b)
+	return LinkText(linkPrefix, b.BytesOrPanic())
+}
+
+// Append writes l to b, without a version.
+func (l Link) Append(b *cryptobyte.Builder) {
 	b.AddBytes(l.ID[:])
 	b.AddBytes(l.AdminKey[:])
 	b.AddUint8(uint8(len(l.Bootstrap)))
@@ -223,12 +229,52 @@ func (l Link) String() string {
 		b.AddBytes(n.NodeID[:])
 		b.AddUint8(uint8(len(n.ClientAddrs)))
 		for _, a := range n.ClientAddrs {
-			addString8(&b, a)
+			addString8(b, a)
 		}
 	}
-	sum := sha256.Sum256(b.BytesOrPanic())
-	b.AddBytes(sum[:4]) // against a link that lost its end in a chat window
-	return linkPrefix + base64.RawURLEncoding.EncodeToString(b.BytesOrPanic())
+}
+
+// Read reads the output of Append.
+func (l *Link) Read(p *cryptobyte.String) bool {
+	var n uint8
+	if !p.CopyBytes(l.ID[:]) || !p.CopyBytes(l.AdminKey[:]) || !p.ReadUint8(&n) || n == 0 ||
+		n > linkBootstrap {
+		return false
+	}
+	for range n {
+		var node Bootstrap
+		if !p.CopyBytes(node.NodeID[:]) || !readStrings(p, &node.ClientAddrs, MaxClientAddrs, MaxAddr) ||
+			len(node.ClientAddrs) == 0 {
+			return false
+		}
+		l.Bootstrap = append(l.Bootstrap, node)
+	}
+	return true
+}
+
+// LinkText returns prefix and the base64url of body and a checksum, which detects a link that lost its end in
+// a chat window.
+func LinkText(prefix string, body []byte) string {
+	sum := sha256.Sum256(body)
+	return prefix + base64.RawURLEncoding.EncodeToString(slices.Concat(body, sum[:4]))
+}
+
+// LinkBody reverses LinkText, also for a link that was copied out of a text: see ident.Pasted. Errors:
+// Invalid.
+func LinkBody(op, prefix, s string) (cryptobyte.String, error) {
+	text, ok := ident.PastedLink(s, prefix)
+	if !ok || len(s) > 8192 {
+		return nil, fault.New(fault.Invalid, op, "does not begin with %s, or is too long", prefix)
+	}
+	raw, err := base64.RawURLEncoding.Strict().DecodeString(text)
+	if err != nil || len(raw) < 5 {
+		return nil, fault.New(fault.Invalid, op, "is not base64url, or is cut off")
+	}
+	body := raw[:len(raw)-4]
+	if sum := sha256.Sum256(body); !bytes.Equal(sum[:4], raw[len(body):]) {
+		return nil, fault.New(fault.Invalid, op, "is cut off or mistyped: its checksum does not match")
+	}
+	return body, nil
 }
 
 // IsLink reports whether s claims to be a link rather than a file name.
@@ -239,43 +285,43 @@ func IsLink(s string) bool {
 
 // ParseLink reads what String wrote, also as it is copied out of a text: see ident.Pasted. Errors: Invalid.
 func ParseLink(s string) (l Link, err error) {
-	bad := func(why string) (Link, error) {
-		return Link{}, fault.New(fault.Invalid, "parse cluster link", "%s", why)
-	}
-	text, ok := ident.PastedLink(s, linkPrefix)
-	if !ok || len(s) > 8192 {
-		return bad("does not begin with " + linkPrefix + ", or is too long")
-	}
-	raw, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if err != nil || len(raw) < 5 {
-		return bad("is not base64url, or is cut off")
-	}
-	body := raw[:len(raw)-4]
-	if sum := sha256.Sum256(body); binary.BigEndian.Uint32(sum[:]) != binary.BigEndian.Uint32(
-		raw[len(body):]) {
-		return bad("is cut off or mistyped: its checksum does not match")
-	}
-	p := cryptobyte.String(body)
-	var version, n uint8
-	if !p.ReadUint8(&version) || version != linkFormatVersion {
-		return bad("has an unknown version")
-	}
-	if !p.CopyBytes(l.ID[:]) || !p.CopyBytes(l.AdminKey[:]) || !p.ReadUint8(&n) || n == 0 ||
-		n > linkBootstrap {
-		return bad("is malformed")
-	}
-	for range n {
-		var node Bootstrap
-		if !p.CopyBytes(node.NodeID[:]) || !readStrings(&p, &node.ClientAddrs, MaxClientAddrs, MaxAddr) ||
-			len(node.ClientAddrs) == 0 {
-			return bad("is malformed")
-		}
-		l.Bootstrap = append(l.Bootstrap, node)
-	}
-	if !p.Empty() {
-		return bad("has bytes after its end")
+	const op = "parse cluster link"
+	p, err := LinkBody(op, linkPrefix, s)
+	var version uint8
+	switch {
+	case err != nil:
+		return Link{}, err
+	case !p.ReadUint8(&version) || version != linkFormatVersion:
+		return Link{}, fault.New(fault.Invalid, op, "has an unknown version")
+	case !l.Read(&p):
+		return Link{}, fault.New(fault.Invalid, op, "is malformed")
+	case !p.Empty():
+		return Link{}, fault.New(fault.Invalid, op, "has bytes after its end")
 	}
 	return l, nil
+}
+
+// Current returns f with the live nodes of d as its bootstrap nodes, beginning with first. The file of a
+// cluster that grows lists only the founder, which may be down or gone. Other files are returned unchanged.
+func (f *ClusterFile) Current(d *Directory, first ident.NodeID) *ClusterFile {
+	if d == nil || !d.Params.Grows() {
+		return f
+	}
+	out := *f
+	out.Bootstrap = nil
+	for i := range d.Nodes {
+		if n := &d.Nodes[i]; n.State == Alive && len(n.ClientAddrs) > 0 {
+			at := len(out.Bootstrap)
+			if n.ID == first {
+				at = 0
+			}
+			out.Bootstrap = slices.Insert(out.Bootstrap, at, Bootstrap{n.ID, n.ClientAddrs})
+		}
+	}
+	if out.Bootstrap = out.Bootstrap[:min(len(out.Bootstrap), MaxBootstrap)]; len(out.Bootstrap) == 0 {
+		return f
+	}
+	return &out
 }
 
 // Accept checks that f is the cluster file that the link names. Errors: Denied (it is another cluster's), and

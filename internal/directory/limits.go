@@ -105,6 +105,18 @@ var Limits = []Limit{
 		Cost: "about 5 s of one core; each extra bit doubles it", Default: DefaultNameStampBits,
 		Most: maxNameStampBits},
 		optionNameStampBits, func(p Params) uint64 { return uint64(p.NameStampBits()) }),
+	option(Limit{Name: "invite-only", What: "new users need an invitation: 1 for yes, 0 for no",
+		Cost: "anyone who has the cluster link can create accounts", Most: 1},
+		optionInviteOnly, func(p Params) uint64 { return p.value(optionInviteOnly, 0) }),
+	option(Limit{Name: "user-invites", What: "unused invitations that a user may have made",
+		Cost: "only the operator invites", Most: 1000},
+		optionUserInvites, func(p Params) uint64 { return uint64(p.UserInvites()) }),
+	option(Limit{Name: "grace-days", What: "days in which accounts from before invite-only may register",
+		Cost: "a modified client can register as one", Default: defaultGraceDays, Most: 365},
+		optionGraceDays, func(p Params) uint64 { return uint64(p.GraceDays()) }),
+	option(Limit{Name: "grow", What: "signers and paths follow the number of nodes: 1 for yes, 0 for no",
+		Cost: "clients need three relays", Most: 1},
+		optionGrows, func(p Params) uint64 { return p.value(optionGrows, 0) }),
 }
 
 // Of returns the limit's effective value in p.

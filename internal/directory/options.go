@@ -16,6 +16,10 @@ type Options [16]uint16
 const (
 	optionNames = iota
 	optionNameStampBits
+	optionGrows
+	optionInviteOnly
+	optionUserInvites
+	optionGraceDays
 )
 
 // DefaultNameStampBits makes a claim take about 5 s of one core.

@@ -1,0 +1,274 @@
+package admission
+
+import (
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Lifetimes.
+const (
+	DefaultLife = 7 * day   // of an invitation
+	MaxLife     = 365 * day // of the admin's invitation
+	MaxUserLife = 30 * day  // of a user's
+	GuestLife   = time.Hour // of a sponsorship
+
+	day = 24 * time.Hour
+	// slack is how far the clock of a change's author may be ahead.
+	slack = 15 * time.Minute
+	// keepExpired is how long an expired invitation stays, so that its holder learns why it fails.
+	keepExpired = 30 * day
+	// leaveWithin is how long a new user may return the invitation.
+	leaveWithin = time.Hour
+)
+
+// Shares of the roster, so that neither strangers nor one user can fill it.
+const (
+	maxUninvited       = MaxUsers / 2
+	maxUserInvitations = MaxInvitations * 3 / 4
+	invitationsPerUser = 128
+	guestsPerUser      = 4
+)
+
+// Apply returns the roster after c, or r itself if c changes nothing. c must come from OpenChange.
+//
+// Errors: Denied (the actor may not do this, or the invitation is not valid), Unauthenticated (the actor is
+// no user), NotFound, Invalid, Limited.
+func (r *Roster) Apply(c *Change, f *directory.ClusterFile, p directory.Params, now unixms.Time) (*Roster,
+	error) {
+	admin := c.Actor == Key(f.AdminKey)
+	if c.Cluster != f.ID {
+		return nil, fault.New(fault.Denied, "", "the request is for another cluster")
+	}
+	if !admin && (c.Verb == Withdraw || c.Verb == Revoke) {
+		return nil, fault.New(fault.Denied, "", "the request is not signed by the cluster's admin key")
+	}
+	next := *r
+	var changed bool
+	var err error
+	switch c.Verb {
+	case Invite:
+		changed, err = next.invite(c, admin, p, now)
+	case Withdraw:
+		changed, err = next.withdraw(c)
+	case Redeem:
+		changed, err = next.redeem(c, p, now)
+	case Register:
+		changed, err = next.register(c, p, now)
+	case Sponsor:
+		changed, err = next.sponsor(c, now)
+	case Revoke:
+		changed, err = next.revoke(c, now)
+	case Leave:
+		changed, err = next.leave(c, now)
+	default:
+		err = fault.New(fault.Invalid, "", "verb %d is unknown", c.Verb)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case !changed:
+		return r, nil
+	}
+	next.Serial++
+	return &next, nil
+}
+
+// Closed returns the roster of a cluster that has just begun to require invitations.
+func (r *Roster) Closed(p directory.Params, now unixms.Time) *Roster {
+	next := *r
+	next.Serial++
+	next.GraceUntil = now.Add(time.Duration(p.GraceDays()) * day)
+	return &next
+}
+
+// The methods below replace a slice before they change it, because earlier rosters share it.
+
+func (r *Roster) invite(c *Change, admin bool, p directory.Params, now unixms.Time) (bool, error) {
+	i := Invitation{Key: c.Subject, Label: c.Text, CreatedAt: now, Until: c.Time, Uses: c.Uses}
+	life := MaxLife
+	if !admin {
+		i.By, life = c.Actor, MaxUserLife
+	}
+	if at := r.invitation(i.Key); at >= 0 && r.Invitations[at].By == i.By {
+		return false, nil
+	} else if at >= 0 || i.Key == (Key{}) {
+		return false, fault.New(fault.Invalid, "", "the invitation's key is taken")
+	}
+	r.Invitations = slices.DeleteFunc(slices.Clone(r.Invitations),
+		func(i Invitation) bool { return now.Sub(i.Until) > keepExpired })
+	if !admin {
+		if err := r.mayInvite(&i, p, now); err != nil {
+			return false, err
+		}
+	}
+	switch {
+	case i.Uses == 0 || i.Until <= now || i.Until > now.Add(life+slack):
+		return false, fault.New(fault.Invalid, "", "want at least one use and an expiry within %d days: "+
+			"check this machine's clock", life/day)
+	case len(r.Invitations) >= MaxInvitations:
+		return false, fault.New(fault.Limited, "", "the cluster has %d invitations already", MaxInvitations)
+	}
+	r.Invitations = append(r.Invitations, i)
+	return true, nil
+}
+
+// mayInvite checks a user's invitation against the operator's allowance.
+func (r *Roster) mayInvite(i *Invitation, p directory.Params, now unixms.Time) error {
+	if err := r.checkUser(i.By); err != nil {
+		return err
+	}
+	own, ofUsers, open := 0, 0, 0
+	for _, o := range r.Invitations {
+		if o.By != (Key{}) {
+			ofUsers++
+		}
+		if o.By == i.By {
+			if own++; o.State(now) == "valid" {
+				open += int(o.Uses - o.Used)
+			}
+		}
+	}
+	switch allowed := p.UserInvites(); {
+	case allowed == 0:
+		return fault.New(fault.Denied, "", "only the operator of this cluster may invite")
+	case open+int(i.Uses) > allowed:
+		return fault.New(fault.Limited, "", "you may have %d unused invitations at a time, and have %d",
+			allowed, open)
+	case own >= invitationsPerUser || ofUsers >= maxUserInvitations:
+		return fault.New(fault.Limited, "", "too many recent invitations: ask the operator for one")
+	}
+	return nil
+}
+
+func (r *Roster) withdraw(c *Change) (bool, error) {
+	at := r.invitation(c.Subject)
+	if at < 0 {
+		return false, fault.New(fault.NotFound, "", "there is no invitation %s", c.Subject.ID())
+	}
+	was := r.Invitations[at].Withdrawn
+	r.Invitations = slices.Clone(r.Invitations)
+	r.Invitations[at].Withdrawn = true
+	return !was, nil
+}
+
+func (r *Roster) redeem(c *Change, p directory.Params, now unixms.Time) (bool, error) {
+	refuse := func(why string) (bool, error) { return false, fault.New(fault.Denied, "", "%s", why) }
+	if r.checkUser(c.Actor) == nil {
+		return false, nil
+	}
+	at := r.invitation(c.Subject)
+	if at < 0 {
+		return refuse("the cluster does not know this invitation")
+	}
+	i := r.Invitations[at]
+	if u, revoked := r.find(c.Actor); revoked && (i.By != Key{} || i.CreatedAt <= r.Users[u].RevokedAt) {
+		return refuse("your access was revoked, and only a new invitation from the operator restores it")
+	}
+	switch i.State(now) {
+	case "used":
+		return refuse("the invitation was already used")
+	case "revoked":
+		return refuse("the invitation was revoked")
+	case "expired":
+		return refuse("the invitation expired on " + i.Until.Time().UTC().Format("2006-01-02 at 15:04 UTC"))
+	}
+	if i.By != (Key{}) && p.UserInvites() == 0 {
+		return refuse("the operator no longer accepts invitations from users")
+	}
+	r.Invitations = slices.Clone(r.Invitations)
+	r.Invitations[at].Used++
+	return r.put(User{Key: c.Actor, Via: i.Key, InvitedBy: i.By, Label: i.Label, JoinedAt: now}, MaxUsers)
+}
+
+func (r *Roster) register(c *Change, p directory.Params, now unixms.Time) (bool, error) {
+	u := User{Key: c.Actor, JoinedAt: now}
+	if _, listed := r.find(u.Key); listed || p.InviteOnly() && now >= r.GraceUntil {
+		return false, r.checkUser(u.Key)
+	}
+	if p.InviteOnly() {
+		u.Label = "(registered in the grace period)"
+	}
+	return r.put(u, maxUninvited)
+}
+
+// put adds u unless the roster has most users, or replaces the user with its key.
+func (r *Roster) put(u User, most int) (bool, error) {
+	at, listed := r.find(u.Key)
+	if !listed && len(r.Users) >= most {
+		return false, fault.New(fault.Limited, "", "the cluster has %d users already", len(r.Users))
+	}
+	if r.Users = slices.Clone(r.Users); listed {
+		r.Users[at] = u
+	} else {
+		r.Users = slices.Insert(r.Users, at, u)
+	}
+	return true, nil
+}
+
+func (r *Roster) sponsor(c *Change, now unixms.Time) (bool, error) {
+	if err := r.checkUser(c.Actor); err != nil {
+		return false, err
+	}
+	if c.Time <= now || c.Time > now.Add(GuestLife+slack) {
+		return false, fault.New(fault.Invalid, "", "want an expiry within %v: check this machine's clock",
+			GuestLife)
+	}
+	r.guests = slices.DeleteFunc(slices.Clone(r.guests), func(g guest) bool { return g.until <= now })
+	own := 0
+	for _, g := range r.guests {
+		if g.of == c.Actor && g.key == c.Subject {
+			return false, nil
+		} else if g.of == c.Actor {
+			own++
+		}
+	}
+	if own >= guestsPerUser || len(r.guests) >= maxGuests {
+		return false, fault.New(fault.Limited, "", "%d devices were linked within an hour: try again later",
+			own)
+	}
+	r.guests = append(r.guests, guest{key: c.Subject, of: c.Actor, until: c.Time})
+	return true, nil
+}
+
+func (r *Roster) revoke(c *Change, now unixms.Time) (bool, error) {
+	at, listed := r.find(c.Subject)
+	if !listed || r.Users[at].JoinedAt != c.Time {
+		return false, fault.New(fault.NotFound, "", "there is no user %s", c.Subject.ID())
+	}
+	u := r.Users[at]
+	if u.RevokedAt != 0 {
+		return false, nil
+	}
+	u.RevokedAt, u.Reason = now, c.Text
+	r.Invitations = slices.Clone(r.Invitations)
+	for i := range r.Invitations {
+		if r.Invitations[i].By == u.Key {
+			r.Invitations[i].Withdrawn = true
+		}
+	}
+	return r.put(u, MaxUsers)
+}
+
+func (r *Roster) leave(c *Change, now unixms.Time) (bool, error) {
+	at, listed := r.find(c.Actor)
+	if !listed {
+		return false, nil
+	}
+	u := r.Users[at]
+	// Leaving must neither undo a revocation nor renew the allowance of invitations or devices.
+	if u.RevokedAt != 0 || now.Sub(u.JoinedAt) > leaveWithin ||
+		slices.ContainsFunc(r.Invitations, func(i Invitation) bool { return i.By == u.Key }) ||
+		slices.ContainsFunc(r.guests, func(g guest) bool { return g.of == u.Key }) {
+		return false, fault.New(fault.Denied, "", "the invitation can no longer be returned")
+	}
+	r.Users = slices.Delete(slices.Clone(r.Users), at, at+1)
+	if i := r.invitation(u.Via); i >= 0 {
+		r.Invitations = slices.Clone(r.Invitations)
+		r.Invitations[i].Used--
+	}
+	return true, nil
+}

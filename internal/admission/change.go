@@ -1,0 +1,149 @@
+// Package admission decides who may use a cluster that admits users by invitation only.
+//
+// A user is an admission key. It is derived from the recovery phrase, and nobody without the phrase or one of
+// the account's devices can link it to the account or its mailbox. A client proves the key to its guard with
+// a Pass. The guard looks it up in the Roster, which the directory's Raft group replicates and which changes
+// only by signed Changes. A Link carries the secret of an invitation.
+//
+// The package is pure. Layouts: docs/formats.md, "Users and invitations".
+package admission
+
+import (
+	"crypto/ed25519"
+	"encoding/hex"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+const (
+	formatVersion = 1
+	labelChange   = "starling/v1/admission-change\x00"
+	labelPass     = "starling/v1/admission-pass\x00"
+	maxTime       = 1 << 47
+)
+
+// MaxText is the size in bytes of the longest label or reason.
+const MaxText = 128
+
+// A Key is the Ed25519 public key of a user, an invitation or the cluster's admin.
+type Key [32]byte
+
+// ID returns the first digits of k, by which operators name it.
+func (k Key) ID() string { return hex.EncodeToString(k[:6]) }
+
+// Verb is the kind of a Change.
+type Verb uint8
+
+// The verbs.
+const (
+	Invite   Verb = 1 // the admin or a user creates the invitation Subject
+	Withdraw Verb = 2 // the admin ends the invitation Subject
+	Redeem   Verb = 3 // a new user presents the invitation Subject
+	Register Verb = 4 // a user enters without an invitation, while the cluster allows that
+	Sponsor  Verb = 5 // a user admits Subject, a device that is being linked, for a short time
+	Revoke   Verb = 6 // the admin excludes the user Subject
+	Leave    Verb = 7 // a new user whose account was not kept returns the invitation
+)
+
+// A Change is a request to change the roster of one cluster. Applying it twice has the effect of applying it
+// once, so it needs no serial.
+type Change struct {
+	Verb    Verb
+	Cluster ident.ClusterID
+	Actor   Key // set by Sign
+	Subject Key
+	// Time is the expiry for Invite and Sponsor. For Revoke it is the user's JoinedAt, so that the change
+	// cannot be replayed against a user who was invited again.
+	Time unixms.Time
+	Uses uint16 // of an invitation
+	Text string // an invitation's label, or the reason for Revoke
+}
+
+// Sign returns the encoding of c, signed by actor. For Redeem, use Link.Redeem.
+func (c Change) Sign(actor private.SigningKey) []byte {
+	c.Actor = actor.Public()
+	return signed(c.body(), actor)
+}
+
+func signed(body []byte, keys ...private.SigningKey) []byte {
+	message := append([]byte(labelChange), body...)
+	for _, k := range keys {
+		sig := k.Sign(message)
+		body = append(body, sig[:]...)
+	}
+	return body
+}
+
+func (c *Change) body() []byte {
+	var b cryptobyte.Builder
+	b.AddUint8(formatVersion)
+	b.AddUint8(uint8(c.Verb))
+	b.AddBytes(c.Cluster[:])
+	b.AddBytes(c.Actor[:])
+	b.AddBytes(c.Subject[:])
+	b.AddUint64(uint64(c.Time))
+	b.AddUint16(c.Uses)
+	b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(c.Text)) })
+	return b.BytesOrPanic()
+}
+
+// OpenChange decodes a change and verifies its signatures. Errors: Invalid, Unauthenticated.
+func OpenChange(p []byte) (*Change, error) {
+	const op = "read change of the roster"
+	in, c := cryptobyte.String(p), new(Change)
+	var version uint8
+	if !in.ReadUint8(&version) || version != formatVersion || !in.ReadUint8((*uint8)(&c.Verb)) ||
+		!in.CopyBytes(c.Cluster[:]) || !in.CopyBytes(c.Actor[:]) || !in.CopyBytes(c.Subject[:]) ||
+		!readTime(&in, &c.Time) || !in.ReadUint16(&c.Uses) || !readText(&in, &c.Text) {
+		return nil, fault.New(fault.Invalid, op, "is malformed")
+	}
+	signers := []Key{c.Actor}
+	if c.Verb == Redeem {
+		signers = append(signers, c.Subject)
+	}
+	if len(in) != len(signers)*ed25519.SignatureSize {
+		return nil, fault.New(fault.Invalid, op, "is malformed")
+	}
+	message := append([]byte(labelChange), p[:len(p)-len(in)]...)
+	for i, k := range signers {
+		if !ed25519.Verify(k[:], message, in[i*ed25519.SignatureSize:][:ed25519.SignatureSize]) {
+			return nil, fault.New(fault.Unauthenticated, op, "a signature is wrong")
+		}
+	}
+	return c, nil
+}
+
+func readTime(in *cryptobyte.String, t *unixms.Time) bool {
+	var n uint64
+	ok := in.ReadUint64(&n) && n <= maxTime
+	*t = unixms.Time(n)
+	return ok
+}
+
+func readText(in *cryptobyte.String, s *string) bool {
+	var b cryptobyte.String
+	ok := in.ReadUint16LengthPrefixed(&b) && len(b) <= MaxText
+	*s = string(b)
+	return ok
+}
+
+// Pass returns the proof of an admission key for one guard. It travels only inside TLS to that guard, which
+// cannot use it at any other node.
+func Pass(key private.SigningKey, guard ident.NodeID) []byte {
+	public, sig := key.Public(), key.Sign(append([]byte(labelPass), guard[:]...))
+	return append(public[:], sig[:]...)
+}
+
+// OpenPass returns the key that a pass proves to guard, and whether the pass is valid.
+func OpenPass(pass []byte, guard ident.NodeID) (k Key, ok bool) {
+	if len(pass) != len(k)+ed25519.SignatureSize {
+		return k, false
+	}
+	k = Key(pass[:len(k)])
+	return k, ed25519.Verify(k[:], append([]byte(labelPass), guard[:]...), pass[len(k):])
+}

@@ -1,0 +1,136 @@
+package admission
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"io"
+	"time"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+const (
+	linkPrefix = "starling:invite/"
+	labelToken = "starling/v1/admission-token\x00"
+	tokenBody  = 8 + 2 + 6 // expiry, uses, invitation
+	tokenSize  = tokenBody + 16
+)
+
+// A Link is an invitation as its holder has it: the way to the cluster, and the secret to enter it.
+type Link struct {
+	Cluster directory.Link
+	Secret  private.Key
+	// Inviter and Token are set in a user's link. No node sees them.
+	Inviter ident.AccountID
+	Token   []byte
+}
+
+// NewLink returns a link with a new secret, and the change that makes it valid once it is signed and applied.
+// Errors: Internal (rng failed).
+func NewLink(rng io.Reader, cluster directory.Link, label string, uses uint16, until unixms.Time) (*Link,
+	Change, error) {
+	secret, err := private.Draw(rng)
+	return &Link{Cluster: cluster, Secret: secret}, Change{Verb: Invite, Cluster: cluster.ID,
+		Subject: secret.Signing().Public(), Time: until, Uses: uses, Text: label}, err
+}
+
+// Redeem returns the signed change that admits user by this invitation.
+func (l *Link) Redeem(user private.SigningKey) []byte {
+	invitation := l.Secret.Signing()
+	c := Change{Verb: Redeem, Cluster: l.Cluster.ID, Actor: user.Public(), Subject: invitation.Public()}
+	return signed(c.body(), user, invitation)
+}
+
+// Text returns the link as people pass it on. It contains the secret.
+func (l *Link) Text() string {
+	var b cryptobyte.Builder
+	secret := l.Secret.Reveal()
+	b.AddUint8(formatVersion)
+	b.AddBytes(secret[:])
+	l.Cluster.Append(&b)
+	if l.Token != nil {
+		b.AddBytes(l.Inviter[:])
+		b.AddBytes(l.Token)
+	}
+	return directory.LinkText(linkPrefix, b.BytesOrPanic())
+}
+
+// IsLink reports whether s claims to be an invitation.
+func IsLink(s string) bool {
+	_, ok := ident.PastedLink(s, linkPrefix)
+	return ok
+}
+
+// ParseLink reads the output of Text, also as it is copied out of a message. Errors: Invalid.
+func ParseLink(s string) (*Link, error) {
+	const op = "read invitation"
+	in, err := directory.LinkBody(op, linkPrefix, s)
+	if err != nil {
+		return nil, err
+	}
+	l := new(Link)
+	var version uint8
+	var secret [private.Size]byte
+	if in.ReadUint8(&version) && version > formatVersion {
+		return nil, fault.Newer(op, int(version), formatVersion)
+	}
+	if version != formatVersion || !in.CopyBytes(secret[:]) || !l.Cluster.Read(&in) ||
+		!in.Empty() && (!in.CopyBytes(l.Inviter[:]) || !in.ReadBytes(&l.Token, tokenSize) || !in.Empty()) {
+		return nil, fault.New(fault.Invalid, op, "is malformed")
+	}
+	l.Secret = private.KeyOf(secret)
+	return l, nil
+}
+
+// Token returns what the holder of a user's invitation sends to that user to become a contact. Each of the
+// user's devices can verify it without having seen the invitation.
+func Token(user private.SigningKey, invite Change) []byte {
+	body := binary.BigEndian.AppendUint64(nil, uint64(invite.Time))
+	body = binary.BigEndian.AppendUint16(body, invite.Uses)
+	return authenticate(user, append(body, invite.Subject[:6]...))
+}
+
+// OpenToken returns the expiry and the number of uses of a token, and whether user made it.
+func OpenToken(user private.SigningKey, token []byte) (until unixms.Time, uses uint16, ok bool) {
+	if len(token) != tokenSize || !hmac.Equal(token, authenticate(user, token[:tokenBody])) {
+		return 0, 0, false
+	}
+	return unixms.Time(binary.BigEndian.Uint64(token)), binary.BigEndian.Uint16(token[8:]), true
+}
+
+func authenticate(user private.SigningKey, body []byte) []byte {
+	seed := user.Seed().Reveal()
+	mac := hmac.New(sha256.New, seed[:])
+	mac.Write([]byte(labelToken))
+	mac.Write(body)
+	return mac.Sum(body[:tokenBody:tokenBody])[:tokenSize]
+}
+
+// CheckInvitation validates what a person asks of a new invitation. Errors: Invalid.
+func CheckInvitation(label string, uses int, life, maxLife time.Duration) error {
+	const op = "create invitation"
+	switch {
+	case uses < 1 || uses > MaxUsers:
+		return fault.New(fault.Invalid, op, "%d uses, want 1 to %d", uses, MaxUsers)
+	case life <= 0 || life > maxLife:
+		return fault.New(fault.Invalid, op, "lifetime of %v, want more than 0 and at most %d days", life,
+			maxLife/day)
+	}
+	return CheckText(op, label)
+}
+
+// CheckText validates a label or a reason. Errors: Invalid.
+func CheckText(op, text string) error {
+	if len(text) > MaxText || plain.Line(text) != text {
+		return fault.New(fault.Invalid, op, "%.40q is not one line of at most %d bytes", text, MaxText)
+	}
+	return nil
+}

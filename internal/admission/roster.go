@@ -1,0 +1,208 @@
+package admission
+
+import (
+	"bytes"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Limits of a roster.
+const (
+	MaxUsers       = 20_000
+	MaxInvitations = 4_096
+	maxGuests      = 1_024
+	// MaxRoster is the size in bytes of the largest encoded roster.
+	MaxRoster = 8 << 20
+)
+
+// A Roster lists a cluster's users and invitations. It is never modified: Apply returns a new one. The zero
+// Roster is empty.
+type Roster struct {
+	Serial      uint64       // rises with every change
+	GraceUntil  unixms.Time  // until then, users from the time when the cluster was open may still register
+	Users       []User       // sorted by key
+	Invitations []Invitation // oldest first
+	guests      []guest
+}
+
+// A User is an admitted or revoked key.
+type User struct {
+	Key       Key
+	Via       Key // the invitation; zero: none was needed
+	InvitedBy Key // the user who made it; zero: the admin
+	Label     string
+	JoinedAt  unixms.Time
+	RevokedAt unixms.Time // 0: not revoked
+	Reason    string      // of the revocation
+}
+
+// An Invitation admits a number of users until it expires.
+type Invitation struct {
+	Key              Key
+	By               Key // a user; zero: the admin
+	Label            string
+	CreatedAt, Until unixms.Time
+	Uses, Used       uint16
+	Withdrawn        bool
+}
+
+// State returns "valid", "used", "revoked" or "expired".
+func (i *Invitation) State(now unixms.Time) string {
+	switch {
+	case i.Used >= i.Uses:
+		return "used"
+	case i.Withdrawn:
+		return "revoked"
+	case now >= i.Until:
+		return "expired"
+	}
+	return "valid"
+}
+
+// guest is a device that is being linked, and does not know its account's key yet.
+type guest struct {
+	key, of Key
+	until   unixms.Time
+}
+
+// Admitted returns the number of users who are not revoked.
+func (r *Roster) Admitted() (n int) {
+	for _, u := range r.Users {
+		if u.RevokedAt == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *Roster) find(k Key) (int, bool) {
+	return slices.BinarySearchFunc(r.Users, k, func(u User, k Key) int {
+		return bytes.Compare(u.Key[:],
+			k[:])
+	})
+}
+
+func (r *Roster) invitation(k Key) int {
+	return slices.IndexFunc(r.Invitations, func(i Invitation) bool { return i.Key == k })
+}
+
+// Check returns nil if k may use the cluster. Errors: Unauthenticated (k is unknown), Denied (it was revoked;
+// the text has the operator's reason).
+func (r *Roster) Check(k Key, now unixms.Time) error {
+	if _, listed := r.find(k); !listed {
+		if i := slices.IndexFunc(r.guests, func(g guest) bool {
+			return g.key == k &&
+				now < g.until
+		}); i >= 0 {
+			k = r.guests[i].of
+		}
+	}
+	return r.checkUser(k)
+}
+
+func (r *Roster) checkUser(k Key) error {
+	i, listed := r.find(k)
+	switch {
+	case !listed:
+		return ErrStranger()
+	case r.Users[i].RevokedAt == 0:
+		return nil
+	case r.Users[i].Reason == "":
+		return fault.New(fault.Denied, "", "the operator has revoked your access")
+	}
+	return fault.New(fault.Denied, "", "the operator has revoked your access: %s", r.Users[i].Reason)
+}
+
+// ErrStranger returns the error for a client that has no invitation. Errors: Unauthenticated.
+func ErrStranger() error {
+	return fault.New(fault.Unauthenticated, "", "it admits users by invitation only")
+}
+
+// Encode returns the only encoding of r.
+func (r *Roster) Encode() []byte {
+	var b cryptobyte.Builder
+	text := func(s string) {
+		b.AddUint16(uint16(len(s)))
+		b.AddBytes([]byte(s))
+	}
+	b.AddUint8(formatVersion)
+	b.AddUint64(r.Serial)
+	b.AddUint64(uint64(r.GraceUntil))
+	b.AddUint16(uint16(len(r.Users)))
+	for _, u := range r.Users {
+		b.AddBytes(slices.Concat(u.Key[:], u.Via[:], u.InvitedBy[:]))
+		b.AddUint64(uint64(u.JoinedAt))
+		b.AddUint64(uint64(u.RevokedAt))
+		text(u.Label)
+		text(u.Reason)
+	}
+	b.AddUint16(uint16(len(r.Invitations)))
+	for _, i := range r.Invitations {
+		b.AddBytes(slices.Concat(i.Key[:], i.By[:]))
+		b.AddUint64(uint64(i.CreatedAt))
+		b.AddUint64(uint64(i.Until))
+		b.AddUint16(i.Uses)
+		b.AddUint16(i.Used)
+		withdrawn := uint8(0)
+		if i.Withdrawn {
+			withdrawn = 1
+		}
+		b.AddUint8(withdrawn)
+		text(i.Label)
+	}
+	b.AddUint16(uint16(len(r.guests)))
+	for _, g := range r.guests {
+		b.AddBytes(slices.Concat(g.key[:], g.of[:]))
+		b.AddUint64(uint64(g.until))
+	}
+	return b.BytesOrPanic()
+}
+
+// DecodeRoster reads the output of Encode. Errors: Invalid.
+func DecodeRoster(p []byte) (*Roster, error) {
+	in, r := cryptobyte.String(p), new(Roster)
+	each := func(most uint16, read func() bool) bool {
+		var n uint16
+		ok := in.ReadUint16(&n) && n <= most
+		for ; ok && n > 0; n-- {
+			ok = read()
+		}
+		return ok
+	}
+	user := func() bool {
+		var u User
+		ok := in.CopyBytes(u.Key[:]) && in.CopyBytes(u.Via[:]) && in.CopyBytes(u.InvitedBy[:]) &&
+			readTime(&in, &u.JoinedAt) && readTime(&in, &u.RevokedAt) && readText(&in, &u.Label) &&
+			readText(&in, &u.Reason) &&
+			(len(r.Users) == 0 || bytes.Compare(r.Users[len(r.Users)-1].Key[:], u.Key[:]) < 0)
+		r.Users = append(r.Users, u)
+		return ok
+	}
+	invitation := func() bool {
+		var i Invitation
+		var withdrawn uint8
+		ok := in.CopyBytes(i.Key[:]) && in.CopyBytes(i.By[:]) && readTime(&in, &i.CreatedAt) &&
+			readTime(&in, &i.Until) && in.ReadUint16(&i.Uses) && in.ReadUint16(&i.Used) &&
+			in.ReadUint8(&withdrawn) && withdrawn <= 1 && readText(&in, &i.Label)
+		i.Withdrawn = withdrawn == 1
+		r.Invitations = append(r.Invitations, i)
+		return ok
+	}
+	device := func() bool {
+		var g guest
+		ok := in.CopyBytes(g.key[:]) && in.CopyBytes(g.of[:]) && readTime(&in, &g.until)
+		r.guests = append(r.guests, g)
+		return ok
+	}
+	var version uint8
+	if !in.ReadUint8(&version) || version != formatVersion || !in.ReadUint64(&r.Serial) ||
+		!readTime(&in, &r.GraceUntil) || !each(MaxUsers, user) || !each(MaxInvitations, invitation) ||
+		!each(maxGuests, device) || !in.Empty() {
+		return nil, fault.New(fault.Invalid, "decode roster", "is malformed")
+	}
+	return r, nil
+}
