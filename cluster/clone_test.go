@@ -18,6 +18,7 @@ func (c *testCluster) copyOf(t *testing.T, n *testNode) *testNode {
 	addr := clone.cfg.PeerAddr
 	clone.cfg = n.cfg
 	clone.cfg.PeerAddr, clone.cfg.GossipBind, clone.cfg.Faults = addr, clone.gossip, clone.faults
+	clone.cfg.ClientAddrs = []string{addr}
 	clone.cfg.Dir = filepath.Join(t.TempDir(), "clone")
 	copyDir(t, clone.cfg.Dir, n.cfg.Dir)
 	return clone

@@ -124,7 +124,8 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.dir = dirservice.New(dirservice.Config{Identity: cfg.Identity, ClusterFile: cfg.ClusterFile,
-		Secret: cfg.Secret, Ticket: cfg.Ticket, Entry: cfg.entry(), BootstrapExpect: cfg.BootstrapExpect,
+		RosterFile: filepath.Join(cfg.Dir, rosterFile),
+		Secret:     cfg.Secret, Ticket: cfg.Ticket, Entry: cfg.entry(), BootstrapExpect: cfg.BootstrapExpect,
 		Swarms: cfg.Swarms, Replication: cfg.Replication, Params: cfg.Params,
 		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Logger: cfg.Logger,
 		OnFatal: n.fail, CheckClone: n.checkMovedClone, CallContext: n.callContext,
@@ -225,6 +226,12 @@ func (n *Node) WaitReady(ctx context.Context) error {
 // Claim marks dir as a data directory without replicas. Call it before writing anything else to dir. Set ran
 // if the node has had replicas before; otherwise the node asks its peers. Errors: Internal.
 func Claim(dir string, ran bool) error { return supervisor.Claim(dir, ran) }
+
+// ClaimNew is Claim for the only node of a new cluster, which has no peers to ask. Errors: Internal.
+func ClaimNew(dir string) error {
+	_, err := supervisor.CreateMeta(dir)
+	return err
+}
 
 // now returns the cluster's time.
 func (n *Node) now() time.Time { return n.clock.Now() }

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
@@ -27,6 +28,7 @@ func (n *Node) RegisterPeer(s grpc.ServiceRegistrar) {
 	pb.RegisterDirectoriesServer(s, directoryServer{n: n})
 	pb.RegisterSwarmsServer(s, swarmServer{n: n})
 	pb.RegisterNodesServer(s, nodeServer{n: n})
+	pb.RegisterUpkeepServer(s, upkeepServer{n: n})
 	grpc_health_v1.RegisterHealthServer(s, n.health)
 }
 
@@ -34,6 +36,7 @@ func (n *Node) RegisterPeer(s grpc.ServiceRegistrar) {
 // listener serves.
 func (n *Node) RegisterClient(s grpc.ServiceRegistrar) {
 	pb.RegisterClientsServer(s, clientServer{n: n})
+	pb.RegisterEnrollmentsServer(s, enrollServer{n: n})
 	grpc_health_v1.RegisterHealthServer(s, n.health)
 }
 
@@ -77,7 +80,7 @@ func (s clientServer) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.
 }
 
 func (s clientServer) ClusterFile(context.Context, *pb.ClusterFileRequest) (*pb.ClusterFileResponse, error) {
-	b, err := s.n.cfg.ClusterFile.Encode()
+	b, err := s.n.ClusterFile().Encode()
 	return &pb.ClusterFileResponse{ClusterFile: b}, err
 }
 
@@ -88,6 +91,15 @@ func (s clientServer) Join(ctx context.Context, q *pb.JoinRequest) (*pb.JoinResp
 	}
 	b := secret.Reveal()
 	return &pb.JoinResponse{Secret: b[:]}, nil
+}
+
+type enrollServer struct {
+	pb.UnimplementedEnrollmentsServer
+	n *Node
+}
+
+func (s enrollServer) Enroll(ctx context.Context, q *pb.EnrollRequest) (*pb.EnrollResponse, error) {
+	return &pb.EnrollResponse{}, withDetail(s.n.Enroll(ctx, q.GetChange()))
 }
 
 type directoryServer struct {
@@ -149,6 +161,38 @@ func (s nodeServer) Status(ctx context.Context, q *pb.StatusRequest) (*pb.Status
 		return wire.StatusProto(status), nil
 	}
 	return wire.StatusProto(s.n.ownStatus()), nil
+}
+
+type upkeepServer struct {
+	pb.UnimplementedUpkeepServer
+	n *Node
+}
+
+func (s upkeepServer) Roster(_ context.Context, q *pb.RosterRequest) (*pb.RosterResponse, error) {
+	if r := s.n.dir.Roster(); r.Serial > q.GetNewerThan() {
+		return &pb.RosterResponse{Roster: r.Encode()}, nil
+	}
+	return &pb.RosterResponse{}, nil
+}
+
+func (s upkeepServer) Reach(ctx context.Context, q *pb.ReachRequest) (*pb.ReachResponse, error) {
+	addrs, err := wire.ReadReach(q)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.ReachResponse{Blocked: uint32(s.n.tryPorts(ctx, addrs))}, nil
+}
+
+// Backup sends a fresh snapshot to the node that the admin key has permitted.
+func (s upkeepServer) Backup(q *pb.BackupRequest, out grpc.ServerStreamingServer[pb.BackupResponse]) error {
+	from, _ := rpc.PeerOf(out.Context())
+	sum, r, err := s.n.leaderSnapshot(out.Context(), from, ident.SwarmID(q.GetSwarm()),
+		Permit{SignedAt: unixms.Time(q.GetSignedAtMs()), Signature: q.GetPermit()})
+	if err != nil {
+		return withDetail(err)
+	}
+	defer r.Close()
+	return withDetail(wire.SendBackup(out, sum, r))
 }
 
 type swarmServer struct {

@@ -112,7 +112,7 @@ func prepareCluster(t testing.TB, n, signers int, change func(i int, c *Config))
 			Identity: signingKeyOf(fmt.Sprint("node", i)), ClusterFile: c.file, Secret: private.KeyOf(
 				c.secret), BootstrapExpect: n,
 			Dir: filepath.Join(t.TempDir(), fmt.Sprint("node", i)), PeerAddr: tn.cfg.PeerAddr,
-			ClientAddrs: []string{"127.0.0.1:1"},
+			ClientAddrs: []string{tn.cfg.PeerAddr}, // no client connects, but Status tries the port
 			GossipBind:  gossips[i], Join: gossips, WALSegmentBytes: 1 << 20, Faults: tn.faults,
 			Logger: logger.With("n", i),
 		}

@@ -142,6 +142,7 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip, mux *consensu
 		return n.dir.Host(ctx, mux)
 	})
 	g.Go(func() error { return n.clock.Run(ctx) })
+	g.Go(func() error { return n.dir.KeepRoster(ctx) })
 	g.Go(func() error { return n.watchHealth(ctx) })
 	g.Go(func() error { return n.watchDisk(ctx) })
 	g.Go(func() error { return n.measureDisk(ctx) })

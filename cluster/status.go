@@ -27,6 +27,11 @@ type Status struct {
 	DiskBytes        uint64              // used by this node
 	Problems         []Problem
 	Params           directory.Params
+	Ports            []PortCheck
+	Blocked          int      // ports that Problems names as blocked
+	Caveats          []string // what the cluster is too small to provide
+	ShortestPath     int      // distinct relays that clients need
+	Users            int      // in the roster, and not revoked
 }
 
 // NodeStatus is one node in a Status.
@@ -41,6 +46,7 @@ type NodeStatus struct {
 	Operator    string
 	Reachable   bool   // it answered
 	DiskBytes   uint64 // 0 if unknown
+	FreeBytes   uint64 // on its disk; 0 if unknown
 	Version     uint64 // of its directory; 0 if unknown
 }
 
@@ -73,7 +79,7 @@ type Problem struct {
 }
 
 // Status polls the other nodes for at most two seconds and combines their answers. It polls lagging nodes
-// twice.
+// twice, and tries the nodes' ports.
 func (n *Node) Status(ctx context.Context) Status {
 	own := n.ownStatus()
 	s := Status{Node: n.id, Cluster: n.cfg.ClusterFile.Name, DirectoryVersion: own.DirectoryVersion,
@@ -82,6 +88,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	if d == nil {
 		s.Problems = append(s.Problems, Problem{What: "there is no signed directory yet: " +
 			n.Ready().Error(), Try: "swarmd status --watch"})
+		s.addPorts(n.checkEntry(ctx))
 		return s
 	}
 	s.ValidUntil, s.Params, s.Moving = d.ValidUntil.Time(), d.Params, d.Moving
@@ -89,6 +96,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	answers := n.peers.Ask(limited, dirview.ActiveNodes(d), wire.Peer.Status)
 	cancel()
 	answers[n.id] = own
+	s.Caveats, s.ShortestPath = d.Caveats(), d.ShortestPath()
+	s.addPorts(n.checkPorts(ctx, d, answers))
+	s.Users = n.dir.Roster().Admitted()
 	for i := range d.Nodes {
 		e := &d.Nodes[i]
 		ns := NodeStatus{
@@ -97,6 +107,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		}
 		if a := answers[e.ID]; a != nil {
 			ns.Name, ns.Reachable, ns.DiskBytes, ns.Version = a.Name, true, a.DiskBytes, a.DirectoryVersion
+			ns.FreeBytes = a.FreeBytes
 			for _, p := range a.Problems {
 				s.Problems = append(s.Problems, Problem{What: "node " + e.ID.Short() + ": " + p,
 					Try: "swarmd node show " + e.ID.Short()})
@@ -183,8 +194,9 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 	if n.disk.Hung() == nil {
 		s.Problems = append(s.Problems, resourceProblems(os.DirFS("/"))...)
 		s.Problems = append(s.Problems, n.sup.SalvageProblems()...)
-		s.DiskBytes = diskBytes(n.cfg.Dir)
+		s.DiskBytes, s.FreeBytes = diskBytes(n.cfg.Dir), n.disk.Room().Free
 	}
+	s.GossipAddr = n.cfg.GossipAdvertise
 	s.Problems = append(s.Problems, n.cloneProblems()...)
 	return s
 }

@@ -20,8 +20,9 @@ const (
 
 // entry says where a circuit's stream came in.
 type entry struct {
-	client bool   // on the client listener
-	conn   string // the client's connection, for the limits
+	client   bool        // on the client listener
+	conn     string      // the client's connection, for the limits
+	admitted func() bool // see Config.Admit; may be nil
 }
 
 // circuit is one circuit at this node. Two goroutines serve it: the handler of its stream, which owns
@@ -33,6 +34,8 @@ type circuit struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	hop    *onion.Hop
+
+	admitted func() bool // as in entry
 
 	back cellstream.Lock // the order of sealing is the order on the link
 
@@ -46,7 +49,8 @@ var errRefused = errors.New("refused")
 func (r *Router) serve(ctx context.Context, s cellstream.Stream, from entry) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	c := &circuit{r: r, prev: s, ctx: ctx, cancel: cancel, back: cellstream.NewLock()}
+	c := &circuit{r: r, prev: s, ctx: ctx, cancel: cancel, back: cellstream.NewLock(),
+		admitted: from.admitted}
 	if !r.begin(c) {
 		return
 	}

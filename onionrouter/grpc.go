@@ -18,11 +18,18 @@ var errEnded = status.Error(codes.Unavailable, "circuit ended")
 // RegisterClient serves guards' circuits on the client listener: only hop 1 is accepted there.
 func (r *Router) RegisterClient(s grpc.ServiceRegistrar) {
 	cellstream.Register(s, func(ctx context.Context, st cellstream.Stream) error {
-		conn := "unknown"
+		from := entry{client: true, conn: "unknown"}
 		if p, ok := peer.FromContext(ctx); ok {
-			conn = p.Addr.String()
+			from.conn = p.Addr.String()
 		}
-		r.serve(ctx, st, entry{client: true, conn: conn})
+		if r.cfg.Admit != nil {
+			var err error
+			if from.admitted, err = r.cfg.Admit(ctx, cellstream.Pass(ctx)); err != nil {
+				r.refused.Add(1)
+				return err
+			}
+		}
+		r.serve(ctx, st, from)
 		return errEnded
 	})
 }

@@ -62,6 +62,10 @@ type Config struct {
 	// DialLink, if not nil, opens a connection to another node's TakeLink.
 	DialLink func(ctx context.Context, node ident.NodeID) (net.Conn, error)
 
+	// Admit, if not nil, decides whether the client with a pass, which may be nil, gets a circuit. Its error
+	// is sent to the client. admitted must not block; Recheck ends the circuit once it returns false.
+	Admit func(ctx context.Context, pass []byte) (admitted func() bool, err error)
+
 	NoRelay bool // hops 1 to 3 are refused: the node is a storage end only
 
 	Now    func() time.Time // nil: time.Now; the time that buckets and periods are counted on
@@ -148,6 +152,7 @@ func (r *Router) Run(ctx context.Context) error {
 		case <-stalled.C: // the time may have leapt, too: a node's clock was wrong, and now is right
 			timer.Stop()
 			r.endStalled()
+			r.Recheck() // admission can also expire
 		case <-timer.C:
 		}
 		now = r.cfg.Now()
@@ -165,6 +170,17 @@ func (r *Router) stop() {
 	r.links.stop()
 	for c := range r.live {
 		c.cancel()
+	}
+}
+
+// Recheck ends the circuits of clients that are no longer admitted.
+func (r *Router) Recheck() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for c := range r.live {
+		if c.admitted != nil && !c.admitted() {
+			c.cancel()
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ package clustertest
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -98,6 +99,9 @@ func (m *Mailboxes) Elsewhere(ident.MailboxID, ...ident.NodeID) {}
 
 // Probe returns nil.
 func (m *Mailboxes) Probe(context.Context) error { return nil }
+
+// Enroll fails: there are no guards here, and no roster.
+func (m *Mailboxes) Enroll(context.Context, []byte) error { return errors.ErrUnsupported }
 
 // Do executes a request. One that waits for a sequence number is retried until ctx ends, and then fails with
 // Unavailable.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
 )
 
 // Frame sizes: a MSG cell, a create packet, a BULK cell.
@@ -140,4 +141,20 @@ func Register(r grpc.ServiceRegistrar, h Handler) {
 			Handler: func(_ any, ss grpc.ServerStream) error { return h(ss.Context(), &stream{rpc: ss}) },
 		}},
 	}, nil)
+}
+
+// passHeader is the metadata in which a client presents its admission pass to its guard.
+const passHeader = "starling-pass-bin"
+
+// WithPass returns a context with which Open presents a pass.
+func WithPass(ctx context.Context, pass []byte) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, passHeader, string(pass))
+}
+
+// Pass returns the pass in a Handler's context, or nil.
+func Pass(ctx context.Context) []byte {
+	if all := metadata.ValueFromIncomingContext(ctx, passHeader); len(all) == 1 {
+		return []byte(all[0])
+	}
+	return nil
 }

@@ -201,3 +201,9 @@ func FetchClusterFile(ctx context.Context, conn grpc.ClientConnInterface) (*dire
 	}
 	return directory.ParseClusterFile(resp.GetClusterFile())
 }
+
+// Enroll sends a signed change of the roster to a node's client listener. Errors: as FetchDirectory.
+func Enroll(ctx context.Context, conn grpc.ClientConnInterface, change []byte) error {
+	_, err := pb.NewEnrollmentsClient(conn).Enroll(ctx, &pb.EnrollRequest{Change: change})
+	return FromStatus("", err)
+}

@@ -23,6 +23,9 @@ const methodCircuit = "/starling.v1.Onion/Circuit"
 var peerMethods = map[string]Trust{
 	pb.Directories_Submit_FullMethodName:       Applicant,
 	pb.Directories_Watch_FullMethodName:        Applicant,
+	pb.Upkeep_Roster_FullMethodName:            Member,
+	pb.Upkeep_Backup_FullMethodName:            Member,
+	pb.Upkeep_Reach_FullMethodName:             Member,
 	pb.Swarms_Forward_FullMethodName:           Member,
 	pb.Swarms_Follow_FullMethodName:            Member,
 	pb.Swarms_Export_FullMethodName:            Member,
@@ -36,6 +39,7 @@ var peerMethods = map[string]Trust{
 var clientMethods = map[string]bool{
 	pb.Clients_Directory_FullMethodName:        true,
 	pb.Clients_ClusterFile_FullMethodName:      true,
+	pb.Enrollments_Enroll_FullMethodName:       true,
 	pb.Clients_Join_FullMethodName:             true,
 	methodCircuit:                              true,
 	grpc_health_v1.Health_Check_FullMethodName: true,

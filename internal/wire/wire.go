@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -253,6 +254,8 @@ type NodeStatus struct {
 	Problems         []string
 	Instance         uint64   // identifies this run of the node; 0 before protocol 3
 	CallerReceipts   [][]byte // the caller's own receipts, each of ReceiptSize bytes
+	GossipAddr       string   // empty before protocol 3
+	FreeBytes        uint64   // of its disk; 0: unknown
 }
 
 // GroupStatus is a node's view of one group that it hosts.
@@ -308,7 +311,8 @@ func readSnapshot(p *pb.SnapshotStatus) (*SnapshotStatus, error) {
 // StatusProto returns the message of s.
 func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	p := &pb.StatusResponse{Name: s.Name, DirectoryVersion: s.DirectoryVersion, DiskBytes: s.DiskBytes,
-		NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts}
+		NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts,
+		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes}
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
 			Last: g.Last, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
@@ -330,12 +334,14 @@ func StatusProto(s *NodeStatus) *pb.StatusResponse {
 
 // ReadStatus checks and reads a message. Errors: Invalid.
 func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
-	if len(p.GetGroups()) > maxGroups || len(p.GetProblems()) > maxProblems || len(p.GetName()) > MaxNodeName {
+	if len(p.GetGroups()) > maxGroups || len(p.GetProblems()) > maxProblems ||
+		len(p.GetName()) > MaxNodeName ||
+		len(p.GetGossipAddr()) > directory.MaxAddr {
 		return nil, bad("status has too many groups or problems, or a long name")
 	}
 	s := &NodeStatus{Name: p.GetName(), DirectoryVersion: p.GetDirectoryVersion(), DiskBytes: p.GetDiskBytes(),
 		Now: time.UnixMilli(p.GetNowMs()), Problems: p.GetProblems(), Instance: p.GetInstance(),
-		CallerReceipts: p.GetCallerReceipts()}
+		CallerReceipts: p.GetCallerReceipts(), GossipAddr: p.GetGossipAddr(), FreeBytes: p.GetFreeBytes()}
 	if slices.ContainsFunc(s.CallerReceipts, func(r []byte) bool { return len(r) != ReceiptSize }) {
 		return nil, bad("status has a malformed receipt")
 	}

@@ -20,8 +20,8 @@ import (
 // Rules is a set of path rules.
 type Rules uint16
 
-// The rules that may be relaxed, in this order. Two are not here because they hold always: guard, middle and
-// exit are three nodes, and the guard is not the storage node.
+// The rules that may be relaxed, in this order. The last two are relaxed only as far as
+// directory.Directory.ShortestPath allows.
 const (
 	SharedPrefix    Rules = 1 << iota // two nodes in one /16 (IPv4) or /32 (IPv6)
 	SharedOperator                    // two nodes of one operator
@@ -31,6 +31,8 @@ const (
 	GuardInSwarm                      // the guard is one
 	GuardInOwnSwarm                   // the guard is a replica of the account's own swarm
 	StorageOnPath                     // the storage node is the middle or the exit
+	TwoRelays                         // guard, middle and exit are two nodes
+	GuardIsStorage                    // the guard is the storage node
 	ruleEnd
 )
 
@@ -43,6 +45,8 @@ var ruleWords = map[Rules]string{
 	GuardInSwarm:    "the guard also stores mailboxes like the destination",
 	GuardInOwnSwarm: "the guard also stores this account's mailbox",
 	StorageOnPath:   "the node that stores the destination is also a hop of the path",
+	TwoRelays:       "the path has fewer than three relays",
+	GuardIsStorage:  "one node sees both this device's address and the destination",
 }
 
 // Words describes each broken rule for users.
@@ -109,6 +113,10 @@ func Choose(r Random, q Query) (Path, error) {
 			return p, nil
 		}
 		if level == len(relaxable) {
+			if p, ok := c.short(); ok {
+				p.Broken = c.broken(p)
+				return p, nil
+			}
 			return Path{}, fault.New(fault.Unavailable, "choose path",
 				"%d relays and %d storage nodes besides the guard leave no path",
 				len(c.relays), len(c.storage))
@@ -208,6 +216,21 @@ func (c *chooser) find(allowed Rules) (Path, bool) {
 	return Path{}, false
 }
 
+// short returns a path that passes a node more than once, if the directory allows one. A node hands a circuit
+// to itself inside its process, so the format is that of any other path.
+func (c *chooser) short() (Path, bool) {
+	g, least := c.q.Guard, c.q.Directory.ShortestPath()
+	for _, s := range c.storage {
+		if id := s.node.ID; least <= 2 && s.node.Roles&directory.RoleRelay != 0 {
+			return Path{Guard: g, Middle: id, Exit: id, Storage: id}, true
+		}
+	}
+	if least <= 1 && c.guard.inSwarm && (c.q.Storage.IsZero() || c.q.Storage == g) {
+		return Path{Guard: g, Middle: g, Exit: g, Storage: g}, true
+	}
+	return Path{}, false
+}
+
 func (c *chooser) hopAndStorage(allowed Rules, hop, storage candidate) bool {
 	if hop.node.ID == storage.node.ID {
 		return allowed&StorageOnPath != 0
@@ -255,6 +278,12 @@ func (c *chooser) broken(p Path) (r Rules) {
 	}
 	if p.Storage == p.Middle || p.Storage == p.Exit {
 		r |= StorageOnPath
+	}
+	if p.Middle == p.Exit {
+		r |= TwoRelays
+	}
+	if p.Storage == p.Guard {
+		r |= GuardIsStorage
 	}
 	return r
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -214,6 +215,23 @@ func (g *Group) replaceSnapshot() {
 
 // Snapshot returns the Sum of the newest snapshot. It is zero if there is none or it has not been read yet.
 func (g *Group) Snapshot() Sum { return g.snaps.newest() }
+
+// OpenSnapshot returns the Sum and the state of the newest snapshot. The state stays readable after a newer
+// snapshot has replaced it. Errors: Unavailable (there is none, or it has just been replaced), Corrupt.
+func (g *Group) OpenSnapshot() (Sum, io.ReadCloser, error) {
+	sum := g.snaps.newest()
+	metas, err := g.snaps.List()
+	if err != nil {
+		return sum, nil, err
+	}
+	for _, m := range metas {
+		if m.Index == sum.Index && m.Term == sum.Term {
+			_, r, err := g.snaps.Open(m.ID)
+			return sum, r, err
+		}
+	}
+	return sum, nil, fault.New(fault.Unavailable, g.op("read snapshot of"), "there is none")
+}
 
 // Confirm returns the Sum that a majority has for a snapshot, or nil if any snapshot is acceptable. others
 // has an element for each replica that answered. A nil element stands for an earlier release, which has no

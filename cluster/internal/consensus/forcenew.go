@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"io"
 	"math"
 	"os"
 	"path/filepath"
@@ -29,6 +30,17 @@ func ForceNewGroup(cfg Config) error {
 		return fault.Wrap(fault.KindOf(err), g.op("found anew"), err)
 	}
 	return nil
+}
+
+// RestoreGroup creates a replica in cfg.Dir from the state that OpenSnapshot returned, as the only member of
+// its group. Errors: Corrupt, and those of ForceNewGroup.
+func RestoreGroup(cfg Config, state io.Reader) error {
+	a := &adapter{fsm: cfg.FSM, restored: func(uint64, uint64) error { return nil }}
+	if err := a.Restore(io.NopCloser(state)); err != nil {
+		return err
+	}
+	cfg.Mux = new(Mux) // nothing is sent
+	return ForceNewGroup(cfg)
 }
 
 // ReplayLog brings cfg.FSM up to date with the closed replica in cfg.Dir, and returns the commands of all

@@ -182,9 +182,10 @@ func (svc *Service) AppointSigners(ctx context.Context, set *directory.SignerSet
 // recovery proposes the initial state of a recovered directory group.
 func (g *Replica) recovery(ctx context.Context) error {
 	_, signed := g.svc.view.Current()
-	parts, err := dirstate.Recovery(unixms.Of(g.svc.now()), signed, func(key [32]byte) [32]byte {
-		return Proof(g.svc.cfg.Secret, g.svc.cfg.ClusterFile.ID, key)
-	})
+	parts, err := dirstate.Recovery(unixms.Of(g.svc.now()), signed, g.svc.Roster(),
+		func(key [32]byte) [32]byte {
+			return Proof(g.svc.cfg.Secret, g.svc.cfg.ClusterFile.ID, key)
+		})
 	if err != nil {
 		return err
 	}

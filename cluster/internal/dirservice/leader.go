@@ -57,6 +57,8 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 			return
 		}
 	}
+	g.current.Store(true)
+	defer g.current.Store(false)
 	for lost := uint64(0); ctx.Err() == nil; {
 		var issued unixms.Time
 		seen := g.svc.view.Version() // read before the state, which is never older than the published version

@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
@@ -25,7 +26,8 @@ type Replica struct {
 	foundingSet uint32 // the signer set that created the group
 	fsm         *dirFSM
 	group       *consensus.Group
-	damage      chan error // receives errors from the replica's own files
+	damage      chan error  // receives errors from the replica's own files
+	current     atomic.Bool // it leads, and has applied everything from before its term
 }
 
 // openDirectory opens this node's replica of the directory. In a new cluster it bootstraps the group.
@@ -109,11 +111,14 @@ func (g *Replica) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// publish passes each version that has enough signatures to the node's view.
+// publish passes each version that has enough signatures, and each roster, to the node's view.
 func (g *Replica) publish(ctx context.Context) {
 	for ctx.Err() == nil {
 		var signed *directory.Signed
-		changed := g.fsm.with(func(s *dirstate.State) { signed = s.Signed() })
+		changed := g.fsm.with(func(s *dirstate.State) {
+			signed = s.Signed()
+			g.svc.adoptRoster(s.Roster())
+		})
 		if signed != nil {
 			if err := g.svc.view.Adopt(signed); err != nil {
 				g.svc.cfg.Logger.Error("cannot store the directory", "err", err)

@@ -30,6 +30,7 @@ type Config struct {
 	ClusterFile *directory.ClusterFile
 	Secret      private.Key    // of the cluster
 	Ticket      private.Key    // of a join token; may be zero
+	RosterFile  string         // where the roster is stored
 	Entry       directory.Node // the node's entry, without onion keys and rebuilt replicas
 
 	// These describe a new cluster.
@@ -66,6 +67,7 @@ type Service struct {
 
 	detector     failureDetector
 	registration registration
+	roster       rosterView
 	lastSigner   atomic.Int64            // index of the signer that accepted the last command
 	replica      atomic.Pointer[Replica] // nil unless the node has an open replica
 
@@ -75,8 +77,10 @@ type Service struct {
 
 // New returns a Service and starts nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, id: cfg.Entry.ID, view: cfg.View, peers: cfg.Peers, clock: cfg.Clock,
+	svc := &Service{cfg: cfg, id: cfg.Entry.ID, view: cfg.View, peers: cfg.Peers, clock: cfg.Clock,
 		disk: cfg.Disk, sup: cfg.Supervisor, registration: registration{want: 1}}
+	svc.loadRoster()
+	return svc
 }
 
 // Replica returns the node's replica of the directory, or nil if none is open.

@@ -93,6 +93,8 @@ func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64,
 			return 0, err
 		}
 		c.Now = unixms.Of(svc.now())
+	case *dirstate.Enroll:
+		return g.enroll(ctx, c)
 	case *dirstate.Operate:
 		c.Now = unixms.Of(svc.now())
 	}
@@ -114,7 +116,7 @@ func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error 
 		}
 		return nil
 	case *dirstate.Sign, *dirstate.Appoint, *dirstate.Operate, *dirstate.Report, *dirstate.Absent,
-		*dirstate.SlotReport:
+		*dirstate.SlotReport, *dirstate.Enroll:
 		return nil
 	}
 	return fault.New(fault.Denied, "submit directory command", "only the leader may propose a %T", c)

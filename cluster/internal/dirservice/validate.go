@@ -75,8 +75,7 @@ func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
 		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
 			return fault.New(fault.Denied, "found cluster", "it exists already")
 		} else if ok && *f != *g.BootstrapCommand(f.Now) {
-			if err := g.svc.sup.CommittedElsewhere(ident.DirectoryGroup, g.svc.view.SignerNodes(),
-				o); err != nil {
+			if err := g.confirmEntry(o); err != nil {
 				return fault.New(fault.Unavailable, "found cluster",
 					"the leader's configuration differs from this node's: %v", err)
 			}

@@ -35,12 +35,13 @@ const (
 	kindAbsent   commandKind = 8
 	kindSlots    commandKind = 9
 	kindThaw     commandKind = 10
+	kindEnroll   commandKind = 11 // roster.go
 	kindAppoint  commandKind = 64 // signers.go
 	kindRecover  commandKind = 65 // recover.go
 )
 
-// Command is one of Found, Register, Sign, Reissue, Operate, Report, Absent, SlotReport, Thaw, Appoint and
-// Recover.
+// Command is one of Found, Register, Sign, Reissue, Operate, Report, Absent, SlotReport, Thaw, Enroll,
+// Appoint and Recover.
 type Command interface {
 	kind() commandKind
 	body(b *cryptobyte.Builder)
@@ -89,6 +90,9 @@ func (c *Found) body(b *cryptobyte.Builder) {
 	b.AddUint16(c.Swarms)
 	b.AddUint8(c.Replication)
 	c.Params.Append(b)
+	if c.Params.Options != (directory.Options{}) {
+		c.Params.Options.Append(b)
+	}
 }
 
 func (c *Register) body(b *cryptobyte.Builder) {
@@ -124,6 +128,8 @@ func MadeAt(c Command) unixms.Time {
 		return c.Now
 	case *Operate:
 		return c.Now
+	case *Enroll:
+		return c.Now
 	}
 	return 0
 }
@@ -156,7 +162,7 @@ func Decode(p []byte) (Command, error) {
 	case kindFound:
 		f := new(Found)
 		ok = readTime(&s, &f.Now) && s.ReadUint16(&f.Expect) && s.ReadUint16(&f.Swarms) &&
-			s.ReadUint8(&f.Replication) && f.Params.Read(&s)
+			s.ReadUint8(&f.Replication) && f.Params.Read(&s) && (s.Empty() || f.Params.Options.Read(&s))
 		c = f
 	case kindRegister:
 		r := new(Register)
@@ -191,6 +197,10 @@ func Decode(p []byte) (Command, error) {
 		r := new(SlotReport)
 		ok = r.read(&s)
 		c = r
+	case kindEnroll:
+		e := new(Enroll)
+		ok = readTime(&s, &e.Now) && s.ReadBytes(&e.Change, len(s))
+		c = e
 	case kindThaw:
 		t := new(Thaw)
 		ok = s.ReadUint64(&t.Number)

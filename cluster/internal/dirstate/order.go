@@ -183,6 +183,9 @@ func (s *State) operate(c *Operate) Result {
 			err = s.require("this setting", 3)
 		}
 		if err == nil {
+			if o.Params.InviteOnly() && !s.params.InviteOnly() {
+				s.roster = s.Roster().Closed(o.Params, c.Now)
+			}
 			s.params = o.Params
 			s.applyOrder(o, c)
 			return s.commit(c.Now)

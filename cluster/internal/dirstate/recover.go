@@ -3,6 +3,7 @@ package dirstate
 import (
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -12,7 +13,7 @@ import (
 const recoverPart = 24 << 10
 
 // maxRecovery is the size in bytes of the largest Recovery.
-const maxRecovery = directory.MaxSize + 1<<20
+const maxRecovery = directory.MaxSize + admission.MaxRoster + 1<<20
 
 // Recover is one of the first commands of a recovered directory group. Together they carry the newest signed
 // directory, from which the group continues.
@@ -43,9 +44,9 @@ func (c *Recover) read(s *cryptobyte.String) bool {
 
 // Recovery returns the commands that start a new directory group from a signed directory. Either its newest
 // signer set must order the recovery, or it must have format 1. proof returns each node's proof of the
-// cluster secret. Errors: Invalid.
-func Recovery(now unixms.Time, signed *directory.Signed, proof func(key [32]byte) [32]byte) ([]Command,
-	error) {
+// cluster secret. roster may be nil. Errors: Invalid.
+func Recovery(now unixms.Time, signed *directory.Signed, roster *admission.Roster,
+	proof func(key [32]byte) [32]byte) ([]Command, error) {
 	d, err := signed.Decode()
 	if err != nil {
 		return nil, err
@@ -55,6 +56,9 @@ func Recovery(now unixms.Time, signed *directory.Signed, proof func(key [32]byte
 	for i := range d.Nodes {
 		p := proof(d.Nodes[i].Key)
 		b.AddBytes(p[:])
+	}
+	if roster != nil && roster.Serial > 0 {
+		b.AddBytes(roster.Encode())
 	}
 	all := b.BytesOrPanic()
 	var out []Command
@@ -109,7 +113,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 	case set.Group == 0 || set.Group != set.Number ||
 		d.Version >= uint64(set.Number)*directory.VersionsPerSet:
 		return fault.New(fault.Denied, op, "the admin key did not sign the recovery by set %d", set.Number)
-	case len(d.Swarms) == 0 || len(in) != 32*len(d.Nodes):
+	case len(d.Swarms) == 0 || len(in) < 32*len(d.Nodes) || !s.readRoster(in[32*len(d.Nodes):]):
 		return fault.New(fault.Invalid, op, "has no swarms, or lacks the proof of a node")
 	}
 	s.founded, s.expect, s.wantSwarms, s.params = true, uint16(len(d.Nodes)), uint16(len(d.Swarms)), d.Params
@@ -117,6 +121,12 @@ func (s *State) adoptDirectory(recovery []byte) error {
 	s.lastSwarm = d.Newest() // slots that were on their way stay where they are
 	for i := range d.Swarms {
 		s.replication = max(s.replication, uint8(len(d.Swarms[i].Replicas)))
+	}
+	if d.Params.Grows() {
+		s.replication = max(s.replication, grownReplicas)
+	}
+	if s.roster != nil { // other nodes may have had a later one
+		s.roster.Serial = max(s.roster.Serial, uint64(set.Number)*directory.VersionsPerSet)
 	}
 	for i := range d.Nodes {
 		// What the node said of itself until then is in the directory.

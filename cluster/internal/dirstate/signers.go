@@ -167,10 +167,41 @@ func (s *State) WantedSigners() []directory.HexKey {
 	if next := s.replacementSigner(wanted); len(wanted) > 0 && len(wanted)%2 == 0 && next != nil {
 		wanted = append(wanted, next.Key)
 	}
+	wanted = s.grownSigners(wanted)
 	if len(wanted) == 0 || slices.Equal(wanted, now.Signers) {
 		return nil
 	}
 	return wanted
+}
+
+// The size that a cluster which began with one node grows to.
+const (
+	grownReplicas = 3
+	grownSigners  = 5
+)
+
+// grownSigners adds two signers if the cluster grows and has them. A node qualifies once it has become a
+// replica, which proves that it and the others reach each other: new signers that do not would stop the
+// directory.
+func (s *State) grownSigners(signers []directory.HexKey) []directory.HexKey {
+	if !s.params.Grows() || len(signers) == 0 || len(signers)+2 > grownSigners {
+		return signers
+	}
+	more := slices.Clone(signers)
+	for i := range s.nodes {
+		n := &s.nodes[i].node
+		hosts := slices.ContainsFunc(s.swarms, func(w directory.Swarm) bool {
+			return slices.Contains(w.Replicas, n.ID)
+		})
+		if _, down := s.missing(n.ID); hosts && !down && n.State == directory.Alive &&
+			!slices.Contains(more, n.Key) {
+			more = append(more, n.Key)
+		}
+	}
+	if len(more) < len(signers)+2 {
+		return signers
+	}
+	return more[:len(signers)+2]
 }
 
 // replacementSigner returns the highest-ranked live node that is not a signer, or nil.

@@ -149,7 +149,7 @@ func TestRecoveryGoesOnFromTheSignedDirectory(t *testing.T) {
 	proof := func(key [32]byte) [32]byte { return [32]byte{key[0]} }
 	recovered := func(signed *directory.Signed) (*State, *fault.Error) {
 		t.Helper()
-		parts, err := Recovery(begin+9, signed, proof)
+		parts, err := Recovery(begin+9, signed, nil, proof)
 		if err != nil || len(parts) < 2 {
 			t.Fatalf("got %d parts, %v; want several", len(parts), err)
 		}

@@ -71,6 +71,9 @@ func (s *State) Snapshot() []byte {
 			b.AddBytes(s.signed.Encode())
 		}
 	})
+	if s.roster != nil { // only with protocol 3
+		b.AddBytes(s.roster.Encode())
+	}
 	return b.BytesOrPanic()
 }
 
@@ -129,7 +132,8 @@ func (s *State) Restore(p []byte) error {
 	if len(n.swarms) > 0 {
 		n.lastSwarm = n.swarms[len(n.swarms)-1].ID
 	}
-	if !n.readOrders(&in) || version > 3 && !n.readSlotMoves(&in) || !n.restoreVersions(&in) || !in.Empty() {
+	if !n.readOrders(&in) || version > 3 && !n.readSlotMoves(&in) || !n.restoreVersions(&in) ||
+		!n.readRoster(in) {
 		return bad
 	}
 	*s = *n

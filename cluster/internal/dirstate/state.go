@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -42,6 +43,8 @@ type State struct {
 	// That order, if this replica saw it: no snapshot has it, only answers use it.
 	followed []byte
 	absences []absence         // in order of their signers
+	roster   *admission.Roster // nil: empty
+
 	recent   []version         // rising; the last is the current one
 	signed   *directory.Signed // newest with enough signatures; nil: none
 	signedNo uint64
@@ -170,6 +173,8 @@ func (s *State) Apply(command []byte) Result {
 		return s.absent(c)
 	case *SlotReport:
 		return s.slotReport(c)
+	case *Enroll:
+		return s.enroll(c)
 	case *Thaw:
 		return s.thaw(c)
 	}

@@ -82,6 +82,9 @@ func (l *lines) Write(p []byte) (int, error) {
 	if !ok || (!bytes.Equal(level, []byte("[WARN]")) && !bytes.Equal(level, []byte("[ERR]"))) {
 		return len(p), nil
 	}
+	if bytes.Contains(text, []byte("stream label header: EOF")) { // a test of the port, as by swarmd check
+		return len(p), nil
+	}
 	what, _, _ := bytes.Cut(text, []byte(":")) // what follows differs from time to time
 	now := time.Now()
 	l.mu.Lock()

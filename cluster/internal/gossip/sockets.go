@@ -73,6 +73,10 @@ func (s *sockets) readPackets(ctx context.Context) error {
 		if n == 0 || s.sw.DropPacket() {
 			continue
 		}
+		if string(buf[:n]) == probeQuestion {
+			_, _ = s.udp.WriteTo([]byte(probeAnswer), from)
+			continue
+		}
 		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: from, Timestamp: time.Now()}
 		if t := s.current(); t != nil {
 			select {

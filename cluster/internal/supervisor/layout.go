@@ -73,6 +73,11 @@ func RaftDirs(dir string) (out []string) {
 	return out
 }
 
+// SwarmRaftDir is RaftDir for a swarm in the data directory dir.
+func SwarmRaftDir(dir string, swarm ident.SwarmID) string {
+	return (&Supervisor{cfg: Config{Dir: dir}}).RaftDir(swarm)
+}
+
 // MailDirOf returns the directory of the mailboxes that belong to a swarm's Raft log.
 func MailDirOf(raft string) string { return filepath.Join(filepath.Dir(raft), "mail") }
 

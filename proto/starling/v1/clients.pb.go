@@ -300,6 +300,87 @@ func (x *ClusterFileResponse) GetClusterFile() []byte {
 	return nil
 }
 
+type EnrollRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A signed change (docs/formats.md, "Users and invitations").
+	Change        []byte `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnrollRequest) Reset() {
+	*x = EnrollRequest{}
+	mi := &file_starling_v1_clients_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnrollRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnrollRequest) ProtoMessage() {}
+
+func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
+func (*EnrollRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *EnrollRequest) GetChange() []byte {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+type EnrollResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnrollResponse) Reset() {
+	*x = EnrollResponse{}
+	mi := &file_starling_v1_clients_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnrollResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnrollResponse) ProtoMessage() {}
+
+func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
+func (*EnrollResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{7}
+}
+
 var File_starling_v1_clients_proto protoreflect.FileDescriptor
 
 const file_starling_v1_clients_proto_rawDesc = "" +
@@ -319,11 +400,16 @@ const file_starling_v1_clients_proto_rawDesc = "" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\"\x14\n" +
 	"\x12ClusterFileRequest\"8\n" +
 	"\x13ClusterFileResponse\x12!\n" +
-	"\fcluster_file\x18\x01 \x01(\fR\vclusterFile2\xe4\x01\n" +
+	"\fcluster_file\x18\x01 \x01(\fR\vclusterFile\"'\n" +
+	"\rEnrollRequest\x12\x16\n" +
+	"\x06change\x18\x01 \x01(\fR\x06change\"\x10\n" +
+	"\x0eEnrollResponse2\xe4\x01\n" +
 	"\aClients\x12J\n" +
 	"\tDirectory\x12\x1d.starling.v1.DirectoryRequest\x1a\x1e.starling.v1.DirectoryResponse\x12P\n" +
 	"\vClusterFile\x12\x1f.starling.v1.ClusterFileRequest\x1a .starling.v1.ClusterFileResponse\x12;\n" +
-	"\x04Join\x12\x18.starling.v1.JoinRequest\x1a\x19.starling.v1.JoinResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
+	"\x04Join\x12\x18.starling.v1.JoinRequest\x1a\x19.starling.v1.JoinResponse2P\n" +
+	"\vEnrollments\x12A\n" +
+	"\x06Enroll\x12\x1a.starling.v1.EnrollRequest\x1a\x1b.starling.v1.EnrollResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
 
 var (
 	file_starling_v1_clients_proto_rawDescOnce sync.Once
@@ -337,7 +423,7 @@ func file_starling_v1_clients_proto_rawDescGZIP() []byte {
 	return file_starling_v1_clients_proto_rawDescData
 }
 
-var file_starling_v1_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_starling_v1_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_starling_v1_clients_proto_goTypes = []any{
 	(*DirectoryRequest)(nil),    // 0: starling.v1.DirectoryRequest
 	(*DirectoryResponse)(nil),   // 1: starling.v1.DirectoryResponse
@@ -345,16 +431,20 @@ var file_starling_v1_clients_proto_goTypes = []any{
 	(*JoinResponse)(nil),        // 3: starling.v1.JoinResponse
 	(*ClusterFileRequest)(nil),  // 4: starling.v1.ClusterFileRequest
 	(*ClusterFileResponse)(nil), // 5: starling.v1.ClusterFileResponse
+	(*EnrollRequest)(nil),       // 6: starling.v1.EnrollRequest
+	(*EnrollResponse)(nil),      // 7: starling.v1.EnrollResponse
 }
 var file_starling_v1_clients_proto_depIdxs = []int32{
 	0, // 0: starling.v1.Clients.Directory:input_type -> starling.v1.DirectoryRequest
 	4, // 1: starling.v1.Clients.ClusterFile:input_type -> starling.v1.ClusterFileRequest
 	2, // 2: starling.v1.Clients.Join:input_type -> starling.v1.JoinRequest
-	1, // 3: starling.v1.Clients.Directory:output_type -> starling.v1.DirectoryResponse
-	5, // 4: starling.v1.Clients.ClusterFile:output_type -> starling.v1.ClusterFileResponse
-	3, // 5: starling.v1.Clients.Join:output_type -> starling.v1.JoinResponse
-	3, // [3:6] is the sub-list for method output_type
-	0, // [0:3] is the sub-list for method input_type
+	6, // 3: starling.v1.Enrollments.Enroll:input_type -> starling.v1.EnrollRequest
+	1, // 4: starling.v1.Clients.Directory:output_type -> starling.v1.DirectoryResponse
+	5, // 5: starling.v1.Clients.ClusterFile:output_type -> starling.v1.ClusterFileResponse
+	3, // 6: starling.v1.Clients.Join:output_type -> starling.v1.JoinResponse
+	7, // 7: starling.v1.Enrollments.Enroll:output_type -> starling.v1.EnrollResponse
+	4, // [4:8] is the sub-list for method output_type
+	0, // [0:4] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name
 	0, // [0:0] is the sub-list for extension extendee
 	0, // [0:0] is the sub-list for field type_name
@@ -371,9 +461,9 @@ func file_starling_v1_clients_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_v1_clients_proto_rawDesc), len(file_starling_v1_clients_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_starling_v1_clients_proto_goTypes,
 		DependencyIndexes: file_starling_v1_clients_proto_depIdxs,

@@ -211,3 +211,111 @@ var Clients_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "starling/v1/clients.proto",
 }
+
+const (
+	Enrollments_Enroll_FullMethodName = "/starling.v1.Enrollments/Enroll"
+)
+
+// EnrollmentsClient is the client API for Enrollments service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Enrollments is the service of the client listener through which users join and leave. Needs protocol 3.
+type EnrollmentsClient interface {
+	// Enroll brings a signed change of the roster of users to the directory, and returns once it is committed.
+	Enroll(ctx context.Context, in *EnrollRequest, opts ...grpc.CallOption) (*EnrollResponse, error)
+}
+
+type enrollmentsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewEnrollmentsClient(cc grpc.ClientConnInterface) EnrollmentsClient {
+	return &enrollmentsClient{cc}
+}
+
+func (c *enrollmentsClient) Enroll(ctx context.Context, in *EnrollRequest, opts ...grpc.CallOption) (*EnrollResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EnrollResponse)
+	err := c.cc.Invoke(ctx, Enrollments_Enroll_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// EnrollmentsServer is the server API for Enrollments service.
+// All implementations must embed UnimplementedEnrollmentsServer
+// for forward compatibility.
+//
+// Enrollments is the service of the client listener through which users join and leave. Needs protocol 3.
+type EnrollmentsServer interface {
+	// Enroll brings a signed change of the roster of users to the directory, and returns once it is committed.
+	Enroll(context.Context, *EnrollRequest) (*EnrollResponse, error)
+	mustEmbedUnimplementedEnrollmentsServer()
+}
+
+// UnimplementedEnrollmentsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedEnrollmentsServer struct{}
+
+func (UnimplementedEnrollmentsServer) Enroll(context.Context, *EnrollRequest) (*EnrollResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Enroll not implemented")
+}
+func (UnimplementedEnrollmentsServer) mustEmbedUnimplementedEnrollmentsServer() {}
+func (UnimplementedEnrollmentsServer) testEmbeddedByValue()                     {}
+
+// UnsafeEnrollmentsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to EnrollmentsServer will
+// result in compilation errors.
+type UnsafeEnrollmentsServer interface {
+	mustEmbedUnimplementedEnrollmentsServer()
+}
+
+func RegisterEnrollmentsServer(s grpc.ServiceRegistrar, srv EnrollmentsServer) {
+	// If the following call panics, it indicates UnimplementedEnrollmentsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Enrollments_ServiceDesc, srv)
+}
+
+func _Enrollments_Enroll_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EnrollRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EnrollmentsServer).Enroll(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Enrollments_Enroll_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EnrollmentsServer).Enroll(ctx, req.(*EnrollRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Enrollments_ServiceDesc is the grpc.ServiceDesc for Enrollments service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Enrollments_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "starling.v1.Enrollments",
+	HandlerType: (*EnrollmentsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Enroll",
+			Handler:    _Enrollments_Enroll_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "starling/v1/clients.proto",
+}

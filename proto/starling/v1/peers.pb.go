@@ -936,8 +936,12 @@ type StatusResponse struct {
 	Instance uint64 `protobuf:"varint,7,opt,name=instance,proto3" json:"instance,omitempty"`
 	// The newest receipt that the caller has issued for each of its replicas (GroupStatus.receipt).
 	CallerReceipts [][]byte `protobuf:"bytes,8,rep,name=caller_receipts,json=callerReceipts,proto3" json:"caller_receipts,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The address at which other nodes reach this node's gossip; empty before protocol 3.
+	GossipAddr string `protobuf:"bytes,9,opt,name=gossip_addr,json=gossipAddr,proto3" json:"gossip_addr,omitempty"`
+	// Bytes that are free on the disk of the data directory; 0 if unknown.
+	FreeBytes     uint64 `protobuf:"varint,10,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1024,6 +1028,20 @@ func (x *StatusResponse) GetCallerReceipts() [][]byte {
 		return x.CallerReceipts
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetGossipAddr() string {
+	if x != nil {
+		return x.GossipAddr
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetFreeBytes() uint64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
 }
 
 // GroupStatus is one node's view of one Raft group that it hosts; group 0 is the directory.
@@ -1250,6 +1268,317 @@ func (x *SnapshotStatus) GetDigest() []byte {
 	return nil
 }
 
+type RosterRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Serial of the caller's roster.
+	NewerThan     uint64 `protobuf:"varint,1,opt,name=newer_than,json=newerThan,proto3" json:"newer_than,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RosterRequest) Reset() {
+	*x = RosterRequest{}
+	mi := &file_starling_v1_peers_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RosterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RosterRequest) ProtoMessage() {}
+
+func (x *RosterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RosterRequest.ProtoReflect.Descriptor instead.
+func (*RosterRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RosterRequest) GetNewerThan() uint64 {
+	if x != nil {
+		return x.NewerThan
+	}
+	return 0
+}
+
+type RosterResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An encoded roster (docs/formats.md, "Users and invitations"); empty if it is not newer than the caller's.
+	Roster        []byte `protobuf:"bytes,1,opt,name=roster,proto3" json:"roster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RosterResponse) Reset() {
+	*x = RosterResponse{}
+	mi := &file_starling_v1_peers_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RosterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RosterResponse) ProtoMessage() {}
+
+func (x *RosterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RosterResponse.ProtoReflect.Descriptor instead.
+func (*RosterResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *RosterResponse) GetRoster() []byte {
+	if x != nil {
+		return x.Roster
+	}
+	return nil
+}
+
+type BackupRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Swarm uint32                 `protobuf:"varint,1,opt,name=swarm,proto3" json:"swarm,omitempty"`
+	// Unix milliseconds when the permit was signed.
+	SignedAtMs int64 `protobuf:"varint,2,opt,name=signed_at_ms,json=signedAtMs,proto3" json:"signed_at_ms,omitempty"`
+	// The admin key's signature over the cluster, the calling node and signed_at_ms.
+	Permit        []byte `protobuf:"bytes,3,opt,name=permit,proto3" json:"permit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupRequest) Reset() {
+	*x = BackupRequest{}
+	mi := &file_starling_v1_peers_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRequest) ProtoMessage() {}
+
+func (x *BackupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
+func (*BackupRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *BackupRequest) GetSwarm() uint32 {
+	if x != nil {
+		return x.Swarm
+	}
+	return 0
+}
+
+func (x *BackupRequest) GetSignedAtMs() int64 {
+	if x != nil {
+		return x.SignedAtMs
+	}
+	return 0
+}
+
+func (x *BackupRequest) GetPermit() []byte {
+	if x != nil {
+		return x.Permit
+	}
+	return nil
+}
+
+type BackupResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only the first message has it, and no data.
+	Snapshot      *SnapshotStatus `protobuf:"bytes,1,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Data          []byte          `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupResponse) Reset() {
+	*x = BackupResponse{}
+	mi := &file_starling_v1_peers_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupResponse) ProtoMessage() {}
+
+func (x *BackupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
+func (*BackupResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *BackupResponse) GetSnapshot() *SnapshotStatus {
+	if x != nil {
+		return x.Snapshot
+	}
+	return nil
+}
+
+func (x *BackupResponse) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+type ReachRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The addresses that the caller advertises, host:port.
+	ClientAddrs   []string `protobuf:"bytes,1,rep,name=client_addrs,json=clientAddrs,proto3" json:"client_addrs,omitempty"`
+	PeerAddr      string   `protobuf:"bytes,2,opt,name=peer_addr,json=peerAddr,proto3" json:"peer_addr,omitempty"`
+	GossipAddr    string   `protobuf:"bytes,3,opt,name=gossip_addr,json=gossipAddr,proto3" json:"gossip_addr,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReachRequest) Reset() {
+	*x = ReachRequest{}
+	mi := &file_starling_v1_peers_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReachRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReachRequest) ProtoMessage() {}
+
+func (x *ReachRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReachRequest.ProtoReflect.Descriptor instead.
+func (*ReachRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ReachRequest) GetClientAddrs() []string {
+	if x != nil {
+		return x.ClientAddrs
+	}
+	return nil
+}
+
+func (x *ReachRequest) GetPeerAddr() string {
+	if x != nil {
+		return x.PeerAddr
+	}
+	return ""
+}
+
+func (x *ReachRequest) GetGossipAddr() string {
+	if x != nil {
+		return x.GossipAddr
+	}
+	return ""
+}
+
+type ReachResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ports that did not answer, as bits: 1 clients, 2 peers, 4 gossip over TCP, 8 gossip over UDP.
+	Blocked       uint32 `protobuf:"varint,1,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReachResponse) Reset() {
+	*x = ReachResponse{}
+	mi := &file_starling_v1_peers_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReachResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReachResponse) ProtoMessage() {}
+
+func (x *ReachResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReachResponse.ProtoReflect.Descriptor instead.
+func (*ReachResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ReachResponse) GetBlocked() uint32 {
+	if x != nil {
+		return x.Blocked
+	}
+	return 0
+}
+
 var File_starling_v1_peers_proto protoreflect.FileDescriptor
 
 const file_starling_v1_peers_proto_rawDesc = "" +
@@ -1316,7 +1645,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\x04R\binstance\x12\x1b\n" +
-	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\"\x9a\x02\n" +
+	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\"\xda\x02\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x11directory_version\x18\x01 \x01(\x04R\x10directoryVersion\x12\x1d\n" +
 	"\n" +
@@ -1326,7 +1655,12 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x06now_ms\x18\x05 \x01(\x03R\x05nowMs\x12\x12\n" +
 	"\x04name\x18\x06 \x01(\tR\x04name\x12\x1a\n" +
 	"\binstance\x18\a \x01(\x04R\binstance\x12'\n" +
-	"\x0fcaller_receipts\x18\b \x03(\fR\x0ecallerReceipts\"\x8d\x03\n" +
+	"\x0fcaller_receipts\x18\b \x03(\fR\x0ecallerReceipts\x12\x1f\n" +
+	"\vgossip_addr\x18\t \x01(\tR\n" +
+	"gossipAddr\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\n" +
+	" \x01(\x04R\tfreeBytes\"\x8d\x03\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
@@ -1348,7 +1682,27 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x16\n" +
-	"\x06digest\x18\x04 \x01(\fR\x06digest2\x92\x01\n" +
+	"\x06digest\x18\x04 \x01(\fR\x06digest\".\n" +
+	"\rRosterRequest\x12\x1d\n" +
+	"\n" +
+	"newer_than\x18\x01 \x01(\x04R\tnewerThan\"(\n" +
+	"\x0eRosterResponse\x12\x16\n" +
+	"\x06roster\x18\x01 \x01(\fR\x06roster\"_\n" +
+	"\rBackupRequest\x12\x14\n" +
+	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12 \n" +
+	"\fsigned_at_ms\x18\x02 \x01(\x03R\n" +
+	"signedAtMs\x12\x16\n" +
+	"\x06permit\x18\x03 \x01(\fR\x06permit\"]\n" +
+	"\x0eBackupResponse\x127\n" +
+	"\bsnapshot\x18\x01 \x01(\v2\x1b.starling.v1.SnapshotStatusR\bsnapshot\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"o\n" +
+	"\fReachRequest\x12!\n" +
+	"\fclient_addrs\x18\x01 \x03(\tR\vclientAddrs\x12\x1b\n" +
+	"\tpeer_addr\x18\x02 \x01(\tR\bpeerAddr\x12\x1f\n" +
+	"\vgossip_addr\x18\x03 \x01(\tR\n" +
+	"gossipAddr\")\n" +
+	"\rReachResponse\x12\x18\n" +
+	"\ablocked\x18\x01 \x01(\rR\ablocked2\x92\x01\n" +
 	"\vDirectories\x12A\n" +
 	"\x06Submit\x12\x1a.starling.v1.SubmitRequest\x1a\x1b.starling.v1.SubmitResponse\x12@\n" +
 	"\x05Watch\x12\x19.starling.v1.WatchRequest\x1a\x1a.starling.v1.WatchResponse0\x012\xdc\x01\n" +
@@ -1357,7 +1711,11 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x06Follow\x12\x1a.starling.v1.FollowRequest\x1a\x1b.starling.v1.FollowResponse(\x010\x01\x12A\n" +
 	"\x06Export\x12\x1a.starling.v1.ExportRequest\x1a\x1b.starling.v1.ExportResponse2J\n" +
 	"\x05Nodes\x12A\n" +
-	"\x06Status\x12\x1a.starling.v1.StatusRequest\x1a\x1b.starling.v1.StatusResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
+	"\x06Status\x12\x1a.starling.v1.StatusRequest\x1a\x1b.starling.v1.StatusResponse2\xd0\x01\n" +
+	"\x06Upkeep\x12A\n" +
+	"\x06Roster\x12\x1a.starling.v1.RosterRequest\x1a\x1b.starling.v1.RosterResponse\x12C\n" +
+	"\x06Backup\x12\x1a.starling.v1.BackupRequest\x1a\x1b.starling.v1.BackupResponse0\x01\x12>\n" +
+	"\x05Reach\x12\x19.starling.v1.ReachRequest\x1a\x1a.starling.v1.ReachResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
 
 var (
 	file_starling_v1_peers_proto_rawDescOnce sync.Once
@@ -1371,7 +1729,7 @@ func file_starling_v1_peers_proto_rawDescGZIP() []byte {
 	return file_starling_v1_peers_proto_rawDescData
 }
 
-var file_starling_v1_peers_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_starling_v1_peers_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_starling_v1_peers_proto_goTypes = []any{
 	(*SubmitRequest)(nil),   // 0: starling.v1.SubmitRequest
 	(*SubmitResponse)(nil),  // 1: starling.v1.SubmitResponse
@@ -1388,32 +1746,45 @@ var file_starling_v1_peers_proto_goTypes = []any{
 	(*StatusResponse)(nil),  // 12: starling.v1.StatusResponse
 	(*GroupStatus)(nil),     // 13: starling.v1.GroupStatus
 	(*SnapshotStatus)(nil),  // 14: starling.v1.SnapshotStatus
-	(*Fault)(nil),           // 15: starling.v1.Fault
+	(*RosterRequest)(nil),   // 15: starling.v1.RosterRequest
+	(*RosterResponse)(nil),  // 16: starling.v1.RosterResponse
+	(*BackupRequest)(nil),   // 17: starling.v1.BackupRequest
+	(*BackupResponse)(nil),  // 18: starling.v1.BackupResponse
+	(*ReachRequest)(nil),    // 19: starling.v1.ReachRequest
+	(*ReachResponse)(nil),   // 20: starling.v1.ReachResponse
+	(*Fault)(nil),           // 21: starling.v1.Fault
 }
 var file_starling_v1_peers_proto_depIdxs = []int32{
-	15, // 0: starling.v1.ForwardResponse.fault:type_name -> starling.v1.Fault
+	21, // 0: starling.v1.ForwardResponse.fault:type_name -> starling.v1.Fault
 	9,  // 1: starling.v1.FollowRequest.open:type_name -> starling.v1.FollowOpen
-	15, // 2: starling.v1.FollowResponse.end:type_name -> starling.v1.Fault
+	21, // 2: starling.v1.FollowResponse.end:type_name -> starling.v1.Fault
 	13, // 3: starling.v1.StatusResponse.groups:type_name -> starling.v1.GroupStatus
 	14, // 4: starling.v1.GroupStatus.snapshot:type_name -> starling.v1.SnapshotStatus
 	14, // 5: starling.v1.GroupStatus.state:type_name -> starling.v1.SnapshotStatus
-	0,  // 6: starling.v1.Directories.Submit:input_type -> starling.v1.SubmitRequest
-	2,  // 7: starling.v1.Directories.Watch:input_type -> starling.v1.WatchRequest
-	6,  // 8: starling.v1.Swarms.Forward:input_type -> starling.v1.ForwardRequest
-	8,  // 9: starling.v1.Swarms.Follow:input_type -> starling.v1.FollowRequest
-	4,  // 10: starling.v1.Swarms.Export:input_type -> starling.v1.ExportRequest
-	11, // 11: starling.v1.Nodes.Status:input_type -> starling.v1.StatusRequest
-	1,  // 12: starling.v1.Directories.Submit:output_type -> starling.v1.SubmitResponse
-	3,  // 13: starling.v1.Directories.Watch:output_type -> starling.v1.WatchResponse
-	7,  // 14: starling.v1.Swarms.Forward:output_type -> starling.v1.ForwardResponse
-	10, // 15: starling.v1.Swarms.Follow:output_type -> starling.v1.FollowResponse
-	5,  // 16: starling.v1.Swarms.Export:output_type -> starling.v1.ExportResponse
-	12, // 17: starling.v1.Nodes.Status:output_type -> starling.v1.StatusResponse
-	12, // [12:18] is the sub-list for method output_type
-	6,  // [6:12] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	14, // 6: starling.v1.BackupResponse.snapshot:type_name -> starling.v1.SnapshotStatus
+	0,  // 7: starling.v1.Directories.Submit:input_type -> starling.v1.SubmitRequest
+	2,  // 8: starling.v1.Directories.Watch:input_type -> starling.v1.WatchRequest
+	6,  // 9: starling.v1.Swarms.Forward:input_type -> starling.v1.ForwardRequest
+	8,  // 10: starling.v1.Swarms.Follow:input_type -> starling.v1.FollowRequest
+	4,  // 11: starling.v1.Swarms.Export:input_type -> starling.v1.ExportRequest
+	11, // 12: starling.v1.Nodes.Status:input_type -> starling.v1.StatusRequest
+	15, // 13: starling.v1.Upkeep.Roster:input_type -> starling.v1.RosterRequest
+	17, // 14: starling.v1.Upkeep.Backup:input_type -> starling.v1.BackupRequest
+	19, // 15: starling.v1.Upkeep.Reach:input_type -> starling.v1.ReachRequest
+	1,  // 16: starling.v1.Directories.Submit:output_type -> starling.v1.SubmitResponse
+	3,  // 17: starling.v1.Directories.Watch:output_type -> starling.v1.WatchResponse
+	7,  // 18: starling.v1.Swarms.Forward:output_type -> starling.v1.ForwardResponse
+	10, // 19: starling.v1.Swarms.Follow:output_type -> starling.v1.FollowResponse
+	5,  // 20: starling.v1.Swarms.Export:output_type -> starling.v1.ExportResponse
+	12, // 21: starling.v1.Nodes.Status:output_type -> starling.v1.StatusResponse
+	16, // 22: starling.v1.Upkeep.Roster:output_type -> starling.v1.RosterResponse
+	18, // 23: starling.v1.Upkeep.Backup:output_type -> starling.v1.BackupResponse
+	20, // 24: starling.v1.Upkeep.Reach:output_type -> starling.v1.ReachResponse
+	16, // [16:25] is the sub-list for method output_type
+	7,  // [7:16] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_starling_v1_peers_proto_init() }
@@ -1441,9 +1812,9 @@ func file_starling_v1_peers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_v1_peers_proto_rawDesc), len(file_starling_v1_peers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   21,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_starling_v1_peers_proto_goTypes,
 		DependencyIndexes: file_starling_v1_peers_proto_depIdxs,

@@ -464,3 +464,195 @@ var Nodes_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "starling/v1/peers.proto",
 }
+
+const (
+	Upkeep_Roster_FullMethodName = "/starling.v1.Upkeep/Roster"
+	Upkeep_Backup_FullMethodName = "/starling.v1.Upkeep/Backup"
+	Upkeep_Reach_FullMethodName  = "/starling.v1.Upkeep/Reach"
+)
+
+// UpkeepClient is the client API for Upkeep service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Upkeep holds the calls that serve a cluster's operator. Needs protocol 3.
+type UpkeepClient interface {
+	// Roster returns this signer's roster of users.
+	Roster(ctx context.Context, in *RosterRequest, opts ...grpc.CallOption) (*RosterResponse, error)
+	// Backup makes a swarm that this node leads take a snapshot, and sends it.
+	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error)
+	// Reach tries the caller's ports from this node.
+	Reach(ctx context.Context, in *ReachRequest, opts ...grpc.CallOption) (*ReachResponse, error)
+}
+
+type upkeepClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewUpkeepClient(cc grpc.ClientConnInterface) UpkeepClient {
+	return &upkeepClient{cc}
+}
+
+func (c *upkeepClient) Roster(ctx context.Context, in *RosterRequest, opts ...grpc.CallOption) (*RosterResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RosterResponse)
+	err := c.cc.Invoke(ctx, Upkeep_Roster_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *upkeepClient) Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Upkeep_ServiceDesc.Streams[0], Upkeep_Backup_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[BackupRequest, BackupResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Upkeep_BackupClient = grpc.ServerStreamingClient[BackupResponse]
+
+func (c *upkeepClient) Reach(ctx context.Context, in *ReachRequest, opts ...grpc.CallOption) (*ReachResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReachResponse)
+	err := c.cc.Invoke(ctx, Upkeep_Reach_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// UpkeepServer is the server API for Upkeep service.
+// All implementations must embed UnimplementedUpkeepServer
+// for forward compatibility.
+//
+// Upkeep holds the calls that serve a cluster's operator. Needs protocol 3.
+type UpkeepServer interface {
+	// Roster returns this signer's roster of users.
+	Roster(context.Context, *RosterRequest) (*RosterResponse, error)
+	// Backup makes a swarm that this node leads take a snapshot, and sends it.
+	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error
+	// Reach tries the caller's ports from this node.
+	Reach(context.Context, *ReachRequest) (*ReachResponse, error)
+	mustEmbedUnimplementedUpkeepServer()
+}
+
+// UnimplementedUpkeepServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedUpkeepServer struct{}
+
+func (UnimplementedUpkeepServer) Roster(context.Context, *RosterRequest) (*RosterResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Roster not implemented")
+}
+func (UnimplementedUpkeepServer) Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error {
+	return status.Error(codes.Unimplemented, "method Backup not implemented")
+}
+func (UnimplementedUpkeepServer) Reach(context.Context, *ReachRequest) (*ReachResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Reach not implemented")
+}
+func (UnimplementedUpkeepServer) mustEmbedUnimplementedUpkeepServer() {}
+func (UnimplementedUpkeepServer) testEmbeddedByValue()                {}
+
+// UnsafeUpkeepServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to UpkeepServer will
+// result in compilation errors.
+type UnsafeUpkeepServer interface {
+	mustEmbedUnimplementedUpkeepServer()
+}
+
+func RegisterUpkeepServer(s grpc.ServiceRegistrar, srv UpkeepServer) {
+	// If the following call panics, it indicates UnimplementedUpkeepServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Upkeep_ServiceDesc, srv)
+}
+
+func _Upkeep_Roster_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RosterRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UpkeepServer).Roster(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Upkeep_Roster_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UpkeepServer).Roster(ctx, req.(*RosterRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Upkeep_Backup_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(BackupRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(UpkeepServer).Backup(m, &grpc.GenericServerStream[BackupRequest, BackupResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Upkeep_BackupServer = grpc.ServerStreamingServer[BackupResponse]
+
+func _Upkeep_Reach_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReachRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UpkeepServer).Reach(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Upkeep_Reach_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UpkeepServer).Reach(ctx, req.(*ReachRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Upkeep_ServiceDesc is the grpc.ServiceDesc for Upkeep service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Upkeep_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "starling.v1.Upkeep",
+	HandlerType: (*UpkeepServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Roster",
+			Handler:    _Upkeep_Roster_Handler,
+		},
+		{
+			MethodName: "Reach",
+			Handler:    _Upkeep_Reach_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Backup",
+			Handler:       _Upkeep_Backup_Handler,
+			ServerStreams: true,
+		},
+	},
+	Metadata: "starling/v1/peers.proto",
+}

@@ -10,12 +10,11 @@
 package bodyv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -108,7 +107,7 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type Receipt_Kind int32
@@ -157,7 +156,7 @@ func (x Receipt_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Receipt_Kind.Descriptor instead.
 func (Receipt_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type Timer_Mode int32
@@ -209,7 +208,7 @@ func (x Timer_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Timer_Mode.Descriptor instead.
 func (Timer_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17, 0}
 }
 
 type CallSignal_Kind int32
@@ -270,7 +269,7 @@ func (x CallSignal_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallSignal_Kind.Descriptor instead.
 func (CallSignal_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type MediaNotice_Kind int32
@@ -319,7 +318,7 @@ func (x MediaNotice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MediaNotice_Kind.Descriptor instead.
 func (MediaNotice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25, 0}
 }
 
 // Body is what one envelope says. The envelope carries sender, message ID and time.
@@ -347,6 +346,7 @@ type Body struct {
 	//	*Body_Notice
 	//	*Body_Played
 	//	*Body_NameOffer
+	//	*Body_Invited
 	Kind isBody_Kind `protobuf_oneof:"kind"`
 	// The sender's profile, when it is new to the recipient or has changed.
 	Profile *Profile `protobuf:"bytes,14,opt,name=profile,proto3" json:"profile,omitempty"`
@@ -576,6 +576,15 @@ func (x *Body) GetNameOffer() *NameOffer {
 	return nil
 }
 
+func (x *Body) GetInvited() *Invited {
+	if x != nil {
+		if x, ok := x.Kind.(*Body_Invited); ok {
+			return x.Invited
+		}
+	}
+	return nil
+}
+
 func (x *Body) GetProfile() *Profile {
 	if x != nil {
 		return x.Profile
@@ -684,6 +693,10 @@ type Body_NameOffer struct {
 	NameOffer *NameOffer `protobuf:"bytes,25,opt,name=name_offer,json=nameOffer,proto3,oneof"`
 }
 
+type Body_Invited struct {
+	Invited *Invited `protobuf:"bytes,30,opt,name=invited,proto3,oneof"`
+}
+
 func (*Body_Text) isBody_Kind() {}
 
 func (*Body_Reaction) isBody_Kind() {}
@@ -723,6 +736,8 @@ func (*Body_Notice) isBody_Kind() {}
 func (*Body_Played) isBody_Kind() {}
 
 func (*Body_NameOffer) isBody_Kind() {}
+
+func (*Body_Invited) isBody_Kind() {}
 
 // Access is the sender's access key (docs/formats.md, section 3.4).
 type Access struct {
@@ -779,6 +794,52 @@ func (x *Access) GetSince() int64 {
 	return 0
 }
 
+// Invited tells a user that the sender has accepted their invitation to the cluster, which makes the two contacts.
+type Invited struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The token in the invitation's link (docs/formats.md, "Users and invitations").
+	Token         []byte `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Invited) Reset() {
+	*x = Invited{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Invited) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Invited) ProtoMessage() {}
+
+func (x *Invited) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Invited.ProtoReflect.Descriptor instead.
+func (*Invited) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Invited) GetToken() []byte {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
 // Text is a text message, with what may hang on it.
 type Text struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -796,7 +857,7 @@ type Text struct {
 
 func (x *Text) Reset() {
 	*x = Text{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[2]
+	mi := &file_starling_body_v1_body_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +869,7 @@ func (x *Text) String() string {
 func (*Text) ProtoMessage() {}
 
 func (x *Text) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[2]
+	mi := &file_starling_body_v1_body_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +882,7 @@ func (x *Text) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Text.ProtoReflect.Descriptor instead.
 func (*Text) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{2}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Text) GetText() string {
@@ -881,7 +942,7 @@ type Quote struct {
 
 func (x *Quote) Reset() {
 	*x = Quote{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[3]
+	mi := &file_starling_body_v1_body_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +954,7 @@ func (x *Quote) String() string {
 func (*Quote) ProtoMessage() {}
 
 func (x *Quote) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[3]
+	mi := &file_starling_body_v1_body_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +967,7 @@ func (x *Quote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quote.ProtoReflect.Descriptor instead.
 func (*Quote) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{3}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Quote) GetMessageId() []byte {
@@ -962,7 +1023,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[4]
+	mi := &file_starling_body_v1_body_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -974,7 +1035,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[4]
+	mi := &file_starling_body_v1_body_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -987,7 +1048,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{4}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Attachment) GetMailboxes() [][]byte {
@@ -1089,7 +1150,7 @@ type Voice struct {
 
 func (x *Voice) Reset() {
 	*x = Voice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	mi := &file_starling_body_v1_body_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1162,7 @@ func (x *Voice) String() string {
 func (*Voice) ProtoMessage() {}
 
 func (x *Voice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	mi := &file_starling_body_v1_body_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1175,7 @@ func (x *Voice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voice.ProtoReflect.Descriptor instead.
 func (*Voice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{5}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Voice) GetAudio() *Attachment {
@@ -1150,7 +1211,7 @@ type LinkPreview struct {
 
 func (x *LinkPreview) Reset() {
 	*x = LinkPreview{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[6]
+	mi := &file_starling_body_v1_body_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1223,7 @@ func (x *LinkPreview) String() string {
 func (*LinkPreview) ProtoMessage() {}
 
 func (x *LinkPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[6]
+	mi := &file_starling_body_v1_body_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1236,7 @@ func (x *LinkPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkPreview.ProtoReflect.Descriptor instead.
 func (*LinkPreview) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{6}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LinkPreview) GetUrl() string {
@@ -1220,7 +1281,7 @@ type Reaction struct {
 
 func (x *Reaction) Reset() {
 	*x = Reaction{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[7]
+	mi := &file_starling_body_v1_body_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1293,7 @@ func (x *Reaction) String() string {
 func (*Reaction) ProtoMessage() {}
 
 func (x *Reaction) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[7]
+	mi := &file_starling_body_v1_body_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1306,7 @@ func (x *Reaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reaction.ProtoReflect.Descriptor instead.
 func (*Reaction) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{7}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Reaction) GetMessageId() []byte {
@@ -1287,7 +1348,7 @@ type Edit struct {
 
 func (x *Edit) Reset() {
 	*x = Edit{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[8]
+	mi := &file_starling_body_v1_body_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1360,7 @@ func (x *Edit) String() string {
 func (*Edit) ProtoMessage() {}
 
 func (x *Edit) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[8]
+	mi := &file_starling_body_v1_body_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1373,7 @@ func (x *Edit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edit.ProtoReflect.Descriptor instead.
 func (*Edit) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{8}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Edit) GetMessageId() []byte {
@@ -1342,7 +1403,7 @@ type Deletion struct {
 
 func (x *Deletion) Reset() {
 	*x = Deletion{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[9]
+	mi := &file_starling_body_v1_body_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1415,7 @@ func (x *Deletion) String() string {
 func (*Deletion) ProtoMessage() {}
 
 func (x *Deletion) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[9]
+	mi := &file_starling_body_v1_body_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1428,7 @@ func (x *Deletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deletion.ProtoReflect.Descriptor instead.
 func (*Deletion) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{9}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Deletion) GetMessageIds() [][]byte {
@@ -1395,7 +1456,7 @@ type Pin struct {
 
 func (x *Pin) Reset() {
 	*x = Pin{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[10]
+	mi := &file_starling_body_v1_body_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1468,7 @@ func (x *Pin) String() string {
 func (*Pin) ProtoMessage() {}
 
 func (x *Pin) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[10]
+	mi := &file_starling_body_v1_body_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1481,7 @@ func (x *Pin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pin.ProtoReflect.Descriptor instead.
 func (*Pin) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Pin) GetMessage() *MessageRef {
@@ -1454,7 +1515,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[11]
+	mi := &file_starling_body_v1_body_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1466,7 +1527,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[11]
+	mi := &file_starling_body_v1_body_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1479,7 +1540,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -1521,7 +1582,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[12]
+	mi := &file_starling_body_v1_body_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1594,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[12]
+	mi := &file_starling_body_v1_body_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1607,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Removal) GetMessages() []*MessageRef {
@@ -1566,7 +1627,7 @@ type Played struct {
 
 func (x *Played) Reset() {
 	*x = Played{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[13]
+	mi := &file_starling_body_v1_body_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1578,7 +1639,7 @@ func (x *Played) String() string {
 func (*Played) ProtoMessage() {}
 
 func (x *Played) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[13]
+	mi := &file_starling_body_v1_body_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1591,7 +1652,7 @@ func (x *Played) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Played.ProtoReflect.Descriptor instead.
 func (*Played) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{13}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Played) GetMessages() []*MessageRef {
@@ -1614,7 +1675,7 @@ type MessageRef struct {
 
 func (x *MessageRef) Reset() {
 	*x = MessageRef{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[14]
+	mi := &file_starling_body_v1_body_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1687,7 @@ func (x *MessageRef) String() string {
 func (*MessageRef) ProtoMessage() {}
 
 func (x *MessageRef) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[14]
+	mi := &file_starling_body_v1_body_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1700,7 @@ func (x *MessageRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageRef.ProtoReflect.Descriptor instead.
 func (*MessageRef) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MessageRef) GetMessageId() []byte {
@@ -1669,7 +1730,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[15]
+	mi := &file_starling_body_v1_body_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1742,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[15]
+	mi := &file_starling_body_v1_body_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1755,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Receipt) GetKind() Receipt_Kind {
@@ -1729,7 +1790,7 @@ type Timer struct {
 
 func (x *Timer) Reset() {
 	*x = Timer{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[16]
+	mi := &file_starling_body_v1_body_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1802,7 @@ func (x *Timer) String() string {
 func (*Timer) ProtoMessage() {}
 
 func (x *Timer) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[16]
+	mi := &file_starling_body_v1_body_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1815,7 @@ func (x *Timer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timer.ProtoReflect.Descriptor instead.
 func (*Timer) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Timer) GetMode() Timer_Mode {
@@ -1780,7 +1841,7 @@ type Typing struct {
 
 func (x *Typing) Reset() {
 	*x = Typing{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[17]
+	mi := &file_starling_body_v1_body_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1853,7 @@ func (x *Typing) String() string {
 func (*Typing) ProtoMessage() {}
 
 func (x *Typing) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[17]
+	mi := &file_starling_body_v1_body_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1866,7 @@ func (x *Typing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Typing.ProtoReflect.Descriptor instead.
 func (*Typing) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Typing) GetStopped() bool {
@@ -1830,7 +1891,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[18]
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1842,7 +1903,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[18]
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1855,7 +1916,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Profile) GetName() string {
@@ -1899,7 +1960,7 @@ type NameOffer struct {
 
 func (x *NameOffer) Reset() {
 	*x = NameOffer{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +1972,7 @@ func (x *NameOffer) String() string {
 func (*NameOffer) ProtoMessage() {}
 
 func (x *NameOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +1985,7 @@ func (x *NameOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameOffer.ProtoReflect.Descriptor instead.
 func (*NameOffer) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NameOffer) GetName() string {
@@ -1951,7 +2012,7 @@ type RequestResponse struct {
 
 func (x *RequestResponse) Reset() {
 	*x = RequestResponse{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1963,7 +2024,7 @@ func (x *RequestResponse) String() string {
 func (*RequestResponse) ProtoMessage() {}
 
 func (x *RequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1976,7 +2037,7 @@ func (x *RequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestResponse.ProtoReflect.Descriptor instead.
 func (*RequestResponse) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RequestResponse) GetAccepted() bool {
@@ -2004,7 +2065,7 @@ type GroupInvitation struct {
 
 func (x *GroupInvitation) Reset() {
 	*x = GroupInvitation{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2077,7 @@ func (x *GroupInvitation) String() string {
 func (*GroupInvitation) ProtoMessage() {}
 
 func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2090,7 @@ func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInvitation.ProtoReflect.Descriptor instead.
 func (*GroupInvitation) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GroupInvitation) GetGroupId() []byte {
@@ -2090,7 +2151,7 @@ type GroupReturn struct {
 
 func (x *GroupReturn) Reset() {
 	*x = GroupReturn{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2163,7 @@ func (x *GroupReturn) String() string {
 func (*GroupReturn) ProtoMessage() {}
 
 func (x *GroupReturn) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2176,7 @@ func (x *GroupReturn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReturn.ProtoReflect.Descriptor instead.
 func (*GroupReturn) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GroupReturn) GetGroupId() []byte {
@@ -2151,7 +2212,7 @@ type CallSignal struct {
 
 func (x *CallSignal) Reset() {
 	*x = CallSignal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2224,7 @@ func (x *CallSignal) String() string {
 func (*CallSignal) ProtoMessage() {}
 
 func (x *CallSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2237,7 @@ func (x *CallSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallSignal.ProtoReflect.Descriptor instead.
 func (*CallSignal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CallSignal) GetKind() CallSignal_Kind {
@@ -2211,7 +2272,7 @@ type MediaNotice struct {
 
 func (x *MediaNotice) Reset() {
 	*x = MediaNotice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2284,7 @@ func (x *MediaNotice) String() string {
 func (*MediaNotice) ProtoMessage() {}
 
 func (x *MediaNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2297,7 @@ func (x *MediaNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaNotice.ProtoReflect.Descriptor instead.
 func (*MediaNotice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MediaNotice) GetKind() MediaNotice_Kind {
@@ -2266,7 +2327,7 @@ type Draft struct {
 
 func (x *Draft) Reset() {
 	*x = Draft{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2339,7 @@ func (x *Draft) String() string {
 func (*Draft) ProtoMessage() {}
 
 func (x *Draft) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2352,7 @@ func (x *Draft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draft.ProtoReflect.Descriptor instead.
 func (*Draft) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Draft) GetConversation() string {
@@ -2326,7 +2387,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2399,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2412,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Contest) GetEntry() []byte {
@@ -2365,7 +2426,7 @@ var File_starling_body_v1_body_proto protoreflect.FileDescriptor
 
 const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
-	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\xa0\n" +
+	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\xd7\n" +
 	"\n" +
 	"\x04Body\x12,\n" +
 	"\x04text\x18\x01 \x01(\v2\x16.starling.body.v1.TextH\x00R\x04text\x128\n" +
@@ -2390,14 +2451,17 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x06notice\x18\x16 \x01(\v2\x18.starling.body.v1.NoticeH\x00R\x06notice\x122\n" +
 	"\x06played\x18\x18 \x01(\v2\x18.starling.body.v1.PlayedH\x00R\x06played\x12<\n" +
 	"\n" +
-	"name_offer\x18\x19 \x01(\v2\x1b.starling.body.v1.NameOfferH\x00R\tnameOffer\x123\n" +
+	"name_offer\x18\x19 \x01(\v2\x1b.starling.body.v1.NameOfferH\x00R\tnameOffer\x125\n" +
+	"\ainvited\x18\x1e \x01(\v2\x19.starling.body.v1.InvitedH\x00R\ainvited\x123\n" +
 	"\aprofile\x18\x0e \x01(\v2\x19.starling.body.v1.ProfileR\aprofile\x12/\n" +
 	"\x06expire\x18\x0f \x01(\v2\x17.starling.body.v1.TimerR\x06expire\x120\n" +
 	"\x06access\x18\x17 \x01(\v2\x18.starling.body.v1.AccessR\x06accessB\x06\n" +
 	"\x04kind\"2\n" +
 	"\x06Access\x12\x12\n" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x14\n" +
-	"\x05since\x18\x02 \x01(\x03R\x05since\"\x85\x02\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\"\x1f\n" +
+	"\aInvited\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\fR\x05token\"\x85\x02\n" +
 	"\x04Text\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12-\n" +
 	"\x05quote\x18\x02 \x01(\v2\x17.starling.body.v1.QuoteR\x05quote\x12>\n" +
@@ -2576,7 +2640,7 @@ func file_starling_body_v1_body_proto_rawDescGZIP() []byte {
 }
 
 var file_starling_body_v1_body_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_starling_body_v1_body_proto_goTypes = []any{
 	(Notice_Kind)(0),        // 0: starling.body.v1.Notice.Kind
 	(Receipt_Kind)(0),       // 1: starling.body.v1.Receipt.Kind
@@ -2585,77 +2649,79 @@ var file_starling_body_v1_body_proto_goTypes = []any{
 	(MediaNotice_Kind)(0),   // 4: starling.body.v1.MediaNotice.Kind
 	(*Body)(nil),            // 5: starling.body.v1.Body
 	(*Access)(nil),          // 6: starling.body.v1.Access
-	(*Text)(nil),            // 7: starling.body.v1.Text
-	(*Quote)(nil),           // 8: starling.body.v1.Quote
-	(*Attachment)(nil),      // 9: starling.body.v1.Attachment
-	(*Voice)(nil),           // 10: starling.body.v1.Voice
-	(*LinkPreview)(nil),     // 11: starling.body.v1.LinkPreview
-	(*Reaction)(nil),        // 12: starling.body.v1.Reaction
-	(*Edit)(nil),            // 13: starling.body.v1.Edit
-	(*Deletion)(nil),        // 14: starling.body.v1.Deletion
-	(*Pin)(nil),             // 15: starling.body.v1.Pin
-	(*Notice)(nil),          // 16: starling.body.v1.Notice
-	(*Removal)(nil),         // 17: starling.body.v1.Removal
-	(*Played)(nil),          // 18: starling.body.v1.Played
-	(*MessageRef)(nil),      // 19: starling.body.v1.MessageRef
-	(*Receipt)(nil),         // 20: starling.body.v1.Receipt
-	(*Timer)(nil),           // 21: starling.body.v1.Timer
-	(*Typing)(nil),          // 22: starling.body.v1.Typing
-	(*Profile)(nil),         // 23: starling.body.v1.Profile
-	(*NameOffer)(nil),       // 24: starling.body.v1.NameOffer
-	(*RequestResponse)(nil), // 25: starling.body.v1.RequestResponse
-	(*GroupInvitation)(nil), // 26: starling.body.v1.GroupInvitation
-	(*GroupReturn)(nil),     // 27: starling.body.v1.GroupReturn
-	(*CallSignal)(nil),      // 28: starling.body.v1.CallSignal
-	(*MediaNotice)(nil),     // 29: starling.body.v1.MediaNotice
-	(*Draft)(nil),           // 30: starling.body.v1.Draft
-	(*Contest)(nil),         // 31: starling.body.v1.Contest
+	(*Invited)(nil),         // 7: starling.body.v1.Invited
+	(*Text)(nil),            // 8: starling.body.v1.Text
+	(*Quote)(nil),           // 9: starling.body.v1.Quote
+	(*Attachment)(nil),      // 10: starling.body.v1.Attachment
+	(*Voice)(nil),           // 11: starling.body.v1.Voice
+	(*LinkPreview)(nil),     // 12: starling.body.v1.LinkPreview
+	(*Reaction)(nil),        // 13: starling.body.v1.Reaction
+	(*Edit)(nil),            // 14: starling.body.v1.Edit
+	(*Deletion)(nil),        // 15: starling.body.v1.Deletion
+	(*Pin)(nil),             // 16: starling.body.v1.Pin
+	(*Notice)(nil),          // 17: starling.body.v1.Notice
+	(*Removal)(nil),         // 18: starling.body.v1.Removal
+	(*Played)(nil),          // 19: starling.body.v1.Played
+	(*MessageRef)(nil),      // 20: starling.body.v1.MessageRef
+	(*Receipt)(nil),         // 21: starling.body.v1.Receipt
+	(*Timer)(nil),           // 22: starling.body.v1.Timer
+	(*Typing)(nil),          // 23: starling.body.v1.Typing
+	(*Profile)(nil),         // 24: starling.body.v1.Profile
+	(*NameOffer)(nil),       // 25: starling.body.v1.NameOffer
+	(*RequestResponse)(nil), // 26: starling.body.v1.RequestResponse
+	(*GroupInvitation)(nil), // 27: starling.body.v1.GroupInvitation
+	(*GroupReturn)(nil),     // 28: starling.body.v1.GroupReturn
+	(*CallSignal)(nil),      // 29: starling.body.v1.CallSignal
+	(*MediaNotice)(nil),     // 30: starling.body.v1.MediaNotice
+	(*Draft)(nil),           // 31: starling.body.v1.Draft
+	(*Contest)(nil),         // 32: starling.body.v1.Contest
 }
 var file_starling_body_v1_body_proto_depIdxs = []int32{
-	7,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
-	12, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
-	13, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
-	14, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
-	20, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
-	21, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
-	22, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
-	25, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
-	10, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
-	26, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
-	28, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
-	29, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
-	30, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
-	31, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
-	17, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
-	27, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
-	15, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
-	16, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
-	18, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
-	24, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
-	23, // 20: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
-	21, // 21: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
-	6,  // 22: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
-	8,  // 23: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
-	9,  // 24: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
-	11, // 25: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
-	9,  // 26: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
-	9,  // 27: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
-	7,  // 28: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
-	19, // 29: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
-	19, // 30: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
-	0,  // 31: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
-	19, // 32: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
-	19, // 33: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
-	1,  // 34: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
-	2,  // 35: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
-	9,  // 36: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
-	3,  // 37: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
-	4,  // 38: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	8,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
+	13, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
+	14, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
+	15, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
+	21, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
+	22, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
+	23, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
+	26, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
+	11, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
+	27, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
+	29, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
+	30, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
+	31, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
+	32, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
+	18, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
+	28, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
+	16, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
+	17, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
+	19, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
+	25, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
+	7,  // 20: starling.body.v1.Body.invited:type_name -> starling.body.v1.Invited
+	24, // 21: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
+	22, // 22: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
+	6,  // 23: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
+	9,  // 24: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
+	10, // 25: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
+	12, // 26: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
+	10, // 27: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
+	10, // 28: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
+	8,  // 29: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
+	20, // 30: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
+	20, // 31: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
+	0,  // 32: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
+	20, // 33: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
+	20, // 34: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
+	1,  // 35: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
+	2,  // 36: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
+	10, // 37: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
+	3,  // 38: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
+	4,  // 39: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_starling_body_v1_body_proto_init() }
@@ -2684,6 +2750,7 @@ func file_starling_body_v1_body_proto_init() {
 		(*Body_Notice)(nil),
 		(*Body_Played)(nil),
 		(*Body_NameOffer)(nil),
+		(*Body_Invited)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2691,7 +2758,7 @@ func file_starling_body_v1_body_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_body_v1_body_proto_rawDesc), len(file_starling_body_v1_body_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

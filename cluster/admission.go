@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+const rosterFile = "roster.bin"
+
+// rosterLag is how long a guard waits for an unknown key to appear: another node may just have enrolled it.
+const rosterLag = 350 * time.Millisecond
+
+// AdmitClient decides whether a client may open a circuit at this node, by the pass that it presents.
+// admitted reports whether that still holds. Errors: Unauthenticated (a stranger), Denied (revoked),
+// Unavailable.
+func (n *Node) AdmitClient(ctx context.Context, pass []byte) (admitted func() bool, err error) {
+	key, proven := admission.OpenPass(pass, n.id)
+	check := func() error {
+		switch d, _ := n.view.Current(); {
+		case d == nil:
+			return fault.New(fault.Unavailable, "admit client", "this node has no directory yet")
+		case !d.Params.InviteOnly():
+			return nil
+		case !proven:
+			return admission.ErrStranger()
+		}
+		return n.dir.Roster().Check(key, unixms.Of(n.now()))
+	}
+	admitted = func() bool { return check() == nil }
+	if err := check(); err == nil || !proven {
+		return admitted, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, rosterLag)
+	defer cancel()
+	n.dir.RefreshRoster()
+	for {
+		changed := n.dir.RosterChanges()
+		if err := check(); err == nil || ctx.Err() != nil {
+			if errors.Is(err, fault.Unauthenticated) && n.dir.Roster().Serial == 0 {
+				err = fault.New(fault.Unavailable, "admit client", "this node has no roster yet")
+			}
+			return admitted, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// WatchAdmission calls changed whenever a client may have lost its admission, until ctx ends.
+func (n *Node) WatchAdmission(ctx context.Context, changed func()) {
+	for ctx.Err() == nil {
+		viewed, enrolled := n.view.Changes(), n.dir.RosterChanges()
+		changed()
+		select {
+		case <-viewed:
+		case <-enrolled:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Enroll submits a signed admission.Change and returns once the directory has committed it. Errors: those of
+// admission.OpenChange and Roster.Apply, Unavailable (no quorum; retrying is safe).
+func (n *Node) Enroll(ctx context.Context, change []byte) error { return n.dir.Enroll(ctx, change) }
+
+// Roster returns the users and invitations. A node that is no signer asks the signers first.
+func (n *Node) Roster(ctx context.Context) *admission.Roster {
+	n.dir.FetchRoster(ctx)
+	return n.dir.Roster()
+}
+
+// ClusterFile returns the cluster file with the nodes through which clients find the cluster now.
+func (n *Node) ClusterFile() *directory.ClusterFile {
+	d, _ := n.view.Current()
+	return n.cfg.ClusterFile.Current(d, n.id)
+}

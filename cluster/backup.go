@@ -1,0 +1,219 @@
+package cluster
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// A backup consists of Raft snapshots, which are files: a slow reader delays no writes. Each is taken after
+// the backup began, so it has every write that was acknowledged before.
+
+// Permit is the admin key's consent that one node reads all swarms. Without it a node could read the
+// mailboxes that it does not host.
+type Permit = wire.Permit
+
+const (
+	labelPermit = "starling/v1/backup-permit\x00"
+	permitLife  = time.Hour
+	// backupPatience is how long a backup waits for a leader, or for slots to stop moving.
+	backupPatience = 30 * time.Second
+	backupPoll     = 100 * time.Millisecond
+)
+
+func permitBytes(cluster ident.ClusterID, node ident.NodeID, at unixms.Time) []byte {
+	return binary.BigEndian.AppendUint64(slices.Concat([]byte(labelPermit), cluster[:], node[:]), uint64(at))
+}
+
+// SignPermit permits node to make a backup within an hour.
+func SignPermit(admin private.SigningKey, cluster ident.ClusterID, node ident.NodeID, now time.Time) Permit {
+	sig := admin.Sign(permitBytes(cluster, node, unixms.Of(now)))
+	return Permit{SignedAt: unixms.Of(now), Signature: sig[:]}
+}
+
+func (n *Node) checkPermit(from ident.NodeID, p Permit) error {
+	file := n.cfg.ClusterFile
+	if !ed25519.Verify(file.AdminKey[:], permitBytes(file.ID, from, p.SignedAt), p.Signature) {
+		return fault.New(fault.Denied, "back up", "the request is not signed by the cluster's admin key")
+	}
+	if n.now().Sub(p.SignedAt.Time()).Abs() > permitLife {
+		return fault.New(fault.Denied, "back up", "the request is more than an hour old: check the clocks")
+	}
+	return nil
+}
+
+// Backup is the state of a whole cluster, open for reading.
+type Backup struct {
+	Directory *directory.Signed
+	Roster    *admission.Roster
+	Swarms    []SwarmSnapshot
+
+	closers []func()
+}
+
+// SwarmSnapshot is the state of one swarm. The reader of State must check it against Digest.
+type SwarmSnapshot struct {
+	ID     ident.SwarmID
+	Size   int64
+	Digest [32]byte // SHA-256
+	State  io.Reader
+}
+
+// Close releases the snapshots.
+func (b *Backup) Close() {
+	for _, c := range b.closers {
+		c()
+	}
+}
+
+// OpenBackup makes every swarm take a snapshot, and opens them. They can be read until ctx ends or the Backup
+// is closed. Errors: Denied (the permit), Unavailable (a swarm has no leader, or slots keep moving), Invalid
+// with fault.ErrVersion.
+func (n *Node) OpenBackup(ctx context.Context, p Permit) (*Backup, error) {
+	if err := errors.Join(n.checkPermit(n.id, p), n.view.RequireProtocol3("backups")); err != nil {
+		return nil, err
+	}
+	for began := time.Now(); ; {
+		b := new(Backup)
+		err := n.openBackup(ctx, p, b)
+		if err == nil {
+			return b, nil
+		}
+		b.Close()
+		if fault.KindOf(err) != fault.Unavailable || time.Since(began) > backupPatience ||
+			retry.Sleep(ctx, time.Second) != nil {
+			return nil, err
+		}
+	}
+}
+
+func (n *Node) openBackup(ctx context.Context, p Permit, b *Backup) error {
+	errMoving := fault.New(fault.Unavailable, "back up", "slots are moving between swarms: try again when "+
+		"they have arrived")
+	before, _ := n.view.Current()
+	if before.Moving != nil || len(before.Swarms) == 0 {
+		return errMoving
+	}
+	for i := range before.Swarms {
+		if err := n.addSwarm(ctx, p, &before.Swarms[i], b); err != nil {
+			return fault.Wrap(fault.KindOf(err), "back up swarm "+before.Swarms[i].ID.String(), err)
+		}
+	}
+	// A swarm may have acted on a directory that this node has not received yet.
+	asking, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	n.peers.FetchNewer(asking, n.peers.Ask(asking, dirview.ActiveNodes(before), wire.Peer.BriefStatus))
+	after, signed := n.view.Current()
+	if after.Moving != nil || !slices.Equal(before.Slots, after.Slots) ||
+		len(before.Swarms) != len(after.Swarms) {
+		return errMoving
+	}
+	b.Directory, b.Roster = signed, n.Roster(ctx)
+	return nil
+}
+
+// addSwarm has a swarm's leader take a snapshot. It opens this node's copy if there is one, and otherwise the
+// leader's once another replica has the same.
+func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Backup) error {
+	add := func(sum wire.SnapshotStatus, state io.Reader, release func()) error {
+		b.Swarms = append(b.Swarms, SwarmSnapshot{w.ID, int64(sum.Size), sum.Digest, state})
+		b.closers = append(b.closers, release)
+		return nil
+	}
+	local := n.swarms.Replica(w.ID)
+	if local != nil && local.Raft().IsLeader() {
+		sum, r, err := n.leaderSnapshot(ctx, n.id, w.ID, p)
+		if err != nil {
+			return err
+		}
+		return add(sum, r, func() { _ = r.Close() })
+	}
+	var leader ident.NodeID
+	for id, g := range n.peers.GroupStatuses(w.ID, w.Members(), ident.NodeID{}, wire.Peer.BriefStatus) {
+		if g.Leads {
+			leader = id
+		}
+	}
+	if leader.IsZero() {
+		return fault.New(fault.Unavailable, "", "it has no leader")
+	}
+	peer, err := n.peers.Peer(leader)
+	if err != nil {
+		return err
+	}
+	stream, end := context.WithCancel(ctx)
+	b.closers = append(b.closers, end)
+	began := time.Now()
+	sum, remote, err := peer.Backup(stream, w.ID, p)
+	if err != nil {
+		return err
+	}
+	// The other replicas may be a few times as slow as the leader.
+	for until := time.Now().Add(backupPatience + 3*time.Since(began)); time.Now().Before(until); {
+		if local != nil && local.Raft().Snapshot().Index >= sum.Index {
+			if own, r, err := local.Raft().OpenSnapshot(); err == nil {
+				end()
+				return add(wire.SnapshotStatus(own), r, func() { _ = r.Close() })
+			}
+		}
+		if (local == nil || !local.CaughtUp()) && n.confirmed(w, leader, sum) {
+			return add(sum, remote, end)
+		}
+		if err := retry.Sleep(ctx, backupPoll); err != nil {
+			return err
+		}
+	}
+	return fault.New(fault.Unavailable, "", "no other replica confirms the snapshot of node %s",
+		leader.Short())
+}
+
+// confirmed reports whether a replica besides the leader has a snapshot, or there is no other replica.
+func (n *Node) confirmed(w *directory.Swarm, leader ident.NodeID, sum wire.SnapshotStatus) bool {
+	for _, g := range n.peers.GroupStatuses(w.ID, w.Replicas, leader, wire.Peer.BriefStatus) {
+		if g.Snapshot != nil && *g.Snapshot == sum {
+			return true
+		}
+	}
+	return len(w.Replicas) == 1
+}
+
+// leaderSnapshot takes and opens a snapshot of a swarm that this node leads.
+func (n *Node) leaderSnapshot(ctx context.Context, from ident.NodeID, id ident.SwarmID,
+	p Permit) (wire.SnapshotStatus, io.ReadCloser, error) {
+	err := n.checkPermit(from, p)
+	r := n.swarms.Replica(id)
+	if err == nil && r == nil {
+		err = fault.New(fault.Unavailable, "take snapshot", "this node has no replica")
+	}
+	if err == nil {
+		err = r.Raft().Barrier(ctx)
+	}
+	if err != nil {
+		return wire.SnapshotStatus{}, nil, err
+	}
+	acknowledged, _ := r.Store().Applied()
+	if err := r.Raft().TakeSnapshot(ctx); err != nil {
+		return wire.SnapshotStatus{}, nil, fault.Wrap(fault.Unavailable, "take snapshot", err)
+	}
+	if r.Raft().Snapshot().Index < acknowledged {
+		return wire.SnapshotStatus{}, nil, fault.New(fault.Unavailable, "take snapshot",
+			"it is not written yet")
+	}
+	sum, state, err := r.Raft().OpenSnapshot()
+	return wire.SnapshotStatus(sum), state, err
+}

@@ -1,0 +1,180 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/gossip"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+// A node behind a firewall still reaches the others, and looks healthy to itself. Status therefore tries the
+// ports of every other node, and has some of them try this node's.
+const (
+	reachTimeout = 1500 * time.Millisecond // allows for one lost SYN
+	witnesses    = 2                       // nodes that try this one's ports
+)
+
+// PortCheck is the result of trying one port of a node from another node.
+type PortCheck struct {
+	Node, From ident.NodeID // Node is zero for an address of Config.Join
+	Addr       string       // host:port
+	Protocol   string       // "tcp" or "udp"
+	Purpose    string       // "clients", "nodes" or "gossip"
+	Open       bool
+}
+
+// tryPorts returns the ports at a that do not answer. One address for clients is enough, as it is for them.
+func (n *Node) tryPorts(ctx context.Context, a wire.Addrs) wire.Ports {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	var tried, open wire.Ports
+	try := func(port wire.Ports, addr string) {
+		if addr == "" {
+			return
+		}
+		tried |= port
+		all.Go(func() {
+			if n.answers(ctx, port, addr) {
+				mu.Lock()
+				defer mu.Unlock()
+				if open |= port; open == tried {
+					cancel()
+				}
+			}
+		})
+	}
+	mu.Lock() // no result counts before all tries have begun
+	for _, addr := range a.Client {
+		try(wire.ClientPort, addr)
+	}
+	try(wire.PeerPort, a.Peer)
+	try(wire.GossipTCP, a.Gossip)
+	try(wire.GossipUDP, a.Gossip)
+	mu.Unlock()
+	all.Wait()
+	return tried &^ open
+}
+
+func (n *Node) answers(ctx context.Context, port wire.Ports, addr string) bool {
+	if port == wire.GossipUDP {
+		return gossip.AnswersUDP(ctx, n.cfg.Faults, addr)
+	}
+	conn, err := n.cfg.Faults.Dial(ctx, "tcp", addr)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
+
+// portChecks lists the known ports at a.
+func portChecks(node, from ident.NodeID, a wire.Addrs, blocked wire.Ports) (out []PortCheck) {
+	add := func(port wire.Ports, addr, protocol, purpose string) {
+		if addr != "" {
+			out = append(out, PortCheck{node, from, addr, protocol, purpose, blocked&port == 0})
+		}
+	}
+	add(wire.ClientPort, cmp.Or(a.Client...), "tcp", "clients")
+	add(wire.PeerPort, a.Peer, "tcp", "nodes")
+	add(wire.GossipTCP, a.Gossip, "tcp", "gossip")
+	add(wire.GossipUDP, a.Gossip, "udp", "gossip")
+	return out
+}
+
+// checkPorts tries the ports of the other nodes of d, and has those that answered try this node's.
+func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
+	answers map[ident.NodeID]*wire.NodeStatus) []PortCheck {
+	results := make([][]PortCheck, 2*len(d.Nodes))
+	own := wire.Addrs{Client: n.cfg.ClientAddrs, Peer: n.cfg.PeerAddr, Gossip: n.cfg.GossipAdvertise}
+	var all sync.WaitGroup
+	asked := 0
+	for i := range d.Nodes {
+		e := &d.Nodes[i]
+		if e.ID == n.id || e.State == directory.Removed {
+			continue
+		}
+		a := wire.Addrs{Client: e.ClientAddrs, Peer: e.PeerAddr}
+		if s := answers[e.ID]; s != nil {
+			a.Gossip = s.GossipAddr
+		}
+		all.Go(func() { results[2*i] = portChecks(e.ID, n.id, a, n.tryPorts(ctx, a)) })
+		if answers[e.ID] == nil || e.Protocol() < 3 || asked == witnesses {
+			continue
+		}
+		asked++
+		all.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, reachTimeout+time.Second)
+			defer cancel()
+			if p, err := n.peers.Peer(e.ID); err == nil {
+				if blocked, err := p.Reach(ctx, own); err == nil {
+					results[2*i+1] = portChecks(n.id, e.ID, own, blocked)
+				}
+			}
+		})
+	}
+	all.Wait()
+	if ctx.Err() != nil {
+		return nil // nothing was waited for
+	}
+	return slices.Concat(results...)
+}
+
+// checkEntry tries the ports through which a node that has no directory yet would get one.
+func (n *Node) checkEntry(ctx context.Context) []PortCheck {
+	var targets []wire.Addrs
+	for _, addr := range n.cfg.Join {
+		targets = append(targets, wire.Addrs{Gossip: addr})
+	}
+	for _, id := range n.neighbours.ids() {
+		if g, ok := n.neighbours.get(id); ok {
+			targets = append(targets, wire.Addrs{Peer: g.peerAddr})
+		}
+	}
+	results := make([][]PortCheck, len(targets))
+	var all sync.WaitGroup
+	for i, a := range targets {
+		all.Go(func() { results[i] = portChecks(ident.NodeID{}, n.id, a, n.tryPorts(ctx, a)) })
+	}
+	all.Wait()
+	return slices.Concat(results...)
+}
+
+// addPorts adds checks to s, and a problem for each blocked port. A node without any open port is down, which
+// is reported elsewhere.
+func (s *Status) addPorts(checks []PortCheck) {
+	s.Ports = checks
+	for i, c := range checks {
+		up := c.Node.IsZero() || slices.ContainsFunc(checks, func(o PortCheck) bool {
+			return o.Node == c.Node && o.Open || o.From == c.Node
+		})
+		again := slices.ContainsFunc(checks[:i], func(o PortCheck) bool {
+			return !o.Open && o.Addr == c.Addr && o.Protocol == c.Protocol
+		})
+		host, port, err := net.SplitHostPort(c.Addr)
+		if c.Open || !up || again || err != nil {
+			continue
+		}
+		what := fmt.Sprintf("%s port %s (for %s) of %s is blocked: node %s gets no answer there",
+			strings.ToUpper(c.Protocol), port, c.Purpose, host, c.From.Short())
+		if c.Node.IsZero() {
+			what += ", unless the node is down"
+		} else {
+			what = "node " + c.Node.Short() + ": " + what
+		}
+		s.Blocked++
+		s.Problems = append(s.Problems, Problem{What: what, Try: fmt.Sprintf(
+			"ufw allow %s   # on that machine; also check its provider's firewall and any NAT",
+			plain.Arg(port+"/"+c.Protocol))})
+	}
+}

@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
+	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
+	"github.com/starling-swarm/starling/cluster/internal/swarm"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// RestoreSwarm writes a swarm's state from a backup to cfg.Dir, as a group whose only member is the node of
+// cfg. The node must not run. Errors: Corrupt (the state), Invalid (cfg), and those of the disk.
+func RestoreSwarm(cfg Config, id ident.SwarmID, state io.Reader) error {
+	cfg, err := cfg.withDefaults()
+	if err != nil {
+		return err
+	}
+	raft := supervisor.SwarmRaftDir(cfg.Dir, id)
+	if err := errors.Join(os.MkdirAll(raft, 0o700), os.MkdirAll(supervisor.MailDirOf(raft),
+		0o700)); err != nil {
+		return err
+	}
+	store, err := mailstore.Open(supervisor.MailDirOf(raft), mailstore.Options{})
+	if err != nil {
+		return err
+	}
+	err = consensus.RestoreGroup(consensus.Config{Group: id, Self: consensus.ServerID{Node: cfg.id()},
+		Dir: raft,
+		FSM: swarm.NewFSM(store, time.Now), WALSegmentBytes: cfg.WALSegmentBytes, Logger: cfg.Logger}, state)
+	return errors.Join(err, store.Close())
+}
+
+// RestoreDirectory completes a restore after RestoreSwarm was called for each swarm of the backup's
+// directory. The node of cfg becomes the cluster's only node and signer, and the cluster grows again as nodes
+// join.
+// Errors: those of directory.ClusterFile.Verify, Invalid (cfg), and those of the disk.
+func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Signed,
+	roster *admission.Roster) error {
+	cfg, err := cfg.withDefaults()
+	if err != nil {
+		return err
+	}
+	file, now := cfg.ClusterFile, time.Now()
+	d, err := file.Verify(backup)
+	if err != nil {
+		return err
+	}
+	meta, err := supervisor.CreateMeta(cfg.Dir)
+	if err != nil {
+		return err
+	}
+	self := cfg.entry()
+	self.Announce(directory.CurrentProtocol)
+	d.Nodes = []directory.Node{self}
+	for i := range d.Swarms {
+		w := &d.Swarms[i]
+		*w = directory.Swarm{ID: w.ID, Config: w.Config + 1, Replicas: []ident.NodeID{self.ID}}
+		if err := meta.Put(supervisor.Record{Group: w.ID, Wrote: true, Voter: true}); err != nil {
+			return err
+		}
+	}
+	// Clients refuse any signer set before the newest that they have seen. The admin key may have signed more
+	// since the backup, also in an earlier restore, so the number rises with the backup's age.
+	age := uint32(min(max(now.Sub(d.IssuedAt.Time()), 0)/time.Minute, maxRestoreAge))
+	number := (file.Newest(backup.Sets).Number/directory.AdminSets + restoreGap + age) * directory.AdminSets
+	sign := func(number, group uint32) directory.SignerSet {
+		s := directory.SignerSet{Number: number, Group: group, Signers: []directory.HexKey{self.Key}, T: 1}
+		s.Votes = []directory.Signature{s.Vote(file.ID, directory.AdminSigner, admin)}
+		return s
+	}
+	// The first set signs the directory below. The second orders a recovery from it, which the node carries
+	// out when it starts, as for swarmd recover-directory.
+	recovery := number + directory.AdminSets
+	signed := &directory.Signed{Sets: []directory.SignerSet{sign(number, number), sign(recovery, recovery)}}
+	d.Version, d.Previous = uint64(number)*directory.VersionsPerSet, directory.Digest(backup.Body)
+	d.IssuedAt = unixms.Of(now) - 1 // the node's registration needs a later time
+	d.ValidUntil = d.IssuedAt.Add(directory.Validity)
+	if err := directory.FindLimit("grow").Set(&d.Params, 1); err != nil {
+		return err
+	}
+	if signed.Body, err = d.Encode(); err != nil {
+		return err
+	}
+	signed.Signatures = []directory.Signature{{Sig: directory.Sign(cfg.Identity, signed.Body)}}
+	if _, err := file.Verify(signed); err != nil {
+		return fault.Wrap(fault.Denied, "sign the restored directory", err)
+	}
+	return errors.Join(safefile.Replace(filepath.Join(cfg.Dir, rosterFile), dirservice.EncodeRoster(roster)),
+		safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed)))
+}
+
+const (
+	restoreGap    = 100       // sets that the admin key may have signed shortly after the backup
+	maxRestoreAge = 5_000_000 // minutes; keeps set numbers below the range of recovered groups
+)

@@ -1,0 +1,70 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// linkTimeout bounds fetching the cluster file that a link names.
+const linkTimeout = 10 * time.Second
+
+// FollowLink fetches the cluster file from the link's nodes and checks it against the link. Errors:
+// Unavailable.
+func FollowLink(ctx context.Context, link directory.Link, dial DialFunc) (*directory.ClusterFile, error) {
+	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
+	defer cancel()
+	file, err := AskNodes(ctx, link.Bootstrap, dial,
+		func(ctx context.Context, conn grpc.ClientConnInterface) (*directory.ClusterFile, error) {
+			file, err := FetchClusterFile(ctx, conn)
+			if err != nil {
+				return nil, err
+			}
+			return file, link.Accept(file)
+		})
+	if err != nil {
+		return nil, fault.Wrap(fault.Unavailable, "follow cluster link", err)
+	}
+	return file, nil
+}
+
+// AskNodes calls all nodes concurrently and returns the first successful result.
+func AskNodes[T any](ctx context.Context, nodes []directory.Bootstrap, dial DialFunc,
+	ask func(context.Context, grpc.ClientConnInterface) (T, error)) (answer T, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		answer T
+		err    error
+	}
+	results := make(chan result, len(nodes))
+	for _, b := range nodes {
+		go func() {
+			var r result
+			conn, err := DialNode(b.NodeID, b.ClientAddrs, dial)
+			if err != nil {
+				results <- result{err: err}
+				return
+			}
+			defer conn.Close()
+			r.answer, r.err = ask(ctx, conn)
+			results <- r
+		}()
+	}
+	err = fault.New(fault.Unavailable, "ask cluster", "it names no nodes")
+	for range nodes {
+		r := <-results
+		if r.err == nil {
+			return r.answer, nil
+		}
+		if !errors.Is(err, fault.ErrVersion) { // a version error is more useful than a connection error
+			err = r.err
+		}
+	}
+	return answer, err
+}
