@@ -61,6 +61,9 @@ import (
 type Config struct {
 	Dir     string                 // the profile's directory; Create and Restore make it (0700)
 	Cluster *directory.ClusterFile // the cluster; nil: the one that the profile pinned when it was made
+	// Invitation is the link with which Create or Restore enters a cluster that admits users by invitation
+	// only. See [Config.WithLink].
+	Invitation string
 	// Password unlocks a profile that has one; see SetPassword.
 	Password string
 	Label    string           // the device's name on other devices; "": the host name
@@ -116,7 +119,8 @@ type Client struct {
 	bus       bus              // who listens
 	scheduled notify.Broadcast // what is to leave later has changed
 
-	ran atomic.Bool
+	ran     atomic.Bool
+	invited bool // Create has used an invitation
 }
 
 // Open opens a profile. Errors: NotFound if there is none, an error for which IsBusy is true if another
@@ -197,6 +201,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.names = usernames.New(k, c.people, c.in, c.docs)
 	c.in.OnCopy(account.CopySent, c.applySentCopy)
 	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.handleTyping)
+	c.in.OnMail((*bodyv1.Body_Invited)(nil), c.handleInvited)
 	k.OnEvents(c.render)
 	k.OnOnline(c.upkeep.wake)
 	k.OnOnline(c.names.Wake)
@@ -218,8 +223,12 @@ func (c *Client) Close() error {
 }
 
 // Discard closes the client and removes its account from this machine. Use it for a new account whose
-// recovery phrase could not be shown. Other files in the directory are kept.
+// recovery phrase could not be shown. Other files in the directory are kept, and the invitation that Create
+// used becomes valid again.
 func (c *Client) Discard() error {
+	if c.invited {
+		c.devices.ReturnInvitation()
+	}
 	c.bus.close()
 	return c.core.Profile.Wipe()
 }
@@ -304,7 +313,7 @@ func (c *Client) Out() error { return c.core.Keys.CheckActive("") }
 func (c *Client) Net() NetStatus {
 	s := c.core.Net.Status()
 	out := NetStatus{Nodes: s.Nodes, Swarms: s.Swarms, Version: s.Version, ClockSkew: s.Skew,
-		Notes: s.Notes, Connected: s.Connected}
+		Notes: s.Notes, Caveats: s.Caveats, Connected: s.Connected}
 	for _, c := range s.Circuits {
 		out.Circuits = append(out.Circuits, Circuit{Purpose: c.Purpose, Path: c.Path, Storage: c.Storage,
 			Age: c.Age, RTT: c.RTT})
@@ -320,6 +329,7 @@ type NetStatus struct {
 	Circuits  []Circuit
 	ClockSkew time.Duration
 	Notes     []string // relaxed path rules, clock warnings
+	Caveats   []string // what the cluster is too small to provide, in sentences for the user
 	Connected bool     // a node's client listener answers
 }
 

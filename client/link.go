@@ -38,13 +38,17 @@ func Restore(ctx context.Context, cfg Config, words string,
 	defer entropy.Wipe()
 	root := account.NewRoot(entropy)
 	defer root.Wipe()
+	invitation, err := cfg.invitation(ctx)
+	if err != nil {
+		return nil, false, err
+	}
 	p, err := devices.ProfileForRestore(cfg.Dir, cfg.Password, root.ID())
 	if err != nil {
 		return nil, false, err
 	}
 	c, err = makeClient(cfg, p, root.ID(), nil)
 	if err == nil {
-		recovered, err = c.devices.Restore(ctx, root, devices.RestoreOptions(o))
+		recovered, err = c.devices.Restore(ctx, root, devices.RestoreOptions(o), invitation)
 	}
 	if err != nil {
 		// A request that lies in the inbox can still be granted: what it needs stays. Without keys nothing

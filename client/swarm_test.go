@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -85,6 +86,8 @@ func (s *swarm) Times(context.Context, int, map[ident.NodeID]time.Time) (map[ide
 func (s *swarm) Elsewhere(ident.MailboxID, ...ident.NodeID) {}
 
 func (s *swarm) Probe(context.Context) error { return nil }
+
+func (s *swarm) Enroll(context.Context, []byte) error { return errors.ErrUnsupported }
 
 func (s *swarm) Status() client.NetReport { return client.NetReport{Connected: true} }
 

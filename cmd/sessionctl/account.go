@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -25,7 +26,7 @@ func (a *app) accountCommand() *cobra.Command {
 			(*service.Service).Account, noParams, a.writeAccount),
 		bind(a, &cobra.Command{Use: "qr", Example: "  sessionctl account qr", Args: exactly()},
 			(*service.Service).Account, noParams, func(w io.Writer, _ render.Style, acc client.Account) {
-				render.WriteQR(w, acc.Link)
+				cli.WriteQR(w, acc.Link)
 				fmt.Fprintln(w, acc.Link)
 			}),
 		bind(a, &cobra.Command{Use: "rename NAME", Example: `  sessionctl account rename "Alice B."`,

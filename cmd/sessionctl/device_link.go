@@ -33,7 +33,7 @@ func (a *app) join(cmd *cobra.Command) error {
 				sessionapi.DeviceInvite{Invite: invite, DeviceID: device.String()})
 			return
 		}
-		render.WriteQR(a.Err, invite)
+		cli.WriteQR(a.Err, invite)
 		fmt.Fprintf(a.Err, "%s\n", render.StyleFor(a.Err).Bold(invite))
 		a.Say("On a device that is in the account: sessionctl device link %s", invite)
 		stop = a.Waiting("waiting for a device of the account")

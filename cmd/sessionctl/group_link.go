@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -19,7 +20,7 @@ func (a *app) groupLinkCommand() *cobra.Command {
 		"link list team", "link revoke team 50939898"), (*service.Service).CreateLink, withArgs(&r, &r.Group),
 		func(w io.Writer, st render.Style, l service.NewLink) {
 			if qr {
-				render.WriteQR(w, l.Link.Link)
+				cli.WriteQR(w, l.Link.Link)
 			}
 			fmt.Fprintln(w, l.Link.Link)
 			a.Say("%s", render.StyleFor(a.Err).Dim(view.LinkTerms(l.Group, l.Link, a.Self()+" ", a.now())))

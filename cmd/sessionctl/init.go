@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,26 +15,28 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/clictx"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 func (a *app) initCommand() *cobra.Command {
-	var name string
+	var name, invite string
 	c := &cobra.Command{
-		Use:   "init [--name NAME]",
+		Use:   "init [--name NAME] [--invite LINK]",
 		Short: "Create an account and print its ID and recovery phrase",
 		Long: `init creates an account in the profile and publishes its keys in the cluster. It needs no
-phone number or email address.
+phone number or email address. With --invite it needs no --cluster either.
 
 The recovery phrase is printed once and is not stored. Anyone who has it can restore the
 account.`,
-		Example: `  sessionctl init --name Alice
+		Example: `  sessionctl init --name Alice --invite starling:invite/AQ3f...
+  sessionctl init --name Alice
   sessionctl -p work init --name Alice --json`,
 		GroupID: "start",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := a.Config(cmd.Context())
+			cfg, err := a.configFor(cmd, invite)
 			if err != nil {
 				return err
 			}
@@ -65,11 +68,14 @@ account.`,
 			}); err != nil {
 				return a.discardAccount(err)
 			}
+			a.settleIn(cmd.Context(), cfg)
 			a.Next("%s send me \"hello\"", a.Self())
 			return nil
 		},
 	}
 	c.Flags().StringVar(&name, "name", "", "`NAME` that contacts see")
+	c.Flags().StringVar(&invite, "invite", "",
+		"the `LINK` of an invitation to the cluster; - reads it from stdin")
 	a.labelFlag(c)
 	return c
 }
@@ -86,19 +92,55 @@ func (a *app) discardAccount(unseen error) error {
 		return cli.Fail("the recovery phrase could not be shown, and the account could not be removed", err,
 			a.Self()+" profile remove")
 	}
-	_ = os.Remove(filepath.Join(a.ProfileDir(), "lock"))
-	_ = os.Remove(a.ProfileDir()) // fails if it has other files, such as those of a repair
+	a.removeEmptyProfile()
 	return e
+}
+
+// removeEmptyProfile removes the directory of a profile that holds nothing but its lock.
+func (a *app) removeEmptyProfile() {
+	if files, _ := os.ReadDir(a.ProfileDir()); len(files) == 1 && !client.InUse(a.ProfileDir()) {
+		_ = os.Remove(filepath.Join(a.ProfileDir(), "lock"))
+		_ = os.Remove(a.ProfileDir())
+	}
 }
 
 func (a *app) createError(err error) error {
 	switch {
 	case client.IsBusy(err):
 		return a.OpenError(err)
+	case errors.Is(err, client.ErrNotAdmitted):
+		a.removeEmptyProfile()
+		return &cli.Error{Cause: err,
+			List: []string{"ask the operator for an invitation, and give its link as --invite"}}
 	case errors.Is(err, fault.Exists):
 		return cli.Fail("profile "+a.Profile+" already has an account", err,
 			a.Self()+" account show", a.Other()+" init",
 			a.Self()+" profile remove   # delete it from this machine")
 	}
 	return a.WrapError("make account", err)
+}
+
+// greetTimeout is how long a new account stays to tell the user who invited it.
+const greetTimeout = 5 * time.Second
+
+// settleIn follows the creation of an account. It says what a small cluster cannot provide, makes an
+// invitation's cluster known to other profiles, and sends the greeting that a user's invitation has queued.
+func (a *app) settleIn(ctx context.Context, cfg client.Config) {
+	for _, caveat := range a.Client.Net().Caveats {
+		a.Say("Note: %s.", caveat)
+	}
+	if cfg.Invitation == "" {
+		return
+	}
+	if body, err := cfg.Cluster.Encode(); err == nil {
+		_ = clictx.Add(a.Home, contextName(cfg.Cluster), body) // the profile has its own copy
+	}
+	if contacts, err := a.Client.Contacts(ctx); err != nil || len(contacts) == 0 {
+		return
+	}
+	a.Say("The person who invited you is now your contact.")
+	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+	defer cancel()
+	a.Start(ctx, a.Client)
+	_ = a.Client.Idle(ctx) // otherwise the next command sends it
 }

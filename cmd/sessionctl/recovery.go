@@ -125,7 +125,7 @@ enter. Anyone who sees the code can take over the account.`,
 			if a.JSON {
 				return cli.Usage("recovery qr: a QR code has no JSON form")
 			}
-			render.WriteQR(a.Out, words)
+			cli.WriteQR(a.Out, words)
 			return nil
 		},
 	}

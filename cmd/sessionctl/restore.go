@@ -23,7 +23,7 @@ import (
 const restoreTimeout = 10 * time.Minute
 
 func (a *app) restoreCommand() *cobra.Command {
-	var wordsFile string
+	var wordsFile, invite string
 	var o client.RestoreOptions
 	c := &cobra.Command{
 		Use:   "restore --words-file FILE|- [--name NAME] [--no-wait]",
@@ -33,7 +33,9 @@ func (a *app) restoreCommand() *cobra.Command {
 If the account still has a working device, type the printed code there ("device approve
 CODE"); the new device is linked and contacts notice nothing. Otherwise --no-wait recovers
 the account at once, which contacts can see. Without --words-file, restore prompts for the
-words. Run it again to resume an interrupted restore.`,
+words. Run it again to resume an interrupted restore.
+
+Name the cluster with --cluster: its link, or any invitation to it, even a used one.`,
 		Example: `  sessionctl -p laptop restore --words-file phrase.txt
   sessionctl -p laptop restore --words-file - --no-wait < phrase.txt`,
 		GroupID: "start",
@@ -46,14 +48,20 @@ words. Run it again to resume an interrupted restore.`,
 			if err := terminal.CheckPhrase(words); err != nil {
 				return err
 			}
-			cfg, err := a.Config(cmd.Context())
+			cfg, err := a.configFor(cmd, invite)
 			if err != nil {
 				return err
+			}
+			if invite == "" {
+				cfg.Invitation = "" // in --cluster it only names the cluster
 			}
 			return a.restore(cmd, cfg, words, o)
 		},
 	}
 	a.labelFlag(c)
+	c.Flags().StringVar(&invite, "invite", "",
+		"the `LINK` of an invitation; only for an account that the cluster "+
+			"does not admit")
 	c.Flags().StringVar(&wordsFile, "words-file", "", "`FILE` with the 24 words; - is stdin")
 	c.Flags().StringVar(&o.Name, "name", "", "`NAME` that contacts see, if the account has none")
 	c.Flags().BoolVar(&o.NoWait, "no-wait", false,
@@ -125,6 +133,11 @@ func (a *app) restoreError(err error) error {
 	case errors.Is(err, context.Canceled):
 		return &cli.Error{What: "restore: stopped while waiting for approval", Cause: err,
 			Try: []string{again + "   # continues with the same code"}}
+	case errors.Is(err, client.ErrNotAdmitted):
+		a.removeEmptyProfile()
+		return &cli.Error{What: "restore", Cause: err,
+			List: []string{"if this is the account's cluster, ask " +
+				"its operator for an invitation, and give its link as --invite"}}
 	case errors.Is(err, fault.NotFound):
 		return cli.Fail("restore: this cluster does not know the account of the phrase", err,
 			"sessionctl context list   # see which cluster this is")

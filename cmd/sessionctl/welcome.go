@@ -2,21 +2,15 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
-	"os/exec"
 	"os/user"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,14 +19,12 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 )
-
-// localClusterTimeout bounds the start of a cluster on this machine, which "go run" may have to build first.
-const localClusterTimeout = 5 * time.Minute
 
 // welcome runs the guided setup: it selects a cluster, creates an account, and opens chat.
 func (a *app) welcome(cmd *cobra.Command) error {
@@ -53,10 +45,11 @@ func (a *app) welcome(cmd *cobra.Command) error {
 	if err := a.chooseCluster(cmd.Context(), &ask); err != nil {
 		return err
 	}
-	if err := a.makeAccount(cmd.Context(), &ask); err != nil {
-		return err
+	created, err := a.makeAccount(cmd, &ask)
+	if err == nil && created {
+		err = a.offerUsername(cmd.Context(), &ask)
 	}
-	if err := a.offerUsername(cmd.Context(), &ask); err != nil {
+	if err != nil {
 		return err
 	}
 	a.Close() // chat opens it again
@@ -66,7 +59,8 @@ func (a *app) welcome(cmd *cobra.Command) error {
 // asker prompts for lines of input.
 type asker struct {
 	*app
-	lines *bufio.Reader
+	lines      *bufio.Reader
+	invitation string // that the user has pasted
 }
 
 // line prompts for one line. Errors: cancelled (exit code 11) at the end of input; ctx's.
@@ -103,19 +97,21 @@ func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 		defer cancel()
 		if isServing(soon, cf) {
 			a.Say("Your account will live in the cluster %s.", render.Printable(cf.Name))
+			ask.noteInvitation(a.Cluster)
 			return nil
 		}
 	}
 	a.Say("An account lives in a cluster: a few servers that friends, a club or a company run.")
 	for {
-		typed, err := ask.line(ctx, "Paste its link or the path of its file, or press Enter to start one "+
-			"here")
+		typed, err := ask.line(ctx, "Paste your invitation, the cluster's link or the path of its file, or "+
+			"press Enter to start one here")
 		if err != nil {
 			return err
 		}
 		if typed == "" {
 			err = a.startLocalCluster(ctx)
 		} else {
+			ask.noteInvitation(typed)
 			err = a.useCluster(ctx, typed)
 		}
 		if err == nil || ctx.Err() != nil {
@@ -124,6 +120,16 @@ func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 		cli.Report(a.Err, false, err)
 	}
 }
+
+// noteInvitation remembers what the user typed if it is an invitation, and forgets any earlier one.
+func (a *asker) noteInvitation(typed string) {
+	if a.invitation = ""; admission.IsLink(typed) {
+		a.invitation = typed
+	}
+}
+
+// contextName returns the name of the context for a cluster that the user did not name.
+func contextName(cf *directory.ClusterFile) string { return "cluster-" + cf.ID.String()[:8] }
 
 // useCluster makes the cluster of a link, a file or a context the current context.
 func (a *app) useCluster(ctx context.Context, typed string) error {
@@ -135,7 +141,7 @@ func (a *app) useCluster(ctx context.Context, typed string) error {
 	if err != nil {
 		return err
 	}
-	name := "cluster-" + cf.ID.String()[:8]
+	name := contextName(cf)
 	if err := clictx.Add(a.Home, name, body); err != nil {
 		return err
 	}
@@ -146,106 +152,102 @@ func (a *app) useCluster(ctx context.Context, typed string) error {
 	return nil
 }
 
-// localClusterDir returns the data directory of the trial cluster on this machine.
-func (a *app) localClusterDir() string { return filepath.Join(a.Home, "here") }
-
-func (a *app) localCluster(ctx context.Context) (*directory.ClusterFile, error) {
-	return session.LoadCluster(ctx, a.Home, filepath.Join(a.localClusterDir(), "cluster.json"))
-}
-
-// localClusterCommand returns the command that starts the trial cluster.
-func (a *app) localClusterCommand() string {
-	return cli.Typed("swarmd") + " dev --data-dir " + render.Quote(a.localClusterDir())
-}
-
-// isServing reports whether a cluster responds before ctx ends.
-func isServing(ctx context.Context, cf *directory.ClusterFile) bool {
-	_, err := session.WaitCluster(ctx, cf)
-	return err == nil
-}
-
-// startLocalCluster starts a cluster on this machine that outlives this command.
-func (a *app) startLocalCluster(ctx context.Context) error {
-	log := filepath.Join(a.Home, "here.log")
-	if err := os.MkdirAll(a.Home, 0o700); err != nil {
-		return err
-	}
-	start := exec.CommandContext(ctx, "sh", "-c",
-		"nohup "+a.localClusterCommand()+" >"+render.Quote(log)+" 2>&1 </dev/null & echo $!")
-	started, err := start.Output()
-	if err != nil {
-		return cli.Fail("start a local cluster", err,
-			a.localClusterCommand()+"   # in another terminal, then try again")
-	}
-	process, err := strconv.Atoi(strings.TrimSpace(string(started)))
-	if err != nil {
-		return cli.Fail("start a local cluster", err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, localClusterTimeout)
-	defer cancel()
-	stopWaiting := a.Waiting("starting five nodes on this machine")
-	defer stopWaiting()
-	for poll := time.NewTicker(100 * time.Millisecond); ; {
-		soon, stop := context.WithTimeout(ctx, time.Second)
-		cf, err := a.localCluster(soon)
-		ready := err == nil && isServing(soon, cf)
-		stop()
-		if ready {
-			poll.Stop()
-			stopWaiting()
-			a.Say("It runs in the background. To stop it: kill %d\nTo start it again: %s", process,
-				a.localClusterCommand())
-			return a.useCluster(ctx, filepath.Join(a.localClusterDir(), "cluster.json"))
-		}
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		said, _ := os.ReadFile(log)
-		if !isAlive(process) || bytes.Contains(said, []byte("error: ")) {
-			why := strings.TrimSpace(string(said[max(0, len(said)-500):]))
-			return cli.Fail("start a local cluster", fault.New(fault.Unavailable, "", "%s", why),
-				a.localClusterCommand()+"   # in another terminal")
-		}
-	}
-}
-
-func isAlive(process int) bool {
-	p, err := os.FindProcess(process)
-	return err == nil && p.Signal(syscall.Signal(0)) == nil
-}
-
-// makeAccount creates the account. It discards it unless the user confirms the recovery phrase.
-func (a *app) makeAccount(ctx context.Context, ask *asker) error {
-	usual := ""
+// makeAccount creates an account, or adds this device to the one that the user has. It discards a new account
+// unless the user confirms the recovery phrase.
+func (a *app) makeAccount(cmd *cobra.Command, ask *asker) (created bool, err error) {
+	ctx, usual := cmd.Context(), ""
 	if me, err := user.Current(); err == nil {
 		usual = me.Username
 	}
-	var phrase string
-	for a.Client == nil {
-		name, err := ask.line(ctx, "\nWhat do others call you? Enter is "+render.Printable(usual))
+	a.Say("\nIf you already have an account, type /link to use it here too, or /restore to enter its " +
+		"recovery phrase.")
+	for {
+		name, err := ask.line(ctx, "What do others call you? Enter is "+render.Printable(usual))
 		if err != nil {
-			return err
+			return false, err
 		}
+		switch strings.ToLower(name) {
+		case "/link":
+			return false, a.join(cmd)
+		case "/restore":
+			err = a.guidedRestore(cmd, ask)
+		default:
+			created, err = true, a.guidedCreate(ctx, ask, cmp.Or(name, usual))
+		}
+		if a.Client != nil || ctx.Err() != nil || !errors.Is(err, fault.Invalid) &&
+			!errors.Is(err, fault.NotFound) {
+			return created, err
+		}
+		created = false
+		cli.Report(a.Err, false, err) // a mistyped name or phrase
+	}
+}
+
+// guidedCreate creates the account, and asks for an invitation if the cluster wants one.
+func (a *app) guidedCreate(ctx context.Context, ask *asker, name string) error {
+	if strings.HasPrefix(name, "/") || client.IsClusterLink(name) {
+		return fault.New(fault.Invalid, "", "type your name, /link or /restore")
+	}
+	for {
 		cfg, err := a.Config(ctx)
 		if err != nil {
 			return err
 		}
+		cfg.Invitation = ask.invitation
 		stop := a.Waiting("creating the account")
-		a.Client, phrase, err = client.Create(ctx, cfg, cmp.Or(name, usual))
-		stop()
-		switch {
-		case errors.Is(err, fault.Invalid): // an invalid name: ask again
-			cli.Report(a.Err, false, err)
-		case err != nil:
+		c, phrase, err := client.Create(ctx, cfg, name)
+		if stop(); err == nil {
+			a.Client = c
+			if err := a.confirmPhrase(ctx, ask, phrase); err != nil {
+				return a.discardAccount(err)
+			}
+			a.settleIn(ctx, cfg)
+			a.note = cmp.Or(a.note, strings.Join(c.Net().Caveats, "; "))
+			return nil
+		}
+		if !errors.Is(err, client.ErrNotAdmitted) {
 			return a.createError(err)
 		}
+		for cli.Report(a.Err, false, err); ; cli.Report(a.Err, false, err) {
+			if ask.invitation, err = ask.line(ctx,
+				"Paste an invitation from the operator or a member"); err != nil {
+				return err
+			}
+			if _, err = admission.ParseLink(ask.invitation); err == nil {
+				break
+			}
+		}
+		if err := a.useCluster(ctx, ask.invitation); err != nil {
+			return err
+		}
 	}
-	if err := a.confirmPhrase(ctx, ask, phrase); err != nil {
-		return a.discardAccount(err)
+}
+
+// guidedRestore adds this device to the account of a recovery phrase.
+func (a *app) guidedRestore(cmd *cobra.Command, ask *asker) error {
+	words, err := a.ReadPhrase("")
+	if err == nil {
+		err = terminal.CheckPhrase(words)
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	cli.NewOutput(a.Err).Clear()
+	cfg, err := a.Config(cmd.Context())
+	if err != nil {
+		return err
+	}
+	a.Say("Another device of the account can approve this one and pass on its messages. Without one, the " +
+		"account is recovered: messages stay behind, and contacts see the recovery.")
+	for {
+		switch answer, err := ask.line(cmd.Context(), "Do you still have such a device (yes or no)?"); {
+		case err != nil:
+			return err
+		case slices.Contains([]string{"y", "yes", "n", "no"}, strings.ToLower(answer)):
+			return a.restore(cmd, cfg, words,
+				client.RestoreOptions{NoWait: strings.ToLower(answer)[0] == 'n'})
+		}
+	}
 }
 
 // confirmPhrase shows the recovery phrase and asks for two of its words.

@@ -175,6 +175,8 @@ func class(err error) (code string, exit int) {
 	switch {
 	case errors.Is(err, fault.ErrVersion): // waiting longer would not have helped
 		return "VER-100", ExitVersion
+	case errors.Is(err, fault.ErrNotAdmitted):
+		return "KEY-110", ExitDenied
 	case errors.Is(err, context.DeadlineExceeded):
 		return "NET-102", ExitTimeout
 	case errors.Is(err, context.Canceled):

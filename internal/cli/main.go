@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -65,6 +66,9 @@ func Main(ctx context.Context, root *cobra.Command, args []string, stdin io.Read
 	root.SetUsageTemplate(text)
 	root.CompletionOptions.HiddenDefaultCmd = false
 	prepare(root, &ran)
+	v := ReadVersion()
+	root.Version = v.Version + " " + v.Go
+	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(out)
@@ -153,6 +157,9 @@ type Version struct {
 	Go      string `json:"go"`
 }
 
+// release is the version that deploy/package.sh sets with the linker.
+var release string
+
 // ReadVersion returns the version that the build recorded.
 func ReadVersion() Version {
 	v := Version{Version: "dev"}
@@ -164,6 +171,7 @@ func ReadVersion() Version {
 	if m := info.Main.Version; m != "" && m != "(devel)" {
 		v.Version = m
 	}
+	v.Version = cmp.Or(release, v.Version)
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" && len(s.Value) >= 12 {
 			v.Commit = s.Value[:12]

@@ -108,6 +108,10 @@ func (o *Output) Screen() *os.File {
 	return f
 }
 
+// Binary returns the underlying writer, for bytes that are not text. The caller must check that it is no
+// terminal.
+func (o *Output) Binary() io.Writer { return o.to }
+
 // Fd returns the underlying file descriptor, for terminal checks. The result is invalid if there is none.
 func (o *Output) Fd() uintptr {
 	if f, ok := o.to.(interface{ Fd() uintptr }); ok {

@@ -13,6 +13,7 @@ type NetStatus struct {
 	Circuits    []Circuit `json:"circuits"`
 	ClockSkewMS int64     `json:"clock_skew_ms"`
 	Notes       []string  `json:"notes"`
+	Caveats     []string  `json:"caveats,omitempty"` // what the cluster is too small to provide
 }
 
 // Circuit is a path of three relays that is in use.
@@ -26,7 +27,8 @@ type Circuit struct {
 // NetStatusOf returns the document for the cluster as a client sees it.
 func NetStatusOf(n client.NetStatus) NetStatus {
 	doc := NetStatus{Nodes: n.Nodes, Swarms: n.Swarms, Version: n.Version, Circuits: []Circuit{},
-		ClockSkewMS: n.ClockSkew.Milliseconds(), Notes: []string{}}
+		ClockSkewMS: n.ClockSkew.Milliseconds(), Notes: []string{},
+		Caveats: n.Caveats}
 	for _, c := range n.Circuits {
 		doc.Circuits = append(doc.Circuits,
 			Circuit{Purpose: c.Purpose, Path: pathIDs(c.Path), AgeMS: c.Age.Milliseconds(),

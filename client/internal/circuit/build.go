@@ -73,7 +73,7 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...n
 		own = s.Replicas
 	}
 	period := directory.Period(n.Now())
-	g, err := n.pickGuard(v, own, period, guard, k.storage)
+	g, err := n.pickGuard(v, own, period, append([]ident.NodeID{guard, k.storage}, n.refusers()...)...)
 	if err != nil {
 		n.clock.doubt() // it may have no keys for now: then it was another time when it was made, or is
 		n.refetch()
@@ -121,7 +121,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	}
 	slow := time.AfterFunc(limit, cancel)
 	stop := context.AfterFunc(ctx, cancel)
-	stream, err := cellstream.Open(life, p.guard.conn)
+	stream, err := cellstream.Open(n.withPass(life, p), p.guard.conn)
 	var created cellstream.Frame
 	if err == nil {
 		f := cellstream.Get(onion.CreateSize)
@@ -137,11 +137,17 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
+		if r := refusalOf(p, err); r != nil {
+			return nil, r
+		}
 		if err == nil || !timely {
 			err = errors.New("no answer in time")
 			n.slowCreate(patience)
 		}
 		n.createFailed(p, began, err)
+		if !retryable(err) { // callers must not take a guard's word for the mailbox's
+			err = errors.New(err.Error())
+		}
 		return nil, err
 	}
 	circ, answers, err := pending.Finish(*created)

@@ -3,11 +3,13 @@ package circuit
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/cellstream"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -121,6 +123,14 @@ func (c *openCircuit) usable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.retired && !c.exhaust.Load() && time.Since(c.born) < c.life
+}
+
+// tooShort reports whether the circuit has fewer relays than d demands, or has long had fewer than d offers.
+func (c *openCircuit) tooShort(d *directory.Directory) bool {
+	hops := c.hops()
+	relays := len(slices.Compact(hops[:]))
+	return relays < d.ShortestPath() ||
+		relays < min(len(hops), d.Relays()) && time.Since(c.born) > sendLife-2*maintainEvery
 }
 
 // idle reports whether no stream is open.

@@ -2,6 +2,7 @@ package circuit
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
@@ -63,7 +64,9 @@ func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 			if a.err == nil {
 				return a.c, nil
 			}
-			err = a.err
+			if err = a.err; errors.As(err, new(*guardRefusal)) {
+				return nil, err // the others would only repeat it
+			}
 		case <-slow.C:
 			var p *plan
 			var err error

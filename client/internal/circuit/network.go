@@ -52,6 +52,9 @@ type Config struct {
 	Mailbox ident.MailboxID // the account's own mailbox: no node of its swarm is a guard
 	Logger  *slog.Logger    // nil: nothing is logged
 
+	// Identity returns what the client presents to guards; nil: nothing.
+	Identity func() Identity
+
 	Dial  rpc.DialFunc     // nil: the plain network
 	Clock func() time.Time // this machine's clock; nil: time.Now
 }
@@ -64,6 +67,7 @@ type Status struct {
 	Skew          time.Duration // client time minus this machine's clock
 	Loopback      bool          // every node is on a loopback address: path rules say nothing
 	Notes         []string      // relaxed path rules, clock and validity warnings, what the last attempt met
+	Caveats       []string      // what the cluster is too small to provide
 	Connected     bool          // the connection to a guard stands
 	Receiving     bool          // an answer or a push is arriving slowly
 }
@@ -107,6 +111,7 @@ type Network struct {
 	avoided      map[nodeRole]avoidance        // what is kept off new paths
 	losses       map[ident.NodeID]*losses      // of relays
 	clockSamples map[ident.NodeID]clockSample  // the nodes' clocks
+	admission    admissionState
 	pool         map[key]*slot
 	making       int   // circuits that do not stand yet
 	recent       []key // destinations of the last sending circuits, newest first
@@ -133,6 +138,7 @@ func New(cfg Config) (*Network, error) {
 		losses:       map[ident.NodeID]*losses{},
 		clockSamples: map[ident.NodeID]clockSample{},
 		pool:         map[key]*slot{},
+		admission:    admissionState{refused: map[ident.NodeID]time.Time{}},
 	}
 	var err error
 	if n.state, err = openState(cfg.Dir, cfg.Cluster.ID); err != nil {
@@ -307,7 +313,7 @@ var errClosed = fault.New(fault.Unavailable, "reach cluster", "the network was s
 
 // retryable tells the errors of the way from those of the caller. ctx errors come wrapped as Unavailable.
 func retryable(err error) bool {
-	if errors.Is(err, errClosed) {
+	if errors.Is(err, errClosed) || errors.Is(err, fault.ErrNotAdmitted) {
 		return false
 	}
 	switch fault.KindOf(err) {

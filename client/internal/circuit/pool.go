@@ -90,10 +90,11 @@ func (n *Network) circuit(ctx context.Context, k key) (*openCircuit, error) {
 	if c != nil {
 		return c, nil
 	}
-	c, err := n.build(ctx, k)
+	c, err := n.buildAdmitted(ctx, k)
 	if err != nil {
 		return nil, err
 	}
+	n.registerOnce(ctx, c)
 	n.mu.Lock()
 	old := s.c
 	s.c = c
@@ -126,8 +127,12 @@ func (n *Network) maintainPool(ctx context.Context) error {
 				ready = append(ready, k)
 			}
 		}
+		var short []*openCircuit
 		for k, s := range n.pool {
 			switch {
+			case s.c != nil && s.c.tooShort(n.view.dir):
+				short = append(short, s.c)
+				s.c = nil
 			case s.c != nil && !s.c.usable():
 				retired = append(retired, s.c)
 				s.c = nil
@@ -140,6 +145,9 @@ func (n *Network) maintainPool(ctx context.Context) error {
 		n.mu.Unlock()
 		for _, c := range retired {
 			c.retire()
+		}
+		for _, c := range short {
+			c.end(nil) // a subscription would outlast a retirement
 		}
 		for _, k := range ready {
 			warm, cancel := context.WithTimeout(ctx, warmBudget)
@@ -240,6 +248,7 @@ func (n *Network) Status() Status {
 	}
 	d := n.view.dir
 	s.Nodes, s.Swarms, s.Version, s.Loopback = len(d.Nodes), len(d.Swarms), d.Version, paths.Loopback(d)
+	s.Caveats = d.Caveats()
 	if stale, err := d.CheckTime(n.clock.now()); stale || err != nil {
 		s.Notes = append(s.Notes, "the directory has expired")
 	}

@@ -29,10 +29,11 @@ type savedState struct {
 	V       int             `json:"v"`
 	Cluster ident.ClusterID `json:"cluster"`
 	// the newest directory seen: nothing older is accepted
-	Version   uint64         `json:"version"`
-	Directory []byte         `json:"directory"`        // that directory, signed
-	Sample    paths.Sample   `json:"sample"`           // guards and middles
-	Passed    []savedPenalty `json:"passed,omitempty"` // guards that failed lately
+	Version    uint64         `json:"version"`
+	Directory  []byte         `json:"directory"`            // that directory, signed
+	Sample     paths.Sample   `json:"sample"`               // guards and middles
+	Passed     []savedPenalty `json:"passed,omitempty"`     // guards that failed lately
+	Registered bool           `json:"registered,omitempty"` // see Identity.Lasting
 }
 
 // stateFile is what a profile keeps of the network.
@@ -111,6 +112,13 @@ func (s *stateFile) seen() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.k.Version
+}
+
+// registered returns savedState.Registered.
+func (s *stateFile) registered() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.k.Registered
 }
 
 // middles returns the middles to prefer.

@@ -145,6 +145,9 @@ func (n *Network) followDirectory(ctx context.Context) error {
 			if n.clock.inDoubt() {
 				n.refetch()
 			}
+			if n.Directory().ShortestPath() == 1 { // learn of more nodes before the only one is down
+				next /= 10
+			}
 		}
 		if !sleep(ctx, gap) {
 			return nil
@@ -171,43 +174,6 @@ func (n *Network) wantVersion(version uint64) {
 	if d := n.Directory(); d == nil || d.Version < version || version == 0 {
 		n.refetch()
 	}
-}
-
-// source is a node that can be asked for the directory.
-type source struct {
-	id    ident.NodeID
-	addrs []string
-}
-
-// sources lists whom to ask: guards that are connected already, then all others in random order.
-func (n *Network) sources() (out []source) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	add := func(id ident.NodeID, addrs []string) {
-		if len(addrs) > 0 && !slices.ContainsFunc(out, func(s source) bool { return s.id == id }) {
-			out = append(out, source{id, addrs})
-		}
-	}
-	if n.view != nil {
-		for i := range n.view.dir.Nodes {
-			if m := &n.view.dir.Nodes[i]; m.State == directory.Alive {
-				add(m.ID, m.ClientAddrs)
-			}
-		}
-	}
-	for _, b := range n.cfg.Cluster.Bootstrap {
-		add(b.NodeID, b.ClientAddrs)
-	}
-	n.rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	slices.SortStableFunc(out, func(a, b source) int { return n.sourceRank(a) - n.sourceRank(b) })
-	return out
-}
-
-func (n *Network) sourceRank(s source) int {
-	if g := n.guards[s.id]; g != nil && g.up() && !n.clock.inDoubt() { // then several have to say the time
-		return 0
-	}
-	return 1
 }
 
 // fetch asks nodes until one has a directory that is no older than the current one.

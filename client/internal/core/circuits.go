@@ -16,7 +16,7 @@ type circuits struct{ *circuit.Network }
 func NewCircuits(cfg NetworkConfig) (Network, error) {
 	n, err := circuit.New(circuit.Config{
 		Cluster: cfg.Cluster, Dir: cfg.Dir, Mailbox: cfg.Mailbox, Logger: cfg.Logger, Clock: cfg.Clock,
-		Dial: onTCP(cfg.Dial),
+		Dial: onTCP(cfg.Dial), Identity: cfg.Identity,
 	})
 	if err != nil {
 		return nil, err

@@ -114,6 +114,7 @@ type Core struct {
 	// the journal
 	mailboxKey atomic.Pointer[account.MailboxKey]
 	hooks      hooks
+	identity   atomic.Pointer[Identity] // see Identity
 	// by the ident.PeerKey of whom something left for: to compute one takes 0.2 ms
 	mailboxes sync.Map
 	quorums   sync.Map // ident.MailboxID to the quorum of its last store, if that was reduced
@@ -159,6 +160,7 @@ func (c *Core) SetAccount(id ident.AccountID) (err error) {
 		return err
 	}
 	if c.Keys != nil {
+		c.LoadIdentity()
 		if err := c.loadDocuments(); err != nil {
 			return err
 		}
@@ -177,7 +179,7 @@ func (c *Core) Resume() (err error) {
 // Reconnect replaces the network by a new one, which has not run yet.
 func (c *Core) Reconnect() (err error) {
 	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Profile.Dir, Mailbox: c.Mailbox,
-		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial})
+		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, Identity: c.Identity})
 	return err
 }
 

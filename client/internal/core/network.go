@@ -55,6 +55,9 @@ type Network interface {
 	// Probe returns nil as soon as any node answers at all. Errors: Unavailable once all have failed to, or
 	// when ctx ends.
 	Probe(ctx context.Context) error
+	// Enroll sends a signed change of the roster of users, and tries until ctx ends. Errors: Unavailable, and
+	// the cluster's refusal.
+	Enroll(ctx context.Context, change []byte) error
 	// Status describes the network for people.
 	Status() circuit.Status
 }
@@ -127,7 +130,7 @@ func (l *LinkState) down(watch func(context.Context) error) bool {
 func (l *LinkState) giveUp(watch context.Context, cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if watch.Err() == nil {
+	if watch.Err() == nil && !errors.Is(l.cause, fault.ErrNotAdmitted) {
 		l.failLocked(cause)
 	}
 }
@@ -143,6 +146,15 @@ func (l *LinkState) failLocked(cause error) {
 	if !l.online {
 		l.cause = cause
 		l.Changed.Fire()
+	}
+}
+
+// Retry withdraws a refusal of admission, so that callers wait for the next attempt.
+func (l *LinkState) Retry() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if errors.Is(l.cause, fault.ErrNotAdmitted) {
+		l.cause = nil
 	}
 }
 
@@ -287,6 +299,12 @@ func (c *Core) WentOffline(cause error) {
 	if c.Link.down(c.watchSilence) {
 		c.Announce(Event{Kind: EventOffline, Cause: cause})
 	}
+	if errors.Is(cause, fault.ErrNotAdmitted) {
+		if _, was := c.Link.Get(); !errors.Is(was, fault.ErrNotAdmitted) {
+			c.Announce(Event{Kind: EventOffline, Cause: cause})
+		}
+		c.Link.Fail(cause)
+	}
 	if errors.Is(cause, fault.Denied) && c.Net.Status().Skew.Abs() > refusedSkew ||
 		errors.Is(cause, fault.ErrVersion) {
 		c.Link.Fail(cause) // waiting neither sets this machine's clock nor upgrades a program
@@ -339,10 +357,11 @@ func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
 
 // NetworkConfig is what a Network is made of.
 type NetworkConfig struct {
-	Cluster *directory.ClusterFile
-	Dir     string // where guards and the directory version are kept
-	Mailbox ident.MailboxID
-	Logger  *slog.Logger
-	Clock   func() time.Time                                         // this machine's clock; nil: time.Now
-	Dial    func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
+	Cluster  *directory.ClusterFile
+	Dir      string // where guards and the directory version are kept
+	Mailbox  ident.MailboxID
+	Identity func() circuit.Identity
+	Logger   *slog.Logger
+	Clock    func() time.Time                                         // this machine's clock; nil: time.Now
+	Dial     func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
 }

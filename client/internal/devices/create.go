@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/naming"
@@ -24,6 +25,7 @@ const (
 
 // markReady completes an init or restore, after which the profile can be opened.
 func (c *Manager) markReady() error {
+	c.core.LoadIdentity()
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		var first envelope.Seq
 		c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
@@ -46,13 +48,20 @@ func (c *Manager) connected(ctx context.Context, f func(context.Context) error) 
 
 // connectedOnce is like connected but does not create the next network.
 func (c *Manager) connectedOnce(ctx context.Context, f func(context.Context) error) error {
+	return c.running(ctx, func() error {
+		if err := c.probe(ctx); err != nil {
+			return err
+		}
+		return f(ctx)
+	})
+}
+
+// running runs f while the network runs.
+func (c *Manager) running(ctx context.Context, f func() error) error {
 	run, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- c.core.Net.Run(run) }()
-	err := c.probe(ctx)
-	if err == nil {
-		err = f(ctx)
-	}
+	err := f()
 	stop()
 	if nerr := <-ended; err == nil && nerr != nil && ctx.Err() == nil && !errors.Is(nerr, context.Canceled) {
 		err = nerr
@@ -66,6 +75,12 @@ func (c *Manager) probe(ctx context.Context) error {
 	var why error
 	for _, within := range []time.Duration{probeTimeout, 4 * probeTimeout} {
 		err := c.askOwn(ctx, within)
+		if errors.Is(err, fault.ErrNotAdmitted) {
+			if id := c.core.Identity(); !id.Lasting && !id.Returning {
+				return nil // a device that is being linked waits for its sponsor
+			}
+			return fault.Wrap(fault.Denied, "", err)
+		}
 		if !errors.Is(err, fault.Unavailable) && !errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
@@ -128,8 +143,51 @@ func checkLabel(op, label string) (string, error) {
 	return label, err
 }
 
-// Create makes the account of root with this device as its first, and publishes it.
-func (c *Manager) Create(ctx context.Context, root *account.Root, name string) error {
+// Create makes the account of root with this device as its first, and publishes it. invitation may be nil. If
+// the account cannot be created, the invitation stays valid.
+func (c *Manager) Create(ctx context.Context, root *account.Root, name string,
+	invitation *admission.Link) error {
+	key := root.AdmissionKey(c.core.Cluster.ID)
+	c.core.SetIdentity(core.Identity{Key: key, Lasting: true})
+	if invitation == nil {
+		return c.create(ctx, root, name)
+	}
+	err := c.enroll(ctx, "accept invitation", invitation.Redeem(key))
+	if errors.Is(err, fault.Denied) {
+		return err
+	}
+	if err == nil {
+		err = c.create(ctx, root, name)
+	}
+	if err != nil {
+		c.ReturnInvitation()
+	}
+	return err
+}
+
+// enroll sends a change of the roster while the client does not run.
+func (c *Manager) enroll(ctx context.Context, op string, change []byte) error {
+	if err := c.core.Reconnect(); err != nil {
+		return err
+	}
+	if err := c.running(ctx, func() error { return c.core.Enroll(ctx, op, change) }); err != nil {
+		return err
+	}
+	return c.core.Reconnect()
+}
+
+// ReturnInvitation tries for a moment to make the invitation of a new account valid again. The client must
+// not run.
+func (c *Manager) ReturnInvitation() {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	defer cancel()
+	leave := admission.Change{Verb: admission.Leave, Cluster: c.core.Cluster.ID}
+	if err := c.enroll(ctx, "return invitation", leave.Sign(c.core.Identity().Key)); err != nil {
+		c.core.Log.Debug("invitation not returned", "error", err)
+	}
+}
+
+func (c *Manager) create(ctx context.Context, root *account.Root, name string) error {
 	err := c.connected(ctx, func(ctx context.Context) error {
 		state, err := account.Create(rand.Reader, root, c.core.Cluster.ID, c.core.Label,
 			c.core.Net.Now(), nil)

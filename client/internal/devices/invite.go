@@ -6,12 +6,15 @@ import (
 	"crypto/rand"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // readOffer reads the offer of an invitation.
@@ -25,6 +28,25 @@ func (c *Manager) readOffer(ctx context.Context, i account.Invite) (*account.Off
 		return nil, err
 	}
 	return i.OpenOffer(blob)
+}
+
+// sponsoredWithin is how long a new device may take to notice that it was admitted.
+const sponsoredWithin = 10 * time.Second
+
+// sponsor admits a new device to a cluster that requires invitations, and waits for its offer.
+func (c *Manager) sponsor(ctx context.Context, i account.Invite) (*account.Offer, error) {
+	change := admission.Change{Verb: admission.Sponsor, Cluster: c.core.Cluster.ID,
+		Subject: i.GuestKey().Public(), Time: c.core.NowMS().Add(admission.GuestLife)}
+	if err := c.core.Enroll(ctx, "link device", change.Sign(c.core.Identity().Key)); err != nil {
+		return nil, err
+	}
+	for began := time.Now(); ; {
+		_ = retry.Sleep(ctx, 250*time.Millisecond)
+		offer, err := c.readOffer(ctx, i)
+		if !errors.Is(err, fault.NotFound) || time.Since(began) > sponsoredWithin {
+			return offer, err
+		}
+	}
 }
 
 // answer stores the encrypted answer. It is saved locally first, so that a retry after a crash sends the same
@@ -95,6 +117,9 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 		return id, err
 	}
 	offer, err := c.readOffer(ctx, i)
+	if _, ok := c.answered(i); !ok && errors.Is(err, fault.NotFound) && c.core.InviteOnly() {
+		offer, err = c.sponsor(ctx, i)
+	}
 	if d, ok := c.answered(i); ok && errors.Is(err, fault.NotFound) {
 		return d, nil // and the new device has emptied the mailbox since
 	}

@@ -25,6 +25,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 	if err != nil {
 		return err
 	}
+	c.core.SetIdentity(core.Identity{Key: j.Invite().GuestKey()})
 	c.core.Mailbox = j.Invite().Rendezvous().Mailbox
 	if err := c.core.Reconnect(); err != nil {
 		return err
@@ -87,11 +88,18 @@ func (c *Manager) awaitAnswer(ctx context.Context, j *account.Joiner,
 	box := boxOf(j.Invite())
 	shown := false
 	for delay := time.Duration(0); ; {
-		if err = c.putOffer(ctx, box, j); err == nil {
-			if !shown {
-				o.OnInvite(j.Invite().String(), j.Device())
-			}
+		err = c.putOffer(ctx, box, j)
+		// The device that reads the invitation admits this one.
+		waiting := errors.Is(err, fault.ErrNotAdmitted)
+		if !shown && (err == nil || waiting) {
 			shown = true
+			o.OnInvite(j.Invite().String(), j.Device())
+		}
+		if waiting {
+			delay = 0
+			_ = retry.Sleep(ctx, time.Second)
+		}
+		if err == nil {
 			err = box.Subscribe(ctx, c.core, 0, func(e envelope.Envelope) error {
 				if e.Key != account.AnswerKey {
 					return nil
@@ -207,6 +215,11 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 		err = c.exchangeInvite(ctx, of, o)
 	} else { // an earlier call received the answer, but did not finish
 		c.core.Keys = old
+		if b, err := p.Joiner().Load(); err == nil {
+			if j, err := account.UnmarshalJoiner(b); err == nil {
+				c.core.SetIdentity(core.Identity{Key: j.Invite().GuestKey()})
+			}
+		}
 		err = c.core.SetAccount(old.Account())
 	}
 	if err == nil {

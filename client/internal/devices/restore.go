@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -292,13 +293,23 @@ type RestoreOptions struct {
 }
 
 // Restore implements client.Restore.
-func (c *Manager) Restore(ctx context.Context, root *account.Root, o RestoreOptions) (recovered bool,
-	err error) {
+func (c *Manager) Restore(ctx context.Context, root *account.Root, o RestoreOptions,
+	invitation *admission.Link) (recovered bool, err error) {
+	key := root.AdmissionKey(c.core.Cluster.ID)
+	c.core.SetIdentity(core.Identity{Key: key, Returning: true})
+	if invitation != nil {
+		if err := c.enroll(ctx, "accept invitation", invitation.Redeem(key)); err != nil {
+			return false, err
+		}
+	}
 	err = c.connected(ctx, func(ctx context.Context) (err error) {
 		recovered, err = c.restore(ctx, root, o)
 		return err
 	})
 	if err != nil {
+		if invitation != nil && errors.Is(err, fault.NotFound) {
+			c.ReturnInvitation()
+		}
 		return false, err
 	}
 	return recovered, c.markReady()

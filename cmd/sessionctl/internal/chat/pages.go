@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -52,7 +53,7 @@ func (m *Model) accountRows() []row {
 		}),
 		m.does("My link as a QR code", "for others to scan", report(m.svc.Account, none,
 			func(w io.Writer, _ render.Style, acc client.Account) {
-				render.WriteQR(w, acc.Link)
+				cli.WriteQR(w, acc.Link)
 				fmt.Fprintln(w, acc.Link)
 			})),
 		m.asks("Change my name", m.account().Name, "name", func(name string) task {

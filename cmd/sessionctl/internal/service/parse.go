@@ -9,23 +9,9 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
-// parseAge parses a duration that can also be given in days, such as "2d".
-func parseAge(name, s string) (time.Duration, error) {
-	d, err := time.ParseDuration(s)
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16)
-		d = time.Duration(n) * 24 * time.Hour
-	}
-	if err != nil || d < 0 {
-		return 0, cli.Usage("%s %s: want a duration such as 90m, 12h or 2d", name, s)
-	}
-	return d, nil
-}
-
-// parseSpan is parseAge for durations above zero.
+// parseSpan is cli.ParseAge for durations above zero.
 func parseSpan(name, s string) (time.Duration, error) {
-	d, err := parseAge(name, s)
+	d, err := cli.ParseAge(name, s)
 	if err == nil && d == 0 {
 		err = cli.Usage("%s %s: want a duration above zero", name, s)
 	}
@@ -37,7 +23,7 @@ func parseSince(age string) (time.Time, error) {
 	if age == "" {
 		return time.Time{}, nil
 	}
-	d, err := parseAge("--since", age)
+	d, err := cli.ParseAge("--since", age)
 	return time.Now().Add(-d), err
 }
 

@@ -101,6 +101,9 @@ func (s *Service) nextMessageEvent(ctx context.Context, c *client.Client,
 		if errors.Is(err, fault.Limited) {
 			return client.Event{}, nil // events were dropped, so the caller reads the store again
 		}
+		if e.Kind == client.EventOffline && errors.Is(e.Cause, client.ErrNotAdmitted) {
+			return e, cli.Fail("receive", e.Cause)
+		}
 		if err != nil || e.Kind == client.EventMessage || e.Kind == client.EventUpdate ||
 			e.Kind == client.EventNotice && e.Message != nil {
 			return e, err

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
@@ -17,14 +18,12 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// linkTimeout bounds fetching the cluster file that a link names.
-const linkTimeout = 10 * time.Second
-
-// LoadCluster loads a cluster file by link, context name or path; "" is the current context. Errors:
-// NotFound; Invalid for a malformed file or link; Unavailable if none of a link's nodes responds.
+// LoadCluster loads a cluster file by link, invitation, context name or path; "" is the current context.
+// Errors: NotFound; Invalid for a malformed file or link; Unavailable if none of a link's nodes responds.
 func LoadCluster(ctx context.Context, home, name string) (*directory.ClusterFile, error) {
-	if directory.IsLink(name) {
-		return followLink(ctx, name)
+	if client.IsClusterLink(name) {
+		cfg, err := client.Config{}.WithLink(ctx, name)
+		return cfg.Cluster, err
 	}
 	return readCluster(home, name)
 }
@@ -40,28 +39,6 @@ func readCluster(home, name string) (*directory.ClusterFile, error) {
 		return nil, fault.Wrap(fault.NotFound, "read cluster file", err)
 	}
 	return directory.ParseClusterFile(body)
-}
-
-// followLink fetches the cluster file from the link's nodes and checks it against the link's ID.
-func followLink(ctx context.Context, text string) (*directory.ClusterFile, error) {
-	link, err := directory.ParseLink(text)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
-	defer cancel()
-	cf, err := askNodes(ctx, link.Bootstrap,
-		func(ctx context.Context, n nodeConn) (*directory.ClusterFile, error) {
-			cf, err := rpc.FetchClusterFile(ctx, n)
-			if err != nil {
-				return nil, err
-			}
-			return cf, link.Accept(cf)
-		})
-	if err != nil {
-		return nil, fault.Wrap(fault.Unavailable, "follow cluster link", err)
-	}
-	return cf, nil
 }
 
 // ClusterFile loads the cluster that the user named, or that of the current context. Errors: those of
@@ -87,45 +64,10 @@ func (s *Session) ClusterFile(ctx context.Context) (*directory.ClusterFile, erro
 // nodeConn is a connection to one node's client listener.
 type nodeConn = grpc.ClientConnInterface
 
-// askNodes calls all nodes concurrently and returns the first successful result.
-func askNodes[T any](ctx context.Context, nodes []directory.Bootstrap,
-	ask func(context.Context, nodeConn) (T, error)) (answer T, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	type result struct {
-		answer T
-		err    error
-	}
-	results := make(chan result, len(nodes))
-	for _, b := range nodes {
-		go func() {
-			var r result
-			conn, err := rpc.DialNode(b.NodeID, b.ClientAddrs, nil)
-			if err != nil {
-				results <- result{err: err}
-				return
-			}
-			defer conn.Close()
-			r.answer, r.err = ask(ctx, conn)
-			results <- r
-		}()
-	}
-	err = fault.New(fault.Unavailable, "ask cluster", "it names no nodes")
-	for range nodes {
-		r := <-results
-		if r.err == nil {
-			return r.answer, nil
-		}
-		if !errors.Is(err, fault.ErrVersion) { // a version error is more useful than a connection error
-			err = r.err
-		}
-	}
-	return answer, err
-}
-
 // completeDirectory fetches a directory that the cluster's signers signed and whose swarms exist.
 func completeDirectory(ctx context.Context, cf *directory.ClusterFile) (*directory.Directory, error) {
-	return askNodes(ctx, cf.Bootstrap, func(ctx context.Context, n nodeConn) (*directory.Directory, error) {
+	return rpc.AskNodes(ctx, cf.Bootstrap, nil, func(ctx context.Context, n nodeConn) (*directory.Directory,
+		error) {
 		signed, _, err := rpc.FetchDirectory(ctx, n, 0)
 		if err != nil {
 			return nil, err

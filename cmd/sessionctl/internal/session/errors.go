@@ -63,6 +63,11 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 		e := cli.Describe(err)
 		e.Code, e.Exit, e.Try = "VER-100", cli.ExitVersion, []string{"sessionctl version"}
 		return e
+	case errors.Is(err, client.ErrNotAdmitted) && s.Client != nil:
+		e := cli.Describe(err)
+		e.Code, e.Exit, e.Try = "KEY-110", cli.ExitDenied, nil
+		e.List = []string{`ask the operator for a new invitation, and give it to "sessionctl invite accept"`}
+		return e
 	case errors.As(err, &damage):
 		return &cli.Error{What: "profile " + s.Profile + " is damaged", Cause: damage, Code: "STO-103",
 			Exit: cli.ExitFailed,

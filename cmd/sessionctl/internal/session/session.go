@@ -15,6 +15,9 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
 )
 
 const (
@@ -141,16 +144,42 @@ func (s *Session) Deadline(ctx context.Context, own time.Duration) (context.Cont
 
 // Config returns the client configuration for creating an account, which requires a cluster. Errors: those of
 // ClusterFile.
-func (s *Session) Config(ctx context.Context) (client.Config, error) {
-	cfg := s.config()
-	cf, err := s.ClusterFile(ctx)
-	cfg.Cluster, cfg.Label = cf, s.Label
+func (s *Session) Config(ctx context.Context) (client.Config, error) { return s.ConfigFor(ctx, "") }
+
+// ConfigFor is Config for what a user has pasted: a cluster link or an invitation, which is not used up yet.
+// "" means the cluster that the user named, or that of the current context. Errors: those of ClusterFile;
+// one with exit code 4 for a malformed link.
+func (s *Session) ConfigFor(ctx context.Context, pasted string) (cfg client.Config, err error) {
+	cfg = s.config()
+	if pasted != "" {
+		cfg, err = s.followPasted(ctx, cfg, pasted)
+	} else if cfg.Cluster, err = s.ClusterFile(ctx); admission.IsLink(s.Cluster) {
+		cfg.Invitation = s.Cluster
+	}
+	cfg.Label = s.Label
 	if host, herr := os.Hostname(); cfg.Label == "" && herr == nil && s.Profile != "default" {
 		if label := s.Profile + "@" + host; len(label) <= account.MaxLabel {
 			cfg.Label = label
 		}
 	}
 	return cfg, err
+}
+
+func (s *Session) followPasted(ctx context.Context, cfg client.Config, pasted string) (client.Config, error) {
+	err := error(fault.New(fault.Invalid, "", "it does not begin with starling:invite/ or starling:cluster/"))
+	if client.IsClusterLink(pasted) {
+		cfg, err = cfg.WithLink(ctx, pasted)
+	}
+	switch {
+	case errors.Is(err, fault.Invalid) && !errors.Is(err, fault.ErrVersion):
+		return cfg, &cli.Error{What: "read invitation", Cause: err, Code: "KEY-110", Exit: cli.ExitDenied,
+			List: []string{"copy the whole link, or ask for it again"}}
+	case err != nil:
+		return cfg, &cli.Error{What: "the link's cluster does not answer", Cause: explainTimeout(err),
+			Code: "NET-100", Exit: cli.ExitNetwork,
+			List: []string{"check your connection, or ask the operator to run \"swarmd check\""}}
+	}
+	return cfg, nil
 }
 
 // config returns the client configuration of an existing profile.

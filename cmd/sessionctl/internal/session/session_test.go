@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/rpc"
 )
 
 func TestProfilesOfAHome(t *testing.T) {
@@ -110,7 +111,7 @@ func TestLoadClusterNamesWhatItCannotFind(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := askNodes(ctx, nil,
+	if _, err := rpc.AskNodes(ctx, nil, nil,
 		func(context.Context, nodeConn) (int, error) { return 0, nil }); !errors.Is(err, fault.Unavailable) {
 		t.Errorf("no nodes: got %v, want unavailable", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/internal/cli"
 )
 
 // WriteContacts lists contacts.
@@ -87,7 +88,7 @@ func WriteSafety(w io.Writer, st render.Style, s client.Safety, who string, zone
 		fmt.Fprintf(w, "Compare this with what their device shows as its own number:\n\n  %s\n",
 			st.Bold(s.Theirs))
 	} else {
-		render.WriteQR(w, strings.ReplaceAll(s.Number, " ", ""))
+		cli.WriteQR(w, strings.ReplaceAll(s.Number, " ", ""))
 		groups := strings.Fields(s.Number)
 		for i := 0; i < len(groups); i += 4 {
 			fmt.Fprintf(w, "  %s\n", st.Bold(strings.Join(groups[i:i+4], " ")))

@@ -3,6 +3,7 @@ package view
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
@@ -11,8 +12,8 @@ import (
 
 // WriteNetStatus prints the size of the cluster, the circuits and the clock.
 func WriteNetStatus(w io.Writer, st render.Style, n client.NetStatus) {
-	fmt.Fprintf(w, "%d nodes, %d swarms, directory version %d, clock off by %s\n\n", n.Nodes, n.Swarms,
-		n.Version, render.Seconds(n.ClockSkew.Abs()))
+	fmt.Fprintf(w, "%s, %s, directory version %d, clock off by %s\n\n", render.Count(n.Nodes, "node"),
+		render.Count(n.Swarms, "swarm"), n.Version, render.Seconds(n.ClockSkew.Abs()))
 	t := render.NewTable("CIRCUIT", "GUARD", "MIDDLE", "EXIT", "AGE", "ROUND TRIP")
 	for _, c := range n.Circuits {
 		rtt := "-" // not measured yet
@@ -22,7 +23,7 @@ func WriteNetStatus(w io.Writer, st render.Style, n client.NetStatus) {
 		t.Row(c.Purpose, c.Path[0].Short(), c.Path[1].Short(), c.Path[2].Short(), render.Seconds(c.Age), rtt)
 	}
 	t.Write(w)
-	writeNotes(w, st, n.Notes)
+	writeNotes(w, st, slices.Concat(n.Caveats, n.Notes))
 }
 
 // WritePaths prints the relays of each circuit.
@@ -31,7 +32,7 @@ func WritePaths(w io.Writer, st render.Style, n client.NetStatus) {
 		fmt.Fprintf(w, "%s %s\n", st.Dim(fmt.Sprintf("%-6s", c.Purpose)),
 			strings.Join([]string{"you", arrowPath(c.Path), "storage node"}, " → "))
 	}
-	writeNotes(w, st, n.Notes)
+	writeNotes(w, st, slices.Concat(n.Caveats, n.Notes))
 }
 
 func writeNotes(w io.Writer, st render.Style, notes []string) {

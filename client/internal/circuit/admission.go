@@ -1,0 +1,222 @@
+package circuit
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/cellstream"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/rpc"
+)
+
+// Identity is what a client presents to the guards of a cluster that requires invitations.
+type Identity struct {
+	Key private.SigningKey // zero: none
+	// Lasting is set for the key of an account that exists or is being created. An open cluster is told it
+	// once, so that the operator can require invitations later without locking the account out.
+	Lasting bool
+	// Returning is set if the account may date from the time when the cluster was open.
+	Returning bool
+}
+
+const (
+	// refusalsNeeded is how many nodes must refuse a client before it believes them.
+	refusalsNeeded = 2
+	// refusalLife is how long a guard that refused is passed over.
+	refusalLife     = time.Minute
+	registerTimeout = 2 * time.Second
+	enrollTimeout   = 5 * time.Second
+)
+
+// admissionState is what a Network has learned about its admission.
+type admissionState struct {
+	register sync.Once
+	// guarded by Network.mu
+	refused map[ident.NodeID]time.Time
+	claimed time.Time // when it last asked to register in a grace period
+}
+
+// guardRefusal is a guard's answer to a client that it does not admit.
+type guardRefusal struct {
+	guard *guard
+	why   *fault.Error
+}
+
+func (r *guardRefusal) Error() string { return "the guard refused: " + r.why.Detail }
+
+// refusalOf returns the refusal that err is, or nil. In an open cluster a guard has no right to refuse, and
+// counts as failing.
+func refusalOf(p *plan, err error) *guardRefusal {
+	e, ok := errors.AsType[*fault.Error](err)
+	if !ok || e.Kind != fault.Denied && e.Kind != fault.Unauthenticated || e.Detail == "" ||
+		!p.view.dir.Params.InviteOnly() {
+		return nil
+	}
+	return &guardRefusal{p.guard, e}
+}
+
+func (n *Network) identity() Identity {
+	if n.cfg.Identity == nil {
+		return Identity{}
+	}
+	return n.cfg.Identity()
+}
+
+// withPass adds the client's pass to the context of a new circuit. Only the signed directory can demand it,
+// because it lets a guard recognize the client at any address.
+func (n *Network) withPass(ctx context.Context, p *plan) context.Context {
+	if !p.view.dir.Params.InviteOnly() {
+		return ctx
+	}
+	if key := n.identity().Key; !key.IsZero() {
+		return cellstream.WithPass(ctx, admission.Pass(key, p.guard.id))
+	}
+	return ctx
+}
+
+// buildAdmitted is build that asks another guard if one refuses. Errors: those of build; Unavailable with
+// fault.ErrNotAdmitted. That kind keeps messages queued, so that a refusal destroys nothing.
+func (n *Network) buildAdmitted(ctx context.Context, k key) (c *openCircuit, err error) {
+	for range refusalsNeeded + 1 {
+		c, err = n.build(ctx, k)
+		r, refused := errors.AsType[*guardRefusal](err)
+		if !refused {
+			return c, err
+		}
+		if n.claim(ctx, r) {
+			continue
+		}
+		if n.noteRefusal(r.guard.id) {
+			n.refetch() // the cluster may be open again
+			return nil, fault.NotAdmitted(fault.Unavailable, "cluster "+n.cfg.Cluster.Name, "%s",
+				r.why.Detail)
+		}
+	}
+	return nil, err
+}
+
+// claim registers an account that may be older than the requirement of invitations, and reports success.
+func (n *Network) claim(ctx context.Context, r *guardRefusal) bool {
+	id := n.identity()
+	n.mu.Lock()
+	due := id.Returning && r.why.Kind == fault.Unauthenticated &&
+		time.Since(n.admission.claimed) > refusalLife
+	if due {
+		n.admission.claimed = time.Now()
+	}
+	n.mu.Unlock()
+	return due && n.register(ctx, r.guard, id.Key) == nil
+}
+
+func (n *Network) register(ctx context.Context, g *guard, key private.SigningKey) error {
+	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
+	defer cancel()
+	return rpc.Enroll(ctx, g.conn, admission.Change{Verb: admission.Register,
+		Cluster: n.cfg.Cluster.ID}.Sign(key))
+}
+
+// registerOnce tells an open cluster the account's key, through the guard of c. After a failure the profile's
+// next run tries again.
+func (n *Network) registerOnce(ctx context.Context, c *openCircuit) {
+	if d := n.Directory(); d.Params.InviteOnly() || d.Protocol() < 3 {
+		return
+	}
+	n.admission.register.Do(func() {
+		n.mu.Lock()
+		g := n.guards[c.path.Guard]
+		n.mu.Unlock()
+		if n.state.registered() || g == nil {
+			return
+		}
+		if id := n.identity(); id.Lasting && n.register(ctx, g, id.Key) == nil {
+			_ = n.state.update(func(k *savedState) bool { // if it is not saved, it is only repeated
+				k.Registered = true
+				return true
+			})
+		}
+	})
+}
+
+// noteRefusal reports whether enough guards have refused. The next circuit then begins with the first again.
+func (n *Network) noteRefusal(guard ident.NodeID) (enough bool) {
+	need := n.votesNeeded()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.admission.refused[guard] = time.Now()
+	if enough = len(n.admission.refused) >= need; enough {
+		clear(n.admission.refused)
+	}
+	return enough
+}
+
+// votesNeeded is refusalsNeeded, or 1 in a cluster so small that clients rely on one node anyway.
+func (n *Network) votesNeeded() int {
+	return min(refusalsNeeded, n.Directory().ShortestPath())
+}
+
+// refusers returns the guards that have refused recently.
+func (n *Network) refusers() []ident.NodeID {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.admission.refused, func(_ ident.NodeID, at time.Time) bool {
+		return time.Since(at) > refusalLife
+	})
+	return slices.Collect(maps.Keys(n.admission.refused))
+}
+
+// Enroll sends a signed admission.Change to the cluster, through the profile's guards in order. It tries
+// until ctx ends. Errors: Unavailable, and the directory's refusal.
+func (n *Network) Enroll(ctx context.Context, change []byte) (err error) {
+	select {
+	case <-n.started:
+	case <-ctx.Done():
+		return fault.Wrap(fault.Unavailable, "reach cluster", ctx.Err())
+	}
+	var tried []ident.NodeID
+	for wait, refusals := retryMin, 0; ; {
+		var id ident.NodeID
+		if id, err = n.enrollAt(ctx, change, tried); err == nil || errors.Is(err, fault.ErrVersion) {
+			return err
+		}
+		if slices.Contains(tried, id) { // all have been asked
+			tried = nil
+		}
+		tried = append(tried, id)
+		if !retryable(err) {
+			if refusals++; id.IsZero() || refusals >= n.votesNeeded() {
+				return err
+			}
+		} else if wait = min(2*wait, retryMax); !sleep(ctx, wait) {
+			return err
+		}
+	}
+}
+
+func (n *Network) enrollAt(ctx context.Context, change []byte, skip []ident.NodeID) (ident.NodeID, error) {
+	v, err := n.current(ctx)
+	if err == nil {
+		err = v.dir.Require("invitations", 3)
+	}
+	if err != nil {
+		return ident.NodeID{}, err
+	}
+	var own []ident.NodeID
+	if s, ok := v.dir.SwarmOf(n.cfg.Mailbox); ok {
+		own = s.Replicas
+	}
+	g, err := n.pickGuard(v, own, directory.Period(n.Now()), skip...)
+	if err != nil {
+		return ident.NodeID{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
+	defer cancel()
+	return g.id, rpc.Enroll(ctx, g.conn, change)
+}

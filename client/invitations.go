@@ -1,0 +1,197 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// ErrNotAdmitted matches errors that mean that the cluster does not admit this user: an invitation is missing
+// or not valid, or the operator has revoked the user's access. Queued messages stay queued.
+var ErrNotAdmitted = fault.ErrNotAdmitted
+
+// IsClusterLink reports whether s claims to be a cluster link or an invitation.
+func IsClusterLink(s string) bool { return directory.IsLink(s) || admission.IsLink(s) }
+
+// WithLink returns cfg with the Cluster, and the Invitation if there is one, of a cluster link or an
+// invitation link. It fetches the cluster file from the link's nodes through cfg.Dial, and checks it against
+// the link. It does not use up the invitation. Errors: Invalid (a malformed link), Unavailable.
+func (cfg Config) WithLink(ctx context.Context, text string) (Config, error) {
+	link, err := directory.ParseLink(text)
+	if cfg.Invitation = ""; admission.IsLink(text) {
+		var invitation *admission.Link
+		if invitation, err = admission.ParseLink(text); err == nil {
+			link, cfg.Invitation = invitation.Cluster, text
+		}
+	}
+	if err != nil {
+		return cfg, err
+	}
+	var dial rpc.DialFunc
+	if cfg.Dial != nil {
+		dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return cfg.Dial(ctx, addr) }
+	}
+	cfg.Cluster, err = rpc.FollowLink(ctx, link, dial)
+	return cfg, err
+}
+
+// invitation returns the parsed cfg.Invitation or nil, and sets cfg.Cluster from it if that is nil.
+func (cfg *Config) invitation(ctx context.Context) (l *admission.Link, err error) {
+	if cfg.Invitation == "" {
+		return nil, nil
+	}
+	if l, err = admission.ParseLink(cfg.Invitation); err == nil && cfg.Cluster == nil {
+		*cfg, err = cfg.WithLink(ctx, cfg.Invitation)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return l, checkInvitation(l, cfg.Cluster)
+}
+
+func checkInvitation(l *admission.Link, cluster *directory.ClusterFile) error {
+	if l.Cluster.ID != cluster.ID {
+		return fault.NotAdmitted(fault.Denied, "accept invitation", "it is for another cluster than %q",
+			cluster.Name)
+	}
+	return nil
+}
+
+// InviteOptions configures Invite.
+type InviteOptions struct {
+	Label string        // what the operator sees beside the users who accept it
+	Uses  int           // how many users may accept it; 0 means 1
+	For   time.Duration // its lifetime, at most 30 days; 0 means 7 days
+}
+
+// ClusterInvitation is an invitation to the cluster.
+type ClusterInvitation struct {
+	ID    string // by which the operator can revoke it
+	Link  string // secret: anyone who has it can accept the invitation
+	Uses  int
+	Until time.Time
+}
+
+// Invite creates an invitation to the cluster. Whoever accepts it and this account become contacts. The
+// operator learns which user made it, but not this account's ID. It needs Run.
+//
+// Errors: Denied (the operator does not let users invite), Limited (too many are unused), Invalid,
+// Unavailable.
+func (c *Client) Invite(ctx context.Context, o InviteOptions) (ClusterInvitation, error) {
+	const op = "create invitation"
+	o.Uses, o.For = cmp.Or(o.Uses, 1), cmp.Or(o.For, admission.DefaultLife)
+	err := admission.CheckInvitation(o.Label, o.Uses, o.For, admission.MaxUserLife)
+	if err = cmp.Or(err, c.core.Keys.CheckActive(op)); err == nil {
+		err = c.WaitOnline(ctx)
+	}
+	if err != nil {
+		return ClusterInvitation{}, err
+	}
+	key, until := c.core.Identity().Key, c.core.NowMS().Add(o.For)
+	cluster := c.core.Cluster.Current(c.core.Net.Directory(), ident.NodeID{}).Link()
+	link, change, err := admission.NewLink(rand.Reader, cluster, o.Label, uint16(o.Uses), until)
+	if err != nil {
+		return ClusterInvitation{}, err
+	}
+	link.Inviter, link.Token = c.core.Me, admission.Token(key, change)
+	if err := c.core.Enroll(ctx, op, change.Sign(key)); err != nil {
+		if e, ok := errors.AsType[*fault.Error](err); ok && e.Kind == fault.Denied {
+			err = fault.New(fault.Denied, op, "%s", e.Detail) // the user is still admitted
+		}
+		return ClusterInvitation{}, err
+	}
+	return ClusterInvitation{ID: change.Subject.ID(), Link: link.Text(), Uses: o.Uses, Until: until.Time()},
+		nil
+}
+
+// AcceptInvitation admits an existing account that the cluster does not admit. An account that it admits does
+// not use up the invitation. It needs Run. Errors: Invalid (a malformed link), Denied with [ErrNotAdmitted],
+// Unavailable.
+func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
+	const op = "accept invitation"
+	l, err := admission.ParseLink(link)
+	if err == nil {
+		err = cmp.Or(checkInvitation(l, c.core.Cluster), c.core.Keys.CheckActive(op))
+	}
+	if err == nil {
+		err = c.core.Enroll(ctx, op, l.Redeem(c.core.Identity().Key))
+	}
+	if err != nil {
+		return err
+	}
+	c.core.Link.Retry()
+	return c.greetInviter(l)
+}
+
+// greetInviter makes the author of a user's invitation a contact, and queues the token that does the same
+// there.
+func (c *Client) greetInviter(l *admission.Link) error {
+	if l.Token == nil || l.Inviter == c.core.Me || account.CheckID(l.Inviter) != nil {
+		return nil
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if c.people.Blocked(l.Inviter) {
+			return nil
+		}
+		p, err := c.people.Get(tx, l.Inviter)
+		if err == nil {
+			_, err = c.people.Approve(tx, &p, unixms.Of(fx.Now))
+		}
+		if err != nil {
+			return err
+		}
+		fx.Emit(core.Event{Kind: core.EventContact, Contact: &l.Inviter})
+		fx.Kick(l.Inviter)
+		body := &bodyv1.Body{Kind: &bodyv1.Body_Invited{Invited: &bodyv1.Invited{Token: l.Token}}}
+		c.people.AttachProfile(tx, &p, body)
+		c.people.Save(tx, p)
+		return c.queueQuiet(tx, p.Account, body, fx.Now)
+	})
+}
+
+// metaInvited begins the meta key under which a device counts the contacts that a token has made.
+const metaInvited = "invited_"
+
+// greetingDelay is how long after an invitation's expiry its token is honored: the new user may be offline.
+const greetingDelay = 7 * 24 * time.Hour
+
+// handleInvited accepts somebody who presents the token of this account's invitation.
+func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+	token := m.Body.GetInvited().GetToken()
+	until, uses, ok := admission.OpenToken(c.core.Identity().Key, token)
+	if !ok || m.From.Approved || m.Envelope.StoredAt > until.Add(greetingDelay) {
+		return tx.Err()
+	}
+	counter := metaInvited + hex.EncodeToString(token)
+	used := tx.Number(counter)
+	if used >= uint64(uses) {
+		return tx.Err()
+	}
+	tx.SetNumber(counter, used+1)
+	if _, err := c.people.Approve(tx, &m.From, unixms.Of(fx.Now)); err != nil {
+		return err
+	}
+	if err := c.sendAccepted(tx, &m.From, unixms.Of(fx.Now)); err != nil {
+		return err
+	}
+	c.people.Save(tx, m.From)
+	fx.Emit(core.Event{Kind: core.EventContact, Contact: &m.Sender})
+	fx.Kick(m.Sender)
+	return tx.Err()
+}

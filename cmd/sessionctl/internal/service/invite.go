@@ -1,0 +1,52 @@
+package service
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/sessionapi"
+)
+
+func inviteMethods() []*Method {
+	return []*Method{
+		method("invite.create", (*Service).CreateInvite, document("invite", itself[sessionapi.Invite]),
+			"Create a link that invites somebody to the cluster"),
+		method("invite.accept", (*Service).AcceptInvite, change(document("account", sessionapi.AccountOf)),
+			"Admit this account to the cluster again"),
+	}
+}
+
+// CreateInvite creates an invitation to the cluster.
+func (s *Service) CreateInvite(ctx context.Context, r sessionapi.InviteRequest) (sessionapi.Invite, error) {
+	life, err := parseSpan("--for", cmp.Or(r.For, "7d"))
+	if err != nil {
+		return sessionapi.Invite{}, err
+	}
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return sessionapi.Invite{}, err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	i, err := c.Invite(ctx, client.InviteOptions{Label: r.Label, Uses: r.Uses, For: life})
+	return sessionapi.Invite{ID: i.ID, Link: i.Link, Uses: i.Uses, Until: i.Until.UnixMilli()},
+		s.sess.WrapError("create invitation", err)
+}
+
+// AcceptInvite admits the account by an invitation.
+func (s *Service) AcceptInvite(ctx context.Context,
+	r sessionapi.AcceptInviteRequest) (out Change[client.Account],
+	err error) {
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return out, err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	if err := c.AcceptInvitation(ctx, r.Link); err != nil {
+		return out, s.sess.WrapError("accept invitation", err)
+	}
+	s.lingerLater(c)
+	return changed(c.Account(), "cluster %s admits this account", c.Account().ClusterName)
+}

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/sessionapi"
+)
+
+func (a *app) inviteCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "invite", Short: "Invite people to the cluster", GroupID: "people",
+		Example: "  sessionctl invite create --label carol",
+	}
+	var r sessionapi.InviteRequest
+	create := bind(a, &cobra.Command{
+		Use: "create", Args: exactly(), Example: "  sessionctl invite create --label carol --for 2d",
+		Long: `create prints a link with which somebody creates an account in your cluster, if its operator
+lets users invite. The two of you then become contacts.`,
+	}, (*service.Service).CreateInvite, withArgs(&r), func(w io.Writer, st render.Style,
+		i sessionapi.Invite) {
+		if render.IsTerminal(a.Err) {
+			cli.WriteQR(a.Err, i.Link)
+		}
+		fmt.Fprintln(w, st.Bold(i.Link))
+		a.Say("Send it as you would a password. It expires on %s.",
+			time.UnixMilli(i.Until).In(a.zone).Format("2006-01-02 at 15:04"))
+	})
+	create.Flags().StringVar(&r.Label, "label", "", "`TEXT` that the operator sees beside the new user")
+	create.Flags().IntVar(&r.Uses, "uses", 1, "number of accounts that it admits")
+	create.Flags().StringVar(&r.For, "for", "7d", "its lifetime, a `DURATION` of at most 30d")
+	var accept sessionapi.AcceptInviteRequest
+	c.AddCommand(create, bind(a, &cobra.Command{
+		Use: "accept LINK", Args: exactly("LINK"),
+		Example: "  sessionctl invite accept starling:invite/AQ3f...",
+		Long: `accept admits an existing account that the cluster refuses: its access was revoked, or the
+cluster was restored from an earlier backup. To create an account, use "init --invite".`,
+	}, (*service.Service).AcceptInvite, withArgs(&accept, &accept.Link), writeSummary))
+	return c
+}
+
+// configFor returns the configuration for a new profile from the value of --invite, which may be empty.
+func (a *app) configFor(cmd *cobra.Command, invite string) (client.Config, error) {
+	if invite == "-" {
+		text, err := io.ReadAll(io.LimitReader(a.In, 16<<10))
+		if err != nil {
+			return client.Config{}, cli.Fail("read invitation", err)
+		}
+		invite = string(text)
+	}
+	if cmd.Flags().Changed("invite") && strings.TrimSpace(invite) == "" {
+		return client.Config{}, cli.Usage("--invite is empty: give the invitation's link")
+	}
+	cfg, err := a.ConfigFor(cmd.Context(), invite)
+	if err == nil && invite != "" && cmd.Flags().Changed("cluster") {
+		cfg.Cluster, err = a.ClusterFile(cmd.Context()) // the client refuses another cluster's invitation
+	}
+	return cfg, err
+}

@@ -1,0 +1,21 @@
+package sessionapi
+
+// InviteRequest asks for an invitation to the cluster.
+type InviteRequest struct {
+	Label string `json:"label" help:"what the operator sees beside the new user"`
+	Uses  int    `json:"uses" help:"number of accounts that it admits; 0 means 1"`
+	For   string `json:"for" help:"its lifetime, such as 12h or 30d; the default is 7d"`
+}
+
+// AcceptInviteRequest names an invitation to the cluster.
+type AcceptInviteRequest struct {
+	Link string `json:"link" required:"true" help:"the invitation's link"`
+}
+
+// Invite is an invitation to the cluster.
+type Invite struct {
+	ID    string `json:"id"`
+	Link  string `json:"link"`
+	Uses  int    `json:"uses"`
+	Until int64  `json:"until"`
+}
