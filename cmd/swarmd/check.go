@@ -3,16 +3,26 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/plain"
 )
 
 func (a *app) checkCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "check", Short: "Check stored data for damage"}
 	var t target
+	cmd := &cobra.Command{
+		Use: "check", Short: "Test the nodes' ports, or check stored data for damage", Args: cobra.NoArgs,
+		Long: `Tries the ports of every other node, and has other nodes try this one's. Exits with code 3
+if a port is blocked or a node does not answer.`,
+		Example: "  swarmd check\n  swarmd check disk",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.checkPorts(cmd, t) },
+	}
+	t.flags(cmd)
 	disk := &cobra.Command{
 		Use:   "disk",
 		Short: "Verify all of a node's data against its checksums",
@@ -28,6 +38,40 @@ is damaged.`,
 	disk.Flags().StringVar(&t.socket, "admin", "", "admin socket `PATH`, instead of the configuration's")
 	cmd.AddCommand(disk)
 	return cmd
+}
+
+func (a *app) checkPorts(cmd *cobra.Command, t target) error {
+	s, err := a.ask(cmd.Context(), t)
+	if err != nil {
+		return err
+	}
+	closed := slices.ContainsFunc(s.Ports, func(p node.PortCheck) bool { return !p.Open })
+	out := cmd.OutOrStdout()
+	switch {
+	case a.json:
+		err = cli.WriteJSON(out, "check", map[string]any{"ports": s.Ports, "problems": s.Problems})
+	case len(s.Ports) == 0:
+		_, err = fmt.Fprintln(out, `There is no other node to try this one's ports. To try the port for users,
+run this on another machine, with the output of "swarmd link":
+
+  sessionctl wait cluster --cluster LINK`)
+	default:
+		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(w, "ADDRESS\tPROTOCOL\tFOR\tTRIED FROM\tRESULT")
+		for _, p := range s.Ports {
+			result := "open"
+			if !p.Open {
+				result = "NO ANSWER"
+			}
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", plain.Line(p.Addr), p.Protocol, p.Purpose,
+				plain.Line(nameOf(s, p.From)), result)
+		}
+		err = errors.Join(w.Flush(), printProblems(out, s.Problems))
+	}
+	if err != nil || !closed {
+		return err
+	}
+	return &cli.Error{What: "some ports do not answer", Code: "NET-110", Exit: cli.ExitNetwork}
 }
 
 func (a *app) checkDisk(cmd *cobra.Command, t target) error {

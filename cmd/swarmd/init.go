@@ -132,6 +132,7 @@ func (a *app) reportInit(cmd *cobra.Command, plan node.Plan, cf *directory.Clust
 	}
 	fmt.Fprintf(out, "created cluster %q of %d nodes in %s\n", cf.Name, plan.Nodes, plan.Out)
 	fmt.Fprintf(out, "cluster file for clients: %s\n", file)
+	fmt.Fprintf(out, "link for clients: %s\n", cf.Link())
 	hints := cmd.ErrOrStderr()
 	if plan.Nodes == len(ident.Path{}) {
 		fmt.Fprintf(hints, "all %d nodes must be up, because clients need that many relays. With %d "+
@@ -166,7 +167,8 @@ func parseOwner(s string) (uid, gid int, err error) {
 
 func chownTree(dir string, uid, gid int) error {
 	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil {
+		// A node that is broken into must not get these.
+		if name := filepath.Base(path); err != nil || name == node.AdminKeyFile || name == backupKeyFile {
 			return err
 		}
 		return os.Lchown(path, uid, gid)

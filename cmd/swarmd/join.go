@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -11,25 +12,28 @@ import (
 
 func (a *app) joinCommand() *cobra.Command {
 	var j node.Joining
+	site := siteFlags{Site: &j.Site}
 	var prepare bool
-	var owner, file string
+	var file string
 	c := &cobra.Command{
 		Use:   "join TOKEN",
 		Short: "Join an existing cluster as a new node, and run it",
-		Long: `Fetches the cluster file, writes keys and configuration to a directory, and runs the node.
-Get the token from "swarmd join-token create" on the operator's machine. If the directory
-already holds a node, the command runs it. In a service manager, use "swarmd run --config
-DIR/swarmd.yaml".`,
-		Example: `  swarmd join starling:join/AQAA...
-  swarmd join starling:join/AQAA... --out /var/lib/swarmd --host node-6.example.net --prepare`,
+		Long: `Fetches the cluster file, creates the node's key and configuration, and runs the node. The
+key never leaves this machine. Get the token from "swarmd join-token create" on the
+founder's machine. If the directory already holds a node, the command runs it.
+
+If the package is installed, the files go to /etc/swarmd and /var/lib/swarmd, and systemd
+runs the node. Otherwise it runs in the foreground.`,
+		Example: `  sudo swarmd join starling:join/AQAA... --host b.example.net
+  swarmd join starling:join/AQAA... --out ./node --prepare`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			const again = "swarmd join-token create   # on the operator's machine"
 			var err error
 			if j.Token, err = node.ParseJoinToken(args[0]); err != nil {
-				return cli.Fail("", err, "swarmd join-token create   # on the operator's machine")
+				return cli.Fail("", err, again)
 			}
-			uid, gid, err := parseOwner(owner)
-			if err != nil {
+			if err := site.complete(); err != nil {
 				return err
 			}
 			if file != "" {
@@ -37,42 +41,35 @@ DIR/swarmd.yaml".`,
 					return cli.Fail("read the cluster file", err)
 				}
 			}
+			j.Elsewhere = prepare && !site.Packaged()
 			config, made, err := node.Join(cmd.Context(), j)
 			if err != nil {
-				return cli.Fail("", err, "swarmd join-token create   # on the operator's machine")
+				return site.explain(err, again)
 			}
-			if owner != "" {
-				if err := chownTree(j.Out, uid, gid); err != nil {
-					return cli.Fail("change the owner of the files to "+owner, err)
-				}
+			if err := site.handOver(); err != nil {
+				return err
 			}
 			if made {
 				fmt.Fprintf(cmd.OutOrStdout(), "made %s\n", config)
+				if loaded, err := a.load(config, nil); err == nil && !j.Elsewhere {
+					writePorts(cmd.Context(), cmd.ErrOrStderr(), loaded.Config)
+				}
 			}
 			if prepare {
-				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s run --config %s\n", cli.Typed("swarmd"), config)
+				fmt.Fprintf(cmd.ErrOrStderr(), "next: %s\n", site.nextCommand())
 				return nil
 			}
-			run := a.runCommand()
-			run.SetContext(cmd.Context())
-			run.SetErr(cmd.ErrOrStderr())
-			if err := run.Flags().Set("config", config); err != nil {
-				return err
-			}
-			return run.RunE(run, nil)
+			ready := func(ctx context.Context, admin *node.Admin) bool { return admin.IsReady(ctx) }
+			return a.start(cmd, &site, ready, func() error {
+				fmt.Fprintf(cmd.ErrOrStderr(), "The node has joined. To test its ports: %s check\n",
+					cli.Typed("swarmd"))
+				return nil
+			})
 		},
 	}
-	f := c.Flags()
-	f.StringVar(&j.Out, "out", "swarmd-node", "`DIR`ectory for the node's keys, configuration and data")
-	f.StringVar(&j.Name, "name", "", "name of the node in logs and status (default: the directory's name)")
-	f.StringVar(&j.Host, "host", "", "host name or address at which others reach this machine (default: "+
-		"detected)")
-	f.StringVar(&j.Zone, "zone", "", "failure zone; the replicas of a swarm are spread over zones")
-	f.IntVar(&j.Port, "port", 0, "first of four ports (default 7700, or free ones on loopback)")
-	f.StringSliceVar(&j.Clients, "client", nil,
-		"addresses for clients, host:port (default: --host with the first port)")
-	f.StringVar(&file, "cluster-file", "", "read the cluster `FILE` instead of fetching it")
-	f.StringVar(&owner, "owner", "", "make this `UID:GID` the owner of the files")
-	f.BoolVar(&prepare, "prepare", false, "write the files but do not run the node")
+	site.add(c, " (default: detected)")
+	c.Flags().Lookup("port").Usage = "first of four ports (default 7700, or free ones on loopback)"
+	c.Flags().StringVar(&file, "cluster-file", "", "read the cluster `FILE` instead of fetching it")
+	c.Flags().BoolVar(&prepare, "prepare", false, "write the files but do not run the node")
 	return c
 }

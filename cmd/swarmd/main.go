@@ -15,7 +15,9 @@ import (
 
 func main() {
 	// Not for commands that end at once.
-	if slices.Contains(os.Args, "run") || slices.Contains(os.Args, "dev") {
+	if slices.ContainsFunc(os.Args, func(arg string) bool {
+		return slices.Contains([]string{"run", "dev", "create", "join"}, arg)
+	}) {
 		raiseTimerSlack()
 	}
 	os.Exit(run(os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/private"
@@ -28,32 +30,40 @@ type orderVerb struct {
 }
 
 func (v *orderVerb) flags(c *cobra.Command) {
-	configFlag(c, &v.t.file)
-	f := c.Flags()
-	f.StringVar(&v.t.socket, "admin", "", "admin socket `PATH`, instead of the configuration's")
-	f.StringVar(&v.adminKey, "admin-key", "", "the cluster's admin key `FILE`, which is never sent to a "+
-		"node (default $SWARMD_ADMIN_KEY, then admin.key beside the node's directory)")
-	f.BoolVar(&v.dryRun, "dry-run", false, "show what would change, and change nothing")
+	v.keyFlags(c)
+	c.Flags().BoolVar(&v.dryRun, "dry-run", false, "show what would change, and change nothing")
 }
 
-// key reads the admin key from where swarmd init leaves it, unless another file is named.
+// keyFlags adds the flags that find the node and the admin key.
+func (v *orderVerb) keyFlags(c *cobra.Command) {
+	v.t.socketFlags(c)
+	c.Flags().StringVar(&v.adminKey, "admin-key", "",
+		"the cluster's admin key `FILE`, which is never sent to "+
+			"a node (default $SWARMD_ADMIN_KEY, then admin.key in or beside the node's directory)")
+}
+
+// keyFile returns the admin key's file: the one that is named, or where swarmd create or init leaves it.
+func (v *orderVerb) keyFile() string {
+	if file := cmp.Or(v.adminKey, v.a.getenv("SWARMD_ADMIN_KEY")); file != "" {
+		return file
+	}
+	dir := filepath.Dir(v.a.configFile(v.t.file))
+	if _, err := os.Stat(filepath.Join(dir, node.AdminKeyFile)); err != nil {
+		dir = filepath.Join(dir, "..")
+	}
+	return filepath.Join(dir, node.AdminKeyFile)
+}
+
+// key reads the admin key.
 func (v *orderVerb) key() (private.SigningKey, error) {
-	file := v.adminKey
-	if file == "" {
-		file = v.a.getenv("SWARMD_ADMIN_KEY")
-	}
-	if file == "" {
-		file = filepath.Join(filepath.Dir(v.a.configFile(v.t.file)), "..", "admin.key")
-		if _, err := os.Stat(file); err != nil {
-			return private.SigningKey{},
-				&cli.Error{What: "sign the order", Exit: cli.ExitUsage, Code: "CFG-103",
-					Cause: errors.New("the cluster's admin key was not found; swarmd init wrote it beside " +
-						"the nodes' directories"),
-					Needs: []string{"--admin-key", "admin.key"}}
-		}
-	}
-	key, err := node.ReadIdentity(file)
-	if err != nil {
+	key, err := node.ReadIdentity(v.keyFile())
+	switch {
+	case errors.Is(err, fault.NotFound) && v.adminKey+v.a.getenv("SWARMD_ADMIN_KEY") == "":
+		return key, &cli.Error{What: "sign the order", Exit: cli.ExitUsage, Code: "CFG-103",
+			Cause: errors.New("the cluster's admin key was not found; it is on the founder's machine, " +
+				"where swarmd create or init wrote it"),
+			Needs: []string{"--admin-key", "admin.key"}}
+	case err != nil:
 		return key, cli.Fail("read the admin key", err)
 	}
 	return key, nil

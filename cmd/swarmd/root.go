@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,24 +31,29 @@ func newRoot(environ []string) *cobra.Command {
 		Long: `swarmd runs a node of a Starling cluster and provides the operator's commands. A cluster
 stores end-to-end encrypted messages, and relays them over three hops so that no node sees
 both the client and the mailbox.`,
-		Example: `  swarmd dev                                           run 5 nodes in this process
+		Example: `  swarmd create --cluster club --host a.example.net    create a cluster on this machine
+  swarmd invite create --label bob                     print the link that a friend needs
+  swarmd dev                                           run 5 nodes in this process
   swarmd init --cluster home --nodes 5 --out ./home    create keys and configuration for 5 nodes
   swarmd run --config ./home/node-1/swarmd.yaml        run one of them
   swarmd status --config ./home/node-1/swarmd.yaml     show the state of the cluster`,
 	}
 	root.PersistentFlags().BoolVar(&a.json, "json", false, "print JSON")
 	root.AddGroup(&cobra.Group{ID: "start", Title: "Start:"}, &cobra.Group{ID: "watch", Title: "Watch:"},
-		&cobra.Group{ID: "repair", Title: "Change and repair:"})
+		&cobra.Group{ID: "users", Title: "Users:"}, &cobra.Group{ID: "repair", Title: "Change and repair:"})
 	add := func(group string, cmds ...*cobra.Command) {
 		for _, c := range cmds {
 			c.GroupID = group
 			root.AddCommand(c)
 		}
 	}
-	add("start", a.devCommand(), a.initCommand(), a.joinCommand(), a.runCommand(), a.configCommand())
+	add("start", a.createCommand(), a.devCommand(), a.initCommand(), a.joinCommand(), a.runCommand(),
+		a.configCommand())
 	add("watch", a.statusCommand(), a.nodeCommand(), a.swarmCommand(), a.healthCommand(), a.checkCommand(),
 		a.faultCommand())
-	add("repair", a.tokenCommand(), a.limitCommand(), a.signerCommand(), a.recoverCommand())
+	add("users", a.inviteCommand(), a.userCommand(), a.admissionCommand(), a.linkCommand())
+	add("repair", a.tokenCommand(), a.backupCommand(), a.limitCommand(), a.signerCommand(),
+		a.recoverCommand())
 	add("", cli.ManCommand("8"), cli.VersionCommand())
 	explainNoAnswer(root)
 	return root
@@ -104,7 +111,8 @@ func (a *app) getenv(name string) string {
 // configFlag adds --config.
 func configFlag(cmd *cobra.Command, file *string) {
 	cmd.Flags().StringVar(file, "config", "",
-		"configuration `FILE` (default $SWARMD_CONFIG, then ./swarmd.yaml if it exists)")
+		"configuration `FILE` (default $SWARMD_CONFIG, then the first that exists of ./swarmd.yaml, "+
+			"./swarmd-node/swarmd.yaml and /etc/swarmd/swarmd.yaml)")
 }
 
 // layerFlags adds a flag per key of the configuration and returns what was typed.
@@ -124,7 +132,7 @@ func layerFlags(cmd *cobra.Command) func() map[string]string {
 }
 
 // configFile is the configuration file that is meant: the one given, that of the environment, or
-// ./swarmd.yaml; "" if none.
+// one where create and join write it; "" if none.
 func (a *app) configFile(given string) string {
 	if given != "" {
 		return given
@@ -132,8 +140,13 @@ func (a *app) configFile(given string) string {
 	if file := a.getenv(node.EnvConfig); file != "" {
 		return file
 	}
-	if _, err := os.Stat("swarmd.yaml"); err == nil {
-		return "swarmd.yaml"
+	for _, dir := range []string{".", defaultOut, node.PackagedDir} {
+		file := filepath.Join(dir, node.ConfigFile)
+		// Only root and the service may look into the package's directory.
+		if _, err := os.Stat(file); err == nil || dir == node.PackagedDir &&
+			errors.Is(err, fs.ErrPermission) {
+			return file
+		}
 	}
 	return ""
 }
@@ -156,6 +169,10 @@ func (a *app) load(file string, flags map[string]string) (*node.Loaded, error) {
 			e.Try = []string{"swarmd config explain --config " + file}
 		}
 		return loaded, e
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, &cli.Error{Cause: err, Code: "CFG-102", Exit: cli.ExitFailed,
+			List: []string{"run the command with sudo"}}
 	}
 	if errors.Is(err, fault.NotFound) {
 		return nil, &cli.Error{Cause: err, Code: "CFG-101", Exit: cli.ExitFailed,

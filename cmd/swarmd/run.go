@@ -38,6 +38,9 @@ stderr. SIGHUP reloads log.level.`,
 			return err
 		}
 		cfg := loaded.Config
+		if err := becomeService(cfg); err != nil {
+			return cli.Fail("switch to the user swarmd", err)
+		}
 		level := new(slog.LevelVar)
 		log := newLogger(cmd.ErrOrStderr(), cfg.Log.Format, level)
 		setLevel(level, cfg.Log.Level)

@@ -30,9 +30,14 @@ type target struct {
 	file, socket, ops string
 }
 
-func (t *target) flags(cmd *cobra.Command) {
+// socketFlags adds the flags of a command that needs the admin socket.
+func (t *target) socketFlags(cmd *cobra.Command) {
 	configFlag(cmd, &t.file)
 	cmd.Flags().StringVar(&t.socket, "admin", "", "admin socket `PATH`, instead of the configuration's")
+}
+
+func (t *target) flags(cmd *cobra.Command) {
+	t.socketFlags(cmd)
 	cmd.Flags().StringVar(&t.ops, "ops", "", "query the ops listener at `ADDR` instead of the admin socket")
 }
 
@@ -152,7 +157,8 @@ func printStatus(w io.Writer, s *node.Status) error {
 		ready = "NOT READY: " + s.NotReady
 	}
 	fmt.Fprintf(w, "cluster %s, node %s (%s): %s\n", s.Cluster, s.Name, node.Short(s.Node), ready)
-	fmt.Fprintf(w, "directory version %d, up %s, %s on disk\n\n", s.DirectoryVersion, s.Uptime(), s.Disk())
+	fmt.Fprintf(w, "directory version %d, up %s, %s on disk; %s\n\n", s.DirectoryVersion, s.Uptime(),
+		s.Disk(), s.Admission())
 	if err := printNodes(w, s); err != nil {
 		return err
 	}
@@ -163,12 +169,19 @@ func printStatus(w io.Writer, s *node.Status) error {
 	if len(s.Moves) > 0 {
 		fmt.Fprintf(w, "\nin progress:\n  %s\n", strings.Join(s.Moves, "\n  "))
 	}
-	if len(s.Problems) == 0 {
+	if len(s.Caveats) > 0 {
+		fmt.Fprintf(w, "\nuntil more nodes join:\n  %s\n", strings.Join(s.Caveats, "\n  "))
+	}
+	return printProblems(w, s.Problems)
+}
+
+func printProblems(w io.Writer, problems []node.StatusProblem) error {
+	if len(problems) == 0 {
 		_, err := fmt.Fprintf(w, "\nno problems\n")
 		return err
 	}
-	fmt.Fprintf(w, "\n%s:\n", count(len(s.Problems), "problem"))
-	for _, p := range s.Problems {
+	fmt.Fprintf(w, "\n%s:\n", count(len(problems), "problem"))
+	for _, p := range problems {
 		fmt.Fprintf(w, "  ! %s\n", p.What)
 		if p.Try != "" {
 			fmt.Fprintf(w, "    try: %s\n", p.Try)

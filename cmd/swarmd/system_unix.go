@@ -3,10 +3,13 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"syscall"
+
+	"github.com/starling-swarm/starling/internal/node"
 )
 
 // onHangup calls f at every SIGHUP until stop is called.
@@ -44,4 +47,21 @@ func ownLikeParent(path string) error {
 		return os.Lchown(path, int(st.Uid), int(st.Gid))
 	}
 	return nil
+}
+
+// becomeService makes root run a packaged node as the package's user, who could not use files that root
+// wrote.
+func becomeService(cfg node.Config) error {
+	owner, packaged := packagedOwner()
+	if !packaged || os.Geteuid() != 0 || cfg.DataDir != node.PackagedData {
+		return nil
+	}
+	uid, gid, err := parseOwner(owner)
+	if err != nil {
+		return err
+	}
+	if info, err := os.Stat(cfg.IdentityFile); err != nil || int(info.Sys().(*syscall.Stat_t).Uid) != uid {
+		return nil // the node is not the service's
+	}
+	return errors.Join(syscall.Setgroups(nil), syscall.Setgid(gid), syscall.Setuid(uid))
 }

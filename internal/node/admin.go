@@ -39,6 +39,8 @@ func (p *parts) serveAdmin(ctx context.Context) error {
 	mux.HandleFunc("POST /v1/fault", p.setFault)
 	p.handleSigners(mux)
 	p.handleOrders(mux)
+	p.handleUsers(mux)
+	mux.HandleFunc("POST /v1/backup", p.sendBackup)
 	mux.HandleFunc("POST /v1/check", p.checkDisk)
 	mux.HandleFunc("POST /v1/swarms/accept", p.acceptCopy)
 	return serveHTTP(ctx, p.admin, mux)
@@ -166,4 +168,10 @@ func (a *Admin) call(ctx context.Context, method, path string, body []byte) ([]b
 		kind = fault.Invalid
 	}
 	return nil, fault.New(kind, op, "%s", bytes.TrimSpace(answer[:min(len(answer), 300)]))
+}
+
+// IsReady reports whether the node behind an admin socket answers and is ready.
+func (a *Admin) IsReady(ctx context.Context) bool {
+	_, err := a.call(ctx, http.MethodGet, "ready", nil)
+	return err == nil
 }

@@ -14,7 +14,7 @@ type Config struct {
 	IdentityFile    string        `koanf:"identity_file" doc:"path of the node's private key; created at first start if missing"`
 	SecretFile      string        `koanf:"secret_file" doc:"path of the cluster secret, the same for all nodes"`
 	JoinFile        string        `koanf:"join_file" doc:"path of the secret of a join token, for a node that did not found the cluster; needed once"`
-	BootstrapExpect int           `koanf:"bootstrap_expect" doc:"nodes that must register before the first swarms are created, the same on all founders; 0: the cluster exists"`
+	BootstrapExpect int           `koanf:"bootstrap_expect" doc:"nodes that must register before the first swarms are created, the same on all founders; 1: it founds a cluster that grows; 0: the cluster exists"`
 	Incarnation     int           `koanf:"incarnation" doc:"set by earlier releases for nodes that lost their data; do not change it"`
 	Join            []string      `koanf:"join" doc:"gossip addresses of other nodes, host:port; names are resolved on every attempt"`
 	Roles           []string      `koanf:"roles" doc:"roles of the node: directory, storage, relay; directory is for signers of the cluster file"`
@@ -52,10 +52,11 @@ type Advertise struct {
 
 // Limits are cluster parameters that the directory publishes. They apply only at bootstrap.
 type Limits struct {
-	MailboxQuota    int `koanf:"mailbox_quota" doc:"bytes of one mailbox; 0 is the cluster's default"`
-	StampDifficulty int `koanf:"stamp_difficulty" doc:"bits of the proof-of-work stamp on unsigned requests, 0 to 32"`
-	ClientCircuits  int `koanf:"client_circuits" doc:"circuits of one client connection; 0 is 64"`
-	MaxFile         int `koanf:"max_file" doc:"bytes of the largest file; 0 is 104857600"`
+	MailboxQuota    int  `koanf:"mailbox_quota" doc:"bytes of one mailbox; 0 is the cluster's default"`
+	StampDifficulty int  `koanf:"stamp_difficulty" doc:"bits of the proof-of-work stamp on unsigned requests, 0 to 32"`
+	ClientCircuits  int  `koanf:"client_circuits" doc:"circuits of one client connection; 0 is 64"`
+	MaxFile         int  `koanf:"max_file" doc:"bytes of the largest file; 0 is 104857600"`
+	InviteOnly      bool `koanf:"invite_only" doc:"a cluster that this node founds alone requires invitations; later, use swarmd admission"`
 }
 
 // Log says how the node logs; it always logs to stderr.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -31,7 +32,7 @@ type EmbeddedConfig struct {
 	StampDifficulty int // as in Limits; 0 turns stamps off
 
 	Name        string // cluster name; "" is "dev"
-	Nodes       int    // 0 is 5; at least 3
+	Nodes       int    // 0 is 5; at least 3, or 1 for a cluster that grows, as Create makes it
 	Swarms      int    // 0 is the cluster's own choice, max(3, nodes)
 	Replication int    // replicas of a swarm; 0 is 3
 	// where the nodes' state lies; reopened if it holds a cluster; "" is a temporary directory, removed by
@@ -43,6 +44,8 @@ type EmbeddedConfig struct {
 	NoOps      bool          // leave out the ops listeners (tests)
 	Hosts      []Host        // one per node: networks other than loopback; sets the number of nodes
 	Logger     *slog.Logger  // nil discards
+	InviteOnly bool          // for one node
+	Backup     io.Reader     // for one node: the unencrypted backup that it continues
 	// how far ahead the nodes' clocks are when they start, in order; as SetClock does
 	Clocks []time.Duration
 	// Options.Storage of every node
@@ -126,7 +129,12 @@ func StartEmbedded(ctx context.Context, cfg EmbeddedConfig) (_ *Embedded, err er
 		}
 		plan.BasePort = e.base
 	}
-	if e.file, _, err = Provision(plan); err != nil {
+	if cfg.Nodes == 1 {
+		e.file, err = foundEmbedded(ctx, cfg, plan)
+	} else {
+		e.file, _, err = Provision(plan)
+	}
+	if err != nil {
 		return nil, err
 	}
 	for i := range cfg.Nodes {

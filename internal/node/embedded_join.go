@@ -27,7 +27,7 @@ func (e *Embedded) Join(ctx context.Context, host Host) (int, error) {
 	e.mu.Lock()
 	i := len(e.members)
 	plan := Plan{Out: e.dir}
-	j := Joining{Out: plan.NodeDir(i + 1), Host: "127.0.0.1",
+	j := Joining{Site: Site{Out: plan.NodeDir(i + 1), Host: "127.0.0.1", embedded: true},
 		Token: &JoinToken{Ticket: ticket, Gossip: []string{first.cfg.Advertise.Gossip}}}
 	if host != nil {
 		j.Host, j.Port = host.IP(), clientPort
@@ -50,11 +50,6 @@ func (e *Embedded) newcomer(j Joining, host Host) (*member, error) {
 	c, err := j.config()
 	if err != nil {
 		return nil, err
-	}
-	if host != nil { // all addresses are its own
-		c.AllowLoopback, c.WALSegment = true, embeddedWAL
-		c.Listen.Client, c.Listen.Peer = c.Advertise.Client[0], c.Advertise.Peer
-		c.Listen.Gossip = c.Advertise.Gossip
 	}
 	if err := newcomer(j.Out, c, e.file, j.Token); err != nil {
 		return nil, err
@@ -86,17 +81,10 @@ func (e *Embedded) AcceptCopy(ctx context.Context, i int, swarm ident.SwarmID) e
 
 // Submit signs an order and gives it to the first running node. Errors: those of cluster.Node.Operate.
 func (e *Embedded) Submit(ctx context.Context, o cluster.Order) error {
-	admin, err := ReadIdentity(filepath.Join(e.dir, "admin.key"))
+	_, c, admin, err := e.operator()
 	if err != nil {
 		return err
 	}
 	o.Cluster, o.Serial = e.file.ID, e.orders.next()
-	for _, m := range e.all() {
-		if r := m.run(); r != nil {
-			if c, err := r.node.running(); err == nil {
-				return c.Operate(ctx, cluster.SignOrder(admin, o))
-			}
-		}
-	}
-	return fault.New(fault.Unavailable, "give order", "no node is running")
+	return c.Operate(ctx, cluster.SignOrder(admin, o))
 }

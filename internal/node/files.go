@@ -63,15 +63,19 @@ func NewIdentity(path string) (key private.SigningKey, err error) {
 	if err != nil {
 		return key, err
 	}
-	key = seed.Signing()
+	return seed.Signing(), writeIdentity(path, seed.Signing())
+}
+
+// writeIdentity writes key to path, which must not exist.
+func writeIdentity(path string, key private.SigningKey) error {
 	pub := key.Public()
 	der, err := x509.MarshalPKCS8PrivateKey(key.Reveal())
 	if err != nil {
-		return key, fault.Wrap(fault.Internal, "make identity", err)
+		return fault.Wrap(fault.Internal, "make identity", err)
 	}
 	body := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 	body = append([]byte("# key of "+ident.NodeIDOf(pub[:]).String()+"\n"), body...)
-	return key, writeSecret(path, body)
+	return writeSecret(path, body)
 }
 
 // ReadSecret reads the cluster secret: 64 hexadecimal digits. Errors: NotFound, Invalid.
@@ -160,6 +164,14 @@ func (n *Node) openData() (*dataDir, error) {
 		return nil, fault.New(fault.Exists, op, "another process has it open")
 	}
 	want := dataInfo{V: DataVersion, Node: n.id, Cluster: n.file.ID, Incarnation: uint32(n.cfg.Incarnation)}
+	// Create has claimed the directory of a cluster's only founder. If that is gone, the founder must not
+	// found the cluster a second time.
+	if n.cfg.BootstrapExpect == 1 {
+		if err := cluster.Claim(path, true); err != nil {
+			d.close()
+			return nil, err
+		}
+	}
 	if err := d.claim(op, n.cfg.IdentityFile+".ran", want, n.log); err != nil {
 		d.close()
 		return nil, err

@@ -7,9 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"time"
@@ -114,17 +112,15 @@ func ParseJoinToken(s string) (*JoinToken, error) {
 	return t, err
 }
 
-// Joining configures Join.
+// Joining configures Join. Without a Host, the node advertises the address that leads to the cluster. Without
+// a Port, a node on loopback takes free ones.
 type Joining struct {
+	Site
 	Token *JoinToken
-	Out   string // directory for its keys, configuration and data
-	Name  string // "" is the directory's name
-	Host  string // name or address by which others reach this machine; "": the one that leads to the cluster
-	Zone  string
-	Port  int // first of four; 0: 7700, or free ones for a cluster on loopback
-	// Clients are the addresses for clients, host:port; none: Host with the first port.
-	Clients []string
-	File    *directory.ClusterFile // nil: fetched from the cluster
+	File  *directory.ClusterFile // nil: fetched from the cluster
+	// Elsewhere is set if the node will run on another machine or in a container, whose name and ports cannot
+	// be checked here.
+	Elsewhere bool
 }
 
 // Join writes the files of a new node to j.Out and returns the path of its configuration. If one exists it
@@ -142,7 +138,7 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 	}
 	file := j.File
 	if file == nil {
-		file, err = fetchClusterFile(ctx, j.Token.Link)
+		file, err = rpc.FollowLink(ctx, j.Token.Link, nil)
 	} else {
 		err = j.Token.Link.Accept(file)
 	}
@@ -155,6 +151,9 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 		}
 	}
 	c, err := j.config()
+	if err == nil && !j.Elsewhere {
+		err = j.check(ctx, c)
+	}
 	if err != nil {
 		return "", false, err
 	}
@@ -229,28 +228,6 @@ func (n *Node) askToJoin(ctx context.Context, cfg cluster.Config) (secret privat
 	return secret, fault.Wrap(fault.Unavailable, "join cluster", last)
 }
 
-func fetchClusterFile(ctx context.Context, link directory.Link) (*directory.ClusterFile, error) {
-	var last error
-	for _, b := range link.Bootstrap {
-		conn, err := rpc.DialNode(b.NodeID, b.ClientAddrs, nil)
-		if err != nil {
-			return nil, err
-		}
-		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
-		file, err := rpc.FetchClusterFile(limited, conn)
-		cancel()
-		_ = conn.Close()
-		if err == nil {
-			err = link.Accept(file)
-		}
-		if err == nil {
-			return file, nil
-		}
-		last = errors.Join(last, err)
-	}
-	return nil, fault.Wrap(fault.Unavailable, "fetch cluster file", last)
-}
-
 // localAddrFor returns the address from which this machine reaches others. Nothing is sent.
 func localAddrFor(addrs []string) (string, error) {
 	var last error
@@ -268,36 +245,14 @@ func localAddrFor(addrs []string) (string, error) {
 }
 
 // config is the configuration of a node that joins.
-func (j *Joining) config() (Config, error) {
-	c := Defaults()
-	c.Name, c.Zone, c.Join, c.Roles = j.Name, j.Zone, j.Token.Gossip, []string{"storage", "relay"}
-	if c.Name == "" {
-		c.Name = filepath.Base(j.Out)
-	}
-	port, host := j.Port, j.Host
-	ip, err := netip.ParseAddr(host)
-	if c.AllowLoopback = err == nil && ip.IsLoopback(); c.AllowLoopback && port == 0 {
-		if port, err = ports.Take(portsPerNode); err != nil {
+func (j *Joining) config() (c Config, err error) {
+	site := j.Site
+	if site.loopback() && site.Port == 0 {
+		if site.Port, err = ports.Take(portsPerNode); err != nil {
 			return c, err
 		}
 	}
-	if port == 0 {
-		port = clientPort
-	}
-	addr := func(i int) string { return hostPort(host, port+i) }
-	c.Advertise = Advertise{Client: []string{addr(0)}, Peer: addr(1), Gossip: addr(2)}
-	if len(j.Clients) > 0 {
-		c.Advertise.Client = j.Clients
-	}
-	listen := ""
-	if c.AllowLoopback {
-		listen = host
-		c.WALSegment = embeddedWAL
-	}
-	c.Listen = Listen{Client: hostPort(listen, port), Peer: hostPort(listen, port+1),
-		Gossip: hostPort(listen, port+2), Ops: hostPort("127.0.0.1", port+3)}
-	if problems := c.Validate(); len(problems) > 0 {
-		return c, fmt.Errorf("configure node: %w", problems)
-	}
-	return c, nil
+	c, err = site.config()
+	c.Join, c.Roles = j.Token.Gossip, []string{"storage", "relay"}
+	return c, err
 }

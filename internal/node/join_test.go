@@ -33,7 +33,7 @@ func TestJoinTokenSurvivesAChat(t *testing.T) {
 }
 
 func TestNewMachineGetsAConfiguration(t *testing.T) {
-	j := Joining{Token: testToken(), Out: "/srv/node-6", Host: "node-6.example.net"}
+	j := Joining{Token: testToken(), Site: Site{Out: "/srv/node-6", Host: "node-6.example.net"}}
 	c, err := j.config()
 	if err != nil || c.Name != "node-6" || c.Advertise.Peer != "node-6.example.net:7701" ||
 		c.Listen.Peer != ":7701" || c.BootstrapExpect != 0 || len(c.Join) != 2 || c.AllowLoopback {

@@ -44,6 +44,9 @@ var (
 	descCalls     = desc("call_participants", "participants of calls that this node relays now")
 	descCallBytes = desc("call_bytes_total", "bytes of calls accepted from clients")
 	descCallDrops = desc("call_rejected_total", "participants refused, and datagrams above the rate", "what")
+	descUsers     = desc("users", "users that the cluster knows and has not revoked")
+	descFree      = desc("disk_free_bytes", "bytes that are free on the disk of the data directory")
+	descBlocked   = desc("blocked_ports", "ports of running nodes that other nodes cannot reach")
 	descBuildInfo = desc("build_info", "version of this binary", "version", "go")
 )
 
@@ -63,7 +66,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descReady, descVersion, descValid, descNodes, descHosted,
 		descLeader, descLeads,
 		descApplied, descLag, descDisk, descProblems, descCircuits, descCreates, descBuildInfo,
-		descCalls, descCallBytes, descCallDrops} {
+		descCalls, descCallBytes, descCallDrops, descUsers, descFree, descBlocked} {
 		ch <- d
 	}
 }
@@ -94,12 +97,17 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(descVersion, float64(s.DirectoryVersion))
 	gauge(descDisk, float64(s.DiskBytes))
 	gauge(descProblems, float64(len(s.Problems)))
+	gauge(descUsers, float64(s.Users))
+	gauge(descBlocked, float64(s.Blocked))
 	if s.ValidUntil != 0 {
 		gauge(descValid, time.Until(time.UnixMilli(s.ValidUntil)).Seconds())
 	}
 	type class struct{ state, reachable string }
 	classes := make(map[class]int)
 	for _, n := range s.Nodes {
+		if n.ID == s.Node && n.FreeBytes > 0 {
+			gauge(descFree, float64(n.FreeBytes))
+		}
 		reachable := "no"
 		if n.Reachable {
 			reachable = "yes"

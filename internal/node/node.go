@@ -221,7 +221,7 @@ func (n *Node) serve(end *end, p *parts) {
 	start(p.serveOps, p.serveAdmin)
 	start(p.peer.Serve)
 	start(func(ctx context.Context) error { return p.cluster.Run(ctx, p.peer) })
-	start(p.router.Run, p.client.Serve, p.publishKeys, p.relayCalls)
+	start(p.router.Run, p.client.Serve, p.publishKeys, p.relayCalls, p.enforceAdmission)
 	n.log.Info("node runs", "id", n.id.Short(), "client", p.client.Addr().String(), "peer",
 		p.peer.Addr().String())
 

@@ -44,6 +44,7 @@ type orderBody struct {
 // introduction is what a new node needs to find the others.
 type introduction struct {
 	Cluster ident.ClusterID `json:"cluster"`
+	Node    ident.NodeID    `json:"node"`
 	Gossip  []string        `json:"gossip"`
 	Link    string          `json:"link"`
 }
@@ -83,7 +84,7 @@ func (p *parts) handleOrders(mux *http.ServeMux) {
 		answer(w, out, err)
 	})
 	mux.HandleFunc("GET /v1/introduction", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, p.node.introduce(), nil)
+		answer(w, p.introduce(), nil)
 	})
 }
 
@@ -103,10 +104,11 @@ func idText(id ident.NodeID) string {
 }
 
 // introduce names this node first: it runs.
-func (n *Node) introduce() introduction {
+func (p *parts) introduce() introduction {
+	n := p.node
 	gossip := append([]string{n.cfg.Advertise.Gossip}, n.cfg.Join...)
 	return introduction{Cluster: n.file.ID, Gossip: gossip[:min(len(gossip), maxTokenGossip)],
-		Link: n.file.Link().String()}
+		Node: n.id, Link: p.cluster.ClusterFile().Link().String()}
 }
 
 // orderTimes dates orders. The directory follows none that is no later than the last, and two may be given in

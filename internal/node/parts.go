@@ -95,6 +95,7 @@ func (n *Node) routerConfig(c *cluster.Node) onionrouter.Config {
 		DialPeer:  c.DialPeer,
 		DialLink:  c.DialLink,
 		Now:       c.Now,
+		Admit:     c.AdmitClient,
 		NoRelay:   n.cfg.roles()&directory.RoleRelay == 0,
 		Logger:    n.log,
 	}
@@ -109,6 +110,10 @@ func (n *Node) routerConfig(c *cluster.Node) onionrouter.Config {
 
 func (n *Node) clusterConfig(data *dataDir, end *end, onHung func(error)) cluster.Config {
 	c := &n.cfg
+	var options directory.Options
+	if c.BootstrapExpect == 1 {
+		options = directory.GrowingOptions(c.Limits.InviteOnly)
+	}
 	return cluster.Config{
 		Name:            n.cfg.Name,
 		Identity:        n.key,
@@ -131,6 +136,7 @@ func (n *Node) clusterConfig(data *dataDir, end *end, onHung func(error)) cluste
 		Params: directory.Params{
 			StampDifficulty: uint8(c.Limits.StampDifficulty), QuotaBytes: uint64(c.Limits.MailboxQuota),
 			CircuitsPerConn: uint16(c.Limits.ClientCircuits), MaxFileBytes: uint64(c.Limits.MaxFile),
+			Options: options,
 		},
 		Incarnation:     data.info.Incarnation,
 		WALSegmentBytes: c.WALSegment,

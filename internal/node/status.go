@@ -33,6 +33,21 @@ type Status struct {
 	Problems         []StatusProblem `json:"problems"`
 
 	Limits map[string]uint64 `json:"limits"` // directory.Limits, by their names
+
+	Users   int         `json:"users"`   // known to the cluster, and not revoked
+	Caveats []string    `json:"caveats"` // what the cluster is too small to provide
+	Ports   []PortCheck `json:"ports"`
+	Blocked int         `json:"blocked_ports"` // of nodes that run
+}
+
+// PortCheck is the result of trying one port of a node from another node.
+type PortCheck struct {
+	Node     string `json:"node,omitempty"` // empty for an address in the configuration's join
+	From     string `json:"from"`
+	Addr     string `json:"addr"`
+	Protocol string `json:"protocol"` // "tcp" or "udp"
+	Purpose  string `json:"purpose"`  // "clients", "nodes" or "gossip"
+	Open     bool   `json:"open"`
 }
 
 // NodeStatus is one node.
@@ -47,6 +62,7 @@ type NodeStatus struct {
 	Operator         string   `json:"operator,omitempty"`
 	Reachable        bool     `json:"reachable"`
 	DiskBytes        uint64   `json:"disk_bytes"`
+	FreeBytes        uint64   `json:"free_bytes"` // on its disk; 0 if unknown
 	DirectoryVersion uint64   `json:"directory_version"`
 	Leads            int      `json:"leads"` // swarms led
 }
@@ -102,6 +118,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		UptimeMS: time.Since(n.started).Milliseconds(),
 		Cut:      n.faults.IsCut(), Nodes: []NodeStatus{}, Swarms: []SwarmStatus{},
 		Problems: []StatusProblem{}, Moves: []string{}, Limits: map[string]uint64{},
+		Caveats: []string{}, Ports: []PortCheck{},
 	}
 	c, err := n.running()
 	if err == nil {
@@ -140,6 +157,11 @@ var shows = regexp.MustCompile(`^(status|(node|swarm|signer) (list|show))\b`)
 
 func (s *Status) add(c cluster.Status) {
 	s.DirectoryVersion, s.DiskBytes = c.DirectoryVersion, c.DiskBytes
+	s.Users, s.Blocked, s.Caveats = c.Users, c.Blocked, append(s.Caveats, c.Caveats...)
+	for _, p := range c.Ports {
+		s.Ports = append(s.Ports, PortCheck{idText(p.Node), idText(p.From), p.Addr, p.Protocol, p.Purpose,
+			p.Open})
+	}
 	for _, l := range directory.Limits {
 		s.Limits[l.Name] = l.Of(c.Params)
 	}
@@ -171,7 +193,7 @@ func (s *Status) add(c cluster.Status) {
 			Roles: rolesOf(n.Roles),
 			State: stateName(n.State),
 			Zone:  n.Zone, Operator: n.Operator, Reachable: n.Reachable,
-			DiskBytes: n.DiskBytes, DirectoryVersion: n.Version, Leads: leads[n.ID],
+			DiskBytes: n.DiskBytes, FreeBytes: n.FreeBytes, DirectoryVersion: n.Version, Leads: leads[n.ID],
 		})
 	}
 	for _, p := range c.Problems {
@@ -188,7 +210,7 @@ func (s *Status) add(c cluster.Status) {
 			"more will follow",
 			m.First, m.Last, m.From, m.To, m.Behind))
 	}
-	s.countRelays()
+	s.countRelays(c.ShortestPath)
 }
 
 // move says in words how far the move of a swarm's replica is; "" if none moves.
@@ -222,8 +244,10 @@ func (s *Status) titleOf(id string) string {
 }
 
 // countRelays says when clients cannot build a path, or could not if one more node stopped.
-func (s *Status) countRelays() {
-	const want = len(ident.Path{})
+func (s *Status) countRelays(want int) {
+	if want == 1 || len(s.Nodes) == 0 { // Caveats covers the first
+		return
+	}
 	relays := 0
 	for _, n := range s.Nodes {
 		if n.Reachable && slices.Contains(n.Roles, "relay") {
@@ -320,3 +344,26 @@ func (s SwarmStatus) Title() string {
 	return fmt.Sprintf("swarm %d", s.ID)
 }
 func (r ReplicaStatus) Short() string { return Short(r.Node) }
+
+// InviteOnly reports whether new users need an invitation.
+func (s Status) InviteOnly() bool { return s.Limits["invite-only"] == 1 }
+
+// Admission describes the users and how new ones enter.
+func (s Status) Admission() string {
+	users := fmt.Sprintf("%d users", s.Users)
+	if s.Users == 1 {
+		users = "1 user"
+	}
+	if s.InviteOnly() {
+		return users + ", by invitation only"
+	}
+	return users + ", open to anyone who has the link"
+}
+
+// Free returns the free space on the node's disk, or "-".
+func (n NodeStatus) Free() string {
+	if n.FreeBytes == 0 {
+		return "-"
+	}
+	return Bytes(n.FreeBytes)
+}

@@ -62,8 +62,12 @@ func (c *Config) Validate() Problems {
 	if len(c.AdminSocket) > maxSocketPath {
 		bad("admin_socket", "path has %d bytes, want at most %d", len(c.AdminSocket), maxSocketPath)
 	}
-	if n := c.BootstrapExpect; n != 0 && (n < 3 || n > 1000) {
-		bad("bootstrap_expect", "is %d, want 3 to 1000, or 0 for a cluster that exists", n)
+	if n := c.BootstrapExpect; n < 0 || n == 2 || n > 1000 {
+		bad("bootstrap_expect", "is %d, want 3 to 1000, 1 for swarmd create, or 0 for a cluster that exists",
+			n)
+	}
+	if c.Limits.InviteOnly && c.BootstrapExpect != 1 {
+		bad("limits.invite_only", "is only for swarmd create; run swarmd admission invite-only")
 	}
 	if len(c.Roles) == 0 {
 		bad("roles", "is empty, want some of directory, storage, relay")

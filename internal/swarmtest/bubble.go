@@ -1,6 +1,7 @@
 package swarmtest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -89,6 +90,19 @@ func (w *World) Backup(t testing.TB) (restore func()) {
 	}
 	w.whileOff(t, func() { replace(backup, w.Dir()) })
 	return func() { w.whileOff(t, func() { replace(w.Dir(), backup) }) }
+}
+
+// Restore loses all nodes, and continues the cluster of a backup on the named host.
+func (w *World) Restore(t testing.TB, backup []byte, host string) {
+	t.Helper()
+	for i, n := range w.Nodes() {
+		if n.Running {
+			w.Crash(t, i)
+		}
+	}
+	time.Sleep(time.Minute)
+	w.Cluster = start(t, node.EmbeddedConfig{Hosts: []node.Host{w.Net.Host(host)}, NoOps: true,
+		Backup: bytes.NewReader(backup)})
 }
 
 func (w *World) whileOff(t testing.TB, do func()) {

@@ -1,0 +1,164 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"filippo.io/age"
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/safefile"
+)
+
+const backupKeyFile = "backup.key"
+
+// scryptWork makes a passphrase cost 128 MiB, half of age's default, so that a small machine can restore.
+const scryptWork = 17
+
+// backupKeys are the flags that say how a backup is encrypted.
+type backupKeys struct {
+	recipients []string
+	passphrase string // a file
+	file       string // of age identities
+	config     string // of the node beside whose admin key file lies by default
+}
+
+func (k *backupKeys) passphraseFlag(c *cobra.Command) {
+	c.Flags().StringVar(&k.passphrase, "passphrase-file", "",
+		"`FILE` whose first line is the backup's passphrase")
+}
+
+func (k *backupKeys) readFlags(c *cobra.Command) {
+	configFlag(c, &k.config)
+	k.passphraseFlag(c)
+	c.Flags().StringVar(&k.file, "identity", "", "`FILE` with the age key (default "+backupKeyFile+
+		" beside the admin key, or beside the backup)")
+	c.MarkFlagsMutuallyExclusive("identity", "passphrase-file")
+}
+
+// readSmall returns a key or passphrase file without a byte order mark.
+func readSmall(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, 64<<10))
+	return bytes.TrimPrefix(b, []byte("\ufeff")), err
+}
+
+func (k *backupKeys) readPassphrase() (string, error) {
+	b, err := readSmall(k.passphrase)
+	line, _, _ := strings.Cut(string(b), "\n")
+	if line = strings.TrimSuffix(line, "\r"); err == nil && line == "" {
+		err = errors.New("its first line is empty")
+	}
+	if err != nil {
+		return "", cli.Fail("read the passphrase in "+k.passphrase, err)
+	}
+	return line, nil
+}
+
+func (k *backupKeys) readIdentities() ([]age.Identity, error) {
+	b, err := readSmall(k.file)
+	if err != nil {
+		return nil, cli.Fail("read the backup key", err)
+	}
+	ids, err := age.ParseIdentities(bytes.NewReader(b))
+	if err != nil { // its text may quote a secret
+		return nil, cli.Fail("read the backup key "+k.file, errors.New("it is not a file of age keys"))
+	}
+	return ids, nil
+}
+
+// encryptTo returns the recipients of a new backup. It creates k.file if that is needed and missing.
+func (k *backupKeys) encryptTo(notes io.Writer) (to []age.Recipient, err error) {
+	if len(k.recipients) > 0 {
+		if to, err = age.ParseRecipients(strings.NewReader(strings.Join(k.recipients, "\n"))); err != nil {
+			return nil, cli.Usage("--recipient: want an age public key, which begins with age1")
+		}
+		return to, nil
+	}
+	if k.passphrase != "" {
+		phrase, err := k.readPassphrase()
+		if err != nil {
+			return nil, err
+		}
+		r, err := age.NewScryptRecipient(phrase)
+		if err != nil {
+			return nil, err
+		}
+		r.SetWorkFactor(scryptWork)
+		return []age.Recipient{r}, nil
+	}
+	if _, err := os.Lstat(k.file); errors.Is(err, fs.ErrNotExist) {
+		id, err := age.GenerateHybridIdentity()
+		if err == nil {
+			err = safefile.Replace(k.file, []byte(id.String()+"\n"))
+		}
+		if err != nil {
+			return nil, cli.Fail("create the backup key", err)
+		}
+		fmt.Fprintf(notes, "Created %s. Copy it to another machine now: no backup can be read without it.\n",
+			k.file)
+	}
+	ids, err := k.readIdentities()
+	for _, id := range ids {
+		switch id := id.(type) {
+		case *age.HybridIdentity:
+			to = append(to, id.Recipient())
+		case *age.X25519Identity:
+			to = append(to, id.Recipient())
+		}
+	}
+	return to, err
+}
+
+// identities returns the keys that may open the backup at path.
+func (k *backupKeys) identities(a *app, path string) ([]age.Identity, error) {
+	if k.passphrase != "" {
+		phrase, err := k.readPassphrase()
+		if err != nil {
+			return nil, err
+		}
+		id, err := age.NewScryptIdentity(phrase)
+		if err != nil {
+			return nil, err
+		}
+		id.SetMaxWorkFactor(scryptWork + 3) // a forged header must not take all memory
+		return []age.Identity{id}, nil
+	}
+	admin := (&orderVerb{a: a, t: target{file: k.config}}).keyFile()
+	for _, dir := range []string{filepath.Dir(admin), filepath.Dir(path)} {
+		if _, err := os.Stat(filepath.Join(dir, backupKeyFile)); k.file == "" && err == nil {
+			k.file = filepath.Join(dir, backupKeyFile)
+		}
+	}
+	if k.file == "" {
+		return nil, &cli.Error{What: "read backup", Code: "CFG-104", Exit: cli.ExitUsage,
+			Cause: errors.New("its key was not found; give --identity or --passphrase-file"),
+			Needs: []string{"--identity", backupKeyFile}}
+	}
+	return k.readIdentities()
+}
+
+// keep copies the key of a restored backup to dir, so that the next backup uses the same one. A key under
+// another name may be a personal one, and stays where it is.
+func (k *backupKeys) keep(dir string) error {
+	to := filepath.Join(dir, backupKeyFile)
+	if _, err := os.Lstat(to); err == nil || filepath.Base(k.file) != backupKeyFile {
+		return nil
+	}
+	b, err := readSmall(k.file)
+	if err != nil {
+		return err
+	}
+	return safefile.Replace(to, b)
+}

@@ -1,0 +1,144 @@
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster"
+	"github.com/starling-swarm/starling/internal/backup"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// openBackup returns the stream of a backup without the admin key. release must be called.
+func (n *Node) openBackup(ctx context.Context, permit cluster.Permit) (_ io.Reader, release func(),
+	err error) {
+	c, err := n.running()
+	if err != nil {
+		return nil, nil, err
+	}
+	h := backup.Header{SavedAt: unixms.Of(time.Now()), Cluster: n.file, NodeSeed: n.key.Seed().Reveal(),
+		NodeName: n.cfg.Name, PeerAddr: n.cfg.Advertise.Peer, ClientAddrs: n.cfg.Advertise.Client}
+	b, err := c.OpenBackup(ctx, permit)
+	if err != nil {
+		return nil, nil, err
+	}
+	h.Directory, h.Roster = b.Directory.Encode(), b.Roster.Encode()
+	start := new(bytes.Buffer)
+	stream := []io.Reader{start}
+	for _, s := range b.Swarms {
+		h.Swarms = append(h.Swarms, backup.Swarm{ID: s.ID, Size: s.Size, SHA256: s.Digest})
+		stream = append(stream, io.LimitReader(s.State, s.Size))
+	}
+	if err := h.Write(start); err != nil {
+		b.Close()
+		return nil, nil, err
+	}
+	return io.MultiReader(stream...), b.Close, nil
+}
+
+func (p *parts) sendBackup(w http.ResponseWriter, r *http.Request) {
+	var permit cluster.Permit
+	if err := readJSON(w, r, &permit); err != nil {
+		answer(w, nil, err)
+		return
+	}
+	stream, release, err := p.node.openBackup(r.Context(), permit)
+	if err != nil {
+		answer(w, nil, err)
+		return
+	}
+	defer release()
+	// Without WriteTo and ReadFrom, which would choose smaller buffers. The receiver notices a short stream.
+	buf := make([]byte, 256<<10)
+	if _, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{stream}, buf); err != nil {
+		p.node.log.Warn("backup ended early", "err", err)
+	}
+}
+
+// Backup makes the node back up the whole cluster. It returns the complete header, and the states that follow
+// it; see backup.Header.ReadSwarms. Errors: those of cluster.Node.OpenBackup, as Invalid or Denied;
+// Unavailable (no node answers), Corrupt.
+func (a *Admin) Backup(ctx context.Context, admin private.SigningKey) (*backup.Header, io.ReadCloser, error) {
+	const op = "back up cluster"
+	i, err := a.introduction(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	permit, err := json.Marshal(cluster.SignPermit(admin, i.Cluster, i.Node, time.Now()))
+	if err != nil {
+		return nil, nil, err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, a.base+"backup", bytes.NewReader(permit))
+	if err != nil {
+		return nil, nil, fault.Wrap(fault.Invalid, op, err)
+	}
+	res, err := a.http.Do(req)
+	if err != nil {
+		return nil, nil, noAnswer(op, err)
+	}
+	if res.StatusCode != http.StatusOK {
+		defer res.Body.Close()
+		why, _ := io.ReadAll(io.LimitReader(res.Body, 1000))
+		return nil, nil, fault.New(fault.Invalid, "", "%s", bytes.TrimSpace(why))
+	}
+	h, err := completeHeader(res.Body, admin)
+	if err != nil {
+		_ = res.Body.Close()
+		return nil, nil, err
+	}
+	return h, res.Body, nil
+}
+
+// completeHeader reads the header that a node wrote, and adds the admin key.
+func completeHeader(r io.Reader, admin private.SigningKey) (*backup.Header, error) {
+	h, err := backup.ReadHeader(r)
+	if err != nil {
+		return nil, err
+	}
+	h.AdminSeed = admin.Seed().Reveal()
+	_, err = h.Open()
+	return h, err
+}
+
+// Restore writes a node that continues the cluster of a backup alone. states follows h in the backup, which
+// the caller should have verified. Without a Host, the node gets the addresses of the one that made the
+// backup. After an error it has changed nothing.
+//
+// Errors: Corrupt (the backup), and those of Create.
+func Restore(ctx context.Context, s Site, h *backup.Header, states io.Reader) (*Founded, error) {
+	id, err := h.Open()
+	if err != nil {
+		return nil, err
+	}
+	if host, port, err := net.SplitHostPort(h.PeerAddr); s.Host == "" && err == nil {
+		peer, _ := strconv.Atoi(port)
+		if s.Port == 0 && len(s.Clients) == 0 {
+			s.Clients = h.ClientAddrs
+		}
+		s.Host, s.Port, s.Name = host, cmp.Or(s.Port, peer-1), cmp.Or(s.Name, h.NodeName)
+	}
+	c, err := s.config()
+	if err != nil {
+		return nil, err
+	}
+	file := *h.Cluster
+	file.Bootstrap = onlyNode(id.Node, c)
+	return s.found(ctx, "restore cluster", c, &file, id.Admin, id.Node, func(n *Node) error {
+		cfg := n.clusterConfig(new(dataDir), nil, nil)
+		if err := h.ReadSwarms(states, func(w backup.Swarm, state io.Reader) error {
+			return cluster.RestoreSwarm(cfg, w.ID, state)
+		}); err != nil {
+			return err
+		}
+		return cluster.RestoreDirectory(cfg, id.Admin, id.Signed, id.Roster)
+	})
+}

@@ -1,0 +1,212 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// The directories of the packages and of deploy/systemd/swarmd.service.
+const (
+	PackagedDir  = "/etc/swarmd"
+	PackagedData = "/var/lib/swarmd"
+)
+
+// Files in a node's directory.
+const (
+	ConfigFile   = "swarmd.yaml"
+	AdminKeyFile = "admin.key"
+)
+
+// Site says where a new node keeps its files, and how others reach it.
+type Site struct {
+	Out  string // directory for its keys and configuration, and unless it is PackagedDir for its data
+	Name string // "" is the directory's name, or the host for PackagedDir
+	Host string // name or address by which others reach this machine
+	Zone string
+	Port int // first of four; 0: 7700
+	// Clients are the addresses for clients, host:port; none: Host with the first port.
+	Clients []string
+
+	Resolve func(ctx context.Context, host string) ([]string, error) // nil: the machine's resolver
+
+	embedded bool // the node is part of an Embedded, whose network may be in memory
+}
+
+// Packaged reports whether the node has the layout of the packages.
+func (s *Site) Packaged() bool { return filepath.Clean(s.Out) == PackagedDir }
+
+var hostName = regexp.MustCompile(`^([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?\.)*[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?$`)
+
+// host returns Host without what people add to it: space, capitals, brackets and the final dot.
+func (s *Site) host() string {
+	return strings.TrimSuffix(strings.ToLower(strings.Trim(s.Host, "[] \t\r\n")), ".")
+}
+
+func (s *Site) loopback() bool {
+	ip, err := netip.ParseAddr(s.host())
+	return err == nil && ip.IsLoopback() || s.host() == "localhost"
+}
+
+// config returns the configuration of a node at s.
+func (s *Site) config() (Config, error) {
+	c := Defaults()
+	host, port := s.host(), cmp.Or(s.Port, clientPort)
+	if _, err := netip.ParseAddr(host); err != nil && (len(host) > 240 || !hostName.MatchString(host)) {
+		return c, fault.New(fault.Invalid, "configure node", "host %q is not a host name or an IP address; "+
+			"give it without a scheme, port or path", s.Host)
+	}
+	if port < 1 || port+portsPerNode > 65_536 {
+		return c, fault.New(fault.Invalid, "configure node", "port %d, want 1 to %d", port,
+			65_536-portsPerNode)
+	}
+	c.Name, c.Zone = cmp.Or(s.Name, filepath.Base(s.Out)), s.Zone
+	if s.Packaged() {
+		c.Name, c.DataDir, c.AdminSocket = cmp.Or(s.Name, host), PackagedData, PackagedData+"/admin.sock"
+	} else if path := filepath.Join(s.Out, c.AdminSocket); len(path) > maxSocketPath && !s.embedded {
+		return c, fault.New(fault.Invalid, "configure node", "the path of %s has %d bytes, want at most %d: "+
+			"choose a shorter directory", path, len(path), maxSocketPath)
+	}
+	if s.embedded {
+		c.AdminSocket = ""
+	}
+	addr := func(i int) string { return hostPort(host, port+i) }
+	c.Advertise = Advertise{Client: []string{addr(0)}, Peer: addr(1), Gossip: addr(2)}
+	if len(s.Clients) > 0 {
+		c.Advertise.Client = s.Clients
+	}
+	listen := ""
+	if c.AllowLoopback = s.loopback() || s.embedded; c.AllowLoopback {
+		listen, c.WALSegment = host, embeddedWAL
+	}
+	c.Listen = Listen{Client: hostPort(listen, port), Peer: hostPort(listen, port+1),
+		Gossip: hostPort(listen, port+2), Ops: hostPort("127.0.0.1", port+3)}
+	if problems := c.Validate(); len(problems) > 0 {
+		return c, fmt.Errorf("configure node: %w", problems)
+	}
+	return c, nil
+}
+
+// ErrHost and ErrPort are in the chain of the errors for a name that does not resolve and a port in use.
+var (
+	ErrHost = errors.New("it does not resolve")
+	ErrPort = errors.New("choose other ports, or stop the program that uses it")
+)
+
+// check returns an error if the node of c could not start. Errors: Invalid with ErrHost or ErrPort.
+func (s *Site) check(ctx context.Context, c Config) error {
+	if _, err := netip.ParseAddr(s.host()); err != nil {
+		resolve := s.Resolve
+		if resolve == nil {
+			resolve = net.DefaultResolver.LookupHost
+		}
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		if _, err := resolve(ctx, s.host()); err != nil {
+			return fault.Wrap(fault.Invalid, fmt.Sprintf("look up host %q", s.host()), ErrHost)
+		}
+	}
+	if s.embedded {
+		return nil
+	}
+	inUse := func(err error) error {
+		return &fault.Error{Kind: fault.Invalid, Op: "check ports", Detail: err.Error(), Cause: ErrPort}
+	}
+	for _, addr := range []string{c.Listen.Client, c.Listen.Peer, c.Listen.Gossip, c.Listen.Ops} {
+		l, err := net.Listen("tcp", addr)
+		if err != nil {
+			return inUse(err)
+		}
+		_ = l.Close()
+	}
+	l, err := net.ListenPacket("udp", c.Listen.Gossip)
+	if err != nil {
+		return inUse(err)
+	}
+	return l.Close()
+}
+
+// resolved returns c with the paths that Load would give it.
+func (s *Site) resolved(c Config) Config {
+	source := make(map[string]string)
+	for _, k := range Keys() {
+		source[k.Name] = "default"
+	}
+	c.resolve(s.Out, source)
+	return c
+}
+
+// files returns the paths that a node at s consists of, as far as they could exist.
+func (s *Site) files(c Config) []string {
+	c = s.resolved(c)
+	paths := []string{filepath.Join(s.Out, ConfigFile), filepath.Join(s.Out, AdminKeyFile), c.ClusterFile,
+		c.IdentityFile, c.IdentityFile + ".ran", c.SecretFile, c.JoinFile}
+	entries, _ := os.ReadDir(c.DataDir) // populate reports a directory that cannot be used
+	for _, e := range entries {
+		if e.Name() != "lost+found" { // of a disk mounted there
+			paths = append(paths, filepath.Join(c.DataDir, e.Name()))
+		}
+	}
+	return paths
+}
+
+// vacant returns an error if s holds any part of a node. Errors: Exists, Invalid.
+func (s *Site) vacant(op string, c Config) error {
+	for _, path := range s.files(c) {
+		if _, err := os.Lstat(path); err == nil {
+			return fault.New(fault.Exists, op, "%s exists, and was left as it is", path)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return fault.Wrap(fault.Invalid, op, err)
+		}
+	}
+	return nil
+}
+
+// populate runs write in a vacant site, and removes what it wrote if it fails. Errors: those of vacant and
+// write.
+func (s *Site) populate(op string, c Config, write func() error) (err error) {
+	for _, dir := range []string{s.Out, s.resolved(c).DataDir} {
+		if _, missing := os.Stat(dir); missing == nil {
+			continue
+		}
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return fault.Wrap(fault.Invalid, op, err)
+		}
+		defer func() {
+			if err != nil {
+				_ = os.Remove(dir)
+			}
+		}()
+	}
+	// Of two processes, the one that fails must not remove the files of the other.
+	lock := flock.New(filepath.Join(s.Out, "swarmd.lock"))
+	if ok, err := lock.TryLock(); err != nil {
+		return fault.Wrap(fault.Invalid, op, err)
+	} else if !ok {
+		return fault.New(fault.Exists, op, "another process is writing a node to %s", s.Out)
+	}
+	defer os.Remove(lock.Path())
+	defer lock.Close()
+	if err := s.vacant(op, c); err != nil {
+		return err
+	}
+	if err = write(); err != nil {
+		for _, path := range s.files(c) {
+			_ = os.RemoveAll(path)
+		}
+	}
+	return err
+}

@@ -1,0 +1,86 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// handleUsers adds the calls about users and invitations. As with orders, the command signs.
+func (p *parts) handleUsers(mux *http.ServeMux) {
+	mux.HandleFunc("GET /v1/roster", func(w http.ResponseWriter, r *http.Request) {
+		answer(w, p.cluster.Roster(r.Context()).Encode(), nil)
+	})
+	mux.HandleFunc("POST /v1/roster", func(w http.ResponseWriter, r *http.Request) {
+		var change []byte
+		err := readJSON(w, r, &change)
+		if err == nil {
+			err = p.cluster.Enroll(r.Context(), change)
+		}
+		answer(w, struct{}{}, err)
+	})
+}
+
+// enforceAdmission ends the circuits of users who lose their admission, until ctx ends.
+func (p *parts) enforceAdmission(ctx context.Context) error {
+	p.enrollFounder(ctx)
+	p.cluster.WatchAdmission(ctx, p.router.Recheck)
+	return nil
+}
+
+// Roster returns the cluster's users and invitations. Errors: Unavailable.
+func (a *Admin) Roster(ctx context.Context) (*admission.Roster, error) {
+	var b []byte
+	if err := a.ask(ctx, http.MethodGet, "roster", nil, &b); err != nil {
+		return nil, err
+	}
+	return admission.DecodeRoster(b)
+}
+
+// Link returns the link through which clients find the cluster now. Errors: Unavailable.
+func (a *Admin) Link(ctx context.Context) (directory.Link, error) {
+	i, err := a.introduction(ctx)
+	if err != nil {
+		return directory.Link{}, err
+	}
+	return directory.ParseLink(i.Link)
+}
+
+// ChangeRoster signs a change with the admin key and submits it. Errors: those of cluster.Node.Enroll, as
+// Invalid or Denied.
+func (a *Admin) ChangeRoster(ctx context.Context, admin private.SigningKey, c admission.Change) error {
+	i, err := a.introduction(ctx)
+	if err != nil {
+		return err
+	}
+	c.Cluster = i.Cluster
+	return a.ask(ctx, http.MethodPost, "roster", c.Sign(admin), new(struct{}))
+}
+
+// InviteUsers creates an invitation and returns its link. Errors: those of ChangeRoster.
+func (a *Admin) InviteUsers(ctx context.Context, admin private.SigningKey, label string, uses uint16,
+	until time.Time) (*admission.Link, error) {
+	cluster, err := a.Link(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if cluster.AdminKey != admin.Public() {
+		return nil, errForeignAdmin()
+	}
+	link, change, err := admission.NewLink(rand.Reader, cluster, label, uses, unixms.Of(until))
+	if err != nil {
+		return nil, err
+	}
+	return link, a.ChangeRoster(ctx, admin, change)
+}
+
+func errForeignAdmin() error {
+	return fault.New(fault.Denied, "", "the admin key is another cluster's")
+}
