@@ -159,3 +159,14 @@ func (c *Client) FileTransfers() (out []FileTransfer) {
 
 // FileLimit returns the cluster's maximum file size in bytes.
 func (c *Client) FileLimit() int64 { return c.files.Limit() }
+
+// HasAttachment reports whether a file is on this device, so that opening it needs no network.
+func (c *Client) HasAttachment(ctx context.Context, a Attachment) bool {
+	return c.files.IsLocal(ctx, a.file)
+}
+
+// SeekAttachment is like OpenAttachment, but downloads the whole file first and returns a reader that can
+// seek. Errors: as for OpenAttachment.
+func (c *Client) SeekAttachment(ctx context.Context, a Attachment) (io.ReadSeekCloser, error) {
+	return c.files.OpenSeeker(ctx, a.message.ID, a.file)
+}

@@ -28,6 +28,9 @@ func SetPassword(dir, old, password, entry string) error {
 	return core.SetPassword(dir, old, password, entry)
 }
 
+// CheckPassword returns nil if password opens the profile, or if the profile has none. Errors: *Locked.
+func (c *Client) CheckPassword(password string) error { return c.core.Profile.CheckPassword(password) }
+
 // Damage is the error for a profile file that is corrupt, truncated or missing; see Repair.
 type Damage = core.Damage
 

@@ -41,7 +41,7 @@ var localCommands = []string{
 var harmlessCommands = []string{"__complete", "help", "licenses", "schema", "version"}
 
 // endlessCommands run until they are stopped. They are not methods; programs use events.read.
-var endlessCommands = []string{"chat", "listen", "sync watch"}
+var endlessCommands = []string{"chat", "listen", "sync watch", "ui"}
 
 // forwardedEnv lists the environment variables that forwarded commands read.
 var forwardedEnv = []string{"DISPLAY", "WAYLAND_DISPLAY", "TMPDIR"}
@@ -95,6 +95,7 @@ func (a *app) daemonProcess() process.Local { return process.Local{Dir: a.Dir, S
 func (a *app) fork(cmd daemon.Command) *app {
 	f := newApp(cmd.In, cli.NewOutput(cmd.Out), cli.NewOutput(cmd.Err))
 	f.Session = a.Fork(f.Terminal)
+	f.web = a.web
 	f.Dir, f.daemon, f.remote, f.Process = cmd.Line.Dir, a.daemon, cmd.Terminal, cmd.Process
 	if p := cmd.Line.Process; p != nil {
 		f.typedAs, f.zone = p.Program, loadZone(p.Zone, p.Offset)

@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webui"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
 )
@@ -44,6 +45,7 @@ type app struct {
 
 	daemon     *daemonState           // nil unless a daemon runs this command
 	remote     *daemon.RemoteTerminal // nil unless the user types to this command in another process
+	web        *webui.Server          // nil unless this process serves the graphical client
 	inChat     bool                   // the command was typed in chat, so it must end by itself
 	showsNotes bool                   // the command shows the daemon's notes
 	stopNotes  func()
@@ -116,7 +118,7 @@ Without a command it shows what is unread, or helps you create an account.`,
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) }
 	root.AddGroup(commandGroups...)
 	for _, c := range []*cobra.Command{
-		a.initCommand(), a.restoreCommand(), a.demoCommand(), a.chatCommand(),
+		a.initCommand(), a.restoreCommand(), a.demoCommand(), a.uiCommand(), a.chatCommand(),
 		a.sendCommand(), a.receiveCommand(), a.listenCommand(), a.logCommand(), a.searchCommand(),
 		a.convCommand(), a.attachmentCommand(), a.fileCommand(),
 		a.groupCommand(),

@@ -11,6 +11,8 @@ var realTimeInGate = map[string][]string{
 	"onionrouter":             {"TestCircuitMayPassOneNodeTwice"},
 	"test/e2e":                {"TestDevicesOnThreeProcesses", "TestFirstMessageIsTwoCommandsAway"},
 
+	"test/browser": {"TestFirstStartToFirstMessage", "TestOnlyTheLaunchedPageIsServed"},
+
 	// The subject is the socket or the listener itself.
 	"cluster/internal/consensus": {"startMux"},
 	"cluster/internal/gossip": {"TestNodesFindEachOtherThroughOne", "TestNewRejectsBadConfigurations",

@@ -36,6 +36,8 @@ var sessionctlParts = []part{
 		"every interface uses it, so it neither prints nor prompts"},
 	{"chat", []string{"render", "refs", "view", "service", "session"},
 		"it calls the service; only its benchmark opens a profile"},
+	{"webui", []string{"render", "picture", "webpage", "refs", "view", "process", "service", "session"},
+		"it opens the profile when the user unlocks it, and then calls the service"},
 	{"daemon", []string{"picture", "process", "service"}, "transports know no particular command or profile"},
 	{"bench", []string{"testuser"}, "figures are measured without knowing how they are printed"},
 	{"demo", []string{"render", "refs", "view", "terminal", "testuser"},

@@ -98,3 +98,10 @@ func wrapper(password string, salt []byte, c cost) cipher.AEAD {
 	}
 	return aead
 }
+
+// CheckPassword implements client.Client.CheckPassword.
+func (p *Profile) CheckPassword(password string) error {
+	key, err := masterKey(p.Dir, password)
+	key.Wipe()
+	return err
+}

@@ -108,6 +108,8 @@ func (l Local) Launch(ctx context.Context, program, path string) error {
 		}
 	case runtime.GOOS == "darwin":
 		cmd = exec.CommandContext(ctx, "open", path)
+	case runtime.GOOS == "windows":
+		cmd = exec.CommandContext(ctx, "rundll32", "url.dll,FileProtocolHandler", path)
 	}
 	cmd.Dir = l.Dir
 	return cmd.Run()

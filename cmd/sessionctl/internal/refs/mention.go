@@ -122,3 +122,13 @@ func Highlight(text string, people []Named, paint func(string) string) string {
 	}
 	return b.String() + text[at:]
 }
+
+// MentionSpans returns the start and the end of each unambiguous mention of one of people in text.
+func MentionSpans(text string, people []Named) (spans [][2]int) {
+	for _, m := range findMentions(text, people) {
+		if len(m.who) == 1 {
+			spans = append(spans, [2]int{m.from, m.to})
+		}
+	}
+	return spans
+}

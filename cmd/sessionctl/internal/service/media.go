@@ -7,7 +7,6 @@ import (
 	"context"
 	"io"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
@@ -180,15 +179,14 @@ func (s *Service) thumbnail(what string, r sessionapi.AvatarRequest) ([]byte, er
 	return small, nil
 }
 
-var webLink = regexp.MustCompile(`(?i)\bhttps?://[^\s<>"]+`)
-
 // previewLink fetches a preview of the first link in text. It returns nil if previews are off or the page
 // cannot be read.
 func (s *Service) previewLink(ctx context.Context, text string) *client.Link {
-	link := strings.TrimRight(webLink.FindString(text), ".,;:!?)'")
-	if link == "" {
+	links := webpage.FindLinks(text)
+	if len(links) == 0 {
 		return nil
 	}
+	link := text[links[0][0]:links[0][1]]
 	if set, err := s.GetSetting(ctx, sessionapi.NameRequest{Name: "links"}); err != nil || !set.On {
 		return nil
 	}

@@ -118,6 +118,13 @@ func (s *Service) Interactive(ui UI) *Service {
 	return f
 }
 
+// With returns a Service like s, whose files and programs are those of p and whose times are in zone.
+func (s *Service) With(p process.Process, zone *time.Location) *Service {
+	f := *s
+	f.cfg.Process, f.cfg.Zone = p, zone
+	return &f
+}
+
 // Finish completes the last operation after its result was shown. For most changes it waits until the cluster
 // has stored them.
 func (s *Service) Finish(ctx context.Context) error {

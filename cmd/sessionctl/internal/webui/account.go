@@ -1,0 +1,207 @@
+package webui
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/plain"
+)
+
+// Preferences of this device.
+const (
+	prefSetup    = "ui-setup"   // the remaining step after creating the account: phrase, confirm or username
+	prefUnsaved  = "ui-unsaved" // the user has not confirmed the recovery phrase
+	prefSeen     = "ui-seen"    // Unix milliseconds of the newest dismissed device event
+	prefTheme    = "ui-theme"   // light or dark; "": the system's
+	prefNotify   = "ui-notify"  // off, name or text; "": neither name nor text
+	prefSpelling = "ui-spelling"
+)
+
+// account is an open profile, with the state that only its events carry.
+type account struct {
+	srv      *Server
+	c        *client.Client
+	me       ident.AccountID
+	ctx      context.Context // ends when the profile is closed
+	cancel   context.CancelFunc
+	users    sync.WaitGroup
+	stopHost func()
+	events   <-chan client.Event
+	prefetch chan client.Attachment
+
+	hasPassword bool
+
+	mu       sync.Mutex
+	offline  error // why; nil while connected or connecting
+	online   bool
+	diskFull bool
+	notices  []string             // until they are dismissed
+	typing   map[string]time.Time // by conversation: until when
+	pictures map[string][]byte    // cache of avatars
+}
+
+func newAccount(s *Server, c *client.Client) *account {
+	a := &account{srv: s, c: c, me: c.Account().ID, hasPassword: c.CheckPassword("") != nil,
+		prefetch: make(chan client.Attachment, 256), typing: map[string]time.Time{},
+		pictures: map[string][]byte{}}
+	a.ctx, a.cancel = context.WithCancel(s.ctx)
+	a.events = s.cfg.Service.Interactive(service.Unattended{}).Subscribe(a.ctx)
+	return a
+}
+
+func (a *account) run() {
+	a.users.Go(func() {
+		for e := range a.events {
+			a.apply(e)
+		}
+	})
+	a.users.Go(func() {
+		for {
+			select {
+			case f := <-a.prefetch:
+				a.download(f)
+			case <-a.ctx.Done():
+				return
+			}
+		}
+	})
+}
+
+// maxPrefetch is the size of the largest picture or voice message that is downloaded when it arrives. Drawing
+// a conversation downloads nothing, so that nodes do not learn when the user reads.
+const maxPrefetch = 10 << 20
+
+func (a *account) download(f client.Attachment) {
+	ctx, cancel := context.WithTimeout(a.ctx, 5*time.Minute)
+	defer cancel()
+	if in, err := a.c.OpenAttachment(ctx, f); err == nil { // a failure shows when the user opens the file
+		_, _ = io.Copy(io.Discard, in)
+		in.Close()
+		a.srv.redraw()
+	}
+}
+
+const (
+	typingFor  = 8 * time.Second
+	maxNotices = 5
+)
+
+// apply records an event and tells the tabs which parts it may have changed.
+func (a *account) apply(e client.Event) {
+	conversation, parts := e.Conversation, everything
+	switch {
+	case e.Message != nil:
+		conversation = e.Message.Conversation
+	case e.Receipt != nil:
+		conversation = e.Receipt.Conversation
+	case e.Kind == client.EventTyping:
+		conversation = e.Contact.String()
+	}
+	a.mu.Lock()
+	switch e.Kind {
+	case client.EventOnline, client.EventOffline:
+		a.online, a.offline, parts = e.Kind == client.EventOnline, e.Cause, frame
+	case client.EventDisk:
+		a.diskFull = e.Cause != nil
+	case client.EventTyping:
+		if delete(a.typing, conversation); e.Text != "stopped" {
+			a.typing[conversation] = time.Now().Add(typingFor)
+			time.AfterFunc(typingFor, a.srv.redraw)
+		}
+	case client.EventMessage:
+		delete(a.typing, conversation)
+	case client.EventNotice:
+		if text := plain.Text(e.Text); e.Message == nil && !slices.Contains(a.notices, text) {
+			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], text)
+		}
+	case client.EventFile:
+		parts = thread
+	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap:
+		clear(a.pictures)
+	}
+	a.mu.Unlock()
+	a.srv.each(func(t *tab) {
+		if conversation != "" && conversation != t.showing() {
+			t.invalidate(parts &^ thread)
+		} else {
+			t.invalidate(parts)
+		}
+	})
+	if m := e.Message; e.Kind == client.EventMessage && m != nil {
+		a.arrived(m)
+	}
+}
+
+// arrived starts the downloads of a new message, and notifies the tab that was used last.
+func (a *account) arrived(m *client.Message) {
+	for _, f := range m.Attachments {
+		if kind := kindOf(f); !m.Request && f.Size <= maxPrefetch && (kind == "picture" || kind == "voice") {
+			select {
+			case a.prefetch <- f:
+			default: // it is downloaded when the user opens it
+			}
+		}
+	}
+	peer, err := ident.ParsePeer(m.Conversation)
+	if m.Mine || m.Notice != nil || err != nil {
+		return
+	}
+	v, _ := a.c.Conversation(peer).Get(a.ctx)
+	if v.MutedUntil.After(time.Now()) && !m.MentionsMe {
+		return
+	}
+	from, text := plain.Line(m.FromName), summary(m)
+	n := map[string]string{"conversation": m.Conversation, "live": from + ": " + text}
+	switch detail := a.preference(prefNotify); {
+	case detail == "off":
+	case detail == "" || m.Request:
+		n["title"], n["body"] = "Starling", "New message"
+	case detail == "name":
+		n["title"], n["body"] = plain.Line(v.Name), "New message"
+	default:
+		n["title"], n["body"] = plain.Line(v.Name), strings.TrimPrefix(n["live"], plain.Line(v.Name)+": ")
+	}
+	a.srv.each(func(t *tab) {
+		if t == a.srv.lastUsed {
+			t.post(func() { t.command("notify", n) })
+		}
+	})
+}
+
+func (a *account) preference(name string) string {
+	value, _ := a.c.Preference(a.ctx, name) // a failed store ends the process
+	return value
+}
+
+func (a *account) isTyping(conversation string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.typing[conversation].After(time.Now())
+}
+
+// picture returns the avatar of an account or a group, or nil.
+func (a *account) picture(id string) []byte {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	b, cached := a.pictures[id]
+	if !cached {
+		switch peer, _ := ident.ParsePeer(id); peer := peer.(type) {
+		case ident.AccountID:
+			if p, _ := a.c.Contact(peer).Get(a.ctx); p.Approved || peer == a.me { // strangers show none
+				b, _ = a.c.Contact(peer).Picture(a.ctx)
+			}
+		case ident.GroupID:
+			g, _ := a.c.Group(peer).Get(a.ctx)
+			b = g.Picture
+		}
+		a.pictures[id] = b
+	}
+	return b
+}

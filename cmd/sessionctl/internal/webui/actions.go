@@ -1,0 +1,359 @@
+package webui
+
+import (
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
+)
+
+type svc = service.Service
+
+// actions are all the operations that a page can ask for. None of them can name a file or run a program:
+// their service has no Process but uploads.
+var actions map[string]func(*call) error
+
+func init() { // a variable's initializer could not refer to dispatch, which reads the table
+	actions = map[string]func(*call) error{
+		"send": (*call).send, "draft": (*call).saveDraft, "typing": op((*svc).Typing),
+		"read":  op((*svc).MarkRead),
+		"react": op((*svc).React), "unreact": op((*svc).Unreact), "delete": op((*svc).Delete),
+		"cancel": op((*svc).Cancel), "resend": op((*svc).Resend), "forward": (*call).forward,
+		"message.pin": op((*svc).PinMessage), "message.unpin": op((*svc).UnpinMessage),
+		"played": (*call).markPlayed, "unschedule": op((*svc).Unschedule),
+
+		"conv.pin": op((*svc).PinConversation), "conv.archive": op((*svc).Archive),
+		"conv.mute":   op((*svc).Mute),
+		"conv.expire": op((*svc).SetTimer), "conv.clear": op((*svc).Clear),
+		"conv.unread": leaving(op((*svc).MarkUnread)), "conv.delete": leaving(all(op((*svc).Clear),
+			op((*svc).Hide))),
+
+		"write": (*call).write, "nick": op((*svc).SetNick), "safety": (*call).safety,
+		"block": op((*svc).Block), "unblock": op((*svc).Unblock), "accept": op((*svc).AcceptRequest),
+		"decline": leaving(op((*svc).DeclineRequest)), "contact.remove": leaving(op((*svc).RemoveContact)),
+
+		"group.create": (*call).createGroup, "group.join": op((*svc).JoinGroup),
+		"group.decline": leaving(op((*svc).DeclineInvitation)), "group.info": (*call).setGroupInfo,
+		"group.add": withMembers(op((*svc).AddMembers)), "group.remove": op((*svc).RemoveMembers),
+		"group.promote": op((*svc).Promote), "group.demote": op((*svc).Demote),
+		"group.approve": op((*svc).ApproveMember), "group.link": (*call).createGroupLink,
+		"group.unlink": op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
+		"group.disband": op((*svc).DisbandGroup),
+
+		"rename": op((*svc).RenameAccount), "avatar.remove": op((*svc).SetAvatar),
+		"name.claim": op((*svc).ClaimName), "name.release": op((*svc).ReleaseName),
+		"name.show": op((*svc).ShowName),
+		"name.hide": op((*svc).HideName), "name.repin": all(op((*svc).LookUpName), (*call).write),
+		"setting": (*call).set, "setup": (*call).advanceSetup, "dismiss": (*call).dismiss,
+
+		"device.add": withPassword((*call).addDevice), "device.rename": op((*svc).RenameDevice),
+		"device.revoke": op((*svc).RevokeDevice), "device.contest": (*call).contest,
+		"phrase.show": withPassword((*call).showPhrase), "phrase.check": (*call).checkPhrase,
+		"phrase.forget": (*call).forgetPhrase,
+	}
+}
+
+// orderedActions run one at a time, in the order of the page's requests.
+var orderedActions = map[string]bool{"send": true, "draft": true}
+
+// quietActions need no rendering other than what their events cause.
+var quietActions = map[string]bool{"typing": true, "read": true, "played": true}
+
+func all(steps ...func(*call) error) func(*call) error {
+	return func(k *call) error {
+		for _, step := range steps {
+			if err := step(k); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// leaving closes the action's conversation afterwards, if it is open.
+func leaving(action func(*call) error) func(*call) error {
+	return all(action, func(k *call) error {
+		k.then(func(v *view) {
+			if v.Conversation == k.args.Get("peer")+k.args.Get("group") {
+				v.Conversation = ""
+			}
+		})
+		return nil
+	})
+}
+
+func withPassword(action func(*call) error) func(*call) error {
+	return all(func(k *call) error { return k.c.CheckPassword(k.args.Get("password")) }, action)
+}
+
+// withMembers adds the people that were typed to those that were ticked.
+func withMembers(action func(*call) error) func(*call) error {
+	return all(func(k *call) error {
+		for typed := range strings.FieldsSeq(strings.ReplaceAll(k.args.Get("others"), ",", " ")) {
+			k.args.Add("member", asUsername(typed))
+		}
+		return nil
+	}, action)
+}
+
+// asUsername adds the @ that people leave out. IDs and links are longer than any username.
+func asUsername(typed string) string {
+	if typed = strings.TrimSpace(typed); len(typed) <= 40 && !strings.ContainsAny(typed, "@:") {
+		return "@" + typed
+	}
+	return typed
+}
+
+func (k *call) message(ref string) (client.Message, error) {
+	if ref == "" {
+		return client.Message{}, fault.NotFound
+	}
+	return refs.Finder{Client: k.c}.Message(k.ctx, ref)
+}
+
+// send sends, schedules or edits a text.
+func (k *call) send() (err error) {
+	if k.args.Get("edit") != "" {
+		_, err = k.svc.Edit(k.ctx, sessionapi.EditRequest{Message: k.args.Get("edit"),
+			Text: k.args.Get("text")})
+	} else {
+		_, err = k.svc.Send(k.ctx, k.sendRequest())
+	}
+	if err == nil {
+		k.sent()
+	}
+	return err
+}
+
+func (k *call) sendRequest() (r sessionapi.SendRequest) {
+	r.To, r.Reply, r.At = []string{k.args.Get("peer")}, k.args.Get("reply"), k.args.Get("at")
+	r.Text, r.ID = k.args.Get("text"), k.args.Get("id")
+	return r
+}
+
+// sent ends the composer's reply or edit, and moves to the new message.
+func (k *call) sent() {
+	k.then(func(v *view) {
+		if v.Conversation != k.args.Get("peer") {
+			return
+		}
+		if v.Reply == k.args.Get("reply") && v.Edit == k.args.Get("edit") {
+			v.Reply, v.Edit = "", ""
+		}
+		if k.args.Get("edit") == "" {
+			v.anchor, v.firstNew = 0, 0
+			k.tab.command("reveal", map[string]any{"seq": 0})
+		}
+	})
+}
+
+func (k *call) saveDraft() error {
+	return k.svc.SetDraft(k.ctx, k.args.Get("peer"), k.args.Get("text"))
+}
+
+func (k *call) forward() error {
+	if len(k.args["peer"]) == 0 {
+		return cli.Usage("choose at least one conversation")
+	}
+	_, err := k.svc.Forward(k.ctx, decode[sessionapi.ForwardRequest](k.args))
+	if err == nil {
+		k.toast("Forwarded")
+	}
+	return err
+}
+
+func (k *call) markPlayed() error {
+	m, err := k.message(k.args.Get("message"))
+	if err == nil && !m.Mine && !m.Played {
+		_, err = k.c.Message(m.Ref()).MarkPlayed(k.ctx)
+	}
+	return err
+}
+
+// write opens the conversation with whomever the user typed: a username, an ID, a link or a group link.
+func (k *call) write() error {
+	typed := asUsername(k.args.Get("name"))
+	if refs.IsGroupLink(typed) {
+		g, err := k.svc.JoinGroup(k.ctx, sessionapi.GroupJoinRequest{Link: typed})
+		if err == nil {
+			k.show(g.ID.String())
+		}
+		return err
+	}
+	peer, err := k.svc.FindPeer(k.ctx, typed)
+	if moved, ok := errors.AsType[*client.UsernameChangedError](err); ok {
+		k.showDialog("moved", url.Values{"name": {moved.Name}, "was": {moved.Pinned.String()},
+			"now": {moved.Holder.String()}})
+		return nil
+	}
+	if id, ok := peer.(ident.AccountID); ok && id != k.me {
+		if p, _ := k.c.Contact(id).Get(k.ctx); !p.Approved && !p.Blocked {
+			_, err = k.svc.AddContact(k.ctx, sessionapi.ContactAddRequest{ID: id.String()})
+		}
+	}
+	if err == nil {
+		k.show(peer.String())
+	}
+	return err
+}
+
+// safety shows a contact's safety number, after setting or clearing the verified mark if the page asks for
+// it.
+func (k *call) safety() error {
+	s, err := k.svc.VerifyContact(k.ctx, decode[sessionapi.ContactVerifyRequest](k.args))
+	if err != nil || k.args.Has("close") {
+		return err
+	}
+	shown := url.Values{"number": {s.Number}, "code": {strings.ReplaceAll(s.Number, " ", "")},
+		"mine": {s.Mine}}
+	if s.Contested {
+		shown.Set("number", s.Theirs)
+		shown.Del("code")
+	}
+	k.showDialog("safety", shown)
+	return nil
+}
+
+func (k *call) createGroup() error {
+	return withMembers(func(k *call) error {
+		g, err := k.svc.CreateGroup(k.ctx, decode[sessionapi.GroupCreateRequest](k.args))
+		if err == nil {
+			k.show(g.Value.ID.String())
+		}
+		return err
+	})(k)
+}
+
+func (k *call) setGroupInfo() error {
+	g, err := k.svc.ShowGroup(k.ctx, decode[sessionapi.GroupRequest](k.args))
+	if err == nil && g.Name != k.args.Get("name") {
+		err = op((*svc).RenameGroup)(k)
+	}
+	if err == nil && g.Description != k.args.Get("text") {
+		err = op((*svc).DescribeGroup)(k)
+	}
+	return err
+}
+
+func (k *call) createGroupLink() error {
+	made, err := k.svc.CreateLink(k.ctx, decode[sessionapi.GroupLinkRequest](k.args))
+	if err == nil {
+		k.showDialog("share", url.Values{"link": {made.Link.Link}})
+	}
+	return err
+}
+
+// set changes a setting. Those that name a program are not for the page.
+func (k *call) set() error {
+	name, value := k.args.Get("name"), k.args.Get("value")
+	switch {
+	case slices.Contains([]string{prefTheme, prefNotify, prefSpelling}, name):
+		defer k.srv.redraw()
+		return k.c.SetPreference(k.ctx, name, value)
+	case name == "links" || slices.Contains(client.SettingNames(), name):
+		return op((*svc).SetSetting)(k)
+	}
+	return fault.New(fault.Denied, "", "the setting %q can be changed only on the command line", name)
+}
+
+// advanceSetup moves through the steps after creating an account.
+func (k *call) advanceSetup() error {
+	defer k.srv.redraw()
+	next := k.args.Get("next")
+	if !slices.Contains([]string{"", "phrase", "confirm", "username"}, next) ||
+		k.preference(prefSetup) == "" {
+		return fault.New(fault.Invalid, "", "the setup is complete")
+	}
+	if k.args.Has("word") {
+		kept, err := k.c.KeptPhrase()
+		if err != nil {
+			return err
+		}
+		for i, n := range askedWords(k.me) {
+			if typed := k.args["word"]; i >= len(typed) ||
+				!strings.EqualFold(strings.TrimSpace(typed[i]), strings.Fields(kept)[n-1]) {
+				return cli.Usage("that is not word number %d; go back and check your copy", n)
+			}
+		}
+		if err := k.forgetPhrase(); err != nil {
+			return err
+		}
+	}
+	if k.args.Has("name") {
+		if err := op((*svc).ClaimName)(k); err != nil {
+			return err
+		}
+	}
+	return k.c.SetPreference(k.ctx, prefSetup, next)
+}
+
+// askedWords returns the positions, from 1, of the two words that confirm a saved phrase.
+func askedWords(me ident.AccountID) []int { return []int{1 + int(me[1])%12, 13 + int(me[2])%12} }
+
+func (k *call) showPhrase() error {
+	words, err := k.c.KeptPhrase()
+	if err == nil {
+		k.showDialog("phrase", url.Values{"word": strings.Fields(words)})
+	}
+	return err
+}
+
+func (k *call) checkPhrase() error {
+	err := k.c.CheckPhrase(k.args.Get("phrase"))
+	if err == nil {
+		k.toast("These words restore this account")
+	}
+	return err
+}
+
+func (k *call) forgetPhrase() error {
+	if _, err := k.c.ForgetPhrase(); err != nil {
+		return err
+	}
+	return k.c.SetPreference(k.ctx, prefUnsaved, "")
+}
+
+// addDevice takes what a new device shows: its invitation, or the code of its request.
+func (k *call) addDevice() (err error) {
+	typed, noHistory := strings.TrimSpace(k.args.Get("code")), k.args.Get("history") == ""
+	if strings.Contains(strings.ToUpper(typed), "STARLING") {
+		_, err = k.svc.LinkDevice(k.ctx, sessionapi.DeviceLinkRequest{Invitation: typed,
+			NoHistory: noHistory})
+	} else {
+		_, err = k.svc.ApproveDevice(k.ctx, sessionapi.DeviceApproveRequest{Code: typed,
+			NoHistory: noHistory})
+	}
+	if err == nil {
+		k.toast("The device is linked")
+	}
+	return err
+}
+
+func (k *call) contest() error {
+	_, err := k.svc.Contest(k.ctx, sessionapi.NoParams{})
+	if err == nil {
+		k.toast("Your contacts were warned")
+	}
+	return err
+}
+
+// dismiss removes a notice, or the warnings about device events up to a time.
+func (k *call) dismiss() error {
+	defer k.srv.redraw()
+	if at := k.number("at"); at != 0 {
+		return k.c.SetPreference(k.ctx, prefSeen, strconv.FormatInt(at, 10))
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.notices = slices.DeleteFunc(k.notices, func(text string) bool { return text == k.args.Get("text") })
+	return nil
+}

@@ -1,0 +1,184 @@
+package webui
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/plain"
+)
+
+// A call is one action, request or rendering of a tab. It keeps the profile open while it runs.
+type call struct {
+	*account // nil if the profile is not open
+	tab      *tab
+	ctx      context.Context
+	args     url.Values
+	svc      *service.Service
+	keepOpen bool // the action's dialog stays, or the action has opened another
+}
+
+// begin starts a call. The caller must call done.
+func (t *tab) begin(ctx context.Context, args url.Values) (k *call, done func()) {
+	k = &call{tab: t, ctx: ctx, args: args}
+	t.srv.mu.Lock()
+	defer t.srv.mu.Unlock()
+	if k.account = t.srv.account; k.account == nil {
+		return k, func() {}
+	}
+	a := k.account
+	a.users.Add(1)
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(a.ctx, cancel)
+	// The page has asked for confirmation already.
+	ui := service.Unattended{Yes: true, OnWarn: k.toast}
+	k.ctx, k.svc = ctx, t.srv.cfg.Service.Interactive(ui).With(&uploads{}, t.zone)
+	return k, func() {
+		stop()
+		cancel()
+		a.users.Done()
+	}
+}
+
+// then changes the tab's view after an action.
+func (k *call) then(change func(*view)) {
+	k.tab.post(func() {
+		change(&k.tab.view)
+		k.tab.invalidate(everything)
+	})
+}
+
+func (k *call) toast(text string) {
+	k.tab.post(func() { k.tab.command("toast", sentence(text)) })
+}
+
+// showDialog opens a dialog with values that an action has computed.
+func (k *call) showDialog(name string, args url.Values) {
+	k.keepOpen = true
+	k.then(func(v *view) { v.openDialog(name, args) })
+}
+
+// show opens a conversation after an action.
+func (k *call) show(conversation string) {
+	k.tab.post(func() { k.tab.dispatch(request{Do: "open", Args: url.Values{"peer": {conversation}}}) })
+}
+
+// dispatch runs a request. It is called in the tab's goroutine.
+func (t *tab) dispatch(r request) {
+	finish := func(err error) {
+		t.command("done", map[string]any{"n": r.N, "error": describe(err)})
+	}
+	if change := viewActions[r.Do]; change != nil {
+		k, done := t.begin(t.ctx, r.Args)
+		defer done()
+		if k.account != nil || r.Do == "start.step" {
+			change(k, &t.view)
+		}
+		t.invalidate(map[bool]parts{true: thread | frame, false: everything}[r.Do == "scroll"])
+		finish(nil)
+		return
+	}
+	generation := t.view.generation
+	run := func() {
+		// A message that was typed is sent even if its tab closes.
+		k, done := t.begin(t.srv.ctx, r.Args)
+		var err error
+		if action := profileActions[r.Do]; action != nil {
+			done()
+			err = t.srv.runProfileAction(&call{tab: t, ctx: t.ctx, args: r.Args}, action)
+		} else {
+			err = runAction(k, r.Do)
+			done()
+		}
+		t.post(func() {
+			if err == nil && !k.keepOpen && r.Args.Has("close") && t.view.generation == generation {
+				t.view.openDialog("", nil)
+			}
+			if !quietActions[r.Do] {
+				t.invalidate(everything)
+			}
+			finish(err)
+		})
+	}
+	if !orderedActions[r.Do] {
+		t.running.Go(run)
+		return
+	}
+	select {
+	case t.ordered <- run:
+	default:
+		finish(fault.New(fault.Limited, "", "too many messages are waiting; try again"))
+	}
+}
+
+func runAction(k *call, name string) error {
+	action := actions[name]
+	if action == nil {
+		return fault.New(fault.NotFound, "", "there is no action %q", name)
+	}
+	if k.account == nil {
+		return fault.New(fault.Denied, "", "the profile is locked")
+	}
+	return action(k)
+}
+
+// op returns the action for an operation of the service. The arguments are named as in its JSON request.
+func op[R, T any](do func(*service.Service, context.Context, R) (T, error)) func(*call) error {
+	return func(k *call) error {
+		_, err := do(k.svc, k.ctx, decode[R](k.args))
+		return err
+	}
+}
+
+// decode fills the text, flag and number fields of a request. A flag is set if it has any value but "".
+func decode[R any](args url.Values) (r R) {
+	v := reflect.ValueOf(&r).Elem()
+	for _, f := range reflect.VisibleFields(v.Type()) {
+		name := f.Tag.Get("json")
+		switch field := v.FieldByIndex(f.Index).Addr().Interface().(type) {
+		case *string:
+			*field = args.Get(name)
+		case *[]string:
+			*field = args[name]
+		case *bool:
+			*field = args.Get(name) != ""
+		case *int:
+			*field, _ = strconv.Atoi(args.Get(name)) // 0 selects the default
+		}
+	}
+	return r
+}
+
+// describe words an error for the page, without the command's name and hints. It returns "" for nil.
+func describe(err error) string {
+	if err == nil {
+		return ""
+	}
+	e := cli.Describe(err)
+	text := e.What
+	switch f, classified := errors.AsType[*fault.Error](e.Cause); {
+	case errors.Is(err, fault.Unavailable), errors.Is(err, context.DeadlineExceeded):
+		text = "the servers did not answer; check your connection and try again"
+	case classified && f.Detail != "":
+		text = f.Detail
+	case e.Cause != nil:
+		text = fmt.Sprint(e.Cause)
+	}
+	return sentence(text)
+}
+
+// sentence capitalizes a message of the command line and makes it safe to show.
+func sentence(text string) string {
+	text = plain.Text(text)
+	if text != "" && text[0] < 0x80 {
+		text = strings.ToUpper(text[:1]) + text[1:]
+	}
+	return text
+}

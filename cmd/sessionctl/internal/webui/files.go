@@ -1,0 +1,102 @@
+package webui
+
+import (
+	"bytes"
+	"io"
+	"mime"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// kindOf returns how a file is presented: as a picture, voice, video or file. It rests on what the sender
+// claims; serveFile decides from the bytes what the browser gets.
+func kindOf(f client.Attachment) string {
+	switch {
+	case len(f.Waveform) > 0:
+		return "voice"
+	case len(f.Preview) > 0 && f.Width > 0 && f.Height > 0:
+		return "picture"
+	case f.Type == "video/mp4" || f.Type == "video/webm" || f.Type == "video/quicktime":
+		return "video"
+	}
+	return "file"
+}
+
+// fileID names the file with an index in its message.
+func fileID(m *client.Message, index int) string { return m.Ref().String() + "." + strconv.Itoa(index) }
+
+// attachment returns the file that fileID named. Files of a message request are not available.
+func (k *call) attachment(id string) (m client.Message, f client.Attachment, err error) {
+	ref, number, _ := strings.Cut(id, ".")
+	m, err = k.message(ref)
+	i, numberErr := strconv.Atoi(number)
+	if err != nil || numberErr != nil || i < 0 || i >= len(m.Attachments) || m.Request {
+		return m, f, fault.New(fault.NotFound, "", "the file is gone")
+	}
+	return m, m.Attachments[i], nil
+}
+
+// inlineType returns the media type of a file that a browser can show without running anything, or "".
+func inlineType(head []byte) string {
+	switch kind := http.DetectContentType(head); {
+	case kind == "image/jpeg", kind == "image/png", kind == "image/gif", kind == "image/webp",
+		kind == "video/webm":
+		return kind
+	case kind == "application/ogg":
+		return "audio/ogg"
+	case len(head) > 8 && string(head[4:8]) == "ftyp":
+		return "video/mp4"
+	}
+	return ""
+}
+
+// serveFile serves an avatar, the picture of a link, or an attachment: its preview, inline, or as a download.
+func serveFile(k *call, w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Security-Policy", "sandbox; default-src 'none'")
+	var content io.ReadSeeker
+	var name string
+	switch kind, id := r.PathValue("kind"), r.PathValue("id"); kind {
+	case "avatar":
+		content = bytes.NewReader(k.picture(id))
+	case "link":
+		if m, err := k.message(id); err == nil && m.Link != nil && !m.Request {
+			content = bytes.NewReader(m.Link.Picture)
+		}
+	case "preview", "file", "save":
+		_, f, err := k.attachment(id)
+		if name = f.Name; err != nil {
+			break
+		}
+		if content = bytes.NewReader(f.Preview); kind != "preview" {
+			in, err := k.c.SeekAttachment(k.ctx, f)
+			if err != nil {
+				if r.Context().Err() == nil {
+					k.toast(f.Name + ": " + describe(err))
+				}
+				w.WriteHeader(http.StatusNoContent) // the browser stays on the page and saves nothing
+				return
+			}
+			defer in.Close()
+			content = in
+		}
+	}
+	if content == nil {
+		http.NotFound(w, r)
+		return
+	}
+	head := make([]byte, 512)
+	n, _ := io.ReadFull(content, head) // ServeContent reports a failed read
+	kind := inlineType(head[:n])
+	if kind == "" || r.PathValue("kind") == "save" {
+		kind = "application/octet-stream"
+		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment",
+			map[string]string{"filename": name}))
+	}
+	w.Header().Set("Content-Type", kind)
+	http.ServeContent(w, r, "", time.Time{}, content)
+}

@@ -1,0 +1,278 @@
+package webui
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/devicesync/phrase"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// start is the screen that all tabs show while no profile is open.
+type start struct {
+	Step    string // the template's name after "start-"
+	Cluster string // name of the chosen cluster
+	Code    string // what the user must enter on another device
+
+	config client.Config
+	cancel context.CancelFunc // ends a wait for another device
+}
+
+func (s *Server) setStart(change func(*start)) {
+	s.mu.Lock()
+	change(&s.start)
+	s.mu.Unlock()
+	s.redraw()
+}
+
+// openAtStart opens the profile, or selects the first screen.
+func (s *Server) openAtStart() error {
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	sess := s.cfg.Session
+	_, err := sess.Open(s.ctx)
+	if _, locked := errors.AsType[*client.Locked](err); locked {
+		s.start.Step = "locked"
+		return nil
+	}
+	if errors.Is(err, fault.NotFound) {
+		s.start.Step = "cluster"
+		if cfg, err := sess.Config(s.ctx); err == nil {
+			s.start = start{Step: "choose", Cluster: cfg.Cluster.Name, config: cfg}
+		}
+		return nil
+	}
+	if err == nil {
+		s.runProfile()
+	}
+	return err
+}
+
+// runProfile connects the Session's open client and shows it. The caller holds s.lifecycle.
+func (s *Server) runProfile() {
+	sess := s.cfg.Session
+	sess.LongRunning, sess.OnEvent = true, nil
+	a := newAccount(s, sess.Client) // subscribes before the client runs, so that no notice is missed
+	sess.Start(s.ctx, sess.Client)
+	a.stopHost = s.cfg.Host()
+	a.run()
+	s.mu.Lock()
+	s.account, s.start = a, start{}
+	s.mu.Unlock()
+	s.redraw()
+}
+
+// closeProfile shows next, waits until nothing uses the profile, and closes it. The caller holds s.lifecycle.
+func (s *Server) closeProfile(next start) {
+	s.mu.Lock()
+	a := s.account
+	s.account, s.start = nil, next
+	s.mu.Unlock()
+	if a == nil {
+		return
+	}
+	s.redraw()
+	a.cancel()
+	a.users.Wait()
+	a.stopHost()
+	if next.Step != "" { // otherwise the command closes it, after reporting why it ended
+		s.cfg.Session.Close()
+	}
+}
+
+// profileActions open or close the profile. They hold no reference to the account, and one runs at a time.
+var profileActions = map[string]func(*Server, *call) error{
+	"start.cluster": (*Server).chooseCluster,
+	"start.create":  (*Server).create,
+	"start.restore": (*Server).restore,
+	"start.link":    (*Server).link,
+	"unlock":        (*Server).unlock,
+	"lock":          (*Server).lock,
+	"password":      (*Server).setPassword,
+}
+
+func (s *Server) runProfileAction(k *call, action func(*Server, *call) error) error {
+	s.cancelWait()
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	return action(s, k)
+}
+
+func (s *Server) cancelWait() {
+	s.setStart(func(st *start) {
+		if st.cancel != nil {
+			st.cancel()
+		}
+	})
+}
+
+// goToStep moves between the screens for a profile without an account.
+func (s *Server) goToStep(step string) {
+	s.cancelWait()
+	s.setStart(func(st *start) {
+		if st.config.Cluster != nil && (step == "cluster" || step == "choose" || step == "create" ||
+			step == "restore") {
+			st.Step = step
+		}
+	})
+}
+
+var errOpen = fault.New(fault.Exists, "", "this profile already has an account")
+
+func (s *Server) chooseCluster(k *call) error {
+	var step string
+	s.setStart(func(st *start) { step = st.Step })
+	if step == "" || step == "locked" {
+		return errOpen
+	}
+	link := strings.TrimSpace(k.args.Get("link"))
+	if !client.IsClusterLink(link) {
+		return cli.Usage("paste the whole link; it begins with starling:invite/ or starling:cluster/")
+	}
+	cfg, err := s.cfg.Session.ConfigFor(k.ctx, link)
+	if err == nil {
+		s.setStart(func(st *start) { *st = start{Step: "choose", Cluster: cfg.Cluster.Name, config: cfg} })
+	}
+	return err
+}
+
+// makeAccount runs a function that gives the profile an account. It continues if the tab is closed.
+func (s *Server) makeAccount(make func(context.Context, client.Config) (*client.Client, error)) error {
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	var before start
+	s.setStart(func(st *start) { before, st.cancel = *st, cancel })
+	if before.config.Cluster == nil {
+		return errOpen
+	}
+	c, err := make(ctx, before.config)
+	if err != nil && ctx.Err() != nil {
+		return nil // the user went back
+	}
+	if err != nil {
+		s.setStart(func(st *start) { *st = before })
+		return err
+	}
+	s.cfg.Session.Client = c
+	s.runProfile()
+	return nil
+}
+
+func (s *Server) create(k *call) error {
+	return s.makeAccount(func(ctx context.Context, cfg client.Config) (*client.Client, error) {
+		c, words, err := client.Create(ctx, cfg, strings.TrimSpace(k.args.Get("name")))
+		if err != nil {
+			return nil, err
+		}
+		// The profile keeps the phrase until the user has saved it, so a closed tab cannot lose it.
+		err = cmp.Or(c.KeepPhrase(words), c.SetPreference(ctx, prefSetup, "phrase"),
+			c.SetPreference(ctx, prefUnsaved, "yes"))
+		if err != nil {
+			return nil, errors.Join(err, c.Discard())
+		}
+		return c, nil
+	})
+}
+
+func (s *Server) restore(k *call) error {
+	words := k.args.Get("phrase")
+	if _, err := phrase.Decode(words); err != nil {
+		if typo, ok := errors.AsType[*phrase.WordError](err); ok && len(typo.Nearest) > 0 {
+			return cli.Usage("%v; did you mean %s?", err, strings.Join(typo.Nearest, " or "))
+		}
+		return err
+	}
+	return s.makeAccount(func(ctx context.Context, cfg client.Config) (*client.Client, error) {
+		c, _, err := client.Restore(ctx, cfg, words, client.RestoreOptions{NoWait: k.args.Has("alone"),
+			OnPending: func(code string, _ ident.DeviceID) {
+				s.setStart(func(st *start) { st.Step, st.Code = "approve", refs.SplitCode(code) })
+			}})
+		return c, err
+	})
+}
+
+func (s *Server) link(*call) error {
+	return s.makeAccount(func(ctx context.Context, cfg client.Config) (*client.Client, error) {
+		return client.Join(ctx, cfg, client.JoinOptions{OnInvite: func(invite string, _ ident.DeviceID) {
+			s.setStart(func(st *start) { st.Step, st.Code = "link", invite })
+		}})
+	})
+}
+
+func (s *Server) unlock(k *call) error {
+	if s.cfg.Session.Client != nil {
+		return nil
+	}
+	return s.reopen(k.args.Get("password"))
+}
+
+func (s *Server) reopen(password string) error {
+	sess := s.cfg.Session
+	sess.Password = password
+	_, err := sess.Open(s.ctx)
+	if sess.Password = ""; err == nil {
+		s.runProfile()
+	} else if locked, ok := errors.AsType[*client.Locked](err); ok {
+		return locked
+	}
+	return err
+}
+
+// checkOwned returns an error unless this process can close the profile.
+func (s *Server) checkOwned() error {
+	if sess := s.cfg.Session; sess.Forwarded || sess.Client == nil {
+		return fault.New(fault.Denied, "", "another program has this profile open; stop it first")
+	}
+	return nil
+}
+
+// lock closes the profile, and replaces the page key in the tabs that are connected.
+func (s *Server) lock(*call) error {
+	if err := s.checkOwned(); err != nil {
+		return err
+	}
+	if s.cfg.Session.Client.CheckPassword("") == nil {
+		return fault.New(fault.Invalid, "", "set a password first")
+	}
+	s.closeProfile(start{Step: "locked"})
+	s.cfg.Session.Password = ""
+	s.mu.Lock()
+	s.pageKey = rand.Text()
+	key := s.pageKey
+	s.mu.Unlock()
+	s.each(func(t *tab) { t.post(func() { t.command("rekey", key) }) })
+	return nil
+}
+
+func (s *Server) setPassword(k *call) error {
+	old, password := k.args.Get("password"), k.args.Get("new")
+	if err := s.checkOwned(); err != nil {
+		return err
+	}
+	if password != k.args.Get("again") {
+		return cli.Usage("the two new passwords differ")
+	}
+	if err := s.cfg.Session.Client.CheckPassword(old); err != nil {
+		return err
+	}
+	s.closeProfile(start{Step: "busy"})
+	err := client.SetPassword(s.cfg.Session.ProfileDir(), old, password, "")
+	if err != nil {
+		password = old
+	}
+	if reopenErr := s.reopen(password); reopenErr != nil {
+		s.setStart(func(st *start) { st.Step = "locked" })
+		return cmp.Or(err, reopenErr)
+	}
+	if err == nil {
+		k.toast(map[bool]string{true: "Password removed", false: "Password set"}[password == ""])
+	}
+	return err
+}

@@ -1,0 +1,132 @@
+package webui
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"hash/maphash"
+	"html/template"
+	"net/url"
+	"slices"
+	"sync"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/sessionapi"
+)
+
+// view is what one tab shows.
+type view struct {
+	Conversation string // "": none
+	Page         string // a section of the settings, shown instead of the conversation
+	Panel        string // beside the conversation: details or media
+	Folder       string // of the list: archived or requests
+	Search       string
+	SearchHere   bool
+	Rows         int // conversations in the list beyond the first page
+
+	Dialog     string     // the template's name after "dialog-"
+	DialogArgs url.Values // what opened it, or what an action gave it
+
+	Reply, Edit string // reference of the message that the composer quotes or changes
+
+	anchor     int64   // Seq of the message that the window is centred on; 0: it ends with the newest
+	window     []int64 // Seqs that were rendered last
+	firstNew   int64   // Seq of the message below the line "unread"
+	newCount   int
+	generation int // counts dialogs, so that a new one starts with empty fields
+}
+
+type patch = sessionapi.PagePatch
+
+// A fragment is a template that yields one element.
+type fragment struct {
+	key, template string
+	data          any
+}
+
+type sentFragment struct {
+	key string
+	sum uint64
+}
+
+var templates = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(functions).ParseFS(files, "templates/*.html"))
+})
+
+var hashSeed = maphash.MakeSeed()
+
+// render returns the patches for the parts of the page that differ from what the tab has.
+func (t *tab) render(dirty parts) (patches []patch) {
+	k, done := t.begin(t.ctx, nil)
+	defer done()
+	p := &page{call: k, view: &t.view}
+	put := func(container string, fragments ...fragment) {
+		if changed, ok := t.diff(container, fragments); ok {
+			patches = append(patches, changed)
+		}
+	}
+	one := func(container, name string) { put(container, fragment{name, name, p}) }
+	if p.load(); p.Start.Step != "" {
+		if k.account == nil && p.Start.Step != "busy" {
+			t.view = view{}
+		}
+		for container := range t.sent {
+			if container != "start" {
+				put(container)
+			}
+		}
+		one("start", "start-"+p.Start.Step)
+		t.command("state", map[string]any{"screen": "start", "theme": p.Pref(prefTheme)})
+		return patches
+	}
+	if dirty&thread != 0 {
+		put("rows", p.rows()...)
+	}
+	if dirty&frame != 0 {
+		put("start")
+		for _, container := range []string{"banners", "side", "head", "notice", "foot", "page", "details"} {
+			put(container, fragment{t.view.Conversation + t.view.Page, container, p})
+		}
+		if name := "dialog-" + t.view.Dialog; templates().Lookup(name) != nil {
+			put("dialog", fragment{name + string(rune('a'+t.view.generation%26)), name, p})
+		} else {
+			put("dialog")
+		}
+		t.command("state", p.state())
+	}
+	if dirty&list != 0 {
+		put("list", p.list()...)
+	}
+	return patches
+}
+
+// diff renders the fragments of a container. A template that fails, because its subject is gone, yields none.
+func (t *tab) diff(container string, fragments []fragment) (p patch, changed bool) {
+	before := map[string]uint64{}
+	for _, f := range t.sent[container] {
+		before[f.key] = f.sum
+	}
+	p = patch{ID: container, Keys: []string{}, HTML: map[string]string{}}
+	var now []sentFragment
+	var buf bytes.Buffer
+	for _, f := range fragments {
+		buf.Reset()
+		if err := templates().ExecuteTemplate(&buf, f.template, f.data); err != nil {
+			if !errors.Is(err, fault.NotFound) && !errors.Is(err, context.Canceled) {
+				t.srv.cfg.Session.Report.Warn("template not rendered: %v", err)
+			}
+			continue
+		}
+		html := bytes.TrimSpace(buf.Bytes())
+		if len(html) == 0 {
+			continue
+		}
+		sum := maphash.Bytes(hashSeed, html)
+		if now, p.Keys = append(now, sentFragment{f.key, sum}), append(p.Keys, f.key); before[f.key] != sum {
+			p.HTML[f.key] = string(html)
+		}
+	}
+	sent, known := t.sent[container]
+	t.sent[container] = now
+	return p, !known || !slices.Equal(now, sent)
+}

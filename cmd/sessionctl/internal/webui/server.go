@@ -1,0 +1,187 @@
+package webui
+
+import (
+	"context"
+	"crypto/rand"
+	"embed"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"mime"
+	"net"
+	"net/http"
+	"path"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
+)
+
+//go:embed static templates
+var files embed.FS
+
+// Config is the environment of a Server.
+type Config struct {
+	// Session is the profile, which may be locked or have no account yet. The Server opens it, and closes it
+	// unless it is forwarded.
+	Session *session.Session
+	Service *service.Service
+	// Host serves other commands while the profile is open, and keeps the client caught up.
+	Host func() (stop func())
+}
+
+// A Server serves one profile on one loopback listener.
+type Server struct {
+	cfg      Config
+	listener net.Listener
+	ctx      context.Context // of Serve
+	sockets  sync.WaitGroup
+
+	lifecycle sync.Mutex // held while the Session is in use; see profile.go
+
+	mu       sync.Mutex
+	codes    map[string]time.Time // unused launch codes, and when they expire
+	pageKey  string
+	tabs     map[string]*tab // by the key in their file URLs
+	lastUsed *tab
+	account  *account // nil unless the profile is open
+	start    start    // the screen without an open profile
+}
+
+// New returns a Server for a listener on 127.0.0.1.
+func New(cfg Config, listener net.Listener) *Server {
+	return &Server{cfg: cfg, listener: listener, codes: map[string]time.Time{}, pageKey: rand.Text(),
+		tabs: map[string]*tab{}}
+}
+
+const launchCodeLife = 2 * time.Minute
+
+// LaunchURL returns an address that admits one browser within two minutes.
+func (s *Server) LaunchURL() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	code := rand.Text()
+	s.codes[code] = time.Now().Add(launchCodeLife)
+	return fmt.Sprintf("http://%s/#%s", s.listener.Addr(), code)
+}
+
+// Serve opens the profile if it can, calls ready, and serves until ctx ends. Errors: those of opening a
+// profile that exists, other than a missing password.
+func (s *Server) Serve(ctx context.Context, ready func()) error {
+	defer s.listener.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.ctx = ctx
+	if err := s.openAtStart(); err != nil {
+		return err
+	}
+	srv := &http.Server{Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		ErrorLog:    slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
+	defer context.AfterFunc(ctx, func() { srv.Close() })()
+	ready()
+	err := srv.Serve(s.listener)
+	cancel()
+	s.sockets.Wait()
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	if s.closeProfile(start{}); errors.Is(err, http.ErrServerClosed) {
+		return nil
+	}
+	return err
+}
+
+const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; " +
+	"media-src 'self' blob:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
+	"require-trusted-types-for 'script'; trusted-types view"
+
+func (s *Server) handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /{$}", serveStatic)
+	mux.HandleFunc("GET /static/{name}", serveStatic)
+	mux.HandleFunc("POST /key", s.serveKey)
+	mux.HandleFunc("GET /socket", s.serveSocket)
+	mux.HandleFunc("GET /f/{tab}/{kind}/{id}", s.withTab(serveFile))
+	mux.HandleFunc("POST /f/{tab}/upload", s.withTab(serveUpload))
+	protected := http.NewCrossOriginProtection().Handler(mux)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", pagePolicy)
+		h.Set("Cache-Control", "no-store")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "no-referrer")
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Cross-Origin-Opener-Policy", "same-origin")
+		if r.Host != s.listener.Addr().String() { // prevents DNS rebinding
+			http.Error(w, "open http://"+s.listener.Addr().String()+"/", http.StatusForbidden)
+			return
+		}
+		protected.ServeHTTP(w, r)
+	})
+}
+
+// staticTypes does not depend on the system's table, which on Windows can call a script text/plain.
+var staticTypes = map[string]string{".js": "text/javascript", ".css": "text/css", ".html": "text/html",
+	".svg": "image/svg+xml"}
+
+func serveStatic(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("name")
+	if name == "" {
+		name = "index.html"
+	}
+	body, err := fs.ReadFile(files, "static/"+name)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", mime.FormatMediaType(staticTypes[path.Ext(name)],
+		map[string]string{"charset": "utf-8"}))
+	_, _ = w.Write(body) // the browser has gone
+}
+
+// serveKey trades a launch code for the page key. For any other code the body is empty.
+func (s *Server) serveKey(w http.ResponseWriter, r *http.Request) {
+	code, _ := io.ReadAll(io.LimitReader(r.Body, 64)) // a partial code matches none
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w.Header().Set("Content-Type", "text/plain")
+	if time.Now().Before(s.codes[string(code)]) {
+		_, _ = io.WriteString(w, s.pageKey)
+	}
+	delete(s.codes, string(code))
+}
+
+// withTab admits a request whose URL holds the key of a connected tab, while the profile is open.
+func (s *Server) withTab(serve func(*call, http.ResponseWriter, *http.Request)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		s.mu.Lock()
+		t := s.tabs[r.PathValue("tab")]
+		s.mu.Unlock()
+		if t == nil {
+			http.NotFound(w, r)
+			return
+		}
+		k, done := t.begin(r.Context(), r.URL.Query())
+		defer done()
+		if k.account == nil {
+			http.NotFound(w, r)
+			return
+		}
+		serve(k, w, r)
+	}
+}
+
+// each calls f for every tab. f must not block.
+func (s *Server) each(f func(*tab)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.tabs {
+		f(t)
+	}
+}
+
+// redraw makes all tabs render everything again.
+func (s *Server) redraw() { s.each(func(t *tab) { t.invalidate(everything) }) }

@@ -1,0 +1,147 @@
+// Finding elements, and patching the server's HTML into them.
+
+/**
+ * The children of a container: their keys in order, and the HTML of those that changed.
+ * @typedef {{id: string, keys: string[], html: Record<string, string>}} Patch
+ */
+
+/**
+ * Returns an element of index.html.
+ * @param {string} id
+ * @returns {HTMLElement}
+ */
+export function byId(id) {
+  return /** @type {HTMLElement} */ (document.getElementById(id));
+}
+
+/**
+ * @param {string} selector
+ * @param {ParentNode} [root]
+ * @returns {HTMLElement[]}
+ */
+export function all(selector, root = document) {
+  return /** @type {HTMLElement[]} */ (Array.from(root.querySelectorAll(selector)));
+}
+
+/**
+ * Returns the closest element that matches selector, from an event's target upwards.
+ * @param {Event} event
+ * @param {string} selector
+ * @returns {HTMLElement | null}
+ */
+export function within(event, selector) {
+  return event.target instanceof Element ? event.target.closest(selector) : null;
+}
+
+/**
+ * Creates an element. Strings among the children become text.
+ * @param {string} tag
+ * @param {Record<string, string>} attributes
+ * @param {(Node | string)[]} children
+ * @returns {HTMLElement}
+ */
+export function element(tag, attributes, ...children) {
+  const made = document.createElement(tag);
+  Object.entries(attributes).forEach(([name, value]) => made.setAttribute(name, value));
+  made.append(...children);
+  return made;
+}
+
+let toastTimer = 0;
+
+/**
+ * Shows a short message above everything, including dialogs.
+ * @param {string} text
+ */
+export function toast(text) {
+  const box = byId('toast');
+  box.textContent = text;
+  box.togglePopover(false);
+  box.togglePopover(true);
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => {
+    box.togglePopover(false);
+    box.textContent = '';
+  }, 2500 + 50 * text.length);
+}
+
+// The page's policy lets only this function turn strings into elements.
+const policy = window.trustedTypes ? window.trustedTypes.createPolicy('view', {createHTML: (html) => html}) : null;
+
+/**
+ * @param {string} html
+ * @returns {Element}
+ */
+function parse(html) {
+  const template = document.createElement('template');
+  template.innerHTML = policy ? policy.createHTML(html) : html;
+  return /** @type {Element} */ (template.content.firstElementChild);
+}
+
+// Attributes that scripts set on the server's elements.
+const scripted = ['style', 'tabindex', 'open', 'aria-busy', 'hidden'];
+
+/**
+ * Makes old equal to fresh, and keeps it where possible, with its focus, selection and typed text.
+ * @param {ChildNode} old
+ * @param {ChildNode} fresh
+ * @returns {ChildNode} the node that is in the document afterwards
+ */
+function morph(old, fresh) {
+  if (!(old instanceof Element && fresh instanceof Element) && old.nodeType === fresh.nodeType) {
+    if (old.nodeValue !== fresh.nodeValue) old.nodeValue = fresh.nodeValue;
+    return old;
+  }
+  if (!(old instanceof Element && fresh instanceof Element) || old.tagName !== fresh.tagName ||
+      ['data-key', 'data-keep'].some((name) => old.getAttribute(name) !== fresh.getAttribute(name))) {
+    old.replaceWith(fresh);
+    return fresh;
+  }
+  if (old.hasAttribute('data-keep')) return old;
+  for (const name of new Set([...old.getAttributeNames(), ...fresh.getAttributeNames()])) {
+    const value = fresh.getAttribute(name);
+    if (scripted.includes(name) || value === old.getAttribute(name)) continue;
+    if (value === null) old.removeAttribute(name);
+    else old.setAttribute(name, value);
+    if (name === 'checked' && old instanceof HTMLInputElement) old.checked = value !== null;
+  }
+  const children = Array.from(fresh.childNodes);
+  Array.from(old.childNodes).forEach((child, i) => i < children.length ? morph(child, children[i]) : child.remove());
+  old.append(...children.slice(old.childNodes.length));
+  return old;
+}
+
+/** @type {Map<string, Map<string, ChildNode>>} */
+const containers = new Map();
+
+/**
+ * Applies a patch.
+ * @param {Patch} change
+ * @returns {HTMLElement[]} the children that are new
+ */
+export function patch({id, keys, html}) {
+  const container = byId(id);
+  const before = containers.get(id) || new Map();
+  /** @type {Map<string, ChildNode>} */
+  const now = new Map();
+  const added = [];
+  for (const key of keys) {
+    let child = before.get(key);
+    if (!child) added.push(child = parse(html[key]));
+    else if (key in html) child = morph(child, parse(html[key]));
+    now.set(key, child);
+  }
+  before.forEach((child, key) => now.has(key) || child.remove());
+  let next = container.firstChild;
+  for (const child of now.values()) {
+    if (child === next) next = next.nextSibling;
+    else container.insertBefore(child, next);
+  }
+  containers.set(id, now);
+  return /** @type {HTMLElement[]} */ (added);
+}
+
+/** Removes everything that the server has sent. */
+export function clear() {
+  for (const id of containers.keys()) patch({id, keys: [], html: {}});
+}

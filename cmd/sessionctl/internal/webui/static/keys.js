@@ -1,0 +1,132 @@
+// Keyboard shortcuts, and lists that are one stop for the Tab key with the arrow keys inside.
+import {local, openMenu} from './controls.js';
+import {all, byId, within} from './dom.js';
+import {on, request, tab} from './socket.js';
+
+const search = /** @type {HTMLInputElement} */ (byId('search'));
+
+/** The items of each list. */
+const lists = {list: '.row', rows: '.msg[tabindex]'};
+
+/**
+ * The item of each list that the Tab key reaches.
+ * @type {Record<string, HTMLElement | undefined>}
+ */
+const stops = {};
+
+/**
+ * @param {string} list
+ * @param {HTMLElement | undefined} item
+ */
+function setStop(list, item) {
+  const before = stops[list];
+  if (before && before !== item) [before, ...all('a, button, input', before)].forEach((e) => e.tabIndex = -1);
+  if (item) [item, ...all('a, button, input', item)].forEach((e) => e.tabIndex = 0);
+  stops[list] = item;
+}
+
+on('patched', () => {
+  for (const [list, selector] of Object.entries(lists)) {
+    const items = all(selector, byId(list));
+    const focused = items.find((item) => item.contains(document.activeElement));
+    setStop(list, focused || (list === 'rows' ? items.pop() : items.find((item) => item.ariaCurrent) || items[0]));
+  }
+});
+
+/**
+ * @param {HTMLElement[]} items
+ * @param {Element | null} from
+ * @param {string} key
+ * @returns {HTMLElement | undefined} the item that the key leads to
+ */
+function neighbour(items, from, key) {
+  const at = items.findIndex((item) => item.contains(from));
+  return items[/** @type {number} */ ({ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: items.length - 1}[key])];
+}
+
+/** @param {boolean} here whether to search only the open conversation */
+function startSearch(here) {
+  request('search', {text: search.value, here: here ? '1' : ''});
+  document.body.toggleAttribute('data-searching', true);
+  search.focus();
+  search.select();
+}
+
+function endSearch() {
+  request('search', {text: search.value = '', here: ''});
+  document.body.toggleAttribute('data-searching', false);
+}
+
+local['search-here'] = () => startSearch(true);
+byId('search-here').addEventListener('click', () => search.value ? startSearch(false) : endSearch());
+search.addEventListener('input', () => request('search', {text: search.value}));
+byId('list').addEventListener('click', () => document.body.toggleAttribute('data-searching', false));
+on('state', (state) => state.screen === 'main' || (search.value = ''));
+
+/**
+ * @param {KeyboardEvent} event
+ * @param {HTMLElement} dialog
+ * @returns {boolean} whether the key was used
+ */
+function inDialog({key, target}, dialog) {
+  if (target instanceof HTMLVideoElement) return false;
+  const arrow = all('[data-arrow]', dialog).find((button) => button.dataset.arrow === key);
+  const along = {ArrowLeft: 'ArrowUp', ArrowRight: 'ArrowDown'}[key];
+  const next = dialog.matches('.menu') && !(target instanceof HTMLInputElement && key !== 'ArrowDown') &&
+    neighbour(all('button', dialog), document.activeElement, along || key);
+  if (arrow) arrow.click();
+  else if (next) next.focus();
+  return Boolean(arrow || next);
+}
+
+/** Closes the innermost thing that is open. */
+function escape() {
+  const {reply, edit, panel, pane, searchHere} = tab.state;
+  if (byId('composer').matches('.recording')) local.discard(search);
+  else if (reply || edit) request('reply');
+  else if (search.value || searchHere) endSearch();
+  else if (panel) request('panel');
+  else request(pane === 'page' ? 'page' : 'open');
+}
+
+/**
+ * @param {KeyboardEvent} event
+ * @returns {boolean} whether the key was used
+ */
+function onPage(event) {
+  const {key, code, altKey, ctrlKey, metaKey} = event;
+  const typing = within(event, 'input, textarea, select');
+  const list = within(event, '#list, #rows');
+  const chats = all('#list [data-do="open"]');
+  if ((ctrlKey || metaKey) && code === 'KeyK') {
+    startSearch(false);
+  } else if (altKey && code === 'KeyN') {
+    request('dialog', {name: 'new'});
+  } else if (altKey && (key === 'ArrowDown' || key === 'ArrowUp')) {
+    const next = neighbour(chats, document.querySelector('#list [aria-current]'), key);
+    if (next) next.click();
+  } else if (key === 'Escape') {
+    escape();
+  } else if (typing === search && (key === 'ArrowDown' || key === 'Enter') && chats.length) {
+    chats[0][key === 'Enter' ? 'click' : 'focus']();
+  } else if (key === '?' && !typing) {
+    request('dialog', {name: 'keys'});
+  } else if (key === 'Enter' && event.target instanceof HTMLElement && event.target.matches('.msg[data-menu]')) {
+    openMenu(event.target, all('.bubble', event.target)[0].getBoundingClientRect());
+  } else if (key === 'Enter' && list && list.id === 'list' && within(event, '[data-do="open"]')) {
+    request('open', {.../** @type {HTMLElement} */ (event.target).dataset}).then(() => byId('text').focus());
+  } else {
+    const items = list && !typing ? all(list.id === 'list' ? lists.list : lists.rows, list) : [];
+    const next = neighbour(items, document.activeElement, key);
+    if (!next || !list) return false;
+    setStop(list.id, next);
+    next.focus();
+  }
+  return true;
+}
+
+addEventListener('keydown', (event) => {
+  if (event.isComposing || tab.state.screen !== 'main') return;
+  const [dialog] = all('dialog[open]');
+  if (dialog ? inDialog(event, dialog) : onPage(event)) event.preventDefault();
+});

@@ -1,0 +1,62 @@
+// Starts the page, mirrors the server's state in attributes for the style sheets, and shows notifications.
+import {local} from './controls.js';
+import {byId, toast} from './dom.js';
+import {on, request, start, tab} from './socket.js';
+import './composer.js';
+import './keys.js';
+import './scroll.js';
+import './voice.js';
+
+// The title is kept in the browser's history, so it holds only a count.
+on('unread', (count) => document.title = count ? `Starling (${count})` : 'Starling');
+
+on('state', (/** @type {import('./socket.js').State} */ state) => {
+  const {screen, pane, canWrite, panel, searchHere, theme} = state;
+  const shown = {screen, pane, canWrite, panel, searchHere, notifications: permission()};
+  for (const [name, value] of Object.entries(shown)) {
+    if (document.body.dataset[name] !== String(value)) document.body.dataset[name] = String(value);
+  }
+  if (theme !== undefined) document.documentElement.dataset.theme = theme;
+  if (screen !== 'main') {
+    document.title = 'Starling';
+    byId('live').textContent = '';
+  }
+});
+
+function permission() {
+  return 'Notification' in window ? Notification.permission : 'denied';
+}
+
+local['allow-notifications'] = async () => {
+  if (permission() === 'default') await Notification.requestPermission();
+  document.body.dataset.notifications = permission();
+  if (permission() !== 'granted') toast('The browser blocks notifications. Allow them in the address bar.');
+};
+
+// Browsers ask only after a gesture; the first message that the user sends is a fitting one.
+byId('text').addEventListener('keydown', ({key}) => {
+  if (key === 'Enter' && permission() === 'default' && !asked) {
+    asked = true;
+    Notification.requestPermission();
+  }
+});
+let asked = false;
+let liveTimer = 0;
+
+on('notify', (/** @type {{conversation: string, live: string, title?: string, body?: string}} */ n) => {
+  if (n.conversation === tab.state.peer) {
+    byId('live').textContent = n.live;
+    clearTimeout(liveTimer);
+    liveTimer = setTimeout(() => byId('live').textContent = '', 1000); // the message may disappear
+  }
+  if (!n.title || permission() !== 'granted' || document.hasFocus()) return;
+  const notification = new Notification(n.title, {body: n.body, tag: 'message', icon: '/static/logo.svg'});
+  notification.onclick = () => {
+    focus();
+    request('open', {peer: n.conversation});
+    notification.close();
+  };
+});
+
+addEventListener('focus', () => request('used'));
+start();

@@ -1,0 +1,11 @@
+// Parts of the web platform that TypeScript 4.8 does not know.
+
+interface HTMLElement {
+  togglePopover(force: boolean): boolean;
+}
+
+interface Window {
+  trustedTypes?: {
+    createPolicy(name: string, rules: {createHTML(html: string): string}): {createHTML(html: string): string};
+  };
+}

@@ -1,0 +1,116 @@
+// Keeps the thread still while it changes, loads more of it, and marks it as read.
+import {all, byId} from './dom.js';
+import {on, request, tab} from './socket.js';
+
+const scroller = byId('scroller');
+const rows = byId('rows');
+const toEnd = byId('to-end');
+
+/** Whether the newest message is in view, and stays there. */
+let following = true;
+
+/**
+ * The visible messages before an update, and their distances from the top.
+ * @type {[HTMLElement, number][]}
+ */
+let visible = [];
+
+/**
+ * Where the server has asked to go.
+ * @type {{seq: number, flash?: boolean} | null}
+ */
+let target = null;
+
+/** The message that the server's window is centred on; '0' for the end. */
+let centre = '0';
+
+/** @param {Element} row */
+const offset = (row) => row.getBoundingClientRect().top - scroller.getBoundingClientRect().top;
+const hasNewer = () => Boolean(rows.querySelector('[data-more="newer"]'));
+const below = () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight;
+
+function visibleRows() {
+  const {scrollTop, clientHeight} = scroller;
+  return all('[data-seq]', rows).filter((row) =>
+    row.offsetTop + row.offsetHeight > scrollTop && row.offsetTop < scrollTop + clientHeight);
+}
+
+/** Records the position, and asks for another window if this one is about to run out. */
+function settle() {
+  if (!tab.state.peer || !scroller.clientHeight) return;
+  following = below() < 8 && !hasNewer();
+  toEnd.hidden = following || below() < 200 && !hasNewer() && !tab.state.unread;
+  /** @type {HTMLElement} */ (toEnd.lastElementChild).textContent = String(tab.state.unread || '');
+  const reach = scroller.clientHeight;
+  const short = scroller.scrollTop < reach && rows.querySelector('[data-more="older"]') ||
+    below() < reach && hasNewer();
+  let wanted = centre;
+  if (following && !short) {
+    wanted = '0';
+  } else if (short || centre === '0') {
+    const [first] = visibleRows();
+    wanted = first && first.dataset.seq || centre;
+  }
+  if (wanted !== centre && !target) request('scroll', {at: centre = wanted});
+  markRead();
+}
+
+let marking = false;
+
+async function markRead() {
+  const {peer, unread, marked, canWrite, type} = tab.state;
+  const seen = following && document.hasFocus() && !document.hidden && !byId('dialog').firstChild;
+  if (marking || !seen || !(unread || marked) || !canWrite && type !== 'group') return;
+  marking = true;
+  await request('read', {peer});
+  setTimeout(() => {
+    marking = false;
+    markRead();
+  }, 500);
+}
+
+on('reveal', (value) => target = value);
+
+on('patching', () => {
+  // A scroll that has not raised its event yet still counts.
+  following = following && below() < 8;
+  visible = following ? [] : visibleRows().map((row) => [row, offset(row)]);
+});
+
+on('patched', () => {
+  const kept = visible.find(([row]) => row.isConnected);
+  if (target) {
+    const row = rows.querySelector(`[data-seq="${target.seq}"]`);
+    const line = !target.flash && row && document.getElementById('unread-line');
+    if (line) scroller.scrollTop += offset(line) - 48;
+    else if (row) scroller.scrollTop += offset(row) - Math.max(16, (scroller.clientHeight - row.clientHeight) / 2);
+    else scroller.scrollTop = scroller.scrollHeight;
+    if (row && target.flash) row.animate({backgroundColor: ['#7a7fff55', '#7a7fff00']}, 1800);
+    centre = target.flash || hasNewer() ? String(target.seq) : '0';
+    target = null;
+  } else if (following) {
+    scroller.scrollTop = scroller.scrollHeight;
+  } else if (kept && Math.abs(offset(kept[0]) - kept[1]) >= 0.5) {
+    scroller.scrollTop += offset(kept[0]) - kept[1];
+  }
+  settle();
+});
+
+scroller.addEventListener('scroll', settle, {passive: true});
+toEnd.addEventListener('click', () => request('open', {peer: tab.state.peer, end: '1'}));
+addEventListener('focus', markRead);
+document.addEventListener('visibilitychange', markRead);
+
+// The composer grows, the window is resized, or a panel opens.
+const resized = new ResizeObserver(() => {
+  if (following) scroller.scrollTop = scroller.scrollHeight;
+});
+resized.observe(scroller);
+resized.observe(rows);
+
+// The list of conversations grows when its end comes into view.
+const listEnd = new IntersectionObserver((entries) => entries.some((e) => e.isIntersecting) && request('more'),
+  {root: byId('list'), rootMargin: '400px'});
+on('patched', (/** @type {HTMLElement[]} */ added) => {
+  added.filter((row) => row.dataset.more === 'list').forEach((row) => listEnd.observe(row));
+});

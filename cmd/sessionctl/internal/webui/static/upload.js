@@ -1,0 +1,164 @@
+// Files that wait in the composer, and their upload to the client process.
+import {local} from './controls.js';
+import {byId, element, toast} from './dom.js';
+import {asLists, on, tab} from './socket.js';
+
+/** @typedef {{file: File, peer: string, tile: HTMLElement, cancel?: () => void}} Staged */
+
+/** @type {Staged[]} */
+let staged = [];
+let stagedChanged = () => {};
+
+const maxFiles = 32;
+const maxAlbumBytes = 48 << 20;
+
+/** @param {() => void} handler called when the open conversation's files change */
+export function onStaged(handler) {
+  stagedChanged = handler;
+}
+
+const waiting = () => staged.filter((s) => s.peer === tab.state.peer && !s.cancel);
+
+export const hasStaged = () => waiting().length > 0;
+
+function show() {
+  const tiles = staged.filter((s) => s.peer === tab.state.peer).map((s) => s.tile);
+  const shelf = byId('staged');
+  if (tiles.length !== shelf.children.length || tiles.some((t) => !t.isConnected)) shelf.replaceChildren(...tiles);
+  stagedChanged();
+}
+on('state', show);
+
+/** @param {Staged[]} done */
+function unstage(done) {
+  staged = staged.filter((s) => !done.includes(s));
+  done.forEach(({tile}) => tile.querySelectorAll('img').forEach((img) => URL.revokeObjectURL(img.src)));
+  show();
+}
+
+/** @param {File} file */
+const isPicture = (file) => /^image\/(jpeg|png|gif|webp)$/.test(file.type);
+
+/** @param {FileList | null} files */
+function stage(files) {
+  const {peer, canWrite, fileLimit = Infinity} = tab.state;
+  if (!peer || !canWrite || !files) return;
+  for (const file of Array.from(files)) {
+    if (waiting().length === maxFiles) {
+      toast(`You can send ${maxFiles} files at once`);
+      break;
+    }
+    if (file.size > fileLimit) {
+      toast(`${file.name} is larger than ${Math.floor(fileLimit / 2 ** 20)} MB`);
+      continue;
+    }
+    const remove = element('button', {'class': 'icon', 'aria-label': `Remove ${file.name}`}, '×');
+    const face = isPicture(file) ? element('img', {src: URL.createObjectURL(file), alt: file.name}) :
+      element('bdi', {class: 'name'}, file.name);
+    /** @type {Staged} */
+    const entry = {file, peer, tile: element('div', {class: 'staged'}, face, remove)};
+    remove.onclick = () => entry.cancel ? entry.cancel() : unstage([entry]);
+    staged.push(entry);
+  }
+  show();
+  byId('text').focus();
+}
+
+/**
+ * Uploads files with the arguments of their message.
+ * @param {import('./socket.js').Args} args
+ * @param {File[]} files
+ * @param {(xhr: XMLHttpRequest) => void} [watch] called before the request starts
+ * @returns {Promise<string>} the error's text, or ''
+ */
+export function upload(args, files, watch) {
+  const query = new URLSearchParams();
+  const lists = asLists({...args, file: files.map((f) => f.name), size: files.map((f) => String(f.size))});
+  Object.entries(lists).forEach(([name, values]) => values.forEach((value) => query.append(name, value)));
+  const body = new FormData();
+  body.append('args', query.toString());
+  files.forEach((file) => body.append('file', file));
+  return new Promise((resolve) => {
+    const xhr = new XMLHttpRequest();
+    xhr.open('POST', `${tab.files}upload`);
+    xhr.onload = () => resolve(xhr.responseText);
+    xhr.onabort = () => resolve('Not sent');
+    xhr.onerror = () => resolve('The file could not be read');
+    if (watch) watch(xhr);
+    xhr.send(body);
+  });
+}
+
+/**
+ * Sends the waiting pictures as one message, and every other file as its own. The first carries the text.
+ * @param {import('./socket.js').Args} args
+ * @returns {Promise<string>} an error's text if the first was not sent, or ''
+ */
+export async function sendStaged(args) {
+  /** @type {Staged[][]} */
+  const messages = [];
+  for (const entry of waiting()) {
+    const album = messages.find((m) => isPicture(m[0].file) && isPicture(entry.file) &&
+      m.reduce((sum, s) => sum + s.file.size, entry.file.size) <= maxAlbumBytes);
+    if (album) album.push(entry);
+    else messages.push([entry]);
+    entry.cancel = () => unstage([entry]);
+  }
+  show();
+  let first = true;
+  for (const message of messages) {
+    const entries = message.filter((s) => staged.includes(s));
+    if (entries.length === 0) continue;
+    const bars = entries.map((s) => s.tile.appendChild(element('progress', {'aria-label': 'Preparing'})));
+    const error = await upload(first ? args : {peer: args.peer, at: args.at}, entries.map((s) => s.file), (xhr) => {
+      entries.forEach((s) => s.cancel = () => xhr.abort());
+      xhr.upload.onprogress = (e) => bars.forEach((bar) => bar.setAttribute('value', String(e.loaded / e.total)));
+    });
+    if (error) {
+      bars.forEach((bar) => bar.remove());
+      messages.flat().forEach((s) => s.cancel = undefined);
+      show();
+      if (first) return error;
+      toast(error);
+      break;
+    }
+    unstage(entries);
+    first = false;
+  }
+  return '';
+}
+
+const picker = /** @type {HTMLInputElement} */ (byId('picker'));
+
+/**
+ * @param {boolean} onePicture
+ * @param {(files: FileList) => void} chosen
+ */
+function pick(onePicture, chosen) {
+  Object.assign(picker, {value: '', multiple: !onePicture, accept: onePicture ? 'image/*' : ''});
+  picker.onchange = () => picker.files && picker.files.length && chosen(picker.files);
+  picker.click();
+}
+
+local.attach = () => pick(false, stage);
+local.avatar = ({dataset}) => pick(true, async (files) => {
+  const error = await upload({avatar: dataset.avatar}, [files[0]]);
+  if (error) toast(error);
+});
+
+addEventListener('paste', (event) => {
+  const data = /** @type {ClipboardEvent} */ (event).clipboardData;
+  // Spreadsheets put a picture of their cells beside the text.
+  if (!data || data.files.length === 0 || data.types.includes('text/html') && data.getData('text/plain')) return;
+  event.preventDefault();
+  stage(data.files);
+});
+
+for (const name of /** @type {const} */ (['dragover', 'dragleave', 'drop'])) {
+  addEventListener(name, (event) => {
+    if (!event.dataTransfer || !event.dataTransfer.types.includes('Files')) return;
+    event.preventDefault(); // the browser would leave the page to show the file
+    document.body.toggleAttribute('data-dropping', name === 'dragover' && Boolean(tab.state.canWrite));
+    if (name === 'drop') stage(event.dataTransfer.files);
+  });
+}

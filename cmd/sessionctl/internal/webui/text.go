@@ -1,0 +1,198 @@
+package webui
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"html/template"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"golang.org/x/net/idna"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	views "github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webpage"
+	"github.com/starling-swarm/starling/internal/plain"
+)
+
+var functions = template.FuncMap{
+	"line": oneLine, "text": plain.Text, "sentence": sentence, "count": render.Count,
+	"fields": strings.Fields,
+	"size":   func(n uint64) string { return render.Size(int64(n)) },
+	"length": func(d time.Duration) string {
+		return fmt.Sprintf("%d:%02d", d/time.Minute,
+			d/time.Second%60)
+	},
+	"ms":      func(d time.Duration) int64 { return d.Milliseconds() },
+	"list":    func(items ...any) []any { return items },
+	"members": views.CountMembers, "span": longSpan, "timer": timerValue, "host": hostOf,
+	"icon": icon, "qr": qrPath, "wave": wavePath, "emoji": emojiOf,
+	"emojiGroups": func() []emojiGroup { return emojiGroups },
+}
+
+// A span is a piece of a message's text.
+type span struct {
+	Text          string
+	Link, Mention bool
+}
+
+// spans splits text at its mentions and, if links is set, its links.
+func spans(text string, mentioned []refs.Named, links bool) (out []span) {
+	type mark struct {
+		at   [2]int
+		link bool
+	}
+	text = plain.Text(text)
+	var marks []mark
+	for _, at := range refs.MentionSpans(text, mentioned) {
+		marks = append(marks, mark{at, false})
+	}
+	for _, at := range webpage.FindLinks(text) {
+		if links && hostOf(text[at[0]:at[1]]) != "" {
+			marks = append(marks, mark{at, true})
+		}
+	}
+	slices.SortFunc(marks, func(a, b mark) int { return cmp.Compare(a.at[0], b.at[0]) })
+	done := 0
+	for _, m := range marks {
+		if m.at[0] >= done {
+			out = append(out, span{Text: text[done:m.at[0]]}, span{text[m.at[0]:m.at[1]], m.link, !m.link})
+			done = m.at[1]
+		}
+	}
+	return append(out, span{Text: text[done:]})
+}
+
+// hostOf returns the host that a browser would contact for an http or https link, in ASCII so that look-alike
+// letters show. It returns "" for any other link.
+func hostOf(link string) string {
+	u, err := url.Parse(link)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || strings.Contains(link, `\`) {
+		return ""
+	}
+	host, _ := idna.Lookup.ToASCII(u.Hostname())
+	return host
+}
+
+// summary returns a message as one short line.
+func summary(m *client.Message) string {
+	text := shorten(oneLine(m.Text))
+	switch {
+	case m.Deleted:
+		return "This message was deleted"
+	case m.Unsupported:
+		return "Unsupported message"
+	case len(m.Attachments) == 0:
+		return text
+	}
+	switch f := m.Attachments[0]; kindOf(f) {
+	case "picture":
+		return "📷 " + cmp.Or(text, "Photo")
+	case "voice":
+		return "🎤 " + cmp.Or(text, "Voice message")
+	case "video":
+		return "🎥 " + cmp.Or(text, "Video")
+	default:
+		return "📎 " + cmp.Or(text, plain.Line(f.Name))
+	}
+}
+
+func oneLine(text string) string { return plain.Line(strings.Join(strings.Fields(text), " ")) }
+
+func shorten(line string) string { return render.Shorten(line, 140) }
+
+// day names the day of t for a separator.
+func day(t, now time.Time) string {
+	t = t.In(now.Location())
+	switch date := t.Format(time.DateOnly); {
+	case date == now.Format(time.DateOnly):
+		return "Today"
+	case date == now.AddDate(0, 0, -1).Format(time.DateOnly):
+		return "Yesterday"
+	case date == now.AddDate(0, 0, 1).Format(time.DateOnly):
+		return "Tomorrow"
+	case t.Year() == now.Year():
+		return t.Format("Mon 2 January")
+	}
+	return t.Format("2 January 2006")
+}
+
+// brief formats a time for the list of conversations.
+func brief(t, now time.Time) string {
+	switch t = t.In(now.Location()); {
+	case t.Unix() <= 0:
+		return ""
+	case day(t, now) == "Today":
+		return t.Format("15:04")
+	case now.Sub(t) < 6*24*time.Hour:
+		return t.Format("Mon")
+	case t.Year() == now.Year():
+		return t.Format("2 Jan")
+	}
+	return t.Format("2 Jan 2006")
+}
+
+// Moment formats a day and a time.
+func (p *page) Moment(t time.Time) string {
+	return day(t, p.Now) + t.In(p.tab.zone).Format(" at 15:04")
+}
+
+// Day formats a day.
+func (p *page) Day(t time.Time) string { return day(t, p.Now) }
+
+// longSpan formats a timer's duration in its largest whole unit.
+func longSpan(d time.Duration) string {
+	for _, u := range []struct {
+		name string
+		size time.Duration
+	}{{"week", 7 * 24 * time.Hour}, {"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}} {
+		if d%u.size == 0 {
+			return render.Count(int(d/u.size), u.name)
+		}
+	}
+	return render.Count(int(d/time.Second), "second")
+}
+
+// timerValue returns a timer as the service reads it.
+func timerValue(t client.Timer) string {
+	switch {
+	case t.After == 0:
+		return "off"
+	case t.AfterRead:
+		return fmt.Sprintf("%ds:read", t.After/time.Second)
+	}
+	return fmt.Sprintf("%ds", t.After/time.Second)
+}
+
+// avatar is a picture, or else an icon or initials on a colour.
+type avatar struct {
+	URL, Icon, Initials string
+	Color               int
+}
+
+func colorOf(id string) int { return int(crc32.ChecksumIEEE([]byte(id)) % 8) }
+
+// Avatar returns the avatar of an account or a group.
+func (p *page) Avatar(id, name string) avatar {
+	a := avatar{Color: colorOf(id)}
+	if b := p.picture(id); len(b) > 0 {
+		a.URL = fmt.Sprintf("%savatar/%s?%x", p.base(), id, crc32.ChecksumIEEE(b))
+	}
+	words := strings.FieldsFunc(name, func(r rune) bool {
+		return !unicode.IsLetter(r) &&
+			!unicode.IsDigit(r)
+	})
+	for _, word := range words[:min(len(words), 2)] {
+		a.Initials += strings.ToUpper(string([]rune(word)[0]))
+	}
+	if a.Initials == "" || strings.HasPrefix(name, "05") {
+		a.Icon = "person"
+	}
+	return a
+}

@@ -1,0 +1,293 @@
+package webui
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
+)
+
+// The number of messages that are rendered: at the end of a conversation, and around a message.
+const (
+	endWindow    = 50
+	middleWindow = 150
+)
+
+// sameBurst is the longest pause between messages that share one heading.
+const sameBurst = 5 * time.Minute
+
+// bubble is a message in the thread.
+type bubble struct {
+	*client.Message
+	Ref, Time, Author, Problem string
+	Color                      int
+	Avatar                     *avatar // set in groups
+	First, Last                bool    // of a burst of one author
+	Large                      bool    // only a few emoji
+	CanAct                     bool
+	Spans                      []span
+	Quote                      *quote
+	Files                      []file
+	LinkPicture                string
+	Reactions                  []reaction
+	Sending                    int // percent of an upload; -1: none
+}
+
+type quote struct {
+	Author, Text string
+	Seq          int64 // 0: the message is not on this device
+}
+
+type reaction struct {
+	Emoji, Who string
+	Count      int
+	Mine       bool
+}
+
+// file is an attachment.
+type file struct {
+	client.Attachment
+	ID, Kind        string
+	Base            string // of its URLs
+	Local, Withheld bool
+	BoxW, BoxH      int // pixels reserved for a picture
+	Percent         int // of a download; -1: none
+}
+
+// URL returns the address of the file's preview, its content, or its download.
+func (f file) URL(kind string) string { return f.Base + kind + "/" + f.ID }
+
+// loadWindow reads the messages around the view's anchor, and reports whether more exist on each side.
+func (p *page) loadWindow() (all []client.Message, older, newer bool) {
+	// If the anchor has disappeared, one of its neighbours keeps the place.
+	at := max(0, slices.Index(p.window, p.anchor))
+	for _, anchor := range append([]int64{p.anchor}, p.window[at:]...) {
+		if anchor == 0 {
+			break
+		}
+		all, _ = p.svc.Messages(p.ctx, client.Filter{Conversation: p.Conversation, Around: anchor,
+			Limit: middleWindow})
+		if i := slices.IndexFunc(all, func(m client.Message) bool { return m.Seq == anchor }); i >= 0 {
+			p.anchor = anchor
+			return all, i >= middleWindow/2, len(all)-1-i >= middleWindow/2
+		}
+	}
+	p.anchor = 0
+	all, _ = p.svc.Messages(p.ctx, client.Filter{Conversation: p.Conversation, Newest: true,
+		Limit: endWindow})
+	return all, len(all) == endWindow, false
+}
+
+// rows returns the children of the thread.
+func (p *page) rows() (out []fragment) {
+	if p.Current == nil {
+		return nil
+	}
+	add := func(key, template string, data any) { out = append(out, fragment{key, template, data}) }
+	all, older, newer := p.loadWindow()
+	if older {
+		add("older", "more-older", nil)
+	} else {
+		add("intro"+p.Conversation, "intro", p.Current)
+	}
+	transfers := p.c.FileTransfers()
+	p.window = p.window[:0]
+	joins := func(i int) bool { // with the message before it
+		if i == 0 || i == len(all) {
+			return false
+		}
+		a, b := &all[i-1], &all[i]
+		return a.From == b.From && a.Notice == nil && b.Notice == nil && b.Seq != p.firstNew &&
+			b.SentAt.Sub(a.SentAt).Abs() < sameBurst && day(a.SentAt, p.Now) == day(b.SentAt, p.Now)
+	}
+	for i := range all {
+		m, seq := &all[i], strconv.FormatInt(all[i].Seq, 10)
+		if label := day(m.SentAt, p.Now); i == 0 && !older || i > 0 && label != day(all[i-1].SentAt, p.Now) {
+			add("day"+seq, "day", label)
+		}
+		if m.Seq == p.firstNew {
+			add("new", "unread-line", p.newCount)
+		}
+		b := p.bubble(m, transfers)
+		b.First, b.Last, b.CanAct = !joins(i), !joins(i+1), p.Current.Obstacle() == "" && !m.Deleted
+		add(seq, "bubble", b)
+		p.window = append(p.window, m.Seq)
+	}
+	if newer {
+		add("newer", "more-newer", nil)
+		return out
+	}
+	scheduled, _ := p.svc.ListScheduled(p.ctx, sessionapi.NoParams{})
+	for _, s := range scheduled {
+		if s.Peer.String() == p.Conversation {
+			add(s.ID.String(), "scheduled", map[string]any{"Scheduled": s, "When": p.Moment(s.At)})
+		}
+	}
+	if p.isTyping(p.Conversation) {
+		add("typing", "typing", p.Current)
+	}
+	return out
+}
+
+func (p *page) bubble(m *client.Message, transfers []client.FileTransfer) *bubble {
+	b := &bubble{Message: m, Ref: m.Ref().String(), Time: m.SentAt.In(p.tab.zone).Format("15:04"),
+		Author: p.Name(m.From), Color: colorOf(m.From.String()), Sending: -1}
+	if m.Conversation[:2] != m.From.String()[:2] && !m.Mine { // a group's ID has another prefix
+		a := p.Avatar(m.From.String(), b.Author)
+		b.Avatar = &a
+	}
+	var mentioned []refs.Named
+	for _, id := range m.Mentions {
+		who := refs.Named{ID: id}
+		contact, _ := p.c.Contact(id).Get(p.ctx)
+		if who.Nick, who.Name = contact.Nick, contact.Name; id == p.me {
+			who.Name = p.Me.Name
+		}
+		who.Known = who.Name
+		mentioned = append(mentioned, who)
+	}
+	b.Spans = spans(m.Text, mentioned, !m.Request)
+	b.Large = len(m.Attachments) == 0 && m.ReplyTo == nil && isFewEmoji(m.Text)
+	if m.Mine && m.State == client.StateFailed {
+		b.Problem = describe(m.Cause)
+	}
+	if m.ReplyTo != nil {
+		b.Quote = &quote{Text: "Original message not found"}
+		if found, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: m.Conversation, ID: m.ReplyTo,
+			From: m.ReplyToAuthor, Limit: 1}); len(found) > 0 {
+			b.Quote = &quote{p.Name(found[0].From), summary(&found[0]), found[0].Seq}
+		}
+	}
+	if m.Link != nil && len(m.Link.Picture) > 0 {
+		b.LinkPicture = p.base() + "link/" + b.Ref
+	}
+	downloading := -1
+	for _, t := range transfers {
+		if percent := int(100 * t.Done / max(t.Total, 1)); t.Message == m.ID && t.Outgoing {
+			b.Sending = percent
+		} else if t.Message == m.ID {
+			downloading = percent
+		}
+	}
+	for i := range m.Attachments {
+		f := p.file(m, i)
+		if !f.Local {
+			f.Percent = downloading
+		}
+		b.Files = append(b.Files, f)
+	}
+	b.Reactions = p.reactions(m)
+	return b
+}
+
+func (p *page) base() string { return "/f/" + p.tab.key + "/" }
+
+func (p *page) file(m *client.Message, i int) file {
+	a := m.Attachments[i]
+	f := file{Attachment: a, ID: fileID(m, i), Kind: kindOf(a), Base: p.base(), Withheld: m.Request,
+		Percent: -1}
+	// Finding a large file can mean reading it, and only what is shown inline needs the answer.
+	f.Local = !m.Request && a.Size <= maxPrefetch && p.c.HasAttachment(p.ctx, a)
+	if f.Kind == "picture" {
+		const side, least = 320.0, 96
+		scale := min(1, side/float64(a.Width), side/float64(a.Height))
+		f.BoxW, f.BoxH = max(least, int(float64(a.Width)*scale)), max(least, int(float64(a.Height)*scale))
+	}
+	return f
+}
+
+func (p *page) reactions(m *client.Message) (out []reaction) {
+	for _, r := range m.Reactions {
+		i := slices.IndexFunc(out, func(o reaction) bool { return o.Emoji == r.Emoji })
+		if i < 0 {
+			i, out = len(out), append(out, reaction{Emoji: r.Emoji, Who: p.Name(r.From)})
+		} else if out[i].Count < 8 {
+			out[i].Who += ", " + p.Name(r.From)
+		}
+		out[i].Count++
+		out[i].Mine = out[i].Mine || r.From == p.me
+	}
+	return out
+}
+
+// Message returns a message by its reference.
+func (p *page) Message(ref string) (*bubble, error) {
+	m, err := p.message(ref)
+	if err != nil {
+		return nil, err
+	}
+	return p.bubble(&m, nil), nil
+}
+
+// Summary returns the message in one line.
+func (b *bubble) Summary() string { return summary(b.Message) }
+
+// Reacted reports whether the account has reacted with an emoji.
+func (b *bubble) Reacted(emoji string) bool {
+	return slices.ContainsFunc(b.Reactions, func(r reaction) bool { return r.Mine && r.Emoji == emoji })
+}
+
+// Receipt returns the delivery state of an own message.
+func (p *page) Receipt(id ident.MessageID) (client.Receipt, error) { return p.c.Receipt(p.ctx, id) }
+
+// Pinned returns the pinned messages of the open conversation.
+func (p *page) Pinned() (out []*bubble) {
+	if peer, err := ident.ParsePeer(p.Conversation); err == nil {
+		all, _ := p.c.Conversation(peer).Pinned(p.ctx)
+		for i := range all {
+			out = append(out, p.bubble(&all[i], nil))
+		}
+	}
+	return out
+}
+
+// IsPinned reports whether a message of the open conversation is pinned.
+func (p *page) IsPinned(b *bubble) bool {
+	return slices.ContainsFunc(p.Pinned(), func(o *bubble) bool { return o.Seq == b.Seq })
+}
+
+// Gallery returns the newest files of the open conversation, newest first: pictures and videos, or the
+// others.
+func (p *page) Gallery(visual bool) (out []file, err error) {
+	all, err := p.c.Search(p.ctx, client.Search{Conversation: p.Conversation, Has: client.HasFile,
+		Limit: 200})
+	for _, m := range slices.Backward(all) {
+		for i, a := range slices.Backward(m.Attachments) {
+			if kind := kindOf(a); !m.Request && (kind == "picture" || kind == "video") == visual {
+				out = append(out, file{Attachment: a, ID: fileID(&m, i), Kind: kind, Base: p.base(),
+					Percent: -1})
+			}
+		}
+	}
+	return out, err
+}
+
+// viewer is a picture or a video with its neighbours in the gallery.
+type viewer struct {
+	file
+	Caption, Older, Newer string
+}
+
+// Viewer returns the viewer of a file.
+func (p *page) Viewer(id string) (v viewer, err error) {
+	m, a, err := p.attachment(id)
+	if err != nil {
+		return v, err
+	}
+	v.file = file{Attachment: a, ID: id, Kind: kindOf(a), Base: p.base()}
+	v.Caption = fmt.Sprintf("%s, %s", p.Name(m.From), p.Moment(m.SentAt))
+	all, err := p.Gallery(true)
+	i := slices.IndexFunc(all, func(f file) bool { return f.ID == id })
+	if i > 0 {
+		v.Newer = all[i-1].ID
+	}
+	if i >= 0 && i+1 < len(all) {
+		v.Older = all[i+1].ID
+	}
+	return v, err
+}

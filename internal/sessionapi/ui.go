@@ -1,0 +1,27 @@
+package sessionapi
+
+// UI is the address of the graphical client, which admits one browser within two minutes; kind ui.
+type UI struct {
+	URL     string `json:"url"`
+	Profile string `json:"profile"`
+}
+
+// PageUpdate is a message to the graphical client's page. Only the scripts of the same binary read it, so it
+// is not a stable interface.
+type PageUpdate struct {
+	Patches  []PagePatch   `json:"patches,omitempty"`
+	Commands []PageCommand `json:"commands,omitempty"` // run after the patches
+}
+
+// PagePatch gives the children of a container: their keys in order, and the HTML of those that changed.
+type PagePatch struct {
+	ID   string            `json:"id"`
+	Keys []string          `json:"keys"`
+	HTML map[string]string `json:"html"`
+}
+
+// PageCommand is a command for the page's scripts.
+type PageCommand struct {
+	Name  string `json:"name"`
+	Value any    `json:"value"`
+}

@@ -1,0 +1,8 @@
+// Package browser tests the graphical client in headless Chromium, against the real sessionctl and a cluster
+// in the test's process. Tests find controls by role and accessible name, as a user would. A console error,
+// or a request to another origin, fails a test. Without Chromium the tests are skipped.
+//
+// To look at every screen in each size and theme:
+//
+//	STARLING_LONG=1 go test ./test/browser -shots DIR
+package browser

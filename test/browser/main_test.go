@@ -1,0 +1,200 @@
+package browser
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/scratch"
+	"github.com/starling-swarm/starling/internal/swarmtest"
+)
+
+// patience bounds every wait. Nothing is expected to take that long.
+const patience = 45 * time.Second
+
+var shared struct {
+	once       sync.Once
+	err        error
+	dir        *scratch.Dir
+	sessionctl string
+	cluster    *node.Embedded
+}
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	if shared.cluster != nil {
+		_ = shared.cluster.Close()
+	}
+	if shared.dir != nil {
+		shared.dir.Remove()
+	}
+	os.Exit(code)
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// setUp builds sessionctl and starts the cluster, once.
+func setUp(t testing.TB) {
+	t.Helper()
+	swarmtest.Full(t)
+	shared.once.Do(func() {
+		if shared.dir, shared.err = scratch.Make("ui"); shared.err != nil {
+			return
+		}
+		shared.sessionctl = filepath.Join(shared.dir.Path, "sessionctl")
+		if out, err := exec.Command("go", "build", "-o", shared.sessionctl,
+			"../../cmd/sessionctl").CombinedOutput(); err != nil {
+			shared.err = fmt.Errorf("build: %w\n%s", err, out)
+			return
+		}
+		shared.cluster, shared.err = node.StartEmbedded(context.Background(),
+			node.EmbeddedConfig{Name: "club",
+				Dir: filepath.Join(shared.dir.Path, "cluster"), NoOps: true})
+		if shared.err == nil {
+			shared.err = shared.cluster.WaitReady(context.Background())
+		}
+	})
+	must(t, shared.err)
+}
+
+// A user is a profile in a home of its own.
+type user struct {
+	t          testing.TB
+	home       string
+	id, phrase string
+}
+
+// newDevice returns a profile without an account.
+func newDevice(t testing.TB) *user {
+	t.Helper()
+	setUp(t)
+	home, err := os.MkdirTemp(shared.dir.Path, "h")
+	must(t, err)
+	return &user{t: t, home: home}
+}
+
+func newUser(t testing.TB, name string) *user {
+	t.Helper()
+	u := newDevice(t)
+	made := u.json("--cluster", filepath.Join(shared.cluster.Dir(), "cluster.json"), "init", "--name", name)
+	u.id, u.phrase = made["account_id"].(string), made["recovery_phrase"].(string)
+	return u
+}
+
+// friends returns two users who are each other's contacts.
+func friends(t testing.TB) (alice, bob *user) {
+	t.Helper()
+	alice, bob = newUser(t, "Alice"), newUser(t, "Bob")
+	alice.run("contact", "add", bob.id)
+	bob.run("contact", "add", alice.id)
+	alice.run("send", bob.id, "hi")
+	bob.run("send", alice.id, "hello")
+	return alice, bob
+}
+
+func (u *user) command(args ...string) *exec.Cmd {
+	return exec.Command(shared.sessionctl, append([]string{"--home", u.home}, args...)...)
+}
+
+// run runs sessionctl and returns its output.
+func (u *user) run(args ...string) string {
+	u.t.Helper()
+	var stderr bytes.Buffer
+	cmd := u.command(args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		u.t.Fatalf("sessionctl %q: %v\n%s", args, err, &stderr)
+	}
+	return string(out)
+}
+
+func (u *user) json(args ...string) (doc map[string]any) {
+	u.t.Helper()
+	must(u.t, json.NewDecoder(bytes.NewBufferString(u.run(append(args, "--json")...))).Decode(&doc))
+	return doc
+}
+
+// eventually repeats a command until its output contains want.
+func (u *user) eventually(want string, args ...string) {
+	u.t.Helper()
+	var out string
+	if !poll(func() bool { out = u.run(args...); return bytes.Contains([]byte(out), []byte(want)) }) {
+		u.t.Fatalf("sessionctl %q: got %s, want %q", args, out, want)
+	}
+}
+
+func poll(done func() bool) bool {
+	for began := time.Now(); time.Since(began) < patience; time.Sleep(25 * time.Millisecond) {
+		if done() {
+			return true
+		}
+	}
+	return false
+}
+
+// A process is a long-running sessionctl.
+type process struct {
+	*exec.Cmd
+	lines *bufio.Reader
+	stop  func()
+}
+
+func (u *user) start(args ...string) *process {
+	u.t.Helper()
+	var stderr bytes.Buffer
+	p := &process{Cmd: u.command(args...)}
+	p.Stderr = &stderr
+	out, err := p.StdoutPipe()
+	must(u.t, err)
+	must(u.t, p.Start())
+	p.lines = bufio.NewReader(out)
+	p.stop = sync.OnceFunc(func() {
+		_ = p.Process.Signal(os.Interrupt)
+		kill := time.AfterFunc(patience, func() { _ = p.Process.Kill() })
+		defer kill.Stop()
+		if err := p.Wait(); err != nil || bytes.Contains(stderr.Bytes(), []byte("template not rendered")) {
+			u.t.Errorf("sessionctl %q: %v\n%s", args, err, &stderr)
+		}
+	})
+	u.t.Cleanup(p.stop)
+	return p
+}
+
+// next returns the next JSON line.
+func (p *process) next(t testing.TB) (doc map[string]any) {
+	t.Helper()
+	line, err := p.lines.ReadBytes('\n')
+	must(t, err)
+	must(t, json.Unmarshal(line, &doc))
+	return doc
+}
+
+// serve starts the graphical client and returns its launch address.
+func (u *user) serve() (*process, string) {
+	u.t.Helper()
+	p := u.start("ui", "--no-open", "--json")
+	return p, p.next(u.t)["url"].(string)
+}
+
+// open serves the user's profile to a new browser.
+func (u *user) open() *page {
+	u.t.Helper()
+	needBrowser(u.t)
+	_, url := u.serve()
+	return newBrowser(u.t).open(url)
+}

@@ -1,0 +1,184 @@
+package browser
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+func (p *page) joinCluster() {
+	p.t.Helper()
+	p.fill("Invitation link", " "+shared.cluster.ClusterFile().Link().String()+" ")
+	p.press("Continue")
+	p.sees("You are joining club")
+}
+
+// TestFirstStartToFirstMessage is the main story: a newcomer goes from a link to a conversation.
+func TestFirstStartToFirstMessage(t *testing.T) {
+	needBrowser(t)
+	bob, device := newUser(t, "Bob"), newDevice(t)
+	name := "bob-" + bob.id[2:12]
+	bob.run("name", "claim", name)
+	p := device.open()
+	p.fill("Invitation link", "/etc/passwd")
+	p.press("Continue")
+	p.sees("Paste the whole link")
+	p.screen("start")
+	p.joinCluster()
+	p.screen("choose")
+	p.press("Create an account")
+	p.fill("Your name", "Alice Kim")
+	p.press("Create account")
+
+	p.sees("Save your recovery phrase")
+	words := eval[[]string](p, `[...document.querySelectorAll('li')].map((li) => li.textContent)`)
+	p.screen("phrase")
+	p.press("I have written them down")
+	p.sees("Word number")
+	for _, asked := range regexp.MustCompile(`Word number (\d+)`).FindAllStringSubmatch(p.text(), -1) {
+		n, _ := strconv.Atoi(asked[1])
+		p.fill(asked[0], strings.ToUpper(words[n-1]))
+	}
+	p.press("Continue")
+	p.fill("Username", name)
+	p.press("Claim username")
+	p.sees("is taken")
+	p.screen("username")
+	p.fill("Username", "alice-"+bob.id[2:12])
+	p.press("Claim username")
+
+	p.sees("Welcome, Alice Kim", "No chats yet")
+	p.press("Start a chat")
+	p.fill("Username, link or account ID", name)
+	p.screen("new-chat")
+	p.keys(kb.Enter)
+	p.say("Hello Bob")
+	p.find("image", "Sent")
+	bob.eventually("Hello Bob", "request", "list")
+	bob.run("request", "accept", "@alice-"+bob.id[2:12])
+	bob.run("send", "Alice", "Hello Alice")
+	p.sees("Hello Alice")
+	p.find("image", "Delivered")
+	p.screen("first-chat")
+
+	// Other commands work beside the page, and the phrase that it showed is the account's.
+	file := filepath.Join(t.TempDir(), "words")
+	must(t, os.WriteFile(file, []byte(strings.Join(words, " ")), 0o600))
+	if got := device.json("recovery", "verify", "--words-file", file); got["valid"] != true ||
+		got["kept"] == true {
+		t.Errorf("recovery verify: got %v, want a valid phrase that is not kept", got)
+	}
+	device.run("send", bob.id, "from the command line")
+	p.sees("from the command line")
+}
+
+func TestDevicesAreLinkedApprovedAndRemoved(t *testing.T) {
+	testenv.Long(t)
+	alice, _ := friends(t)
+	old := alice.open()
+	old.press("Settings", "Devices")
+	link := func(code string) {
+		old.fill("Code on the new device", code)
+		old.screen("link-dialog")
+		old.press("Link device")
+		old.sees("The device is linked")
+	}
+
+	linked := newDevice(t).open()
+	linked.joinCluster()
+	linked.press("Link to my other device")
+	linked.find("image", "QR code")
+	linked.screen("link")
+	old.press("Link a device")
+	link(eval[string](linked, `document.querySelector('#start code').textContent`))
+	linked.press("Bob")
+	linked.sees("hello")
+
+	restored := newDevice(t).open()
+	restored.joinCluster()
+	restored.press("Restore from a recovery phrase")
+	restored.fill("Recovery phrase", "abandonn"+alice.phrase[strings.Index(alice.phrase, " "):])
+	restored.press("Restore")
+	restored.sees("did you mean abandon")
+	restored.screen("restore")
+	restored.fill("Recovery phrase", alice.phrase)
+	restored.press("Restore")
+	restored.sees("Approve this device")
+	old.sees("asks to be linked")
+	old.screen("devices")
+	old.press("Enter its code")
+	link(eval[string](restored, `document.querySelector('.code').textContent`))
+	restored.sees("Welcome, Alice")
+	linked.sees("A new device was linked to your account")
+	linked.press("Dismiss")
+	linked.seesNo("A new device was linked")
+
+	old.until(`document.querySelectorAll('[data-name=revoke]').length === 2`)
+	old.press("Remove", "Remove device")
+	old.until(`document.querySelectorAll('[data-name=revoke]').length === 1`)
+	if !poll(func() bool {
+		return strings.Contains(linked.text()+restored.text(),
+			"This device was removed")
+	}) {
+		t.Error("the removed device shows no warning")
+	}
+
+	alone := newDevice(t).open()
+	alone.joinCluster()
+	alone.press("Restore from a recovery phrase")
+	alone.fill("Recovery phrase", alice.phrase)
+	alone.click("checkbox", "I have no other device left")
+	alone.press("Restore")
+	alone.sees("Welcome, Alice")
+	old.sees("restored from its recovery phrase")
+	old.screen("alarm")
+}
+
+func TestPasswordLocksTheProfile(t *testing.T) {
+	testenv.Long(t)
+	needBrowser(t)
+	alice, _ := friends(t)
+	first, url := alice.serve()
+	p := newBrowser(t).open(url)
+	p.press("Settings", "Security", "Set a password")
+	p.fill("New password", "correct horse")
+	p.fill("Repeat the new password", "correct horse")
+	p.press("Save")
+	p.sees("Password set")
+	p.screen("security")
+
+	p.press("Devices", "Link a device")
+	p.fill("Code on the new device", "1234")
+	p.fill("Your password", "wrong")
+	p.press("Link device")
+	p.sees("The password is wrong")
+	p.press("Cancel", "Security", "Lock now")
+	p.sees("Starling is locked")
+	if html := eval[string](p, "document.body.innerHTML"); strings.Contains(html, "Bob") {
+		t.Error("the locked page still holds a contact's name")
+	}
+	p.screen("locked")
+
+	first.stop()
+	p.sees("Run sessionctl ui")
+	p.screen("ended")
+	_, again := alice.serve()
+	if again[:strings.Index(again, "#")] != url[:strings.Index(url, "#")] {
+		t.Errorf("the port changed from %s to %s", url, again)
+	}
+	second := p.open(again)
+	second.fill("Password", "wrong")
+	second.press("Unlock")
+	second.sees("The password is wrong")
+	second.fill("Password", "correct horse")
+	second.press("Unlock")
+	second.sees("hello")
+	p.sees("hello") // the first tab comes back by itself
+}
