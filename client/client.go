@@ -38,6 +38,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/attachments"
+	"github.com/starling-swarm/starling/client/internal/calls"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
@@ -73,6 +74,9 @@ type Config struct {
 	// Dial opens the connections to nodes, at host:port, for example through a proxy; nil: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// DialUDP opens the connected UDP sockets that carry calls. If it is nil and Dial is not, calls use TLS
+	// through Dial, so that they never bypass a proxy.
+	DialUDP func(ctx context.Context, addr string) (net.Conn, error)
 	// Patience is how long the cluster may be silent before waiting calls fail with Unavailable; 0 means a
 	// few seconds.
 	Patience time.Duration
@@ -115,6 +119,7 @@ type Client struct {
 	mail      atomic.Int64         // how many came since upkeep was last woken for them
 	histories *histories.Histories // messages for a device that joins
 	files     *attachments.Attachments
+	calls     *calls.Calls
 	upkeep    upkeep           // what time brings
 	bus       bus              // who listens
 	scheduled notify.Broadcast // what is to leave later has changed
@@ -199,6 +204,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups, c.upkeep.wake, c.scheduled.Fire)
 	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.docs, c.upkeep.wake, c.SyncToHeads)
 	c.names = usernames.New(k, c.people, c.in, c.docs)
+	c.calls = calls.New(k, c.people, c.convs, c.in, c.groups, cfg.Dial, cfg.DialUDP)
 	c.in.OnCopy(account.CopySent, c.applySentCopy)
 	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.handleTyping)
 	c.in.OnMail((*bodyv1.Body_Invited)(nil), c.handleInvited)
@@ -257,6 +263,7 @@ func (c *Client) Run(ctx context.Context) error {
 	c.core.Advance()
 	c.core.ScheduleRestoreCheck()
 	c.core.EnableFencing()
+	c.calls.Resume()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		select {
@@ -279,6 +286,7 @@ func (c *Client) Run(ctx context.Context) error {
 	g.Go(func() error { return c.groups.Run(ctx) })
 	g.Go(func() error { return c.files.Run(ctx) })
 	g.Go(func() error { return c.names.Run(ctx) })
+	g.Go(func() error { return c.calls.Run(ctx) })
 	err = g.Wait()
 	c.core.Link.Reset()
 	return runEnded(err)

@@ -42,6 +42,9 @@ const (
 	// EventDisk reports that the local disk is full (Event.Cause is set) or has space again. Failed writes
 	// are retried automatically.
 	EventDisk EventKind = "disk"
+	// EventCall reports a new state of this device's call with Event.Contact or Event.Group. Event.Text is
+	// the state, CallEnded with the reason, or CallRoom.
+	EventCall EventKind = "call"
 	// EventGap reports that the log dropped events before a Consumer read them; Event.Text names them.
 	EventGap EventKind = store.EventGap
 )
@@ -51,6 +54,12 @@ const (
 	UpdateEdit     = core.UpdateEdit
 	UpdateDeletion = core.UpdateDeletion // also when its timer expired
 	UpdateReaction = core.UpdateReaction // added or removed; see Message.Reactions
+)
+
+// Values of Event.Text in an EventCall, besides the states.
+const (
+	CallEnded = core.CallEnded // followed by the call.Reason
+	CallRoom  = core.CallRoom  // someone has joined or left the call of Event.Group; see Client.GroupCalls
 )
 
 // Event reports a change after it has been stored.
@@ -79,6 +88,9 @@ func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 		events[i] = c.event(tx, f)
 		if f.Kind == core.EventMessage {
 			came++
+		}
+		if f.Kind == core.EventGroup || f.Kind == core.EventContact || f.Kind == core.EventDevice {
+			c.calls.Recheck()
 		}
 	}
 	if came > 0 {

@@ -80,7 +80,7 @@ type Message struct {
 	Mentions    []ident.AccountID
 	MentionsMe  bool
 	Automatic   bool // the sender marked it as a reply written by a program
-	// set for a group event that has no author; Text describes it
+	// set for a group event or a call; Text describes it
 	Notice *Notice
 }
 
@@ -101,6 +101,7 @@ type Filter struct {
 	ID           *ident.MessageID // only messages with this ID; each author can have one
 	From         *ident.AccountID // only messages of this author
 	IDPrefix     string           // only IDs that begin with these hex digits
+	Calls        bool             // only the rows of calls
 	Around       int64            // Seq of a message to center the Limit messages on
 }
 
@@ -113,7 +114,7 @@ func (c *Client) Messages(ctx context.Context, f Filter) (out []Message, err err
 		return nil, err
 	}
 	q := store.Query{Conversation: f.Conversation, After: f.After, Limit: f.Limit, Newest: f.Newest,
-		NotHandedOut: f.NotHandedOut, IDPrefix: f.IDPrefix, Sender: f.From}
+		NotHandedOut: f.NotHandedOut, IDPrefix: f.IDPrefix, Sender: f.From, Calls: f.Calls}
 	if !f.Since.IsZero() {
 		q.Since = unixms.Of(f.Since)
 	}
@@ -213,7 +214,7 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 		m.Mentions = content.Mentioned(k.Edit.GetText())
 	case *bodyv1.Body_Notice:
 		n := conv.NoticeOf(k.Notice)
-		m.Notice = &Notice{Kind: NoticeKind(n.Kind), By: n.By, Members: n.Members, Text: n.Text}
+		m.Notice = &Notice{Kind: NoticeKind(n.Kind), By: n.By, Members: n.Members, Text: n.Text, Call: n.Call}
 		m.Text = c.convs.NoticeText(tx, n)
 	default:
 		m.Unsupported = true

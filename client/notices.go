@@ -1,6 +1,7 @@
 package client
 
 import (
+	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -27,12 +28,15 @@ const (
 	NoticeInvited   NoticeKind = NoticeKind(conv.NoticeInvited)
 	// Members lost their keys and rejoined as plain members.
 	NoticeReturned NoticeKind = NoticeKind(conv.NoticeReturned)
+	// The row of a call, in any conversation. By is the caller.
+	NoticeCall NoticeKind = NoticeKind(conv.NoticeCall)
 )
 
-// Notice describes a change of a group.
+// Notice describes a change of a group, or a call.
 type Notice struct {
 	Kind    NoticeKind
 	By      ident.AccountID // the author of the change; zero: unknown
 	Members []ident.AccountID
-	Text    string // the new name, description, role or timer
+	Text    string       // the new name, description, role or timer
+	Call    *call.Record // of NoticeCall
 }

@@ -28,6 +28,8 @@ var settings = []struct {
 	name, about string
 	field       devicesync.Field
 }{
+	{"calls", "let calls from approved contacts ring; if off, they only appear as missed",
+		devicesync.SettingCalls},
 	{"receipts", "send read receipts to approved contacts", devicesync.SettingReceipts},
 	{"requests", "announce messages from unknown senders; if off, they only appear in the list of requests",
 		devicesync.SettingRequests},

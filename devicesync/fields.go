@@ -86,6 +86,7 @@ var (
 	SettingReceipts = Field{Settings, 1, Latest}
 	SettingTyping   = Field{Settings, 2, Latest}
 	SettingRequests = Field{Settings, 3, Latest}
+	SettingCalls    = Field{Settings, 4, Latest}
 )
 
 // Limits of the encodings.

@@ -25,6 +25,7 @@ const (
 	CopyGroup    CopyKind = 6 // GroupCopy
 	CopyFence    CopyKind = 7 // a device has renewed what keeps copies of its profile out (client/internal/core)
 	CopyJournal  CopyKind = 8 // a generation change, for replay after a restore (client/internal/core)
+	CopyCall     CopyKind = 9 // a SentCopy with the row of a call
 )
 
 // SentCopy tells own devices of a sent message. Its recipient counts as approved.

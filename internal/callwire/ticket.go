@@ -2,6 +2,7 @@ package callwire
 
 import (
 	"encoding/binary"
+	"errors"
 	"slices"
 	"time"
 
@@ -87,13 +88,16 @@ const (
 	RefusedFull    Refusal = 5
 )
 
+// ErrOff is in the chain of the error for RefusedOff.
+var ErrOff = errors.New("its operator has turned calls off")
+
 // Err returns the refusal as an error. Errors: Denied (RefusedOff), Unauthenticated (the ticket), Limited,
 // Unavailable (an unknown reason).
 func (r Refusal) Err() error {
 	const op = "use call relay"
 	switch r {
 	case RefusedOff:
-		return fault.New(fault.Denied, op, "its operator has turned calls off")
+		return fault.Wrap(fault.Denied, op, ErrOff)
 	case RefusedLate:
 		return fault.New(fault.Unauthenticated, op, "the ticket has expired")
 	case RefusedUsed:

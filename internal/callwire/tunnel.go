@@ -88,10 +88,10 @@ type Tunnel struct {
 	duplex
 	outTag, inTag []byte // tell apart the tunnels that share an allocation
 
-	highest, received uint32
-	part              []byte // half of a packet
-	partOf            uint32 // the counter of that packet's head
-	partKind          Kind
+	first, highest, received uint32
+	part                     []byte // half of a packet
+	partOf                   uint32 // the counter of that packet's head
+	partKind                 Kind
 }
 
 func newTunnel(export func(string, int) ([]byte, error), inviter bool) (*Tunnel, error) {
@@ -141,6 +141,9 @@ func (t *Tunnel) Open(b []byte) (kind Kind, packet []byte, ok bool) {
 	if size > min(len(plain)-plainHeader, maxPiece) || kind < KindMedia || kind > kindTail {
 		return 0, nil, false
 	}
+	if t.received == 0 || counter < t.first {
+		t.first = counter
+	}
 	t.highest, t.received = max(t.highest, counter), t.received+1
 	packet = plain[plainHeader : plainHeader+size]
 	if kind == kindHead || kind == kindTail {
@@ -166,6 +169,11 @@ func (t *Tunnel) join(kind Kind, counter uint32, half []byte) (Kind, []byte) {
 	return KindMedia, slices.Concat(head, tail)
 }
 
-// Counts returns how many datagrams were sealed, how many the peer is known to have sealed, and how many of
-// those arrived.
-func (t *Tunnel) Counts() (sent, expected, received uint32) { return t.sent, t.highest, t.received }
+// Counts returns how many datagrams the peer is known to have sealed, and how many of them arrived. Those
+// before the first that arrived do not count: the answerer sends before the caller has the key.
+func (t *Tunnel) Counts() (expected, received uint32) {
+	if t.received == 0 {
+		return 0, 0
+	}
+	return t.highest - t.first + 1, t.received
+}

@@ -132,6 +132,12 @@ func (w *World) Dialer(host string) func(ctx context.Context, addr string) (net.
 	return func(ctx context.Context, addr string) (net.Conn, error) { return h.DialContext(ctx, "tcp", addr) }
 }
 
+// UDPDialer returns how a client on the named host reaches call relays: the DialUDP of its Config.
+func (w *World) UDPDialer(host string) func(ctx context.Context, addr string) (net.Conn, error) {
+	h := w.Net.Host(host)
+	return func(ctx context.Context, addr string) (net.Conn, error) { return h.DialContext(ctx, "udp", addr) }
+}
+
 // copyTree is os.CopyFS that keeps permissions: nodes refuse keys that others can read.
 func copyTree(to, from string) error {
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {

@@ -42,7 +42,8 @@ type device struct {
 
 func config(t *testing.T, w *swarmtest.World, host string) client.Config {
 	t.Helper()
-	cfg := client.Config{Dir: t.TempDir(), Cluster: w.ClusterFile(), Label: host, Dial: w.Dialer(host)}
+	cfg := client.Config{Dir: t.TempDir(), Cluster: w.ClusterFile(), Label: host, Dial: w.Dialer(host),
+		DialUDP: w.UDPDialer(host)}
 	if w.Honest {
 		cfg.Logger = slog.New(slog.NewTextHandler(alarms{t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}

@@ -84,6 +84,9 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...n
 	defer n.mu.Unlock()
 	q := paths.Query{Directory: v.dir, Period: period, Guard: g.id, Swarm: swarm.Replicas, Own: own,
 		Middles: middles, Storage: k.storage}
+	if k.purpose == PurposeCall {
+		q.Swarm = []ident.NodeID{k.storage}
+	}
 	path, err := n.choose(q, skip)
 	if err != nil {
 		n.refetch()

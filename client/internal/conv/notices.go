@@ -5,6 +5,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -45,6 +46,7 @@ var noticeKinds = map[bodyv1.Notice_Kind]NoticeKind{
 	bodyv1.Notice_KIND_PICTURE:   NoticePicture, bodyv1.Notice_KIND_TIMER: NoticeTimer,
 	bodyv1.Notice_KIND_DISBANDED: NoticeDisbanded,
 	bodyv1.Notice_KIND_INVITED:   NoticeInvited, bodyv1.Notice_KIND_RETURNED: NoticeReturned,
+	bodyv1.Notice_KIND_CALL: NoticeCall,
 }
 
 // Notice is what happened to a group.
@@ -52,12 +54,13 @@ type Notice struct {
 	Kind    NoticeKind
 	By      ident.AccountID // who did it; zero: not known
 	Members []ident.AccountID
-	Text    string // the new name, description, role or timer
+	Text    string       // the new name, description, role or timer
+	Call    *call.Record // of NoticeCall
 }
 
 // NoticeOf reads a notice; content.DecodeBody has checked its lengths.
 func NoticeOf(n *bodyv1.Notice) *Notice {
-	out := &Notice{Kind: noticeKinds[n.GetKind()], Text: n.GetText()}
+	out := &Notice{Kind: noticeKinds[n.GetKind()], Text: n.GetText(), Call: recordOf(n.GetCall())}
 	copy(out.By[:], n.GetBy())
 	for _, b := range n.GetMembers() {
 		out.Members = append(out.Members, ident.AccountID(b))
@@ -89,16 +92,19 @@ func (c *Conversations) NoticeText(tx *store.Tx, n *Notice) string {
 
 // NoticeSentence says a notice in words to me.
 func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) string) string {
-	call := func(id ident.AccountID) string {
+	spoken := func(id ident.AccountID) string {
 		if id == me {
 			return "you"
 		}
 		return naming.Spoken(name(id))
 	}
-	by, known := call(n.By), n.By != ident.AccountID{}
+	by, known := spoken(n.By), n.By != ident.AccountID{}
+	if n.Call != nil {
+		return capital(callSentence(n.Call, by, n.By == me))
+	}
 	var all []string
 	for _, id := range n.Members {
-		all = append(all, call(id))
+		all = append(all, spoken(id))
 	}
 	whom := listOf(all)
 	were := "was"

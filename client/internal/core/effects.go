@@ -47,6 +47,13 @@ const (
 	EventOffline      EventKind = "offline"
 	EventNotice       EventKind = "notice"
 	EventDisk         EventKind = "disk"
+	EventCall         EventKind = "call"
+)
+
+// What an EventCall says in Text, besides the states of a call.
+const (
+	CallEnded = "ended:" // followed by the reason
+	CallRoom  = "room"   // the participants of a group's call have changed
 )
 
 // What a EventUpdate says in Text; other updates say nothing.

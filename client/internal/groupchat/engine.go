@@ -52,6 +52,8 @@ type Groups struct {
 	pool   circuitPool
 	Moved  notify.Broadcast // a group's cursor, status or changes moved
 	failed chan error       // a failure of the local store, which ends Run
+
+	onSignal func(*store.Tx, *core.Effects, Signal) // nil: signals are ignored
 }
 
 // New makes Groups.

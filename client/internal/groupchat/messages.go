@@ -55,8 +55,12 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 		return tx.Err()
 	}
 	switch body.GetKind().(type) {
+	case *bodyv1.Body_Notice:
+		if c.onSignal != nil {
+			c.onSignal(tx, fx, Signal{g.ID, m.Sender, m.SentAt, body, env, g.expire(nil)})
+		}
 	case *bodyv1.Body_Receipt, *bodyv1.Body_Typing, *bodyv1.Body_RequestResponse, *bodyv1.Body_Draft,
-		*bodyv1.Body_Notice, *bodyv1.Body_Contest, *bodyv1.Body_Invited,
+		*bodyv1.Body_CallSignal, *bodyv1.Body_Contest, *bodyv1.Body_Invited,
 		*bodyv1.Body_GroupInvitation, *bodyv1.Body_GroupReturn:
 		// These have no meaning in a group.
 	case nil: // a newcomer's name

@@ -220,7 +220,7 @@ func life(leg store.Delivery) uint32 {
 
 var copyKinds = map[store.DeliveryKind]account.CopyKind{store.DeliveryCopy: account.CopySent,
 	store.DeliveryDraft: account.CopyDraft, store.DeliveryGroupCopy: account.CopyGroup,
-	store.DeliveryJournal: account.CopyJournal}
+	store.DeliveryJournal: account.CopyJournal, store.DeliveryCall: account.CopyCall}
 
 // sealOwn seals a delivery for own devices and keeps the bytes for retries.
 func (o *Outbox) sealOwn(leg *store.Delivery) error {

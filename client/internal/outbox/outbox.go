@@ -73,7 +73,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	}
 	for _, kind := range []store.DeliveryKind{store.DeliveryCopy, store.DeliveryAnnounce,
 		store.DeliveryFetched,
-		store.DeliveryJournal} {
+		store.DeliveryJournal, store.DeliveryCall} {
 		o.Register(kind, Deliverer{Try: o.DeliverOwn, Namespace: envelope.Sync})
 	}
 	o.Register(store.DeliveryDraft, Deliverer{Try: o.DeliverOwn})

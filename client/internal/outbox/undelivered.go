@@ -32,7 +32,8 @@ func (o *Outbox) track(tx *store.Tx, leg store.Delivery, now time.Time) {
 	}
 	body, _ := content.DecodeBody(leg.Body)
 	mailbox, err := o.core.MailboxOf(leg.Peer)
-	if err != nil || body.GetKind() == nil || body.GetReceipt() != nil || body.GetTyping() != nil {
+	if err != nil || body.GetKind() == nil || body.GetReceipt() != nil || body.GetTyping() != nil ||
+		body.GetCallSignal() != nil || body.GetNotice() != nil {
 		return
 	}
 	if body.GetText() != nil {

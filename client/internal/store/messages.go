@@ -190,6 +190,7 @@ type Query struct {
 	Limit        int
 	Newest       bool // the newest Limit instead of the oldest
 	NotHandedOut bool // of others, not handed out
+	Calls        bool
 	IDPrefix     string
 	Sender       *ident.AccountID
 	UpTo, Beyond int64 // seq of a message: what stands up to it, or behind it, in the order of the result
@@ -218,6 +219,9 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	}
 	if q.NotHandedOut {
 		add("mine = 0 AND handed_out = 0")
+	}
+	if q.Calls { // the body is a notice (field 22) of under 128 bytes, whose kind is 15
+		add("substr(body, 1, 2) = x'b201' AND substr(body, 4, 2) = x'080f'")
 	}
 	if q.Sender != nil {
 		add("sender = ?", q.Sender[:])

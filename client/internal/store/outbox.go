@@ -27,6 +27,7 @@ const (
 	// no body: resend the undelivered messages that the peer's mailbox lacks
 	DeliveryRecheck DeliveryKind = 12
 	DeliveryJournal DeliveryKind = 13 // Body is a journal entry for own devices
+	DeliveryCall    DeliveryKind = 14 // Body is the row of a call for own devices
 )
 
 // Held is the due time of a delivery that waits for another one.

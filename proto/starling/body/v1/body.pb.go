@@ -10,11 +10,12 @@
 package bodyv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -43,6 +44,8 @@ const (
 	Notice_KIND_INVITED     Notice_Kind = 13
 	// A member lost its keys and is in again with new ones.
 	Notice_KIND_RETURNED Notice_Kind = 14
+	// The row of a call, in any conversation. The field by is the caller.
+	Notice_KIND_CALL Notice_Kind = 15
 )
 
 // Enum value maps for Notice_Kind.
@@ -63,6 +66,7 @@ var (
 		12: "KIND_DISBANDED",
 		13: "KIND_INVITED",
 		14: "KIND_RETURNED",
+		15: "KIND_CALL",
 	}
 	Notice_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -80,6 +84,7 @@ var (
 		"KIND_DISBANDED":   12,
 		"KIND_INVITED":     13,
 		"KIND_RETURNED":    14,
+		"KIND_CALL":        15,
 	}
 )
 
@@ -215,24 +220,43 @@ type CallSignal_Kind int32
 
 const (
 	CallSignal_KIND_UNSPECIFIED CallSignal_Kind = 0
-	CallSignal_KIND_OFFER       CallSignal_Kind = 1
-	CallSignal_KIND_ANSWER      CallSignal_Kind = 2
-	CallSignal_KIND_CANDIDATES  CallSignal_Kind = 3
-	CallSignal_KIND_HANG_UP     CallSignal_Kind = 4
-	CallSignal_KIND_DECLINE     CallSignal_Kind = 5
-	CallSignal_KIND_BUSY        CallSignal_Kind = 6
+	// Invites: key, address and media.
+	CallSignal_KIND_OFFER CallSignal_Kind = 1
+	// Accepts: key, address and media.
+	CallSignal_KIND_ANSWER CallSignal_Kind = 2
+	// Unused.
+	CallSignal_KIND_CANDIDATES CallSignal_Kind = 3
+	// Ends the call for any reason; record says which.
+	CallSignal_KIND_HANG_UP CallSignal_Kind = 4
+	// Unused.
+	CallSignal_KIND_DECLINE CallSignal_Kind = 5
+	// Unused.
+	CallSignal_KIND_BUSY    CallSignal_Kind = 6
+	CallSignal_KIND_RINGING CallSignal_Kind = 7
+	// The caller has chosen the endpoint in the field to.
+	CallSignal_KIND_TAKEN CallSignal_Kind = 8
+	// The sender has a new address.
+	CallSignal_KIND_MOVE CallSignal_Kind = 9
+	// The sender is in a group's call. It is repeated every 30 seconds.
+	CallSignal_KIND_JOIN  CallSignal_Kind = 10
+	CallSignal_KIND_LEAVE CallSignal_Kind = 11
 )
 
 // Enum value maps for CallSignal_Kind.
 var (
 	CallSignal_Kind_name = map[int32]string{
-		0: "KIND_UNSPECIFIED",
-		1: "KIND_OFFER",
-		2: "KIND_ANSWER",
-		3: "KIND_CANDIDATES",
-		4: "KIND_HANG_UP",
-		5: "KIND_DECLINE",
-		6: "KIND_BUSY",
+		0:  "KIND_UNSPECIFIED",
+		1:  "KIND_OFFER",
+		2:  "KIND_ANSWER",
+		3:  "KIND_CANDIDATES",
+		4:  "KIND_HANG_UP",
+		5:  "KIND_DECLINE",
+		6:  "KIND_BUSY",
+		7:  "KIND_RINGING",
+		8:  "KIND_TAKEN",
+		9:  "KIND_MOVE",
+		10: "KIND_JOIN",
+		11: "KIND_LEAVE",
 	}
 	CallSignal_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -242,6 +266,11 @@ var (
 		"KIND_HANG_UP":     4,
 		"KIND_DECLINE":     5,
 		"KIND_BUSY":        6,
+		"KIND_RINGING":     7,
+		"KIND_TAKEN":       8,
+		"KIND_MOVE":        9,
+		"KIND_JOIN":        10,
+		"KIND_LEAVE":       11,
 	}
 )
 
@@ -270,6 +299,71 @@ func (x CallSignal_Kind) Number() protoreflect.EnumNumber {
 // Deprecated: Use CallSignal_Kind.Descriptor instead.
 func (CallSignal_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24, 0}
+}
+
+type CallRecord_Outcome int32
+
+const (
+	CallRecord_OUTCOME_UNSPECIFIED CallRecord_Outcome = 0
+	CallRecord_OUTCOME_MISSED      CallRecord_Outcome = 1
+	CallRecord_OUTCOME_BUSY        CallRecord_Outcome = 2
+	CallRecord_OUTCOME_DECLINED    CallRecord_Outcome = 3
+	CallRecord_OUTCOME_ANSWERED    CallRecord_Outcome = 4
+	CallRecord_OUTCOME_FAILED      CallRecord_Outcome = 5
+	CallRecord_OUTCOME_COMPLETED   CallRecord_Outcome = 6
+	// Both accounts called at once, and the other call continued. This one has no row.
+	CallRecord_OUTCOME_SUPERSEDED CallRecord_Outcome = 7
+)
+
+// Enum value maps for CallRecord_Outcome.
+var (
+	CallRecord_Outcome_name = map[int32]string{
+		0: "OUTCOME_UNSPECIFIED",
+		1: "OUTCOME_MISSED",
+		2: "OUTCOME_BUSY",
+		3: "OUTCOME_DECLINED",
+		4: "OUTCOME_ANSWERED",
+		5: "OUTCOME_FAILED",
+		6: "OUTCOME_COMPLETED",
+		7: "OUTCOME_SUPERSEDED",
+	}
+	CallRecord_Outcome_value = map[string]int32{
+		"OUTCOME_UNSPECIFIED": 0,
+		"OUTCOME_MISSED":      1,
+		"OUTCOME_BUSY":        2,
+		"OUTCOME_DECLINED":    3,
+		"OUTCOME_ANSWERED":    4,
+		"OUTCOME_FAILED":      5,
+		"OUTCOME_COMPLETED":   6,
+		"OUTCOME_SUPERSEDED":  7,
+	}
+)
+
+func (x CallRecord_Outcome) Enum() *CallRecord_Outcome {
+	p := new(CallRecord_Outcome)
+	*p = x
+	return p
+}
+
+func (x CallRecord_Outcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CallRecord_Outcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_starling_body_v1_body_proto_enumTypes[4].Descriptor()
+}
+
+func (CallRecord_Outcome) Type() protoreflect.EnumType {
+	return &file_starling_body_v1_body_proto_enumTypes[4]
+}
+
+func (x CallRecord_Outcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CallRecord_Outcome.Descriptor instead.
+func (CallRecord_Outcome) EnumDescriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type MediaNotice_Kind int32
@@ -305,11 +399,11 @@ func (x MediaNotice_Kind) String() string {
 }
 
 func (MediaNotice_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_starling_body_v1_body_proto_enumTypes[4].Descriptor()
+	return file_starling_body_v1_body_proto_enumTypes[5].Descriptor()
 }
 
 func (MediaNotice_Kind) Type() protoreflect.EnumType {
-	return &file_starling_body_v1_body_proto_enumTypes[4]
+	return &file_starling_body_v1_body_proto_enumTypes[5]
 }
 
 func (x MediaNotice_Kind) Number() protoreflect.EnumNumber {
@@ -318,7 +412,7 @@ func (x MediaNotice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MediaNotice_Kind.Descriptor instead.
 func (MediaNotice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27, 0}
 }
 
 // Body is what one envelope says. The envelope carries sender, message ID and time.
@@ -1508,7 +1602,12 @@ type Notice struct {
 	// Account IDs of whom it concerns, 33 bytes each.
 	Members [][]byte `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
 	// The new name, role or timer.
-	Text          string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	// Of KIND_CALL.
+	Call *CallRecord `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
+	// Every signal but the invitation to a direct call is sent in an otherwise empty notice. Releases without calls ignore
+	// notices, but would show each CallSignal as an unsupported message.
+	Signal        *CallSignal `protobuf:"bytes,6,opt,name=signal,proto3" json:"signal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1569,6 +1668,20 @@ func (x *Notice) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *Notice) GetCall() *CallRecord {
+	if x != nil {
+		return x.Call
+	}
+	return nil
+}
+
+func (x *Notice) GetSignal() *CallSignal {
+	if x != nil {
+		return x.Signal
+	}
+	return nil
 }
 
 // Removal removes messages for their account alone. It travels between own devices only, in a copy (docs/formats.md,
@@ -2200,12 +2313,26 @@ func (x *GroupReturn) GetWelcome() []byte {
 	return nil
 }
 
+// CallSignal sets up or ends a call (docs/formats.md, section "Calls").
 type CallSignal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  CallSignal_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=starling.body.v1.CallSignal_Kind" json:"kind,omitempty"`
 	// 16 bytes.
-	CallId        []byte   `protobuf:"bytes,2,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
-	Descriptions  []string `protobuf:"bytes,3,rep,name=descriptions,proto3" json:"descriptions,omitempty"`
+	CallId []byte `protobuf:"bytes,2,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	// Unused: no SDP is sent.
+	Descriptions []string `protobuf:"bytes,3,rep,name=descriptions,proto3" json:"descriptions,omitempty"`
+	// Endpoints: 8 random bytes that name a device for one call. An empty field to means all devices.
+	From []byte `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	To   []byte `protobuf:"bytes,5,opt,name=to,proto3" json:"to,omitempty"`
+	// An X-Wing public key in an offer, its encapsulation in an answer.
+	Key []byte `protobuf:"bytes,6,opt,name=key,proto3" json:"key,omitempty"`
+	// The sender's relay and slot, 16 bytes.
+	Address []byte     `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`
+	Media   *CallMedia `protobuf:"bytes,8,opt,name=media,proto3" json:"media,omitempty"`
+	// What the sender knows of the call.
+	Record *CallRecord `protobuf:"bytes,9,opt,name=record,proto3" json:"record,omitempty"`
+	// The sender's account began the call.
+	Caller        bool `protobuf:"varint,10,opt,name=caller,proto3" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2261,6 +2388,262 @@ func (x *CallSignal) GetDescriptions() []string {
 	return nil
 }
 
+func (x *CallSignal) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *CallSignal) GetTo() []byte {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *CallSignal) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *CallSignal) GetAddress() []byte {
+	if x != nil {
+		return x.Address
+	}
+	return nil
+}
+
+func (x *CallSignal) GetMedia() *CallMedia {
+	if x != nil {
+		return x.Media
+	}
+	return nil
+}
+
+func (x *CallSignal) GetRecord() *CallRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *CallSignal) GetCaller() bool {
+	if x != nil {
+		return x.Caller
+	}
+	return false
+}
+
+// CallMedia holds the values from which the recipient builds the sender's session description.
+type CallMedia struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	IceUfrag    string                 `protobuf:"bytes,1,opt,name=ice_ufrag,json=iceUfrag,proto3" json:"ice_ufrag,omitempty"`
+	IcePassword string                 `protobuf:"bytes,2,opt,name=ice_password,json=icePassword,proto3" json:"ice_password,omitempty"`
+	// SHA-256 of the DTLS certificate.
+	Fingerprint []byte `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	// Of an answer.
+	DtlsServer bool `protobuf:"varint,4,opt,name=dtls_server,json=dtlsServer,proto3" json:"dtls_server,omitempty"`
+	// RTP payload types. Retransmission is optional.
+	OpusType  uint32 `protobuf:"varint,5,opt,name=opus_type,json=opusType,proto3" json:"opus_type,omitempty"`
+	Vp8Type   uint32 `protobuf:"varint,6,opt,name=vp8_type,json=vp8Type,proto3" json:"vp8_type,omitempty"`
+	RtxType   uint32 `protobuf:"varint,7,opt,name=rtx_type,json=rtxType,proto3" json:"rtx_type,omitempty"`
+	AudioSsrc uint32 `protobuf:"varint,8,opt,name=audio_ssrc,json=audioSsrc,proto3" json:"audio_ssrc,omitempty"`
+	VideoSsrc uint32 `protobuf:"varint,9,opt,name=video_ssrc,json=videoSsrc,proto3" json:"video_ssrc,omitempty"`
+	RtxSsrc   uint32 `protobuf:"varint,10,opt,name=rtx_ssrc,json=rtxSsrc,proto3" json:"rtx_ssrc,omitempty"`
+	// ID of the header extension for transport-wide congestion control; 0: none.
+	FeedbackExtension uint32 `protobuf:"varint,11,opt,name=feedback_extension,json=feedbackExtension,proto3" json:"feedback_extension,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *CallMedia) Reset() {
+	*x = CallMedia{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallMedia) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallMedia) ProtoMessage() {}
+
+func (x *CallMedia) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallMedia.ProtoReflect.Descriptor instead.
+func (*CallMedia) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *CallMedia) GetIceUfrag() string {
+	if x != nil {
+		return x.IceUfrag
+	}
+	return ""
+}
+
+func (x *CallMedia) GetIcePassword() string {
+	if x != nil {
+		return x.IcePassword
+	}
+	return ""
+}
+
+func (x *CallMedia) GetFingerprint() []byte {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return nil
+}
+
+func (x *CallMedia) GetDtlsServer() bool {
+	if x != nil {
+		return x.DtlsServer
+	}
+	return false
+}
+
+func (x *CallMedia) GetOpusType() uint32 {
+	if x != nil {
+		return x.OpusType
+	}
+	return 0
+}
+
+func (x *CallMedia) GetVp8Type() uint32 {
+	if x != nil {
+		return x.Vp8Type
+	}
+	return 0
+}
+
+func (x *CallMedia) GetRtxType() uint32 {
+	if x != nil {
+		return x.RtxType
+	}
+	return 0
+}
+
+func (x *CallMedia) GetAudioSsrc() uint32 {
+	if x != nil {
+		return x.AudioSsrc
+	}
+	return 0
+}
+
+func (x *CallMedia) GetVideoSsrc() uint32 {
+	if x != nil {
+		return x.VideoSsrc
+	}
+	return 0
+}
+
+func (x *CallMedia) GetRtxSsrc() uint32 {
+	if x != nil {
+		return x.RtxSsrc
+	}
+	return 0
+}
+
+func (x *CallMedia) GetFeedbackExtension() uint32 {
+	if x != nil {
+		return x.FeedbackExtension
+	}
+	return 0
+}
+
+// CallRecord is the content of a call's row. Two records merge into the greater outcome and the longer duration.
+type CallRecord struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Outcome CallRecord_Outcome     `protobuf:"varint,1,opt,name=outcome,proto3,enum=starling.body.v1.CallRecord_Outcome" json:"outcome,omitempty"`
+	Video   bool                   `protobuf:"varint,2,opt,name=video,proto3" json:"video,omitempty"`
+	Group   bool                   `protobuf:"varint,3,opt,name=group,proto3" json:"group,omitempty"`
+	// Unix milliseconds.
+	StartedAt     int64  `protobuf:"varint,4,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`
+	Seconds       uint32 `protobuf:"varint,5,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallRecord) Reset() {
+	*x = CallRecord{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallRecord) ProtoMessage() {}
+
+func (x *CallRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallRecord.ProtoReflect.Descriptor instead.
+func (*CallRecord) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *CallRecord) GetOutcome() CallRecord_Outcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return CallRecord_OUTCOME_UNSPECIFIED
+}
+
+func (x *CallRecord) GetVideo() bool {
+	if x != nil {
+		return x.Video
+	}
+	return false
+}
+
+func (x *CallRecord) GetGroup() bool {
+	if x != nil {
+		return x.Group
+	}
+	return false
+}
+
+func (x *CallRecord) GetStartedAt() int64 {
+	if x != nil {
+		return x.StartedAt
+	}
+	return 0
+}
+
+func (x *CallRecord) GetSeconds() uint32 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
 // MediaNotice says that the sender took a screenshot or saved something.
 type MediaNotice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2272,7 +2655,7 @@ type MediaNotice struct {
 
 func (x *MediaNotice) Reset() {
 	*x = MediaNotice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2667,7 @@ func (x *MediaNotice) String() string {
 func (*MediaNotice) ProtoMessage() {}
 
 func (x *MediaNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2297,7 +2680,7 @@ func (x *MediaNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaNotice.ProtoReflect.Descriptor instead.
 func (*MediaNotice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MediaNotice) GetKind() MediaNotice_Kind {
@@ -2327,7 +2710,7 @@ type Draft struct {
 
 func (x *Draft) Reset() {
 	*x = Draft{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2722,7 @@ func (x *Draft) String() string {
 func (*Draft) ProtoMessage() {}
 
 func (x *Draft) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2735,7 @@ func (x *Draft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draft.ProtoReflect.Descriptor instead.
 func (*Draft) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Draft) GetConversation() string {
@@ -2387,7 +2770,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[27]
+	mi := &file_starling_body_v1_body_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2782,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[27]
+	mi := &file_starling_body_v1_body_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2795,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Contest) GetEntry() []byte {
@@ -2517,12 +2900,14 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\bmessages\x18\x02 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\"U\n" +
 	"\x03Pin\x126\n" +
 	"\amessage\x18\x01 \x01(\v2\x1c.starling.body.v1.MessageRefR\amessage\x12\x16\n" +
-	"\x06remove\x18\x02 \x01(\bR\x06remove\"\x8d\x03\n" +
+	"\x06remove\x18\x02 \x01(\bR\x06remove\"\x84\x04\n" +
 	"\x06Notice\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.starling.body.v1.Notice.KindR\x04kind\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\fR\x02by\x12\x18\n" +
 	"\amembers\x18\x03 \x03(\fR\amembers\x12\x12\n" +
-	"\x04text\x18\x04 \x01(\tR\x04text\"\x91\x02\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x120\n" +
+	"\x04call\x18\x05 \x01(\v2\x1c.starling.body.v1.CallRecordR\x04call\x124\n" +
+	"\x06signal\x18\x06 \x01(\v2\x1c.starling.body.v1.CallSignalR\x06signal\"\xa0\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_CREATED\x10\x01\x12\x0e\n" +
@@ -2541,7 +2926,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"KIND_TIMER\x10\v\x12\x12\n" +
 	"\x0eKIND_DISBANDED\x10\f\x12\x10\n" +
 	"\fKIND_INVITED\x10\r\x12\x11\n" +
-	"\rKIND_RETURNED\x10\x0e\"C\n" +
+	"\rKIND_RETURNED\x10\x0e\x12\r\n" +
+	"\tKIND_CALL\x10\x0f\"C\n" +
 	"\aRemoval\x128\n" +
 	"\bmessages\x18\x01 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\"B\n" +
 	"\x06Played\x128\n" +
@@ -2595,12 +2981,20 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\vGroupReturn\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
-	"\awelcome\x18\x03 \x01(\fR\awelcome\"\x88\x02\n" +
+	"\awelcome\x18\x03 \x01(\fR\awelcome\"\xa9\x04\n" +
 	"\n" +
 	"CallSignal\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.starling.body.v1.CallSignal.KindR\x04kind\x12\x17\n" +
 	"\acall_id\x18\x02 \x01(\fR\x06callId\x12\"\n" +
-	"\fdescriptions\x18\x03 \x03(\tR\fdescriptions\"\x85\x01\n" +
+	"\fdescriptions\x18\x03 \x03(\tR\fdescriptions\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\fR\x04from\x12\x0e\n" +
+	"\x02to\x18\x05 \x01(\fR\x02to\x12\x10\n" +
+	"\x03key\x18\x06 \x01(\fR\x03key\x12\x18\n" +
+	"\aaddress\x18\a \x01(\fR\aaddress\x121\n" +
+	"\x05media\x18\b \x01(\v2\x1b.starling.body.v1.CallMediaR\x05media\x124\n" +
+	"\x06record\x18\t \x01(\v2\x1c.starling.body.v1.CallRecordR\x06record\x12\x16\n" +
+	"\x06caller\x18\n" +
+	" \x01(\bR\x06caller\"\xd5\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -2609,7 +3003,48 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x0fKIND_CANDIDATES\x10\x03\x12\x10\n" +
 	"\fKIND_HANG_UP\x10\x04\x12\x10\n" +
 	"\fKIND_DECLINE\x10\x05\x12\r\n" +
-	"\tKIND_BUSY\x10\x06\"\xa7\x01\n" +
+	"\tKIND_BUSY\x10\x06\x12\x10\n" +
+	"\fKIND_RINGING\x10\a\x12\x0e\n" +
+	"\n" +
+	"KIND_TAKEN\x10\b\x12\r\n" +
+	"\tKIND_MOVE\x10\t\x12\r\n" +
+	"\tKIND_JOIN\x10\n" +
+	"\x12\x0e\n" +
+	"\n" +
+	"KIND_LEAVE\x10\v\"\xe9\x02\n" +
+	"\tCallMedia\x12\x1b\n" +
+	"\tice_ufrag\x18\x01 \x01(\tR\biceUfrag\x12!\n" +
+	"\fice_password\x18\x02 \x01(\tR\vicePassword\x12 \n" +
+	"\vfingerprint\x18\x03 \x01(\fR\vfingerprint\x12\x1f\n" +
+	"\vdtls_server\x18\x04 \x01(\bR\n" +
+	"dtlsServer\x12\x1b\n" +
+	"\topus_type\x18\x05 \x01(\rR\bopusType\x12\x19\n" +
+	"\bvp8_type\x18\x06 \x01(\rR\avp8Type\x12\x19\n" +
+	"\brtx_type\x18\a \x01(\rR\artxType\x12\x1d\n" +
+	"\n" +
+	"audio_ssrc\x18\b \x01(\rR\taudioSsrc\x12\x1d\n" +
+	"\n" +
+	"video_ssrc\x18\t \x01(\rR\tvideoSsrc\x12\x19\n" +
+	"\brtx_ssrc\x18\n" +
+	" \x01(\rR\artxSsrc\x12-\n" +
+	"\x12feedback_extension\x18\v \x01(\rR\x11feedbackExtension\"\xeb\x02\n" +
+	"\n" +
+	"CallRecord\x12>\n" +
+	"\aoutcome\x18\x01 \x01(\x0e2$.starling.body.v1.CallRecord.OutcomeR\aoutcome\x12\x14\n" +
+	"\x05video\x18\x02 \x01(\bR\x05video\x12\x14\n" +
+	"\x05group\x18\x03 \x01(\bR\x05group\x12\x1d\n" +
+	"\n" +
+	"started_at\x18\x04 \x01(\x03R\tstartedAt\x12\x18\n" +
+	"\aseconds\x18\x05 \x01(\rR\aseconds\"\xb7\x01\n" +
+	"\aOutcome\x12\x17\n" +
+	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eOUTCOME_MISSED\x10\x01\x12\x10\n" +
+	"\fOUTCOME_BUSY\x10\x02\x12\x14\n" +
+	"\x10OUTCOME_DECLINED\x10\x03\x12\x14\n" +
+	"\x10OUTCOME_ANSWERED\x10\x04\x12\x12\n" +
+	"\x0eOUTCOME_FAILED\x10\x05\x12\x15\n" +
+	"\x11OUTCOME_COMPLETED\x10\x06\x12\x16\n" +
+	"\x12OUTCOME_SUPERSEDED\x10\a\"\xa7\x01\n" +
 	"\vMediaNotice\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".starling.body.v1.MediaNotice.KindR\x04kind\x12\x1d\n" +
 	"\n" +
@@ -2639,89 +3074,97 @@ func file_starling_body_v1_body_proto_rawDescGZIP() []byte {
 	return file_starling_body_v1_body_proto_rawDescData
 }
 
-var file_starling_body_v1_body_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_starling_body_v1_body_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_starling_body_v1_body_proto_goTypes = []any{
 	(Notice_Kind)(0),        // 0: starling.body.v1.Notice.Kind
 	(Receipt_Kind)(0),       // 1: starling.body.v1.Receipt.Kind
 	(Timer_Mode)(0),         // 2: starling.body.v1.Timer.Mode
 	(CallSignal_Kind)(0),    // 3: starling.body.v1.CallSignal.Kind
-	(MediaNotice_Kind)(0),   // 4: starling.body.v1.MediaNotice.Kind
-	(*Body)(nil),            // 5: starling.body.v1.Body
-	(*Access)(nil),          // 6: starling.body.v1.Access
-	(*Invited)(nil),         // 7: starling.body.v1.Invited
-	(*Text)(nil),            // 8: starling.body.v1.Text
-	(*Quote)(nil),           // 9: starling.body.v1.Quote
-	(*Attachment)(nil),      // 10: starling.body.v1.Attachment
-	(*Voice)(nil),           // 11: starling.body.v1.Voice
-	(*LinkPreview)(nil),     // 12: starling.body.v1.LinkPreview
-	(*Reaction)(nil),        // 13: starling.body.v1.Reaction
-	(*Edit)(nil),            // 14: starling.body.v1.Edit
-	(*Deletion)(nil),        // 15: starling.body.v1.Deletion
-	(*Pin)(nil),             // 16: starling.body.v1.Pin
-	(*Notice)(nil),          // 17: starling.body.v1.Notice
-	(*Removal)(nil),         // 18: starling.body.v1.Removal
-	(*Played)(nil),          // 19: starling.body.v1.Played
-	(*MessageRef)(nil),      // 20: starling.body.v1.MessageRef
-	(*Receipt)(nil),         // 21: starling.body.v1.Receipt
-	(*Timer)(nil),           // 22: starling.body.v1.Timer
-	(*Typing)(nil),          // 23: starling.body.v1.Typing
-	(*Profile)(nil),         // 24: starling.body.v1.Profile
-	(*NameOffer)(nil),       // 25: starling.body.v1.NameOffer
-	(*RequestResponse)(nil), // 26: starling.body.v1.RequestResponse
-	(*GroupInvitation)(nil), // 27: starling.body.v1.GroupInvitation
-	(*GroupReturn)(nil),     // 28: starling.body.v1.GroupReturn
-	(*CallSignal)(nil),      // 29: starling.body.v1.CallSignal
-	(*MediaNotice)(nil),     // 30: starling.body.v1.MediaNotice
-	(*Draft)(nil),           // 31: starling.body.v1.Draft
-	(*Contest)(nil),         // 32: starling.body.v1.Contest
+	(CallRecord_Outcome)(0), // 4: starling.body.v1.CallRecord.Outcome
+	(MediaNotice_Kind)(0),   // 5: starling.body.v1.MediaNotice.Kind
+	(*Body)(nil),            // 6: starling.body.v1.Body
+	(*Access)(nil),          // 7: starling.body.v1.Access
+	(*Invited)(nil),         // 8: starling.body.v1.Invited
+	(*Text)(nil),            // 9: starling.body.v1.Text
+	(*Quote)(nil),           // 10: starling.body.v1.Quote
+	(*Attachment)(nil),      // 11: starling.body.v1.Attachment
+	(*Voice)(nil),           // 12: starling.body.v1.Voice
+	(*LinkPreview)(nil),     // 13: starling.body.v1.LinkPreview
+	(*Reaction)(nil),        // 14: starling.body.v1.Reaction
+	(*Edit)(nil),            // 15: starling.body.v1.Edit
+	(*Deletion)(nil),        // 16: starling.body.v1.Deletion
+	(*Pin)(nil),             // 17: starling.body.v1.Pin
+	(*Notice)(nil),          // 18: starling.body.v1.Notice
+	(*Removal)(nil),         // 19: starling.body.v1.Removal
+	(*Played)(nil),          // 20: starling.body.v1.Played
+	(*MessageRef)(nil),      // 21: starling.body.v1.MessageRef
+	(*Receipt)(nil),         // 22: starling.body.v1.Receipt
+	(*Timer)(nil),           // 23: starling.body.v1.Timer
+	(*Typing)(nil),          // 24: starling.body.v1.Typing
+	(*Profile)(nil),         // 25: starling.body.v1.Profile
+	(*NameOffer)(nil),       // 26: starling.body.v1.NameOffer
+	(*RequestResponse)(nil), // 27: starling.body.v1.RequestResponse
+	(*GroupInvitation)(nil), // 28: starling.body.v1.GroupInvitation
+	(*GroupReturn)(nil),     // 29: starling.body.v1.GroupReturn
+	(*CallSignal)(nil),      // 30: starling.body.v1.CallSignal
+	(*CallMedia)(nil),       // 31: starling.body.v1.CallMedia
+	(*CallRecord)(nil),      // 32: starling.body.v1.CallRecord
+	(*MediaNotice)(nil),     // 33: starling.body.v1.MediaNotice
+	(*Draft)(nil),           // 34: starling.body.v1.Draft
+	(*Contest)(nil),         // 35: starling.body.v1.Contest
 }
 var file_starling_body_v1_body_proto_depIdxs = []int32{
-	8,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
-	13, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
-	14, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
-	15, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
-	21, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
-	22, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
-	23, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
-	26, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
-	11, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
-	27, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
-	29, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
-	30, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
-	31, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
-	32, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
-	18, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
-	28, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
-	16, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
-	17, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
-	19, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
-	25, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
-	7,  // 20: starling.body.v1.Body.invited:type_name -> starling.body.v1.Invited
-	24, // 21: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
-	22, // 22: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
-	6,  // 23: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
-	9,  // 24: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
-	10, // 25: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
-	12, // 26: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
-	10, // 27: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
-	10, // 28: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
-	8,  // 29: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
-	20, // 30: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
-	20, // 31: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
+	9,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
+	14, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
+	15, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
+	16, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
+	22, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
+	23, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
+	24, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
+	27, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
+	12, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
+	28, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
+	30, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
+	33, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
+	34, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
+	35, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
+	19, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
+	29, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
+	17, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
+	18, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
+	20, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
+	26, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
+	8,  // 20: starling.body.v1.Body.invited:type_name -> starling.body.v1.Invited
+	25, // 21: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
+	23, // 22: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
+	7,  // 23: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
+	10, // 24: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
+	11, // 25: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
+	13, // 26: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
+	11, // 27: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
+	11, // 28: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
+	9,  // 29: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
+	21, // 30: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
+	21, // 31: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
 	0,  // 32: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
-	20, // 33: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
-	20, // 34: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
-	1,  // 35: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
-	2,  // 36: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
-	10, // 37: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
-	3,  // 38: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
-	4,  // 39: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	32, // 33: starling.body.v1.Notice.call:type_name -> starling.body.v1.CallRecord
+	30, // 34: starling.body.v1.Notice.signal:type_name -> starling.body.v1.CallSignal
+	21, // 35: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
+	21, // 36: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
+	1,  // 37: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
+	2,  // 38: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
+	11, // 39: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
+	3,  // 40: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
+	31, // 41: starling.body.v1.CallSignal.media:type_name -> starling.body.v1.CallMedia
+	32, // 42: starling.body.v1.CallSignal.record:type_name -> starling.body.v1.CallRecord
+	4,  // 43: starling.body.v1.CallRecord.outcome:type_name -> starling.body.v1.CallRecord.Outcome
+	5,  // 44: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_starling_body_v1_body_proto_init() }
@@ -2757,8 +3200,8 @@ func file_starling_body_v1_body_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_body_v1_body_proto_rawDesc), len(file_starling_body_v1_body_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   28,
+			NumEnums:      6,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

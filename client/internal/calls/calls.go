@@ -1,0 +1,180 @@
+// Package calls makes and answers calls. It sends signals as mail, keeps an allocation at a call relay, and
+// gives each participant a tunnel and a WebRTC session. It owns the rows of calls.
+//
+// A device is in at most one call. Calls.mu guards all state of signalling, and is taken before the store's
+// lock; so handlers of mail apply signals after their transaction. Media never waits for either lock.
+package calls
+
+import (
+	"context"
+	"crypto/rand"
+	"net"
+	"sync"
+
+	"github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/callrelay"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/rpc"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// protocol is the first protocol of nodes with call relays.
+const protocol directory.Protocol = 3
+
+// A DialFunc opens a connection to host:port.
+type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
+// Calls manages the calls of one device.
+type Calls struct {
+	core   *core.Core
+	people *people.People
+	convs  *conv.Conversations
+	groups *groupchat.Groups
+	dialer callrelay.Dialer
+
+	ctx     context.Context // ends when Run has ended the current call
+	stop    context.CancelFunc
+	wg      sync.WaitGroup
+	recheck chan struct{}
+	off     sync.Map // ident.NodeID to the time.Time at which it said that it relays no calls
+
+	Changed notify.Broadcast // the current call has changed, or there is another
+
+	mu      sync.Mutex
+	running bool
+	current *Call // nil or not ended
+	links   int   // the last ID of a link
+}
+
+// New registers the handlers of signals. With a nil tcp the plain network is used. A tcp without a udp is
+// taken for a proxy, which UDP must not bypass.
+func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, g *groupchat.Groups,
+	tcp, udp DialFunc) *Calls {
+	e := &Calls{core: c, people: p, convs: r, groups: g, recheck: make(chan struct{}, 1)}
+	e.ctx, e.stop = context.WithCancel(context.Background())
+	var dial rpc.DialFunc
+	if tcp != nil {
+		dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return tcp(ctx, addr) }
+	} else if udp == nil {
+		udp = func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "udp", addr)
+		}
+	}
+	e.dialer.UDP = udp
+	e.dialer.TLS = func(ctx context.Context, n *directory.Node) (net.Conn, error) {
+		return rpc.DialCall(ctx, n, dial)
+	}
+	in.OnMail((*bodyv1.Body_CallSignal)(nil), e.handleMail)
+	in.OnMail((*bodyv1.Body_Notice)(nil), e.handleMail)
+	in.OnCopy(account.CopyCall, e.handleCopy)
+	g.OnSignal(e.handleGroupMail)
+	return e
+}
+
+// Resume lets an invitation ring that an earlier process received. Call it before Run and before mail is
+// applied.
+func (e *Calls) Resume() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.running = true
+	if in, ok := e.savedInvitation(); ok {
+		e.invited(in)
+	}
+}
+
+// Run returns when ctx has ended and the current call with it. A call that only rings is left to the next
+// process.
+func (e *Calls) Run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		select {
+		case <-e.recheck:
+			e.locked(func() {
+				if c := e.current; c != nil {
+					c.checkPermission()
+					c.settle()
+				}
+			})
+		case <-ctx.Done():
+		}
+	}
+	e.locked(func() {
+		if c := e.current; c != nil {
+			if c.state() != call.Ringing {
+				c.hangup()
+			}
+			c.finish()
+		}
+		e.running = false
+	})
+	e.stop()
+	e.wg.Wait()
+	return ctx.Err()
+}
+
+// Recheck makes the current call verify its participants: a group, a contact or a device has changed.
+func (e *Calls) Recheck() { notify.Wake(e.recheck) }
+
+func (e *Calls) locked(f func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	f()
+}
+
+// Current returns the call that rings or is in progress, or nil.
+func (e *Calls) Current() *Call {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.current
+}
+
+// Start calls an account, joins a group's call, or makes a test call if peer is the own account. If that
+// account is calling, Start answers. Errors: Exists (another call), Denied, Limited, Invalid (nodes are too
+// old), Unavailable.
+func (e *Calls) Start(ctx context.Context, peer ident.Peer, opts call.Options) (*Call, error) {
+	if err := e.core.WaitOnline(ctx); err != nil {
+		return nil, err
+	}
+	if d := e.core.Net.Directory(); d != nil {
+		if err := d.Require("calls", protocol); err != nil {
+			return nil, err
+		}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch c := e.current; {
+	case !e.running:
+		return nil, fault.New(fault.Unavailable, "start call", "the client is not running")
+	case c != nil && c.state() == call.Ringing && c.peer.Key() == peer.Key():
+		c.answer(opts)
+		return c, nil
+	case c != nil:
+		return nil, fault.New(fault.Exists, "start call", "another call is %s: end it first", c.state())
+	}
+	c := e.newCall(peer)
+	rand.Read(c.id[:])
+	c.outgoing, c.video, c.startedAt = true, opts.Video, e.core.NowMS()
+	c.use(opts)
+	var err error
+	if group, ok := peer.(ident.GroupID); ok {
+		err = c.join(group)
+	} else if c.test = peer.Key() == e.core.Me.Key(); c.test {
+		c.startTest()
+	} else {
+		err = c.dial(ident.AccountID(peer.Key()))
+	}
+	if err != nil {
+		c.cancel()
+		return nil, err
+	}
+	c.begin()
+	return c, nil
+}

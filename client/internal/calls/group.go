@@ -1,0 +1,226 @@
+package calls
+
+import (
+	"bytes"
+	"crypto/rand"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/client/internal/callstate"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+const (
+	joinWithin     = 20 * time.Second // until the own join has come back from the group's mailbox
+	rejoinAfter    = time.Second      // the least time between two joins
+	reconcileEvery = time.Second      // a member's certificates can arrive without an event
+)
+
+// attendance is the state of this device in a group's call. The call is a mesh: of each two devices, the one
+// with the lower endpoint invites the other.
+type attendance struct {
+	group    ident.GroupID
+	state    call.State
+	reason   call.Reason
+	deadline time.Time // of states Connecting and Reconnecting
+	joinedAt time.Time
+
+	announced, reconciled time.Time
+	again                 bool // a connection was lost, and a join makes its other end try again
+	// tried holds when an account was last invited or heard. Only a later join is a reason to invite it
+	// again.
+	tried map[ident.AccountID]unixms.Time
+}
+
+// join prepares the entry into a group's call. tickGroup announces it once there is a relay.
+func (c *Call) join(group ident.GroupID) error {
+	c.room = &attendance{group: group, state: call.Connecting, deadline: time.Now().Add(joinWithin),
+		tried: map[ident.AccountID]unixms.Time{}}
+	return c.e.core.View(func(tx *store.Tx) error {
+		r := c.e.roomOf(tx, group, c.e.core.NowMS())
+		switch {
+		case !c.e.groups.HasMember(tx, group, c.e.core.Me):
+			return fault.New(fault.Denied, "join call", "this account is not a member of the group")
+		case len(r.Present) >= call.MaxParticipants && r.find(c.e.core.Me) < 0:
+			return fault.New(fault.Limited, "join call", "%s", call.Full.Text())
+		}
+		c.avoidRelaysOf(r)
+		return tx.Err()
+	})
+}
+
+func (c *Call) avoidRelaysOf(r room) {
+	var others []callwire.NodePrefix
+	for _, p := range r.Present {
+		if p.Account != c.e.core.Me {
+			others = append(others, p.Address.Node)
+		}
+	}
+	c.route.avoid(others...)
+}
+
+func (c *Call) tickGroup(address callwire.Address, relayed bool) {
+	a, now := c.room, time.Now()
+	since := now.Sub(a.announced)
+	if relayed && (since >= joinEvery || since >= rejoinAfter && (a.again || address != c.address)) {
+		s := &bodyv1.CallSignal{Kind: bodyv1.CallSignal_KIND_JOIN, Address: address.Bytes()}
+		if !c.announced {
+			s.Record = &bodyv1.CallRecord{Group: true, Video: c.video}
+		}
+		c.announced, c.address, a.announced, a.again = true, address, now, false
+		c.broadcast(s)
+	}
+	switch {
+	case a.state == call.Connecting && now.After(a.deadline) && !c.announced:
+		c.fail(call.NoRelay, c.route.lastTrouble())
+	case a.state == call.Connecting && now.After(a.deadline):
+		c.fail(call.Lost, fault.New(fault.Unavailable, "join call", "the group's mailbox does not answer"))
+	case a.state == call.Connecting || a.state == call.Ended:
+	case relayed:
+		a.state, a.deadline = call.Active, now.Add(callstate.LostAfter)
+		if now.Sub(a.reconciled) >= reconcileEvery {
+			c.reconcile()
+		}
+	case now.After(a.deadline):
+		c.fail(call.Lost, nil)
+	default:
+		a.state = call.Reconnecting
+	}
+}
+
+func (c *Call) broadcast(s *bodyv1.CallSignal) {
+	s.CallId, s.From = c.id[:], c.self[:]
+	c.e.update(func(tx *store.Tx, fx *core.Effects) error {
+		return c.e.groups.QueueSignal(tx, fx, c.room.group, inNotice(s))
+	})
+}
+
+func (c *Call) leave() {
+	if c.announced && c.room.reason != call.Removed {
+		c.broadcast(&bodyv1.CallSignal{Kind: bodyv1.CallSignal_KIND_LEAVE})
+	}
+}
+
+func (c *Call) memberOf(id ident.AccountID) *member {
+	if i := slices.IndexFunc(c.members, func(m *member) bool { return m.account == id }); i >= 0 {
+		return c.members[i]
+	}
+	return nil
+}
+
+func (c *Call) groupSignalled(from ident.AccountID, s *bodyv1.CallSignal) {
+	a, m, now := c.room, c.memberOf(from), time.Now()
+	known := m != nil && m.Peer == senderOf(s)
+	switch kind := s.GetKind(); {
+	case from == c.e.core.Me:
+		if senderOf(s) == c.self && a.state == call.Connecting {
+			a.state, a.joinedAt, a.deadline = call.Active, now, now.Add(callstate.LostAfter)
+		}
+	case kind == bodyv1.CallSignal_KIND_JOIN:
+		if known {
+			m.moved(addressOf(s))
+		}
+	case kind == bodyv1.CallSignal_KIND_LEAVE && known:
+		m.Fail(now, call.HungUp)
+	case kind == bodyv1.CallSignal_KIND_OFFER && bytes.Equal(s.GetTo(), c.self[:]) &&
+		(m == nil || m.id != idOf(s)):
+		if m != nil {
+			m.Fail(now, call.HungUp) // the other end has given up on it
+			c.dropEnded()
+		}
+		m = c.newMember(callstate.Ring(now, c.self, senderOf(s)), from, idOf(s))
+		m.invitation, c.members = s, append(c.members, m)
+	case kind == bodyv1.CallSignal_KIND_ANSWER && known && m.id == idOf(s):
+		c.accepted(m, s)
+	default:
+		return
+	}
+	c.reconcile()
+}
+
+// reconcile brings the connections in step with the room and with the group's members.
+func (c *Call) reconcile() {
+	a, me := c.room, c.e.core.Me
+	a.reconciled = time.Now()
+	var r room
+	member, verified := map[ident.AccountID]bool{}, map[ident.AccountID]bool{}
+	_ = c.e.core.View(func(tx *store.Tx) error { // a store that fails ends Run
+		r = c.e.roomOf(tx, a.group, c.e.core.NowMS())
+		check := func(id ident.AccountID) {
+			member[id] = c.e.groups.HasMember(tx, a.group, id) && !c.e.people.Blocked(id)
+			verified[id] = member[id] && c.e.groups.IsVerified(tx, a.group, id)
+		}
+		check(me)
+		for _, p := range r.Present {
+			check(p.Account)
+		}
+		for _, m := range c.members {
+			check(m.account)
+		}
+		return nil
+	})
+	switch own := r.find(me); {
+	case !member[me]:
+		c.fail(call.Removed, nil)
+	case a.state == call.Connecting:
+	case own >= 0 && r.Present[own].Endpoint != c.self:
+		c.fail(call.Elsewhere, nil)
+	case own < 0 && len(r.Present) >= call.MaxParticipants:
+		c.fail(call.Full, nil)
+	}
+	if a.state == call.Connecting || a.state == call.Ended {
+		return
+	}
+	if len(r.Present) > 0 {
+		c.id, c.video = r.ID, r.Video
+	}
+	c.avoidRelaysOf(r)
+	for _, m := range c.members {
+		// A connection that works outlasts its presence: mail can be slow while media is not.
+		i := r.find(m.account)
+		if !member[m.account] || i >= 0 && r.Present[i].Endpoint != m.Peer || i < 0 && m.invitation != nil {
+			m.Fail(time.Now(), call.Removed)
+		} else if m.invitation != nil && verified[m.account] && m.State == call.Ringing {
+			c.accept(m)
+		}
+	}
+	c.dropEnded()
+	for _, p := range r.Present {
+		if p.Account != me && verified[p.Account] && c.memberOf(p.Account) == nil &&
+			bytes.Compare(c.self[:], p.Endpoint[:]) < 0 && p.At > a.tried[p.Account] {
+			c.inviteMember(p)
+		}
+	}
+}
+
+func (c *Call) inviteMember(p presence) {
+	c.room.tried[p.Account] = p.At
+	var id ident.MessageID
+	rand.Read(id[:])
+	m := c.newMember(callstate.Dial(time.Now(), c.self, callstate.ConnectWithin), p.Account, id)
+	m.Peer, c.members = p.Endpoint, append(c.members, m)
+	c.invite(m)
+}
+
+func (c *Call) dropEnded() {
+	c.members = slices.DeleteFunc(c.members, func(m *member) bool {
+		if m.State != call.Ended {
+			return false
+		}
+		if m.Reason == call.Removed {
+			delete(c.room.tried, m.account) // another device of the account may have taken its place
+		} else if m.link != nil && !m.link.observe().heard.IsZero() {
+			c.room.tried[m.account] = c.e.core.NowMS().Add(-time.Since(m.link.observe().heard))
+		}
+		c.room.again = c.room.again || !m.Outgoing && m.Reason != call.HungUp && m.Reason != call.Removed
+		m.close()
+		return true
+	})
+}

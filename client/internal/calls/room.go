@@ -1,0 +1,148 @@
+package calls
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/client/internal/callstate"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+const (
+	// metaRooms holds the group calls in progress.
+	metaRooms  = "call/rooms"
+	joinEvery  = 30 * time.Second
+	presentFor = 2*joinEvery + 10*time.Second // after its last join
+)
+
+// A room is a group's call. It is computed from the joins and leaves in the order of the group's mailbox, so
+// all members agree on its ID and on who came too late for a place.
+type room struct {
+	Group   ident.GroupID   `json:"group"`
+	ID      ident.MessageID `json:"id"`
+	Video   bool            `json:"video"`
+	Present []presence      `json:"present"` // at most one for each account
+}
+
+type presence struct {
+	Account  ident.AccountID    `json:"account"`
+	Endpoint callstate.Endpoint `json:"endpoint"`
+	Address  callwire.Address   `json:"address"`
+	At       unixms.Time        `json:"at"`
+}
+
+func (r *room) expire(at unixms.Time) {
+	r.Present = slices.DeleteFunc(r.Present, func(p presence) bool { return at.Sub(p.At) > presentFor })
+}
+
+func (r *room) find(id ident.AccountID) int {
+	return slices.IndexFunc(r.Present, func(p presence) bool { return p.Account == id })
+}
+
+func loadRooms(tx *store.Tx) (all []room) {
+	if json.Unmarshal(tx.Meta(metaRooms), &all) != nil {
+		return nil // the next joins restore them
+	}
+	return all
+}
+
+// roomOf returns a group's room at a time; it is empty if there is no call.
+func (e *Calls) roomOf(tx *store.Tx, group ident.GroupID, at unixms.Time) room {
+	for _, r := range loadRooms(tx) {
+		if r.Group == group {
+			r.expire(at)
+			r.Present = slices.DeleteFunc(r.Present, func(p presence) bool {
+				return !e.groups.HasMember(tx, group, p.Account)
+			})
+			return r
+		}
+	}
+	return room{Group: group}
+}
+
+func saveRoom(tx *store.Tx, r room, at unixms.Time) {
+	all := slices.DeleteFunc(loadRooms(tx), func(other room) bool {
+		other.expire(at)
+		return other.Group == r.Group || len(other.Present) == 0
+	})
+	if len(r.Present) > 0 {
+		all = append(all, r)
+	}
+	b, _ := json.Marshal(all) // it has only IDs and numbers
+	tx.SetMeta(metaRooms, b)
+}
+
+// Rooms returns the group calls that are in progress.
+func (e *Calls) Rooms() (out []call.Room, err error) {
+	err = e.core.View(func(tx *store.Tx) error {
+		for _, r := range loadRooms(tx) {
+			public := call.Room{Group: r.Group, ID: r.ID}
+			for _, p := range e.roomOf(tx, r.Group, e.core.NowMS()).Present {
+				public.Members = append(public.Members, p.Account)
+			}
+			if len(public.Members) > 0 {
+				out = append(out, public)
+			}
+		}
+		return tx.Err()
+	})
+	return out, err
+}
+
+// handleGroupMail applies a member's signal.
+func (e *Calls) handleGroupMail(tx *store.Tx, fx *core.Effects, m groupchat.Signal) {
+	s := signalOf(m.Body)
+	if s == nil {
+		return
+	}
+	at := sentAt(m.SentAt, m.Envelope.StoredAt)
+	if kind := s.GetKind(); kind == bodyv1.CallSignal_KIND_JOIN || kind == bodyv1.CallSignal_KIND_LEAVE {
+		e.updateRoom(tx, fx, m, s, at)
+	}
+	if unixms.Of(fx.Now).Sub(at) < presentFor {
+		fx.Then(func() {
+			e.locked(func() {
+				if c := e.current; c != nil && c.peer.Key() == m.Group.Key() {
+					c.groupSignalled(m.Sender, s)
+					c.settle()
+				}
+			})
+		})
+	}
+}
+
+func (e *Calls) updateRoom(tx *store.Tx, fx *core.Effects, m groupchat.Signal, s *bodyv1.CallSignal,
+	at unixms.Time) {
+	r := e.roomOf(tx, m.Group, m.Envelope.StoredAt)
+	before, i := len(r.Present), r.find(m.Sender)
+	same, first := i >= 0 && r.Present[i].Endpoint == senderOf(s), s.GetRecord() != nil
+	switch {
+	case s.GetKind() == bodyv1.CallSignal_KIND_LEAVE:
+		if same {
+			r.Present = slices.Delete(r.Present, i, i+1)
+		}
+	case i < 0 && before < call.MaxParticipants:
+		r.Present = append(r.Present, presence{m.Sender, senderOf(s), addressOf(s), at})
+	case same || i >= 0 && first: // only a device's first join takes the place of another device
+		r.Present[i] = presence{m.Sender, senderOf(s), addressOf(s), at}
+	}
+	if before == 0 && len(r.Present) == 1 {
+		if r.ID, r.Video = idOf(s), s.GetRecord().GetVideo(); first {
+			record := &bodyv1.CallRecord{Group: true, Video: r.Video, StartedAt: int64(at)}
+			e.saveRow(tx, fx, row{id: r.ID, peer: m.Group, caller: m.Sender, seq: m.Envelope.Seq,
+				timer: m.Timer, record: record}, false)
+		}
+	}
+	saveRoom(tx, r, m.Envelope.StoredAt)
+	if len(r.Present) != before && unixms.Of(fx.Now).Sub(at) < presentFor {
+		fx.Emit(core.Event{Kind: core.EventCall, Group: &m.Group, Text: core.CallRoom})
+	}
+}
