@@ -194,7 +194,7 @@ func (a *app) runRemotely(cmd *cobra.Command, conn net.Conn) (exit int, err erro
 		return 0, err
 	}
 	caller := daemon.Caller{Process: a.Process, In: a.In, Out: cli.NewOutput(a.Out).Relay,
-		Err: cli.NewOutput(a.Err).Relay}
+		Err: cli.NewOutput(a.Err).Relay, Binary: cli.NewOutput(a.Out).Piped()}
 	if commandName(cmd) != "chat" {
 		return caller.Run(cmd.Context(), conn, line)
 	}

@@ -63,6 +63,14 @@ func (a *app) stayOnline(ctx context.Context) (stop func()) {
 	return a.hostOrWarn()
 }
 
+// openAndHost connects the profile for a command that can take long, and serves other commands until stop.
+func (a *app) openAndHost(ctx context.Context) (stop func(), err error) {
+	if _, err := a.Online(ctx); err != nil {
+		return nil, err
+	}
+	return a.hostOrWarn(), nil
+}
+
 func (a *app) listen(ctx context.Context, replay bool, after int64, ack bool) error {
 	c, err := a.Open(ctx)
 	if err != nil {

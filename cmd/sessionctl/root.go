@@ -76,8 +76,9 @@ func (a *app) newService(p process.Process) *service.Service {
 	if cfg.TempDir != "" {
 		cfg.TempDir = a.Path(cfg.TempDir)
 	}
+	cfg.Stdout = cli.NewOutput(a.Out).Piped()
 	if a.inChat {
-		cfg.Stdin = nil
+		cfg.Stdin, cfg.Stdout = nil, nil
 	}
 	if a.daemon != nil {
 		cfg.Daemon = a.daemon
@@ -121,7 +122,7 @@ Without a command it shows what is unread, or helps you create an account.`,
 		a.initCommand(), a.restoreCommand(), a.demoCommand(), a.uiCommand(), a.chatCommand(),
 		a.sendCommand(), a.receiveCommand(), a.listenCommand(), a.logCommand(), a.searchCommand(),
 		a.convCommand(), a.attachmentCommand(), a.fileCommand(),
-		a.groupCommand(),
+		a.groupCommand(), a.callCommand(),
 		a.replyCommand(), a.forwardCommand(), a.messageCommand(), a.readCommand(),
 		a.scheduleCommand(), a.typingCommand(),
 		a.contactCommand(), a.inviteCommand(), a.nameCommand(), a.requestCommand(), a.blockCommand(),

@@ -100,8 +100,9 @@ func TestTablesNameNobody(t *testing.T) {
 // called by a program: what only tests need lies in files of tests.
 func TestNothingServesTestsAlone(t *testing.T) {
 	used := map[string]bool{
-		"Unwrap":  true, // by package errors
-		"SetHook": true, // by tests: nothing outside of a write can make it die half-way
+		"Unwrap":     true, // by package errors
+		"SetHook":    true, // by tests: nothing outside of a write can make it die half-way
+		"Interfaces": true, // by pion
 		// by SQLite
 		"OpenFilename": true, "Pragma": true, "DeviceCharacteristics": true, "Tokenize": true,
 	}

@@ -56,6 +56,17 @@ func (o *Output) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// Piped is like Binary, but returns nil for a terminal, and also reaches the stdout of another process.
+func (o *Output) Piped() io.Writer {
+	if o.coloured {
+		return nil
+	}
+	if relayed, ok := o.to.(interface{ Binary() io.Writer }); ok {
+		return relayed.Binary()
+	}
+	return o.to
+}
+
 // Redraw replaces the terminal's current line.
 func (o *Output) Redraw(line string) { _ = o.write("\r\x1b[K" + plain.Line(line)) }
 

@@ -54,8 +54,9 @@ type CommandInput struct {
 
 // CommandOutput is a piece of a command's stdout or stderr: the parameters of command.output.
 type CommandOutput struct {
-	Out []byte `json:"out,omitempty"`
-	Err []byte `json:"err,omitempty"`
+	Out    []byte `json:"out,omitempty"`
+	Err    []byte `json:"err,omitempty"`
+	Binary []byte `json:"binary,omitempty"` // for stdout, and not text
 }
 
 // CommandExit is the result of command.run.
@@ -71,6 +72,8 @@ type Callback struct {
 	Max     int    `json:"max,omitempty"`  // bytes to read
 	Program string `json:"program,omitempty"`
 	Prompt  bool   `json:"prompt,omitempty"`
+	Play    bool   `json:"play,omitempty"`
+	Data    []byte `json:"data,omitempty"` // to write
 }
 
 // CallbackResult is the result of a callback. Each callback sets some of the fields.

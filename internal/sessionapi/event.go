@@ -3,6 +3,7 @@ package sessionapi
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -18,6 +19,7 @@ type Logged struct {
 type OtherEvent struct {
 	Logged
 	Change       string `json:"change,omitempty"`
+	Reason       string `json:"reason,omitempty"`
 	AccountID    string `json:"account_id,omitempty"`
 	GroupID      string `json:"group_id,omitempty"`
 	Conversation string `json:"conversation,omitempty" jsonschema:"account ID or group ID"`
@@ -38,7 +40,7 @@ type EventKind struct {
 // EventKinds lists every kind that EventOf returns for an event of the log.
 var EventKinds = []EventKind{
 	{"message", "A message arrived, or one of the account's devices queued one (it has the field state), or " +
-		"something happened in a group (it has the field notice).", MessageEvent{}, nil},
+		"there was a call or a change in a group (it has the field notice).", MessageEvent{}, nil},
 	{"message.changed", "A message was edited, deleted or expired, or its reactions changed. The fields show " +
 		"its current state.", ChangeEvent{}, nil},
 	{"message.sent", "One of the account's messages reached a new status.", SentEvent{}, nil},
@@ -53,6 +55,9 @@ var EventKinds = []EventKind{
 		OtherEvent{}, []string{"device_id", "change", "by"}},
 	{"device.pending", "A device with the recovery phrase asks to be linked. Tokens need scope admin to see it.",
 		OtherEvent{}, []string{"device_id", "code", "label"}},
+	{"call.changed", "This device's call has a new state. The field change is ringing, calling, " +
+		"connecting, active, reconnecting, or ended with a reason; or room if a group's call has changed.",
+		OtherEvent{}, []string{"change", "reason", "account_id", "group_id"}},
 	{"notice", "Something that the user should be told, such as that the mailbox is nearly full.", OtherEvent{},
 		[]string{"text", "account_id", "group_id", "conversation"}},
 	{"events.gap", "Events were dropped from the log before this consumer read them.", OtherEvent{},
@@ -111,6 +116,8 @@ func EventOf(e client.Event) (kind string, doc any) {
 		if e.Device.By != nil {
 			d.By = e.Device.By.String()
 		}
+	case client.EventCall:
+		d.Change, d.Reason, _ = strings.Cut(e.Text, ":")
 	default:
 		d.Change = e.Text
 	}

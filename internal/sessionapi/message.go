@@ -31,7 +31,7 @@ type Message struct {
 	Mentions     []string     `json:"mentions" jsonschema:"account IDs"`
 	MentionsMe   bool         `json:"mentions_me,omitempty"`
 	Automatic    bool         `json:"automatic,omitempty" jsonschema:"a bot's reply; do not answer it"`
-	Notice       *Notice      `json:"notice,omitempty" jsonschema:"set if it reports a change of a group"`
+	Notice       *Notice      `json:"notice,omitempty" jsonschema:"set for a call or a change of a group"`
 }
 
 // MessageChange is a message after a change; kind message.changed.
@@ -50,19 +50,21 @@ func MessageChangeOf(e client.Event) MessageChange {
 	return d
 }
 
-// Notice describes a change to a group.
+// Notice describes a change to a group, or a call.
 type Notice struct {
-	Kind    string   `json:"kind"`
-	By      string   `json:"by,omitempty"`
-	Members []string `json:"members"`
-	Text    string   `json:"text,omitempty"` // the new name, role, ...
+	Kind    string      `json:"kind"`
+	By      string      `json:"by,omitempty"`
+	Members []string    `json:"members"`
+	Text    string      `json:"text,omitempty"` // the new name, role, ...
+	Call    *CallRecord `json:"call,omitempty"`
 }
 
 func noticeOf(n *client.Notice) *Notice {
 	if n == nil {
 		return nil
 	}
-	d := &Notice{Kind: string(n.Kind), Members: accountStrings(n.Members), Text: n.Text}
+	d := &Notice{Kind: string(n.Kind), Members: accountStrings(n.Members), Text: n.Text,
+		Call: callRecordOf(n)}
 	if n.By != (ident.AccountID{}) {
 		d.By = n.By.String()
 	}

@@ -24,6 +24,11 @@ func (m *Model) announce(e client.Event) tea.Cmd {
 	if seen := msg.Conversation == m.watched(); seen || muted && !msg.MentionsMe {
 		return nil
 	}
+	return m.ring("message", msg.FromName, msg.Request)
+}
+
+// ring announces a message or a call from someone.
+func (m *Model) ring(what, from string, request bool) tea.Cmd {
 	return func() tea.Msg {
 		all, err := m.svc.ListSettings(m.ctx, none)
 		if err != nil {
@@ -32,14 +37,14 @@ func (m *Model) announce(e client.Event) tea.Cmd {
 		out := ""
 		for _, s := range all.Settings {
 			switch {
-			case s.Name == "requests" && !s.On && msg.Request:
+			case s.Name == "requests" && !s.On && request:
 				return nil
 			case s.Name == "bell" && s.On:
 				out += "\a"
 			case s.Name == "notify" && s.Value == "new":
-				out += ansi.Notify("Starling: a new message")
+				out += ansi.Notify("Starling: a new " + what)
 			case s.Name == "notify" && s.Value == "name":
-				out += ansi.Notify("Starling: a message from " + refs.Say(msg.FromName))
+				out += ansi.Notify("Starling: a " + what + " from " + refs.Say(from))
 			}
 		}
 		if out == "" {

@@ -54,6 +54,7 @@ func IsQuit(args []string) bool {
 var commandHelp = [][2]string{
 	{"/help", "this page; /help COMMAND explains a command"},
 	{"/to PEER", "open a conversation"},
+	{"/call", "calls: /call start ., /call answer, /call decline, /call hangup"},
 	{"/quit", "exit"},
 	{"/COMMAND", "run a sessionctl command; . is this conversation, as in /log . -n 5"},
 	{"//TEXT", "send a text that begins with /"},
@@ -76,7 +77,8 @@ func (m *Model) runCommand(args []string, undo func()) tea.Cmd {
 			return outcome{open: peer.String()}, nil
 		}, func(error) { undo() })
 	}
-	return m.start(strings.Join(args[:min(len(args), 2)], " "), func(ctx context.Context) (outcome, error) {
+	ctx := m.commandContext(args)
+	return m.start(strings.Join(args[:min(len(args), 2)], " "), func(context.Context) (outcome, error) {
 		output, exit := m.execute(ctx, args)
 		if exit == cli.ExitOK {
 			return outcome{text: output}, nil

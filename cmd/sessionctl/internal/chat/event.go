@@ -36,6 +36,8 @@ func (m *Model) event(e client.Event) tea.Cmd {
 		return nil
 	case client.EventFile, client.EventHistory:
 		return nil
+	case client.EventCall:
+		return m.applyCall(e)
 	case client.EventMessage:
 		delete(m.typists, e.Message.From)
 	case client.EventConversation: // another device may have changed the draft

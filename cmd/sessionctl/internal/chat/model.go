@@ -66,11 +66,12 @@ type Model struct {
 	menu          *menu             // in place of the thread; nil: none
 	ahead         []tea.KeyPressMsg // typed while a menu's Enter is pending
 
-	tasks     int      // that are running
-	working   string   // title of the newest of them
-	note      string   // shown above the status line
-	noteFades bool     // the next key removes the note
-	warnings  []string // of operations that have not ended yet
+	hangup    context.CancelFunc // ends the calls that were started here; nil: none was
+	tasks     int                // that are running
+	working   string             // title of the newest of them
+	note      string             // shown above the status line
+	noteFades bool               // the next key removes the note
+	warnings  []string           // of operations that have not ended yet
 	online    bool
 	offline   string // why, once that is known
 	away      bool   // the terminal does not have the focus
@@ -240,6 +241,9 @@ func (m *Model) quit() tea.Cmd {
 		return tea.Quit
 	}
 	m.quitting = true
+	if m.hangup != nil {
+		m.hangup()
+	}
 	save := m.saveDraft()
 	return tea.Batch(save, m.quitIfIdle())
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -70,6 +71,7 @@ type Caller struct {
 	Process  process.Process
 	In       io.Reader
 	Out, Err func([]byte) error
+	Binary   io.Writer // stdout; nil if it is a terminal
 	// OnLive is called once a live command has been sent, with the function that forwards input.
 	OnLive func(send func(sessionapi.CommandInput) error)
 }
@@ -90,7 +92,7 @@ func (c Caller) Run(ctx context.Context, conn net.Conn, line sessionapi.CommandL
 	}
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	cb := &callbacks{Caller: c, files: map[int]io.ReadCloser{0: io.NopCloser(c.In)}}
+	cb := &callbacks{Caller: c, files: map[int]io.Closer{0: io.NopCloser(c.In)}}
 	defer cb.closeFiles()
 	result, err := l.await(ctx, func(req sessionapi.Reply) {
 		answer := func() {
@@ -122,7 +124,7 @@ type callbacks struct {
 	Caller
 
 	mu         sync.Mutex
-	files      map[int]io.ReadCloser
+	files      map[int]io.Closer
 	lastHandle int
 }
 
@@ -134,6 +136,8 @@ func (c *callbacks) handle(ctx context.Context, req sessionapi.Reply) (result an
 			err = c.Out(piece.Out)
 		} else if piece.Err != nil {
 			err = c.Err(piece.Err)
+		} else if piece.Binary != nil && c.Binary != nil {
+			_, err = c.Binary.Write(piece.Binary)
 		}
 		return out, err
 	}
@@ -151,8 +155,12 @@ func (c *callbacks) handle(ctx context.Context, req sessionapi.Reply) (result an
 	case recordMethod:
 		f, err := c.Process.Record(ctx, p.Program, p.Prompt)
 		return c.add(f), err
-	case readMethod, closeMethod:
-		return c.useFile(p, req.Method == closeMethod)
+	case createMethod:
+		return c.keep(c.Process.Create(p.Path))
+	case pipeMethod:
+		return c.keep(c.Process.Pipe(p.Program, p.Play))
+	case readMethod, writeMethod, closeMethod:
+		return c.useFile(p, req.Method)
 	case launchMethod:
 		return out, c.Process.Launch(ctx, p.Program, p.Path)
 	case passwordMethod:
@@ -169,29 +177,45 @@ func (c *callbacks) add(f *process.File) (out sessionapi.CallbackResult) {
 	if f == nil {
 		return out
 	}
+	out, _ = c.keep(f, nil)
+	out.Size, out.IsDir = f.Size, f.IsDir
+	return out
+}
+
+// keep gives f a handle, unless opening it has failed with err.
+func (c *callbacks) keep(f io.Closer, err error) (sessionapi.CallbackResult, error) {
+	if err != nil {
+		return sessionapi.CallbackResult{}, fault.Wrap(fault.Invalid, "", err)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastHandle++
 	c.files[c.lastHandle] = f
-	return sessionapi.CallbackResult{File: c.lastHandle, Size: f.Size, IsDir: f.IsDir}
+	return sessionapi.CallbackResult{File: c.lastHandle}, nil
 }
 
-// useFile reads from a file, or closes it.
-func (c *callbacks) useFile(p sessionapi.Callback, closing bool) (out sessionapi.CallbackResult, err error) {
+// useFile reads, writes or closes a file.
+func (c *callbacks) useFile(p sessionapi.Callback, method string) (out sessionapi.CallbackResult, err error) {
+	closing := method == closeMethod
 	c.mu.Lock()
 	f, ok := c.files[p.File]
 	if closing {
 		delete(c.files, p.File)
 	}
 	c.mu.Unlock()
+	r, readable := f.(io.Reader)
+	w, writable := f.(io.Writer)
 	switch {
-	case !ok:
-		return out, fs.ErrClosed
-	case closing:
+	case ok && closing:
 		return out, f.Close()
+	case writable && method == writeMethod:
+		_, err = w.Write(p.Data)
+		return out, err
+	case !readable || method != readMethod:
+		return out, fs.ErrClosed
 	}
 	b := make([]byte, min(max(p.Max, 1), chunkSize))
-	n, err := f.Read(b)
+	n, err := r.Read(b)
 	if out.Data, out.EOF = b[:n], err == io.EOF; out.EOF {
 		err = nil
 	}

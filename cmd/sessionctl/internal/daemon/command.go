@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/picture"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
@@ -28,6 +29,9 @@ const (
 	picturesMethod = "command.pictures"
 	recordMethod   = "command.record"
 	launchMethod   = "command.launch"
+	createMethod   = "command.create"
+	pipeMethod     = "command.pipe"
+	writeMethod    = "command.write"
 )
 
 // chunkSize is how many bytes one callback carries. Encoded, they must fit into maxRequest.
@@ -94,6 +98,7 @@ type stream struct {
 	io.Reader
 	command  *command
 	stderr   bool
+	binary   bool
 	terminal *sessionapi.Terminal
 }
 
@@ -103,6 +108,8 @@ func (s *stream) Write(b []byte) (int, error) {
 	c, piece := s.command, sessionapi.CommandOutput{Out: b}
 	if s.stderr {
 		piece = sessionapi.CommandOutput{Err: b}
+	} else if s.binary {
+		piece = sessionapi.CommandOutput{Binary: b}
 	}
 	var err error
 	if c.line.Process == nil || c.line.Live {
@@ -115,6 +122,9 @@ func (s *stream) Write(b []byte) (int, error) {
 	}
 	return len(b), nil
 }
+
+// Binary returns the writer for cli.Output.Piped.
+func (s *stream) Binary() io.Writer { return &stream{command: s.command, binary: true} }
 
 // RemoteTerminal describes the caller's terminal, if the stream is one.
 func (s *stream) RemoteTerminal() (columns, lines int, colour, ok bool) {
@@ -156,6 +166,18 @@ func (f *remoteFile) Read(b []byte) (int, error) {
 	return n, nil
 }
 
+func (f *remoteFile) Write(b []byte) (int, error) {
+	for piece := range slices.Chunk(b, chunkSize) {
+		// A cancelled command still completes its files.
+		_, err := f.command.ask(f.command.conn.caller, writeMethod,
+			sessionapi.Callback{File: f.handle, Data: piece})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return len(b), nil
+}
+
 func (f *remoteFile) Close() error {
 	_, err := f.command.ask(f.command.ctx, closeMethod, sessionapi.Callback{File: f.handle})
 	return err
@@ -180,6 +202,18 @@ func (c *command) Record(ctx context.Context, recorder string, prompt bool) (*pr
 		return nil, err
 	}
 	return &process.File{ReadCloser: c.file(got.File)}, nil
+}
+
+// Create implements process.Process.
+func (c *command) Create(name string) (io.WriteCloser, error) {
+	got, err := c.ask(c.ctx, createMethod, sessionapi.Callback{Path: name})
+	return c.file(got.File), err
+}
+
+// Pipe implements process.Process.
+func (c *command) Pipe(program string, play bool) (io.ReadWriteCloser, error) {
+	got, err := c.ask(c.ctx, pipeMethod, sessionapi.Callback{Program: program, Play: play})
+	return c.file(got.File), err
 }
 
 // Launch implements process.Process.

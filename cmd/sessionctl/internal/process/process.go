@@ -34,6 +34,11 @@ type Process interface {
 	// Launch opens a file with a shell command, or with the desktop's default program if the command is
 	// empty, and waits for it to exit.
 	Launch(ctx context.Context, program, path string) error
+	// Create opens a file for writing. It refuses a regular file that has content.
+	Create(name string) (io.WriteCloser, error)
+	// Pipe starts a shell command and returns its stdout. With play it returns its stdin instead, and passes
+	// the argument "-". Close ends the command.
+	Pipe(program string, play bool) (io.ReadWriteCloser, error)
 }
 
 // File is an open file.

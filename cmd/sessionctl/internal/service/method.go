@@ -125,7 +125,7 @@ func method[R, T any](name string, call func(*Service, context.Context, R) (T, e
 // Methods returns all methods, sorted by name.
 var Methods = sync.OnceValue(func() []*Method {
 	all := slices.Concat(accountMethods(), contactMethods(), conversationMethods(), messageMethods(),
-		groupMethods(), usernameMethods(), inviteMethods(), programMethods())
+		groupMethods(), callMethods(), usernameMethods(), inviteMethods(), programMethods())
 	slices.SortFunc(all, func(a, b *Method) int { return strings.Compare(a.Name, b.Name) })
 	return all
 })

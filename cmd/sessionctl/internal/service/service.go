@@ -75,6 +75,7 @@ type Config struct {
 	Daemon  Daemon          // nil unless a daemon holds the profile
 
 	Stdin   io.Reader      // the file named "-"; nil if there is none
+	Stdout  io.Writer      // the output named "-"; nil if there is none
 	Zone    *time.Location // for times that the user types or reads; nil: time.Local
 	TempDir string         // for opened attachments; "": os.TempDir
 	Prompt  bool           // the user can end a recording with Enter
@@ -107,6 +108,7 @@ func New(cfg Config) *Service {
 func (s *Service) fork(ui UI) *Service {
 	cfg := s.cfg
 	cfg.Session, cfg.UI, cfg.Stdin, cfg.Prompt, cfg.ShowPicture = s.sess.Fork(ui), ui, nil, false, nil
+	cfg.Stdout = nil
 	return New(cfg)
 }
 

@@ -25,14 +25,15 @@ type preference struct {
 var preferences = []preference{
 	{"pictures", "auto", "how to draw pictures in the terminal: auto, " + strings.Join(picture.Ways(), ", "),
 		append([]string{"auto"}, picture.Ways()...)},
-	{"player", "", `command that "attachment open" plays voice messages with, such as "mpv --no-video"`, nil},
+	{"player", "", `command that plays voice messages and calls, such as "mpv --no-video"`, nil},
 	{"bell", "off", `ring the terminal bell for a message that "chat" is not showing: on, off`,
 		[]string{"on", "off"}},
 	{"notify", "off", `desktop notification for a message that "chat" is not showing: off, new, name`,
 		[]string{"off", "new", "name"}},
 	{"links", "off", "add link previews to your messages; the site learns your IP address and when you " +
 		"write: on, off", []string{"on", "off"}},
-	{"recorder", "", `command for "send --record"; it writes Ogg Opus to stdout until interrupted`, nil},
+	{"recorder", "", `command for "send --record" and calls; it writes Ogg Opus to stdout until interrupted`,
+		nil},
 }
 
 func findPreference(name string) (preference, bool) {

@@ -188,6 +188,10 @@ func (s *Service) hides(e client.Event) bool {
 		return true
 	case len(s.token.Conversations) == 0 || e.Kind == client.EventGap:
 		return false
+	case e.Kind == client.EventCall && e.Group != nil:
+		conversation = e.Group.String()
+	case e.Kind == client.EventCall:
+		conversation = e.Contact.String()
 	case e.Message != nil:
 		conversation = e.Message.Conversation
 	case e.Receipt != nil:

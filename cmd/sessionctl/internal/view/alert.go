@@ -19,6 +19,7 @@ type Alerts struct {
 	Self    string         // the command prefix for hints: "sessionctl -p alice"
 	Zone    *time.Location // nil: time.Local
 	Joining bool           // the command reports a failed join itself
+	InCall  bool           // the command answers calls itself
 
 	told sync.Map // of groupAlert
 }
@@ -78,6 +79,11 @@ func (a *Alerts) invited(ctx context.Context, c *client.Client, m *client.Messag
 func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) string {
 	me := a.Self
 	switch {
+	case e.Kind == client.EventCall:
+		return a.callAlert(ctx, c, e)
+	case e.Kind == client.EventNotice && e.Message != nil && e.Message.Notice != nil &&
+		e.Message.Notice.Call != nil:
+		return missedCall(ctx, c, e.Message)
 	case e.Kind == client.EventNotice && e.Message != nil:
 		return a.invited(ctx, c, e.Message) // other notices appear in the conversation
 	case e.Kind == client.EventNotice && a.Joining && e.Group != nil && !isMember(ctx, c, *e.Group):

@@ -62,6 +62,8 @@ func (*uploads) ReadPassword() ([]byte, error)                               { r
 func (*uploads) Pictures() picture.Screen                                    { return picture.Screen{} }
 func (*uploads) Record(context.Context, string, bool) (*process.File, error) { return nil, errNoAccess }
 func (*uploads) Launch(context.Context, string, string) error                { return errNoAccess }
+func (*uploads) Create(string) (io.WriteCloser, error)                       { return nil, errNoAccess }
+func (*uploads) Pipe(string, bool) (io.ReadWriteCloser, error)               { return nil, errNoAccess }
 
 // repackVoice moves the Opus packets of a browser's WebM recording into an Ogg file, without encoding them
 // again.
