@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -27,10 +28,25 @@ func FollowLink(ctx context.Context, link directory.Link, dial DialFunc) (*direc
 			}
 			return file, link.Accept(file)
 		})
-	if err != nil {
-		return nil, fault.Wrap(fault.Unavailable, "follow cluster link", err)
+	if err == nil {
+		return file, nil
 	}
-	return file, nil
+	const op = "follow cluster link"
+	var addrs []string
+	for _, b := range link.Bootstrap {
+		addrs = append(addrs, b.ClientAddrs...)
+	}
+	// A closed port is the usual first failure, and gRPC buries its cause under its own words.
+	why := err.Error()
+	switch {
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		why = "timed out"
+	case strings.Contains(why, "Error while dialing: "):
+		why = strings.Trim(why[strings.LastIndex(why, ": ")+1:], ` "`)
+	default:
+		return nil, fault.Wrap(fault.Unavailable, op, err)
+	}
+	return nil, fault.New(fault.Unavailable, op, "no connection to %q: %s", strings.Join(addrs, ", "), why)
 }
 
 // AskNodes calls all nodes concurrently and returns the first successful result.
