@@ -112,7 +112,9 @@ func WriteSent(w io.Writer, st render.Style, r client.Receipt, to string) {
 	}
 	line := fmt.Sprintf("%s %s  #%s  to %s", st.Green(ticks[r.State]), r.State, r.ID.Short(),
 		render.Printable(to))
-	if r.Replicas > 0 {
+	if r.Replicas == 1 {
+		line += "  on 1 replica"
+	} else if r.Replicas > 0 {
 		line += fmt.Sprintf("  on %d replicas", r.Replicas)
 	}
 	if r.Path != ([3]ident.NodeID{}) {
