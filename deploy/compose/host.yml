@@ -1,0 +1,38 @@
+# One node on a machine that others reach; see docs/hosting.md. It uses the machine's network, so that the node
+# sees its clients' addresses and the machine's firewall applies to its ports.
+
+x-swarmd: &swarmd
+  image: starling/swarmd:local
+  network_mode: host
+  environment:
+    SWARMD_CONFIG: /node/swarmd.yaml
+  volumes: ["node:/node"]
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
+services:
+  node:
+    <<: *swarmd
+    healthcheck:
+      test: ["CMD", "/usr/bin/swarmd", "health", "--ready"]
+      start_period: 30s
+    restart: unless-stopped
+    stop_grace_period: 20s
+    ulimits: {nofile: 65536}
+
+  # Runs the operator's commands. It is root because only root can read the admin key.
+  swarmd:
+    <<: *swarmd
+    build:
+      context: ../..
+      dockerfile: deploy/compose/Dockerfile
+      args:
+        GO_IMAGE: ${GO_IMAGE:-golang}
+        GOPROXY: ${GOPROXY:-}
+    profiles: [operator]
+    user: "0:0"
+    cap_add: [CHOWN, DAC_OVERRIDE]
+
+volumes:
+  node: {}

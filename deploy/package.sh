@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# Builds the release: deb and rpm packages for Linux, an archive for each platform, and SHA256SUMS.
+#
+#   deploy/package.sh [OS/ARCH]...    without arguments: all platforms
+#
+#   VERSION   such as 1.2.0 (default: the commit's tag, or 0.0.0 with its date and hash)
+#   OUT       directory for the files (default bin/release)
+#
+# The same commit, VERSION and Go release give the same bytes. Needs git, GNU tar, gzip, and zip for Windows.
+set -euo pipefail
+
+die() {
+  echo "package.sh: $1" >&2
+  exit 2
+}
+
+all=(linux/amd64 linux/arm64 linux/arm darwin/amd64 darwin/arm64 windows/amd64)
+[ $# -gt 0 ] || set -- "${all[@]}"
+for target; do
+  [[ " ${all[*]} " == *" $target "* ]] || die "unknown platform \"$target\": want any of ${all[*]}"
+  [[ $target != windows/* ]] || command -v zip >/dev/null || die "zip is missing: install it"
+done
+
+root=$(cd "$(dirname "$0")/.." && pwd)
+out=$(realpath -m "${OUT:-$root/bin/release}")
+cd "$root"
+
+umask 022
+export TZ=UTC LC_ALL=C CGO_ENABLED=0 GOAMD64=v1 GOARM=7 GOARM64=v8.0
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+VERSION=${VERSION:-$(git describe --tags --exact-match 2>/dev/null ||
+  git log -1 --abbrev=12 --date=format-local:%Y%m%d%H%M%S --format=0.0.0-%cd.g%h)}
+VERSION=${VERSION#v}
+[[ $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?$ ]] ||
+  die "version \"$VERSION\": want one like 1.2.0 or 1.2.0-rc.1"
+export SOURCE_DATE_EPOCH VERSION
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir -p "$out" "$work/release"
+
+# build OS/ARCH DIR
+build() {
+  GOOS=${1%/*} GOARCH=${1#*/} go build -trimpath -o "$2/" \
+    -ldflags "-s -w -X $(go list -m)/internal/cli.release=$VERSION" ./cmd/swarmd ./cmd/sessionctl
+}
+
+# The files that all platforms share. The programs write their own man pages and completions.
+build "$(go env GOHOSTOS)/$(go env GOHOSTARCH)" "$work/tools"
+GOBIN=$work/tools go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+mkdir -p "$work/shared/completions"
+cp -r LICENSE README.md SECURITY.md CHANGELOG.md docs "$work/shared"
+for program in swarmd sessionctl; do
+  "$work/tools/$program" man "$work/shared/man" 2>/dev/null
+  for shell in bash zsh fish; do
+    "$work/tools/$program" completion $shell >"$work/shared/completions/$program.$shell"
+  done
+done
+gzip -9n "$work"/shared/man/*
+
+for target; do
+  echo "$target" >&2
+  name=starling_${VERSION}_${target/\//_}
+  cp -r "$work/shared" "$work/$name"
+  build "$target" "$work/$name"
+  if [[ $target == linux/* ]]; then
+    cp deploy/systemd/swarmd.service deploy/prometheus/alerts.yml "$work/$name"
+  fi
+  chmod -R u=rwX,go=rX "$work/$name"
+  find "$work/$name" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
+  if [[ $target == windows/* ]]; then
+    (cd "$work" && find "$name" | sort | zip -qX -@ "release/$name.zip")
+  else
+    tar -C "$work" --format=ustar --sort=name --owner=0 --group=0 --numeric-owner -c "$name" |
+      gzip -n >"$work/release/$name.tar.gz"
+  fi
+  [[ $target == linux/* ]] || continue
+  arch=${target#*/}
+  [ "$arch" != arm ] || arch=arm7
+  cp deploy/packages/* "$work/$name"
+  for program in swarmd sessionctl; do
+    for format in deb rpm; do
+      (cd "$work/$name" && ARCH=$arch ../tools/nfpm package -f $program.yml -p $format -t ../release >/dev/null)
+    done
+  done
+done
+
+(cd "$work/release" && sha256sum -- *) >"$work/SHA256SUMS"
+mv "$work"/release/* "$work/SHA256SUMS" "$out"
+cat "$out/SHA256SUMS"

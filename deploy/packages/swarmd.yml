@@ -1,0 +1,29 @@
+# nfpm configuration. deploy/package.sh runs it among the files of an archive.
+name: swarmd
+arch: ${ARCH}
+version: ${VERSION}
+section: net
+maintainer: The Starling maintainers
+license: AGPL-3.0-only
+description: Server of the Starling private messenger
+rpm:
+  buildhost: starling # the default, the machine's name, is not reproducible
+contents:
+  - {src: swarmd, dst: /usr/bin/swarmd}
+  - {src: man/swarmd*, dst: /usr/share/man/man8/}
+  - {src: completions/swarmd.bash, dst: /usr/share/bash-completion/completions/swarmd}
+  - {src: completions/swarmd.fish, dst: /usr/share/fish/vendor_completions.d/swarmd.fish}
+  - {src: completions/swarmd.zsh, dst: /usr/share/zsh/vendor-completions/_swarmd, packager: deb}
+  - {src: completions/swarmd.zsh, dst: /usr/share/zsh/site-functions/_swarmd, packager: rpm}
+  - {src: LICENSE, dst: /usr/share/doc/swarmd/copyright}
+  - {src: docs/*.md, dst: /usr/share/doc/swarmd/}
+  - {src: alerts.yml, dst: /usr/share/swarmd/alerts.yml}
+  - {src: swarmd.service, dst: /usr/lib/systemd/system/swarmd.service}
+scripts:
+  postinstall: postinstall.sh
+  preremove: preremove.sh
+overrides:
+  deb:
+    depends: [passwd]
+  rpm:
+    depends: [/usr/sbin/useradd]

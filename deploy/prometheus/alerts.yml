@@ -1,0 +1,68 @@
+# Prometheus alert rules for Starling. They expect a job named swarmd that scrapes /metrics of each node.
+groups:
+  - name: starling
+    rules:
+      - alert: StarlingNodeDown
+        expr: up{job="swarmd"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          remedy: Run "systemctl status swarmd" on it.
+      - alert: StarlingNodeNotReady
+        expr: swarmd_ready == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} runs but does not serve"
+          remedy: Run "swarmd status" on it.
+      - alert: StarlingSwarmWithoutLeader
+        expr: max by (job, swarm) (swarmd_swarm_has_leader) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Swarm {{ $labels.swarm }} rejects writes"
+          remedy: Start the nodes that are down. "swarmd swarm show {{ $labels.swarm }}" names them.
+      - alert: StarlingNodeUnreachable
+        expr: max by (job) (swarmd_nodes{reachable="no", state!="removed"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Nodes that others cannot reach: {{ $value }}"
+          remedy: Start the node, or run "swarmd node replace". "swarmd status" names it.
+      - alert: StarlingPortBlocked
+        expr: max by (job) (swarmd_blocked_ports) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Ports that are blocked between nodes: {{ $value }}"
+          remedy: Open the ports that "swarmd check" names.
+      # Signers renew the directory every hour, and it is valid for a day.
+      - alert: StarlingDirectoryNotRenewed
+        expr: max by (job) (swarmd_directory_valid_seconds) < 18 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The directory expires in {{ $value | humanizeDuration }}"
+          remedy: Start the signers that "swarmd signer list" shows as down.
+      - alert: StarlingReplicaLags
+        expr: swarmd_swarm_lag_entries > 10000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is {{ $value }} entries behind in swarm {{ $labels.swarm }}"
+          remedy: Check its disk with "iostat -x 5", and its network.
+      - alert: StarlingDiskFilling
+        expr: swarmd_disk_free_bytes < 1e9 or predict_linear(swarmd_disk_free_bytes[6h], 24 * 3600) < 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has under 1 GB free, or fills within a day"
+          remedy: Free space, or lower file-bytes and file-days with "swarmd limit set".
+      - alert: StarlingProblems
+        expr: max by (job) (swarmd_problems) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Problems in the cluster's status: {{ $value }}"
+          remedy: Run "swarmd status", which gives a command for each.
