@@ -30,8 +30,8 @@ type operator struct {
 	stop map[int]func() // of the founders, by their numbers
 }
 
-// newOperator makes a cluster of three nodes, and returns when it is ready. Commands ask node 1.
-func newOperator(t *testing.T) *operator {
+// idleOperator returns an operator who has no cluster yet.
+func idleOperator(t *testing.T) *operator {
 	t.Helper()
 	dir := t.TempDir()
 	if len(dir) > 60 { // its admin sockets need a short path
@@ -44,6 +44,13 @@ func newOperator(t *testing.T) *operator {
 	ctx, stop := context.WithCancel(t.Context())
 	o := &operator{t: t, home: filepath.Join(dir, "home"), ctx: ctx, stop: make(map[int]func())}
 	t.Cleanup(func() { stop(); o.all.Wait() })
+	return o
+}
+
+// newOperator makes a cluster of three nodes, and returns when it is ready. Commands ask node 1.
+func newOperator(t *testing.T) *operator {
+	t.Helper()
+	o := idleOperator(t)
 	o.wants("created cluster", "init", "--cluster", "home", "--nodes", "3", "--out", o.home, "--base-port",
 		fmt.Sprint(testenv.Ports(t, 12)))
 	for i := 1; i <= 3; i++ {

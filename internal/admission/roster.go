@@ -81,8 +81,7 @@ func (r *Roster) Admitted() (n int) {
 
 func (r *Roster) find(k Key) (int, bool) {
 	return slices.BinarySearchFunc(r.Users, k, func(u User, k Key) int {
-		return bytes.Compare(u.Key[:],
-			k[:])
+		return bytes.Compare(u.Key[:], k[:])
 	})
 }
 
@@ -94,10 +93,8 @@ func (r *Roster) invitation(k Key) int {
 // the text has the operator's reason).
 func (r *Roster) Check(k Key, now unixms.Time) error {
 	if _, listed := r.find(k); !listed {
-		if i := slices.IndexFunc(r.guests, func(g guest) bool {
-			return g.key == k &&
-				now < g.until
-		}); i >= 0 {
+		sponsored := func(g guest) bool { return g.key == k && now < g.until }
+		if i := slices.IndexFunc(r.guests, sponsored); i >= 0 {
 			k = r.guests[i].of
 		}
 	}

@@ -30,7 +30,8 @@ var realTimeInGate = map[string][]string{
 		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensEnforceTheirScopes",
 		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection", "TestGuide",
 		"TestDocumentedCommandsParse"},
-	"cmd/swarmd": {"TestScripts", "TestCheckDiskSaysWhatIsDamagedOfAStoppedNode"},
+	"cmd/swarmd": {"TestScripts", "TestCheckDiskSaysWhatIsDamagedOfAStoppedNode",
+		"TestFounderInvitesBacksUpAndRestores"},
 
 	// These run the go command.
 	"internal/account": {"TestKnownAnswersOfTheHPKESuite"},
@@ -39,5 +40,5 @@ var realTimeInGate = map[string][]string{
 // skippedWithoutFlag lists the tests that, like long ones, run only on request.
 var skippedWithoutFlag = map[string][]string{
 	"client":   {"TestLargeProfile"},
-	"test/e2e": {"TestChaos", "TestImagesAreBuilt", "TestDevicesStayInStepInContainers"},
+	"test/e2e": {"TestChaos", "TestImagesAreBuilt", "TestDevicesStayInStepInContainers", "TestHostingGuide"},
 }

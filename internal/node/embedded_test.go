@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -139,6 +141,20 @@ func TestOpsListenerTellsTheStateOfTheNode(t *testing.T) {
 		}
 		if strings.Contains(body, "<script") {
 			t.Errorf("%s holds a script", tt.path)
+		}
+	}
+	rules, err := os.ReadFile("../../deploy/prometheus/alerts.yml")
+	selectors := regexp.MustCompile(`\b(swarmd_\w+)(?:\{(.*?)\})?`).FindAllStringSubmatch(string(rules), -1)
+	if len(selectors) == 0 {
+		t.Errorf("the alert rules use no metric: %v", err)
+	}
+	_, metrics := get(t, self.OpsAddr, "/metrics")
+	for _, s := range selectors {
+		sample := regexp.MustCompile(`(?m)^` + s[1] + `[{ ].*`).FindString(metrics)
+		labels := regexp.MustCompile(`\w+!?=`).FindAllString(strings.ReplaceAll(s[2], "!", ""), -1)
+		missing := func(label string) bool { return !strings.Contains(sample, label) }
+		if sample == "" || slices.ContainsFunc(labels, missing) {
+			t.Errorf("the alert rules use %s, but /metrics has %q", s[0], sample)
 		}
 	}
 	if code, _ := get(t, self.OpsAddr, "/etc"); code != http.StatusNotFound {
