@@ -42,6 +42,7 @@ type EmbeddedConfig struct {
 	Latency    time.Duration // added to what a node sends to other nodes
 	Loss       float64       // share of node-to-node packets lost, 0 to 1
 	NoOps      bool          // leave out the ops listeners (tests)
+	NoCalls    int           // how many nodes, from the first, relay no calls
 	Hosts      []Host        // one per node: networks other than loopback; sets the number of nodes
 	Logger     *slog.Logger  // nil discards
 	InviteOnly bool          // for one node
@@ -145,6 +146,9 @@ func StartEmbedded(ctx context.Context, cfg EmbeddedConfig) (_ *Embedded, err er
 		m, err := newMember(filepath.Join(plan.NodeDir(i+1), "swarmd.yaml"), cfg, netfault.Over(under))
 		if err != nil {
 			return nil, err
+		}
+		if i < cfg.NoCalls {
+			m.cfg.Calls.Enabled = false
 		}
 		if i < len(cfg.Disks) {
 			m.disk = cfg.Disks[i]

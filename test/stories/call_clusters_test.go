@@ -1,0 +1,62 @@
+package stories
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+func TestCallOnOneNodeSaysWhatItCosts(t *testing.T) {
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		alice, bob := invited(t, w, "alice"), invited(t, w, "bob")
+		bob.knows(t, alice)
+		out, in := alice.talksTo(t, bob)
+		understood(t, 2*time.Second, out, in)
+		if notes := out.Info().Notes; len(notes) != 3 {
+			t.Errorf("got the notes %q, want those on the guard, the mailbox and the shared relay", notes)
+		}
+		out.Hangup()
+
+		// A ticket needs a circuit, and so an admission.
+		ends(t, in, call.HungUp, 2*time.Second)
+		revoke(t, w, "alice", "left the club")
+		time.Sleep(10 * time.Second)
+		if again, err := alice.StartCall(patient(t), alice.id(), call.Options{}); err == nil {
+			ends(t, again, call.NoRelay, 30*time.Second)
+		}
+	})
+}
+
+// withoutCalls runs a story on five nodes, of which some relay no calls.
+func withoutCalls(t *testing.T, off int, story func(t *testing.T, w *swarmtest.World, alice, bob *device)) {
+	testenv.Slow(t)
+	cfg := node.EmbeddedConfig{Nodes: 5, Swarms: 1, NoCalls: off}
+	swarmtest.Bubble(t, cfg, func(t *testing.T, w *swarmtest.World) {
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		bob.knows(t, alice)
+		story(t, w, alice, bob)
+	})
+}
+
+func TestNodesWithoutCallsAreSkipped(t *testing.T) {
+	withoutCalls(t, 4, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
+		if out, _ := alice.talksTo(t, bob); out.Info().Relay != w.Nodes()[4].ID {
+			t.Errorf("got the relay %s, want the only node with calls", out.Info().Relay.Short())
+		}
+	})
+}
+
+func TestClusterWithoutCallsSaysSo(t *testing.T) {
+	withoutCalls(t, 5, func(t *testing.T, _ *swarmtest.World, alice, bob *device) {
+		out := alice.calls(t, bob.id())
+		ends(t, out, call.NoRelay, 15*time.Second)
+		if cause := out.Info().Cause; cause == nil || !strings.Contains(cause.Error(), "no node") {
+			t.Errorf("got the cause %v, want that no node relays calls", cause)
+		}
+	})
+}
