@@ -37,6 +37,7 @@ type account struct {
 	prefetch chan client.Attachment
 
 	hasPassword bool
+	phone       phone
 
 	mu       sync.Mutex
 	offline  error // why; nil while connected or connecting
@@ -57,6 +58,7 @@ func newAccount(s *Server, c *client.Client) *account {
 }
 
 func (a *account) run() {
+	a.users.Go(a.watchCalls)
 	a.users.Go(func() {
 		for e := range a.events {
 			a.apply(e)

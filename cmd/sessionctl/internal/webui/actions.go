@@ -2,6 +2,7 @@ package webui
 
 import (
 	"errors"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -60,6 +61,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"phrase.show": withPassword((*call).showPhrase), "phrase.check": (*call).checkPhrase,
 		"phrase.forget": (*call).forgetPhrase,
 	}
+	maps.Copy(actions, callActions)
 }
 
 // orderedActions run one at a time, in the order of the page's requests.

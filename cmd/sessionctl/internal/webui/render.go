@@ -84,6 +84,7 @@ func (t *tab) render(dirty parts) (patches []patch) {
 	}
 	if dirty&frame != 0 {
 		put("start")
+		put("call", p.callFragments()...)
 		for _, container := range []string{"banners", "side", "head", "notice", "foot", "page", "details"} {
 			put(container, fragment{t.view.Conversation + t.view.Page, container, p})
 		}

@@ -2,6 +2,7 @@
 import {local} from './controls.js';
 import {byId, toast} from './dom.js';
 import {on, request, start, tab} from './socket.js';
+import './calls.js';
 import './composer.js';
 import './keys.js';
 import './scroll.js';

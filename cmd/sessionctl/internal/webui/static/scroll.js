@@ -59,7 +59,8 @@ let marking = false;
 
 async function markRead() {
   const {peer, unread, marked, canWrite, type} = tab.state;
-  const seen = following && document.hasFocus() && !document.hidden && !byId('dialog').firstChild;
+  const seen = following && document.hasFocus() && !document.hidden && !byId('dialog').firstChild &&
+    document.body.dataset.call !== 'full';
   if (marking || !seen || !(unread || marked) || !canWrite && type !== 'group') return;
   marking = true;
   await request('read', {peer});

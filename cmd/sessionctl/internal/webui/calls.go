@@ -1,0 +1,144 @@
+package webui
+
+import (
+	"context"
+	"strconv"
+	"sync"
+
+	"github.com/starling-swarm/starling/client"
+	calls "github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// callActions are added to actions.
+var callActions = map[string]func(*call) error{
+	"call.start":   (*call).startCall,
+	"call.answer":  (*call).answerCall,
+	"call.hangup":  (*call).hangup,
+	"call.sending": (*call).setSending,
+	"call.described": withSession(func(k *call, s *pageSession) {
+		s.reply(k.args.Get("sdp"),
+			k.args.Get("error"))
+	}),
+	"call.connected": withSession(func(_ *call, s *pageSession) { s.link.Connected() }),
+	"call.failed":    withSession(func(_ *call, s *pageSession) { _ = s.link.Close() }),
+}
+
+// phone is the part of an account that knows which tab has the microphone and camera.
+type phone struct {
+	mu       sync.Mutex
+	owner    *tab // nil unless a tab is in the current call
+	current  *client.Call
+	note     string // about privacy, during the first call
+	sessions map[int]*pageSession
+}
+
+// watchCalls redraws the tabs whenever the call changes.
+func (a *account) watchCalls() {
+	for {
+		changed := a.c.CallChanged()
+		a.srv.each(func(t *tab) { t.invalidate(frame) })
+		select {
+		case <-changed:
+		case <-a.ctx.Done():
+			return
+		}
+	}
+}
+
+func (k *call) callOptions() calls.Options {
+	return calls.Options{Video: k.args.Get("video") != "", Media: pageMedia{k.account, k.tab}}
+}
+
+func (k *call) startCall() error {
+	peer, err := ident.ParsePeer(k.args.Get("peer"))
+	if err != nil {
+		return err
+	}
+	started, err := k.c.StartCall(k.ctx, peer, k.callOptions())
+	if err == nil {
+		k.own(started)
+	}
+	return err
+}
+
+func (k *call) answerCall() error {
+	ringing := k.c.CurrentCall()
+	if ringing == nil || ringing.Info().ID.String() != k.args.Get("id") {
+		return fault.New(fault.NotFound, "", "the call has ended")
+	}
+	err := ringing.Answer(k.callOptions())
+	if err == nil {
+		k.own(ringing)
+	}
+	return err
+}
+
+// own gives a call to the tab. It ends when the tab closes or the profile is locked.
+func (k *call) own(c *client.Call) {
+	p, t, a := &k.phone, k.tab, k.account
+	note := service.CallPrivacyNote(k.ctx, k.c)
+	p.mu.Lock()
+	p.owner, p.current, p.note = t, c, note
+	p.mu.Unlock()
+	a.users.Go(func() {
+		defer context.AfterFunc(t.ctx, c.Hangup)()
+		defer context.AfterFunc(a.ctx, c.Hangup)()
+		<-c.Done()
+		p.mu.Lock()
+		if p.current == c {
+			p.owner, p.current = nil, nil
+		}
+		p.mu.Unlock()
+		info := c.Info()
+		text := info.Reason.Text()
+		if info.Cause != nil && info.Reason == calls.NoMedia {
+			text += ": " + info.Cause.Error()
+		}
+		if info.Reason != calls.Cancelled { // the user has just done that
+			t.post(func() { t.command("call-ended", sentence(text)) })
+		}
+		t.invalidate(frame)
+	})
+}
+
+func (k *call) hangup() error {
+	if c := k.c.CurrentCall(); c != nil && c.Info().ID.String() == k.args.Get("id") {
+		c.Hangup()
+	}
+	return nil
+}
+
+// ownCall returns the call for which t has the microphone, or nil.
+func (p *phone) ownCall(t *tab) *client.Call {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.owner != t {
+		return nil
+	}
+	return p.current
+}
+
+func (k *call) setSending() error {
+	if c := k.phone.ownCall(k.tab); c != nil {
+		on := func(name string) bool { return k.args.Get(name) != "" }
+		c.SetSending(calls.Sending{Muted: on("muted"), Camera: on("camera"), Screen: on("screen")})
+	}
+	return nil
+}
+
+// withSession returns an action on one of the tab's peer connections. It ignores one that has ended.
+func withSession(action func(*call, *pageSession)) func(*call) error {
+	return func(k *call) error {
+		id, _ := strconv.Atoi(k.args.Get("link")) // no link has the ID 0
+		k.phone.mu.Lock()
+		s := k.phone.sessions[id]
+		k.phone.mu.Unlock()
+		if s != nil && s.tab == k.tab {
+			action(k, s)
+		}
+		return nil
+	}
+}

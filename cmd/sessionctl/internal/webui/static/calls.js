@@ -1,0 +1,165 @@
+// The controls of a call, its ringing, and the choice of devices. The server renders the screens.
+import {capture, choose, chosen, mute, muted, peers, release, sources, stop, tracks} from './calls-media.js';
+import {level, tone} from './calls-sound.js';
+import {local} from './controls.js';
+import {all, element, toast} from './dom.js';
+import {on, request} from './socket.js';
+
+/**
+ * What the server says about the call after each rendering.
+ * @typedef {object} Call
+ * @property {string} id
+ * @property {string} state
+ * @property {boolean} here this tab has the microphone
+ * @property {boolean} rings on the other side
+ * @property {boolean} muted
+ * @property {boolean} alerts this tab was used last, so it rings
+ * @property {number} elapsed milliseconds since it connected, or -1
+ * @property {string} [title] of the notification; absent if notifications are off
+ */
+
+/** @type {Call | null} */
+let call = null;
+let connectedAt = 0;
+let starting = false;
+let ticker = 0;
+
+/** @type {Notification | null} */
+let notification = null;
+
+/** @param {'' | 'full' | 'bar'} size */
+function resize(size) {
+  document.body.dataset.call = size;
+  if (size !== 'full') dispatchEvent(new Event('focus')); // the conversation is visible again
+}
+
+/** @param {boolean | MediaStreamTrack | null} on */
+const flag = (on) => on ? '1' : '';
+
+function report() {
+  const silent = muted || !tracks.microphone;
+  request('call.sending', {muted: flag(silent), camera: flag(tracks.camera), screen: flag(tracks.screen)});
+}
+
+const cameraRefused = () => toast('Starling cannot use a camera. Connect one, and allow it in the address bar.');
+
+// A button with data-id answers that call; one with data-peer starts a call or joins a group's.
+local.call = ({dataset}) => {
+  if (starting || call && call.state !== 'ringing') return starting || toast('You are already in a call');
+  starting = true;
+  return begin(dataset).finally(() => { starting = false; });
+};
+
+/** @param {DOMStringMap} button */
+async function begin({id, peer, video, listen}) {
+  try {
+    if (listen) request('dialog');
+    else await capture('microphone');
+  } catch (error) {
+    return request('dialog', {name: 'call-microphone', id, peer, video});
+  }
+  if (video) await capture('camera').catch(cameraRefused);
+  const error = await request(id ? 'call.answer' : 'call.start', {id, peer, video});
+  if (!error && call && call.here) return report();
+  stop();
+  if (error) toast(error);
+}
+
+local['call-resize'] = () => resize(document.body.dataset.call === 'full' ? 'bar' : 'full');
+
+local['call-mute'] = () => {
+  if (tracks.microphone) return mute(!muted);
+  mute(false);
+  capture('microphone').catch(() => toast('Connect a microphone, and allow it in the address bar.'));
+};
+
+local['call-camera'] = () => tracks.camera ? release('camera') : capture('camera').catch(cameraRefused);
+
+local['call-screen'] = () => {
+  if (tracks.screen) return release('screen');
+  capture('screen').catch((error) => error.name === 'NotAllowedError' || toast('This browser cannot share the screen'));
+};
+
+/** Gives each video element its stream. */
+function attach() {
+  for (const video of /** @type {HTMLVideoElement[]} */ (all('#call video'))) {
+    const peer = peers.get(video.dataset.keep || '');
+    const own = video.dataset.keep === 'self' ? tracks.screen || tracks.camera : null;
+    const shown = /** @type {MediaStream | null} */ (video.srcObject);
+    if (peer && shown !== peer.video) video.srcObject = peer.video;
+    else if (!peer && (shown ? shown.getTracks()[0] : null) !== own) video.srcObject = own && new MediaStream([own]);
+    video.muted = true;
+    if (video.srcObject && video.paused) video.play().catch(() => {}); // its stream was replaced meanwhile
+  }
+}
+
+sources.addEventListener('peer', attach);
+sources.addEventListener('change', () => {
+  attach();
+  if (call && call.here) report();
+});
+sources.addEventListener('unreachable', () => toast('The browser finds no network, or its settings block WebRTC.'));
+
+function tick() {
+  const loudness = level(tracks.microphone).toFixed(2);
+  all('#call .mic').forEach((button) => button.style.setProperty('--level', loudness));
+  all('#call-level').forEach((meter) => meter.setAttribute('value', loudness));
+  const time = new Date(connectedAt ? Math.max(0, performance.now() - connectedAt) : 0).toISOString();
+  const text = time.slice(11, 19).replace(/^00:/, '').replace(/^0/, '');
+  all('#call-clock').forEach((clock) => clock.textContent === text || (clock.textContent = text));
+}
+
+/** @param {Call | null} now */
+function announce(now) {
+  const ringing = now && now.state === 'ringing' && now.alerts && !starting ? now : null;
+  tone(ringing ? 'ring' : now && now.here && now.rings ? 'ringback' : '');
+  if (!ringing) {
+    if (notification) notification.close();
+    notification = null;
+  } else if (!notification && ringing.title && 'Notification' in window && Notification.permission === 'granted') {
+    notification = new Notification(ringing.title,
+      {body: 'Incoming call', tag: 'call', icon: '/static/logo.svg', requireInteraction: true});
+    notification.onclick = () => focus();
+  }
+}
+
+/** @param {Call | null} now */
+function update(now) {
+  const before = call;
+  call = now;
+  announce(now);
+  const here = Boolean(now && now.here);
+  connectedAt = now && now.elapsed >= 0 ? performance.now() - now.elapsed : 0;
+  if (here !== Boolean(before && before.here)) {
+    clearInterval(ticker);
+    resize(here ? 'full' : '');
+    if (here) ticker = setInterval(tick, 100);
+    else stop();
+    if (here) all('#call .mic').forEach((button) => button.focus({preventScroll: true}));
+    tick();
+  } else if (here && now && before && now.muted !== before.muted && now.muted && !muted && tracks.microphone) {
+    mute(true); // by "sessionctl call mute"
+  }
+  attach();
+}
+
+on('call', update);
+on('call-ended', toast);
+on('state', ({screen}) => screen !== 'main' && call && update(null));
+
+async function listDevices() {
+  const devices = await navigator.mediaDevices.enumerateDevices();
+  for (const select of /** @type {HTMLSelectElement[]} */ (all('select[data-kind]'))) {
+    const kind = select.dataset.kind || '';
+    const own = devices.filter((device) => device.kind === kind && device.deviceId && device.deviceId !== 'default');
+    select.replaceChildren(element('option', {value: ''}, 'Default'),
+      ...own.map(({deviceId, label}, i) => element('option', {value: deviceId}, label || `Device ${i + 1}`)));
+    select.value = own.some(({deviceId}) => deviceId === chosen(kind)) ? chosen(kind) : '';
+    select.onchange = () => choose(kind, select.value).catch(() => toast('Starling cannot use that device'));
+  }
+}
+
+on('patched', (/** @type {HTMLElement[]} */ added) => {
+  if (added.some((part) => part.querySelector('select[data-kind]'))) listDevices();
+});
+navigator.mediaDevices.addEventListener('devicechange', listDevices);
