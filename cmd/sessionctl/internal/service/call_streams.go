@@ -93,7 +93,14 @@ func (s *Service) openInputs(st *streams) error {
 		if taken[in.IsVideo()] {
 			return cli.Usage("--in %s: want at most one file of audio and one of video", name)
 		}
-		taken[in.IsVideo()], st.in = true, append(st.in, stream{"--in " + name, in.Play})
+		taken[in.IsVideo()] = true
+		st.in = append(st.in, stream{"--in " + name, func(ctx context.Context, c *client.Call) error {
+			err := in.Play(ctx, c)
+			if in.IsVideo() { // or the others would keep showing its last frame
+				c.SetSending(call.Sending{Muted: c.Info().Sending.Muted})
+			}
+			return err
+		}})
 	}
 	st.camera = taken[true]
 	return nil
