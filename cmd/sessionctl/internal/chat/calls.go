@@ -10,10 +10,20 @@ import (
 	states "github.com/starling-swarm/starling/client/call"
 )
 
-// applyCall shows how to take a call for as long as it rings.
+// callNotes are shown while a call is in a state.
+var callNotes = map[states.State]string{
+	states.Calling:      "calling; to cancel: /call hangup",
+	states.Connecting:   "the call is connecting; to end it: /call hangup",
+	states.Active:       "in a call: /call mute, /call stats, /call hangup",
+	states.Reconnecting: "the call is reconnecting; to end it: /call hangup",
+}
+
+// applyCall shows what can be done with a call.
 func (m *Model) applyCall(e client.Event) tea.Cmd {
 	if e.Text != string(states.Ringing) {
-		if e.Text != client.CallRoom && strings.Contains(m.note, "call answer") {
+		if note := callNotes[states.State(e.Text)]; note != "" {
+			m.note = note
+		} else if strings.HasPrefix(e.Text, client.CallEnded) && strings.Contains(m.note, "/call ") {
 			m.note = ""
 		}
 		return m.showAlert(e)

@@ -16,7 +16,7 @@ func (a *Alerts) callAlert(ctx context.Context, c *client.Client, e client.Event
 	switch {
 	case a.InCall:
 	case e.Text == string(call.Ringing) && current != nil:
-		return fmt.Sprintf("%s is calling: %[2]s call answer, %[2]s call decline; in a browser: %[2]s ui",
+		return fmt.Sprintf("%s is calling: %[2]s call answer, %[2]s call decline",
 			refs.Say(refs.Called(ctx, c, *e.Contact)), a.Self)
 	case e.Text == client.CallRoom && current == nil:
 		rooms, _ := c.GroupCalls(ctx)

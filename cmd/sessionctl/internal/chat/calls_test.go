@@ -1,0 +1,27 @@
+package chat
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+func TestScreenSaysWhatCanBeDoneWithACall(t *testing.T) {
+	alert := func(e client.Event) string {
+		if e.Text == "ringing" {
+			return "Bob is calling: /call answer"
+		}
+		return ""
+	}
+	d := newTester(t, busy(), Options{Alert: alert}, 100, 30)
+	for _, step := range []struct{ state, want string }{{"ringing", "/call answer"},
+		{client.CallEnded + "missed", ""}, {"ringing", "/call answer"}, {"active", "in a call"},
+		{client.CallRoom, "in a call"}, {"reconnecting", "reconnecting"}, {client.CallEnded + "lost", ""}} {
+		d.tell(client.Event{Kind: client.EventCall, Contact: &bob, Text: step.state})
+		got := d.frame()
+		if !strings.Contains(got, step.want) || strings.Contains(got, "/call") != (step.want != "") {
+			t.Errorf("after %s: want %q in\n%s", step.state, step.want, got)
+		}
+	}
+}
