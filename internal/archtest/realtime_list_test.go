@@ -26,7 +26,8 @@ var realTimeInGate = map[string][]string{
 	"internal/rpc": {"startPeer", "TestMethodsThatAreNotListedAreRefused"},
 
 	// The commands reach nodes and daemons only through sockets.
-	"cmd/sessionctl": {"testCluster", "runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
+	"cmd/sessionctl": {"testCluster", "TestInvitationLeadsIntoAPrivateCluster",
+		"runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
 		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensEnforceTheirScopes",
 		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection", "TestGuide",
 		"TestDocumentedCommandsParse"},
