@@ -19,7 +19,6 @@ services:
       start_period: 30s
     restart: unless-stopped
     stop_grace_period: 20s
-    ulimits: {nofile: 65536}
 
   # Runs the operator's commands. It is root because only root can read the admin key.
   swarmd:
