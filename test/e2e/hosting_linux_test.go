@@ -126,6 +126,8 @@ func TestHostingGuide(t *testing.T) {
 	g.follow(t, "Restore")
 	d.must(t, "dpkg -i sessionctl_*.deb && cp -rT alice /run/home")
 	d.await(t, "sessionctl receive --cluster "+g.words["LINK"], 0, "while b is down")
+	bob.must(t, `sessionctl send "$1" "after the restore"`, g.words["ALICE"]) // the link is needed only once
+	d.await(t, "sessionctl receive", 0, "after the restore")
 	carol.await(t, revoked+" --cluster "+g.words["LINK"], 4, "left the club")
 	d.must(t, "dpkg --purge swarmd && test -s /etc/swarmd/node.key -a ! -e /run/swarmd.pid")
 
