@@ -110,6 +110,9 @@ func devicesStayInStep(t *testing.T, s Shape) {
 	p := introduce(t, s)
 	phone, laptop, bob, alice, phrase, at := p.phone, p.laptop, p.bob, p.alice, p.phrase, p.at
 	both := []*device{phone, laptop}
+	if test := bob.do("call", "echo-test"); test.text("transport") != "udp" {
+		t.Errorf("test call: got %v, want it to use UDP", test)
+	}
 
 	// A node that carries the conversation dies in the middle of a burst.
 	dead := slices.Index(ids, path(t, p.last)[1])

@@ -2,10 +2,13 @@ package stories
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
@@ -58,5 +61,39 @@ func TestClusterWithoutCallsSaysSo(t *testing.T) {
 		if cause := out.Info().Cause; cause == nil || !strings.Contains(cause.Error(), "no node") {
 			t.Errorf("got the cause %v, want that no node relays calls", cause)
 		}
+	})
+}
+
+func TestReplayedInvitationDoesNotRing(t *testing.T) {
+	testenv.Slow(t)
+	liar := &hostile.Liar{}
+	cfg := node.EmbeddedConfig{Swarms: 1, Storage: liar.Storage}
+	swarmtest.Bubble(t, cfg, func(t *testing.T, w *swarmtest.World) {
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		bob.knows(t, alice)
+		time.Sleep(10 * time.Second)
+		var invitation atomic.Pointer[envelope.Envelope]
+		liar.AllLie(hostile.Lie{Push: func(e envelope.Envelope) []envelope.Envelope {
+			if e.Namespace == envelope.Inbox {
+				invitation.CompareAndSwap(nil, &e)
+			}
+			return []envelope.Envelope{e}
+		}})
+		out, in := alice.calls(t, bob.id()), bob.rings(t)
+		in.Hangup()
+		ends(t, out, call.Declined, time.Second)
+		time.Sleep(5 * time.Second)
+
+		// The nodes deliver it as new mail, while it is still young enough to ring.
+		liar.AllLie(hostile.Lie{Push: func(e envelope.Envelope) []envelope.Envelope {
+			e.Body = invitation.Load().Body
+			return []envelope.Envelope{e}
+		}})
+		alice.stored(t, alice.writes(t, bob.id(), "to be replaced"))
+		time.Sleep(2 * time.Second)
+		if c := bob.CurrentCall(); c != nil || liar.Told() == 0 {
+			t.Errorf("got the call %v after %d replays, want none after at least one", c, liar.Told())
+		}
+		haveRows(t, alice.id(), []string{"Incoming voice call, declined"}, bob)
 	})
 }
