@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/internal/callwire"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -34,15 +33,21 @@ type attendance struct {
 
 	announced, reconciled time.Time
 	again                 bool // a connection was lost, and a join makes its other end try again
-	// tried holds when an account was last invited or heard. Only a later join is a reason to invite it
-	// again.
-	tried map[ident.AccountID]unixms.Time
+	// tried holds which device of an account was last invited or heard, and when.
+	tried map[ident.AccountID]presence
+}
+
+// isNew reports whether a join is a reason to invite. That of another device always is, even if it is older
+// than the goodbye of the device that it replaces.
+func (a *attendance) isNew(p presence) bool {
+	last := a.tried[p.Account]
+	return p.Endpoint != last.Endpoint || p.At > last.At
 }
 
 // join prepares the entry into a group's call. tickGroup announces it once there is a relay.
 func (c *Call) join(group ident.GroupID) error {
 	c.room = &attendance{group: group, state: call.Connecting, deadline: time.Now().Add(joinWithin),
-		tried: map[ident.AccountID]unixms.Time{}}
+		tried: map[ident.AccountID]presence{}}
 	return c.e.core.View(func(tx *store.Tx) error {
 		r := c.e.roomOf(tx, group, c.e.core.NowMS())
 		switch {
@@ -194,14 +199,14 @@ func (c *Call) reconcile() {
 	c.dropEnded()
 	for _, p := range r.Present {
 		if p.Account != me && verified[p.Account] && c.memberOf(p.Account) == nil &&
-			bytes.Compare(c.self[:], p.Endpoint[:]) < 0 && p.At > a.tried[p.Account] {
+			bytes.Compare(c.self[:], p.Endpoint[:]) < 0 && a.isNew(p) {
 			c.inviteMember(p)
 		}
 	}
 }
 
 func (c *Call) inviteMember(p presence) {
-	c.room.tried[p.Account] = p.At
+	c.room.tried[p.Account] = p
 	var id ident.MessageID
 	rand.Read(id[:])
 	m := c.newMember(callstate.Dial(time.Now(), c.self, callstate.ConnectWithin), p.Account, id)
@@ -215,9 +220,10 @@ func (c *Call) dropEnded() {
 			return false
 		}
 		if m.Reason == call.Removed {
-			delete(c.room.tried, m.account) // another device of the account may have taken its place
+			delete(c.room.tried, m.account)
 		} else if m.link != nil && !m.link.observe().heard.IsZero() {
-			c.room.tried[m.account] = c.e.core.NowMS().Add(-time.Since(m.link.observe().heard))
+			heard := c.e.core.NowMS().Add(-time.Since(m.link.observe().heard))
+			c.room.tried[m.account] = presence{Endpoint: m.Peer, At: heard}
 		}
 		c.room.again = c.room.again || !m.Outgoing && m.Reason != call.HungUp && m.Reason != call.Removed
 		m.close()
