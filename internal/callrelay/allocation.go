@@ -90,7 +90,9 @@ func (r *Relay) fromClient(id callwire.TicketID, b []byte, from path) bool {
 	return true
 }
 
-func (a *allocation) ready() { a.path.write(a.leg.Seal(callwire.Frame{Op: callwire.OpReady, Nonce: a.nonce})) }
+func (a *allocation) ready() {
+	a.path.write(a.leg.Seal(callwire.Frame{Op: callwire.OpReady, Nonce: a.nonce}))
+}
 
 // allocate handles a datagram for a ticket that has no allocation. It keeps no state until the client has
 // shown that it receives at its address.

@@ -87,7 +87,9 @@ type callTickets struct {
 	storage onionrouter.Storage // nil: the node stores no mailboxes
 }
 
-func errNoStorage() *fault.Error { return fault.New(fault.Unavailable, "", "this node stores no mailboxes") }
+func errNoStorage() *fault.Error {
+	return fault.New(fault.Unavailable, "", "this node stores no mailboxes")
+}
 
 func (c callTickets) Do(ctx context.Context, tag [32]byte, request []byte) []byte {
 	switch ticket := string(request) == callwire.TicketRequest; {
