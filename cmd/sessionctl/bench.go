@@ -37,7 +37,8 @@ func (a *app) benchCommand() *cobra.Command {
   sessionctl bench store --clients 1,16,64 --json
   sessionctl bench file --size 100000000
   sessionctl bench group --members 1000
-  sessionctl bench failover`,
+  sessionctl bench failover
+  sessionctl bench wan`,
 	}
 	var n, size int
 	deliver := &cobra.Command{
@@ -107,7 +108,8 @@ it is meaningful on a busy machine.`,
 	store.Flags().IntVar(&body, "size", 1024, "bodies of `BYTES`")
 	store.Flags().StringSliceVar(&ops, "ops", nil,
 		"include the CPU time of the nodes whose metrics are at `ADDR` (listen.ops); comma-separated")
-	c.AddCommand(deliver, store, a.benchFileCommand(), a.benchGroupCommand(), a.benchFailoverCommand())
+	c.AddCommand(deliver, store, a.benchFileCommand(), a.benchGroupCommand(), a.benchFailoverCommand(),
+		a.benchWANCommand())
 	return c
 }
 

@@ -7,7 +7,8 @@ import (
 
 func TestWhatStandsInForAClusterIsForTests(t *testing.T) {
 	for _, p := range load(t) {
-		if p.rel() != "internal/swarmtest" && slices.Contains(p.Imports, module+"/internal/memnet") {
+		simulates := p.rel() == "internal/swarmtest" || p.rel() == parts+"/wan"
+		if !simulates && slices.Contains(p.Imports, module+"/internal/memnet") {
 			t.Errorf("%s imports internal/memnet: programs reach nodes through real sockets", p.rel())
 		}
 		if slices.Contains(p.Imports, module+"/internal/hostile") {

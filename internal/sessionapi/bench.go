@@ -122,3 +122,26 @@ type BenchFile struct {
 	Direct    float64 `json:"direct_per_second,omitempty"` // the same chunks stored without relays
 	Copy      float64 `json:"copy_per_second,omitempty"`   // the file over TLS on loopback, to a synced file
 }
+
+// BenchWAN is what users wait for on a network with delay; kind bench.wan.
+type BenchWAN struct {
+	Delay float64       `json:"delay_ms"`     // of every link, one way
+	Mbit  float64       `json:"mbit"`         // rate of clients' lines; 0: unlimited
+	Loss  float64       `json:"loss_percent"` // on clients' lines
+	Rows  []BenchWANRow `json:"rows"`
+}
+
+// BenchWANRow is one figure of BenchWAN.
+type BenchWANRow struct {
+	Name     string  `json:"name"`
+	What     string  `json:"what"`
+	Unit     string  `json:"unit"` // "delays" are one-way link delays
+	N        int     `json:"n"`    // samples
+	Measured float64 `json:"measured"`
+	Least    float64 `json:"least"`
+	Most     float64 `json:"most"`
+	Floor    float64 `json:"floor,omitempty"`    // the best that the protocol allows
+	Wanted   float64 `json:"wanted,omitempty"`   // an upper limit
+	AtLeast  bool    `json:"at_least,omitempty"` // wanted is a lower limit
+	Met      bool    `json:"met"`
+}

@@ -114,3 +114,33 @@ func WritePlays(w io.Writer, st render.Style, doc sessionapi.ScenarioRun) {
 			st.Cyan(render.Milliseconds(doc.P50)), st.Cyan(render.Milliseconds(doc.P95)))
 	}
 }
+
+// WriteWAN prints the result of "bench wan".
+func WriteWAN(w io.Writer, d sessionapi.BenchWAN) {
+	fmt.Fprintf(w, "wan: %g ms on every link", d.Delay)
+	if d.Mbit > 0 {
+		fmt.Fprintf(w, ", clients at %g Mbit/s", d.Mbit)
+	}
+	if d.Loss > 0 {
+		fmt.Fprintf(w, ", %g %% loss on clients' lines", d.Loss)
+	}
+	fmt.Fprintln(w)
+	number := func(n float64) string {
+		if n == 0 {
+			return "-"
+		}
+		return fmt.Sprint(n)
+	}
+	t := render.NewTable("", "MEASURED", "FLOOR", "WANTED", "UNIT", "")
+	for _, r := range d.Rows {
+		wanted, verdict := number(r.Wanted), ""
+		if r.AtLeast {
+			wanted += " or more"
+		}
+		if !r.Met {
+			verdict = "missed"
+		}
+		t.Row(r.What, fmt.Sprint(r.Measured), number(r.Floor), wanted, r.Unit, verdict)
+	}
+	t.Write(w)
+}

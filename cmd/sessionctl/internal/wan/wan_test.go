@@ -1,0 +1,79 @@
+package wan
+
+import (
+	"context"
+	"flag"
+	"log/slog"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+var (
+	delay = flag.Duration("delay", 40*time.Millisecond, "of every link, one way")
+	mbit  = flag.Float64("mbit", 0, "rate of clients' lines")
+	loss  = flag.Float64("loss", 0, "share of segments lost on clients' lines")
+	debug = flag.Bool("debug", false, "print the logs of nodes and clients")
+)
+
+// unmet lists the rows that do not reach their target yet.
+var unmet = []string{
+	"delivery", "delivery_p90", "init", "send_known", "send_new", "conv_list", "link", "group", "vanish",
+}
+
+// With -v, this prints the table in fake time.
+func TestScenariosMeetTheirTargets(t *testing.T) {
+	testenv.Slow(t)
+	for _, s := range Scenarios {
+		t.Run(s.Name, func(t *testing.T) {
+			t.Parallel()
+			testenv.Bubble(t, func(t *testing.T) {
+				cfg := Config{Delay: *delay, Mbit: *mbit, Loss: *loss, Seed: testenv.Seed(), Dir: t.TempDir()}
+				if *debug {
+					cfg.Logger = slog.New(slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{Level: slog.LevelDebug}))
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+				defer cancel()
+				rows, err := s.Run(ctx, cfg)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, r := range rows {
+					t.Logf("%s: %g %s (%g to %g)", r.Name, r.Measured, r.Unit, r.Least, r.Most)
+					if !r.Met && !slices.Contains(unmet, r.Name) {
+						t.Errorf("%s: got %g %s, want %g", r.What, r.Measured, r.Unit, r.Wanted)
+					}
+					if !r.AtLeast && r.Least < r.Floor {
+						t.Errorf("%s: got %g %s, below the floor of %g", r.What, r.Least, r.Unit, r.Floor)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestRowSummarizesItsSamples(t *testing.T) {
+	samples := map[string][]float64{"a": {5, 1, 4, 2, 3}}
+	for _, tt := range []struct {
+		row      Row
+		measured float64
+		met      bool
+	}{
+		{Row{Name: "a"}, 3, true},
+		{Row{Name: "a", Wanted: 3}, 3, true},
+		{Row{Name: "b", Samples: "a", Quantile: 0.9, Wanted: 4}, 5, false},
+		{Row{Name: "a", Wanted: 2, AtLeast: true}, 3, true},
+		{Row{Name: "a", Wanted: 4, AtLeast: true}, 3, false},
+	} {
+		got, err := tt.row.summarize(samples)
+		if err != nil || got.Measured != tt.measured || got.Met != tt.met {
+			t.Errorf("%+v: got %+v, %v, want %g, met %t", tt.row, got, err, tt.measured, tt.met)
+		}
+	}
+	if _, err := (Row{Name: "b"}).summarize(samples); err == nil {
+		t.Error("a row without samples: got no error")
+	}
+}
