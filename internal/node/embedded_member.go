@@ -37,13 +37,12 @@ type life struct {
 }
 
 func newMember(file string, cfg EmbeddedConfig, faults *netfault.Switch) (*member, error) {
-	loaded, err := Load(Layers{File: file})
+	loaded, err := Load(Layers{File: file, Flags: map[string]string{"admin_socket": ""}})
 	if err != nil {
 		return nil, err
 	}
 	m := &member{cfg: loaded.Config, log: cfg.Logger, faults: faults, storage: cfg.Storage,
 		onHung: cfg.OnHung}
-	m.cfg.AdminSocket = ""
 	if cfg.NoOps {
 		m.cfg.Listen.Ops = ""
 	}
