@@ -75,7 +75,8 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	// DialUDP opens the connected UDP sockets that carry calls. If it is nil and Dial is not, calls use TLS
-	// through Dial, so that they never bypass a proxy.
+	// through Dial, so that they never bypass a proxy. The client also opens and closes one about every second,
+	// without sending, to notice when its local address changes.
 	DialUDP func(ctx context.Context, addr string) (net.Conn, error)
 	// Patience is how long the cluster may be silent before waiting calls fail with Unavailable; 0 means a
 	// few seconds.
@@ -184,6 +185,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	k, err := core.New(core.Config{Profile: p, Cluster: cluster, Account: id, Keys: keys,
 		Label: label, Logger: cfg.Logger,
 		Tunables: cfg.tunables, Patience: cfg.Patience, Clock: cfg.Clock, Wall: cfg.wall, Dial: cfg.Dial,
+		DialUDP: cfg.DialUDP,
 		Network: cfg.network})
 	if err != nil {
 		return nil, err

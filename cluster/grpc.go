@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
+	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -210,7 +211,7 @@ func (s swarmServer) Forward(stream grpc.BidiStreamingServer[pb.ForwardRequest, 
 	if err != nil {
 		return err
 	}
-	var send sync.Mutex
+	send := cellstream.NewLock()
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
@@ -271,7 +272,8 @@ func (s swarmServer) Follow(stream grpc.BidiStreamingServer[pb.FollowRequest, pb
 	if err != nil {
 		return err
 	}
-	f := &followStream{n: s.n, from: from, stream: stream, subs: make(map[uint64]*forwardedSub)}
+	f := &followStream{n: s.n, from: from, stream: stream, send: cellstream.NewLock(),
+		subs: make(map[uint64]*forwardedSub)}
 	defer f.group.Wait()
 	defer cancel()
 	for {
@@ -295,7 +297,7 @@ type followStream struct {
 	from   ident.NodeID
 	stream grpc.BidiStreamingServer[pb.FollowRequest, pb.FollowResponse]
 	group  sync.WaitGroup
-	send   sync.Mutex
+	send   cellstream.Lock
 
 	mu   sync.Mutex
 	subs map[uint64]*forwardedSub

@@ -20,8 +20,8 @@ const (
 	pushWindow = 32                        // PUSH messages without an ACK, per subscription
 	respWindow = 1_024                     // RESP cells without CREDIT, per circuit
 	maxAnswer  = envelope.MaxPage + 64<<10 // bytes of one answer
-	padMin     = 20 * time.Second          // between two DROP cells of the storage end
-	padMax     = 60 * time.Second
+	padMin     = time.Minute               // between two DROP cells on a circuit with a subscription
+	padMax     = 3 * time.Minute
 )
 
 // storageEnd is hop 4 of a circuit. Every request and every subscription has a goroutine, which ends with its
@@ -70,6 +70,12 @@ func (c *circuit) store(tag [onion.TagSize]byte, forward chan<- func(cellstream.
 			pad.Stop()
 			return
 		case <-pad.C:
+		}
+		e.mu.Lock()
+		pushes := e.subscriptions() > 0
+		e.mu.Unlock()
+		if !pushes { // padding passes for a push, and for nothing else
+			continue
 		}
 		c.r.running.Go(func() { // it may wait for the client
 			if c.reply(onion.Payload{Command: onion.Drop}) != nil {
@@ -169,16 +175,8 @@ func (e *storageEnd) admit(m onion.Received) *fault.Error {
 		return fault.New(fault.Limited, "", "more than %d active streams", onion.MaxStreams)
 	}
 	most := e.c.r.params()
-	if m.Command == onion.Sub {
-		subs := 0
-		for _, s := range e.streams {
-			if s.window != nil {
-				subs++
-			}
-		}
-		if subs >= int(most.Subscriptions) {
-			return fault.New(fault.Limited, "", "more than %d subscriptions on a circuit", most.Subscriptions)
-		}
+	if m.Command == onion.Sub && e.subscriptions() >= int(most.Subscriptions) {
+		return fault.New(fault.Limited, "", "more than %d subscriptions on a circuit", most.Subscriptions)
 	}
 	if box, ok := envelope.MailboxOf(m.Body); ok && !slices.Contains(e.led, box) {
 		if len(e.led) >= int(most.Mailboxes) {
@@ -187,6 +185,16 @@ func (e *storageEnd) admit(m onion.Received) *fault.Error {
 		e.led = append(e.led, box)
 	}
 	return nil
+}
+
+// subscriptions counts the open ones. mu is held.
+func (e *storageEnd) subscriptions() (n int) {
+	for _, s := range e.streams {
+		if s.window != nil {
+			n++
+		}
+	}
+	return n
 }
 
 func (e *storageEnd) forget(stream uint16) {

@@ -19,7 +19,7 @@ const backlog = 128
 type Host struct {
 	net  *Network
 	name string
-	ip   netip.Addr
+	ip   atomic.Pointer[netip.Addr]
 
 	up, down line // guarded by Network.mu
 
@@ -35,11 +35,13 @@ type Host struct {
 func (h *Host) Name() string { return h.name }
 
 // IP returns the host's address as text, without a port.
-func (h *Host) IP() string { return h.ip.String() }
+func (h *Host) IP() string { return h.addr().String() }
+
+func (h *Host) addr() netip.Addr { return *h.ip.Load() }
 
 // tcp returns one of the host's addresses.
 func (h *Host) tcp(port int) *net.TCPAddr {
-	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(h.ip, uint16(port)))
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(h.addr(), uint16(port)))
 }
 
 // Listen opens a port for streams; ":0" takes a free one. The network is "tcp". Errors: EADDRINUSE,
@@ -76,7 +78,7 @@ func (h *Host) own(addr string) (int, error) {
 	if name == "" || name == h.name {
 		return port, nil
 	}
-	if ip, err := netip.ParseAddr(name); err != nil || !ip.IsUnspecified() && ip != h.ip {
+	if ip, err := netip.ParseAddr(name); err != nil || !ip.IsUnspecified() && ip != h.addr() {
 		return 0, os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
 	}
 	return port, nil
@@ -171,7 +173,8 @@ func (h *Host) DialContext(ctx context.Context, network, addr string) (net.Conn,
 
 // cross waits as long as the opening of a connection takes over a link.
 func (l *link) cross(ctx context.Context) error {
-	for {
+	for began := time.Now(); ; {
+		waited := false
 		for {
 			cut, changed := l.isCut()
 			if !cut {
@@ -179,6 +182,7 @@ func (l *link) cross(ctx context.Context) error {
 			}
 			select {
 			case <-changed:
+				waited = true
 			case <-ctx.Done():
 				return ctx.Err()
 			}
@@ -186,6 +190,12 @@ func (l *link) cross(ctx context.Context) error {
 		delay, lost := l.draw(0)
 		if lost {
 			delay = redial
+		} else if waited && delay > 0 { // nobody tells a dial that the cut is over: it repeats after 1, 3, 7 s
+			next := redial
+			for next < time.Since(began) {
+				next += min(next+redial, maxRedial)
+			}
+			delay += next - time.Since(began)
 		}
 		if delay > 0 {
 			timer := time.NewTimer(delay)

@@ -5,15 +5,24 @@ import "time"
 // Mbit is one megabit a second, as a Quality's Rate.
 const Mbit = 1_000_000 / 8
 
+// Sizes of a TCP/IP packet on Ethernet, in bytes.
+const (
+	packetData   = 1_448
+	packetHeader = 52
+)
+
 // line is one direction of a host's connection to the network.
 type line struct {
 	free  time.Time // when everything queued so far has passed
 	bytes int64
+	extra int64 // of the headers and acknowledgements that TCP/IP would add
 }
 
 // pass queues size bytes that reach the line at a time, and returns when they have passed it.
 func (l *line) pass(at time.Time, size, rate int) time.Time {
 	l.bytes += int64(size)
+	packets := (size + packetData - 1) / packetData
+	l.extra += int64(packets+(packets+1)/2) * packetHeader // every second packet is acknowledged
 	if rate == 0 || size == 0 {
 		return at
 	}
@@ -45,4 +54,11 @@ func (h *Host) Traffic() (sent, received int64) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	return h.up.bytes, h.down.bytes
+}
+
+// WireBytes returns the host's Traffic in both directions, with the headers and acknowledgements of TCP/IP.
+func (h *Host) WireBytes() int64 {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	return h.up.bytes + h.up.extra + h.down.bytes + h.down.extra
 }

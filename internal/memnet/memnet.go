@@ -35,6 +35,7 @@ const (
 	// retransmit is what a lost segment costs a stream, which cannot lose bytes; a lost dial costs redial.
 	retransmit = 200 * time.Millisecond
 	redial     = time.Second
+	maxRedial  = 8 * time.Second
 
 	// maxHosts is how many hosts have an address: each has a /16 network of its own, 10.N.0.1.
 	maxHosts = 255
@@ -93,13 +94,15 @@ func (n *Network) hostLocked(name string) *Host {
 		panic(fmt.Sprintf("memnet: more than %d hosts", maxHosts))
 	}
 	h := &Host{
-		net: n, name: name, ip: netip.AddrFrom4([4]byte{10, byte(n.count), 0, 1}),
+		net: n, name: name,
 		listeners: make(map[int]*listener), packets: make(map[int]*packetConn), next: firstPort,
 	}
-	if ip, err := netip.ParseAddr(name); err == nil && ip.IsLoopback() {
-		h.ip = ip // for nodes that were configured on a real machine
+	ip := netip.AddrFrom4([4]byte{10, byte(n.count), 0, 1})
+	if own, err := netip.ParseAddr(name); err == nil && own.IsLoopback() {
+		ip = own // for nodes that were configured on a real machine
 	}
-	n.hosts[name], n.hosts[h.ip.String()] = h, h
+	h.ip.Store(&ip)
+	n.hosts[name], n.hosts[ip.String()] = h, h
 	return h
 }
 
@@ -117,7 +120,8 @@ func (n *Network) Shape(q Quality, hosts ...string) {
 }
 
 // Partition cuts the named hosts off from all others, those that come later too. It adds to earlier cuts.
-func (n *Network) Partition(hosts ...string) {
+// heal ends this one alone.
+func (n *Network) Partition(hosts ...string) (heal func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	island := make(map[*Host]bool)
@@ -126,6 +130,12 @@ func (n *Network) Partition(hosts ...string) {
 	}
 	n.islands = append(n.islands, island)
 	n.refreshLocked()
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		clear(island)
+		n.refreshLocked()
+	}
 }
 
 // Cut cuts one direction: what host from sends to host to does not arrive.
@@ -159,6 +169,29 @@ func (n *Network) Reset(a, b string) {
 	for _, c := range broken {
 		c.in.reset()
 		c.out.reset()
+	}
+}
+
+// Move gives a host its next address. The streams that it has dialed fall silent for good, and neither end is
+// told.
+func (n *Network) Move(name string) {
+	n.mu.Lock()
+	h := n.hostLocked(name)
+	ip := h.addr().Next()
+	h.ip.Store(&ip)
+	n.hosts[ip.String()] = h
+	var pipes []*pipe
+	for c := range n.streams {
+		if c.host == h {
+			pipes = append(pipes, c.in, c.out)
+		}
+	}
+	n.mu.Unlock()
+	nowhere := &link{net: n, ends: [2]*Host{h, h}, cut: true, since: time.Now()}
+	for _, p := range pipes {
+		p.mu.Lock()
+		p.link, p.back = nowhere, nowhere
+		p.mu.Unlock()
 	}
 }
 

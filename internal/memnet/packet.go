@@ -49,7 +49,7 @@ func (h *Host) ListenPacket(network, addr string) (net.PacketConn, error) {
 	if port == 0 {
 		port = h.freeLocked()
 	}
-	at := net.UDPAddrFromAddrPort(netip.AddrPortFrom(h.ip, uint16(port)))
+	at := net.UDPAddrFromAddrPort(netip.AddrPortFrom(h.addr(), uint16(port)))
 	if h.packets[port] != nil {
 		return nil, opError("listen", network, nil, at, os.NewSyscallError("bind", syscall.EADDRINUSE))
 	}
@@ -169,7 +169,7 @@ func (h *Host) dialPackets(to *Host, port int) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return connected{c, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to.ip, uint16(port)))}, nil
+	return connected{c, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to.addr(), uint16(port)))}, nil
 }
 
 func (c connected) RemoteAddr() net.Addr        { return c.far }

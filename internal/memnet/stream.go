@@ -164,9 +164,9 @@ func (p *pipe) end() {
 }
 
 func (p *pipe) abandon() {
-	delay, _ := p.back.draw(0)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	delay, _ := p.back.draw(0)
 	p.deserted, p.refused = true, time.Now().Add(delay)
 	p.queue, p.queued = nil, 0
 	p.notifyLocked()

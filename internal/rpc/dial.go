@@ -74,8 +74,10 @@ func DialNode(want ident.NodeID, addrs []string, dial DialFunc) (*grpc.ClientCon
 	})
 }
 
-func newConn(want ident.NodeID, dial func(context.Context) (net.Conn, error)) (*grpc.ClientConn, error) {
-	conn, err := grpc.NewClient("passthrough:///"+want.String(),
+// newConn makes a gRPC connection over what dial returns. opts override the defaults.
+func newConn(want ident.NodeID, dial func(context.Context) (net.Conn, error),
+	opts ...grpc.DialOption) (*grpc.ClientConn, error) {
+	conn, err := grpc.NewClient("passthrough:///"+want.String(), append([]grpc.DialOption{
 		grpc.WithTransportCredentials(established{}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx) }),
 		grpc.WithStaticStreamWindowSize(streamWindow),
@@ -91,7 +93,7 @@ func newConn(want ident.NodeID, dial func(context.Context) (net.Conn, error)) (*
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
 		grpc.WithUnaryInterceptor(unaryFaults),
 		grpc.WithStreamInterceptor(streamFaults),
-	)
+	}, opts...)...)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "dial node "+want.Short(), err)
 	}

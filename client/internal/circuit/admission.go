@@ -10,7 +10,6 @@ import (
 
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cellstream"
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
@@ -47,6 +46,7 @@ type admissionState struct {
 // guardRefusal is a guard's answer to a client that it does not admit.
 type guardRefusal struct {
 	guard *guard
+	conn  *rpc.Conn
 	why   *fault.Error
 }
 
@@ -60,7 +60,7 @@ func refusalOf(p *plan, err error) *guardRefusal {
 		!p.view.dir.Params.InviteOnly() {
 		return nil
 	}
-	return &guardRefusal{p.guard, e}
+	return &guardRefusal{p.guard, p.conn, e}
 }
 
 func (n *Network) identity() Identity {
@@ -113,13 +113,13 @@ func (n *Network) claim(ctx context.Context, r *guardRefusal) bool {
 		n.admission.claimed = time.Now()
 	}
 	n.mu.Unlock()
-	return due && n.register(ctx, r.guard, id.Key) == nil
+	return due && n.register(ctx, r.conn, id.Key) == nil
 }
 
-func (n *Network) register(ctx context.Context, g *guard, key private.SigningKey) error {
+func (n *Network) register(ctx context.Context, conn *rpc.Conn, key private.SigningKey) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	return rpc.Enroll(ctx, g.conn, admission.Change{Verb: admission.Register,
+	return rpc.Enroll(ctx, conn, admission.Change{Verb: admission.Register,
 		Cluster: n.cfg.Cluster.ID}.Sign(key))
 }
 
@@ -130,13 +130,10 @@ func (n *Network) registerOnce(ctx context.Context, c *openCircuit) {
 		return
 	}
 	n.admission.register.Do(func() {
-		n.mu.Lock()
-		g := n.guards[c.path.Guard]
-		n.mu.Unlock()
-		if n.state.registered() || g == nil {
+		if n.state.registered() {
 			return
 		}
-		if id := n.identity(); id.Lasting && n.register(ctx, g, id.Key) == nil {
+		if id := n.identity(); id.Lasting && n.register(ctx, c.via.conn, id.Key) == nil {
 			_ = n.state.update(func(k *savedState) bool { // if it is not saved, it is only repeated
 				k.Registered = true
 				return true
@@ -208,15 +205,11 @@ func (n *Network) enrollAt(ctx context.Context, change []byte, skip []ident.Node
 	if err != nil {
 		return ident.NodeID{}, err
 	}
-	var own []ident.NodeID
-	if s, ok := v.dir.SwarmOf(n.cfg.Mailbox); ok {
-		own = s.Replicas
-	}
-	g, err := n.pickGuard(v, own, directory.Period(n.Now()), skip...)
+	p, err := n.connectGuard(ctx, skip...)
 	if err != nil {
 		return ident.NodeID{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
-	return g.id, rpc.Enroll(ctx, g.conn, change)
+	return p.guard.id, rpc.Enroll(ctx, p.conn, change)
 }

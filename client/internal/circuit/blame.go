@@ -43,7 +43,8 @@ func rolesAfterGuard(p paths.Path) []nodeRole {
 //
 //	what the client meets                             what it costs
 //	------------------------------------------------  -----------------------------------------------------
-//	no connection to the guard                        the guard is passed over at once
+//	no connection to the guard, nor to other nodes    nothing: it is the client's line (connect.go)
+//	no connection to the guard, but to another node   the guard is passed over
 //	no answer, or none that the guard has sealed      a strike for the guard
 //	the guard did not reach the middle, or the        a strike for the guard, and
 //	middle's answer is not its own, or it refuses     the middle is no relay for avoidFailed
@@ -74,11 +75,9 @@ func (n *Network) createFailed(p *plan, began time.Time, err error) {
 		// own.
 		n.clock.circuitFailed()
 		n.refetch()
-		if p.guard.up() {
-			// Other nodes on the next path show whether it was the guard.
-			n.avoid(asRelay(p.path.Middle), avoidSilent)
-			n.avoid(asRelay(p.path.Exit), avoidSilent)
-		}
+		// Other nodes on the next path show whether it was the guard.
+		n.avoid(asRelay(p.path.Middle), avoidSilent)
+		n.avoid(asRelay(p.path.Exit), avoidSilent)
 	}
 	if missing <= 2 {
 		n.strike(p.guard, p.path.Middle, began)

@@ -11,13 +11,13 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 	"github.com/starling-swarm/starling/onionrouter/paths"
 )
 
 const (
 	createTimeout = 2 * time.Second
-	connectMore   = 3 * time.Second  // without a connection to the guard yet
 	createMax     = 16 * time.Second // on a link that is as slow
 	lifetime      = 24 * time.Hour
 )
@@ -26,7 +26,11 @@ const (
 type plan struct {
 	view  *view
 	guard *guard
+	conn  *rpc.Conn // to the guard
 	path  paths.Path
+
+	arrived chan struct{} // closed once the guard is known to have the create packet
+	took    time.Duration // until its answer came
 }
 
 // follow makes the circuit that is planned.
@@ -56,43 +60,34 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, err
 	return c, nil
 }
 
-// plan waits for a directory with the mailbox's swarm and chooses a path, without the guard and the posts to
+// plan waits for a directory and a guard, and chooses a path, without the guard and the posts to
 // skip as far as there are others.
 func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...nodeRole) (*plan, error) {
-	v, err := n.current(ctx)
+	p, err := n.connectGuard(ctx, append([]ident.NodeID{guard, k.storage}, n.refusers()...)...)
 	if err != nil {
 		return nil, err
 	}
-	swarm, ok := v.dir.SwarmOf(k.mailbox)
+	d := p.view.dir
+	swarm, ok := d.SwarmOf(k.mailbox)
 	if !ok {
 		n.refetch()
 		return nil, fault.New(fault.Unavailable, "choose path", "the cluster has no swarms yet")
 	}
-	var own []ident.NodeID
-	if s, ok := v.dir.SwarmOf(n.cfg.Mailbox); ok {
-		own = s.Replicas
-	}
 	period := directory.Period(n.Now())
-	g, err := n.pickGuard(v, own, period, append([]ident.NodeID{guard, k.storage}, n.refusers()...)...)
-	if err != nil {
-		n.clock.doubt() // it may have no keys for now: then it was another time when it was made, or is
-		n.refetch()
-		return nil, err
-	}
 	middles := n.state.middles()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	q := paths.Query{Directory: v.dir, Period: period, Guard: g.id, Swarm: swarm.Replicas, Own: own,
+	q := paths.Query{Directory: d, Period: period, Guard: p.guard.id, Swarm: swarm.Replicas, Own: n.ownSwarm(d),
 		Middles: middles, Storage: k.storage}
 	if k.purpose == PurposeCall {
 		q.Swarm = []ident.NodeID{k.storage}
 	}
-	path, err := n.choose(q, skip)
-	if err != nil {
+	if p.path, err = n.choose(q, skip); err != nil {
 		n.refetch()
 		return nil, err
 	}
-	return &plan{v, g, path}, nil
+	p.arrived = make(chan struct{})
+	return p, nil
 }
 
 // choose chooses a path without the nodes that failed lately and those to skip. Where there is none, better a
@@ -118,23 +113,30 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	began := time.Now()
 	life, cancel := context.WithCancel(n.ctx) // of the circuit, not of the caller
 	patience := n.patience()
-	limit := patience + n.line.delay()
-	if !p.guard.up() {
-		limit += connectMore
-	}
-	slow := time.AfterFunc(limit, cancel)
 	stop := context.AfterFunc(ctx, cancel)
-	stream, err := cellstream.Open(n.withPass(life, p), p.guard.conn)
+	waiting, answered := context.WithCancel(life)
+	defer answered()
+	stream, err := cellstream.Open(n.withPass(life, p), p.conn)
+	sent := time.Now()
 	var created cellstream.Frame
 	if err == nil {
 		f := cellstream.Get(onion.CreateSize)
 		copy(*f, packet)
 		err = stream.Send(f)
 	}
+	n.spawn(func() { // the time that the packet spends on the client's line is no node's fault
+		if n.responds(waiting, p.guard, p.conn) {
+			close(p.arrived)
+			if sleep(waiting, patience+n.line.delay()) && n.responds(waiting, p.guard, p.conn) {
+				cancel()
+			}
+		}
+	})
 	if stream != nil { // also after a failed Send: what came back says more
 		created, err = stream.Recv()
 	}
-	if timely := slow.Stop(); !stop() || !timely || err != nil {
+	answered()
+	if timely := life.Err() == nil; !stop() || !timely || err != nil {
 		cancel()
 		cellstream.Put(created)
 		if ctx.Err() != nil {
@@ -147,7 +149,9 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 			err = errors.New("no answer in time")
 			n.slowCreate(patience)
 		}
-		n.createFailed(p, began, err)
+		if p.conn.Alive() {
+			n.createFailed(p, began, err)
+		}
 		if !retryable(err) { // callers must not take a guard's word for the mailbox's
 			err = errors.New(err.Error())
 		}
@@ -164,13 +168,10 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	n.clock.fromHops(answers)
 	n.recordClocks(p.path, answers)
 	n.guardWorked(p.guard)
-	c, err := n.newOpenCircuit(life, cancel, k, p.path, stream, circ)
-	if err == nil {
-		took := time.Since(began)
-		c.took.Store(int64(took))
-		n.setPatience(slowness * took)
-	}
-	return c, err
+	p.took = time.Since(sent)
+	n.setPatience(slowness * p.took)
+	n.built.Store(int64(max(p.took, 1)))
+	return n.newOpenCircuit(life, cancel, k, p, stream, circ)
 }
 
 // slowness is how many times as long as before an answer may take until it counts as none.

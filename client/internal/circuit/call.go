@@ -20,12 +20,9 @@ func (n *Network) CallRelays() []ident.NodeID {
 	if d == nil {
 		return nil
 	}
-	var own, order []ident.NodeID
-	if s, ok := d.SwarmOf(n.cfg.Mailbox); ok {
-		own = s.Replicas
-	}
+	var order []ident.NodeID
 	_ = n.state.update(func(k *savedState) bool {
-		order = k.Sample.Guarded(d, own, directory.Period(n.Now()))
+		order = k.Sample.Guarded(d, n.ownSwarm(d), directory.Period(n.Now()))
 		return false
 	})
 	if len(order) == 0 {

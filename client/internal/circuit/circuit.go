@@ -31,6 +31,7 @@ type openCircuit struct {
 	n       *Network
 	purpose string
 	path    paths.Path
+	via     *plan // what it was made from
 	born    time.Time
 	life    time.Duration // how long it takes new streams
 	stream  cellstream.Stream
@@ -52,8 +53,7 @@ type openCircuit struct {
 	heard   atomic.Int64  // cells of the storage node that came in
 	relays  atomic.Uint32 // a bit for each hop before it that was heard of
 	pingAt  atomic.Int64  // when the newest PING went out, nanoseconds since born
-	rtt     atomic.Int64  // of the newest PING
-	took    atomic.Int64  // to make it, nanoseconds
+	rtt     atomic.Int64  // of the newest PING, or of the create packet
 	best    time.Duration // of all PINGs; see measured
 	slow    int           // PINGs in a row that were slow
 	exhaust atomic.Bool   // stream numbers are used up
@@ -84,13 +84,14 @@ func (r result) answer() ([]byte, error) {
 	return r.body, nil
 }
 
-func (n *Network) newOpenCircuit(ctx context.Context, cancel context.CancelFunc, k key, p paths.Path,
+func (n *Network) newOpenCircuit(ctx context.Context, cancel context.CancelFunc, k key, p *plan,
 	s cellstream.Stream, circ *onion.Circuit) (*openCircuit, error) {
 	c := &openCircuit{
-		n: n, purpose: k.purpose, path: p, born: time.Now(), stream: s, cancel: cancel, circ: circ,
+		n: n, purpose: k.purpose, path: p.path, via: p, best: p.took, born: time.Now(), stream: s, cancel: cancel, circ: circ,
 		slots: make(chan struct{}, onion.MaxStreams), done: make(chan struct{}), owed: make(chan struct{}, 1),
 		calls: map[uint16]*call{}, life: sendLife, send: cellstream.NewLock(),
 	}
+	c.rtt.Store(int64(p.took))
 	if k.purpose == PurposeInbox {
 		c.life = inboxMin + n.jitter(inboxMax-inboxMin)
 	}
@@ -131,6 +132,18 @@ func (c *openCircuit) tooShort(d *directory.Directory) bool {
 	relays := len(slices.Compact(hops[:]))
 	return relays < d.ShortestPath() ||
 		relays < min(len(hops), d.Relays()) && time.Since(c.born) > sendLife-2*maintainEvery
+}
+
+// subscribed reports whether a subscription is open.
+func (c *openCircuit) subscribed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, cl := range c.calls {
+		if cl.pushes != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // idle reports whether no stream is open.

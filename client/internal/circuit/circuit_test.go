@@ -132,7 +132,7 @@ func newWire(t *testing.T, reply func(onion.Payload) []onion.Payload) (*openCirc
 		losses: map[ident.NodeID]*losses{}}
 	path := paths.Path{Guard: p.Hops[0].Node, Middle: p.Hops[1].Node, Exit: p.Hops[2].Node,
 		Storage: p.Hops[3].Node}
-	c, err := n.newOpenCircuit(ctx, cancel, key{purpose: "send"}, path, w, circ)
+	c, err := n.newOpenCircuit(ctx, cancel, key{purpose: "send"}, &plan{path: path}, w, circ)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,27 +150,42 @@ func pongs(p onion.Payload) []onion.Payload {
 
 func silence(onion.Payload) []onion.Payload { return nil }
 
-func TestIdleCircuitLivesOnItsPings(t *testing.T) {
+// listen opens a subscription that nobody reads.
+func listen(t *testing.T, c *openCircuit) {
+	t.Helper()
+	if _, err := c.open(onion.Sub, []byte("subscription"), &call{pushes: make(chan onion.Received)}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOnlyACircuitWithASubscriptionIsPinged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, w := newWire(t, pongs)
-		time.Sleep(5 * time.Minute) // of the bubble
+		c.life = 3 * time.Hour
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if got := len(w.heard); got != 0 {
+			t.Errorf("got %d cells on an idle circuit, want none", got)
+		}
+		listen(t, c)
+		time.Sleep(time.Hour)
 		synctest.Wait()
 		if !c.usable() {
 			t.Fatalf("ended: %v", c.ended())
 		}
-		if got := len(w.heard); got < 5 || got > 16 {
-			t.Errorf("%d PINGs in five minutes, want one every 20 to 60 s", got)
+		if got := len(w.heard) - 1; got < 9 || got > 30 {
+			t.Errorf("got %d PINGs in an hour, want one every 2 to 6 minutes", got)
 		}
-		c.end(nil)
 	})
 }
 
 func TestSilentCircuitEndsAfterTwoMissedPings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newWire(t, silence)
-		time.Sleep(3*pingMax + time.Second)
-		if c.usable() {
-			t.Error("nothing came back for three minutes and the circuit is still used")
+		listen(t, c)
+		time.Sleep(pingMax + missedMax*pingAgain + time.Second)
+		if c.ended() == nil {
+			t.Error("two PINGs got no answer and the circuit is still open")
 		}
 	})
 }

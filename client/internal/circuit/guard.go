@@ -1,11 +1,9 @@
 package circuit
 
 import (
+	"context"
 	"slices"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -28,8 +26,14 @@ const (
 type guard struct {
 	id    ident.NodeID
 	addrs []string
-	conn  *grpc.ClientConn
-	used  time.Time // when it was last picked
+	ctx   context.Context    // never changes; ends with drop
+	drop  context.CancelFunc // ends the connection and the search for one
+	used  time.Time          // when it was last picked
+
+	conn    *rpc.Conn     // nil: none yet
+	search  chan struct{} // see reconnect; nil: none is under way
+	trouble error         // of the last dial that failed
+	drops   int           // see guardDrops
 
 	// known is when a circuit through it last came to stand, or when it was last passed over. A circuit that
 	// began before and fails says nothing new of it.
@@ -50,7 +54,7 @@ type guardPenalty struct {
 }
 
 // up reports whether the connection stands.
-func (g *guard) up() bool { return g.conn.GetState() == connectivity.Ready }
+func (g *guard) up() bool { return g.conn.Alive() }
 
 // pickGuard returns the first guard in the profile's order that is not passed over nor one to skip; if all
 // are, the one whose time ends first.
@@ -92,9 +96,38 @@ func (n *Network) pickGuard(v *view, own []ident.NodeID, period uint32,
 	return n.guardLocked(v, best)
 }
 
-// guardLocked returns the guard's entry, connecting if there is none yet.
+// connectGuard returns the guard that pickGuard chooses with its connection. While the client's line is down it
+// waits.
+func (n *Network) connectGuard(ctx context.Context, skip ...ident.NodeID) (*plan, error) {
+	for pause := time.Duration(0); ; pause = min(2*pause+retryMin, retryMax) {
+		v, err := n.current(ctx)
+		if err != nil {
+			return nil, err
+		}
+		g, err := n.pickGuard(v, n.ownSwarm(v.dir), directory.Period(n.Now()), skip...)
+		if err != nil {
+			n.clock.doubt() // it may have no keys for now: then it was another time when it was made, or is
+			n.refetch()
+			return nil, err
+		}
+		if conn, err := n.reach(ctx, g); err != errReplan {
+			return &plan{view: v, guard: g, conn: conn}, err
+		}
+		sleep(ctx, pause) // all guards may be dead
+	}
+}
+
+// ownSwarm returns the replicas of the account's mailbox.
+func (n *Network) ownSwarm(d *directory.Directory) []ident.NodeID {
+	if s, ok := d.SwarmOf(n.cfg.Mailbox); ok {
+		return s.Replicas
+	}
+	return nil
+}
+
+// guardLocked returns the guard's entry, which it makes if there is none yet.
 func (n *Network) guardLocked(v *view, id ident.NodeID) (*guard, error) {
-	if n.closed {
+	if n.closed || n.ctx.Err() != nil {
 		return nil, errClosed
 	}
 	node, _ := v.dir.Node(id)
@@ -103,39 +136,32 @@ func (n *Network) guardLocked(v *view, id ident.NodeID) (*guard, error) {
 			g.used = time.Now()
 			return g, nil
 		}
-		_ = g.conn.Close() // it moved
+		g.drop() // it moved
 	}
-	conn, err := rpc.DialNode(id, node.ClientAddrs, n.cfg.Dial)
-	if err != nil {
-		return nil, err
-	}
-	g := &guard{id: id, addrs: node.ClientAddrs, conn: conn, used: time.Now(),
+	g := &guard{id: id, addrs: node.ClientAddrs, used: time.Now(),
 		strikes: map[ident.NodeID]bool{}, lost: map[string]map[ident.NodeID]bool{}}
+	g.ctx, g.drop = context.WithCancel(context.WithoutCancel(n.ctx)) // closeAll drops it
 	n.guards[id] = g
 	return g, nil
 }
 
-// strike records that a circuit that began then could not be built through the guard and middle. Without a
-// connection the guard is passed over at once. With one it is kept off the middle and the exit of other
-// guards' paths as well: a node that reaches nobody fails there in the same way, and its neighbours are
-// blamed for it.
+// strike records that a circuit that began then could not be built through the guard and middle. The guard is
+// kept off the middle and the exit of other guards' paths as well: a node that reaches nobody fails there in the
+// same way, and its neighbours are blamed for it.
 func (n *Network) strike(g *guard, middle ident.NodeID, began time.Time) {
 	n.mu.Lock()
 	if g.known.After(began) {
 		n.mu.Unlock()
 		return
 	}
-	up := g.up()
 	g.strikes[middle] = true
-	over := !up || len(g.strikes) >= guardStrikes
+	over := len(g.strikes) >= guardStrikes
 	d := avoidSilent
 	if over {
 		d = n.penalizeGuard(g, "")
 	}
 	n.mu.Unlock()
-	if up {
-		n.avoid(asRelay(g.id), d)
-	}
+	n.avoid(asRelay(g.id), d)
 	if over {
 		n.savePenalties()
 	}
@@ -183,6 +209,7 @@ func (n *Network) served(c *openCircuit) {
 	}
 	if g := n.guards[c.path.Guard]; g != nil {
 		delete(g.lost, c.purpose)
+		g.drops = 0
 	}
 	delete(n.losses, c.path.Middle)
 	delete(n.losses, c.path.Exit)
@@ -221,8 +248,9 @@ func (n *Network) dropGuards(keep ident.NodeID, d *directory.Directory) {
 	for id, g := range n.guards {
 		node, listed := d.Node(id)
 		gone := !listed || node.State == directory.Dead || node.State == directory.Removed
-		if gone || !used[id] && time.Now().After(n.penalties[id].until) && time.Since(g.used) > guardIdle {
-			_ = g.conn.Close()
+		idle := !used[id] && g.search == nil && time.Since(g.used) > guardIdle
+		if gone || idle && time.Now().After(n.penalties[id].until) {
+			g.drop()
 			delete(n.guards, id)
 		}
 	}

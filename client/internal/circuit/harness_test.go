@@ -38,6 +38,8 @@ type testNode struct {
 	listen func(network, addr string) (net.Listener, error)
 	dial   rpc.DialFunc
 
+	dialPeer func(context.Context, ident.NodeID) (grpc.ClientConnInterface, error)
+
 	router *onionrouter.Router
 	refuse func(ident.NodeID) bool // the relay pretends that these nodes are out of reach
 	lie    lie                     // what it answers on circuits that others extend to it; nil: the truth
@@ -186,6 +188,7 @@ func (c *testCluster) start(n *testNode) {
 			return through{cc, c, n, id}, err
 		},
 	}
+	n.dialPeer = cfg.DialPeer
 	if _, measured := c.t.(*testing.B); measured { // tests come between nodes in DialPeer
 		cfg.DialLink = func(ctx context.Context, id ident.NodeID) (net.Conn, error) {
 			return n.peers.DialLink(ctx, dialer, c.node(id).peer, id)

@@ -35,6 +35,7 @@ type line struct {
 	up, down direction
 	arriving time.Time                        // when a cell of a slowly arriving answer or push last came
 	finished struct{ began, ended time.Time } // the transfer that was answered last
+	rtt      time.Duration                    // of the newest dial or a quicker ping; 0: none yet
 	turns    int                              // transfers admitted so far
 }
 
@@ -81,6 +82,19 @@ func (d *direction) fits(size int) bool {
 		limit = int(min(d.rate*(d.quickest+queueTarget).Seconds(), float64(limit+2*d.proven)))
 	}
 	return d.backlog == 0 || d.backlog+size <= limit
+}
+
+// trip returns the round trip to a node, or 0 if it is not known.
+func (l *line) trip() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.rtt
+}
+
+func (l *line) noteTrip(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rtt = d
 }
 
 // atMinRate is how long n bytes take on the slowest line.

@@ -16,6 +16,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -55,7 +56,12 @@ type Config struct {
 	// Identity returns what the client presents to guards; nil: nothing.
 	Identity func() Identity
 
-	Dial  rpc.DialFunc     // nil: the plain network
+	Dial rpc.DialFunc // nil: the plain network
+
+	// DialUDP opens the sockets that show this machine's address; nothing is sent. Nil: a change of address is
+	// noticed only by the silence that follows.
+	DialUDP func(ctx context.Context, addr string) (net.Conn, error)
+
 	Clock func() time.Time // this machine's clock; nil: time.Now
 }
 
@@ -78,7 +84,7 @@ type Info struct {
 	Path    ident.Path // guard, middle, exit
 	Storage ident.NodeID
 	Age     time.Duration
-	RTT     time.Duration // of the newest PING; 0: none yet
+	RTT     time.Duration // of the newest PING, or of the create packet
 	Relaxed []string      // path rules that this circuit breaks, in words
 }
 
@@ -95,6 +101,7 @@ type Network struct {
 	workers sync.WaitGroup  // circuits' goroutines
 
 	createLimit atomic.Int64 // see patience; a time.Duration
+	built       atomic.Int64 // how long the newest circuit took to build, a time.Duration; 0: there was none
 
 	mu     sync.Mutex // taken after stateFile.mu, never before
 	closed bool

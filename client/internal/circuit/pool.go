@@ -78,6 +78,11 @@ func (n *Network) circuit(ctx context.Context, k key) (*openCircuit, error) {
 	if c != nil {
 		return c, nil
 	}
+	return n.fill(ctx, k, s)
+}
+
+// fill builds the circuit of a slot, unless another caller does so first.
+func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error) {
 	select {
 	case s.lock <- struct{}{}:
 		defer func() { <-s.lock }()
@@ -85,7 +90,7 @@ func (n *Network) circuit(ctx context.Context, k key) (*openCircuit, error) {
 		return nil, fault.Wrap(fault.Unavailable, "build circuit", ctx.Err())
 	}
 	n.mu.Lock()
-	c = s.current()
+	c := s.current()
 	n.mu.Unlock()
 	if c != nil {
 		return c, nil
@@ -119,12 +124,12 @@ func (n *Network) remember(k key) {
 func (n *Network) maintainPool(ctx context.Context) error {
 	for sleep(ctx, maintainEvery) {
 		n.recoverFromJump()
-		var ready []key
+		ready := map[key]*slot{}
 		var retired []*openCircuit
 		n.mu.Lock()
 		for _, k := range n.recent {
 			if s := n.pool[k]; s != nil && s.current() == nil && time.Since(s.used) < readyFor {
-				ready = append(ready, k)
+				ready[k] = s
 			}
 		}
 		var short []*openCircuit
@@ -149,9 +154,9 @@ func (n *Network) maintainPool(ctx context.Context) error {
 		for _, c := range short {
 			c.end(nil) // a subscription would outlast a retirement
 		}
-		for _, k := range ready {
+		for k, s := range ready {
 			warm, cancel := context.WithTimeout(ctx, warmBudget)
-			if _, err := n.circuit(warm, k); err != nil {
+			if _, err := n.fill(warm, k, s); err != nil {
 				n.note(err)
 			}
 			cancel()
@@ -204,10 +209,7 @@ func (n *Network) surplus() (out []*openCircuit) {
 
 // primary returns the guard that new circuits would use first.
 func (n *Network) primary(d *directory.Directory) (id ident.NodeID) {
-	var own []ident.NodeID
-	if s, ok := d.SwarmOf(n.cfg.Mailbox); ok {
-		own = s.Replicas
-	}
+	own := n.ownSwarm(d)
 	_ = n.state.update(func(k *savedState) bool {
 		if order := k.Sample.Guarded(d, own, directory.Period(n.Now())); len(order) > 0 {
 			id = order[0]
@@ -223,7 +225,7 @@ func (n *Network) closeAll() {
 	defer n.mu.Unlock()
 	n.closed = true
 	for _, g := range n.guards {
-		_ = g.conn.Close()
+		g.drop()
 	}
 	clear(n.guards)
 	clear(n.pool)

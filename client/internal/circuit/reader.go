@@ -182,18 +182,19 @@ func endOf(data []byte) error {
 	return e
 }
 
-// Times between two signs of life on a circuit, drawn anew each time.
+// A circuit with a subscription is pinged now and then, at random times. Others carry nothing while they are
+// idle: a request finds out soon enough that one is dead.
 const (
-	pingMin   = 20 * time.Second
-	pingMax   = 60 * time.Second
+	pingMin   = 2 * time.Minute
+	pingMax   = 6 * time.Minute
+	pingAgain = 20 * time.Second // after a PING, to see whether it was answered
 	missedMax = 2
 )
 
 // runKeepalive sends credit when it is due and a PING now and then. Two in a row without any cell coming back
 // end the circuit.
 func (c *openCircuit) runKeepalive(ctx context.Context) {
-	c.ping() // the first round trip, for Status
-	missed, heard := 0, int64(0)
+	unanswered, heard := 0, int64(0)
 	timer := time.NewTimer(pingMin + rand.N(pingMax-pingMin))
 	defer timer.Stop()
 	for {
@@ -210,14 +211,18 @@ func (c *openCircuit) runKeepalive(ctx context.Context) {
 				}
 			}
 		case <-timer.C:
-			if now := c.heard.Load(); now != heard {
-				missed, heard = 0, now
-			} else if missed++; missed >= missedMax {
-				c.end(fault.New(fault.Unavailable, "use circuit", "%d PINGs without an answer", missed))
+			switch now := c.heard.Load(); {
+			case unanswered > 0 && now != heard, unanswered == 0 && !c.subscribed():
+				unanswered = 0
+				timer.Reset(pingMin + rand.N(pingMax-pingMin))
+			case unanswered == missedMax:
+				c.end(fault.New(fault.Unavailable, "use circuit", "%d PINGs without an answer", unanswered))
 				return
+			default:
+				unanswered, heard = unanswered+1, now
+				c.ping()
+				timer.Reset(pingAgain + c.n.line.delay())
 			}
-			c.ping()
-			timer.Reset(pingMin + rand.N(pingMax-pingMin))
 		}
 	}
 }

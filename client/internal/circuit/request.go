@@ -10,7 +10,7 @@ import (
 
 // Times of a request that waits.
 const (
-	probeAfter = time.Second             // without a cell from the circuit: PING
+	probeAfter = time.Second             // at least, without a cell from the circuit: PING
 	probeWait  = 1500 * time.Millisecond // and then: the circuit is dead. On a slow link it is longer
 )
 
@@ -37,7 +37,7 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	heard := c.heard.Load()
 	var probed time.Time // zero: no PING is unanswered
-	probe := time.NewTimer(probeAfter)
+	probe := time.NewTimer(c.answerWait())
 	defer probe.Stop()
 	for {
 		select {
@@ -66,11 +66,12 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 				probed = time.Now()
 				c.ping()
 				c.pingRelays()
+				c.n.spawn(func() { c.guardResponds(ctx) }) // finds a dead connection meanwhile
 			case time.Since(probed) >= c.pongWait()+delay:
-				c.fellSilent()
+				c.fellSilent(ctx)
 			}
 			if probed.IsZero() {
-				probe.Reset(probeAfter)
+				probe.Reset(c.answerWait())
 			} else {
 				probe.Reset(probeWait / 3)
 			}
@@ -78,9 +79,18 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 	}
 }
 
+// answerWait is how long a request waits before the circuit is probed. A write takes up to one and a half round
+// trips.
+func (c *openCircuit) answerWait() time.Duration { return max(probeAfter, 2*c.via.took) }
+
+// guardResponds is Network.responds for the circuit's connection.
+func (c *openCircuit) guardResponds(ctx context.Context) bool {
+	return c.via.conn == nil || c.n.responds(ctx, c.via.guard, c.via.conn)
+}
+
 // pongWait is how long the answer to a PING may take on an idle line.
 func (c *openCircuit) pongWait() time.Duration {
-	return max(probeWait, slowness*time.Duration(max(c.rtt.Load(), c.took.Load())))
+	return max(probeWait, slowness*max(time.Duration(c.rtt.Load()), c.via.took))
 }
 
 func (c *openCircuit) ping() {
@@ -102,7 +112,11 @@ func (c *openCircuit) pingRelays() {
 }
 
 // fellSilent ends the circuit; what lies behind the last relay that answered is to blame.
-func (c *openCircuit) fellSilent() {
+func (c *openCircuit) fellSilent(ctx context.Context) {
+	cells := c.heard.Load()
+	if c.relays.Load() == 0 && !c.guardResponds(ctx) || c.heard.Load() != cells {
+		return // it was the line; if that is dead, the circuit ends with the connection
+	}
 	switch heard := c.relays.Load(); {
 	case heard&(1<<3) != 0:
 		c.n.suspect(c.path.Exit, c.path.Storage)

@@ -180,7 +180,7 @@ func (n *Network) wantVersion(version uint64) {
 func (n *Network) fetch(ctx context.Context, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	if err := n.fetchFromAny(ctx, "fetch directory", n.fetchFrom); err != nil {
+	if err := n.fetchFromAny(ctx, "fetch directory", n.sources(), n.fetchFrom); err != nil {
 		return err
 	}
 	return n.confirm(ctx)
@@ -195,13 +195,19 @@ func (n *Network) Probe(ctx context.Context) error {
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, "reach cluster", ctx.Err())
 	}
+	return n.probe(ctx, ident.NodeID{})
+}
+
+// probe is Probe of all nodes but one.
+func (n *Network) probe(ctx context.Context, except ident.NodeID) error {
+	others := slices.DeleteFunc(n.sources(), func(s source) bool { return s.id == except })
 	have := uint64(math.MaxUint64) // there is none so new: only the answer counts
 	n.mu.Lock()
 	if n.view == nil || errors.Is(n.missed, fault.ErrVersion) {
 		have = 0 // only a directory shows the node's version
 	}
 	n.mu.Unlock()
-	return n.fetchFromAny(ctx, "reach cluster", func(ctx context.Context, s source) error {
+	return n.fetchFromAny(ctx, "reach cluster", others, func(ctx context.Context, s source) error {
 		conn, done, err := n.borrow(s)
 		if err != nil {
 			return err
@@ -218,24 +224,26 @@ func (n *Network) Probe(ctx context.Context) error {
 }
 
 // fetchFromAny puts a question to nodes, one more whenever one failed or is slow, until one has answered it.
-func (n *Network) fetchFromAny(ctx context.Context, op string,
+func (n *Network) fetchFromAny(ctx context.Context, op string, todo []source,
 	ask func(context.Context, source) error) error {
 	ctx, cancel := context.WithCancel(ctx) // the slow ones end with the first answer
 	defer cancel()
-	todo := n.sources()
 	if len(todo) == 0 {
 		return fault.New(fault.Unavailable, op, "no node is known")
 	}
 	results := make(chan error, len(todo))
 	var errs []error
+	var last time.Time // when a node was asked that may still answer
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for asked := 0; ; {
 		select {
 		case <-next.C:
-			if asked < len(todo) {
+			if wait := lineTrips*n.line.trip() - time.Since(last); wait > 0 { // a slow line is no slow node
+				next.Reset(wait)
+			} else if asked < len(todo) {
 				s := todo[asked]
-				asked++
+				asked, last = asked+1, time.Now()
 				if !n.spawn(func() { results <- ask(ctx, s) }) {
 					return errClosed
 				}
@@ -248,6 +256,7 @@ func (n *Network) fetchFromAny(ctx context.Context, op string,
 			if errs = append(errs, err); len(errs) == len(todo) {
 				return joinErrors(op, fault.KindOf(errs[0]), errs)
 			}
+			last = time.Time{}
 			next.Reset(0)
 		case <-ctx.Done():
 			return joinErrors(op, fault.Unavailable, append(errs, ctx.Err()))
@@ -312,12 +321,12 @@ func (n *Network) stillCurrent(id ident.NodeID, nodeTime time.Time) {
 // borrow returns the connection to a guard, or a new one that done closes.
 func (n *Network) borrow(s source) (conn grpc.ClientConnInterface, done func(), err error) {
 	n.mu.Lock()
-	g := n.guards[s.id]
-	n.mu.Unlock()
-	if g != nil && g.up() {
+	if g := n.guards[s.id]; g != nil && g.up() {
+		defer n.mu.Unlock()
 		return g.conn, func() {}, nil
 	}
-	c, err := rpc.DialNode(s.id, s.addrs, n.cfg.Dial)
+	n.mu.Unlock()
+	c, err := rpc.DialNode(s.id, s.addrs, n.dial)
 	if err != nil {
 		return nil, nil, err
 	}

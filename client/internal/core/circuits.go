@@ -14,9 +14,14 @@ type circuits struct{ *circuit.Network }
 // NewCircuits makes the onion network of a cluster; it connects when it runs. Errors: Invalid, Corrupt (what
 // lies in its directory).
 func NewCircuits(cfg NetworkConfig) (Network, error) {
+	if cfg.Dial == nil && cfg.DialUDP == nil {
+		cfg.DialUDP = func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "udp", addr)
+		}
+	}
 	n, err := circuit.New(circuit.Config{
 		Cluster: cfg.Cluster, Dir: cfg.Dir, Mailbox: cfg.Mailbox, Logger: cfg.Logger, Clock: cfg.Clock,
-		Dial: onTCP(cfg.Dial), Identity: cfg.Identity,
+		Dial: onTCP(cfg.Dial), DialUDP: cfg.DialUDP, Identity: cfg.Identity,
 	})
 	if err != nil {
 		return nil, err

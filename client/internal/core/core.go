@@ -84,6 +84,7 @@ type Config struct {
 	// Clock, but not the network's idea of it
 	Wall    func() time.Time
 	Dial    func(ctx context.Context, addr string) (net.Conn, error) // how nodes are reached; nil: TCP
+	DialUDP func(ctx context.Context, addr string) (net.Conn, error) // as in NetworkConfig
 	Network func(NetworkConfig) (Network, error)                     // nil: NewCircuits
 }
 
@@ -179,7 +180,7 @@ func (c *Core) Resume() (err error) {
 // Reconnect replaces the network by a new one, which has not run yet.
 func (c *Core) Reconnect() (err error) {
 	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Profile.Dir, Mailbox: c.Mailbox,
-		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, Identity: c.Identity})
+		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, DialUDP: c.cfg.DialUDP, Identity: c.Identity})
 	return err
 }
 

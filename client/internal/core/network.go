@@ -364,4 +364,5 @@ type NetworkConfig struct {
 	Logger   *slog.Logger
 	Clock    func() time.Time                                         // this machine's clock; nil: time.Now
 	Dial     func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
+	DialUDP  func(ctx context.Context, addr string) (net.Conn, error) // nil: UDP if Dial is nil, else none
 }

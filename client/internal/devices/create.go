@@ -20,7 +20,7 @@ import (
 // slowAnswer to answer a probe, the link is slow, and the request is retried with four times the timeout.
 const (
 	probeTimeout = 8 * time.Second
-	slowAnswer   = time.Second
+	slowAnswer   = probeTimeout / 16 // the first request takes some ten round trips
 )
 
 // markReady completes an init or restore, after which the profile can be opened.

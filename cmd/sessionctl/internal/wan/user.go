@@ -39,6 +39,9 @@ func (w *World) Profile(name string) *User {
 	u := &User{Name: name, Config: client.Config{
 		Dir: filepath.Join(w.Dir, name), Cluster: w.Cluster.ClusterFile(), Label: name, Patience: timeout,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return host.DialContext(ctx, "tcp", addr) },
+		DialUDP: func(ctx context.Context, addr string) (net.Conn, error) {
+			return host.DialContext(ctx, "udp", addr)
+		},
 	}}
 	if w.Logger != nil {
 		u.Config.Logger = w.Logger.With("profile", name)

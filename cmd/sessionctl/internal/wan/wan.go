@@ -24,7 +24,9 @@ var Scenarios = []Scenario{
 	commands,
 	linking,
 	grouping,
+	outage,
 	vanishing,
+	idling,
 }
 
 // A Scenario measures some rows on a cluster of its own.

@@ -1,0 +1,243 @@
+package circuit
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/rpc"
+)
+
+// Silence alone says nothing about a guard: the client's own line may be down or slow. So nothing is held
+// against any node unless the guard responds on the connection, and a guard that cannot be reached is left only
+// if another node answers both before and after an attempt at it.
+
+const (
+	// lineTrips is how many round trips of the line an answer of the guard may take.
+	lineTrips = 4
+	// answerMin is the least time for such an answer; TCP needs most of it to repeat a lost segment.
+	answerMin = time.Second
+	// suspectTrips times that time is how long a silent connection is kept while there is no other.
+	suspectTrips = 4
+
+	// The pause between two dials grows with the outage, so that the delay after it stays a small share of it.
+	redialMin   = 500 * time.Millisecond
+	redialMax   = 10 * time.Second
+	redialShare = 60
+
+	// A guard is passed over once guardDrops connections in a row ended within shortLife and served no request.
+	guardDrops = 3
+	shortLife  = 30 * time.Second
+)
+
+// errReplan is returned when a guard is not the one to wait for any more.
+var errReplan = errors.New("choose the guard again")
+
+// dial is Config.Dial that measures the round trip of the line.
+func (n *Network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	dial := n.cfg.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	began := time.Now()
+	c, err := dial(ctx, network, addr)
+	if err == nil {
+		n.line.noteTrip(time.Since(began))
+	}
+	return c, err
+}
+
+// answerWait is how long the guard may take to answer on an idle line.
+func (n *Network) answerWait() time.Duration { return max(answerMin, lineTrips*n.line.trip()) }
+
+// reach returns the connection to g, and waits for one if necessary. Errors: errReplan, Unavailable (ctx
+// ended).
+func (n *Network) reach(ctx context.Context, g *guard) (*rpc.Conn, error) {
+	n.mu.Lock()
+	conn, fresh := g.conn, n.fresh
+	n.mu.Unlock()
+	if conn.Alive() {
+		return conn, nil
+	}
+	select {
+	case <-n.reconnect(g, conn):
+	case <-fresh: // the guard may have moved
+	case <-ctx.Done():
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return nil, fault.Wrap(fault.Unavailable, "reach guard", errors.Join(g.trouble, ctx.Err()))
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !g.up() {
+		return nil, errReplan
+	}
+	return g.conn, nil
+}
+
+// reconnect looks for a connection to g in place of old, which is nil, has ended or is silent. The channel is
+// closed once there is one, old was heard again, or g is passed over.
+func (n *Network) reconnect(g *guard, old *rpc.Conn) <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if g.search != nil {
+		return g.search
+	}
+	done := make(chan struct{})
+	if n.closed || g.conn != old {
+		close(done)
+		return done
+	}
+	g.search = done
+	n.workers.Go(func() {
+		defer close(done)
+		conn, dead := n.search(g, old)
+		if n.adopt(g, conn, dead) {
+			n.savePenalties()
+		}
+	})
+	return done
+}
+
+// adopt applies the result of a search, and reports whether g is passed over for it.
+func (n *Network) adopt(g *guard, conn *rpc.Conn, dead bool) (penalized bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	g.search = nil
+	if conn == nil && !dead {
+		return false
+	}
+	if old := g.conn; old != nil {
+		if g.drops++; old.Heard().Sub(old.Opened()) > shortLife {
+			g.drops = 0
+		}
+		_ = old.Close()
+	}
+	if g.conn = conn; conn != nil {
+		if dead = g.drops >= guardDrops; dead || n.closed {
+			g.conn = nil
+			_ = conn.Close()
+		} else {
+			n.workers.Go(func() { n.watch(g, conn) })
+		}
+	}
+	if dead {
+		g.drops = 0
+		n.penalizeGuard(g, "")
+	}
+	return dead
+}
+
+// search dials g until it answers. It returns no connection if old was heard first, if g was dropped, or if g
+// is dead while the line works.
+func (n *Network) search(g *guard, old *rpc.Conn) (conn *rpc.Conn, dead bool) {
+	ctx, cancel := context.WithCancel(g.ctx)
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer cancel()
+	began := time.Now()
+	found, verdict := make(chan *rpc.Conn), make(chan struct{})
+	failing, failed := context.WithCancel(ctx)
+	defer failed()
+	try := func(ctx context.Context) {
+		conn, err := rpc.Connect(ctx, g.id, g.addrs, n.dial)
+		if err == nil {
+			select {
+			case found <- conn:
+			case <-ctx.Done():
+				_ = conn.Close()
+			}
+		} else if ctx.Err() == nil {
+			n.mu.Lock()
+			g.trouble, n.trouble = err, err
+			n.mu.Unlock()
+			failed()
+		}
+	}
+	tasks.Go(func() {
+		for time.Since(began) < n.answerWait() && sleep(failing, answerMin/4) {
+		}
+		if n.provesDead(ctx, g, began, try) {
+			close(verdict)
+		}
+	})
+	if old.Alive() {
+		tasks.Go(func() { _ = old.Ping(ctx) })
+	}
+	heard := func() bool { return old.Alive() && old.Heard().After(began) }
+	for !heard() {
+		if old != nil && time.Since(began) > suspectTrips*n.answerWait()+n.line.delay() {
+			_ = old.Close()
+		}
+		tasks.Go(func() { try(ctx) })
+		for dialed := time.Now(); time.Since(dialed) < n.redialPause(began); {
+			select {
+			case conn := <-found:
+				if heard() {
+					_ = conn.Close()
+					return nil, false
+				}
+				return conn, false
+			case <-verdict:
+				return nil, !heard()
+			case <-ctx.Done():
+				return nil, false
+			case <-time.After(n.redialPause(began) - time.Since(dialed)): // a dial may have measured the line
+			}
+		}
+	}
+	return nil, false
+}
+
+// redialPause is the time between two dials during an outage that began then.
+func (n *Network) redialPause(began time.Time) time.Duration {
+	return min(max(redialMin, lineTrips*n.line.trip(), time.Since(began)/redialShare), redialMax)
+}
+
+// provesDead returns true once try has failed between two answers of other nodes, and false when ctx ends.
+func (n *Network) provesDead(ctx context.Context, g *guard, began time.Time, try func(context.Context)) bool {
+	defer n.refetch() // the directory may know what became of it
+	for ctx.Err() == nil {
+		asked := time.Now()
+		if n.probe(ctx, g.id) == nil {
+			limited, cancel := context.WithTimeout(ctx, max(n.answerWait(), slowness*time.Since(asked)))
+			try(limited)
+			cancel()
+			if n.probe(ctx, g.id) == nil {
+				return true
+			}
+		}
+		sleep(ctx, n.redialPause(began))
+	}
+	return false
+}
+
+// responds reports whether g answers on conn after everything that was sent before, so that the line is not
+// the cause of a silence. It replaces a connection that is dead.
+func (n *Network) responds(ctx context.Context, g *guard, conn *rpc.Conn) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	began, answered := time.Now(), make(chan error, 1)
+	if !n.spawn(func() { answered <- conn.Ping(ctx) }) {
+		return false
+	}
+	for {
+		wait := n.answerWait() + n.line.delay()
+		select {
+		case err := <-answered:
+			if took := time.Since(began); err == nil && took < n.line.trip() { // the dial lost a packet
+				n.line.noteTrip(took)
+			}
+			return conn.Alive() && ctx.Err() == nil
+		case <-time.After(wait):
+		}
+		if time.Since(conn.Heard()) >= wait {
+			n.reconnect(g, conn)
+		} else if time.Since(began) > createMax { // it sends other things, and withholds the answer
+			return true
+		}
+	}
+}
