@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/media/speech"
 )
 
-// wav returns a file of 16-bit samples. It keeps every step-th sample, and repeats it for each channel.
-func wav(samples []float32, step, channels int) []byte {
+// wavFile returns a file of 16-bit samples. It keeps every step-th sample, and repeats it for each channel.
+func wavFile(samples []float32, step, channels int) []byte {
 	le := binary.LittleEndian
 	b := le.AppendUint16([]byte("RIFF\xff\xff\xff\xffWAVEfmt \x10\x00\x00\x00\x01\x00"), uint16(channels))
 	b = le.AppendUint32(le.AppendUint32(b, uint32(opus.Rate/step)), uint32(2*channels*opus.Rate/step))
@@ -69,8 +69,8 @@ func play(packets []call.AudioPacket) (heard []float32) {
 
 func TestEveryFormatIsSentAtOneBitRate(t *testing.T) {
 	said := speech.Synthesize(2*time.Second, 1)
-	for name, file := range map[string][]byte{"Ogg": ogg(t, said), "WAV": wav(said, 1, 1),
-		"stereo WAV of 16 kHz": wav(said, 3, 2), "PCM": wav(said, 1, 1)[44:]} {
+	for name, file := range map[string][]byte{"Ogg": ogg(t, said), "WAV": wavFile(said, 1, 1),
+		"stereo WAV of 16 kHz": wavFile(said, 3, 2), "PCM": wavFile(said, 1, 1)[44:]} {
 		in, err := OpenOrPCM(bytes.NewReader(file))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -118,7 +118,7 @@ func TestSimilarityRejectsOtherSpeechAndSilence(t *testing.T) {
 
 func FuzzOpen(f *testing.F) {
 	said := speech.Synthesize(60*time.Millisecond, 1)
-	f.Add(wav(said[:100], 1, 2))
+	f.Add(wavFile(said[:100], 1, 2))
 	f.Add(ogg(f, said))
 	f.Add([]byte("DKIF\x00\x00\x20\x00VP80\x10\x00\x10\x00\x1e\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00" +
 		"\x00\x00\x00\x00\xff\xff\xff\xff\x00\x00\x00\x00\x00\x00\x00\x00x"))

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media/opus"
+	"github.com/starling-swarm/starling/internal/media/wav"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -49,11 +50,15 @@ func open(r io.Reader, raw bool) (*Input, error) {
 		}
 		return &Input{audio: ogg.Next}, nil
 	case string(magic) == "RIFF":
-		return openWAV(in)
+		pcm, err := wav.NewReader(in)
+		if err != nil {
+			return nil, err
+		}
+		return &Input{audio: pcm.Next}, nil
 	case string(magic) == "DKIF":
 		return openIVF(in)
 	case raw:
-		return &Input{audio: (&pcmReader{r: in, channels: 1, rate: opus.Rate}).next}, nil
+		return &Input{audio: wav.Raw(in).Next}, nil
 	}
 	return nil, fault.New(fault.Invalid, "read media", "unknown format, want Ogg Opus, WAV or IVF with VP8")
 }

@@ -3,6 +3,7 @@ package callio
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"io"
 	"time"
 
@@ -56,4 +57,11 @@ func RecordOgg(ctx context.Context, c *client.Call, w io.Writer) error {
 		return err
 	}
 	return cmp.Or(Listen(ctx, c, ogg.WriteFrame), ogg.Close())
+}
+
+func appendPCM(b []byte, samples []float32) []byte {
+	for _, s := range samples {
+		b = binary.LittleEndian.AppendUint16(b, uint16(int16(s*32767)))
+	}
+	return b
 }

@@ -1,4 +1,5 @@
-package callio
+// Package wav reads uncompressed audio as one channel of 48 kHz, with samples from -1 to 1.
+package wav
 
 import (
 	"encoding/binary"
@@ -8,15 +9,19 @@ import (
 	"github.com/starling-swarm/starling/internal/media/opus"
 )
 
-// A pcmReader converts samples of 16 bits to one channel of 48 kHz, by linear interpolation.
-type pcmReader struct {
+// A Reader converts samples of 16 bits to one channel of 48 kHz, by linear interpolation.
+type Reader struct {
 	r              io.Reader
 	channels, rate int
 	previous       float32
 	phase          int // position of the next output between previous and the next input, in 1/48000
 }
 
-func (p *pcmReader) next() (out []float32, err error) {
+// Raw returns a reader of headerless samples: 16 bits, little-endian, in one channel of 48 kHz.
+func Raw(r io.Reader) *Reader { return &Reader{r: r, channels: 1, rate: opus.Rate} }
+
+// Next returns about 20 ms of samples. Errors: io.EOF, those of the underlying reader.
+func (p *Reader) Next() (out []float32, err error) {
 	size := 2 * p.channels
 	b := make([]byte, size*p.rate/50)
 	n, err := io.ReadFull(p.r, b)
@@ -36,7 +41,8 @@ func (p *pcmReader) next() (out []float32, err error) {
 	return out, nil
 }
 
-func openWAV(r io.Reader) (*Input, error) {
+// NewReader reads the header of a WAV stream. Errors: Invalid.
+func NewReader(r io.Reader) (*Reader, error) {
 	bad := fault.New(fault.Invalid, "read WAV", "want PCM of 16 bits in 1 or 2 channels, at 8 to 96 kHz")
 	var header struct{ Riff, Size, Wave [4]byte }
 	if binary.Read(r, binary.LittleEndian, &header) != nil || string(header.Wave[:]) != "WAVE" {
@@ -66,18 +72,10 @@ func openWAV(r io.Reader) (*Input, error) {
 				format.Rate < 8_000 || format.Rate > 96_000 {
 				return nil, bad
 			}
-			pcm := &pcmReader{r: body, channels: int(format.Channels), rate: int(format.Rate)}
-			return &Input{audio: pcm.next}, nil
+			return &Reader{r: body, channels: int(format.Channels), rate: int(format.Rate)}, nil
 		}
 		if _, err := io.Copy(io.Discard, body); err != nil {
 			return nil, bad
 		}
 	}
-}
-
-func appendPCM(b []byte, samples []float32) []byte {
-	for _, s := range samples {
-		b = binary.LittleEndian.AppendUint16(b, uint16(int16(s*32767)))
-	}
-	return b
 }
