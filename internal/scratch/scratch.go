@@ -1,4 +1,5 @@
-// Package scratch creates temporary directories, and removes those that killed processes have left behind.
+// Package scratch provides temporary directories and buffers. It removes the directories that killed processes
+// have left behind.
 package scratch
 
 import (
