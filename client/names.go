@@ -4,6 +4,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/input"
 )
 
 // Aliases for the types in this package's API, for programs outside this module.
@@ -34,7 +35,9 @@ func ParsePeer(s string) (Peer, error) { return ident.ParsePeer(s) }
 func ParseMessageID(s string) (MessageID, error) { return ident.ParseMessageID(s) }
 
 // ParseClusterFile parses a cluster file, as distributed by the cluster's operator. Errors: ErrInvalid.
-func ParseClusterFile(b []byte) (*ClusterFile, error) { return directory.ParseClusterFile(b) }
+func ParseClusterFile(b []byte) (*ClusterFile, error) {
+	return directory.ParseClusterFile(input.Text(b))
+}
 
 // Kinds of errors, for errors.Is.
 const (

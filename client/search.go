@@ -19,8 +19,8 @@ import (
 
 // Search is a search query. Zero fields match everything.
 type Search struct {
-	// Text holds words that must all occur in the message, possibly inside longer words. Case, accents and
-	// variant forms of characters are ignored.
+	// Text holds words that must all occur in the message or the names of its files, possibly inside longer
+	// words. Case, accents, typography and variant forms of characters are ignored.
 	Text  string
 	Exact bool // match Text literally, including spaces
 
@@ -50,7 +50,8 @@ func (c *Client) Search(ctx context.Context, s Search) (out []Message, err error
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	q := store.Search{Text: s.Text, Exact: s.Exact, Conversation: s.Conversation, Sender: s.From, Limit: s.Limit}
+	q := store.Search{Text: s.Text, Exact: s.Exact, Conversation: s.Conversation, Sender: s.From, Limit: s.Limit,
+		FileNames: fileNames}
 	if !s.Since.IsZero() {
 		q.Since = unixms.Of(s.Since)
 	}
@@ -70,6 +71,15 @@ func (c *Client) Search(ctx context.Context, s Search) (out []Message, err error
 		return tx.Err()
 	})
 	return out, err
+}
+
+func fileNames(m *store.Message) (names string) {
+	if body, ok := content.DecodeBody(m.Body); ok {
+		for _, f := range content.Attachments(body) {
+			names += content.SafeName(f.GetName()) + "\n"
+		}
+	}
+	return names
 }
 
 // has reports whether a message has an attachment of a kind.

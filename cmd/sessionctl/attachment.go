@@ -31,7 +31,8 @@ for "attachment get".
 
 Without a desktop, for example over ssh, a picture is drawn in the terminal (see the
 setting pictures). A voice message is played with the command in the setting player, if
-there is one.`,
+there is one. A program, a script or a launcher is opened only after you confirm it, or
+with --yes.`,
 			Example: "  sessionctl attachment open last:bob",
 			Args:    exactly("ID"),
 		}, (*service.Service).OpenAttachment, withArgs(&open, &open.ID), writeSaved))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -77,7 +79,7 @@ machines, use "device link" instead.`,
 func (a *app) backupRecipients(passphrase,
 	recipient string) (to []age.Recipient, back age.Identity, err error) {
 	if recipient != "" {
-		r, err := age.ParseX25519Recipient(recipient)
+		r, err := age.ParseX25519Recipient(strings.TrimSpace(recipient))
 		if err != nil {
 			return nil, nil, cli.Usage("--recipient %s: want an age recipient, age1...", recipient)
 		}
@@ -91,6 +93,7 @@ func (a *app) backupRecipients(passphrase,
 	if err != nil {
 		return nil, nil, err
 	}
+	secret = input.Password(secret)
 	r, err := age.NewScryptRecipient(secret)
 	if err != nil {
 		return nil, nil, err
@@ -105,6 +108,9 @@ func (a *app) backupRecipients(passphrase,
 // workFactor is the scrypt cost of a passphrase, as a logarithm. Zero selects age's default: one second and
 // 256 MiB. Only tests set it.
 var workFactor int
+
+// maxWorkFactor limits the cost that a file can demand to 1 GiB.
+const maxWorkFactor = 20
 
 // writeBackup encrypts the output of write into f, and verifies the file.
 func writeBackup(f *os.File, to []age.Recipient, back age.Identity, write func(io.Writer) error) error {
@@ -135,7 +141,10 @@ func (a *app) importCommand() *cobra.Command {
 		Use:   "import FILE",
 		Short: "Create a profile from an exported file",
 		Long: `import creates the profile that -p names. It is the exported device as it was at the time
-of the export, so the original must no longer run anywhere.`,
+of the export, so the original must no longer run anywhere.
+
+An export does not include the profile's password. With --password-file, the new profile
+gets that password. Otherwise import offers to set one, or warns that there is none.`,
 		Example: `  sessionctl -p alice profile import alice.age
   sessionctl -p alice profile import alice.age --identity key.txt`,
 		Args: exactly("FILE"),
@@ -152,14 +161,20 @@ of the export, so the original must no longer run anywhere.`,
 			}
 			stop := a.Waiting("reading " + args[0])
 			r, err := age.Decrypt(f, ids...)
-			if err != nil {
+			switch {
+			case errors.As(err, new(*age.NoIdentityMatchError)):
 				err = fault.New(fault.Denied, "", "%s", strings.TrimPrefix(err.Error(), "age: "))
-			} else {
+			case err != nil:
+				err = fault.New(fault.Invalid, "", "the file is damaged, or is not an exported profile")
+			default:
 				err = client.Import(a.ProfileDir(), r)
 			}
 			stop()
 			if err != nil {
-				return cli.Fail(what, err)
+				return cli.Fail(what, cli.UserFile(err))
+			}
+			if err := a.protectImport(); err != nil {
+				return cli.Fail(what+": imported, but no password was set", err, a.Self()+" password set")
 			}
 			a.Warn("this is a copy of the exported device: never run both. If the original is still in "+
 				"use: %[1]s device link. If it was used after the export and is now lost: %[1]s device "+
@@ -175,15 +190,31 @@ of the export, so the original must no longer run anywhere.`,
 	return c
 }
 
+// protectImport gives an imported profile the password that the command was given, or offers to set one.
+func (a *app) protectImport() (err error) {
+	password := a.Password
+	if password == "" && !a.JSON && !a.NoInput && !a.Yes && render.IsTerminal(a.In) &&
+		a.Agree("The imported profile has no password. Set one now?") == nil {
+		if password, err = a.NewPassword("The new password", "", ""); err != nil {
+			return err
+		}
+	}
+	if password == "" {
+		a.Warn("the imported profile has no password, even if the original had one. To set one: %s password set",
+			a.Self())
+		return nil
+	}
+	return client.SetPassword(a.ProfileDir(), "", password, "")
+}
+
 // backupIdentities returns the identities that decrypt a backup.
 func (a *app) backupIdentities(passphrase, identity string) ([]age.Identity, error) {
 	if identity != "" {
-		f, err := os.Open(identity)
+		b, err := input.ReadFile(identity, 64<<10)
 		if err != nil {
 			return nil, cli.Fail("read identity", err)
 		}
-		defer f.Close()
-		ids, err := age.ParseIdentities(f)
+		ids, err := age.ParseIdentities(bytes.NewReader(input.Lines(b)))
 		if err != nil {
 			return nil, cli.Fail("read identity", fault.New(fault.Invalid, "", "%s contains no age "+
 				"identity", identity))
@@ -194,6 +225,14 @@ func (a *app) backupIdentities(passphrase, identity string) ([]age.Identity, err
 	if err != nil {
 		return nil, err
 	}
-	id, err := age.NewScryptIdentity(secret)
-	return []age.Identity{id}, err
+	var ids []age.Identity
+	for _, form := range input.Spellings(secret) {
+		id, err := age.NewScryptIdentity(form)
+		if err != nil {
+			return nil, err
+		}
+		id.SetMaxWorkFactor(maxWorkFactor)
+		ids = append(ids, id)
+	}
+	return ids, nil
 }

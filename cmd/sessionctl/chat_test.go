@@ -210,7 +210,7 @@ func TestTwoPeopleTalkInTheMessenger(t *testing.T) {
 	alice.press("lunch?", enter)
 	bob.sees("lunch?")
 	alice.sees("◉  lunch?") // he looks at it
-	bob.press(shiftUp, "1", "r", "yes, where?", enter)
+	bob.press(shiftUp, "1", shiftUp, "r", "yes, where?", enter)
 	alice.sees("👍 1", "↳ me: lunch?", "yes, where?")
 
 	alice.press(ctrlT)

@@ -1,9 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
-	"strings"
+	"math"
+	"sync"
+
+	"github.com/starling-swarm/starling/internal/media"
 )
 
 // photo is a PNG with a comment.
@@ -17,16 +21,14 @@ func photo() []byte {
 }
 
 // voice is an Ogg file whose packets are of a size as those of Opus, for two seconds.
-func voice() (out []byte) {
-	page := func(end uint64, packet string) {
-		out = append(out, "OggS\x00\x00"...)
-		out = append(binary.LittleEndian.AppendUint64(out, end), make([]byte, 12)...)
-		out = append(append(out, 1, byte(len(packet))), packet...)
+var voice = sync.OnceValue(func() []byte {
+	wav := []byte("RIFF....WAVEfmt \x10\x00\x00\x00\x01\x00\x01\x00\x40\x1f\x00\x00......\x10\x00data\x00\x00\x00\x00")
+	for i := range 15_900 {
+		wav = binary.LittleEndian.AppendUint16(wav, uint16(int16(float64(i+3000)*math.Sin(float64(i)/3))))
 	}
-	page(0, "OpusHead\x01\x01\x00\x00\x80\xbb\x00\x00\x00\x00\x00")
-	page(0, "OpusTags"+strings.Repeat("\x00", 8))
-	for i := range 100 {
-		page(uint64(960*(i+1)), strings.Repeat("x", 20+i))
+	ogg, err := media.EncodeWAV(bytes.NewReader(wav))
+	if err != nil {
+		panic(err)
 	}
-	return out
-}
+	return ogg
+})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -79,7 +80,8 @@ func (a *app) webhookSecret(r sessionapi.HookAddRequest) (string, error) {
 	if err := service.CheckHandler(r.Exec, r.Webhook); err != nil || r.Webhook == "" {
 		return "", err
 	}
-	return a.ReadPassword("The webhook's secret", r.SecretFile, "--secret-file")
+	secret, err := a.ReadPassword("The webhook's secret", r.SecretFile, "--secret-file")
+	return process.SecretText(secret), err
 }
 
 func writeHooks(w io.Writer, _ render.Style, all sessionapi.Hooks) {

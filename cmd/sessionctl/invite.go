@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -54,7 +55,7 @@ func (a *app) configFor(cmd *cobra.Command, invite string) (client.Config, error
 		if err != nil {
 			return client.Config{}, cli.Fail("read invitation", err)
 		}
-		invite = string(text)
+		invite = string(input.Text(text))
 	}
 	if cmd.Flags().Changed("invite") && strings.TrimSpace(invite) == "" {
 		return client.Config{}, cli.Usage("--invite is empty: give the invitation's link")

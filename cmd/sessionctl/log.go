@@ -15,7 +15,7 @@ func (a *app) logCommand() *cobra.Command {
 	var r sessionapi.LogRequest
 	var follow bool
 	c := &cobra.Command{
-		Use: "log [PEER] [-n N] [--since D] [--follow]",
+		Use: "log [PEER] [-n N] [--since TIME] [--follow]",
 		Example: `  sessionctl log bob -n 20
   sessionctl log --since 2d
   sessionctl log --around 3f9a2c1b     # the messages before and after one
@@ -43,7 +43,7 @@ func (a *app) logCommand() *cobra.Command {
 		},
 	}
 	countFlag(c, &r.Number, "number", "n", 0, "print the newest `N` messages (default 50; with --since, all)")
-	c.Flags().StringVar(&r.Since, "since", "", "only messages of the last `D`: 90m, 12h, 2d")
+	c.Flags().StringVar(&r.Since, "since", "", "only messages since `TIME`: 12h, 1w, yesterday, 2026-12-01")
 	c.Flags().StringVar(&r.Around, "around", "", "the messages before and after `MESSAGE`")
 	c.Flags().BoolVar(&follow, "follow", false, "keep printing new messages until stopped")
 	return c

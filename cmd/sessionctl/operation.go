@@ -33,9 +33,10 @@ func bind[R, T any](a *app, c *cobra.Command, op func(*service.Service, context.
 	return c
 }
 
-// show prints the result of an operation, if it has one, and returns its error.
+// show prints the result of an operation, if it has one, and returns its error. The first JSON document
+// carries the warnings.
 func show[T any](a *app, cmd *cobra.Command, result T, err error,
-	write func(io.Writer, render.Style, T)) error {
+	write func(io.Writer, render.Style, T), warnings ...string) error {
 	m := methodOf(cmd)
 	if !m.HasResult(result, err) {
 		return err
@@ -44,7 +45,11 @@ func show[T any](a *app, cmd *cobra.Command, result T, err error,
 		return cmp.Or(err, a.Answer("", nil, func(w io.Writer, st render.Style) { write(w, st, result) }))
 	}
 	for _, doc := range m.Documents(result) {
-		if writeErr := cli.WriteJSON(a.Out, doc.Kind, doc.Value); writeErr != nil {
+		line, writeErr := doc.Encode(warnings)
+		if warnings = nil; writeErr == nil {
+			_, writeErr = a.Out.Write(append(line, '\n'))
+		}
+		if writeErr != nil {
 			return cmp.Or(err, writeErr)
 		}
 	}

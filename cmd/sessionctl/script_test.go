@@ -50,7 +50,9 @@ func setup(env *testscript.Env) error {
 	env.Setenv("XDG_DATA_HOME", env.WorkDir+"/xdg")
 	env.Setenv("SESSIONCTL_CLUSTER", "")
 	env.Vars = append(env.Vars, testenv.Brief()...)
-	return errors.Join(os.WriteFile(filepath.Join(env.WorkDir, "photo.png"), photo(), 0o600),
+	samples, err := filepath.Abs("../../internal/media/testdata")
+	env.Setenv("SAMPLES", samples)
+	return errors.Join(err, os.WriteFile(filepath.Join(env.WorkDir, "photo.png"), photo(), 0o600),
 		os.WriteFile(filepath.Join(env.WorkDir, "voice.ogg"), voice(), 0o600))
 }
 

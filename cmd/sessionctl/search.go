@@ -49,7 +49,7 @@ matches, oldest first, each with the command that shows its context.`,
 	f := c.Flags()
 	f.StringVar(&r.In, "in", "", "only the conversation with `PEER`")
 	f.StringVar(&r.From, "from", "", "only messages by `PEER`; me for your own")
-	f.StringVar(&r.Since, "since", "", "only messages of the last `D`: 90m, 12h, 2d")
+	f.StringVar(&r.Since, "since", "", "only messages since `TIME`: 12h, 1w, yesterday, 2026-12-01")
 	f.StringVar(&r.Has, "has", "", "only messages with a `KIND` of content: file, image, voice or link")
 	f.BoolVar(&r.Exact, "exact", false, "match case, accents and spaces")
 	_ = c.RegisterFlagCompletionFunc("in", a.completePeers)

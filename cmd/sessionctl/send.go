@@ -35,7 +35,11 @@ never sends a message twice.
 
 With -f, TEXT is optional (for several peers, pass ""). Files are read at once and kept
 encrypted in the profile until they are uploaded. "resend" resumes an interrupted upload,
-and other messages do not wait for it. The cluster limits the size of each file.`,
+and other messages do not wait for it. A message has at most 32 files, and the cluster
+limits the size of each.
+
+Location, time and camera are removed from pictures, videos and sounds. If a format does
+not allow that, send asks first on a terminal, and otherwise warns.`,
 		Example: `  sessionctl send bob "lunch?"
   uname -a | sessionctl send bob carol -
   sessionctl send bob "lunch?" --wait delivered --timeout 1m
@@ -66,12 +70,16 @@ and other messages do not wait for it. The cluster limits the size of each file.
 	sendFlags(c, &r.SendOptions)
 	keepFlag(c, &r.Keep)
 	f := c.Flags()
-	f.BoolVar(&r.Original, "original", false, "keep the metadata of pictures (location, time, camera)")
-	f.BoolVar(&r.Voice, "voice", false, "the file is a voice message (Ogg Opus)")
+	originalFlag(c, &r.Original)
+	f.BoolVar(&r.Voice, "voice", false, "the file is a voice message (Ogg Opus or WAV)")
 	f.BoolVar(&r.Record, "record", false, `record a voice message with the command in the setting recorder`)
-	f.StringVar(&r.At, "at", "", "send at `TIME`: 18:30, 2d, or 2026-12-24 18:30")
+	f.StringVar(&r.At, "at", "", "send at `TIME`: 18:30, tomorrow 8am, 2d, or 2026-12-24 18:30")
 	f.StringVar(&r.Reply, "reply", "", "reply to `MESSAGE`: ID, ID@AUTHOR, last, or last:PEER")
 	return c
+}
+
+func originalFlag(c *cobra.Command, original *bool) {
+	c.Flags().BoolVar(original, "original", false, "keep the files' metadata (location, time, camera)")
 }
 
 func sendFlags(c *cobra.Command, o *sessionapi.SendOptions) {
@@ -112,18 +120,23 @@ func (a *app) replyCommand() *cobra.Command {
 }
 
 func (a *app) forwardCommand() *cobra.Command {
-	return &cobra.Command{
+	var r sessionapi.ForwardRequest
+	c := &cobra.Command{
 		Use: "forward MESSAGE PEER...",
 		Long: `forward sends a message's text and files as a message of your own, without naming its
-author. Files are not uploaded again if the nodes will store them long enough.`,
+author. Metadata is removed as by send. Files without any are not uploaded again if the
+nodes will store them long enough.`,
 		Example: "  sessionctl forward last:bob carol",
 		GroupID: "talk",
 		Args:    atLeast("MESSAGE", "PEER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			sent, err := a.svc.Forward(cmd.Context(), sessionapi.ForwardRequest{Message: args[0], To: args[1:]})
+			r.Message, r.To = args[0], args[1:]
+			sent, err := a.svc.Forward(cmd.Context(), r)
 			return a.showSent(cmd, sent, err)
 		},
 	}
+	originalFlag(c, &r.Original)
+	return c
 }
 
 // sendArgs splits the arguments into peers and text. A single argument is a peer; its text is read from a
@@ -182,7 +195,7 @@ func (a *app) showSent(cmd *cobra.Command, sent []service.Sent, err error) error
 				view.WriteSent(w, st, s.Receipt, s.To)
 			}
 		}
-	})
+	}, a.Warnings...)
 	if err == nil && writeErr != nil { // a script that retries on failure would send it twice
 		return &cli.Error{What: "sent, but the result could not be written", Cause: errors.Unwrap(writeErr)}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
@@ -43,22 +44,17 @@ func (k *backupKeys) readFlags(c *cobra.Command) {
 	c.MarkFlagsMutuallyExclusive("identity", "passphrase-file")
 }
 
-// readSmall returns a key or passphrase file without a byte order mark.
+// readSmall returns the lines of a key or passphrase file.
 func readSmall(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, 64<<10))
-	return bytes.TrimPrefix(b, []byte("\ufeff")), err
+	b, err := input.ReadFile(path, 64<<10)
+	return input.Lines(b), err
 }
 
 func (k *backupKeys) readPassphrase() (string, error) {
 	b, err := readSmall(k.passphrase)
 	line, _, _ := strings.Cut(string(b), "\n")
-	if line = strings.TrimSuffix(line, "\r"); err == nil && line == "" {
-		err = errors.New("its first line is empty")
+	if line = input.Password(line); err == nil && line == "" {
+		err = errors.New("the file is empty")
 	}
 	if err != nil {
 		return "", cli.Fail("read the passphrase in "+k.passphrase, err)

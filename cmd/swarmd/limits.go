@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/node"
 )
 
@@ -91,6 +92,13 @@ func (v *orderVerb) limits(s *node.Status, args []string) (p directory.Params, e
 	for _, arg := range args {
 		name, value, _ := strings.Cut(arg, "=")
 		l := directory.FindLimit(name)
+		if strings.HasSuffix(name, "-bytes") {
+			size, err := input.Size(value)
+			if err != nil {
+				return p, cli.Usage("%s=%s: %v", name, value, err)
+			}
+			value = strconv.FormatInt(size, 10)
+		}
 		n, err := strconv.ParseUint(value, 10, 64)
 		if l == nil || err != nil {
 			return p, cli.Usage("%q: want NAME=NUMBER, with a name from swarmd limit list", arg)

@@ -125,6 +125,15 @@ func Fail(what string, cause error, try ...string) *Error {
 	return &Error{What: what, Cause: cause, Try: try}
 }
 
+// UserFile reclassifies the error of reading a file that the user supplied. If such a file is damaged, the user
+// can replace it; that is no fault of the program or its storage.
+func UserFile(err error) error {
+	if fault.KindOf(err) != fault.Corrupt {
+		return err
+	}
+	return fault.New(fault.Invalid, "", "the file is damaged or was edited; get a fresh copy (%v)", err)
+}
+
 // classes gives every fault kind its code and exit code.
 var classes = map[fault.Kind]struct {
 	code string

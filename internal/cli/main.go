@@ -127,6 +127,8 @@ func prepare(c *cobra.Command, ran *bool) {
 		}
 	}
 	c.DisableFlagsInUseLine = true
+	c.Flags().VisitAll(acceptSpellings)
+	c.PersistentFlags().VisitAll(acceptSpellings)
 	for _, sub := range c.Commands() {
 		prepare(sub, ran)
 	}

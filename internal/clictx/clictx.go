@@ -28,6 +28,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
@@ -57,7 +58,7 @@ func DefaultHome() string { return filepath.Join(xdg.DataHome, "sessionctl") }
 func Load(home string) (*Contexts, error) {
 	path := filepath.Join(home, fileName)
 	c := &Contexts{V: Version, Contexts: map[string]string{}}
-	body, err := os.ReadFile(path)
+	body, err := input.ReadFile(path, 1<<20)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
 	}

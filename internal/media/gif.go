@@ -1,65 +1,54 @@
 package media
 
-import (
-	"bytes"
-	"slices"
-)
-
 func (s *stripper) gif() bool {
+	const image, extension, trailer = 0x2c, 0x21, 0x3b
 	head := s.take(13)
 	if head == nil || !s.keepColours(head, head[10]) {
 		return false
 	}
-	for {
-		kind := s.take(1)
-		if kind == nil {
-			return false
-		}
-		switch kind[0] {
-		case 0x3b:
-			s.keep(kind...)
-			return true
-		case 0x2c:
-			image := s.take(9)
-			if image == nil || !s.keepColours(append(kind, image...), image[8]) {
+	for pixels := false; ; {
+		switch kind := s.take(1); {
+		case kind == nil || kind[0] != image && kind[0] != extension: // browsers stop here too
+			s.keep([]byte{trailer})
+			return pixels
+		case kind[0] == image:
+			descriptor := s.take(9)
+			if s.keep(kind); descriptor == nil || !s.keepColours(descriptor, descriptor[8]) {
 				return false
 			}
-			size := s.take(1)
-			blocks := s.blocks()
+			size, blocks := s.take(1), s.blocks()
 			if size == nil || blocks == nil {
 				return false
 			}
-			s.keep(append(size, blocks...)...)
-		case 0x21:
-			label := s.take(1)
-			blocks := s.blocks()
+			s.keep(size, blocks)
+			pixels = true
+		default:
+			label, blocks := s.take(1), s.blocks()
 			if label == nil || blocks == nil {
 				return false
 			}
-			if label[0] == 0xf9 || label[0] == 0xff && (bytes.HasPrefix(blocks, []byte("\x0bNETSCAPE2.0")) ||
-				bytes.HasPrefix(blocks, []byte("\x0bANIMEXTS1.0"))) {
-				s.keep(slices.Concat(kind, label, blocks)...)
-				continue
+			if label[0] == 0xf9 || label[0] == 0xff && (has(blocks, 0, "\x0bNETSCAPE2.0") ||
+				has(blocks, 0, "\x0bANIMEXTS1.0") || has(blocks, 0, "\x0bICCRGBG1012")) {
+				s.keep(kind, label, blocks)
+			} else {
+				s.note(foundComments)
 			}
-			s.note("comments")
-		default:
-			return false
 		}
 	}
 }
 
-// keepColours keeps a head and the table of colours that its flags announce.
+// keepColours keeps a header and the colour table that its flags announce.
 func (s *stripper) keepColours(head []byte, flags byte) bool {
-	s.keep(head...)
+	s.keep(head)
 	if flags&0x80 == 0 {
 		return true
 	}
 	table := s.take(3 << (flags&7 + 1))
-	s.keep(table...)
+	s.keep(table)
 	return table != nil
 }
 
-// blocks takes the blocks of a GIF up to the empty one, nil if it is missing.
+// blocks takes data blocks up to the empty one. It returns nil if that is missing.
 func (s *stripper) blocks() []byte {
 	for n := 0; n < len(s.in); n += 1 + int(s.in[n]) {
 		if s.in[n] == 0 {

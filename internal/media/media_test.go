@@ -9,9 +9,7 @@ import (
 	"image/jpeg"
 	"image/png"
 	"slices"
-	"strings"
 	"testing"
-	"time"
 )
 
 // photo is wider than high, and red on its left.
@@ -101,7 +99,7 @@ func TestNothingButThePictureStays(t *testing.T) {
 				t.Fatalf("%s: pixel %d has changed", kind, i)
 			}
 		}
-		w, h, small := Preview(c.Data)
+		w, h, small := Preview(c.Data, MaxPixels)
 		img, err := jpeg.Decode(bytes.NewReader(small))
 		if err != nil || len(small) > MaxPreview {
 			t.Fatalf("%s: preview of %d bytes, %v", kind, len(small), err)
@@ -120,53 +118,8 @@ func TestBombsHaveNoPreview(t *testing.T) {
 	s := stripper{out: []byte(pngHead)}
 	s.pngChunk("IHDR", []byte("\x00\x00\x4e\x20\x00\x00\x4e\x20\x08\x02\x00\x00\x00"))
 	s.pngChunk("IDAT", []byte{0x78, 0x9c})
-	if w, h, small := Preview(s.out); w != 20_000 || h != 20_000 || small != nil {
+	if w, h, small := Preview(s.out, MaxPixels); w != 20_000 || h != 20_000 || small != nil {
 		t.Errorf("got %d x %d and a preview of %d bytes, want the size alone", w, h, len(small))
-	}
-}
-
-// opus is an Ogg file with packets of the given sizes, 20 ms each.
-func opus(sizes ...int) (out []byte) {
-	page := func(granule uint64, packet []byte) {
-		out = append(out, "OggS\x00\x00"...)
-		out = append(binary.LittleEndian.AppendUint64(out, granule), make([]byte, 12)...)
-		out = append(append(out, byte(len(packet)/255+1)), bytes.Repeat([]byte{255}, len(packet)/255)...)
-		out = append(append(out, byte(len(packet)%255)), packet...)
-	}
-	page(0, []byte("OpusHead\x01\x01\x38\x01\x80\xbb\x00\x00\x00\x00\x00"))
-	page(0, []byte("OpusTags"+strings.Repeat("\x00", 8)))
-	for i, n := range sizes {
-		page(uint64(312+960*(i+1)), make([]byte, n))
-	}
-	return out
-}
-
-func TestVoiceIsReadFromItsPackets(t *testing.T) {
-	sizes := make([]int, 500)
-	for i := range sizes {
-		sizes[i] = 20
-		if i >= 250 {
-			sizes[i] = 400
-		}
-	}
-	d, wave, err := Voice(opus(sizes...))
-	if err != nil || d != 10*time.Second || len(wave) != Bars || wave[0] > 20 || wave[Bars-1] != 255 {
-		t.Errorf("got %v, %v, %v: want 10 s, first quiet, then loud", d, wave, err)
-	}
-	if _, _, err := Voice(opus(sizes...)[:900]); err == nil {
-		t.Error("a file that is cut: want an error")
-	}
-}
-
-func TestKindsThatAreNotCleanedAreNamed(t *testing.T) {
-	for begin, want := range map[string]string{
-		"\x00\x00\x00\x18ftypheic": "a HEIC or AVIF picture", "\x00\x00\x00\x18ftypisom": "a video",
-		"\x00\x00\x00\x18ftypM4A ": "", "II*\x00": "a TIFF or a raw picture", "\x1a\x45\xdf\xa3": "a video",
-		"a text of ftyp": "", "": "",
-	} {
-		if got := Talks([]byte(begin)); got != want {
-			t.Errorf("%q: got %q, want %q", begin, got, want)
-		}
 	}
 }
 
@@ -174,6 +127,9 @@ func FuzzClean(f *testing.F) {
 	for _, b := range pictures(f) {
 		f.Add(b)
 	}
+	f.Add(ultraHDR(f))
+	f.Add(sample(f, "animated.webp"))
+	f.Add(sample(f, "adobe.jpg"))
 	// A comment that goes, between pixels and what would then pass for more of them.
 	f.Add([]byte("\xff\xd8\xff\xda\x00\x02pixels\xff\xfe\x00\x02\xff\xd0\x00\x04\xff\x41\xff\xd9"))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -181,23 +137,12 @@ func FuzzClean(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if len(c.Data) > len(b)+64 {
+		if len(c.Data) > 2*len(b)+1024 { // the headers of a gain map are written anew
 			t.Fatalf("%d bytes became %d", len(b), len(c.Data))
 		}
 		if _, err := Clean(c.Data); err != nil {
 			t.Fatalf("what was cleaned cannot be read: %v", err)
 		}
-		if w, h, _ := Preview(b); w*h < 100_000 {
-			Preview(c.Data)
-		}
-	})
-}
-
-func FuzzVoice(f *testing.F) {
-	f.Add(opus(20, 400, 20))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if d, wave, err := Voice(b); err == nil && (d <= 0 || len(wave) != Bars) {
-			t.Fatalf("got %v and %d values", d, len(wave))
-		}
+		Preview(b, 100_000)
 	})
 }

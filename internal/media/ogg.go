@@ -63,7 +63,7 @@ func appendPage(out []byte, flags byte, number uint32, granule uint64, packet []
 		out = append(out, 255)
 	}
 	out = append(append(out, byte(len(packet)%255)), packet...)
-	binary.LittleEndian.PutUint32(out[start+22:], oggChecksum(out[start:]))
+	oggPage(out[start:]).seal()
 	return out
 }
 

@@ -1,7 +1,6 @@
 package media
 
 import (
-	"encoding/binary"
 	"hash/crc32"
 	"slices"
 	"strings"
@@ -9,47 +8,52 @@ import (
 
 const pngHead = "\x89PNG\r\n\x1a\n"
 
-// pngKept are the chunks that change how a PNG looks.
-const pngKept = "IHDR PLTE IDAT IEND tRNS gAMA cHRM sRGB iCCP sBIT bKGD pHYs acTL fcTL fdAT cICP mDCV cLLI"
+// pngKept lists the chunks that affect a PNG's appearance.
+var pngKept = strings.Fields(
+	"IHDR PLTE IDAT IEND tRNS gAMA cHRM sRGB iCCP sBIT bKGD pHYs acTL fcTL fdAT cICP mDCV cLLI")
 
 func (s *stripper) png() bool {
-	s.keep(s.take(len(pngHead))...)
-	marked := false
-	for {
+	s.keep(s.take(len(pngHead)))
+	for pixels := false; ; {
 		head := s.take(8)
 		if head == nil {
-			return false
-		}
-		body := s.take(int(binary.BigEndian.Uint32(head)) + 4) // and its checksum
-		if body == nil {
-			return false
+			s.pngChunk("IEND", nil)
+			return pixels
 		}
 		name := string(head[4:])
-		switch {
-		case strings.Contains(pngKept, name) && !strings.Contains(name, " "):
-			if up := s.upright(); name == "IDAT" && up != nil && !marked {
-				s.pngChunk("eXIf", up)
-				marked = true
-			}
-			s.keep(slices.Concat(head, body)...)
-		case name == "eXIf":
-			s.exif(body[:len(body)-4])
-		case name == "tIME":
-			s.note("when it was made")
-		case strings.HasSuffix(name, "Xt"):
-			s.note("comments")
-		default:
-			s.note("other data")
-		}
 		if name == "IEND" {
+			s.take(4)
+			s.pngChunk(name, nil)
 			return true
+		}
+		body := s.take(int(be.Uint32(head)) + 4) // with its checksum
+		if len(body) < 4 {
+			return false
+		}
+		if name == "IDAT" && !pixels {
+			if exif := s.look.exif(false); exif != nil {
+				s.pngChunk("eXIf", exif)
+			}
+			pixels = true
+		}
+		switch {
+		case slices.Contains(pngKept, name):
+			s.keep(head, body)
+		case name == "eXIf":
+			s.look.readExif(body[:len(body)-4], &s.findings)
+		case name == "tIME":
+			s.note(foundTime)
+		case strings.HasSuffix(name, "Xt"):
+			s.note(foundComments)
+		default:
+			s.note(foundOther)
 		}
 	}
 }
 
 func (s *stripper) pngChunk(name string, body []byte) {
-	s.out = binary.BigEndian.AppendUint32(s.out, uint32(len(body)))
+	s.out = be.AppendUint32(s.out, uint32(len(body)))
 	start := len(s.out)
-	s.keep(append([]byte(name), body...)...)
-	s.out = binary.BigEndian.AppendUint32(s.out, crc32.ChecksumIEEE(s.out[start:]))
+	s.keep([]byte(name), body)
+	s.out = be.AppendUint32(s.out, crc32.ChecksumIEEE(s.out[start:]))
 }

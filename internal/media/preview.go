@@ -3,10 +3,12 @@ package media
 import (
 	"bytes"
 	"image"
+	"image/color"
 	_ "image/gif" // kinds that Preview reads
 	"image/jpeg"
 	_ "image/png"
 
+	_ "golang.org/x/image/bmp"
 	"golang.org/x/image/draw"
 	_ "golang.org/x/image/webp"
 
@@ -14,33 +16,30 @@ import (
 )
 
 const (
-	// MaxPixels bounds what is decoded for a preview: a larger picture has none.
-	MaxPixels = 25_000_000
+	// MaxPixels limits the pictures that the user chose. Decoding one is also limited to maxDecoded bytes.
+	MaxPixels = 210_000_000
 	// MaxPreview is the size of the largest preview in bytes.
 	MaxPreview = 8 << 10
+
+	// maxDecoded admits a JPEG of 200 megapixels, or a progressive JPEG or a PNG of 50.
+	maxDecoded = 384 << 20
 )
 
-// Preview returns how large a picture is as it is shown, in pixels, and a small JPEG of it. A picture that is
-// too large to decode has no preview, and one that cannot be read no size either.
-func Preview(b []byte) (width, height int, small []byte) {
-	c, up, ok := sizeOf(b)
+// Preview returns a picture's size in pixels as it is shown, and a small JPEG of it. A picture with more than
+// most pixels has no preview, and one that cannot be read has no size either.
+func Preview(b []byte, most int) (width, height int, small []byte) {
+	const side = 192
+	p, ok := inspect(b)
 	if !ok {
 		return 0, 0, nil
 	}
-	width, height = c.X, c.Y
-	if up >= 5 {
+	if width, height = p.size.X, p.size.Y; p.orientation >= 5 {
 		width, height = height, width
 	}
-	if c.X*c.Y > MaxPixels {
-		return width, height, nil
-	}
-	img, _, err := image.Decode(bytes.NewReader(b))
-	if err != nil {
-		return width, height, nil
-	}
-	for side := 192; side >= 24; side /= 2 {
+	img, err := p.decode(side, most)
+	for n := side; err == nil && n >= side/8; n /= 2 {
 		var out bytes.Buffer
-		if jpeg.Encode(&out, turned(scaled(img, side), up), &jpeg.Options{Quality: 60}) == nil &&
+		if jpeg.Encode(&out, scaled(img, n, draw.BiLinear), &jpeg.Options{Quality: 60}) == nil &&
 			out.Len() <= MaxPreview {
 			return width, height, out.Bytes()
 		}
@@ -48,57 +47,95 @@ func Preview(b []byte) (width, height int, small []byte) {
 	return width, height, nil
 }
 
-// Shown returns a picture as it is to be seen, upright and on white, scaled down until its longer side has at
-// most side pixels. One with more than most pixels is not decoded: those inside of messages come from
-// anybody, and a few bytes can claim millions. Errors: Invalid.
+// Shown returns a picture upright and on white, scaled down until its longer side has at most side pixels. It
+// does not decode a picture with more than most pixels: a few bytes from anybody can claim millions.
+// Errors: Invalid.
 func Shown(b []byte, side, most int) (*image.RGBA, error) {
-	size, up, ok := sizeOf(b)
+	p, ok := inspect(b)
 	if !ok {
-		return nil, fault.New(fault.Invalid, "show picture", "not a JPEG, PNG, GIF or WebP file")
+		return nil, fault.New(fault.Invalid, "show picture", "not a JPEG, PNG, GIF, WebP or BMP file")
 	}
-	if size.X*size.Y > most {
+	return p.decode(side, most)
+}
+
+// A picture is an encoded picture with the contents of its headers.
+type picture struct {
+	data        []byte
+	size        image.Point // as stored
+	orientation uint16
+	pixels      int64   // that the decoder produces
+	cost        float64 // bytes of memory for each of them
+}
+
+func inspect(b []byte) (p picture, ok bool) {
+	s := stripper{in: b, out: make([]byte, 0, len(b)+1024)}
+	if s.strip() { // which repairs what the decoders would refuse
+		b = s.out
+	}
+	c, format, err := image.DecodeConfig(bytes.NewReader(b))
+	p = picture{data: b, size: image.Pt(c.Width, c.Height), orientation: s.look.orientation, cost: 4}
+	if err == nil && format == "webp" {
+		p.data = firstFrame(b)
+		c, _, err = image.DecodeConfig(bytes.NewReader(p.data))
+	}
+	if err != nil || c.Width <= 0 || c.Height <= 0 || max(c.Width, c.Height) > 1<<30 {
+		return p, false
+	}
+	switch p.pixels = int64(c.Width) * int64(c.Height); {
+	case format == "jpeg":
+		p.cost = jpegCost(s.frame, s.progressive)
+	case c.ColorModel == color.RGBA64Model || c.ColorModel == color.NRGBA64Model:
+		p.cost = 8
+	}
+	if format == "png" && has(b, 28, "\x01") { // interlaced: each pass is decoded separately
+		p.cost *= 2
+	}
+	return p, true
+}
+
+// jpegCost returns the bytes of memory that the decoder needs for each pixel of a frame.
+func jpegCost(frame []byte, progressive bool) float64 {
+	var samples, densest float64
+	for i := 7; i < len(frame); i += 3 {
+		n := float64(frame[i]>>4) * float64(frame[i]&15)
+		samples, densest = samples+n, max(densest, n)
+	}
+	cost := max(samples, 1) / max(densest, 1)
+	if progressive { // all coefficients are held as 32-bit numbers
+		cost *= 5
+	}
+	if len(frame) != 9 && (len(frame) != 15 || frame[6] == 'R') { // CMYK and RGB are converted
+		cost += 4
+	}
+	return cost
+}
+
+func (p picture) decode(side, most int) (*image.RGBA, error) {
+	if p.pixels > int64(most) || float64(p.pixels)*p.cost > maxDecoded {
 		return nil, fault.New(fault.Invalid, "show picture", "it has %d x %d pixels, want at most %d in all",
-			size.X, size.Y, most)
+			p.size.X, p.size.Y, min(most, int(maxDecoded/p.cost)))
 	}
-	img, _, err := image.Decode(bytes.NewReader(b))
+	img, _, err := image.Decode(bytes.NewReader(p.data))
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "show picture", "it is damaged")
 	}
-	return turned(scaled(img, side), up), nil
+	// The exact filter would read every pixel of a photo, and the fast one alone would alias.
+	return turned(scaled(scaled(img, max(side, 768), draw.ApproxBiLinear), side, draw.BiLinear), p.orientation), nil
 }
 
-// sizeOf returns how many pixels a picture has as it is stored, at most 1<<30 on a side, and which side is
-// up.
-func sizeOf(b []byte) (size image.Point, up uint16, ok bool) {
-	c, _, err := image.DecodeConfig(bytes.NewReader(b))
-	if err != nil || c.Width <= 0 || c.Height <= 0 || max(c.Width, c.Height) > 1<<30 {
-		return size, 0, false
-	}
-	s := stripper{in: b}
-	switch kindOf(b) {
-	case "image/jpeg":
-		s.jpeg()
-	case "image/png":
-		s.png()
-	case "image/webp":
-		s.webp()
-	}
-	return image.Pt(c.Width, c.Height), s.up, true
-}
-
-// scaled returns a picture whose longer side has at most so many pixels, on white.
-func scaled(img image.Image, side int) *image.RGBA {
+// scaled returns a picture on white, whose longer side has at most side pixels.
+func scaled(img image.Image, side int, filter draw.Scaler) *image.RGBA {
 	w, h := img.Bounds().Dx(), img.Bounds().Dy()
 	if long := max(w, h); long > side {
 		w, h = max(1, w*side/long), max(1, h*side/long)
 	}
 	out := image.NewRGBA(image.Rect(0, 0, w, h))
 	draw.Draw(out, out.Bounds(), image.White, image.Point{}, draw.Src)
-	draw.ApproxBiLinear.Scale(out, out.Bounds(), img, img.Bounds(), draw.Over, nil)
+	filter.Scale(out, out.Bounds(), img, img.Bounds(), draw.Over, nil)
 	return out
 }
 
-// turned returns a picture as an orientation of EXIF wants it to be shown.
+// turned applies an EXIF orientation.
 func turned(in *image.RGBA, up uint16) *image.RGBA {
 	if up <= 1 {
 		return in

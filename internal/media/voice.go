@@ -1,71 +1,147 @@
 package media
 
 import (
-	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/media/opus"
+	"github.com/starling-swarm/starling/internal/media/wav"
 )
 
-// Bars is how many values a waveform has.
-const Bars = 64
+const (
+	// Bars is the number of values in a waveform.
+	Bars = 64
+	// MaxVoice is the size of the largest voice message or recording, in bytes.
+	MaxVoice = 64 << 20
 
-// Voice returns how long an Ogg file with Opus in it sounds (RFC 7845), and how loud it is: Bars values from
-// 0 to 255, evenly spaced. Opus spends more bytes on what is louder, so the sizes of its packets say that
-// without decoding any. Errors: Invalid.
+	// encoderDelay is the number of samples that an Opus encoder puts before the audio.
+	encoderDelay = 312
+)
+
+// Voice returns the duration of an Ogg Opus file (RFC 7845) and its loudness: Bars values from 0 to 255,
+// evenly spaced. If the file's timestamps do not start at zero, Voice rewrites them in b, because some players
+// would count the offset as audio. Errors: Invalid.
 func Voice(b []byte) (time.Duration, []byte, error) {
-	bad := fault.New(fault.Invalid, "read voice message", "not an Ogg file with Opus audio")
-	var sizes []int // of packets
-	var first []byte
-	var end uint64 // samples of 48 kHz
-	size := 0
-	for len(b) > 0 {
-		if len(b) < 27 || string(b[:5]) != "OggS\x00" || len(b) < 27+int(b[26]) {
+	bad := fault.New(fault.Invalid, "read voice message", "not a complete Ogg Opus or WAV file")
+	var (
+		packets        [][]byte // the audio of all chained streams
+		pending        []byte
+		headers        int   // packets that precede the stream's audio
+		total, current int64 // samples of the finished streams and of this one
+		skip, trim     int64 // samples at the start and the end of this stream that are not played
+		start          int64 // the stream's first timestamp; -1: not known yet
+	)
+	for first := true; len(b) > 0; first = false {
+		size := oggPageSize(b)
+		if size == 0 || size > len(b) {
 			return 0, nil, bad
 		}
-		if at := binary.LittleEndian.Uint64(b[6:]); at != 1<<64-1 { // a packet ends here
-			end = at
-		}
-		table := b[27 : 27+int(b[26])]
-		b = b[27+len(table):]
-		for _, n := range table {
-			if int(n) > len(b) {
+		page, before := oggPage(b[:size]), current
+		if b = b[size:]; page.begins() || first {
+			head := page[oggHeader+int(page[26]):]
+			if len(head) < 19 || !has(head, 0, "OpusHead") {
 				return 0, nil, bad
 			}
-			if first == nil {
-				first = b[:n]
+			total += max(0, current-skip-trim)
+			headers, current, before, skip, trim, start = 2, 0, 0, int64(le.Uint16(head[10:])), 0, -1
+		}
+		for part, ends := range page.parts {
+			if pending != nil || !ends {
+				part = append(pending, part...)
 			}
-			b, size = b[n:], size+int(n)
-			if n < 255 {
-				sizes, size = append(sizes, size), 0
+			switch pending = nil; {
+			case !ends:
+				pending = part
+			case headers > 0:
+				headers--
+			default:
+				packets, current = append(packets, part), current+int64(opusSamples(part))
 			}
 		}
+		if current == before || page.granule() < 0 {
+			continue
+		}
+		if start < 0 {
+			start = max(0, page.granule()-current)
+		}
+		trim = min(max(0, current-(page.granule()-start)), current-before)
+		if start > 0 {
+			le.PutUint64(page[6:], uint64(max(0, page.granule()-start)))
+			page.seal()
+		}
 	}
-	// Two packets of headers come first.
-	if len(first) < 19 || string(first[:8]) != "OpusHead" || len(sizes) < 3 {
+	if total += max(0, current-skip-trim); total == 0 || total > opus.Rate*60*60*24 {
 		return 0, nil, bad
 	}
-	skip := uint64(binary.LittleEndian.Uint16(first[10:]))
-	if end <= skip || end > 48_000*60*60*24 {
-		return 0, nil, bad
-	}
-	return time.Duration(end-skip) * time.Second / 48_000, waveform(sizes[2:]), nil
+	return time.Duration(total) * time.Second / opus.Rate, waveform(packets), nil
 }
 
-func waveform(sizes []int) []byte {
-	means, most := make([]int, Bars), 1
-	for i := range means {
-		from := i * len(sizes) / Bars
-		part := sizes[from:max(from+1, (i+1)*len(sizes)/Bars)]
-		for _, n := range part {
-			means[i] += n
-		}
-		means[i] /= len(part)
-		most = max(most, means[i])
+// waveform returns the root mean square of each part of the decoded audio, relative to the loudest.
+func waveform(packets [][]byte) []byte {
+	const (
+		maxDecoded = 4096 // packets; of a longer recording, evenly spaced runs are decoded
+		run        = 16
+		warmUp     = 4    // packets of a run that still depend on those that were skipped
+		quietest   = 0.02 // below this level nothing is amplified, so that silence stays flat
+	)
+	var total, at uint64
+	for _, p := range packets {
+		total += opusSamples(p)
 	}
-	out := make([]byte, Bars)
-	for i, n := range means {
-		out[i] = byte(n * 255 / most)
+	var energy, count [Bars]float64
+	decoder, stride := opus.NewDecoder(), 1+len(packets)/maxDecoded
+	for i, p := range packets {
+		if i/run%stride == 0 {
+			samples, _ := decoder.Decode(p) // a damaged packet is drawn as silence
+			for j := 0; j < len(samples) && (stride == 1 || i%run >= warmUp); j++ {
+				bar := min((at+uint64(j))*Bars/total, Bars-1)
+				energy[bar] += float64(samples[j] * samples[j])
+				count[bar]++
+			}
+		}
+		at += opusSamples(p)
+	}
+	for i := range energy {
+		energy[i] = math.Sqrt(energy[i] / max(count[i], 1))
+	}
+	out, loudest := make([]byte, Bars), max(slices.Max(energy[:]), quietest)
+	for i, level := range energy {
+		out[i] = byte(255 * level / loudest)
 	}
 	return out
+}
+
+// EncodeWAV returns the audio of a WAV stream as Ogg Opus. Errors: Invalid, those of r.
+func EncodeWAV(r io.Reader) ([]byte, error) {
+	in, err := wav.NewReader(r)
+	if err != nil {
+		return nil, err
+	}
+	var packets [][]byte
+	var pending []float32
+	encoder, size := opus.NewEncoder(), 0
+	for done := false; !done; {
+		samples, err := in.Next()
+		if done = errors.Is(err, io.EOF); done && len(pending)+len(packets) > 0 {
+			samples = make([]float32, encoderDelay+opus.FrameSize-1) // flushes the encoder
+		} else if err != nil && !done {
+			return nil, err
+		}
+		for pending = append(pending, samples...); len(pending) >= opus.FrameSize; {
+			p, err := encoder.Encode(pending[:opus.FrameSize])
+			if err != nil {
+				return nil, err
+			}
+			if size += oggHeader + 1 + len(p); size > MaxVoice {
+				return nil, fault.New(fault.Invalid, "encode voice message", "it is larger than %d MB", MaxVoice>>20)
+			}
+			packets, pending = append(packets, p), pending[opus.FrameSize:]
+		}
+	}
+	head := le.AppendUint32(le.AppendUint16([]byte("OpusHead\x01\x01"), encoderDelay), opus.Rate)
+	return MuxOpus(append(head, 0, 0, 0), packets)
 }

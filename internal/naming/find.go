@@ -29,7 +29,16 @@ func (c *Called) Label() string {
 // themselves counts if nobody else is or was called so. As long as they have not changed it, its beginning
 // will do as well; a name that they took later has to be spelled out, and gives way to whoever was meant by
 // what was typed before they took it.
+//
+// If nothing matches, Find tries again without accents, as Fold does.
 func Find(s string, all []Called) []int {
+	if found := find(s, all, folded); found != nil {
+		return found
+	}
+	return find(s, all, func(name string) string { return Fold(folded(name)) })
+}
+
+func find(s string, all []Called, folded func(string) string) []int {
 	s = folded(strings.Trim(s, "“”…")) // as it is printed: see Spoken; long names are cut
 	if s == "" {
 		return nil

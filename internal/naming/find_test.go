@@ -47,3 +47,15 @@ func TestWhatOthersChooseNeverBeatsWhatTheUserChose(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesAreFoundAsPeopleTypeThem(t *testing.T) {
+	for name, typed := range map[string]string{"Wrocław": "wroclaw", "O’Brien": "o'brien", "Straße": "STRASSE",
+		"Søren Ærø": "soren aero", "Işık": "isik", "Zoë–Anne": "zoe-anne"} {
+		if !Contains("x "+name, typed) || len(Find(typed, []Called{{Nick: name}})) != 1 {
+			t.Errorf("%q is not found by %q", name, typed)
+		}
+	}
+	if got := Find("zoe", []Called{{Nick: "Zoë"}, {Nick: "Zoe"}}); len(got) != 1 || got[0] != 1 {
+		t.Errorf("got %v, want only the name that is spelled as typed", got)
+	}
+}

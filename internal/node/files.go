@@ -21,9 +21,11 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/starling-swarm/starling/cluster"
+	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
@@ -35,13 +37,16 @@ const DataVersion = 2
 // ErrNewerData is in the chain of the error for a data directory that a newer swarmd has written.
 var ErrNewerData = fault.ErrNewer
 
+// maxKeyFile limits the size of a file with a key, in bytes.
+const maxKeyFile = 64 << 10
+
 // ReadIdentity reads a node's private key, which is PKCS #8 in PEM. Errors: NotFound, Invalid.
 func ReadIdentity(path string) (key private.SigningKey, err error) {
-	body, err := os.ReadFile(path)
+	body, err := input.ReadFile(path, maxKeyFile)
 	if err != nil {
 		return key, fault.Wrap(kindOfFile(err), "read identity", err)
 	}
-	block, _ := pem.Decode(body)
+	block, _ := pem.Decode(input.Lines(body))
 	if block == nil || block.Type != "PRIVATE KEY" {
 		return key, fault.New(fault.Invalid, "read identity "+path, "has no PEM block PRIVATE KEY")
 	}
@@ -81,12 +86,12 @@ func writeIdentity(path string, key private.SigningKey) error {
 // ReadSecret reads the cluster secret: 64 hexadecimal digits. Errors: NotFound, Invalid.
 func ReadSecret(path string) (private.Key, error) {
 	var s [private.Size]byte
-	body, err := os.ReadFile(path)
+	body, err := input.ReadFile(path, maxKeyFile)
 	if err != nil {
 		return private.Key{}, fault.Wrap(kindOfFile(err), "read cluster secret", err)
 	}
 	text := strings.TrimSpace(string(body))
-	if n, err := hex.Decode(s[:], []byte(text)); len(text) != 64 || err != nil || n != 32 {
+	if n, err := hex.Decode(s[:], []byte(text[:min(len(text), 64)])); len(text) != 64 || err != nil || n != 32 {
 		// The text is a secret: neither it nor the decoder's error, which quotes it, may show.
 		return private.Key{}, fault.New(fault.Invalid, "read cluster secret "+path,
 			"is not 64 hexadecimal digits")
@@ -97,13 +102,13 @@ func ReadSecret(path string) (private.Key, error) {
 // ReadClusterFile reads and checks a cluster file. Errors: NotFound, Invalid, and those of
 // directory.ParseClusterFile.
 func ReadClusterFile(path string) (*directory.ClusterFile, error) {
-	body, err := os.ReadFile(path)
+	body, err := input.ReadFile(path, directory.MaxFileSize)
 	if err != nil {
 		return nil, fault.Wrap(kindOfFile(err), "read cluster file", err)
 	}
 	cf, err := directory.ParseClusterFile(body)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", path, cli.UserFile(err))
 	}
 	return cf, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -13,9 +14,10 @@ import (
 	"time"
 
 	"github.com/knadh/koanf/v2"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/input"
+	"github.com/starling-swarm/starling/internal/yamlfile"
 )
 
 // EnvPrefix begins every variable of the environment that a node reads.
@@ -75,6 +77,11 @@ func Load(l Layers) (*Loaded, error) {
 				continue
 			}
 			typed, err := convert(v, k.Default)
+			if text, ok := v.(string); ok && err != nil && strings.HasPrefix(k.Doc, "bytes of") {
+				var n int64
+				n, err = input.Size(text)
+				typed = int(min(n, math.MaxInt))
+			}
 			if err != nil {
 				problems = append(problems, fmt.Sprintf("%s: %v (%s)", k.Name, err, source(k)))
 				continue
@@ -121,15 +128,16 @@ func readFile(path string, keys []Key) (map[string]any, Problems, error) {
 	if path == "" {
 		return nil, nil, nil
 	}
-	body, err := os.ReadFile(path)
+	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, fault.New(fault.NotFound, "read configuration", "%s does not exist", path)
 	}
 	if err != nil {
 		return nil, nil, fault.Wrap(fault.Invalid, "read configuration", err)
 	}
+	defer f.Close()
 	var tree map[string]any
-	if err := yaml.Unmarshal(body, &tree); err != nil {
+	if err := yamlfile.Decode(f, &tree); err != nil {
 		return nil, nil, fault.Wrap(fault.Invalid, "read configuration "+path, err)
 	}
 	k := koanf.New(".")
@@ -196,7 +204,7 @@ func convert(v, like any) (any, error) {
 			return n, nil
 		}
 	case time.Duration:
-		if d, err := time.ParseDuration(text); isText && err == nil {
+		if d, err := input.Duration(text); isText && err == nil {
 			return d, nil
 		}
 	case []string:

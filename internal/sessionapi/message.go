@@ -143,6 +143,12 @@ func causeOf(err error) string {
 	return err.Error()
 }
 
+// ExportedMessage is a line of a conversation's JSON export; kind message.
+type ExportedMessage struct {
+	Message
+	Files []string `json:"files,omitempty"` // for each attachment its relative path, or "" if it is unavailable
+}
+
 // Sent is the delivery status of one of the account's messages; kind message.sent.
 type Sent struct {
 	ID       string    `json:"id"`

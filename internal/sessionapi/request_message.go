@@ -16,10 +16,10 @@ type SendRequest struct {
 	To []string `json:"to" required:"true" help:"the recipients"`
 	SendOptions
 	Reply    string `json:"reply" help:"the message that this one replies to"`
-	At       string `json:"at" help:"send later: 18:30, 2d, 2026-12-24 18:30, or RFC 3339"`
+	At       string `json:"at" help:"send later: 18:30, tomorrow 8am, 2d, or ISO 8601"`
 	Keep     string `json:"keep" help:"how long nodes store the files (default 14d)"`
-	Original bool   `json:"original" help:"keep the metadata of pictures"`
-	Voice    bool   `json:"voice" help:"the file is a voice message (Ogg Opus)"`
+	Original bool   `json:"original" help:"keep the metadata of pictures, videos and sounds"`
+	Voice    bool   `json:"voice" help:"the file is a voice message (Ogg Opus or WAV)"`
 	Record   bool   `json:"record" help:"record a voice message with the configured recorder"`
 }
 
@@ -34,8 +34,9 @@ type ReplyRequest struct {
 
 // ForwardRequest sends a message's text and files to other conversations.
 type ForwardRequest struct {
-	Message string   `json:"message" required:"true"`
-	To      []string `json:"peer" required:"true" help:"the recipients"`
+	Message  string   `json:"message" required:"true"`
+	To       []string `json:"peer" required:"true" help:"the recipients"`
+	Original bool     `json:"original" help:"keep the metadata of pictures, videos and sounds"`
 }
 
 // MessageRequest names a message.
@@ -80,7 +81,7 @@ type WaitMessageRequest struct {
 type LogRequest struct {
 	Peer   string `json:"peer" help:"the conversation (default all)"`
 	Number int    `json:"number" help:"the newest N messages (default 50; with since, all)"`
-	Since  string `json:"since" help:"maximum age, such as 90m, 12h or 2d"`
+	Since  string `json:"since" help:"an age or a time, such as 12h, 1w or 2026-12-01"`
 	Around string `json:"around" help:"the messages before and after this one"`
 }
 
@@ -92,7 +93,7 @@ type SearchRequest struct {
 	Words  []string `json:"words" required:"true"`
 	In     string   `json:"in" help:"only this conversation"`
 	From   string   `json:"from" help:"only this author; me for your own messages"`
-	Since  string   `json:"since" help:"maximum age, such as 90m, 12h or 2d"`
+	Since  string   `json:"since" help:"an age or a time, such as 12h, 1w or 2026-12-01"`
 	Has    string   `json:"has" help:"only messages with a file, image, voice or link"`
 	Exact  bool     `json:"exact" help:"match case, accents and spaces"`
 	Number int      `json:"number" help:"the newest N matches (default 50)"`

@@ -117,7 +117,10 @@ func extract(dir string, r io.Reader) error {
 	const op = "import profile"
 	for archive := tar.NewReader(r); ; {
 		h, err := archive.Next()
-		if errors.Is(err, io.EOF) {
+		if err == io.EOF { // not a wrapped one, which a truncated stream can cause
+			if held, err := holds(dir, "key"); err != nil || !held {
+				return errors.Join(err, fault.New(fault.Corrupt, op, "it holds no profile"))
+			}
 			return safefile.SyncDir(dir)
 		}
 		if err != nil {
@@ -141,8 +144,12 @@ func extract(dir string, r io.Reader) error {
 			return fault.Wrap(fault.Corrupt, op, err)
 		}
 		_, err = io.Copy(f, archive)
+		kind := fault.Internal
+		if err != nil && !errors.As(err, new(*fs.PathError)) { // reading failed, not writing
+			kind = fault.Corrupt
+		}
 		if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-			return fault.Wrap(fault.Internal, op, err)
+			return fault.Wrap(kind, op, err)
 		}
 	}
 }

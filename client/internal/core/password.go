@@ -9,6 +9,7 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/private"
 )
 
@@ -62,7 +63,7 @@ func lock(key private.Key, password, entry string) []byte {
 	nonce := make([]byte, chacha20poly1305.NonceSizeX)
 	rand.Read(nonce)
 	b := key.Reveal()
-	return wrapper(password, salt, usualCost).Seal(append(head, nonce...), nonce, b[:],
+	return wrapper(input.Password(password), salt, usualCost).Seal(append(head, nonce...), nonce, b[:],
 		append([]byte(lockedLabel), head...))
 }
 
@@ -83,12 +84,14 @@ func unlock(b []byte, password string) (key private.Key, err error) {
 		return key, &Locked{Entry: entry}
 	}
 	nonce, sealed := rest[:chacha20poly1305.NonceSizeX], rest[chacha20poly1305.NonceSizeX:]
-	master, err := wrapper(password, b[10:10+saltSize], c).Open(nil, nonce, sealed,
-		append([]byte(lockedLabel), head...))
-	if err != nil {
-		return key, &Locked{Wrong: true, Entry: entry}
+	for _, form := range input.Spellings(password) {
+		master, err := wrapper(form, b[10:10+saltSize], c).Open(nil, nonce, sealed,
+			append([]byte(lockedLabel), head...))
+		if err == nil {
+			return private.KeyOf([private.Size]byte(master)), nil
+		}
 	}
-	return private.KeyOf([private.Size]byte(master)), nil
+	return key, &Locked{Wrong: true, Entry: entry}
 }
 
 func wrapper(password string, salt []byte, c cost) cipher.AEAD {

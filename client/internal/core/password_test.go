@@ -5,10 +5,12 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 func ok(t *testing.T, err error) {
@@ -85,4 +87,21 @@ func FuzzUnlock(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Releases that did not normalize passwords derived the key from the bytes of the file.
+func TestPasswordsOfEarlierReleasesOpen(t *testing.T) {
+	testenv.Slow(t)
+	const saved, typed = "\ufeffcafé", "cafe\u0301"
+	key := private.KeyOf([private.Size]byte{1})
+	b := lock(key, "another", "")
+	head, master := b[:lockedHead], key.Reveal()
+	nonce := b[lockedHead : lockedHead+24]
+	old := wrapper(saved, b[10:10+saltSize], usualCost).Seal(slices.Concat(head, nonce), nonce, master[:],
+		append([]byte(lockedLabel), head...))
+	for _, password := range []string{saved, typed} {
+		if got, err := unlock(old, password); err != nil || got.Reveal() != master {
+			t.Errorf("%q: got %v, want the key", password, err)
+		}
+	}
 }

@@ -306,7 +306,8 @@ INSERT INTO messages_text (messages_text) VALUES ('rebuild');
 UPDATE messages_text_upto SET seq = (SELECT coalesce(max(seq), 0) FROM messages);
 `
 
-// schema23 adds the data to store again if the cluster loses it, and usernames.
+// schema23 adds the data to store again if the cluster loses it, and usernames. It empties the text index,
+// which is then rebuilt in the background with naming.Substitutes.
 const schema23 = `
 CREATE TABLE journal (
   mailbox BLOB NOT NULL, n INTEGER NOT NULL, at INTEGER NOT NULL, signer BLOB, requests BLOB NOT NULL,
@@ -322,6 +323,8 @@ CREATE TABLE usernames (
 ) WITHOUT ROWID;
 CREATE TABLE name_offers (sender BLOB NOT NULL, name TEXT NOT NULL, seed BLOB NOT NULL,
 	UNIQUE (sender, name));
+INSERT INTO messages_text (messages_text) VALUES ('delete-all');
+UPDATE messages_text_upto SET seq = 0;
 `
 
 // timerWaits selects the messages that disappear some time after they are read, and were not.

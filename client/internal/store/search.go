@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/internal/naming"
+
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/starling-swarm/starling/internal/ident"
@@ -23,15 +25,31 @@ type Search struct {
 	Files        bool                // only messages that may have attachments
 	Keep         func(*Message) bool // nil: all
 	Limit        int                 // 0: none
+
+	// FileNames returns the names of a message's files, which are searched along with its text; nil: they are not.
+	FileNames func(*Message) string
 }
 
 // Search returns what s selects, newest first. Deleted messages and notices are never found.
 func (tx *Tx) Search(s Search) []Message {
 	words := wordsOf(s.Text + " " + s.Part)
-	if match := matchOf(words); match != "" {
-		return tx.searchIndex(&s, words, match)
+	all := source{from: "messages", order: "placed DESC, mailbox_seq DESC, id DESC"}
+	match := matchOf(words)
+	if match == "" {
+		return tx.read(&s, words, all)
 	}
-	return tx.read(&s, words, source{from: "messages", order: "placed DESC, mailbox_seq DESC, id DESC"})
+	out := tx.searchIndex(&s, words, match)
+	if s.FileNames == nil {
+		return out
+	}
+	// File names are not in the text index, but an index lists the few messages that can have files.
+	if s.Files = true; s.Limit > 0 && len(out) == s.Limit {
+		s.Since = out[len(out)-1].Placed
+	}
+	out = append(out, tx.read(&s, words, all)...)
+	slices.SortFunc(out, func(a, b Message) int { return cmp.Or(byPlace(b, a), cmp.Compare(b.Seq, a.Seq)) })
+	out = slices.CompactFunc(out, func(a, b Message) bool { return a.Seq == b.Seq })
+	return out[:min(len(out), cmp.Or(s.Limit, len(out)))]
 }
 
 // searchIndex has the index give messages one by one, by when they came here, so that no more are read than
@@ -117,7 +135,11 @@ func (tx *Tx) read(s *Search, words []string, f source) (out []Message) {
 	tx.Query("SELECT "+messageColumns+" FROM "+f.from+" WHERE "+where+" ORDER BY "+f.order, args,
 		func(row *sqlite3.Stmt) bool {
 			m := scanMessage(row)
-			if s.says(m.Text, words) && (s.Keep == nil || s.Keep(&m)) {
+			text := m.Text
+			if s.FileNames != nil && len(m.Body) > len(m.Text)+64 { // as in mayHaveFiles
+				text += "\n" + s.FileNames(&m)
+			}
+			if s.says(text, words) && (s.Keep == nil || s.Keep(&m)) {
 				out = append(out, m)
 			}
 			return s.Limit == 0 || len(out) < s.Limit
@@ -159,7 +181,7 @@ func (s *Search) says(text string, words []string) bool {
 	if s.Exact && !strings.Contains(text, s.Text) {
 		return false
 	}
-	folded := Fold(text)
+	folded := naming.Fold(text)
 	for _, w := range words {
 		if !strings.Contains(folded, w) {
 			return false

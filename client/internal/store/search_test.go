@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-swarm/starling/internal/naming"
+
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -106,7 +108,7 @@ func FuzzEveryPartIsInTheIndex(f *testing.F) {
 	f.Add("今日は午餐を", uint8(3), uint8(2))
 	f.Add("a"+strings.Repeat("\u20d0\u0e38\u1dc2", 15), uint8(5), uint8(36))
 	f.Fuzz(func(t *testing.T, text string, from, n uint8) {
-		folded := []rune(Fold(text))
+		folded := []rune(naming.Fold(text))
 		from = min(from, uint8(min(len(folded), 255)))
 		part := string(folded[from:min(int(from)+int(n), len(folded))])
 		has := pieces(string(folded))

@@ -6,10 +6,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/starling-swarm/starling/internal/naming"
+
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/ext/fts5"
-	"golang.org/x/text/cases"
-	"golang.org/x/text/unicode/norm"
 )
 
 // What is searched for may begin and end anywhere in a word, and languages without spaces have no words to
@@ -20,45 +20,9 @@ import (
 // pieceSize is the length of a piece in characters.
 const pieceSize = 3
 
-// maxMarks is how many marks on one letter count. No language has as many, and from 30 on Unicode's
-// normalization depends on where a text begins (UAX #15, "Stream-Safe Text Format").
-const maxMarks = 20
-
-// Fold makes texts comparable that differ in case, accents and forms of the same character only.
-func Fold(s string) string {
-	if isASCII(s) {
-		return strings.ToLower(s)
-	}
-	var kept strings.Builder
-	marks, whole := 0, norm.NFKD.String(s)
-	for i, r := range whole {
-		if isAccent(r) {
-			continue
-		}
-		if marks++; norm.NFKC.PropertiesString(whole[i:]).BoundaryBefore() {
-			marks = 0
-		}
-		if marks <= maxMarks {
-			kept.WriteRune(r)
-		}
-	}
-	return cases.Fold().String(norm.NFKC.String(kept.String()))
-}
-
-func isASCII(s string) bool {
-	return !strings.ContainsFunc(s, func(r rune) bool { return r >= 0x80 })
-}
-
-// isAccent reports whether people leave a mark out when they are in a hurry: those of Latin, Greek and
-// Cyrillic, and the vowels of Hebrew and Arabic. The vowels of Indian scripts make other words.
-func isAccent(r rune) bool {
-	return r >= 0x300 && r <= 0x36f || r >= 0x591 && r <= 0x5c7 && unicode.Is(unicode.Mn, r) ||
-		r >= 0x64b && r <= 0x65f || r == 0x670
-}
-
 // wordsOf returns the words of a text, folded.
 func wordsOf(text string) []string {
-	return strings.FieldsFunc(Fold(text), func(r rune) bool { return r == 0 || unicode.IsSpace(r) })
+	return strings.FieldsFunc(naming.Fold(text), func(r rune) bool { return r == 0 || unicode.IsSpace(r) })
 }
 
 // pieces returns the pieces of a text, each once: the index does not count them.

@@ -28,7 +28,7 @@ func (m *Model) press(msg tea.KeyPressMsg) tea.Cmd {
 	case actJump:
 		return m.show(m.jumpMenu())
 	case actSearch:
-		return m.show(m.searchMenu())
+		return m.search()
 	case actAbout:
 		return m.show(m.aboutMenu())
 	case actAccount:

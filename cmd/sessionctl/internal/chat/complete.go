@@ -7,6 +7,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -56,7 +57,7 @@ func (m *Model) completions() (out []completion) {
 	word := m.write.word()
 	if name, ok := strings.CutPrefix(word, "@"); ok {
 		for _, n := range m.members {
-			if strings.HasPrefix(strings.ToLower(n), strings.ToLower(name)) && len(out) < offered {
+			if strings.HasPrefix(naming.Fold(n), naming.Fold(name)) && len(out) < offered {
 				out = append(out, completion{"@" + n, "@" + n + " "})
 			}
 		}

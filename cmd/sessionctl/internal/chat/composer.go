@@ -2,6 +2,7 @@ package chat
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -17,6 +19,8 @@ import (
 const (
 	// draftAfter is the pause in typing after which the draft is saved.
 	draftAfter = time.Second
+	// maxLines is the most lines that the text area holds.
+	maxLines = 10_000
 	// A typing indicator is sent every typingEvery, and shown for typingFor.
 	typingEvery, typingFor = 8 * time.Second, 12 * time.Second
 )
@@ -39,7 +43,7 @@ type draftMsg int
 func newComposer(k Keys) composer {
 	in := textarea.New()
 	in.Prompt, in.ShowLineNumbers, in.EndOfBufferCharacter = "", false, ' '
-	in.CharLimit, in.MaxContentHeight = client.MaxText, 10_000
+	in.CharLimit = 0 // it would cut text silently; pasting and sending check the size
 	in.DynamicHeight, in.MinHeight, in.MaxHeight = true, 1, 1
 	in.SetStyles(textarea.Styles{})
 	in.SetVirtualCursor(false)
@@ -196,7 +200,13 @@ func (m *Model) submit(r sessionapi.SendRequest, undo func()) tea.Cmd {
 		}
 	}
 	if r.Files != nil { // reading them must not delay other messages
-		return m.start("send", send, failed)
+		return m.start("send", send, func(err error) {
+			if reason, ok := errors.AsType[service.ConsentError](err); ok {
+				m.askToSend(reason, send, failed)
+			} else {
+				failed(err)
+			}
+		})
 	}
 	return m.enqueue(job{"send", send, failed})
 }

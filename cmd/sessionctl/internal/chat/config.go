@@ -1,7 +1,6 @@
 package chat
 
 import (
-	"errors"
 	"io"
 	"maps"
 	"regexp"
@@ -10,13 +9,10 @@ import (
 	"strings"
 
 	"charm.land/lipgloss/v2"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/yamlfile"
 )
-
-// maxConfig limits the size of chat.yaml.
-const maxConfig = 64 << 10
 
 // config is the content of chat.yaml.
 type config struct {
@@ -28,9 +24,7 @@ type config struct {
 func ReadConfig(r io.Reader) (Keys, Theme, error) {
 	keys, theme := DefaultKeys(), DefaultTheme()
 	var c config
-	in := yaml.NewDecoder(io.LimitReader(r, maxConfig))
-	in.KnownFields(true)
-	if err := in.Decode(&c); err != nil && !errors.Is(err, io.EOF) {
+	if err := yamlfile.Decode(r, &c); err != nil {
 		return nil, nil, fault.Wrap(fault.Invalid, "read keys and colours", err)
 	}
 	var problems []string
@@ -39,6 +33,12 @@ func ReadConfig(r io.Reader) (Keys, Theme, error) {
 			problems = append(problems,
 				"keys: unknown action "+string(does)+"; want one of "+strings.Join(keys.names(), ", "))
 		}
+	}
+	if _, set := c.Keys[actFile]; !set { // a file that gives these keys another action stays valid
+		taken := slices.Concat(slices.Collect(maps.Values(c.Keys))...)
+		keys.set(actFile, slices.DeleteFunc(slices.Clone(fileKeys), func(k string) bool {
+			return slices.Contains(taken, k)
+		}))
 	}
 	problems = append(problems, keys.twice()...)
 	for _, part := range slices.Sorted(maps.Keys(c.Colours)) {

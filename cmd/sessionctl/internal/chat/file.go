@@ -2,6 +2,8 @@ package chat
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -9,8 +11,12 @@ import (
 	"strings"
 
 	tea "charm.land/bubbletea/v2"
+	"github.com/mattn/go-shellwords"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/naming"
 )
 
 // fileMenu is the file picker for a directory; "" is the working directory.
@@ -37,7 +43,7 @@ func (m *Model) fileMenu(dir string) *menu {
 			}
 			for _, e := range entries {
 				name, path := e.Name(), filepath.Join(dir, e.Name())
-				if !matches(name, typed) || strings.HasPrefix(name, ".") && !strings.HasPrefix(typed, ".") {
+				if !naming.Contains(name, typed) || strings.HasPrefix(name, ".") && !strings.HasPrefix(typed, ".") {
 					continue
 				}
 				info, err := os.Stat(path) // follows symbolic links
@@ -66,42 +72,103 @@ func (m *Model) attach(path string) {
 	m.toComposer()
 }
 
-// fileMsg is a pasted text that is the path of a file.
-type fileMsg string
+// filesMsg lists the files whose paths were pasted.
+type filesMsg []string
 
-// paste handles pasted text. The path of a file, which terminals paste for a dropped file, attaches it.
+// textMsg is pasted text that is not a list of files.
+type textMsg tea.PasteMsg
+
+// paste handles pasted text. Terminals paste the paths of dropped files, which attaches them.
 func (m *Model) paste(msg tea.PasteMsg) tea.Cmd {
-	path, ok := pastedPath(msg.Content)
-	if !ok {
-		return m.typed(msg)
+	readings := pastedPaths(msg.Content)
+	if readings == nil {
+		return m.pasteText(msg)
+	}
+	missing := func(path string) bool {
+		info, err := os.Stat(path)
+		return err != nil || !info.Mode().IsRegular()
 	}
 	return func() tea.Msg {
-		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-			return fileMsg(path)
+		for _, paths := range readings {
+			if !slices.ContainsFunc(paths, missing) {
+				return filesMsg(paths)
+			}
 		}
 		return textMsg(msg)
 	}
 }
 
-// textMsg is pasted text that is not a file's path.
-type textMsg tea.PasteMsg
+// pasteText inserts text into the composer, or refuses all of it if the message would be too long.
+func (m *Model) pasteText(msg tea.PasteMsg) tea.Cmd {
+	// The composer turns each of \r and \n into a line break, and a tab into four spaces.
+	msg.Content = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\t", "    ").Replace(msg.Content)
+	text := m.write.Value() + msg.Content
+	if lines := strings.Count(text, "\n") + 1; len(text) > client.MaxText || lines > maxLines {
+		m.warn(fmt.Sprintf("not pasted: the message would have %d bytes in %s; the limits are %d and %d. "+
+			"Send it as a file with %s", len(text), render.Count(lines, "line"), client.MaxText, maxLines,
+			m.keys.first(everywhere, actFile)))
+		return nil
+	}
+	return m.typed(msg)
+}
 
-// pastedPath parses a path as terminals paste it: quoted, escaped with backslashes, or as a file URL.
-func pastedPath(text string) (path string, ok bool) {
-	text = strings.TrimSpace(text)
-	if strings.Contains(text, "\n") {
-		return "", false
+// pastedPaths returns the ways to read text as absolute paths: one on each line, or quoted as for a shell.
+func pastedPaths(text string) (readings [][]string) {
+	if len(text) > client.MaxText {
+		return nil
 	}
-	if n := len(text); n > 1 && text[0] == text[n-1] && (text[0] == '\'' || text[0] == '"') {
-		text = text[1 : n-1]
-	} else if rest, found := strings.CutPrefix(text, "file://"); found {
-		text, _ = url.PathUnescape(rest)
-	} else {
-		text = strings.ReplaceAll(text, `\ `, " ")
+	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
+	var quoted []string
+	if shell := shellwords.NewParser(); len(lines) > 0 {
+		if all, err := shell.Parse(strings.Join(lines, " ")); err == nil && shell.Position < 0 {
+			quoted = all
+		}
 	}
-	if rest, found := strings.CutPrefix(text, "~/"); found {
+	for _, paths := range [][]string{lines, quoted} {
+		for i, path := range paths {
+			paths[i] = localPath(path)
+		}
+		if len(paths) > 0 && !slices.ContainsFunc(paths, func(p string) bool { return !filepath.IsAbs(p) }) {
+			readings = append(readings, paths)
+		}
+	}
+	return readings
+}
+
+// localPath resolves a file URL, a path in double quotes as Windows pastes it, or one that begins with ~/.
+func localPath(s string) string {
+	if s = strings.TrimSpace(s); len(s) > 1 && s[0] == '"' && s[len(s)-1] == '"' {
+		s = s[1 : len(s)-1]
+	}
+	if rest, ok := strings.CutPrefix(s, "file://"); ok {
+		s, _ = url.PathUnescape(strings.TrimPrefix(rest, "localhost"))
+	} else if rest, ok := strings.CutPrefix(s, "~/"); ok {
 		home, _ := os.UserHomeDir()
-		text = filepath.Join(home, rest)
+		s = filepath.Join(home, rest)
 	}
-	return text, filepath.IsAbs(text)
+	return s
+}
+
+// askToSend asks whether to send files that keep their metadata. Declining restores the composer.
+func (m *Model) askToSend(reason service.ConsentError, send task, failed func(error)) {
+	m.note = ""
+	blank := m.write.Value() == "" && m.write.files == nil
+	failed(reason)
+	restored := blank && m.write.files != nil // otherwise the composer holds another message
+	var rows []row
+	for _, line := range m.screen.text(string(reason), min(m.width, readable)-2) {
+		rows = append(rows, row{left: line})
+	}
+	anyway := func() tea.Cmd {
+		if m.menu = nil; restored {
+			m.write.drop()
+			m.write.Reset()
+		}
+		return m.start("send", func(ctx context.Context) (outcome, error) {
+			return send(service.WithConsent(ctx))
+		}, failed)
+	}
+	rows = append(rows, row{}, row{left: "do not send", choose: m.back}, row{left: "send anyway", choose: anyway})
+	m.menu = &menu{title: "This may reveal your location", wide: true, rows: rows, at: len(rows) - 2,
+		fill: func(string) ([]row, error) { return rows, nil }}
 }

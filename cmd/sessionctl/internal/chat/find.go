@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 	"github.com/starling-swarm/starling/internal/username"
 )
@@ -19,11 +21,28 @@ import (
 // found is how many messages a search shows.
 const found = 200
 
-// allEmoji returns the emoji for reactions, sorted by name.
+// allEmoji returns the emoji for reactions: the quick ones, then faces, and then the others by name.
 var allEmoji = sync.OnceValue(func() []gomoji.Emoji {
-	all := gomoji.AllEmojis()
-	slices.SortFunc(all, func(a, b gomoji.Emoji) int { return strings.Compare(a.Slug, b.Slug) })
-	return slices.CompactFunc(all, func(a, b gomoji.Emoji) bool { return a.Slug == b.Slug })
+	// The list also has parts of emoji, and sequences that terminals do not draw.
+	all := slices.DeleteFunc(gomoji.AllEmojis(), func(e gomoji.Emoji) bool {
+		return e.Group == "Component" || plain.Line(e.Character) != e.Character
+	})
+	rank := func(e gomoji.Emoji) int {
+		if i := slices.Index(quickEmoji, e.Character); i >= 0 {
+			return i - len(quickEmoji)
+		}
+		if strings.HasPrefix(e.SubGroup, "face-") {
+			return 0
+		}
+		return 1
+	}
+	// Of an emoji's forms the longest is kept, which terminals draw in colour.
+	slices.SortFunc(all, func(a, b gomoji.Emoji) int {
+		return cmp.Or(strings.Compare(a.Slug, b.Slug), len(b.Character)-len(a.Character))
+	})
+	all = slices.CompactFunc(all, func(a, b gomoji.Emoji) bool { return a.Slug == b.Slug })
+	slices.SortStableFunc(all, func(a, b gomoji.Emoji) int { return cmp.Compare(rank(a), rank(b)) })
+	return all
 })
 
 func (m *Model) helpMenu() *menu {
@@ -48,7 +67,7 @@ func (m *Model) jumpMenu() *menu {
 			listed := map[string]bool{}
 			for _, v := range all {
 				listed[v.ID] = true
-				if matches(titleOf(&v), typed) {
+				if naming.Contains(titleOf(&v), typed) {
 					right := when(v.LastAt, now)
 					if v.Unread > 0 {
 						right = fmt.Sprintf("%d new  %s", v.Unread, right)
@@ -58,7 +77,7 @@ func (m *Model) jumpMenu() *menu {
 			}
 			people, err := m.svc.Peers(m.ctx)
 			for _, p := range people {
-				if id := p.ID.String(); !listed[id] && matches(p.Label(), typed) {
+				if id := p.ID.String(); !listed[id] && naming.Contains(p.Label(), typed) {
 					begin := func() tea.Cmd {
 						cmd := m.open(id, 0)
 						m.about.Name = p.Label()
@@ -94,24 +113,34 @@ func (m *Model) usernameRow(typed string) row {
 	})
 }
 
-// matches reports whether name contains typed, ignoring case and character variants.
-func matches(name, typed string) bool {
-	return typed == "" || strings.Contains(naming.Key(name), naming.Key(typed)) ||
-		strings.Contains(strings.ToLower(name), strings.ToLower(typed))
+const searchAll = "Search everywhere"
+
+// search opens the search in the conversation that has the focus. Repeating it searches all conversations.
+func (m *Model) search() tea.Cmd {
+	if m.focus == inList || m.thread.id == "" || m.menu != nil && m.menu.title == searchAll {
+		return m.show(m.searchMenu(""))
+	}
+	here := m.searchMenu(m.thread.id)
+	if m.menu == nil || m.menu.title != here.title {
+		return m.show(here)
+	}
+	all := m.searchMenu("")
+	all.ask, m.menu = m.menu.ask, m.menu.under
+	return m.show(all)
 }
 
-// searchMenu searches the open conversation if it has the focus, and otherwise all of them.
-func (m *Model) searchMenu() *menu {
-	here, now := "", m.now()
-	title := "Search everywhere"
-	if m.focus != inList && m.thread.id != "" {
-		here, title = m.thread.id, "Search in "+titleOf(&m.about)
+// searchMenu searches one conversation, or all for "".
+func (m *Model) searchMenu(here string) *menu {
+	title, hint, now := searchAll, "enter opens it", m.now()
+	if here != "" {
+		title = "Search in " + titleOf(&m.about)
+		hint += " · " + m.keys.first(everywhere, actSearch) + " searches all conversations"
 	}
 	names := map[string]string{}
 	for i := range m.list.rows {
 		names[m.list.rows[i].ID] = titleOf(&m.list.rows[i])
 	}
-	return &menu{title: title, ask: asking("words: "), hint: "enter opens it",
+	return &menu{title: title, ask: asking("words: "), hint: hint,
 		fill: func(typed string) (out []row, err error) {
 			if typed == "" {
 				return []row{{left: "type words to search for"}}, nil
@@ -125,7 +154,11 @@ func (m *Model) searchMenu() *menu {
 				if here == "" && names[hit.Conversation] != hit.FromName {
 					who = names[hit.Conversation] + " · " + who
 				}
-				out = append(out, row{left: who + ": " + excerpt(hit.Text, typed),
+				text := hit.Text
+				for _, f := range hit.Attachments {
+					text += " " + f.Name
+				}
+				out = append(out, row{left: who + ": " + excerpt(text, typed),
 					right:  when(hit.SentAt, now),
 					choose: func() tea.Cmd { return m.open(hit.Conversation, hit.Seq) }})
 			}

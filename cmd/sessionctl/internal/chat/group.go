@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -113,7 +114,7 @@ func (m *Model) addMenu(id string) *menu {
 		fill: func(typed string) (out []row, err error) {
 			all, err := m.svc.ListContacts(m.ctx, none)
 			for _, p := range all {
-				if name := refs.ContactName(p); matches(name, typed) && !p.Blocked {
+				if name := refs.ContactName(p); naming.Contains(name, typed) && !p.Blocked {
 					out = append(out, m.closes(name, "", change(m.svc.AddMembers,
 						sessionapi.GroupAddRequest{Group: id, Members: []string{p.ID.String()}})))
 				}

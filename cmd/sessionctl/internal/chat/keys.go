@@ -72,16 +72,18 @@ const (
 	onMessage
 )
 
+var fileKeys = []string{"ctrl+s", "f4"}
+
 // DefaultKeys returns the default bindings.
 func DefaultKeys() Keys {
 	return Keys{
 		{"Everywhere", []binding{
 			{actBack, []string{"esc"}, "back: to the composer, to the list"},
 			{actJump, []string{"ctrl+k"}, "jump to a conversation, or write to someone new"},
-			{actSearch, []string{"ctrl+f"}, "search messages"},
+			{actSearch, []string{"ctrl+f"}, "search this conversation; press again to search all"},
 			{actAbout, []string{"ctrl+o", "f2"}, "actions and members of this conversation"},
 			{actAccount, []string{"ctrl+t", "f3"}, "requests, contacts, devices, settings, groups, network"},
-			{actFile, []string{"ctrl+u"}, "send a file"},
+			{actFile, fileKeys, "send a file"},
 			{actNext, []string{"ctrl+n", "alt+down"}, "next conversation"},
 			{actPrevious, []string{"ctrl+p", "alt+up"}, "previous conversation"},
 			{actPane, []string{"tab"}, "move between the list, the composer and the messages"},

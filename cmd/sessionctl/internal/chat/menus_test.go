@@ -166,7 +166,7 @@ func TestFilesAreChosenOrPasted(t *testing.T) {
 	}
 	t.Chdir(dir)
 	d := withCommands(t, bob.String())
-	d.press("ctrl+u", "beach", "enter")
+	d.press("ctrl+s", "beach", "enter")
 	d.tell(tea.PasteMsg{Content: strings.ReplaceAll(filepath.Join(dir, "a b.txt"), " ", `\ `)},
 		tea.PasteMsg{Content: "/no/such/file"})
 	if !strings.Contains(d.frame(), `+ “beach.jpg”, “a b.txt”`) {

@@ -179,9 +179,11 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			return m, m.paste(msg)
 		}
 	case textMsg:
-		return m, m.typed(tea.PasteMsg(msg))
-	case fileMsg:
-		m.attach(string(msg))
+		return m, m.pasteText(tea.PasteMsg(msg))
+	case filesMsg:
+		for _, path := range msg {
+			m.attach(path)
+		}
 	case membersMsg:
 		if msg.id == m.thread.id {
 			m.members = msg.names

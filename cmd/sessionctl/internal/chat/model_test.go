@@ -42,11 +42,12 @@ func TestWriteAnswerReactEditDelete(t *testing.T) {
 		t.Errorf("the answer is to %v, want %s", last.ReplyTo, all[2].ID)
 	}
 	d.acct.done = nil
-	d.press("up", "!", "enter")                          // the last one
-	d.press("up", "no", "esc", "esc", "tab")             // is left as it was
-	d.press("shift+up", "up", "e", "!", "enter")         // the one before
-	d.press("shift+up", "1", "1", "+", "party", "enter") // on, off, another
-	d.press("d", "down", "enter")
+	d.press("up", "!", "enter")                  // the last one
+	d.press("up", "no", "esc", "esc", "tab")     // is left as it was
+	d.press("shift+up", "up", "e", "!", "enter") // the one before
+	d.press("shift+up", "1", "shift+up", "1")    // on, off
+	d.press("shift+up", "+", "party", "enter")
+	d.press("shift+up", "d", "down", "enter")
 	d.did("edit yes!", "edit two\nlines!", "react 👍 true", "react 👍 false", "react 🎉 true", "delete false")
 }
 

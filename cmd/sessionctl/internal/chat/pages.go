@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -117,7 +118,7 @@ func (m *Model) contactsMenu() *menu {
 				case p.Verified:
 					r.right = "verified"
 				}
-				if matches(r.left, typed) {
+				if naming.Contains(r.left, typed) {
 					out = append(out, r)
 				}
 			}

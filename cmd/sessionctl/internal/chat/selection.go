@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -74,8 +75,10 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 	return nil
 }
 
-// react toggles a reaction.
+// react toggles a reaction, and returns to the composer so that the next letters are text.
 func (m *Model) react(on client.Message, emoji string) tea.Cmd {
+	m.thread.chosen = 0
+	m.toComposer()
 	me := m.account().ID
 	there := slices.ContainsFunc(on.Reactions, func(r client.Reaction) bool {
 		return r.From == me && r.Emoji == emoji
@@ -92,7 +95,8 @@ func (m *Model) emojiMenu(on client.Message) *menu {
 		hint: "enter adds or removes your reaction",
 		fill: func(typed string) (out []row, _ error) {
 			for _, e := range emojiNamed(typed, 100) {
-				out = append(out, row{left: e.Character, right: e.UnicodeName, choose: func() tea.Cmd {
+				_, name, _ := strings.Cut(e.UnicodeName, " ") // after the version, as in "E0.6 crying face"
+				out = append(out, row{left: e.Character + "  " + name, choose: func() tea.Cmd {
 					m.menu = nil
 					return m.react(on, e.Character)
 				}})
@@ -104,7 +108,7 @@ func (m *Model) emojiMenu(on client.Message) *menu {
 // emojiNamed returns the emoji whose names contain all typed words. Quick reactions and prefix matches come
 // first.
 func emojiNamed(typed string, most int) (out []gomoji.Emoji) {
-	words := strings.Fields(strings.ToLower(strings.ReplaceAll(typed, "_", " ")))
+	words := strings.Fields(naming.Fold(strings.ReplaceAll(typed, "_", " ")))
 	var rest []gomoji.Emoji
 	for _, e := range allEmoji() {
 		name := strings.ReplaceAll(e.Slug, "-", " ")

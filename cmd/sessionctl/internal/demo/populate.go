@@ -190,6 +190,6 @@ func sunset() client.File {
 	var b bytes.Buffer
 	_ = jpeg.Encode(&b, img, &jpeg.Options{Quality: 90}) // a buffer takes every write
 	f := client.File{Name: "sunset.jpg", Data: &b}
-	f.Width, f.Height, f.Preview = media.Preview(b.Bytes())
+	f.Width, f.Height, f.Preview = media.Preview(b.Bytes(), media.MaxPixels)
 	return f
 }

@@ -1,5 +1,5 @@
 // Package export writes a conversation to files that can be read without Starling or a network. In every
-// format, text from others is escaped and invisible characters are replaced with a visible mark.
+// format, text from others is escaped.
 package export
 
 import (
@@ -13,11 +13,13 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
@@ -25,6 +27,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -77,16 +80,31 @@ const filesDir = "files"
 
 func writeJSON(w io.Writer, v Conversation) error {
 	for _, m := range v.Messages {
+		line := sessionapi.ExportedMessage{Message: sessionapi.MessageOf(m)}
 		for _, f := range m.Attachments {
 			if v.Save != nil {
-				v.Save(f, "")
+				line.Files = append(line.Files, v.save(f).Path)
 			}
 		}
-		if err := cli.WriteJSON(w, "message", sessionapi.MessageOf(m)); err != nil {
+		if err := cli.WriteJSON(w, "message", line); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// save stores an attachment. The result is empty if it is unavailable.
+func (v Conversation) save(f client.Attachment) saved {
+	if v.Save == nil {
+		return saved{}
+	}
+	path := v.Save(f, "")
+	if path == "" {
+		return saved{}
+	}
+	name := filepath.Base(path)
+	return saved{filesDir + "/" + name, filesDir + "/" + strings.ReplaceAll(url.QueryEscape(name), "+", "%20"),
+		strings.HasPrefix(f.Type, "image/")}
 }
 
 // entry is a formatted message.
@@ -109,8 +127,19 @@ type link struct {
 
 // saved is an exported attachment.
 type saved struct {
-	Path    string // relative to the page
-	Picture bool
+	Path, URL string // relative to the page
+	Picture   bool
+}
+
+// keptText returns a message's text as it was written. Only control characters and overrides of the writing
+// direction, which can change how the rest of a file looks, become a visible mark.
+func keptText(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) && r != '\n' && r != '\t' || r == '\u202d' || r == '\u202e' {
+			return plain.Mark
+		}
+		return r
+	}, strings.ReplaceAll(s, "\r\n", "\n"))
 }
 
 func (v Conversation) entries() (out []entry) {
@@ -118,7 +147,7 @@ func (v Conversation) entries() (out []entry) {
 	for _, m := range v.Messages {
 		at := m.SentAt.In(v.zone())
 		e := entry{Message: m, Time: at.Format("15:04"), Who: render.Printable(v.Called(m.From)),
-			Text: render.PrintableText(m.Text)}
+			Text: keptText(m.Text)}
 		if d := at.Format("Monday, 2 January 2006"); d != day {
 			day, e.Day = d, d
 		}
@@ -138,11 +167,8 @@ func (v Conversation) entries() (out []entry) {
 			}
 		}
 		for _, f := range m.Attachments {
-			if v.Save != nil {
-				if path := v.Save(f, ""); path != "" {
-					e.Saved = append(e.Saved, saved{filesDir + "/" + filepath.Base(path),
-						strings.HasPrefix(f.Type, "image/")})
-				}
+			if file := v.save(f); file.Path != "" {
+				e.Saved = append(e.Saved, file)
 			}
 			e.Marks = append(e.Marks, fmt.Sprintf("file %s, %d bytes", refs.Say(render.Printable(f.Name)), f.Size))
 		}
@@ -200,6 +226,12 @@ func inline(picture []byte) template.URL {
 // meaning matches the characters that Markdown interprets.
 var meaning = regexp.MustCompile("[\\\\`*_\\[\\]<>&|~$]|(?m:^([#+=-]|\\d+[.)]))")
 
+// blanks matches the white space that Markdown would drop or take for indentation, and entities keeps it.
+var (
+	blanks   = regexp.MustCompile(`^[ \t]+|[ \t]+$`)
+	entities = strings.NewReplacer(" ", "&#32;", "\t", "&#9;")
+)
+
 func markdown(s string) string {
 	return meaning.ReplaceAllStringFunc(s, func(found string) string {
 		last := len(found) - 1 // in a list number, only the punctuation is escaped
@@ -225,9 +257,21 @@ func writeMarkdown(w io.Writer, v Conversation) error {
 		// In a block quote, no line can escape from the message. A backslash breaks the line.
 		lines := strings.Split(e.Text, "\n")
 		for i, line := range lines {
-			lines[i] = markdown(strings.TrimSpace(line))
+			lines[i] = blanks.ReplaceAllStringFunc(markdown(line), entities.Replace)
+		}
+		if last := len(lines) - 1; last > 0 && lines[last] == "" {
+			lines[last] = "&#32;" // a final backslash would be shown
 		}
 		fmt.Fprintf(w, "> %s\n", strings.Join(lines, "\\\n> "))
+		if e.Page != nil {
+			fmt.Fprintf(w, ">\n> Preview: %s\n", markdown(e.Page.Title+" "+e.Page.About))
+		}
+		for _, f := range e.Saved {
+			if fmt.Fprint(w, "\n"); f.Picture {
+				fmt.Fprint(w, "!")
+			}
+			fmt.Fprintf(w, "[%s](%s)\n", markdown(render.Printable(f.Path)), f.URL)
+		}
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func TestForeignTextIsEscaped(t *testing.T) {
 	v.Save = func(_ client.Attachment, dir string) string { return filepath.Join(dir, `a".png`) }
 	for format, never := range map[string]string{
 		"html":  `<script|<b>|src="[^fd]|\x1b|\x{202e}`,
-		"md":    `(?m)[^\\]<|^> *#|[^\\]\[|^> 12\.|\x1b|\x{202e}`,
+		"md":    `(?m)[^\\]<|^> *#|[^\\]\[[^f]|^> 12\.|\x1b|\x{202e}`,
 		"jsonl": `\x1b|\x{202e}`,
 	} {
 		path, err := Write(dir, format, v)
@@ -80,6 +80,29 @@ func TestPagesShowAuthorsAndLinks(t *testing.T) {
 	} {
 		if got := strings.Count(b.String(), part); got != want {
 			t.Errorf("%s: got it %d times, want %d, in\n%s", part, got, want, b.String())
+		}
+	}
+}
+
+func TestTextIsKeptAndFilesAreLinked(t *testing.T) {
+	const flag = "🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f"
+	v := Conversation{Called: func(ident.AccountID) string { return "bob" },
+		Picture: func(ident.AccountID) []byte { return nil },
+		Save:    func(f client.Attachment, dir string) string { return filepath.Join(dir, f.Name) },
+		Messages: []client.Message{{Text: "if x:\r\n  y " + flag,
+			Attachments: []client.Attachment{{Name: "PO#42 (50%?).png", Type: "image/png"}}}}}
+	const link = "files/PO%2342%20%2850%25%3F%29.png"
+	for format, parts := range map[string][]string{
+		"html":  {"if x:\n  y " + flag, `href="` + link, `src="` + link},
+		"md":    {"> if x:\\\n> &#32;&#32;y " + flag, "](" + link + ")"},
+		"jsonl": {`"if x:\r\n  y `, `"files":["files/PO#42 (50%?).png"]`},
+	} {
+		path, err := Write(t.TempDir(), format, v)
+		b, _ := os.ReadFile(path)
+		for _, want := range parts {
+			if !strings.Contains(string(b), want) {
+				t.Errorf("%s: got %v and no %q in\n%s", format, err, want, b)
+			}
 		}
 	}
 }

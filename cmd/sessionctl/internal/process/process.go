@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/picture"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/input"
 )
 
 // A Process is the process in which a command was typed.
@@ -29,7 +30,7 @@ type Process interface {
 	// Pictures asks the terminal how it can draw pictures.
 	Pictures() picture.Screen
 	// Record runs a shell command until it exits or, with prompt, until the user presses Enter. It returns
-	// the Ogg Opus stream that the command wrote.
+	// the Ogg Opus or WAV stream that the command wrote.
 	Record(ctx context.Context, recorder string, prompt bool) (*File, error)
 	// Launch opens a file with a shell command, or with the desktop's default program if the command is
 	// empty, and waits for it to exit.
@@ -140,4 +141,13 @@ func ReadSecret(p Process, name string) (string, error) {
 		return "", fault.New(fault.Invalid, op, "want 1 to %d bytes", maxSecret)
 	}
 	return secret, nil
+}
+
+// SecretText removes a byte order mark from the result of ReadSecret, for a secret that another program must
+// know too. Random bytes stay as they are.
+func SecretText(secret string) string {
+	if strings.HasPrefix(secret, "\xff\xfe") || strings.HasPrefix(secret, "\ufeff") {
+		return strings.TrimRight(string(input.Text([]byte(secret))), "\r\n")
+	}
+	return secret
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,17 +14,30 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media"
+	"github.com/starling-swarm/starling/internal/scratch"
 )
 
 // stopTimeout is how long a recorder may take to finish its output after an interrupt.
 const stopTimeout = 5 * time.Second
 
 // Record implements Process.
-func (l Local) Record(ctx context.Context, recorder string, prompt bool) (*File, error) {
-	out, stderr := &LimitedBuffer{Max: media.MaxPicture}, &LimitedBuffer{Max: 4096, Truncate: true}
+func (l Local) Record(ctx context.Context, recorder string, prompt bool) (_ *File, err error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	out, stderr := &scratch.Spool{Max: media.MaxVoice}, &LimitedBuffer{Max: 4096, Truncate: true}
+	defer func() {
+		if err != nil {
+			_ = out.Close()
+		}
+	}()
 	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+recorder)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = l.Dir, out, stderr
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.Dir, cmd.Stdout, cmd.Stderr = l.Dir, stopOnError{out, stop}, stderr
+	cmd.Cancel = func() error {
+		if errors.Is(context.Cause(ctx), fault.Limited) {
+			return cmd.Process.Kill()
+		}
+		return cmd.Process.Signal(os.Interrupt)
+	}
 	cmd.WaitDelay = stopTimeout
 	if err := cmd.Start(); err != nil {
 		return nil, err
@@ -37,17 +51,35 @@ func (l Local) Record(ctx context.Context, recorder string, prompt bool) (*File,
 		}()
 	}
 	exit := cmd.Wait()
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
+	if err := context.Cause(ctx); errors.Is(err, fault.Limited) {
+		return nil, fmt.Errorf("the recording is larger than %d MB", media.MaxVoice>>20)
+	} else if err != nil {
+		return nil, err
 	}
 	// Some recorders report the interrupt as a failure, so only the output decides.
-	if _, _, err := media.Voice(out.Bytes()); err != nil {
+	head := make([]byte, media.HeadSize)
+	if _, _ = out.ReadAt(head, 0); !bytes.HasPrefix(head, []byte("OggS")) && !media.IsWAV(head) {
+		err := errors.New("the recorder wrote no Ogg Opus or WAV stream")
 		if exit != nil {
-			err = fmt.Errorf("%w: %s", exit, bytes.TrimSpace(stderr.Bytes()))
+			err = fmt.Errorf("%w: %w: %s", err, exit, bytes.TrimSpace(stderr.Bytes()))
 		}
-		return nil, fmt.Errorf("the recorder wrote no Ogg Opus stream: %w", err)
+		return nil, err
 	}
-	return &File{ReadCloser: io.NopCloser(bytes.NewReader(out.Bytes()))}, nil
+	return &File{ReadCloser: out}, nil
+}
+
+// stopOnError ends a program whose output cannot be stored. A closed pipe alone does not end every program.
+type stopOnError struct {
+	io.Writer
+	stop context.CancelCauseFunc
+}
+
+func (w stopOnError) Write(b []byte) (int, error) {
+	n, err := w.Writer.Write(b)
+	if err != nil {
+		w.stop(err)
+	}
+	return n, err
 }
 
 // A LimitedBuffer collects up to Max bytes of a program's output.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/internal/cli"
@@ -129,7 +130,7 @@ func (s *Service) transferProgress(c *client.Client, what string, id ident.Messa
 }
 
 // OpenAttachment downloads attachments into a new temporary directory. Finish then opens each with the
-// configured player or the desktop's default program.
+// configured player or the desktop's default program. A program or a launcher needs the user's permission.
 func (s *Service) OpenAttachment(ctx context.Context, r sessionapi.AttachmentRequest) ([]Saved, error) {
 	files, err := s.findAttachments(ctx, r.ID)
 	if err != nil {
@@ -142,6 +143,14 @@ func (s *Service) OpenAttachment(ctx context.Context, r sessionapi.AttachmentReq
 	saved, err := s.save(ctx, files, dir, "attachment get "+render.Quote(r.ID))
 	if err != nil {
 		return saved, err
+	}
+	for _, f := range saved {
+		if !process.IsProgram(f.Path) {
+			continue
+		}
+		if err := s.ui.Permit(render.Quote(f.Name) + " can run programs on this computer. Open it?"); err != nil {
+			return saved, err
+		}
 	}
 	for _, f := range saved {
 		s.later(func(ctx context.Context) error { return s.launch(ctx, f) })
@@ -184,9 +193,9 @@ func (s *Service) PutFiles(ctx context.Context, r sessionapi.FilePutRequest) (re
 	if err != nil {
 		return nil, err
 	}
-	files, closeFiles, err := s.openFiles(ctx, sessionapi.SendRequest{To: []string{me}, Original: true,
+	set, err := s.openFiles(ctx, sessionapi.SendRequest{To: []string{me}, Original: true,
 		SendOptions: sessionapi.SendOptions{Files: r.Files, Name: r.Name}})
-	defer closeFiles()
+	defer set.close()
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +205,7 @@ func (s *Service) PutFiles(ctx context.Context, r sessionapi.FilePutRequest) (re
 	}
 	ctx, cancel := s.sess.Deadline(ctx, fileTimeout)
 	defer cancel()
-	for _, f := range files {
+	for _, f := range set.files {
 		sent, err := s.deliver(ctx, c, []recipient{{c.Account().ID, me}},
 			client.Outgoing{Files: []client.File{f}, Keep: keep}, s.defaultWait())
 		if results = append(results, sent...); err != nil {

@@ -1,8 +1,6 @@
 package service
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"io"
@@ -15,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webpage"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/media"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -35,27 +34,18 @@ func (s *Service) open(name string) (f *process.File, err error) {
 	return f, err
 }
 
-// openFiles opens and prepares the files of a request. The caller must call closeAll, even after an error.
-func (s *Service) openFiles(ctx context.Context,
-	r sessionapi.SendRequest) (files []client.File, closeAll func(), err error) {
-	var opened []io.Closer
-	closeAll = func() {
-		for _, f := range opened {
-			_ = f.Close()
-		}
-	}
-	if r.Name != "" && len(r.Files) != 1 {
-		return nil, closeAll, cli.Usage("--name names one file, but there are %d", len(r.Files))
-	}
-	if r.Record {
+// openFiles opens and prepares the files of a request. The caller must close the result, even after an error.
+func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fileSet, error) {
+	set := &fileSet{s: s}
+	switch {
+	case r.Name != "" && len(r.Files) != 1:
+		return set, cli.Usage("--name names one file, but there are %d", len(r.Files))
+	case r.Record:
 		in, err := s.record(ctx)
 		if err != nil {
-			return nil, closeAll, err
+			return set, err
 		}
-		opened = append(opened, in)
-		file := client.File{Name: s.now().Format("voice 2006-01-02 15.04.05.ogg"), Data: in}
-		err = s.prepareFile(&file, false, true)
-		return []client.File{file}, closeAll, err
+		set.add(client.File{Name: s.now().Format("voice 2006-01-02 15.04.05.ogg")}, in)
 	}
 	for _, path := range r.Files {
 		what, name := "send "+render.Printable(path), cmp.Or(r.Name, filepath.Base(path))
@@ -64,20 +54,30 @@ func (s *Service) openFiles(ctx context.Context,
 		}
 		in, err := s.open(path)
 		if err != nil {
-			return nil, closeAll, cli.Fail(what, err)
+			return set, cli.Fail(what, err)
 		}
-		if opened = append(opened, in); in.IsDir {
-			return nil, closeAll, cli.Fail(what, fault.New(fault.Invalid, "", "it is a directory"),
+		if set.add(client.File{Name: name, Size: in.Size}, in); in.IsDir {
+			return set, cli.Fail(what, fault.New(fault.Invalid, "", "it is a directory"),
 				"tar cz "+render.Quote(path)+" | "+s.hint("send "+render.Quote(strings.Join(r.To, " "))+
 					" -f - --name "+render.Quote(name+".tar.gz")))
 		}
-		file := client.File{Name: name, Data: in, Size: in.Size}
-		if err := s.prepareFile(&file, r.Original, r.Voice); err != nil {
-			return nil, closeAll, err
-		}
-		files = append(files, file)
 	}
-	return files, closeAll, nil
+	for i := range set.files {
+		c, err := s.sess.Open(ctx)
+		if err != nil {
+			return set, err
+		}
+		set.limit = c.FileLimit()
+		if r.Voice || r.Record {
+			err = set.prepareVoice(&set.files[i], r.Original)
+		} else {
+			_, err = set.prepare(&set.files[i], r.Original)
+		}
+		if err != nil {
+			return set, wrap("send "+render.Printable(set.files[i].Name), err)
+		}
+	}
+	return set, nil
 }
 
 // record runs the user's recorder and returns its output.
@@ -106,51 +106,6 @@ func (s *Service) record(ctx context.Context) (*process.File, error) {
 	return in, nil
 }
 
-// prepareFile strips a picture's metadata, unless original is set, and adds its preview. For a voice message
-// it adds the duration and the waveform.
-func (s *Service) prepareFile(file *client.File, original, voice bool) error {
-	name := render.Printable(file.Name)
-	in := bufio.NewReader(file.Data)
-	file.Data = in
-	head, err := in.Peek(12)
-	if err != nil && err != io.EOF {
-		return cli.Fail("send "+name, err)
-	}
-	if !media.IsPicture(head) && !voice {
-		if kind := media.Talks(head); kind != "" && !original {
-			s.ui.Warn("%s is %s: its metadata (location, time, camera) was not removed. "+
-				"Only JPEG, PNG, GIF and WebP files are cleaned.", name, kind)
-		}
-		return nil
-	}
-	b, err := io.ReadAll(io.LimitReader(in, media.MaxPicture+1))
-	switch {
-	case err != nil:
-		return cli.Fail("send "+name, err)
-	case voice:
-		if file.Duration, file.Waveform, err = media.Voice(b); err != nil {
-			return cli.Fail("send "+name, err, "opusenc in.wav out.ogg   # converts a WAV file")
-		}
-		file.Data, file.Type = bytes.NewReader(b), "audio/ogg"
-		return nil
-	case len(b) > media.MaxPicture && original: // too large for a preview
-		file.Data = io.MultiReader(bytes.NewReader(b), in)
-		return nil
-	}
-	clean, err := media.Clean(b)
-	switch {
-	case !original && err != nil:
-		return cli.Fail("send "+name+": cannot remove its metadata (--original sends it unchanged)", err)
-	case !original:
-		b = clean.Data
-	case len(clean.Found) > 0:
-		s.ui.Warn("%s is sent with its metadata: %s", name, strings.Join(clean.Found, ", "))
-	}
-	file.Width, file.Height, file.Preview = media.Preview(b)
-	file.Data, file.Size = bytes.NewReader(b), int64(len(b))
-	return nil
-}
-
 // thumbnail returns the requested picture as a small JPEG without metadata. It is empty for r.None.
 func (s *Service) thumbnail(what string, r sessionapi.AvatarRequest) ([]byte, error) {
 	switch {
@@ -164,17 +119,18 @@ func (s *Service) thumbnail(what string, r sessionapi.AvatarRequest) ([]byte, er
 		return nil, cli.Fail(what, err)
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, media.MaxPicture+1))
-	if err == nil && len(b) > media.MaxPicture {
-		err = fault.New(fault.Invalid, "", "%s is larger than %d MB", r.File, media.MaxPicture>>20)
-	}
+	b, err := input.ReadAll(f, f.Size, media.MaxPicture)
 	if err != nil {
-		return nil, cli.Fail(what, err)
+		return nil, cli.Fail(what+": "+render.Printable(r.File), err)
 	}
-	_, _, small := media.Preview(b)
-	if small == nil {
+	width, height, small := media.Preview(b, media.MaxPixels)
+	switch {
+	case width == 0:
+		return nil, cli.Fail(what, fault.New(fault.Invalid, "", "%s is not a JPEG, PNG, GIF or WebP picture",
+			r.File))
+	case small == nil:
 		return nil, cli.Fail(what, fault.New(fault.Invalid, "",
-			"%s is not a JPEG, PNG, GIF or WebP picture of at most %d megapixels", r.File, media.MaxPixels/1_000_000))
+			"%s (%d x %d pixels) is damaged or too large to decode; scale it down", r.File, width, height))
 	}
 	return small, nil
 }

@@ -2,7 +2,9 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -26,7 +28,7 @@ func TestPicturesLoseTheirMetadata(t *testing.T) {
 		warning := ""
 		s := New(Config{UI: Unattended{OnWarn: func(text string) { warning = text }}})
 		f := client.File{Name: "a.png", Data: bytes.NewReader(picture)}
-		if err := s.prepareFile(&f, original, false); err != nil {
+		if err := prepare(t, s, &f, original); err != nil {
 			t.Fatal(err)
 		}
 		b, err := io.ReadAll(f.Data)
@@ -40,14 +42,38 @@ func TestPicturesLoseTheirMetadata(t *testing.T) {
 	}
 	s := New(Config{UI: Unattended{}})
 	cut := client.File{Name: "a.png", Data: bytes.NewReader(picture[:40])}
-	if err := s.prepareFile(&cut, false, false); err == nil {
+	if err := prepare(t, s, &cut, false); err == nil {
 		t.Error("a truncated picture cannot be cleaned: want an error")
 	}
 	text := client.File{Name: "a.txt", Data: strings.NewReader("text"), Size: 4}
-	if err := s.prepareFile(&text, false, false); err != nil || text.Size != 4 {
+	if err := prepare(t, s, &text, false); err != nil || text.Size != 4 {
 		t.Errorf("a text: got %v, size %d", err, text.Size)
 	}
-	if err := s.prepareFile(&text, false, true); err == nil {
+	if err := (&fileSet{s: s}).prepareVoice(&text, false); err == nil {
 		t.Error("a text as a voice message: want an error")
+	}
+}
+
+func prepare(t *testing.T, s *Service, f *client.File, original bool) error {
+	set := &fileSet{s: s, limit: 1 << 20}
+	t.Cleanup(set.close)
+	_, err := set.prepare(f, original)
+	return err
+}
+
+func TestInterfacesAskBeforeMetadataIsSent(t *testing.T) {
+	for _, content := range []string{"II*\x00 a raw picture", "\x00\x00\x00\x18ftypheic, cut short"} {
+		set := &fileSet{s: &Service{interactive: true}, limit: 1 << 20}
+		f := client.File{Name: "a", Data: strings.NewReader(content)}
+		if _, err := set.prepare(&f, false); err != nil {
+			t.Fatal(err)
+		}
+		if err := set.consent(t.Context()); !errors.As(err, new(ConsentError)) {
+			t.Errorf("%q: got %v, want a ConsentError", content, err)
+		}
+		b, err := io.ReadAll(f.Data)
+		if err = cmp.Or(err, set.consent(WithConsent(t.Context()))); err != nil || string(b) != content {
+			t.Errorf("with consent: got %q, %v; want %q", b, err, content)
+		}
 	}
 }

@@ -26,7 +26,7 @@ type Log struct {
 // Log returns the newest messages of one conversation or of all.
 func (s *Service) Log(ctx context.Context, r sessionapi.LogRequest) (out Log, err error) {
 	f := client.Filter{Limit: r.Number, Newest: true}
-	if f.Since, err = parseSince(r.Since); err != nil {
+	if f.Since, err = s.parseSince(r.Since); err != nil {
 		return out, err
 	}
 	if err := checkCount("-n", r.Number); err != nil {
@@ -81,7 +81,7 @@ func (s *Service) Search(ctx context.Context, r sessionapi.SearchRequest) ([]cli
 	q := client.Search{Text: strings.Join(r.Words, " "), Exact: r.Exact, Has: client.Content(r.Has),
 		Limit: cmp.Or(r.Number, defaultPage)}
 	var err error
-	if q.Since, err = parseSince(r.Since); cmp.Or(err, checkCount("-n", r.Number)) != nil {
+	if q.Since, err = s.parseSince(r.Since); cmp.Or(err, checkCount("-n", r.Number)) != nil {
 		return nil, cmp.Or(err, checkCount("-n", r.Number))
 	}
 	if strings.TrimSpace(q.Text) == "" && r.Has == "" {

@@ -189,18 +189,12 @@ func (m *Method) encode(docs []Document, warnings []string) (json.RawMessage, er
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		if err := cli.WriteJSON(&b, d.Kind, d.Value); err != nil {
+		line, err := d.Encode(warnings)
+		if err != nil {
 			return nil, err
 		}
-		b.Truncate(b.Len() - len("}\n"))
-		if i == 0 && len(warnings) > 0 {
-			list, err := json.Marshal(warnings)
-			if err != nil {
-				return nil, err
-			}
-			b.WriteString(`,"warnings":` + plain.JSON(string(list)))
-		}
-		b.WriteByte('}')
+		b.Write(line)
+		warnings = nil
 	}
 	switch {
 	case m.shape == array || len(docs) > 1:
@@ -209,4 +203,21 @@ func (m *Method) encode(docs []Document, warnings []string) (json.RawMessage, er
 		return json.RawMessage("{}"), nil
 	}
 	return b.Bytes(), nil
+}
+
+// Encode returns the document as JSON without a line break, with the warnings if there are any.
+func (d Document) Encode(warnings []string) ([]byte, error) {
+	var b bytes.Buffer
+	if err := cli.WriteJSON(&b, d.Kind, d.Value); err != nil {
+		return nil, err
+	}
+	b.Truncate(b.Len() - len("}\n"))
+	if len(warnings) > 0 {
+		list, err := json.Marshal(warnings)
+		if err != nil {
+			return nil, err
+		}
+		b.WriteString(`,"warnings":` + plain.JSON(string(list)))
+	}
+	return append(b.Bytes(), '}'), nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -149,7 +150,7 @@ func setScalar(v reflect.Value, raw json.RawMessage) error {
 	}
 	switch {
 	case v.Type() == durationType:
-		d, err := time.ParseDuration(text)
+		d, err := input.Duration(text)
 		if v.SetInt(int64(d)); err != nil {
 			return errors.New("want a duration such as 15s")
 		}

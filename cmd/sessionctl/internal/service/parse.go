@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/input"
 )
 
 // parseSpan is cli.ParseAge for durations above zero.
@@ -18,18 +20,30 @@ func parseSpan(name, s string) (time.Duration, error) {
 	return d, err
 }
 
-// parseSince returns the time that lies the given age in the past, or the zero time for "".
-func parseSince(age string) (time.Time, error) {
-	if age == "" {
+// parseSince parses a time in the past. It returns the zero time for "".
+func (s *Service) parseSince(since string) (time.Time, error) {
+	if since == "" {
 		return time.Time{}, nil
 	}
-	d, err := cli.ParseAge("--since", age)
-	return time.Now().Add(-d), err
+	return s.parseTime("--since", since, input.Past)
+}
+
+// parseTime parses a time in the user's zone, and says how it was understood unless that is obvious.
+func (s *Service) parseTime(flag, typed string,
+	parse func(string, time.Time) (time.Time, error)) (time.Time, error) {
+	t, err := parse(typed, s.now())
+	if err != nil {
+		return t, cli.Usage("%s %s: %v", flag, typed, err)
+	}
+	if _, err := input.Duration(typed); err != nil && typed != render.Minute(t, s.cfg.Zone) {
+		s.ui.Say("%s %s is %s", flag, render.Quote(typed), t.Format("Monday 2006-01-02 15:04:05 MST"))
+	}
+	return t, nil
 }
 
 // parseTimer parses "off", or a duration with an optional suffix ":read" or ":send".
 func parseTimer(s string) (client.Timer, error) {
-	if s == "off" {
+	if s = strings.TrimSpace(s); strings.EqualFold(s, "off") {
 		return client.Timer{}, nil
 	}
 	span, start, hasStart := strings.Cut(s, ":")
@@ -47,26 +61,6 @@ func parseGroupTimer(s string) (client.Timer, error) {
 		err = cli.Usage("timer %s: in a group the timer starts when a message is sent; want off, 12h or 7d", s)
 	}
 	return t, err
-}
-
-// parseMoment parses a time of day, a date and time, or a duration from now, in now's time zone.
-func parseMoment(s string, now time.Time) (time.Time, error) {
-	for _, layout := range []string{"2006-01-02 15:04", "2006-01-02T15:04", time.RFC3339} {
-		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil {
-			return t, nil
-		}
-	}
-	if t, err := time.Parse("15:04", s); err == nil {
-		at := time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), 0, 0, now.Location())
-		if !at.After(now) {
-			at = time.Date(now.Year(), now.Month(), now.Day()+1, t.Hour(), t.Minute(), 0, 0, now.Location())
-		}
-		return at, nil
-	}
-	if d, err := parseSpan("--at", s); err == nil {
-		return now.Add(d), nil
-	}
-	return now, cli.Usage("--at %s: want a time such as 18:30, 2d, or 2026-12-24 18:30", s)
 }
 
 // parseSeq parses the sequence number of an event.

@@ -3,10 +3,13 @@ package service
 import (
 	"cmp"
 	"context"
+	"path"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -18,6 +21,7 @@ import (
 const reuseFor = 7 * 24 * time.Hour
 
 // Forward sends the text and the files of a message to other conversations, without naming its author.
+// It removes the metadata of files as Send does.
 func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]Sent, error) {
 	c, err := s.sess.Online(ctx)
 	if err != nil {
@@ -38,8 +42,13 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 	ctx, cancel := s.sendDeadline(ctx, len(m.Attachments))
 	defer cancel()
 	out := client.Outgoing{Text: m.Text}
+	set := &fileSet{s: s, limit: c.FileLimit()}
+	defer set.close()
+	// A file stays unchanged within the account.
+	original := r.Original || len(to) == 1 && to[0].id == ident.Peer(c.Account().ID)
+	reusable := time.Since(m.SentAt) < reuseFor && m.ExpiresAt.IsZero()
 	for _, f := range m.Attachments {
-		if time.Since(m.SentAt) < reuseFor && m.ExpiresAt.IsZero() {
+		if reusable && (original || !c.HasAttachment(ctx, f) && !mayBeMedia(f)) {
 			out.Forward = append(out.Forward, f)
 			continue
 		}
@@ -47,11 +56,26 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 		if err != nil {
 			return nil, s.sess.WrapError("forward", err)
 		}
-		defer in.Close()
-		out.Files = append(out.Files, client.File{Name: f.Name, Type: f.Type, Size: int64(f.Size), Data: in,
-			Media: f.Media})
+		file := set.add(client.File{Name: f.Name, Type: f.Type, Size: int64(f.Size), Media: f.Media}, in)
+		switch changed, err := set.prepare(file, original); {
+		case err != nil:
+			return nil, s.sess.WrapError("forward "+render.Printable(f.Name), err)
+		case reusable && !changed:
+			out.Forward = append(out.Forward, f)
+		default:
+			out.Files = append(out.Files, *file)
+		}
+	}
+	if err := set.consent(ctx); err != nil {
+		return nil, err
 	}
 	return s.deliver(ctx, c, to, out, s.defaultWait())
+}
+
+// mayBeMedia reports whether a file that is not on this device is worth downloading to look for metadata.
+func mayBeMedia(f client.Attachment) bool {
+	return f.Type == "" || f.Type == "application/octet-stream" || f.Type == "application/ogg" ||
+		slices.Contains([]string{"image", "video", "audio"}, path.Dir(f.Type))
 }
 
 // defaultWait is the state that operations without a wait parameter wait for.

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -59,16 +60,16 @@ func (s *Service) Send(ctx context.Context, r sessionapi.SendRequest) ([]Sent, e
 	}
 	var at time.Time
 	if r.At != "" {
-		if at, err = parseMoment(r.At, s.now()); err != nil {
+		if at, err = s.parseTime("--at", r.At, input.Future); err != nil {
 			return nil, err
 		}
 	}
-	files, closeFiles, err := s.openFiles(ctx, r)
-	defer closeFiles()
+	set, err := s.openFiles(ctx, r)
+	defer set.close()
 	if err != nil {
 		return nil, err
 	}
-	out.Files = files
+	out.Files = set.files
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return nil, err
@@ -92,11 +93,14 @@ func (s *Service) Send(ctx context.Context, r sessionapi.SendRequest) ([]Sent, e
 			return nil, err
 		}
 	}
+	if err := set.consent(ctx); err != nil {
+		return nil, err
+	}
 	out.Link = s.previewLink(ctx, r.Text)
 	if r.At != "" {
 		return s.schedule(ctx, c, to, out, at)
 	}
-	ctx, cancel := s.sendDeadline(ctx, len(files))
+	ctx, cancel := s.sendDeadline(ctx, len(out.Files))
 	defer cancel()
 	return s.deliver(ctx, c, to, out, state)
 }
@@ -117,6 +121,9 @@ func parseSend(r sessionapi.SendRequest) (out client.Outgoing, state client.Stat
 	case len(r.Text) > client.MaxText:
 		return out, 0, cli.Fail("send", fault.New(fault.Invalid, "", "the text is longer than %d bytes",
 			client.MaxText))
+	case len(r.Files) > client.MaxFiles:
+		return out, 0, cli.Fail("send", fault.New(fault.Invalid, "", "%d files, want at most %d in one message",
+			len(r.Files), client.MaxFiles))
 	case r.ID != "" && len(r.To) > 1:
 		return out, 0, cli.Usage("--id names one message, but there are %d peers", len(r.To))
 	}

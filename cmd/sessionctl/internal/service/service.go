@@ -29,6 +29,8 @@ type UI interface {
 	Confirm(question, word string) error
 	// Agree asks a yes-or-no question, and returns an error if the answer is no.
 	Agree(question string) error
+	// Permit is like Agree, but without a user to ask it needs an explicit yes.
+	Permit(question string) error
 }
 
 // Unattended is a UI that shows no progress and asks no questions.
@@ -54,6 +56,14 @@ func (u Unattended) Confirm(string, string) error {
 
 // Agree implements UI. The call itself counts as agreement.
 func (Unattended) Agree(string) error { return nil }
+
+// Permit implements UI.
+func (u Unattended) Permit(question string) error {
+	if u.Yes {
+		return nil
+	}
+	return cli.Usage(`%s Confirm it with "yes": true`, question)
+}
 
 // Say implements UI.
 func (Unattended) Say(string, ...any) {}

@@ -136,8 +136,14 @@ func TestInterfacesGetTheSameWarningsAndPreviews(t *testing.T) {
 		const text = "@sam see https://example.org/"
 		var warnings []string
 		ui := alice.Interactive(Unattended{OnWarn: func(text string) { warnings = append(warnings, text) }})
-		if _, err := ui.Send(t.Context(), sessionapi.SendRequest{To: []string{"team"},
-			SendOptions: sessionapi.SendOptions{Text: text, Files: []string{heic}}}); err != nil {
+		r := sessionapi.SendRequest{To: []string{"team"},
+			SendOptions: sessionapi.SendOptions{Text: text, Files: []string{heic}}}
+		sent, err := ui.Send(t.Context(), r)
+		if !errors.As(err, new(ConsentError)) || sent != nil {
+			t.Fatalf("got %v, %v; want a question before anything is sent", sent, err)
+		}
+		warnings = append(warnings, err.Error())
+		if _, err := ui.Send(WithConsent(t.Context()), r); err != nil {
 			t.Fatal(err)
 		}
 		var called struct{ Warnings []string }

@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"os"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
@@ -34,11 +34,14 @@ func readCluster(home, name string) (*directory.ClusterFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	body, err := os.ReadFile(path)
-	if err != nil {
+	body, err := input.ReadFile(path, directory.MaxFileSize)
+	if errors.Is(err, fault.Invalid) {
+		return nil, err
+	} else if err != nil {
 		return nil, fault.Wrap(fault.NotFound, "read cluster file", err)
 	}
-	return directory.ParseClusterFile(body)
+	cf, err := directory.ParseClusterFile(body)
+	return cf, cli.UserFile(err)
 }
 
 // ClusterFile loads the cluster that the user named, or that of the current context. Errors: those of

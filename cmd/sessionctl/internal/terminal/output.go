@@ -22,6 +22,8 @@ type Terminal struct {
 	NoInput      bool // never prompt
 	Yes          bool // answer yes to all questions
 	CannotPrompt bool // there is a user, but no way to prompt them
+
+	Warnings []string // printed so far; recorded only with JSON
 }
 
 // Answer prints a result: doc as JSON of the given kind with --json, and otherwise whatever human writes. It
@@ -46,6 +48,7 @@ func (t *Terminal) Say(format string, args ...any) {
 func (t *Terminal) Warn(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if t.JSON {
+		t.Warnings = append(t.Warnings, text)
 		_ = cli.WriteJSON(t.Err, "note", sessionapi.Note{Text: text})
 		return
 	}

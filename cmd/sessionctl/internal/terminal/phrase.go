@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync/phrase"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/input"
 )
 
 // WritePhrase prints a recovery phrase for copying by hand: numbered, four words to a line.
@@ -75,7 +76,7 @@ func readWords(r io.Reader) (string, error) {
 			"a recovery phrase",
 			MaxPhraseBytes)
 	}
-	return strings.Join(wordsOf(string(b)), " "), nil
+	return strings.Join(wordsOf(string(input.Text(b))), " "), nil
 }
 
 // wordsOf splits a line into lower-case words and drops numbering such as "3." or "12)".

@@ -30,6 +30,16 @@ func (t *Terminal) Confirm(question, word string) error {
 	return nil
 }
 
+// Permit is like Agree, but without a terminal it needs Yes. Errors: those of Agree; a usage error.
+func (t *Terminal) Permit(question string) error {
+	if !t.Yes && (t.JSON || t.NoInput || !render.IsTerminal(t.In)) {
+		e := cli.Usage("%s Add --yes to confirm", question)
+		e.Needs = []string{"--yes"}
+		return e
+	}
+	return t.Agree(question)
+}
+
 // Agree asks a yes-or-no question. With Yes, or without a terminal, running the command counts as agreement.
 // Errors: cancelled (exit code 11) unless the answer is yes.
 func (t *Terminal) Agree(question string) error {

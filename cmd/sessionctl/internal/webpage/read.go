@@ -1,18 +1,24 @@
 package webpage
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
+	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/charset"
+	"golang.org/x/net/http/httpproxy"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media"
@@ -21,8 +27,9 @@ import (
 // Limits of a fetch.
 const (
 	patience    = 5 * time.Second
-	maxPage     = 512 << 10 // bytes
-	maxPicture  = 4 << 20   // bytes
+	maxPage     = 4 << 20 // bytes
+	maxPicture  = 4 << 20 // bytes
+	maxPixels   = 25_000_000
 	maxRedirect = 3
 )
 
@@ -32,9 +39,11 @@ type Page struct {
 	Picture      []byte // a small JPEG; nil: none
 }
 
-// A Reader fetches previews. The zero Reader connects only to public addresses.
+// A Reader fetches previews. The zero Reader connects only to public addresses, or to the proxy that the
+// environment names.
 type Reader struct {
 	Reachable func(netip.Addr) bool // for tests: further allowed addresses
+	Getenv    func(string) string   // nil: os.Getenv
 }
 
 // shared is the address space of carriers, which netip does not call private.
@@ -45,18 +54,66 @@ func (r Reader) reachable(a netip.Addr) bool {
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !shared.Contains(a) || r.Reachable != nil && r.Reachable(a)
 }
 
-// client returns an HTTP client that checks each address just before connecting.
-func (r Reader) client() *http.Client {
-	dialer := &net.Dialer{Timeout: patience, Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if err != nil || !r.reachable(to.Addr()) {
-			return fault.New(fault.Denied, "read page", "%s is not a public internet address", address)
+// proxy returns the proxy for a URL, or nil. A user who set a proxy for one scheme relies on it for both, so
+// only NO_PROXY leads to a direct connection.
+func (r Reader) proxy(to *url.URL) (*url.URL, error) {
+	env := func(names ...string) (value string) {
+		getenv := r.Getenv
+		if getenv == nil {
+			getenv = os.Getenv
 		}
-		return nil
-	}}
-	return &http.Client{Timeout: patience,
-		Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true,
-			MaxResponseHeaderBytes: 64 << 10},
+		for _, name := range names {
+			value = cmp.Or(value, getenv(name+"_PROXY"), getenv(strings.ToLower(name)+"_proxy"))
+		}
+		return value
+	}
+	named := env(strings.ToUpper(to.Scheme), "ALL", "HTTPS", "HTTP")
+	if named == "" {
+		return nil, nil
+	}
+	if !strings.Contains(named, "://") {
+		named = "http://" + named
+	}
+	proxy, err := url.Parse(named)
+	if err != nil || proxy.Hostname() == "" {
+		return nil, fault.New(fault.Invalid, "read page", "the proxy in the environment is not a URL")
+	}
+	// Package httpproxy also exempts this machine, which the dialer then refuses.
+	rules := httpproxy.Config{HTTPProxy: named, HTTPSProxy: named, NoProxy: env("NO")}
+	if through, err := rules.ProxyFunc()(to); through == nil {
+		return nil, err
+	}
+	return proxy, nil
+}
+
+// RoundTrip sends a request through the proxy, or checks the address just before connecting.
+func (r Reader) RoundTrip(req *http.Request) (*http.Response, error) {
+	notPublic := fault.New(fault.Denied, "read page", "%s is not a public internet address", req.URL.Host)
+	t := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}
+	proxy, err := r.proxy(req.URL)
+	if err != nil {
+		return nil, err
+	}
+	if proxy == nil {
+		t.DialContext = (&net.Dialer{Timeout: patience, Control: func(_, address string, _ syscall.RawConn) error {
+			if to, err := netip.ParseAddrPort(address); err != nil || !r.reachable(to.Addr()) {
+				return notPublic
+			}
+			return nil
+		}}).DialContext
+		return t.RoundTrip(req)
+	}
+	// The proxy resolves names: a lookup here would reveal them.
+	host := req.URL.Hostname()
+	if a, err := netip.ParseAddr(host); err == nil && !r.reachable(a) || err != nil && !strings.Contains(host, ".") {
+		return nil, notPublic
+	}
+	t.Proxy = http.ProxyURL(proxy)
+	return t.RoundTrip(req)
+}
+
+func (r Reader) client() *http.Client {
+	return &http.Client{Timeout: patience, Transport: r,
 		CheckRedirect: func(to *http.Request, via []*http.Request) error {
 			if len(via) > maxRedirect || to.URL.Scheme != "https" && to.URL.Scheme != "http" {
 				return fault.New(fault.Invalid, "read page", "too many redirects, or one to an "+
@@ -78,17 +135,13 @@ func (r Reader) Read(ctx context.Context, link string) (p Page, err error) {
 	if !strings.HasPrefix(kind, "text/html") && !strings.HasPrefix(kind, "application/xhtml") {
 		return p, fault.New(fault.Invalid, "read page", "its content type is %q", kind)
 	}
-	in, err := charset.NewReader(strings.NewReader(string(body)), kind)
-	if err != nil {
-		return p, fault.New(fault.Invalid, "read page", "its character encoding is unknown")
-	}
-	p, picture := parse(in)
+	p, picture := parse(decode(body, kind))
 	if p.Title == "" {
 		return p, fault.New(fault.Invalid, "read page", "it has no title")
 	}
 	if to, err := at.Parse(picture); err == nil && picture != "" {
 		if b, _, _, err := get(ctx, c, to.String(), maxPicture); err == nil { // the picture is optional
-			_, _, p.Picture = media.Preview(b)
+			_, _, p.Picture = media.Preview(b, maxPixels)
 		}
 	}
 	return p, nil
@@ -111,17 +164,40 @@ func get(ctx context.Context, c *http.Client, link string,
 		return nil, "", nil, fault.New(fault.Invalid, "read page", "the site answers %d", resp.StatusCode)
 	}
 	b, err = io.ReadAll(io.LimitReader(resp.Body, most))
+	if len(b) > 0 && ctx.Err() == nil { // the start of a slow page can be enough
+		err = nil
+	}
 	return b, strings.ToLower(resp.Header.Get("Content-Type")), resp.Request.URL, err
 }
 
-// parse extracts the preview and the picture's URL from a page's head.
+var declaredCharset = regexp.MustCompile(`(?i)<meta\s[^>]*charset\s*=\s*["']?([\w.:-]+)`)
+
+// decode returns a page as UTF-8. Like a browser, it honours a declaration anywhere in the page.
+func decode(body []byte, contentType string) io.Reader {
+	encoding, _, certain := charset.DetermineEncoding(body, contentType)
+	if !certain {
+		label := "windows-1252"
+		if m := declaredCharset.FindSubmatch(body); m != nil && !bytes.HasPrefix(bytes.ToLower(m[1]), []byte("utf-16")) {
+			label = string(m[1])
+		} else if utf8.Valid(body) || len(body) == maxPage { // which may end inside a character
+			label = "utf-8"
+		}
+		if declared, _ := charset.Lookup(label); declared != nil {
+			encoding = declared
+		}
+	}
+	return encoding.NewDecoder().Reader(bytes.NewReader(body))
+}
+
+// parse extracts the preview and the picture's URL from a page. It reads past the head only to find a title.
 func parse(in io.Reader) (p Page, picture string) {
-	said := map[string]string{}
+	said, inSVG := map[string]string{}, false
 	for t := html.NewTokenizer(in); ; {
 		kind := t.Next()
 		tag := t.Token()
 		switch {
-		case kind == html.ErrorToken, kind == html.StartTagToken && tag.Data == "body":
+		case kind == html.ErrorToken, kind == html.StartTagToken && tag.Data == "body" &&
+			said["title"]+said["og:title"] != "":
 			first := func(names ...string) string {
 				for _, n := range names {
 					if text := strings.Join(strings.Fields(said[n]), " "); text != "" {
@@ -132,7 +208,9 @@ func parse(in io.Reader) (p Page, picture string) {
 			}
 			return Page{Title: first("og:title", "title"), About: first("og:description", "description")},
 				first("og:image", "twitter:image")
-		case kind == html.StartTagToken && tag.Data == "title" && said["title"] == "":
+		case tag.Data == "svg" && kind != html.SelfClosingTagToken: // it has titles of its own
+			inSVG = kind == html.StartTagToken
+		case kind == html.StartTagToken && tag.Data == "title" && said["title"] == "" && !inSVG:
 			if t.Next() == html.TextToken {
 				said["title"] = t.Token().Data
 			}

@@ -5,13 +5,16 @@ import (
 	"errors"
 	"image"
 	"image/png"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 func TestPageMetadataIsRead(t *testing.T) {
@@ -67,5 +70,46 @@ func TestOnlyTheInternetIsRead(t *testing.T) {
 		if got := (Reader{}).reachable(netip.MustParseAddr(address)); got != want {
 			t.Errorf("%s: got %v, want %v", address, got, want)
 		}
+	}
+}
+
+func TestLateTitlesAndCharsets(t *testing.T) {
+	padding := "<script>" + strings.Repeat("x", 600<<10) + "</script>"
+	for name, page := range map[string]string{
+		"late UTF-8":       padding + "<meta charset=utf-8><title>café</title>",
+		"undeclared UTF-8": padding + "<title>café</title>",
+		"late Mac Roman": padding + `<meta http-equiv=Content-Type content="text/html; charset=macintosh">` +
+			"<title>caf\x8e</title>",
+		"title in the body": "<body><svg><title>icon</title></svg><title>caf\xe9</title>",
+	} {
+		if p, _ := parse(decode([]byte(page), "text/html")); p.Title != "café" || len(page) > maxPage {
+			t.Errorf("%s: got %q, want café", name, p.Title)
+		}
+	}
+}
+
+func TestProxyIsNeverBypassed(t *testing.T) {
+	testenv.Long(t)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, "<title>"+r.Method+" "+r.Host+"</title>")
+	}))
+	defer proxy.Close()
+	for _, name := range []string{"HTTPS_PROXY", "http_proxy", "ALL_PROXY"} {
+		r := Reader{Getenv: func(asked string) string { return map[string]string{name: proxy.URL}[asked] }}
+		for _, scheme := range []string{"http", "https"} {
+			if got, err := r.proxy(&url.URL{Scheme: scheme, Host: "page.invalid"}); err != nil || got == nil {
+				t.Fatalf("%s, %s: got %v, %v; want the proxy", name, scheme, got, err)
+			}
+		}
+		if p, err := r.Read(t.Context(), "http://page.invalid/"); err != nil || p.Title != "GET page.invalid" {
+			t.Errorf("%s: got %q, %v; want the proxy's answer", name, p.Title, err)
+		}
+		if _, err := r.Read(t.Context(), proxy.URL); !errors.Is(err, fault.Denied) {
+			t.Errorf("%s, a page of this machine: got %v, want Denied", name, err)
+		}
+	}
+	broken := Reader{Getenv: func(string) string { return "http://%" }}
+	if _, err := broken.proxy(&url.URL{Scheme: "https", Host: "page.invalid"}); err == nil {
+		t.Error("a malformed proxy: got no error")
 	}
 }

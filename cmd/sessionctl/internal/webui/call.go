@@ -35,6 +35,9 @@ func (t *tab) begin(ctx context.Context, args url.Values) (k *call, done func())
 	}
 	a := k.account
 	a.users.Add(1)
+	if args.Has("agreed") {
+		ctx = service.WithConsent(ctx)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(a.ctx, cancel)
 	// The page has asked for confirmation already.
@@ -73,7 +76,7 @@ func (k *call) show(conversation string) {
 // dispatch runs a request. It is called in the tab's goroutine.
 func (t *tab) dispatch(r request) {
 	finish := func(err error) {
-		t.command("done", map[string]any{"n": r.N, "error": describe(err)})
+		t.command("done", map[string]any{"n": r.N, "error": describe(err), "ask": needsConsent(err)})
 	}
 	if change := viewActions[r.Do]; change != nil {
 		k, done := t.begin(t.ctx, r.Args)
@@ -156,10 +159,16 @@ func decode[R any](args url.Values) (r R) {
 	return r
 }
 
+// needsConsent reports whether the page must ask the user, and then repeat its request with "agreed".
+func needsConsent(err error) bool { return errors.As(err, new(service.ConsentError)) }
+
 // describe words an error for the page, without the command's name and hints. It returns "" for nil.
 func describe(err error) string {
 	if err == nil {
 		return ""
+	}
+	if needsConsent(err) {
+		return plain.Text(err.Error()) // it begins with a file's name
 	}
 	e := cli.Describe(err)
 	text := e.What

@@ -10,6 +10,8 @@ import (
 
 	"github.com/forPelevin/gomoji"
 	"rsc.io/qr"
+
+	"github.com/starling-swarm/starling/internal/naming"
 )
 
 // icon returns a symbol of the sprite in index.html. Its name is always a constant.
@@ -91,7 +93,7 @@ func emojiOf(group, search string) (out []emoji) {
 	common := search == "" && (group == "" || group == "Common")
 	for _, e := range allEmoji() {
 		if common && slices.Contains(commonEmoji, e.Character) || search == "" && e.group == group ||
-			search != "" && len(out) < 200 && strings.Contains(strings.ToLower(e.Name), search) {
+			search != "" && len(out) < 200 && naming.Contains(e.Name, search) {
 			out = append(out, e)
 		}
 	}

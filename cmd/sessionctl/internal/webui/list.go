@@ -110,7 +110,7 @@ func (p *page) describeLast(row *listRow, m *client.Message) {
 
 // matches reports whether name contains what the user typed, ignoring case and accents.
 func matches(name, typed string) bool {
-	return strings.Contains(naming.Key(name), naming.Key(strings.TrimSpace(typed)))
+	return naming.Contains(name, typed)
 }
 
 func (p *page) searchResults(all []client.Conversation) (out []fragment) {

@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/coder/websocket/wsjson"
 
+	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -105,6 +106,7 @@ func (s *Server) serveSocket(w http.ResponseWriter, r *http.Request) {
 	}
 	conn.SetReadLimit(maxRequest)
 	t.command("hello", "/f/"+t.key+"/")
+	t.command("substitutes", naming.Substitutes)
 	t.post(func() { t.dispatch(request{Do: "open", Args: hello.Args}) })
 	go t.read(cancel)
 	t.run()

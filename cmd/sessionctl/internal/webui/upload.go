@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/picture"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -95,9 +96,12 @@ func repackVoice(recording []byte) ([]byte, error) {
 // are in no URL. The response is an error's text, or empty.
 func serveUpload(k *call, w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	text := describe(k.upload(r))
+	err := k.upload(r)
+	if needsConsent(err) {
+		w.Header().Set("Starling-Ask", "1")
+	}
 	_, _ = io.Copy(io.Discard, r.Body) // a browser reads no response before it has sent everything
-	_, _ = io.WriteString(w, text)
+	_, _ = io.WriteString(w, describe(err))
 }
 
 func (k *call) upload(r *http.Request) error {
@@ -115,6 +119,9 @@ func (k *call) upload(r *http.Request) error {
 	}
 	if k.args, err = url.ParseQuery(string(query)); err != nil {
 		return err
+	}
+	if k.args.Has("agreed") {
+		k.ctx = service.WithConsent(k.ctx)
 	}
 	voice := k.args.Has("voice")
 	files := k.svc.With(&uploads{parts: parts, sizes: k.args["size"], voice: voice, room: media.MaxPicture},

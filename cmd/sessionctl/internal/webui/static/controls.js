@@ -84,12 +84,20 @@ addEventListener('submit', (event) => {
   run(form, fields);
 });
 
+/** @type {Map<string, string>} */
+const substitutes = new Map();
+on('substitutes', (/** @type {string[]} */ pairs) => {
+  for (let i = 0; i < pairs.length; i += 2) substitutes.set(pairs[i], pairs[i + 1]);
+});
+
 /**
- * Folds case and accents.
+ * Folds text as the server's naming.Fold does.
  * @param {string} text
  */
 export function fold(text) {
-  return text.normalize('NFKD').replace(/[\u0300-\u036f]/g, '').toLowerCase();
+  const accents = /(?=\p{Mn})[\u0300-\u036f\u0591-\u05c7\u064b-\u065f\u0670]/gu;
+  const bare = text.normalize('NFKD').replace(accents, '').normalize('NFKC').toLowerCase();
+  return Array.from(bare, (c) => substitutes.has(c) ? substitutes.get(c) : c).join('');
 }
 
 addEventListener('input', ({target: input}) => {

@@ -65,6 +65,26 @@ export function toast(text) {
   }, 2500 + 50 * text.length);
 }
 
+/**
+ * Asks whether to send files that keep their metadata.
+ * @param {string} reason
+ * @returns {Promise<boolean>}
+ */
+export function askToSend(reason) {
+  const no = element('button', {autofocus: ''}, 'Don’t send');
+  const yes = element('button', {class: 'primary'}, 'Send anyway');
+  const dialog = /** @type {HTMLDialogElement} */ (element('dialog', {'aria-labelledby': 'ask-title'},
+      element('div', {}, element('header', {}, element('h2', {id: 'ask-title'}, 'This may reveal your location')),
+          ...reason.split('\n').map((line) => element('p', {}, line)), element('footer', {}, no, yes))));
+  no.onclick = () => dialog.close();
+  yes.onclick = () => dialog.close('yes');
+  document.body.appendChild(dialog).showModal();
+  return new Promise((resolve) => dialog.onclose = () => {
+    dialog.remove();
+    resolve(dialog.returnValue === 'yes');
+  });
+}
+
 // The page's policy lets only this function turn strings into elements.
 const policy = window.trustedTypes ? window.trustedTypes.createPolicy('view', {createHTML: (html) => html}) : null;
 

@@ -1,5 +1,5 @@
 // The connection to the client process: admission, requests, and commands.
-import {clear, patch} from './dom.js';
+import {askToSend, clear, patch} from './dom.js';
 
 /** @typedef {Record<string, string | string[] | undefined>} Args */
 
@@ -50,7 +50,7 @@ function emit(name, value) {
 let socket = null;
 let counter = 0;
 
-/** @type {Map<number, {text: string, repeat: boolean, resolve: (error: string) => void}>} */
+/** @type {Map<number, {text: string, repeat: boolean, resolve: (error: string, ask?: boolean) => void}>} */
 const pending = new Map();
 
 /**
@@ -77,16 +77,17 @@ export function request(action, args = {}) {
     const text = JSON.stringify({n: ++counter, do: action, args: asLists(args)});
     const repeat = action === 'send';
     if (!socket && !repeat) return resolve('');
-    pending.set(counter, {text, repeat, resolve});
+    pending.set(counter, {text, repeat, resolve: (error, ask) => resolve(!ask ? error :
+      askToSend(error).then((yes) => yes ? request(action, {...args, agreed: '1'}) : 'Not sent'))});
     if (socket) socket.send(text);
   });
 }
 
-/** @param {{n: number, error: string}} done */
-function finish({n, error}) {
+/** @param {{n: number, error: string, ask?: boolean}} done */
+function finish({n, error, ask}) {
   const waiting = pending.get(n);
   pending.delete(n);
-  if (waiting) waiting.resolve(error);
+  if (waiting) waiting.resolve(error, ask);
 }
 
 const storedKey = 'starling-page-key';

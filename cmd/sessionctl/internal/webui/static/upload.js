@@ -1,6 +1,6 @@
 // Files that wait in the composer, and their upload to the client process.
 import {local} from './controls.js';
-import {byId, element, toast} from './dom.js';
+import {askToSend, byId, element, toast} from './dom.js';
 import {asLists, on, tab} from './socket.js';
 
 /** @typedef {{file: File, peer: string, tile: HTMLElement, cancel?: () => void}} Staged */
@@ -81,7 +81,8 @@ export function upload(args, files, watch) {
   return new Promise((resolve) => {
     const xhr = new XMLHttpRequest();
     xhr.open('POST', `${tab.files}upload`);
-    xhr.onload = () => resolve(xhr.responseText);
+    xhr.onload = () => resolve(!xhr.getResponseHeader('Starling-Ask') ? xhr.responseText :
+      askToSend(xhr.responseText).then((yes) => yes ? upload({...args, agreed: '1'}, files, watch) : 'Not sent'));
     xhr.onabort = () => resolve('Not sent');
     xhr.onerror = () => resolve('The file could not be read');
     if (watch) watch(xhr);
