@@ -70,7 +70,11 @@ func DialNode(want ident.NodeID, addrs []string, dial DialFunc) (*grpc.ClientCon
 		return nil, fault.New(fault.Unavailable, "dial node "+want.Short(), "has no client address")
 	}
 	return newConn(want, func(ctx context.Context) (net.Conn, error) {
-		return race(ctx, orNet(dial), addrs, dialTLS(nil, want, protoGRPC))
+		c, err := race(ctx, orNet(dial), addrs, dialTLS(nil, want, protoGRPC))
+		if err != nil {
+			return nil, err
+		}
+		return withPreface(c), nil
 	})
 }
 
