@@ -52,6 +52,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/usernames"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -195,7 +196,9 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.people = people.New(k, c.upkeep.wake)
 	c.convs = conv.New(k, c.people)
 	c.in = inbox.New(k, c.people, c.convs,
-		func(ctx context.Context) error { return c.docs.FetchSnapshot(ctx) })
+		func(ctx context.Context, manifest envelope.Result) error {
+			return c.docs.FetchSnapshotIfNew(ctx, manifest)
+		})
 	c.out = outbox.New(k, c.people, c.convs, c.in, func(ctx context.Context) (bool,
 		error) {
 		return c.docs.Push(ctx)

@@ -58,9 +58,9 @@ func (s *swarm) Ask(context.Context, ident.MailboxID, []byte, client.SignFunc,
 	return nil, fault.New(fault.NotFound, "ask another replica", "there is one")
 }
 
-func (s *swarm) Subscribe(ctx context.Context, _ ident.MailboxID, build func() []byte, _ client.SignFunc,
+func (s *swarm) Subscribe(ctx context.Context, _ ident.MailboxID, build func() []byte, sign client.SignFunc,
 	handle func(envelope.Envelope) error) error {
-	sub, err := envelope.DecodeSubscribe(build())
+	sub, err := envelope.DecodeSubscribe(sign(ident.NodeID{1}, [32]byte{}, 0, envelope.LabelSubscribe, build()).Bytes)
 	if err != nil {
 		return err
 	}

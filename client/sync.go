@@ -2,11 +2,14 @@ package client
 
 import (
 	"context"
+
+	"github.com/starling-swarm/starling/client/internal/core"
 )
 
 // SyncToHeads fetches and applies everything that the mailboxes of the account and its groups held when it
 // was called. It needs Run.
 func (c *Client) SyncToHeads(ctx context.Context) error {
+	c.core.WarmPair(core.PurposeInbox, c.core.Mailbox)
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}

@@ -37,7 +37,8 @@ const (
 
 // admissionState is what a Network has learned about its admission.
 type admissionState struct {
-	register sync.Once
+	register    sync.Once
+	registering sync.WaitGroup
 	// guarded by Network.mu
 	refused map[ident.NodeID]time.Time
 	claimed time.Time // when it last asked to register in a grace period
@@ -123,23 +124,32 @@ func (n *Network) register(ctx context.Context, conn *rpc.Conn, key private.Sign
 		Cluster: n.cfg.Cluster.ID}.Sign(key))
 }
 
-// registerOnce tells an open cluster the account's key, through the guard of c. After a failure the profile's
-// next run tries again.
-func (n *Network) registerOnce(ctx context.Context, c *openCircuit) {
+// registerOnce tells an open cluster the account's key, through the guard of c and in the background. After a
+// failure the profile's next run tries again.
+func (n *Network) registerOnce(c *openCircuit) {
 	if d := n.Directory(); d.Params.InviteOnly() || d.Protocol() < 3 {
 		return
 	}
 	n.admission.register.Do(func() {
-		if n.state.registered() {
+		id := n.identity()
+		if n.state.registered() || !id.Lasting {
 			return
 		}
-		if id := n.identity(); id.Lasting && n.register(ctx, c.via.conn, id.Key) == nil {
-			_ = n.state.update(func(k *savedState) bool { // if it is not saved, it is only repeated
-				k.Registered = true
-				return true
-			})
-		}
+		n.admission.registering.Go(func() {
+			if n.register(context.WithoutCancel(n.ctx), c.via.conn, id.Key) == nil {
+				_ = n.state.update(func(k *savedState) bool { // if it is not saved, it is only repeated
+					k.Registered = true
+					return true
+				})
+			}
+		})
 	})
+}
+
+// awaitRegistration lets a registration finish, which takes at most registerTimeout, and prevents a later one.
+func (n *Network) awaitRegistration() {
+	n.admission.register.Do(func() {})
+	n.admission.registering.Wait()
 }
 
 // noteRefusal reports whether enough guards have refused. The next circuit then begins with the first again.

@@ -48,7 +48,7 @@ func (n *Network) Ask(ctx context.Context, mailbox ident.MailboxID, request []by
 	return nil, err
 }
 
-// others returns the replicas that are not among besides: those first that a circuit leads to.
+// others returns the replicas that are not among besides, in the order in which to ask them.
 func (n *Network) others(mailbox ident.MailboxID, replicas, besides []ident.NodeID) []ident.NodeID {
 	out := slices.DeleteFunc(slices.Clone(replicas), func(id ident.NodeID) bool {
 		return slices.Contains(besides, id)
@@ -57,15 +57,20 @@ func (n *Network) others(mailbox ident.MailboxID, replicas, besides []ident.Node
 	defer n.mu.Unlock()
 	n.rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
 	slices.SortStableFunc(out, func(a, b ident.NodeID) int {
-		return n.hasCheckCircuit(mailbox, b) - n.hasCheckCircuit(mailbox, a)
+		return n.checkRank(mailbox, a) - n.checkRank(mailbox, b)
 	})
 	return out
 }
 
-// hasCheckCircuit is 1 if a circuit for second opinions leads to the replica, else 0. The caller holds mu.
-func (n *Network) hasCheckCircuit(mailbox ident.MailboxID, id ident.NodeID) int {
-	if s := n.pool[key{PurposeCheck, mailbox, id}]; s != nil && s.current() != nil {
+// checkRank orders replicas by how soon they can give a second opinion. The caller holds mu.
+func (n *Network) checkRank(mailbox ident.MailboxID, id ident.NodeID) int {
+	switch s := n.pool[key{PurposeCheck, mailbox, id}]; {
+	case s != nil && s.current() != nil:
+		return 0
+	case s != nil && len(s.lock) > 0: // its circuit is being built
 		return 1
+	case n.guards[id] != nil: // its circuit would need another guard
+		return 3
 	}
-	return 0
+	return 2
 }

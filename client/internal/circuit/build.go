@@ -86,6 +86,10 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...n
 		n.refetch()
 		return nil, err
 	}
+	if s := n.pool[k]; s != nil {
+		s.heading = p.path.Storage
+		n.planned.Fire()
+	}
 	p.arrived = make(chan struct{})
 	return p, nil
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -100,6 +101,8 @@ type Network struct {
 	ctx     context.Context // of Run
 	workers sync.WaitGroup  // circuits' goroutines
 
+	planned notify.Broadcast // the path of a circuit was chosen
+
 	createLimit atomic.Int64 // see patience; a time.Duration
 	built       atomic.Int64 // how long the newest circuit took to build, a time.Duration; 0: there was none
 
@@ -120,9 +123,10 @@ type Network struct {
 	clockSamples map[ident.NodeID]clockSample  // the nodes' clocks
 	admission    admissionState
 	pool         map[key]*slot
-	making       int   // circuits that do not stand yet
-	recent       []key // destinations of the last sending circuits, newest first
-	trouble      error // what the last attempt met; nil after a success
+	early        []func(context.Context) // see warm
+	making       int                     // circuits that do not stand yet
+	recent       []key                   // destinations of the last sending circuits, newest first
+	trouble      error                   // what the last attempt met; nil after a success
 }
 
 // New loads the profile's state. It starts nothing. Errors: Denied (the state is of another cluster),
@@ -168,11 +172,13 @@ func (n *Network) Run(ctx context.Context) error {
 	defer cancel()
 	n.ctx = ctx
 	close(n.started)
+	n.warmEarly()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.followDirectory(ctx) })
 	g.Go(func() error { return n.maintainPool(ctx) })
 	err := g.Wait()
 	cancel()
+	n.awaitRegistration()
 	n.closeAll()
 	n.workers.Wait()
 	return err

@@ -44,6 +44,8 @@ type slot struct {
 	lock chan struct{}
 	c    *openCircuit // Network.mu
 	used time.Time
+
+	heading ident.NodeID // the replica of the circuit that is being built; zero: its path is not chosen yet
 }
 
 // current returns the circuit if it takes new requests.
@@ -91,6 +93,7 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 	}
 	n.mu.Lock()
 	c := s.current()
+	s.heading = ident.NodeID{}
 	n.mu.Unlock()
 	if c != nil {
 		return c, nil
@@ -99,7 +102,7 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 	if err != nil {
 		return nil, err
 	}
-	n.registerOnce(ctx, c)
+	n.registerOnce(c)
 	n.mu.Lock()
 	old := s.c
 	s.c = c

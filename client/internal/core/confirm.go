@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Followed is a mailbox that subscriptions bring in. Its owner keeps the cursor and the Unconfirmed, and
@@ -79,12 +78,11 @@ func (f *Confirmer) Abort() {
 
 // Noting is sign that notes the replica at which the subscription ends.
 func (f *Confirmer) Noting(sign SignFunc) SignFunc {
-	return func(to ident.NodeID, tag [32]byte, at unixms.Time, label string, b []byte) envelope.Signed {
+	return Observing(sign, func(to ident.NodeID) {
 		f.mu.Lock()
+		defer f.mu.Unlock()
 		f.node = to
-		f.mu.Unlock()
-		return sign(to, tag, at, label, b)
-	}
+	})
 }
 
 func (f *Confirmer) source() ident.NodeID {
@@ -190,6 +188,22 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 	}
 	return fault.New(fault.Unavailable, "compare mailbox", "the replicas disagree, or mail arrives faster "+
 		"than %d comparisons can follow", rounds)
+}
+
+// AgreesAt compares once, and reports whether another replica than the one that is followed has what was applied
+// up to cursor, and nothing more. Unlike Confirm, it draws no conclusion from a difference.
+func (f *Confirmer) AgreesAt(ctx context.Context, cursor envelope.Seq) bool {
+	select {
+	case f.comparing <- struct{}{}:
+		defer func() { <-f.comparing }()
+	case <-ctx.Done():
+		return false
+	}
+	if f.source().IsZero() {
+		return false // any replica could be the one that will be followed
+	}
+	verdict, at, err := f.compare(ctx)
+	return err == nil && verdict == Agrees && at == cursor
 }
 
 // compare asks other replicas for their word on what was applied up to the cursor.

@@ -197,11 +197,18 @@ func (c *Core) RunFencing(ctx context.Context) error {
 // renewing marks the context of requests that renew the token.
 type renewing struct{}
 
+// Fenced returns the context for a store that completes an operation which has just passed EnsureExclusive. The
+// store does not wait for a new token if the operation itself has ended the subscription.
+func Fenced(ctx context.Context) context.Context { return context.WithValue(ctx, renewing{}, true) }
+
+// Exclusive reports whether EnsureExclusive would return at once.
+func (c *Core) Exclusive() bool { return !c.fence.guarded.Load() || c.fence.state.Load() == fenceHeld }
+
 // EnsureExclusive returns once it is certain that no other copy of this profile is the device: nothing is
 // stored before. Errors: Denied (another one is), those of Request.
 func (c *Core) EnsureExclusive(ctx context.Context) error {
 	f := &c.fence
-	if !f.guarded.Load() || f.state.Load() == fenceHeld || ctx.Value(renewing{}) != nil {
+	if c.Exclusive() || ctx.Value(renewing{}) != nil {
 		return nil
 	}
 	select {

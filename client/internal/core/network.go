@@ -210,12 +210,12 @@ func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 	if by, ok := ctx.Value(noted{}).(*ident.NodeID); ok {
 		sign = Noting(sign, by)
 	}
-	resp, path, err := c.Net.Do(ctx, purpose, r.Mailbox, r.Encode(), sign)
-	if errors.Is(err, circuit.ErrClock) { // nobody refused anything: it waits until the clock is set
-		err = fault.New(fault.Unavailable, "", "%v", err)
+	if f, ok := ctx.Value(onSign{}).(func(ident.NodeID)); ok {
+		sign = Observing(sign, f)
 	}
+	resp, path, err := c.Net.Do(ctx, purpose, r.Mailbox, r.Encode(), sign)
 	if err != nil {
-		return nil, path, err
+		return nil, path, clockError(err)
 	}
 	c.WentOnline()
 	if n, stored := resp.Quorum(r); n > 0 {
@@ -225,6 +225,14 @@ func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 	}
 	resp, err = check(r, resp)
 	return resp, path, err
+}
+
+// clockError makes a wrong clock Unavailable: no node refused the request, which can wait until it is set.
+func clockError(err error) error {
+	if errors.Is(err, circuit.ErrClock) {
+		return fault.New(fault.Unavailable, "", "%v", err)
+	}
+	return err
 }
 
 // signBy makes r a request of key (nil: unsigned) and returns how it is signed.
@@ -272,8 +280,13 @@ func NoteStorage(ctx context.Context, by *ident.NodeID) context.Context {
 
 // Noting is sign that notes the storage node it signs for: once a request is answered, that is who answered.
 func Noting(sign SignFunc, node *ident.NodeID) SignFunc {
+	return Observing(sign, func(to ident.NodeID) { *node = to })
+}
+
+// Observing is sign that first calls f with the storage node that it signs for.
+func Observing(sign SignFunc, f func(ident.NodeID)) SignFunc {
 	return func(to ident.NodeID, tag [32]byte, at unixms.Time, label string, b []byte) envelope.Signed {
-		*node = to
+		f(to)
 		return sign(to, tag, at, label, b)
 	}
 }

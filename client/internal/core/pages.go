@@ -42,7 +42,7 @@ const reachTimeout = 2 * time.Second
 // Request, and take's.
 func (c *Core) Read(ctx context.Context, s Range,
 	take func([]envelope.Envelope) error) (beside []envelope.Result, err error) {
-	s.doubtful = s.MinSeq > 0
+	s.doubtful = s.doubtful || s.MinSeq > 0
 	for {
 		page, rest, err := c.page(ctx, &s)
 		if err != nil {
@@ -69,7 +69,19 @@ func (c *Core) page(ctx context.Context, s *Range) (page envelope.Result, beside
 	err error) {
 	r := &envelope.Request{Mailbox: s.Mailbox, MinSeq: s.MinSeq, Mode: envelope.Each,
 		Ops: append([]envelope.Op{envelope.Retrieve{Namespaces: s.Namespaces, After: s.After}}, s.Extra...)}
-	prove := func(resp *envelope.Response) (*proof, error) { return s.prove(&resp.Results[0]) }
+	var early *SecondOpinion
+	if s.After == 0 || s.doubtful { // even an empty page needs a proof, and most ranges have only one page
+		ctx, early = c.AskAlongside(ctx, s.Purpose, &envelope.Request{Mailbox: s.Mailbox, Mode: envelope.Each,
+			Ops: []envelope.Op{s.digest()}}, s.Key)
+		defer early.Close()
+	}
+	prove := func(resp *envelope.Response) (*proof, error) {
+		p, err := s.prove(&resp.Results[0])
+		if p != nil {
+			p.early, early = early, nil
+		}
+		return p, err
+	}
 	within, stop := ctx, func() {}
 	if s.MinSeq > 0 {
 		within, stop = context.WithTimeout(ctx, reachTimeout)
@@ -89,6 +101,12 @@ func (c *Core) page(ctx context.Context, s *Range) (page envelope.Result, beside
 	return page, resp.Results[1:], nil
 }
 
+// digest asks for the digest of the whole range.
+func (s *Range) digest() envelope.Digest {
+	return envelope.Digest{Namespaces: s.Namespaces, After: s.After, UpTo: math.MaxUint64,
+		Lasting: minComparedLife.Milliseconds()}
+}
+
 // prove says what another replica has to have if page is right. Error: it cannot be.
 func (s *Range) prove(page *envelope.Result) (*proof, error) {
 	if page.Err != nil {
@@ -102,8 +120,7 @@ func (s *Range) prove(page *envelope.Result) (*proof, error) {
 	if n > 0 && s.Peek != nil {
 		s.Peek(page.Envelopes)
 	}
-	want := envelope.Digest{Namespaces: s.Namespaces, After: s.After, UpTo: math.MaxUint64,
-		Lasting: minComparedLife.Milliseconds()}
+	want := s.digest()
 	if n > 0 {
 		want.UpTo = page.Envelopes[n-1].Seq
 	}

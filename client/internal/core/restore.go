@@ -155,7 +155,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		}
 	}
 	// Certificates that were stored again have new sequence numbers, on which writes are conditional.
-	if _, err := c.catchUp(ctx, 0, nil); err != nil {
+	if _, err := c.catchUp(ctx, 0); err != nil {
 		return err
 	}
 	return c.Update(func(tx *store.Tx, fx *Effects) error {

@@ -17,6 +17,7 @@ import (
 type proof struct {
 	ask   envelope.Request
 	agree func([]envelope.Result) bool
+	early *SecondOpinion // asked before the answer was known; nil: none
 }
 
 // errDisagree is the cause of an Unavailable error: every replica is doubted.
@@ -87,6 +88,11 @@ func noOtherReplica(by ident.NodeID, err error) bool {
 // is. If none answers it asks until one does, as Request would. Errors: ctx's, Unavailable.
 func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Signer, by ident.NodeID) (bool,
 	error) {
+	if p.early != nil {
+		if resp := p.early.Wait(by); resp != nil && len(resp.Results) == len(p.ask.Ops) && p.agree(resp.Results) {
+			return true, nil
+		}
+	}
 	p.ask.Mode = envelope.Each // a refusal is a result then
 	asked := []ident.NodeID{by}
 	for tries := 0; tries < lagTries; {

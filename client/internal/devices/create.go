@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// probeTimeout bounds the first request when an account is created or restored. If the nodes then take
-// slowAnswer to answer a probe, the link is slow, and the request is retried with four times the timeout.
+// probeTimeout bounds the first circuit when an account is created or restored. If the nodes then take
+// slowAnswer to answer a probe, the link is slow, and the circuit is retried with four times the timeout.
 const (
 	probeTimeout = 8 * time.Second
 	slowAnswer   = probeTimeout / 16 // the first request takes some ten round trips
@@ -40,20 +40,16 @@ func (c *Manager) markReady() error {
 // connected runs f while the network runs, once the cluster has answered, and leaves the client with a fresh
 // network for Run.
 func (c *Manager) connected(ctx context.Context, f func(context.Context) error) error {
-	if err := c.connectedOnce(ctx, f); err != nil {
-		return err
-	}
-	return c.core.Reconnect()
-}
-
-// connectedOnce is like connected but does not create the next network.
-func (c *Manager) connectedOnce(ctx context.Context, f func(context.Context) error) error {
-	return c.running(ctx, func() error {
+	err := c.running(ctx, func() error {
 		if err := c.probe(ctx); err != nil {
 			return err
 		}
 		return f(ctx)
 	})
+	if err != nil {
+		return err
+	}
+	return c.core.Reconnect()
 }
 
 // running runs f while the network runs.
@@ -70,11 +66,13 @@ func (c *Manager) running(ctx context.Context, f func() error) error {
 	return err
 }
 
-// probe requests the own mailbox's limits, to check that the cluster answers and to synchronize the clock.
+// probe checks that the cluster answers, and synchronizes the clock.
 func (c *Manager) probe(ctx context.Context) error {
 	var why error
 	for _, within := range []time.Duration{probeTimeout, 4 * probeTimeout} {
-		err := c.askOwn(ctx, within)
+		limited, stop := context.WithTimeout(ctx, within)
+		err := c.core.Reach(limited)
+		stop()
 		if errors.Is(err, fault.ErrNotAdmitted) {
 			if id := c.core.Identity(); !id.Lasting && !id.Returning {
 				return nil // a device that is being linked waits for its sponsor
@@ -98,18 +96,6 @@ func (c *Manager) probe(ctx context.Context) error {
 			c.core.Cluster.Name)
 	}
 	return why
-}
-
-// askOwn requests the limits of the own mailbox, which need not exist yet.
-func (c *Manager) askOwn(ctx context.Context, within time.Duration) error {
-	ctx, stop := context.WithTimeout(ctx, within)
-	defer stop()
-	_, _, err := c.core.Request(ctx, core.PurposeInbox, &envelope.Request{Mailbox: c.core.Mailbox,
-		Ops: []envelope.Op{envelope.Info{}}}, nil)
-	if errors.Is(err, fault.NotFound) {
-		return nil
-	}
-	return err
 }
 
 // submitPending stores the state's pending genesis or recover, and adopts its generation.

@@ -8,7 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
@@ -19,7 +22,8 @@ import (
 
 // readOffer reads the offer of an invitation.
 func (c *Manager) readOffer(ctx context.Context, i account.Invite) (*account.Offer, error) {
-	blob, err := boxOf(i).Get(ctx, c.core, account.OfferKey)
+	box := boxOf(i)
+	blob, err := onetime.Read(ctx, c.core, box.Purpose, box.Mailbox, account.OfferKey)
 	if errors.Is(err, fault.NotFound) {
 		return nil, fault.New(fault.NotFound, "link device",
 			"no device is waiting with this invitation: it was used, or the new device never connected")
@@ -113,10 +117,22 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 			"the new device is in another cluster than %q (%s)", c.core.Cluster.Name,
 			c.core.Cluster.ID.String()[:8])
 	}
-	if err := c.syncAll(ctx); err != nil {
+	var offer *account.Offer
+	g, first := errgroup.WithContext(ctx)
+	g.Go(func() error { return c.syncAll(first) })
+	g.Go(func() error {
+		if err := c.core.WaitOnline(first); err != nil {
+			return err
+		}
+		return c.core.EnsureExclusive(first)
+	})
+	g.Go(func() error {
+		offer, err = c.readOffer(first, i)
+		return nil // what it means is decided below
+	})
+	if err := g.Wait(); err != nil {
 		return id, err
 	}
-	offer, err := c.readOffer(ctx, i)
 	if _, ok := c.answered(i); !ok && errors.Is(err, fault.NotFound) && c.core.InviteOnly() {
 		offer, err = c.sponsor(ctx, i)
 	}
@@ -137,7 +153,7 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 	if err := c.Rotate(ctx, account.Rotation{Invite: []*account.Offer{offer}}, in); err != nil {
 		return id, err
 	}
-	if err := c.answer(ctx, i, offer); err != nil {
+	if err := c.answer(core.Fenced(ctx), i, offer); err != nil {
 		return id, err
 	}
 	return offer.Device, nil

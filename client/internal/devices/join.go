@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -18,8 +19,8 @@ import (
 // rendezvousTTL is the lifetime of an offer in seconds. A waiting device renews it.
 const rendezvousTTL = 3_600
 
-// exchangeInvite shows the invitation, waits for the answer and saves the device's state. of is the profile's
-// account, or zero.
+// exchangeInvite shows the invitation, waits for the answer and joins the account. of is the profile's account,
+// or zero.
 func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o JoinOptions) error {
 	j, err := c.newJoiner()
 	if err != nil {
@@ -30,8 +31,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 	if err := c.core.Reconnect(); err != nil {
 		return err
 	}
-	var state *account.State
-	err = c.connectedOnce(ctx, func(ctx context.Context) error {
+	return c.connected(ctx, func(ctx context.Context) error {
 		a, err := c.awaitAnswer(ctx, j, o)
 		if err != nil {
 			return err
@@ -48,19 +48,18 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 			return err
 		}
 		c.core.Me = a.Account
-		state, err = c.joinLog(ctx, j, a)
-		return err
+		state, err := c.joinLog(ctx, j, a)
+		if err != nil {
+			return err
+		}
+		if err := c.core.SetKeys(state); err != nil {
+			return err
+		}
+		if err := c.core.Profile.SetStage(core.StageLink); err != nil {
+			return err
+		}
+		return c.finishJoin(ctx)
 	})
-	if err != nil {
-		return err
-	}
-	if err := c.core.SetKeys(state); err != nil {
-		return err
-	}
-	if err := c.core.Profile.SetStage(core.StageLink); err != nil {
-		return err
-	}
-	return c.core.SetAccount(state.Account())
 }
 
 // newJoiner generates the new device's keys, or loads those of an earlier call.
@@ -134,6 +133,7 @@ func boxOf(i account.Invite) onetime.Box {
 
 // putOffer creates the one-time mailbox and stores the offer. Repeating it extends the offer's lifetime.
 func (c *Manager) putOffer(ctx context.Context, box onetime.Box, j *account.Joiner) error {
+	c.core.WarmPair(box.Purpose, box.Mailbox) // the mailbox is emptied through two replicas
 	if err := box.Open(ctx, c.core); err != nil {
 		return err
 	}
@@ -164,8 +164,16 @@ func (c *Manager) joinLog(ctx context.Context, j *account.Joiner, a *account.Ans
 
 // finishJoin adopts the generation, loads the shared documents and empties the one-time mailbox.
 func (c *Manager) finishJoin(ctx context.Context) error {
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	if b, err := c.core.Profile.Joiner().Load(); err == nil {
+		if j, err := account.UnmarshalJoiner(b); err == nil {
+			// The answer is on disk. The mailbox expires by itself within the hour: not worth failing for.
+			beside.Go(func() { c.core.Log.Debug("rendezvous closed", "error", boxOf(j.Invite()).Empty(ctx, c.core)) })
+		}
+	}
+	err := c.core.AdoptKnown(ctx)
 	for delay := time.Duration(0); ; {
-		err := c.core.CatchUpOwn(ctx, 0)
 		if _, g, _ := c.core.Keys.Summary(); g > 0 {
 			break
 		}
@@ -174,17 +182,10 @@ func (c *Manager) finishJoin(ctx context.Context) error {
 		}
 		delay = min(retry.NextDelay(delay, err), 5*time.Second)
 		retry.Sleep(ctx, delay)
+		err = c.core.CatchUpOwn(ctx, 0)
 	}
-	if err := c.loadAccountState(ctx, nil, ""); err != nil {
-		return err
-	}
-	if b, err := c.core.Profile.Joiner().Load(); err == nil {
-		if j, err := account.UnmarshalJoiner(b); err == nil {
-			// It expires by itself within the hour: not worth failing for.
-			c.core.Log.Debug("rendezvous closed", "error", boxOf(j.Invite()).Empty(ctx, c.core))
-		}
-	}
-	return nil
+	beside.Go(func() { c.histories.FindOffer(ctx) })
+	return c.loadAccountState(ctx, nil, "")
 }
 
 // JoinOptions is client.JoinOptions.
@@ -220,10 +221,9 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 				c.core.SetIdentity(core.Identity{Key: j.Invite().GuestKey()})
 			}
 		}
-		err = c.core.SetAccount(old.Account())
-	}
-	if err == nil {
-		err = c.connected(ctx, c.finishJoin)
+		if err = c.core.SetAccount(old.Account()); err == nil {
+			err = c.connected(ctx, c.finishJoin)
+		}
 	}
 	if err == nil {
 		err = c.markReady()

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -245,11 +247,14 @@ func (c *Manager) joinFrom(ctx context.Context, news <-chan envelope.Seq,
 
 // loadAccountState loads the shared documents and counts the mail that predates this device.
 func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name string) error {
-	if err := c.docs.Load(ctx, root); err != nil {
+	var early uint64
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return c.docs.Load(ctx, root) })
+	g.Go(func() (err error) {
+		early, err = c.countEarlyMail(ctx)
 		return err
-	}
-	early, err := c.countEarlyMail(ctx)
-	if err != nil {
+	})
+	if err := g.Wait(); err != nil {
 		return err
 	}
 	recovered := c.core.Keys.WasRecovered()

@@ -218,31 +218,6 @@ func (c *Syncer) openDocument(ctx context.Context, root *account.Root,
 	return plain, err
 }
 
-// Load reads the shared documents: the newest snapshot and the deltas after it.
-func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
-	oldest, err := c.mergeSnapshot(ctx, root)
-	if err != nil {
-		return err
-	}
-	if oldest, err = c.loadDeltas(ctx, root, oldest); err != nil {
-		return err
-	}
-	if oldest == math.MaxUint32 { // there are no documents
-		c.core.Keys.Read(func(s *account.State) { oldest = s.VaultGen() })
-	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetNumber(store.MetaSnapshotGen, uint64(oldest))
-		return nil
-	})
-}
-
-// FetchSnapshot applies the newest snapshot, which may contain deltas that were deleted while this device was
-// offline.
-func (c *Syncer) FetchSnapshot(ctx context.Context) error {
-	_, err := c.mergeSnapshot(ctx, nil)
-	return err
-}
-
 // mergeSnapshot applies the newest snapshot unless it is already applied. It returns the generation of the
 // oldest data key that a part uses.
 func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root) (oldest ident.Generation, err error) {
@@ -333,55 +308,4 @@ func olderGen(g ident.Generation, blob []byte) ident.Generation {
 		return min(g, gen)
 	}
 	return g
-}
-
-// loadDeltas merges all deltas in the mailbox.
-func (c *Syncer) loadDeltas(ctx context.Context, root *account.Root,
-	oldest ident.Generation) (ident.Generation, error) {
-	err := c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
-		for _, e := range page {
-			if e.Expiry == 0 { // a delta; copies expire
-				oldest = olderGen(oldest, e.Body)
-			}
-		}
-		return c.mergeDeltas(ctx, root, page)
-	}, envelope.Sync)
-	return oldest, err
-}
-
-// mergeDeltas applies the deltas among envelopes of the mailbox.
-func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []envelope.Envelope) error {
-	for _, e := range page {
-		if e.Expiry != 0 {
-			continue
-		}
-		plain, err := c.openDocument(ctx, root, e.Body)
-		if err != nil {
-			c.core.Log.Debug("delta not opened", "error", err)
-			continue
-		}
-		err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			return c.ApplyDelta(tx, fx, plain,
-				e)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// ReadAhead applies other devices' deltas that are beyond this device's cursor.
-func (c *Syncer) ReadAhead(ctx context.Context) error {
-	if err := c.FetchSnapshot(ctx); err != nil {
-		return err
-	}
-	key, err := c.core.Keys.Authority()
-	if err != nil {
-		return err
-	}
-	_, err = c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
-		Namespaces: []envelope.Namespace{envelope.Sync}, After: c.core.Cursor(), Key: key},
-		func(page []envelope.Envelope) error { return c.mergeDeltas(ctx, nil, page) })
-	return err
 }

@@ -139,7 +139,7 @@ func (cfg *config) open(t testing.TB) *device {
 	d := &device{cfg: cfg}
 	known := people.New(k, func() {})
 	rows := conv.New(k, known)
-	d.inbox = inbox.New(k, known, rows, func(context.Context) error { return nil })
+	d.inbox = inbox.New(k, known, rows, func(context.Context, envelope.Result) error { return nil })
 	d.outbox = outbox.New(k, known, rows, d.inbox, func(context.Context) (bool, error) { return false, nil })
 	d.Groups = New(k, known, rows, d.inbox, d.outbox)
 	k.OnEvents(func(_ *store.Tx, all []core.Event) func() { return func() { d.facts.add(all) } })

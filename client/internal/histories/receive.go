@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -49,6 +50,25 @@ func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, _ un
 		fx.Then(c.added.Fire)
 	}
 	return tx.Err()
+}
+
+// FindOffer looks for the offer of a history, for a device that has just joined and does not run yet. Run can then
+// fetch the history at once. The inbox delivers the offer in any case, so a failure only costs time.
+func (c *Histories) FindOffer(ctx context.Context) {
+	after := envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Sync}}
+	c.core.Keys.Read(func(s *account.State) { after.After = s.FirstSeq() })
+	resp, _, err := c.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{after}})
+	if err != nil {
+		return
+	}
+	for _, e := range resp.Results[0].Envelopes {
+		var kind account.CopyKind
+		var body []byte
+		c.core.Keys.Read(func(s *account.State) { kind, body, err = s.OpenCopy(e.Body) })
+		if err == nil && kind == account.CopyHistory {
+			_ = c.core.Update(func(tx *store.Tx, fx *core.Effects) error { return c.applyOffer(tx, fx, body, e.StoredAt) })
+		}
+	}
 }
 
 // toReceive adds a job for each incoming history that is not done.

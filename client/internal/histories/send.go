@@ -108,24 +108,38 @@ func (s *sending) run(ctx context.Context, w *worker) error {
 		return s.drop(ctx)
 	}
 	// Every attempt opens the mailbox: the reader may have emptied it before the last chunk was noted as sent.
-	if err := boxOf(s.m).OpenConfirmed(ctx, s.c.core); err != nil {
+	confirm, err := boxOf(s.m).OpenUnconfirmed(ctx, s.c.core)
+	if err != nil {
 		return err
 	}
+	// The chunks do not wait for the offer, so that the first is there when the reader asks for it.
+	var g errgroup.Group
 	if s.h.Stage == stagePlanned {
-		if err := s.offer(ctx); err != nil {
-			return err
-		}
-		if err := s.stage(stageOffered); err != nil {
-			return err
-		}
+		g.Go(func() error {
+			if err := s.offer(ctx); err != nil {
+				return err
+			}
+			return s.stage(stageOffered)
+		})
 	}
+	g.Go(func() error {
+		if err := confirm(); err != nil {
+			return err
+		}
+		return s.upload(ctx)
+	})
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return s.stage(store.HistoryDone)
+}
+
+// upload stores the chunks that were not sent yet.
+func (s *sending) upload(ctx context.Context) error {
 	for {
 		unsent, all, err := s.unsent()
-		if err != nil {
+		if err != nil || len(unsent) == 0 {
 			return err
-		}
-		if len(unsent) == 0 {
-			return s.stage(store.HistoryDone)
 		}
 		if len(unsent) > 1 { // the last one goes alone: until then more may follow it
 			if err := s.chunks(ctx, unsent[:len(unsent)-1], all); err != nil {
@@ -147,7 +161,7 @@ func (s *sending) obsolete() bool {
 
 // drop gives a history up; what lies in its mailbox goes.
 func (s *sending) drop(ctx context.Context) error {
-	if s.h.Stage >= stageOffered && !s.c.overAge(s.m) {
+	if !s.c.overAge(s.m) {
 		if err := boxOf(s.m).Empty(ctx, s.c.core); err != nil {
 			return err
 		}

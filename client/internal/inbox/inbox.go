@@ -35,7 +35,7 @@ type Inbox struct {
 	core      *core.Core
 	people    *people.People
 	convs     *conv.Conversations
-	synced    func(context.Context) error
+	synced    func(context.Context, envelope.Result) error
 	handlers  handlers
 	confirmer *core.Confirmer // of what came
 	lookups   lookups
@@ -47,8 +47,10 @@ type Inbox struct {
 	aheadAt time.Time                   // when it was called last
 }
 
-// New makes an Inbox. synced is called by Sync once the head of the mailbox was reached.
-func New(c *core.Core, p *people.People, r *conv.Conversations, synced func(context.Context) error) *Inbox {
+// New makes an Inbox. synced is called by Sync once the head of the mailbox was reached, with the result of
+// reading the snapshot's manifest there.
+func New(c *core.Core, p *people.People, r *conv.Conversations,
+	synced func(context.Context, envelope.Result) error) *Inbox {
 	in := &Inbox{core: c, people: p, convs: r, synced: synced,
 		lookups: lookups{over: map[ident.AccountID]bool{}},
 		handlers: handlers{mail: map[reflect.Type]MailHandler{},
@@ -181,7 +183,6 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	}()
 	build := func() []byte {
 		live.Store(true)
-		c.core.WentOnline()
 		sub := envelope.Subscribe{Mailbox: c.core.Mailbox, Authority: key.Public(), Namespaces: ownNamespaces,
 			Cursor: c.core.Cursor()}
 		return sub.Encode()
@@ -195,7 +196,9 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 			return err
 		}
 	}
-	err = c.core.Net.Subscribe(ctx, c.core.Mailbox, build, c.confirmer.Noting(core.SignWith(key)), handle)
+	// The confirmer learns the replica before anybody hears that the client is online.
+	sign := c.confirmer.Noting(core.Observing(core.SignWith(key), func(ident.NodeID) { c.core.WentOnline() }))
+	err = c.core.Net.Subscribe(ctx, c.core.Mailbox, build, sign, handle)
 	close(queue)
 	if terr := <-done; terr != nil {
 		return live.Load(), terr
@@ -275,26 +278,6 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 	})
 }
 
-// pushTimeout is how long what a storage node has may take to come.
-const pushTimeout = 10 * time.Second
-
-// Sync is SyncToHeads for the account's own mailbox.
-func (c *Inbox) Sync(ctx context.Context) error {
-	// The check for a restore runs in the background, so waiting for it last costs no round trip.
-	rewinds := c.rewinds.Load()
-	err := c.syncOnce(ctx)
-	if errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
-		return err
-	}
-	if err := c.core.CheckRestore(ctx); err != nil {
-		return err
-	}
-	if c.rewinds.Load() != rewinds {
-		return c.syncOnce(ctx)
-	}
-	return err
-}
-
 // rewind reads the mailbox again from its start, because a restored cluster may have reused sequence numbers.
 // Messages that are already here are recognized by their IDs.
 func (c *Inbox) rewind(tx *store.Tx, fx *core.Effects) error {
@@ -305,47 +288,6 @@ func (c *Inbox) rewind(tx *store.Tx, fx *core.Effects) error {
 	c.rewinds.Add(1)
 	fx.Then(c.confirmer.Abort) // a subscription may have begun at the old cursor meanwhile
 	return tx.Err()
-}
-
-func (c *Inbox) syncOnce(ctx context.Context) error {
-	for {
-		// One envelope after the cursor tells whether the head is reached; it must be applied before asking
-		// again. The delete removes nothing, but as a write it goes through the swarm's leader: a lagging
-		// replica does not know the head.
-		resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
-			return &envelope.Request{Ops: []envelope.Op{
-				envelope.DeleteBefore{Namespace: envelope.Sync, Before: 0},
-				envelope.Retrieve{Namespaces: ownNamespaces, After: c.core.Cursor(), MaxCount: 1},
-			}}, nil
-		})
-		if err != nil {
-			return err
-		}
-		found := resp.Results[1].Envelopes
-		if len(found) > 0 {
-			within, stop := context.WithTimeout(ctx, pushTimeout)
-			err := c.confirmer.WaitCursor(within, found[0].Seq)
-			stop()
-			if err == nil {
-				continue
-			}
-			if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
-				return err
-			}
-			// it is made up, or the node that is followed keeps it back
-			c.core.Net.Elsewhere(c.core.Mailbox)
-		}
-		// One replica's word that there is nothing more is not enough; but where no other answers, what it
-		// gave is all that can be had now.
-		if err := c.Confirm(ctx); err != nil {
-			c.core.Log.Debug("mailbox not compared", "error", err)
-		}
-		if len(found) == 0 {
-			c.awaitVerified(ctx)
-			// A snapshot may contain deltas that were deleted while this device was away.
-			return c.synced(ctx)
-		}
-	}
 }
 
 // advanceCursor moves the cursor behind envelopes that were applied.

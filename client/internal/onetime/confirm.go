@@ -19,11 +19,18 @@ var ErrUnconfirmed = fault.New(fault.Unavailable, "store chunk",
 // OpenConfirmed is Open that returns only once a second replica has the mailbox. Errors: those of Open and
 // Confirm.
 func (b Box) OpenConfirmed(ctx context.Context, c *core.Core) error {
-	by, err := b.open(ctx, c)
+	confirm, err := b.OpenUnconfirmed(ctx, c)
 	if err != nil {
 		return err
 	}
-	return b.confirm(ctx, c, by, allExist, b.hasMarker())
+	return confirm()
+}
+
+// OpenUnconfirmed is Open that also returns the rest of OpenConfirmed.
+func (b Box) OpenUnconfirmed(ctx context.Context, c *core.Core) (confirm func() error, err error) {
+	c.WarmPair(b.Purpose, b.Mailbox)
+	by, err := b.open(ctx, c)
+	return func() error { return b.confirm(ctx, c, by, allExist, b.hasMarker()) }, err
 }
 
 // PutConfirmed is Put that returns only once a second replica has the blob. Errors: those of Put and Confirm.

@@ -146,6 +146,18 @@ func (b Box) Delete(ctx context.Context, c *core.Core, hashes []envelope.Hash) e
 // could acknowledge it and drop it. Errors: Unavailable, ctx's.
 func (b Box) Empty(ctx context.Context, c *core.Core) error {
 	all := envelope.DeleteBefore{Before: math.MaxInt64}
+	var by ident.NodeID
+	both, second := c.AskAlongside(core.NoteStorage(ctx, &by), b.Purpose,
+		&envelope.Request{Mailbox: b.Mailbox, Mode: envelope.Each, Ops: []envelope.Op{all}}, b.Authority)
+	defer second.Close()
+	if _, err := b.do(both, c, b.Authority, all); err == nil || core.IsGone(err) {
+		// Whichever request comes second finds the mailbox gone.
+		if resp := second.Wait(by); resp != nil && (err == nil || resp.Err() == nil || core.IsGone(resp.Err())) {
+			return nil
+		}
+	} else if !refused(ctx, err) {
+		return err
+	}
 	by, err := b.write(ctx, c, b.Authority, all)
 	if errors.Is(err, fault.NotFound) {
 		return nil

@@ -45,6 +45,7 @@ func (o *Outbox) deliverBatch(ctx context.Context, legs []store.Delivery) (alone
 	if err != nil || p.AccessKey() == nil { // each message of a stranger costs work of its own
 		return len(legs), nil //nolint:nilerr // the attempt at the first says what is wrong
 	}
+	o.core.Warm(core.PurposeSend, p.Mailbox())
 	var passed []store.Delivery
 	var mail []envelope.Store
 	for _, leg := range legs {

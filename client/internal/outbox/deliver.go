@@ -26,7 +26,10 @@ func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 		return o.markFailed(leg, fault.New(fault.Invalid, "deliver leg", "unknown delivery kind %d",
 			leg.Kind))
 	}
-	if ok, err := o.checkSendable(ctx, leg); err != nil || !ok {
+	finish := o.prepare(ctx, leg)
+	ok, err := o.checkSendable(ctx, leg)
+	finish(ok)
+	if !ok {
 		return err
 	}
 	var by ident.NodeID

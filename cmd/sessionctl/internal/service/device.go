@@ -57,7 +57,7 @@ func (s *Service) LinkDevice(ctx context.Context, r sessionapi.DeviceLinkRequest
 
 func (s *Service) addDevice(ctx context.Context, what string, noHistory bool, files sessionapi.HistoryFiles,
 	link func(context.Context, *client.Client) (client.Device, error)) (DeviceChange, error) {
-	c, err := s.sess.OpenSynced(ctx)
+	c, err := s.sess.Online(ctx) // link syncs first
 	if err != nil {
 		return DeviceChange{}, err
 	}

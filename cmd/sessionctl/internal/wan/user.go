@@ -79,6 +79,9 @@ func (w *World) Contacts(ctx context.Context, first, second string) (a, b *User,
 		return nil, nil, err
 	}
 	w.RecordTime("send_new", took)
+	if _, err := b.Command(ctx, receiving(ctx, 1)); err != nil {
+		return nil, nil, err
+	}
 	if _, err := b.Command(ctx, func(s *service.Service) error {
 		_, err := s.AcceptRequest(ctx, sessionapi.PeerRequest{Peer: a.ID.String()})
 		return err
@@ -137,11 +140,14 @@ func (u *User) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sess, svc := u.serve(c)
+	sess, _ := u.serve(c)
 	sess.LongRunning = true
 	sess.Start(ctx, c)
 	stopSyncing := sess.KeepCurrent()
-	u.Client, u.Service, u.stop = c, svc, func() {
+	ui := service.Unattended{Yes: true}
+	call := sess.Fork(ui) // as the daemon runs a method
+	call.Timeout = timeout
+	u.Client, u.Service, u.stop = c, service.New(service.Config{Session: call, UI: ui}), func() {
 		stopSyncing()
 		sess.Close()
 	}

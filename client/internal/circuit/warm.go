@@ -1,0 +1,85 @@
+package circuit
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Warm starts to build the circuit that Do will use for a purpose and a mailbox, and returns at once. With
+// check it also builds one to another replica, for Ask. A failure is left for the request to report.
+func (n *Network) Warm(purpose string, mailbox ident.MailboxID, check bool) {
+	k := key{purpose: purpose, mailbox: mailbox}
+	n.mu.Lock()
+	ready := n.pool[k] != nil && n.pool[k].current() != nil
+	n.mu.Unlock()
+	if !ready {
+		n.warm(func(ctx context.Context) { _, _ = n.circuit(ctx, k) })
+	}
+	if check {
+		n.warm(func(ctx context.Context) { n.warmCheck(ctx, k) })
+	}
+}
+
+// warm runs build in the background. Before Run it only queues it, because Run owns every goroutine.
+func (n *Network) warm(build func(context.Context)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	select {
+	case <-n.started:
+	default:
+		n.early = append(n.early, build)
+		return
+	}
+	if !n.closed {
+		n.workers.Go(func() {
+			ctx, cancel := context.WithTimeout(n.ctx, createMax)
+			defer cancel()
+			build(ctx)
+		})
+	}
+}
+
+// warmEarly starts what was queued before Run.
+func (n *Network) warmEarly() {
+	n.mu.Lock()
+	early := n.early
+	n.early = nil
+	n.mu.Unlock()
+	for _, build := range early {
+		n.warm(build)
+	}
+}
+
+// warmCheck builds a circuit to another replica than that of k, as soon as the path of k is chosen.
+func (n *Network) warmCheck(ctx context.Context, k key) {
+	for {
+		planned := n.planned.Watch()
+		if first, ok := n.storageOf(k); ok {
+			swarm, _ := n.Directory().SwarmOf(k.mailbox)
+			if others := n.others(k.mailbox, swarm.Replicas, []ident.NodeID{first}); len(others) > 0 {
+				_, _ = n.circuit(ctx, key{PurposeCheck, k.mailbox, others[0]})
+			}
+			return
+		}
+		select {
+		case <-planned:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// storageOf returns the replica at which the circuit of k ends, or will end once it is built.
+func (n *Network) storageOf(k key) (id ident.NodeID, ok bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch s := n.pool[k]; {
+	case s == nil:
+	case s.current() != nil:
+		id = s.c.path.Storage
+	case len(s.lock) > 0:
+		id = s.heading
+	}
+	return id, !id.IsZero()
+}

@@ -1,0 +1,91 @@
+package core
+
+import (
+	"context"
+	"sync"
+
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// builder is a Network that can build circuits before they are needed. The methods are not part of Network,
+// because other modules can implement that.
+type builder interface {
+	Prepare(ctx context.Context, purpose string, mailbox ident.MailboxID) error
+	Warm(purpose string, mailbox ident.MailboxID, check bool)
+}
+
+// Warm starts to build the circuit for a request that will follow, and returns at once.
+func (c *Core) Warm(purpose string, mailbox ident.MailboxID) { c.warm(purpose, mailbox, false) }
+
+// WarmPair is Warm for a request that a second replica will confirm.
+func (c *Core) WarmPair(purpose string, mailbox ident.MailboxID) { c.warm(purpose, mailbox, true) }
+
+func (c *Core) warm(purpose string, mailbox ident.MailboxID, check bool) {
+	if b, ok := c.Net.(builder); ok {
+		b.Warm(purpose, mailbox, check)
+	}
+}
+
+// Reach returns once a replica of the own mailbox, which need not exist, has answered. The client time is
+// set by then. Errors: those of Request.
+func (c *Core) Reach(ctx context.Context) error {
+	if b, ok := c.Net.(builder); ok {
+		return clockError(b.Prepare(ctx, PurposeInbox, c.Mailbox))
+	}
+	_, _, err := c.Request(ctx, PurposeInbox, &envelope.Request{Mailbox: c.Mailbox,
+		Ops: []envelope.Op{envelope.Info{}}}, nil)
+	if IsGone(err) {
+		return nil
+	}
+	return err
+}
+
+// onSign is the context key of a function that Request calls with each replica that it signs for.
+type onSign struct{}
+
+// A SecondOpinion is a request to a second replica that travels at the same time as the request to the first.
+type SecondOpinion struct {
+	start sync.Once
+	stop  context.CancelFunc
+	done  chan struct{}
+
+	resp *envelope.Response
+	by   ident.NodeID
+	err  error
+}
+
+// AskAlongside returns the context for a Request of the given purpose. As soon as that request has its
+// replica, r goes to another one, as with Ask. The caller must close the SecondOpinion.
+func (c *Core) AskAlongside(ctx context.Context, purpose string, r *envelope.Request,
+	key account.Signer) (context.Context, *SecondOpinion) {
+	c.WarmPair(purpose, r.Mailbox)
+	asking, stop := context.WithCancel(ctx)
+	o := &SecondOpinion{stop: stop, done: make(chan struct{})}
+	return context.WithValue(ctx, onSign{}, func(first ident.NodeID) {
+		o.start.Do(func() {
+			go func() {
+				defer close(o.done)
+				o.resp, o.by, o.err = c.Ask(asking, r, key, first)
+			}()
+		})
+	}), o
+}
+
+// Wait returns the second replica's response. It returns nil if there is none, or if the first request ended up
+// at the same replica, which is first.
+func (o *SecondOpinion) Wait(first ident.NodeID) *envelope.Response {
+	o.start.Do(func() { close(o.done) })
+	<-o.done
+	if o.by == first {
+		return nil
+	}
+	return o.resp
+}
+
+// Close withdraws the request if it is still under way.
+func (o *SecondOpinion) Close() {
+	o.stop()
+	o.Wait(ident.NodeID{})
+}

@@ -1,0 +1,263 @@
+package core
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// NoteDevice records what happened to the list of devices, and tells it. It returns false if that is known.
+func NoteDevice(tx *store.Tx, fx *Effects, e store.DeviceEvent) bool {
+	fresh := tx.AddDeviceEvent(e)
+	if fresh {
+		fx.Emit(Event{Kind: EventDevice, Device: &e})
+	}
+	return fresh
+}
+
+// CatchUpOwn reads the account's certificate log, which needs no authority, and takes part in every
+// generation that it finds. minSeq is a sequence number of the mailbox that somebody named; it need not
+// exist. If there is nothing new the next requests go to other replicas: one refused this device without a
+// reason. It fails with Denied if the account went on without this device.
+func (c *Core) CatchUpOwn(ctx context.Context, minSeq envelope.Seq) error {
+	news, err := c.catchUp(ctx, minSeq)
+	if err == nil && !news {
+		c.Net.Elsewhere(c.Mailbox)
+	}
+	return err
+}
+
+// catchUp is CatchUpOwn that reports whether there was anything new.
+func (c *Core) catchUp(ctx context.Context, minSeq envelope.Seq) (news bool, err error) {
+	g := c.generation()
+	select {
+	case c.own <- struct{}{}:
+		defer func() { <-c.own }()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	var after, head envelope.Seq
+	c.Keys.Read(func(s *account.State) { after, head = s.LastCert(), s.CertsHead() })
+	// A new generation refuses several requests at once. The first of them reads it for all.
+	news = c.generation() != g && after >= minSeq
+	var changes []account.Event
+	if !news {
+		certs, err := c.ReadCerts(ctx, after, minSeq)
+		if err != nil {
+			return false, err
+		}
+		if len(certs) > 0 || head != after {
+			err := c.Keys.Change(func(s *account.State) error {
+				changes = s.LearnCerts(certs)
+				news = s.LastCert() > after
+				return nil
+			})
+			if err != nil {
+				return news, err
+			}
+		}
+	}
+	adopted, err := c.adoptKnown(ctx, changes)
+	return news || adopted, err
+}
+
+// AdoptKnown takes part in the generations whose certificates were read already. The client must not run.
+// Errors: those of CatchUpOwn.
+func (c *Core) AdoptKnown(ctx context.Context) error {
+	_, err := c.adoptKnown(ctx, nil)
+	return err
+}
+
+// adoptKnown adopts generations until none is left, and then records the changes of their certificates.
+func (c *Core) adoptKnown(ctx context.Context, changes []account.Event) (adopted bool, err error) {
+	for more := true; more && err == nil; adopted = adopted || more {
+		more, err = c.adoptNext(ctx)
+		if nerr := c.NoteOwn(changes); nerr != nil {
+			return adopted, nerr
+		}
+		changes = nil
+	}
+	return adopted, err
+}
+
+// ReadCerts returns the own certificates after a sequence number, as two replicas have them; none if there is
+// no account. minSeq is as for CatchUpOwn.
+func (c *Core) ReadCerts(ctx context.Context, after, minSeq envelope.Seq) ([]envelope.Envelope, error) {
+	certs, _, err := c.ReadAll(ctx, Range{Purpose: PurposeInbox, Mailbox: c.Mailbox,
+		Namespaces: []envelope.Namespace{envelope.Certs}, After: after, MinSeq: minSeq,
+		doubtful: c.making.Load() != nil})
+	if errors.Is(err, fault.NotFound) {
+		return nil, nil
+	}
+	return certs, err
+}
+
+// adoptNext takes part in the next generation that is known, if there is one. Denied: no slot of its device
+// group is for this device.
+func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
+	var g ident.Generation
+	var ok bool
+	c.Keys.Read(func(s *account.State) { g, ok = s.Next() })
+	if !ok {
+		return false, c.Keys.CheckActive("follow account")
+	}
+	var body []byte
+	if made := c.making.Load(); made != nil && made.G == g && c.fits(g, made.Group) {
+		body = made.Group
+	} else if body, err = c.readGroup(ctx, g); err != nil {
+		return false, err
+	}
+	if err := c.journalGeneration(g, body); err != nil {
+		return false, err
+	}
+	var a *account.Adoption
+	waiting := false
+	err = c.Keys.Change(func(s *account.State) (err error) {
+		if now, ok := s.Next(); !ok || now != g {
+			return nil // somebody else adopted it meanwhile
+		}
+		waiting = s.G() == 0
+		if a, err = s.Adopt(rand.Reader, body); errors.Is(err, fault.Corrupt) { // as two replicas have it
+			s.PassOver(g)
+			err = fault.Wrap(fault.Denied, "adopt generation", err)
+		}
+		return err
+	})
+	switch denied := errors.Is(err, fault.Denied); {
+	case denied && waiting:
+		return true, nil // made without the device that asks to join: it may be in the next one
+	case denied:
+		return false, errRevoked("follow account") // the same words whenever it is noticed
+	case errors.Is(err, fault.Exists):
+		return false, c.markDisplaced("follow account")
+	}
+	if err != nil || a == nil {
+		return err == nil, err
+	}
+	return true, c.afterAdoption(a)
+}
+
+func (c *Core) fits(g ident.Generation, body []byte) (fits bool) {
+	c.Keys.Read(func(s *account.State) { fits = s.Fits(g, body) })
+	return fits
+}
+
+// readGroup returns the device group of a generation: one that has a part for this device, which nobody can
+// make up, or one that another replica has as well; nil if there is none.
+func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error) {
+	var last envelope.Seq // the group came in the same batch as its certificate
+	c.Keys.Read(func(s *account.State) { last = s.LastCert() })
+	r := &envelope.Request{Mailbox: c.Mailbox, MinSeq: last, Mode: envelope.Each,
+		Ops: []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Devices, Key: account.GroupKey(g)}}}
+	resp, _, err := c.requestVerified(ctx, PurposeInbox, r, nil, nil,
+		func(resp *envelope.Response) (*proof, error) {
+			if found := resp.Results[0].Envelopes; len(found) == 1 && c.fits(g, found[0].Body) {
+				return nil, nil
+			}
+			return sameAnswer(r, resp), nil
+		})
+	if err == nil {
+		err = resp.Err()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Results[0].Envelopes) != 1 {
+		return nil, nil
+	}
+	return resp.Results[0].Envelopes[0].Body, nil
+}
+
+// Begin stores a change that begins a generation, signed by key, and takes part in it. An acknowledgement is
+// one node's word: this device keeps to the generation before until two replicas show the change's
+// certificate, and stores the same bytes elsewhere if they do not. Dying at any point costs nothing: the
+// device finds the generation in the log.
+//
+// Errors: Stale (another change came first, which is applied), those of Request by two replicas' word.
+func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Signer) error {
+	if mailboxKey, ok := key.(*account.MailboxKey); ok {
+		c.mailboxKey.Store(mailboxKey)
+		defer c.mailboxKey.Store(nil)
+	}
+	c.making.Store(change)
+	defer c.making.CompareAndSwap(change, nil)
+	c.WarmPair(PurposeInbox, c.Mailbox)
+	var doubted []ident.NodeID
+	var refused error
+	for {
+		resp, by, err := c.requestExcluding(ctx, PurposeInbox, change.Request, key, doubted)
+		switch {
+		case refused != nil && errors.Is(err, errDisagree):
+			return refused // there is no second replica
+		case err != nil && !refuses(err):
+			return err
+		}
+		at := HeadOf(err)
+		if err == nil {
+			at = resp.Results[0].Seq
+		}
+		news, cerr := c.catchUp(ctx, at)
+		began := false
+		c.Keys.Read(func(s *account.State) { began = s.Began(change) })
+		switch {
+		case began || cerr != nil:
+			return cerr
+		case err != nil && (news || refused != nil):
+			return err
+		case news:
+			return fault.New(fault.Stale, "begin generation", "another device began generation %d", change.G)
+		}
+		doubted, refused = append(doubted, by), err
+	}
+}
+
+// afterAdoption tells the other devices the next key, forgets requests that were granted, and shows what
+// changed.
+func (c *Core) afterAdoption(a *account.Adoption) error {
+	return c.Update(func(tx *store.Tx, fx *Effects) error {
+		if a.Announce {
+			tx.AddDelivery(&store.Delivery{Kind: store.DeliveryAnnounce, Peer: c.Me.Key(), SentAt: c.NowMS()})
+		}
+		fx.Kick(c.Me)
+		for _, f := range c.hooks.adopted {
+			if err := f(tx, fx, a); err != nil {
+				return err
+			}
+		}
+		return tx.Err()
+	})
+}
+
+// NoteOwn records recoveries of the own account: an alarm for every device that did not make it.
+func (c *Core) NoteOwn(changes []account.Event) error {
+	return c.Update(func(tx *store.Tx, fx *Effects) error {
+		for _, e := range changes {
+			if e.Kind != account.EventRecovered {
+				continue
+			}
+			NoteDevice(tx, fx, store.DeviceEvent{Kind: "recovered", At: e.At})
+		}
+		if _, _, revoked := c.Keys.Summary(); revoked {
+			NoteDevice(tx, fx, store.DeviceEvent{Kind: "revoked", Device: c.Keys.Device(),
+				At: c.LastCertAt()})
+		}
+		return nil
+	})
+}
+
+// LastCertAt is when the newest generation was made.
+func (c *Core) LastCertAt() (at unixms.Time) {
+	c.Keys.Read(func(s *account.State) {
+		if chain, ok := s.Chain(); ok {
+			at = chain.Head().Created
+		}
+	})
+	return at
+}

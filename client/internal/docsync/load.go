@@ -1,0 +1,115 @@
+package docsync
+
+import (
+	"context"
+	"math"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Load reads the shared documents: the newest snapshot and the deltas after it.
+func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
+	// The deltas are read at the same time as the snapshot, and merged after it.
+	var oldest ident.Generation
+	merged := make(chan struct{})
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() (err error) {
+		if oldest, err = c.mergeSnapshot(ctx, root); err == nil {
+			close(merged)
+		}
+		return err
+	})
+	g.Go(func() error {
+		return c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
+			select {
+			case <-merged:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+			for _, e := range page {
+				if e.Expiry == 0 { // a delta; copies expire
+					oldest = olderGen(oldest, e.Body)
+				}
+			}
+			return c.mergeDeltas(ctx, root, page)
+		}, envelope.Sync)
+	})
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	if oldest == math.MaxUint32 { // there are no documents
+		c.core.Keys.Read(func(s *account.State) { oldest = s.VaultGen() })
+	}
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		tx.SetNumber(store.MetaSnapshotGen, uint64(oldest))
+		return nil
+	})
+}
+
+// FetchSnapshot applies the newest snapshot, which may contain deltas that were deleted while this device was
+// offline.
+func (c *Syncer) FetchSnapshot(ctx context.Context) error {
+	_, err := c.mergeSnapshot(ctx, nil)
+	return err
+}
+
+// FetchSnapshotIfNew is FetchSnapshot for a caller that has just read the manifest. It sends no request if there is
+// no snapshot, or if this device has applied it.
+func (c *Syncer) FetchSnapshotIfNew(ctx context.Context, manifest envelope.Result) error {
+	if manifest.Err != nil && manifest.Err.Kind == fault.NotFound {
+		return nil
+	}
+	if manifest.Err == nil && len(manifest.Envelopes) == 1 {
+		if plain, err := c.openDocument(ctx, nil, manifest.Envelopes[0].Body); err == nil {
+			if m, err := devicesync.DecodeManifest(plain); err == nil && c.hasSnapshot(m) {
+				return nil
+			}
+		}
+	}
+	return c.FetchSnapshot(ctx)
+}
+
+// mergeDeltas applies the deltas among envelopes of the mailbox.
+func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []envelope.Envelope) error {
+	for _, e := range page {
+		if e.Expiry != 0 {
+			continue
+		}
+		plain, err := c.openDocument(ctx, root, e.Body)
+		if err != nil {
+			c.core.Log.Debug("delta not opened", "error", err)
+			continue
+		}
+		err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+			return c.ApplyDelta(tx, fx, plain,
+				e)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReadAhead applies other devices' deltas that are beyond this device's cursor.
+func (c *Syncer) ReadAhead(ctx context.Context) error {
+	if err := c.FetchSnapshot(ctx); err != nil {
+		return err
+	}
+	key, err := c.core.Keys.Authority()
+	if err != nil {
+		return err
+	}
+	_, err = c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
+		Namespaces: []envelope.Namespace{envelope.Sync}, After: c.core.Cursor(), Key: key},
+		func(page []envelope.Envelope) error { return c.mergeDeltas(ctx, nil, page) })
+	return err
+}

@@ -1,0 +1,44 @@
+package outbox
+
+import (
+	"context"
+	"sync"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// prepare starts the steps of a delivery that store nothing, so that they overlap with the renewal of the
+// fencing token: it builds the circuit, and fetches the recipient's keys if they are missing. The function that it
+// returns waits for the keys, or gives up on them. The attempt itself repeats what failed here.
+func (o *Outbox) prepare(ctx context.Context, leg store.Delivery) (finish func(wait bool)) {
+	finish = func(bool) {}
+	mailbox, err := o.core.MailboxOf(leg.Peer)
+	if err != nil || leg.Peer == o.core.Me.Key() || leg.Attempts > 0 {
+		return finish
+	}
+	o.core.Warm(core.PurposeSend, mailbox)
+	if leg.Sealed != nil || leg.Peer[0] != ident.AccountType || o.core.Exclusive() {
+		return finish
+	}
+	id, missing := ident.AccountID(leg.Peer), false
+	o.core.View(func(tx *store.Tx) error {
+		p, err := o.people.Get(tx, id)
+		missing = err == nil && !o.people.Blocked(id) && !p.Sealable(o.core.Net.Now())
+		return nil
+	})
+	if !missing {
+		return finish
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var fetching sync.WaitGroup
+	fetching.Go(func() { _ = o.people.Fetch(ctx, id, 0) })
+	return func(wait bool) {
+		if wait {
+			fetching.Wait()
+		}
+		stop()
+		fetching.Wait()
+	}
+}
