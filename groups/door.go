@@ -101,6 +101,12 @@ func (i *Invitation) DoorTicket(self ident.AccountID, k *Keys) *Ticket {
 	return t
 }
 
+// InvitedSlot returns where the slot lies that came with the invitation of a DoorTicket, and false for other
+// tickets. It can be fetched before the log is known; a newer generation has replaced it if Locator says so.
+func (t *Ticket) InvitedSlot() (at Locator, ok bool) {
+	return locate(&t.slot, t.from, t.opened), t.byDoor()
+}
+
 // byDoor reports whether a ticket opens a door's slot.
 func (t *Ticket) byDoor() bool { return byDoor(t.leaves) }
 

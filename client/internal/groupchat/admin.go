@@ -40,7 +40,7 @@ func (w *worker) adminSubscription(tx *store.Tx) (p subscription, err error) {
 		return p, err
 	}
 	key, _ := g.state.AdminKey()
-	return subscription{adminNamespaces, key, g.AdminCursor}, nil
+	return subscription{namespaces: adminNamespaces, key: key, cursor: g.AdminCursor}, nil
 }
 
 // asksEvery is how often an admin's device looks for what no push told it of.

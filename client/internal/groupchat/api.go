@@ -83,6 +83,7 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 	if err != nil {
 		return out, err
 	}
+	c.core.Warm(core.PurposeSend, mailbox) // a first message usually follows
 	slot, _, err := s.Needs(p.Commit)
 	if err != nil {
 		return out, err

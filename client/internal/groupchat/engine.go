@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -181,6 +182,8 @@ type worker struct {
 	mu    sync.Mutex
 	ahead *scouted // what a scout found; nil: nothing that the state does not know
 
+	early atomic.Pointer[subscription] // see followEarly
+
 	confirmer *core.Confirmer // of what the follow loop applies
 	asks      sync.Mutex      // held while what is asked of the admins is read
 
@@ -323,7 +326,7 @@ func (c *Groups) enter(tx *store.Tx, fx *core.Effects, id ident.GroupID, state *
 	}
 	g.state, g.Status, g.Cursor, g.HeadSeq, g.AdminCursor = state, string(Joined), cursor, 0, 0
 	g.Tail = nil
-	if w := c.worker(id); w != nil {
+	if w := c.worker(id); w != nil && !w.followsEarly(g) {
 		w.confirmer.Abort() // it follows an earlier stay
 	}
 	g.Invitation, g.Keys, g.Request, g.Asked, g.Cause, g.Past, g.Leaving, g.Warning = nil, nil, nil, false,

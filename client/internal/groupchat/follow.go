@@ -22,6 +22,7 @@ type subscription struct {
 	namespaces []envelope.Namespace // none: nothing to follow
 	key        private.Key          // seed
 	cursor     envelope.Seq
+	early      bool // it began before the account was a member
 }
 
 func (p subscription) same(q subscription) bool {
@@ -30,10 +31,15 @@ func (p subscription) same(q subscription) bool {
 
 // follow applies the group's mailbox, in its order, until ctx ends.
 func (w *worker) follow(ctx context.Context) error {
-	return w.subscribe(ctx, w.memberSubscription, func(ctx context.Context, p subscription,
+	return w.subscribe(ctx, w.followSubscription, func(ctx context.Context, p subscription,
 		batch []envelope.Envelope) error {
 		if len(p.namespaces) == 1 {
 			return w.applyLogWhileJoining(ctx, batch)
+		}
+		if p.early {
+			if err := w.awaitMembership(ctx); err != nil {
+				return err
+			}
 		}
 		return w.applyBatch(ctx, batch)
 	}, w.scout)
@@ -48,7 +54,7 @@ func (w *worker) memberSubscription(tx *store.Tx) (p subscription, err error) {
 	}
 	switch {
 	case g.state != nil && (Status(g.Status) == Joined || g.Leaving):
-		p = subscription{memberNamespaces, g.state.ReadKey(), g.Cursor}
+		p = subscription{namespaces: memberNamespaces, key: g.state.ReadKey(), cursor: g.Cursor}
 		if key, ok := w.aheadOf(g.state.Generation()); ok {
 			p.key = key
 		}
@@ -57,7 +63,7 @@ func (w *worker) memberSubscription(tx *store.Tx) (p subscription, err error) {
 		if err != nil {
 			return p, err
 		}
-		p = subscription{memberNamespaces[:1], in.ReadKey(), 0}
+		p = subscription{namespaces: memberNamespaces[:1], key: in.ReadKey()}
 	}
 	return p, nil
 }

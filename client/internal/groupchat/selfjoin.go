@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -61,6 +62,7 @@ type joinAttempt struct {
 	in         *groups.Invitation
 	ticket     *groups.Ticket
 	credential []byte
+	invited    []byte // the slot that came with the invitation; nil: it was not fetched
 }
 
 // newJoinAttempt begins an attempt, with the log as it is now; nil: the account does not want to come in any
@@ -94,6 +96,12 @@ func (w *worker) newJoinAttempt(ctx context.Context) (k *joinAttempt, err error)
 		w.selfJoin = &selfJoin{serial: k.in.Serial}
 	}
 	k.selfJoin = w.selfJoin
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	if at, ok := k.ticket.InvitedSlot(); ok && k.in.Bound && k.log == nil {
+		// Usually it is still the newest. If it does not come, nextJoinSlot asks again.
+		beside.Go(func() { k.invited, _ = w.fetchSlot(ctx, seedKey{k.in.ReadKey()}, at) })
+	}
 	return k, w.readJoinLog(ctx, k)
 }
 
@@ -156,7 +164,11 @@ func (w *worker) nextJoinSlot(ctx context.Context, k *joinAttempt,
 	from *[]joinSlot) (slot []byte, generation ident.GroupGeneration, err error) {
 	for slot == nil && err == nil && len(*from) > 0 {
 		generation = (*from)[0].generation
-		slot, err = w.fetchSlot(ctx, seedKey{k.in.ReadKey()}, (*from)[0].at)
+		if at, _ := k.ticket.InvitedSlot(); at == (*from)[0].at && k.invited != nil {
+			slot = k.invited
+		} else {
+			slot, err = w.fetchSlot(ctx, seedKey{k.in.ReadKey()}, (*from)[0].at)
+		}
 		*from = (*from)[1:]
 	}
 	return slot, generation, err
@@ -184,6 +196,7 @@ func (w *worker) trySelfJoin(ctx context.Context) error {
 		var write private.Key
 		if p, write, why = k.shared.Join(cryptoRand, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
 			k.credential, bodies(k.log), slot); why == nil {
+			defer w.followEarly(k)()
 			return w.storeJoin(ctx, k, p, write, slot)
 		}
 	}
