@@ -22,7 +22,9 @@ import (
 // A leader that sent invalid data (validate.go) is replaced in the same way. There a majority is enough,
 // because some followers may not have received that data.
 //
-// All other cases, such as a vanished host or a partition, are left to Raft's timeouts.
+// So is a leader that has been silent for a third longer than the heartbeat timeout, as when its host vanishes.
+// Raft alone needs up to three timeouts for that: each follower notices at a random time, and refuses its vote
+// until it has. Its timeouts still cover all cases in which the survivors do not agree.
 
 const (
 	// The first delay between probes of a leader whose connection closed. It doubles.
@@ -30,20 +32,41 @@ const (
 	maxProbeDelay = 100 * time.Millisecond
 	// The longest delay between attempts to replace a leader that others may still trust.
 	maxDeposeDelay = 2 * time.Second
-	// A voter that has not answered within this time counts as absent.
+	// A voter that has not answered within this time counts as absent, if there is a majority without it.
 	preVoteTimeout = 250 * time.Millisecond
 )
 
-// watchLeader probes the leader whenever a connection from a peer closes.
+// watchLeader probes the leader whenever a connection from a peer closes, and once after it has fallen silent.
 func (g *Group) watchLeader() {
+	silence := time.NewTimer(g.cfg.silenceLimit())
+	defer silence.Stop()
+	var probed time.Time // the last contact before the silence that was probed
 	for {
 		select {
 		case <-g.stream.lost:
 			g.probeLeader()
+		case <-silence.C:
+			if last := g.raft.LastContact(); g.leaderIsSilent() && last.After(probed) {
+				probed = last
+				g.probeLeader()
+			}
+			next := time.Until(g.raft.LastContact().Add(g.cfg.silenceLimit()))
+			if next <= 0 {
+				next = g.cfg.silenceLimit()
+			}
+			silence.Reset(next)
 		case <-g.ctx.Done():
 			return
 		}
 	}
+}
+
+// silenceLimit returns how long a leader may be silent before its followers replace it together. Its lease has
+// long expired by then.
+func (c *Config) silenceLimit() time.Duration { return c.HeartbeatTimeout + c.HeartbeatTimeout/3 }
+
+func (g *Group) leaderIsSilent() bool {
+	return time.Since(g.raft.LastContact()) >= g.cfg.silenceLimit()
 }
 
 // probeLeader runs until the leader responds, another is elected, or the case is left to Raft. It continues
@@ -65,7 +88,7 @@ func (g *Group) probeLeader() {
 			now == leader && g.raft.LastContact().After(lost) {
 			return
 		}
-		if terms.stable(g.raft.CurrentTerm()) && g.refusesConnections(leader) {
+		if terms.stable(g.raft.CurrentTerm()) && (g.leaderIsSilent() || g.refusesConnections(leader)) {
 			g.setDeadLeader(leader)
 			g.campaign(leader, terms.now, true)
 		}
@@ -196,10 +219,11 @@ func (g *Group) winsPreVote(leader raft.ServerID, term uint64, unopposed bool) b
 	}
 	late := time.NewTimer(preVoteTimeout)
 	defer late.Stop()
-	for ; asked > 0; asked-- {
+	overdue := false
+	for asked > 0 && !(overdue && votes > voters/2) {
 		select {
 		case resp := <-answers:
-			switch {
+			switch asked--; {
 			case resp == nil: // absent
 			case resp.Granted:
 				votes++
@@ -207,7 +231,11 @@ func (g *Group) winsPreVote(leader raft.ServerID, term uint64, unopposed bool) b
 				return false
 			}
 		case <-late.C:
-			return votes > voters/2
+			if overdue {
+				return false
+			}
+			overdue = true
+			late.Reset(g.cfg.HeartbeatTimeout / 2) // the others may be far away
 		case <-g.ctx.Done():
 			return false
 		}
