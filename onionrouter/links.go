@@ -2,7 +2,9 @@ package onionrouter
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +19,9 @@ import (
 const (
 	linkWait  = 100 * time.Millisecond // how long circuits wait for a link that is being made
 	linkRetry = 2 * time.Second        // between two attempts at one
+	// Circuits to a node whose link fell silent fail at once, until there is a new link. gRPC needs so long to
+	// notice the silence itself.
+	linkSilent = 15 * time.Second
 )
 
 // links are a router's connections to other nodes.
@@ -27,10 +32,12 @@ type links struct {
 	mu      sync.Mutex
 	open    map[ident.NodeID][]*cellstream.Link // the newest last: both ends may have made one at a time
 	dialing map[ident.NodeID]context.Context    // ends when circuits wait no longer
+	silent  map[ident.NodeID]time.Time          // when its last link timed out
 }
 
 func newLinks() *links {
-	l := &links{open: map[ident.NodeID][]*cellstream.Link{}, dialing: map[ident.NodeID]context.Context{}}
+	l := &links{open: map[ident.NodeID][]*cellstream.Link{}, dialing: map[ident.NodeID]context.Context{},
+		silent: map[ident.NodeID]time.Time{}}
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l
 }
@@ -44,6 +51,24 @@ func (l *links) newest(node ident.NodeID) *cellstream.Link {
 	return nil
 }
 
+// remove forgets a link that has ended, and reports whether the node counts as silent now.
+func (l *links) remove(node ident.NodeID, link *cellstream.Link, timedOut bool) (silent bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open[node] = slices.DeleteFunc(l.open[node], func(o *cellstream.Link) bool { return o == link })
+	if silent = timedOut && len(l.open[node]) == 0; silent {
+		l.silent[node] = time.Now()
+	}
+	return silent
+}
+
+// isSilent reports whether a node's last link timed out recently.
+func (l *links) isSilent(node ident.NodeID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.silent[node]) < linkSilent
+}
+
 // TakeLink takes over an authenticated connection to another node, on which both open circuits: hops 2 to 4.
 func (r *Router) TakeLink(node ident.NodeID, conn net.Conn) {
 	l, link := r.links, cellstream.NewLink(conn)
@@ -51,11 +76,12 @@ func (r *Router) TakeLink(node ident.NodeID, conn net.Conn) {
 	running := r.spawn(func() {
 		err := link.Run(l.ctx, r.servePeer)
 		r.cfg.Logger.Debug("link ended", "node", node.Short(), "err", err)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.open[node] = slices.DeleteFunc(l.open[node], func(o *cellstream.Link) bool { return o == link })
+		if l.remove(node, link, errors.Is(err, os.ErrDeadlineExceeded)) {
+			r.linkTo(node)
+		}
 	})
 	if running {
+		delete(l.silent, node)
 		l.open[node] = append(l.open[node], link)
 	}
 	l.mu.Unlock()

@@ -122,6 +122,9 @@ func (r *Router) dial(ctx context.Context, node ident.NodeID) (cellstream.Stream
 			return s, nil
 		}
 	}
+	if r.links.isSilent(node) {
+		return nil, errEnded
+	}
 	cc, err := r.cfg.DialPeer(ctx, node)
 	if err != nil {
 		return nil, err

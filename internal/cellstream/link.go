@@ -4,8 +4,10 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -21,7 +23,7 @@ const (
 	kindFrame  = 2
 	kindCredit = 3 // number: bytes that may be sent again
 	kindEnd    = 4
-	kindPing   = 5 // of no stream
+	kindPing   = 5 // of no stream; number: milliseconds until the next, 0 in earlier versions
 
 	// theirs is set in the number of a stream that the other end opened. Each end counts its own, so the bit
 	// flips on the way.
@@ -32,8 +34,10 @@ const (
 	window     = 64 << 10 // bytes that a stream may send beyond what its receiver has taken
 	maxStreams = 1 << 18  // of a link, when the other end opens one more
 
-	pingEvery = 5 * time.Second
-	silence   = 15 * time.Second // after which a link has ended, as it has if it takes nothing for as long
+	// A client cannot afford frequent pings, so it relies on the relays to report a host that has vanished.
+	pingEvery = time.Second
+	pingLate  = 1500 * time.Millisecond // after which a link has ended, if the other end said when it would ping
+	silence   = 15 * time.Second        // likewise if it did not, or if it takes nothing for as long
 )
 
 var errEnded = fault.New(fault.Unavailable, "use link", "the stream has ended")
@@ -45,6 +49,8 @@ type Link struct {
 	writing Lock
 	out     []byte // under writing
 
+	patience time.Duration // with silence; only Run uses it
+
 	mu      sync.Mutex
 	streams map[uint64]*linkStream // nil: the link has ended
 	last    uint64                 // that this end opened
@@ -52,7 +58,7 @@ type Link struct {
 
 // NewLink takes over a connection, and starts nothing.
 func NewLink(conn net.Conn) *Link {
-	return &Link{conn: conn, writing: NewLock(), streams: make(map[uint64]*linkStream)}
+	return &Link{conn: conn, writing: NewLock(), patience: silence, streams: make(map[uint64]*linkStream)}
 }
 
 // Run hands the streams that the other end opens to serve, until the connection or ctx ends. It closes the
@@ -66,7 +72,7 @@ func (l *Link) Run(ctx context.Context, serve Handler) error {
 	defer cancel()
 	tasks.Go(func() { <-ctx.Done(); _ = l.conn.Close() })
 	tasks.Go(func() { l.ping(ctx) })
-	in := bufio.NewReaderSize(impatient{l.conn}, 32<<10)
+	in := bufio.NewReaderSize(impatient{l}, 32<<10)
 	for {
 		s, err := l.read(in)
 		if err != nil {
@@ -84,11 +90,16 @@ func (l *Link) Run(ctx context.Context, serve Handler) error {
 }
 
 // impatient reads with a deadline.
-type impatient struct{ conn net.Conn }
+type impatient struct{ *Link }
 
 func (r impatient) Read(p []byte) (int, error) {
-	_ = r.conn.SetReadDeadline(time.Now().Add(silence)) // then Read fails, too
-	return r.conn.Read(p)
+	_ = r.conn.SetReadDeadline(time.Now().Add(r.patience)) // then Read fails, too
+	n, err := r.conn.Read(p)
+	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) { // this process may be the one that stalled
+		_ = r.conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+		return r.conn.Read(p)
+	}
+	return n, err
 }
 
 func (l *Link) ping(ctx context.Context) {
@@ -98,7 +109,7 @@ func (l *Link) ping(ctx context.Context) {
 		_ = l.conn.SetWriteDeadline(time.Now().Add(silence))
 		select {
 		case <-tick.C:
-			_ = l.write(0, kindPing, 0, nil)
+			_ = l.write(0, kindPing, int(pingEvery.Milliseconds()), nil)
 		case <-ctx.Done():
 			return
 		}
@@ -131,6 +142,9 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	case kind == kindOpen && s == nil && id&theirs != 0 && len(l.streams) < maxStreams:
 		return l.addLocked(id), nil
 	case kind == kindPing:
+		if n > 0 {
+			l.patience = min(time.Duration(n)*time.Millisecond+pingLate, silence)
+		}
 	case kind < kindFrame || kind > kindEnd:
 		return nil, fault.New(fault.Invalid, op, "message of kind %d for stream %x is out of place", kind, id)
 	case s == nil: // it crossed this end's kindEnd

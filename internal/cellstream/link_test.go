@@ -160,6 +160,25 @@ func TestLinkEndsWithANodeThatMisbehaves(t *testing.T) {
 	}
 }
 
+func TestLinkWaitsAsLongAsThePingsSay(t *testing.T) {
+	for announced, want := range map[int]time.Duration{
+		0: silence, 1_000: time.Second + pingLate, 1<<24 - 1: silence,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			own, other := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, other) }()
+			_, ended := run(t, own, deaf)
+			_, _ = other.Write(wire(0, kindPing, announced))
+			began := time.Now()
+			err := <-ended
+			if got := time.Since(began).Truncate(100 * time.Millisecond); got != want ||
+				!errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("next ping in %d ms: got %v after %v, want a timeout after %v", announced, err, got, want)
+			}
+		})
+	}
+}
+
 func TestLinkEndsWithANodeThatSpeaksAndDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own, other := net.Pipe()
