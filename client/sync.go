@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
 )
 
 // SyncToHeads fetches and applies everything that the mailboxes of the account and its groups held when it
@@ -13,6 +15,12 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}
+	var current groupchat.Current
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	beside.Go(func() { current = c.groups.FindCurrent(ctx) })
 	if err := c.in.Sync(ctx); err != nil {
 		return err
 	}
@@ -24,5 +32,6 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 	}
 	c.names.CatchUp(ctx)
 	c.groups.ApplyHandovers(ctx)
-	return c.groups.CatchUpAll(ctx)
+	beside.Wait()
+	return c.groups.CatchUpAll(ctx, current)
 }

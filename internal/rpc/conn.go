@@ -49,7 +49,7 @@ func Connect(ctx context.Context, want ident.NodeID, addrs []string, dial DialFu
 			_ = raw.Close()
 			return nil, net.ErrClosed
 		}
-		return secure, nil
+		return withPreface(secure), nil
 	}, grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: KeepaliveTime, Timeout: math.MaxInt64,
 		PermitWithoutStream: true}))
 	if err != nil {

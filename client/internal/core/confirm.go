@@ -206,6 +206,15 @@ func (f *Confirmer) AgreesAt(ctx context.Context, cursor envelope.Seq) bool {
 	return err == nil && verdict == Agrees && at == cursor
 }
 
+// ConfirmEarly is TryConfirm that, like AgreesAt, draws no conclusion from a difference.
+func (f *Confirmer) ConfirmEarly(ctx context.Context) {
+	if f.unconfirmed() > 0 {
+		ctx, stop := context.WithTimeout(ctx, deliveryTimeout)
+		defer stop()
+		f.AgreesAt(ctx, 0)
+	}
+}
+
 // compare asks other replicas for their word on what was applied up to the cursor.
 func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq, err error) {
 	r, err := f.of.Reader()

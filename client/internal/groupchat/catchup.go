@@ -84,17 +84,9 @@ func (w *worker) reachHead(ctx context.Context, plan func(*store.Tx) (subscripti
 	}
 }
 
-// CatchUpAll is catchUp and catchUpAsks for all groups at once.
-func (c *Groups) CatchUpAll(ctx context.Context) error {
-	var ids []ident.GroupID
-	err := c.core.View(func(tx *store.Tx) error {
-		for _, id := range tx.GroupIDs() {
-			if g, err := c.get(tx, id); err == nil && g.lives() {
-				ids = append(ids, id)
-			}
-		}
-		return tx.Err()
-	})
+// CatchUpAll is catchUp and catchUpAsks for all groups at once, except those that are current. current can be nil.
+func (c *Groups) CatchUpAll(ctx context.Context, current Current) error {
+	ids, err := c.living()
 	if err != nil {
 		return err
 	}
@@ -102,6 +94,10 @@ func (c *Groups) CatchUpAll(ctx context.Context) error {
 	g.SetLimit(catchUpAtOnce)
 	for _, id := range ids {
 		g.Go(func() error {
+			if w := c.worker(id); w != nil && current.covers(w) {
+				w.confirmer.TryConfirm(ctx)
+				return nil
+			}
 			err := c.catchUp(ctx, id)
 			if err == nil {
 				err = c.catchUpAsks(ctx, id)

@@ -228,7 +228,7 @@ func (d *device) sync(t testing.TB) {
 	ctx := patient(t)
 	ok(t, "go online", d.core.WaitOnline(ctx))
 	ok(t, "sync", d.inbox.Sync(ctx))
-	ok(t, "catch up with the groups", d.CatchUpAll(ctx))
+	ok(t, "catch up with the groups", d.CatchUpAll(ctx, nil))
 }
 
 // until waits until something holds that a change of a group or of the outbox brings about.
