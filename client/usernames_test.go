@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/swarmtest"
@@ -47,6 +48,7 @@ func TestRemovedDeviceCannotMoveAName(t *testing.T) {
 		if !thief.DeleteName(patient(t), "mary", recovered.NameKeys("mary")) {
 			t.Fatal("the holder's keys do not work either, so the test proves nothing")
 		}
+		time.Sleep(time.Second) // until the followers have applied it
 		must(recovered.CheckUsernames(patient(t)))
 		secured("new claim", recovered, linked)
 	})
