@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/testenv"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
@@ -42,7 +43,7 @@ func TestUnclassifiedErrorsAreLoggedAndNotTold(t *testing.T) {
 					n.swarms.PublicError("subscribe", err))
 			},
 			"follow": func(err error) string {
-				(&followStream{n: n, stream: stream}).end(1, err)
+				(&followStream{n: n, stream: stream, send: cellstream.NewLock()}).end(1, err)
 				return stream.last.String()
 			},
 		}
