@@ -21,7 +21,7 @@ var (
 
 // unmet lists the rows that do not reach their target yet.
 var unmet = []string{
-	"delivery", "delivery_p90", "init", "send_known", "send_new", "conv_list", "link", "group", "vanish",
+	"delivery", "delivery_p90", "send_known", "group", "vanish",
 }
 
 // With -v, this prints the table in fake time.
