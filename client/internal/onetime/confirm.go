@@ -16,17 +16,8 @@ import (
 var ErrUnconfirmed = fault.New(fault.Unavailable, "store chunk",
 	"a node acknowledged the data, but no other replica has it: sending it again")
 
-// OpenConfirmed is Open that returns only once a second replica has the mailbox. Errors: those of Open and
-// Confirm.
-func (b Box) OpenConfirmed(ctx context.Context, c *core.Core) error {
-	confirm, err := b.OpenUnconfirmed(ctx, c)
-	if err != nil {
-		return err
-	}
-	return confirm()
-}
-
-// OpenUnconfirmed is Open that also returns the rest of OpenConfirmed.
+// OpenUnconfirmed is Open that also returns a function, which waits until a second replica has the mailbox and
+// fails as Confirm does.
 func (b Box) OpenUnconfirmed(ctx context.Context, c *core.Core) (confirm func() error, err error) {
 	c.WarmPair(b.Purpose, b.Mailbox)
 	by, err := b.open(ctx, c)
@@ -43,7 +34,7 @@ func (b Box) PutConfirmed(ctx context.Context, c *core.Core, key Key, blob []byt
 }
 
 // PutLast is PutConfirmed for the blob after which the reader empties the mailbox, which then ceases to exist.
-// So a mailbox that is gone confirms the blob too. Call OpenConfirmed first.
+// So a mailbox that is gone confirms the blob too. Confirm that it was opened first.
 func (b Box) PutLast(ctx context.Context, c *core.Core, key Key, blob []byte) error {
 	by, err := b.PutUnconfirmed(ctx, c, key, blob)
 	if err != nil {
