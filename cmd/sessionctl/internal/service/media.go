@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webpage"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/media"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -119,7 +118,7 @@ func (s *Service) thumbnail(what string, r sessionapi.AvatarRequest) ([]byte, er
 		return nil, cli.Fail(what, err)
 	}
 	defer f.Close()
-	b, err := input.ReadAll(f, f.Size, media.MaxPicture)
+	b, err := readWhole(f, f.Size, media.MaxPicture)
 	if err != nil {
 		return nil, cli.Fail(what+": "+render.Printable(r.File), err)
 	}

@@ -62,6 +62,19 @@ func (set *fileSet) spool(file *client.File, data io.Reader, limit int64) (*scra
 	return spool, err
 }
 
+// readWhole is input.ReadAll, but measures a stream of unknown size before it takes memory for it.
+func readWhole(r io.Reader, size, limit int64) ([]byte, error) {
+	if size == 0 {
+		spool := &scratch.Spool{Max: limit + 1}
+		defer spool.Close()
+		if _, err := io.Copy(spool, io.LimitReader(r, limit+1)); err != nil {
+			return nil, err
+		}
+		r, size = spool, spool.Size()
+	}
+	return input.ReadAll(r, size, limit)
+}
+
 // consent asks the user before files with metadata are sent. A program gets a warning instead.
 func (set *fileSet) consent(ctx context.Context) error {
 	reasons := strings.Join(set.unclean, "\n")
@@ -158,7 +171,7 @@ func (set *fileSet) prepareVoice(file *client.File, original bool) (err error) {
 		file.Name = strings.TrimSuffix(file.Name, filepath.Ext(file.Name)) + ".ogg"
 		b, err = media.EncodeWAV(in)
 	} else {
-		b, err = input.ReadAll(in, file.Size, media.MaxVoice)
+		b, err = readWhole(in, file.Size, media.MaxVoice)
 	}
 	if err == nil {
 		file.Duration, file.Waveform, err = media.Voice(b)
