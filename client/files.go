@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"mime"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/attachments"
@@ -102,13 +104,15 @@ func (c *Client) checkFiles(m *Outgoing) error {
 	return nil
 }
 
+// mediaTypes holds the types that package mime lacks on some systems, or reports as audio.
+var mediaTypes = map[string]string{".webm": "video/webm", ".mov": "video/quicktime", ".heic": "image/heic",
+	".m4a": "audio/mp4"}
+
 // sealFiles seals the files of a message into the profile.
 func (c *Client) sealFiles(ctx context.Context, m *Outgoing) (taken []attachments.SealedFile, err error) {
 	for _, f := range m.Files {
-		kind := f.Type
-		if kind == "" {
-			kind = mime.TypeByExtension(filepath.Ext(f.Name))
-		}
+		extension := strings.ToLower(filepath.Ext(f.Name))
+		kind := cmp.Or(f.Type, mediaTypes[extension], mime.TypeByExtension(extension))
 		t, err := c.files.Seal(ctx, f.Data, &bodyv1.Attachment{Name: content.SafeName(f.Name),
 			MediaType: kind,
 			Width:     uint32(f.Width), Height: uint32(f.Height),

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp/kb"
 
@@ -207,6 +208,7 @@ func TestGroupsAreManaged(t *testing.T) {
 	cmd.Stdin = strings.NewReader(bob.phrase)
 	must(t, cmd.Run())
 	restored.start("listen", "--json")
+	time.Sleep(time.Minute) // a new device first waits for the account's other devices to hand over the keys
 	a.sees("waiting for your approval")
 	a.screen("approval")
 	a.press("Approve")

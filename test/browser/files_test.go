@@ -91,7 +91,12 @@ func TestFilesArriveByPickerPasteAndDrop(t *testing.T) {
 
 	video := filepath.Join(t.TempDir(), "clip.webm")
 	tool(t, "ffmpeg", "-v", "error", "-f", "lavfi", "-i", "testsrc=d=3:s=160x120", video)
-	alice.run("send", bob.id, "-f", video, "--original")
+	a.press("Bob", "Attach files")
+	a.attach(video)
+	a.press("Send")
+	a.sees("clip.webm: its metadata")
+	a.screen("metadata")
+	a.press("Don’t send", "Send", "Send anyway")
 	b.press("Play video clip.webm")
 	b.until(`document.querySelector('video').currentTime > 0 && document.querySelector('video').duration < 4`)
 }

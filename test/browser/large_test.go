@@ -70,7 +70,7 @@ func TestThreadIsBoundedAndNeverJumps(t *testing.T) {
 	}
 	mark("$('#scroller').scrollTop")
 	above := eval[string](p, `row.previousElementSibling.previousElementSibling.previousElementSibling.dataset.message`)
-	alice.run("message", "delete", above)
+	alice.run("delete", above)
 	p.until(`!$('[data-message="` + above + `"]')`)
 	still("a deleted message")
 	bob.run("send", alice.id, "newest", "-f", picture(t, "p.png", 600, 400))
@@ -80,7 +80,7 @@ func TestThreadIsBoundedAndNeverJumps(t *testing.T) {
 	p.press("Go to the newest message")
 	p.until(`$('.picture img')?.naturalWidth === 600 && $('#to-end').hidden`)
 
-	p.fill("Search", "message 17")
+	p.fill("Search", "17")
 	p.click("StaticText", "message 17")
 	p.until(`[...document.querySelectorAll('.text')].some((m) => m.textContent === 'message 17' &&
 		m.getBoundingClientRect().top > 60 && m.getBoundingClientRect().bottom < innerHeight)`)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -82,22 +84,30 @@ func TestFirstStartToFirstMessage(t *testing.T) {
 func TestDevicesAreLinkedApprovedAndRemoved(t *testing.T) {
 	testenv.Long(t)
 	alice, _ := friends(t)
-	old := alice.open()
-	old.press("Settings", "Devices")
-	link := func(code string) {
-		old.fill("Code on the new device", code)
-		old.screen("link-dialog")
-		old.press("Link device")
-		old.sees("The device is linked")
-	}
-
 	linked := newDevice(t).open()
 	linked.joinCluster()
 	linked.press("Link to my other device")
 	linked.find("image", "QR code")
 	linked.screen("link")
-	old.press("Link a device")
-	link(eval[string](linked, `document.querySelector('#start code').textContent`))
+
+	// The old device's camera is pointed at the new one's screen.
+	seen, err := chromedp.Run(linked.ctx, chromedp.CaptureScreenshot())
+	must(t, err)
+	camera := filepath.Join(t.TempDir(), "camera.y4m")
+	tool(t, "ffmpeg", "-v", "error", "-i", write(t, "screen.png", seen), "-vf", "rotate=0.1", "-pix_fmt", "yuv420p",
+		camera)
+	_, url := alice.serve()
+	old := newBrowser(t, chromedp.Flag("use-file-for-fake-video-capture", camera)).open(url)
+	old.press("Settings", "Devices")
+	link := func() {
+		old.screen("link-dialog")
+		old.press("Link device")
+		old.sees("The device is linked")
+	}
+
+	old.press("Link a device", "Scan a QR code")
+	old.until(`document.querySelector('[name=code]').value && !document.querySelector('video')`)
+	link()
 	linked.press("Bob")
 	linked.sees("hello")
 
@@ -114,9 +124,14 @@ func TestDevicesAreLinkedApprovedAndRemoved(t *testing.T) {
 	old.sees("asks to be linked")
 	old.screen("devices")
 	old.press("Enter its code")
-	link(eval[string](restored, `document.querySelector('.code').textContent`))
+	old.fill("Code on the new device", eval[string](restored, `document.querySelector('.code').textContent`))
+	link()
 	restored.sees("Welcome, Alice")
 	linked.sees("A new device was linked to your account")
+	linked.seesNo("asks to be linked") // that banner moves the button when it goes
+	linked.sees("Messages from before this device was linked")
+	linked.press("Dismiss")
+	linked.seesNo("Messages from before")
 	linked.press("Dismiss")
 	linked.seesNo("A new device was linked")
 

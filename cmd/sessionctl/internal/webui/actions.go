@@ -55,6 +55,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"name.show": op((*svc).ShowName),
 		"name.hide": op((*svc).HideName), "name.repin": all(op((*svc).LookUpName), (*call).write),
 		"setting": (*call).set, "setup": (*call).advanceSetup, "dismiss": (*call).dismiss,
+		"invite": (*call).invite,
 
 		"device.add": withPassword((*call).addDevice), "device.rename": op((*svc).RenameDevice),
 		"device.revoke": op((*svc).RevokeDevice), "device.contest": (*call).contest,
@@ -250,6 +251,14 @@ func (k *call) createGroupLink() error {
 	made, err := k.svc.CreateLink(k.ctx, decode[sessionapi.GroupLinkRequest](k.args))
 	if err == nil {
 		k.showDialog("share", url.Values{"link": {made.Link.Link}})
+	}
+	return err
+}
+
+func (k *call) invite() error {
+	made, err := k.svc.CreateInvite(k.ctx, sessionapi.InviteRequest{})
+	if err == nil {
+		k.showDialog("invite", url.Values{"link": {made.Link}})
 	}
 	return err
 }

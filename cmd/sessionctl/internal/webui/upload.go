@@ -92,8 +92,8 @@ func repackVoice(recording []byte) ([]byte, error) {
 	return media.MuxOpus(head, packets)
 }
 
-// serveUpload sends a message with files, or sets a picture. The first part holds the arguments, so that they
-// are in no URL. The response is an error's text, or empty.
+// serveUpload sends a message with files, sets a picture, or scans one. The first part holds the arguments,
+// so that they are in no URL. The response is an error's text, or empty.
 func serveUpload(k *call, w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	err := k.upload(r)
@@ -124,10 +124,12 @@ func (k *call) upload(r *http.Request) error {
 		k.ctx = service.WithConsent(k.ctx)
 	}
 	voice := k.args.Has("voice")
-	files := k.svc.With(&uploads{parts: parts, sizes: k.args["size"], voice: voice, room: media.MaxPicture},
-		k.tab.zone)
+	from := &uploads{parts: parts, sizes: k.args["size"], voice: voice, room: media.MaxPicture}
+	files := k.svc.With(from, k.tab.zone)
 	avatar := sessionapi.AvatarRequest{File: k.args.Get("file")}
 	switch {
+	case k.args.Has("scan"):
+		err = k.scan(from)
 	case k.args.Get("avatar") == k.me.String():
 		_, err = files.SetAvatar(k.ctx, avatar)
 		k.apply(client.Event{Kind: client.EventAccount})

@@ -5,6 +5,7 @@ import {on, request, start, tab} from './socket.js';
 import './calls.js';
 import './composer.js';
 import './keys.js';
+import './scan.js';
 import './scroll.js';
 import './voice.js';
 
