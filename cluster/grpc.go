@@ -333,25 +333,11 @@ func (f *followStream) handle(ctx context.Context, q *wire.Follow) error {
 // serve runs one subscription within the follower's credit, and reports why it ended.
 func (f *followStream) serve(ctx context.Context, id uint64, sub *forwardedSub, w *wire.Subscription) {
 	defer sub.cancel()
-	left := uint32(swarm.Window)
+	window := followWindow{credit: sub.credit}
 	err := f.n.swarms.ServeForwarded(ctx, f.from, w, func(e envelope.Envelope) error {
-		for left == 0 {
-			select {
-			case c := <-sub.credit:
-				left = min(c, swarm.Window)
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+		if err := window.acquire(ctx, len(e.Body)); err != nil {
+			return err
 		}
-		for more := true; more && left < swarm.Window; { // collect the credit that has arrived
-			select {
-			case c := <-sub.credit:
-				left = min(left+min(c, swarm.Window), swarm.Window)
-			default:
-				more = false
-			}
-		}
-		left--
 		return f.push(&wire.Push{ID: id, Envelope: e.Encode()})
 	})
 	f.mu.Lock()

@@ -29,6 +29,8 @@ type links struct {
 	ctx  context.Context // ends when the router stops
 	stop context.CancelFunc
 
+	backlog cellstream.Backlog
+
 	mu      sync.Mutex
 	open    map[ident.NodeID][]*cellstream.Link // the newest last: both ends may have made one at a time
 	dialing map[ident.NodeID]context.Context    // ends when circuits wait no longer
@@ -71,7 +73,7 @@ func (l *links) isSilent(node ident.NodeID) bool {
 
 // TakeLink takes over an authenticated connection to another node, on which both open circuits: hops 2 to 4.
 func (r *Router) TakeLink(node ident.NodeID, conn net.Conn) {
-	l, link := r.links, cellstream.NewLink(conn)
+	l, link := r.links, cellstream.NewLink(conn, &r.links.backlog)
 	l.mu.Lock()
 	running := r.spawn(func() {
 		err := link.Run(l.ctx, r.servePeer)

@@ -11,9 +11,11 @@ import (
 )
 
 // extendTimeout is how long hop j waits for the CREATED of hop j + 1. It shrinks along the path, so that the
-// hop next to the silence is the one that speaks of it.
-func extendTimeout(hop int) time.Duration {
-	return 1600*time.Millisecond - time.Duration(hop-1)*200*time.Millisecond
+// hop next to the silence is the one that speaks of it. rtt is that of the link to the next hop, and stands
+// for the links behind it too.
+func extendTimeout(hop int, rtt time.Duration) time.Duration {
+	return max(1600*time.Millisecond-time.Duration(hop-1)*200*time.Millisecond,
+		2*time.Duration(onion.Hops-hop)*rtt)
 }
 
 // relay serves a circuit as one of its hops 1 to 3.
@@ -91,7 +93,11 @@ func (c *circuit) relayFromClient(f cellstream.Frame, next cellstream.Stream) bo
 // extend opens the stream to the next hop and returns it with the frame that holds its CREATED.
 func (c *circuit) extend(cr *onion.Create) (next cellstream.Stream, created cellstream.Frame, ok bool) {
 	ctx, cancel := context.WithCancel(c.ctx) // ends with the circuit, if not earlier
-	slow := time.AfterFunc(extendTimeout(cr.Hop), cancel)
+	var rtt time.Duration
+	if link := c.r.links.newest(cr.Next); link != nil {
+		rtt = link.RTT()
+	}
+	slow := time.AfterFunc(extendTimeout(cr.Hop, rtt), cancel)
 	next, err := c.r.dial(ctx, cr.Next)
 	if err == nil {
 		f := cellstream.Get(onion.CreateSize)

@@ -444,3 +444,21 @@ func TestStoppedRouterServesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestClientSetsThePushWindowUpToItsLimit(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		n := startNet(t, 4, nil)
+		c := n.mustCreate(0, 1, 2, 3)
+		c.say(4, onion.Payload{Command: onion.Credit, Data: []byte{0xff, 0xff, 0xff, 0xff}})
+		c.message(onion.Sub, 1, []byte("sub"))
+		for range onion.MaxPushCells {
+			n.store.push <- "fits"
+			c.hearMessage()
+		}
+		n.store.push <- "one more"
+		c.say(4, onion.U64(onion.Ping, 0, 5))
+		if _, p, err := c.hear(); err != nil || p.Command != onion.Pong {
+			t.Fatalf("got %v, %v: a push beyond the limit", p.Command, err)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/cellstream"
@@ -17,7 +18,6 @@ import (
 )
 
 const (
-	pushWindow = 32                        // PUSH messages without an ACK, per subscription
 	respWindow = 1_024                     // RESP cells without CREDIT, per circuit
 	maxAnswer  = envelope.MaxPage + 64<<10 // bytes of one answer
 	padMin     = time.Minute               // between two DROP cells on a circuit with a subscription
@@ -37,6 +37,8 @@ type storageEnd struct {
 	led  []ident.MailboxID // mailboxes that the circuit led to; under mu
 	resp *credit
 
+	pushLimit atomic.Int32 // see pushes.limit
+
 	mu      sync.Mutex
 	streams map[uint16]*inbound
 	ended   bool           // no more work is begun
@@ -46,10 +48,7 @@ type storageEnd struct {
 // inbound is a stream with a request or a subscription at work.
 type inbound struct {
 	cancel context.CancelFunc
-	window *credit // subscriptions: pushes that may be sent
-
-	mu   sync.Mutex
-	sent []envelope.Seq // sequence numbers pushed and not acknowledged, rising
+	window *pushes // nil for a request
 }
 
 // store serves a circuit as its storage node.
@@ -111,7 +110,7 @@ func (e *storageEnd) handle(f cellstream.Frame) bool {
 	case onion.Ack:
 		e.acknowledge(p.Stream, envelope.Seq(p.Number()))
 	case onion.Credit:
-		e.resp.add(int(min(p.Number(), respWindow)))
+		e.grant(p.Number())
 	case onion.Ping:
 		return e.c.reply(onion.U64(onion.Pong, 0, p.Number())) == nil
 	case onion.Drop:
@@ -146,7 +145,7 @@ func (e *storageEnd) start(m onion.Received) bool {
 	ctx, cancel := context.WithCancel(e.c.ctx)
 	s := &inbound{cancel: cancel}
 	if m.Command == onion.Sub {
-		s.window = newCredit(pushWindow)
+		s.window = &pushes{limit: &e.pushLimit, room: make(chan struct{}, 1)}
 	}
 	e.mu.Lock()
 	refused := e.admit(m)
@@ -257,15 +256,12 @@ func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 func (e *storageEnd) subscribe(ctx context.Context, s *inbound, m onion.Received) {
 	var lost error // of our own link: not the storage's
 	err := e.c.r.cfg.Storage.Subscribe(ctx, e.tag, m.Body, func(seq envelope.Seq, env []byte) error {
-		if err := s.window.acquire(ctx); err != nil {
-			return err
-		}
-		s.mu.Lock()
-		s.sent = append(s.sent, seq)
-		s.mu.Unlock()
 		push := append(binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(env)), uint64(seq)), env...)
 		msg, err := onion.NewMessage(e.c.hop.Class(), onion.Push, m.Stream, push)
 		if err != nil {
+			return err
+		}
+		if err := s.window.acquire(ctx, sentPush{seq, msg.Left()}); err != nil {
 			return err
 		}
 		lost = e.send(&msg, nil)
@@ -291,17 +287,18 @@ func (e *storageEnd) acknowledge(stream uint16, seq envelope.Seq) {
 	e.mu.Lock()
 	s := e.streams[stream]
 	e.mu.Unlock()
-	if s == nil || s.window == nil {
-		return
+	if s != nil && s.window != nil {
+		s.window.acknowledge(seq)
 	}
-	s.mu.Lock()
-	n := 0
-	for n < len(s.sent) && s.sent[n] <= seq {
-		n++
+}
+
+// grant applies a CREDIT. A new limit for pushes takes effect with the next ACK.
+func (e *storageEnd) grant(n uint64) {
+	if n&onion.CreditPushes != 0 {
+		e.pushLimit.Store(int32(min(n&^onion.CreditPushes, onion.MaxPushCells)))
+	} else {
+		e.resp.add(int(min(n, respWindow)))
 	}
-	s.sent = slices.Delete(s.sent, 0, n)
-	s.mu.Unlock()
-	s.window.add(n)
 }
 
 // cancelled confirms that a stream ended as the client asked: from then on it may open another one.

@@ -42,7 +42,7 @@ var sessionctlParts = []part{
 		"it opens the profile when the user unlocks it, and then calls the service"},
 	{"daemon", []string{"picture", "process", "service"}, "transports know no particular command or profile"},
 	{"bench", []string{"testuser"}, "figures are measured without knowing how they are printed"},
-	{"wan", []string{"testuser", "session", "service"}, "it measures operations as commands run them"},
+	{"wan", []string{"testuser", "process", "session", "service"}, "it measures operations as commands run them"},
 	{"demo", []string{"render", "refs", "view", "terminal", "testuser"},
 		"the demo brings its own cluster and opens no profile"},
 }

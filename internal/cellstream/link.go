@@ -10,9 +10,11 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // On a link: stream u64 | kind u8 | number u24 | of a frame: so many bytes. See docs/formats.md, 2.6.
@@ -23,7 +25,11 @@ const (
 	kindFrame  = 2
 	kindCredit = 3 // number: bytes that may be sent again
 	kindEnd    = 4
-	kindPing   = 5 // of no stream; number: milliseconds until the next, 0 in earlier versions
+	kindPing   = 5 // number: milliseconds until the next, 0 in earlier versions
+
+	// A ping belongs to no stream. These values in that field measure the round trip.
+	pingAsk    = 1 // in the first message of each end
+	pingAnswer = 2
 
 	// theirs is set in the number of a stream that the other end opened. Each end counts its own, so the bit
 	// flips on the way.
@@ -31,8 +37,7 @@ const (
 )
 
 const (
-	window     = 64 << 10 // bytes that a stream may send beyond what its receiver has taken
-	maxStreams = 1 << 18  // of a link, when the other end opens one more
+	maxStreams = 1 << 18 // of a link, when the other end opens one more
 
 	// A client cannot afford frequent pings, so it relies on the relays to report a host that has vanished.
 	pingEvery = time.Second
@@ -48,6 +53,10 @@ type Link struct {
 	conn    net.Conn
 	writing Lock
 	out     []byte // under writing
+	backlog *Backlog
+	began   time.Time     // when pingAsk was sent
+	asked   chan struct{} // pingAsk has come
+	rtt     atomic.Int64  // see RTT
 
 	patience time.Duration // with silence; only Run uses it
 
@@ -57,9 +66,14 @@ type Link struct {
 }
 
 // NewLink takes over a connection, and starts nothing.
-func NewLink(conn net.Conn) *Link {
-	return &Link{conn: conn, writing: NewLock(), patience: silence, streams: make(map[uint64]*linkStream)}
+func NewLink(conn net.Conn, b *Backlog) *Link {
+	return &Link{conn: conn, writing: NewLock(), backlog: b, asked: make(chan struct{}, 1), patience: silence,
+		streams: make(map[uint64]*linkStream)}
 }
+
+// RTT returns the round trip of the link when it was new. It is 0 before the first answer, and for a node that
+// gives none.
+func (l *Link) RTT() time.Duration { return time.Duration(l.rtt.Load()) }
 
 // Run hands the streams that the other end opens to serve, until the connection or ctx ends. It closes the
 // connection, and returns why once all streams are served. Errors: Invalid (the other end breaks the
@@ -71,6 +85,7 @@ func (l *Link) Run(ctx context.Context, serve Handler) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	tasks.Go(func() { <-ctx.Done(); _ = l.conn.Close() })
+	l.began = time.Now()
 	tasks.Go(func() { l.ping(ctx) })
 	in := bufio.NewReaderSize(impatient{l}, 32<<10)
 	for {
@@ -105,11 +120,14 @@ func (r impatient) Read(p []byte) (int, error) {
 func (l *Link) ping(ctx context.Context) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
-	for {
+	for id := uint64(pingAsk); ; {
 		_ = l.conn.SetWriteDeadline(time.Now().Add(silence))
+		_ = l.write(id, kindPing, int(pingEvery.Milliseconds()), nil)
 		select {
 		case <-tick.C:
-			_ = l.write(0, kindPing, int(pingEvery.Milliseconds()), nil)
+			id = 0
+		case <-l.asked:
+			id = pingAnswer
 		case <-ctx.Done():
 			return
 		}
@@ -142,6 +160,12 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	case kind == kindOpen && s == nil && id&theirs != 0 && len(l.streams) < maxStreams:
 		return l.addLocked(id), nil
 	case kind == kindPing:
+		switch id ^ theirs {
+		case pingAsk:
+			notify.Wake(l.asked)
+		case pingAnswer:
+			l.rtt.CompareAndSwap(0, int64(min(time.Since(l.began), pingLate)))
+		}
 		if n > 0 {
 			l.patience = min(time.Duration(n)*time.Millisecond+pingLate, silence)
 		}
@@ -152,12 +176,15 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	case kind == kindEnd:
 		s.endLocked()
 	case kind == kindCredit:
-		s.credit = min(s.credit+n, window)
+		s.credit = min(s.credit+n, maxWindow)
 		s.changed.Broadcast()
-	case s.unpaid+cost(f) > window:
-		return nil, fault.New(fault.Invalid, op, "stream %x sends more than %d bytes ahead", id, window)
+	case !s.in.fits(cost(f)):
+		return nil, fault.New(fault.Invalid, op, "stream %x sends beyond its credit", id)
+	case !s.in.arrive(cost(f)):
+		Put(f)
+		s.dropLocked()
 	default:
-		s.frames, s.unpaid = append(s.frames, f), s.unpaid+cost(f)
+		s.frames = append(s.frames, f)
 		s.changed.Broadcast()
 	}
 	return nil, nil
@@ -197,7 +224,7 @@ func (l *Link) Open(ctx context.Context) (Stream, error) {
 }
 
 func (l *Link) addLocked(id uint64) *linkStream {
-	s := &linkStream{link: l, id: id, credit: window, cancel: func() {}}
+	s := &linkStream{link: l, id: id, credit: window, in: inflow{backlog: l.backlog}, cancel: func() {}}
 	s.changed.L = &l.mu
 	l.streams[id] = s
 	return s
@@ -220,10 +247,10 @@ type linkStream struct {
 
 	changed sync.Cond // of those below, which Link.mu guards
 	frames  []Frame   // that came and are not taken
-	unpaid  int       // cost of what came since it was given back as credit
-	taken   int       // the part of it that Recv has returned
-	credit  int       // what may be sent
+	in      inflow
+	credit  int // what may be sent
 	ended   bool
+	dropped bool // it ended here, and the other end is yet to be told
 }
 
 func (s *linkStream) Send(f Frame) error {
@@ -251,13 +278,12 @@ func (s *linkStream) Recv() (Frame, error) {
 		s.link.mu.Unlock()
 		return nil, errEnded
 	}
-	f, back := s.frames[0], 0
+	f := s.frames[0]
 	s.frames = slices.Delete(s.frames, 0, 1)
-	if s.taken += cost(f); s.taken >= window/4 && !s.ended {
-		back, s.taken, s.unpaid = s.taken, 0, s.unpaid-s.taken
-	}
+	back := s.in.take(cost(f), s.link.RTT())
+	ended := s.ended
 	s.link.mu.Unlock()
-	if back > 0 {
+	if back > 0 && !ended {
 		_ = s.link.write(s.id, kindCredit, back, nil) // the next Recv fails
 	}
 	return f, nil
@@ -266,13 +292,24 @@ func (s *linkStream) Recv() (Frame, error) {
 // close ends the stream at this end, and tells the other.
 func (s *linkStream) close() {
 	s.link.mu.Lock()
-	open := !s.ended
-	if open {
-		s.endLocked()
-	}
+	open := !s.ended || s.dropped
+	s.dropLocked()
+	s.dropped = false
 	s.link.mu.Unlock()
 	if open {
 		_ = s.link.write(s.id, kindEnd, 0, nil) // or all streams end
+	}
+}
+
+// dropLocked ends the stream and discards the frames that wait.
+func (s *linkStream) dropLocked() {
+	for _, f := range s.frames {
+		Put(f)
+	}
+	s.frames, s.dropped = nil, true
+	s.in.charge(0)
+	if !s.ended {
+		s.endLocked()
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 
 // run runs a link until the test ends, and returns what gets its end.
 func run(t *testing.T, c net.Conn, serve Handler) (*Link, <-chan error) {
-	l, ended := NewLink(c), make(chan error, 1)
+	l, ended := NewLink(c, new(Backlog)), make(chan error, 1)
 	go func() { defer close(ended); ended <- l.Run(t.Context(), serve) }()
 	t.Cleanup(func() { <-ended })
 	return l, ended

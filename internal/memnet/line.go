@@ -1,6 +1,9 @@
 package memnet
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Mbit is one megabit a second, as a Quality's Rate.
 const Mbit = 1_000_000 / 8
@@ -39,6 +42,18 @@ func (l *link) transmitLocked(size int) time.Duration {
 	sent := from.up.pass(now, size, l.net.rateLocked(from))
 	received := to.down.pass(now, size, l.net.rateLocked(to))
 	return max(sent.Sub(now), received.Sub(now))
+}
+
+// congested returns the bytes a second that TCP reaches on a link with loss, by the formula of Mathis et al., and
+// the link's delay. The rate is 0 if there is no such limit.
+func (l *link) congested() (rate int, delay time.Duration) {
+	l.net.mu.Lock()
+	defer l.net.mu.Unlock()
+	q := l.qualityLocked()
+	if q.Loss == 0 || q.Delay == 0 || l.ends[0] == l.ends[1] {
+		return 0, 0
+	}
+	return int(packetData * math.Sqrt(1.5/q.Loss) / (2 * q.Delay).Seconds()), q.Delay
 }
 
 func (n *Network) rateLocked(h *Host) int {

@@ -11,9 +11,9 @@
 //	n.Heal()
 //
 // Streams behave like TCP. Data sent across a partition arrives after Heal unless a side has closed, and a
-// dial across one blocks. A lost segment costs a retransmission delay; a lost packet is dropped. Writes block
-// when the peer's buffer is full. Addresses are *net.TCPAddr and *net.UDPAddr, and a dialed host may be given
-// by name or IP.
+// dial across one blocks. A lost segment costs a retransmission delay, and loss limits a stream's rate; a
+// lost packet is dropped. There is no slow start. Writes block when the peer's buffer is full. Addresses
+// are *net.TCPAddr and *net.UDPAddr, and a dialed host may be given by name or IP.
 //
 // The package starts no goroutines and blocks only on channels and timers, as a bubble requires; a Network
 // belongs to the bubble that created it. Each direction between two hosts has its own seeded random source,
@@ -248,17 +248,22 @@ func (l *link) draw(size int) (delay time.Duration, lost bool) {
 	if l.ends[0] == l.ends[1] {
 		return 0, false
 	}
+	q := l.qualityLocked()
+	delay = q.Delay + l.transmitLocked(size)
+	if q.Jitter > 0 {
+		delay += time.Duration(l.rng.Int64N(int64(q.Jitter)))
+	}
+	return delay, q.Loss > 0 && l.rng.Float64() < q.Loss
+}
+
+func (l *link) qualityLocked() Quality {
 	q := l.net.usual
 	for _, h := range l.ends {
 		if own, ok := l.net.special[h]; ok {
 			q = own
 		}
 	}
-	delay = q.Delay + l.transmitLocked(size)
-	if q.Jitter > 0 {
-		delay += time.Duration(l.rng.Int64N(int64(q.Jitter)))
-	}
-	return delay, q.Loss > 0 && l.rng.Float64() < q.Loss
+	return q
 }
 
 // isCut reports whether nothing passes now, and returns a channel that is closed when that may have changed.

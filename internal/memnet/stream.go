@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// maxQueued bounds the bytes of one direction that nobody has read; a writer beyond it blocks.
-	maxQueued = 256 << 10
+	// maxQueued bounds the bytes of one direction that nobody has read; a writer beyond it blocks. They
+	// include those under way, so 10 MB take 20 link delays, about as on Linux with its slow start.
+	maxQueued = 512 << 10
 	// maxSegment is the most that is delayed or lost together.
 	maxSegment = 16 << 10
 )
@@ -113,6 +114,7 @@ type pipe struct {
 	mu       sync.Mutex
 	queue    []segment
 	queued   int
+	paced    line      // by congestion control
 	last     time.Time // due time of the newest segment: those that follow come no earlier
 	ended    bool      // the writer's end is closed; the reader learns it at last
 	deserted bool      // the reader's end is closed; the writer learns it at refused
@@ -146,6 +148,9 @@ func (p *pipe) dueLocked(size int) time.Time {
 	delay, lost := p.link.draw(size)
 	if lost {
 		delay += retransmit
+	}
+	if rate, way := p.link.congested(); rate > 0 {
+		delay = max(delay, time.Until(p.paced.pass(time.Now(), size, rate))+way)
 	}
 	if due := time.Now().Add(delay); due.After(p.last) {
 		p.last = due

@@ -45,7 +45,7 @@ func NewClientListener(l net.Listener, cfg ClientConfig) *ClientListener {
 		NextProtos:   protos,
 	})
 	creds = callDispatcher{creds, cfg.Call}
-	opts := append(serverOptions(clientGate(orDiscard(cfg.Logger))), grpc.Creds(creds),
+	opts := append(serverOptions(clientGate(orDiscard(cfg.Logger)), streamWindow), grpc.Creds(creds),
 		grpc.MaxRecvMsgSize(maxFromClient),
 		grpc.MaxConcurrentStreams(maxClientStreams), grpc.ConnectionTimeout(handshakeTimeout))
 	if _, limit := Descriptors(); limit > 0 {

@@ -84,7 +84,7 @@ func newConn(want ident.NodeID, dial func(context.Context) (net.Conn, error),
 	conn, err := grpc.NewClient("passthrough:///"+want.String(), append([]grpc.DialOption{
 		grpc.WithTransportCredentials(established{}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx) }),
-		grpc.WithStaticStreamWindowSize(streamWindow),
+		grpc.WithStaticStreamWindowSize(wideWindow),
 		grpc.WithStaticConnWindowSize(connWindow),
 		grpc.WithIdleTimeout(0),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout,

@@ -18,10 +18,11 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Windows and sizes of every connection. Static windows keep a stalled stream at 128 KiB instead of
-// megabytes.
+// Windows and sizes of every connection. Static windows keep a client's stalled stream at 128 KiB of its
+// guard's memory instead of megabytes.
 const (
-	streamWindow  = 64 << 10
+	streamWindow  = 64 << 10  // of what a client sends
+	wideWindow    = 512 << 10 // of what a node sends: its few streams to a peer carry the requests of many clients
 	connWindow    = 4 << 20
 	maxMessage    = directory.MaxSize + 1<<10
 	maxFromClient = 64 << 10 // the largest thing a client sends is one BULK cell
@@ -77,7 +78,7 @@ type PeerListener struct {
 func NewPeerListener(l net.Listener, cfg PeerConfig) *PeerListener {
 	p := &PeerListener{cfg: cfg, inner: Patient(l), conns: make(map[*peerConn]struct{})}
 	p.grpc, p.raft = newConnQueue(l.Addr()), newConnQueue(l.Addr())
-	opts := append(serverOptions(peerGate(orDiscard(cfg.Logger), cfg.Trust)), grpc.Creds(established{}),
+	opts := append(serverOptions(peerGate(orDiscard(cfg.Logger), cfg.Trust), wideWindow), grpc.Creds(established{}),
 		grpc.MaxRecvMsgSize(maxMessage))
 	p.server = grpc.NewServer(opts...)
 	return p
@@ -293,9 +294,9 @@ func (established) Info() credentials.ProtocolInfo {
 func (e established) Clone() credentials.TransportCredentials { return e }
 func (established) OverrideServerName(string) error           { return nil }
 
-func serverOptions(g gate) []grpc.ServerOption {
+func serverOptions(g gate, window int32) []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.StaticStreamWindowSize(streamWindow),
+		grpc.StaticStreamWindowSize(window),
 		grpc.StaticConnWindowSize(connWindow),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 3 * keepaliveTime, Timeout: keepaliveTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: keepaliveTime / 2,

@@ -49,6 +49,13 @@ const (
 	FlagContinued = 1 << 1 // on the start cell: another message of the same answer follows
 )
 
+// A CREDIT with the bit CreditPushes sets how many cells of pushes, at most MaxPushCells, each subscription of the
+// circuit may have without an ACK.
+const (
+	CreditPushes = 1 << 31
+	MaxPushCells = 1_024
+)
+
 // Reasons of an END.
 const (
 	EndDone  = 0 // nothing more will come

@@ -18,7 +18,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -47,9 +46,10 @@ type Attachments struct {
 // New makes Attachments.
 func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1),
-		uploads: newLane(out.SentRecently), downloads: newLane(func(time.Time) bool { return true }),
-		holders:  map[store.FileID]store.FileID{},
-		fetching: map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileProgress{}}
+		uploads:   &lane{window: func() int { return c.Net.Status().SendWindow }},
+		downloads: &lane{window: func() int { return c.Net.Status().ReceiveWindow }},
+		holders:   map[store.FileID]store.FileID{},
+		fetching:  map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileProgress{}}
 	r.OnDeleted(func() { notify.Wake(a.woken) })
 	return a
 }

@@ -66,7 +66,7 @@ func (d *fetching) news() int {
 func (d *fetching) attempt(ctx context.Context) error {
 	size, buf := d.file.GetSize(), make([]byte, sealedfile.SealedSize)
 	g, first := errgroup.WithContext(ctx)
-	g.SetLimit(2 * maxWindow) // on a slow line the lane lets more in than arrive
+	g.SetLimit(maxChunks)
 	for i := range d.here {
 		if first.Err() != nil {
 			break
@@ -81,7 +81,7 @@ func (d *fetching) attempt(ctx context.Context) error {
 				continue
 			}
 		}
-		leave, err := d.c.downloads.enter(first, time.Time{})
+		leave, err := d.c.downloads.enter(first)
 		if err != nil {
 			break
 		}
@@ -122,13 +122,9 @@ func (d *fetching) chunkStored(i int, fresh bool) {
 func (d *fetching) chunk(ctx context.Context, i int) error {
 	size, boxes := d.file.GetSize(), d.file.GetMailboxes()
 	box := sealedfile.MailboxOf(size, i, len(boxes))
-	began := time.Now()
 	sealed, err := d.read(ctx, ident.MailboxID(boxes[box]), i)
 	if err != nil {
 		return err
-	}
-	if len(sealed) == sealedfile.SealedSize {
-		d.c.downloads.observe(time.Since(began), &d.ways[box])
 	}
 	if _, err := d.part.WriteAt(sealed, int64(i)*sealedfile.SealedSize); err != nil {
 		return err

@@ -78,7 +78,6 @@ type fetching struct {
 	ended chan struct{} // closed when nothing more comes
 	err   error         // after ended: why it is not all here
 	more  notify.Broadcast
-	ways  []minChunkTime // to the mailboxes
 
 	// These are under Attachments.mu.
 	readers int
@@ -107,8 +106,7 @@ func (c *Attachments) fetch(ctx context.Context, message ident.MessageID, key pr
 				return nil, err
 			}
 			d = &fetching{c: c, id: id, key: key, file: f, message: message, part: part,
-				ended: make(chan struct{}), here: make([]bool, sealedfile.Chunks(f.GetSize())),
-				ways: make([]minChunkTime, len(f.GetMailboxes()))}
+				ended: make(chan struct{}), here: make([]bool, sealedfile.Chunks(f.GetSize()))}
 			c.fetching[id] = d
 			var run context.Context
 			run, d.stop = context.WithCancel(context.WithoutCancel(ctx)) // another reader may stay longer

@@ -6,32 +6,33 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
-// lane lets as many chunks go in one direction as its window says while somebody waits for messages, and else
-// as many as there may ever be.
+// lane bounds the chunks that are in memory for one direction, over all files. It admits a few more than the
+// network's window, which decides when they leave; so they also leave nearly in order.
 type lane struct {
-	waits  func(since time.Time) bool // since the file began
+	window func() int // in bytes
 	mu     sync.Mutex
-	window window
 	busy   int
 	freed  notify.Broadcast
 }
 
-func newLane(waits func(since time.Time) bool) *lane {
-	return &lane{waits: waits, window: window{size: firstWindow}}
-}
+const (
+	spareChunks = 8
+	// maxChunks bounds those of one file, which the lane alone does not on a slow line: see maxChunkWait.
+	maxChunks = 104
+)
 
 // maxChunkWait is how long a chunk keeps others waiting: what takes longer is on its way to nodes that do not
 // answer, and files that lie on others must not wait for those.
 const maxChunkWait = 5 * time.Second
 
-// enter waits until another chunk may go of a file that began to travel then. Whoever carries it calls leave
-// once. Errors: ctx's.
-func (l *lane) enter(ctx context.Context, began time.Time) (leave func(), err error) {
+// enter waits until another chunk may go. Whoever carries it calls leave once. Errors: ctx's.
+func (l *lane) enter(ctx context.Context) (leave func(), err error) {
 	for {
 		freed := l.freed.Watch()
-		if l.tryEnter(began) {
+		if l.tryEnter() {
 			free := sync.OnceFunc(l.free)
 			slow := time.AfterFunc(maxChunkWait, free)
 			return func() { slow.Stop(); free() }, nil
@@ -44,11 +45,11 @@ func (l *lane) enter(ctx context.Context, began time.Time) (leave func(), err er
 	}
 }
 
-func (l *lane) tryEnter(began time.Time) bool {
-	waits := l.waits(began)
+func (l *lane) tryEnter() bool {
+	most := l.window()/sealedfile.SealedSize + spareChunks
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.busy >= maxWindow || waits && l.busy >= int(l.window.size) {
+	if l.busy >= most {
 		return false
 	}
 	l.busy++
@@ -60,18 +61,4 @@ func (l *lane) free() {
 	l.busy--
 	l.mu.Unlock()
 	l.freed.Fire()
-}
-
-// minChunkTime is the shortest time that a whole chunk took to or from one mailbox; 0: none did. Lane.mu
-// guards it.
-type minChunkTime time.Duration
-
-// observe tells the lane how long a whole chunk took.
-func (l *lane) observe(d time.Duration, quickest *minChunkTime) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if *quickest == 0 || minChunkTime(d) < *quickest {
-		*quickest = minChunkTime(d)
-	}
-	l.window.note(d, time.Duration(*quickest))
 }

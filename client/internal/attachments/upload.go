@@ -254,6 +254,9 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 		up.have[i] = true
 		up.doubt(i, ident.NodeID{})
 	}
+	for i := f.Stored; i < chunks; i++ {
+		up.boxes[sealedfile.MailboxOf(f.Size, i, f.Mailboxes)].left++
+	}
 	c.core.View(func(tx *store.Tx) error {
 		for _, id := range tx.SentFileUses(f.ID) {
 			up.message = id
@@ -261,9 +264,8 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 		return nil
 	})
 	up.tell()
-	began := time.Now()
 	g, first := errgroup.WithContext(ctx)
-	g.SetLimit(2 * maxWindow) // on a slow line the lane lets more in than leave; each holds a chunk in memory
+	g.SetLimit(maxChunks)
 	for i := f.Stored; i < len(up.have); i++ {
 		to := sealedfile.MailboxOf(f.Size, i, f.Mailboxes)
 		if !up.boxes[to].opened {
@@ -272,7 +274,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 			}
 		}
 		var leave func()
-		if leave, err = c.uploads.enter(first, began); err != nil {
+		if leave, err = c.uploads.enter(first); err != nil {
 			break
 		}
 		g.Go(func() error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -35,7 +34,8 @@ type uploading struct {
 // box is a mailbox that chunks go to.
 type box struct {
 	onetime.Box
-	way    minChunkTime
+	asked  bool // another replica has been asked about it; under uploading.mu
+	left   int  // chunks that are not stored yet; likewise
 	opened bool
 }
 
@@ -57,14 +57,7 @@ func (u *uploading) chunk(ctx context.Context, i int, to *box) (by ident.NodeID,
 	if _, err := u.in.ReadAt(sealed, int64(i)*sealedfile.SealedSize); err != nil {
 		return by, onDisk("send file", err)
 	}
-	began := time.Now()
-	if by, err = to.PutUnconfirmed(ctx, u.c.core, sealedfile.ChunkKey(i), sealed); err != nil {
-		return by, err
-	}
-	if len(sealed) == sealedfile.SealedSize {
-		u.c.uploads.observe(time.Since(began), &to.way)
-	}
-	return by, nil
+	return to.PutUnconfirmed(ctx, u.c.core, sealedfile.ChunkKey(i), sealed)
 }
 
 // stored notes that a node says that it stored a chunk. Now and then it is written down how far the file has
@@ -74,9 +67,11 @@ func (u *uploading) stored(ctx context.Context, i int, by ident.NodeID) error {
 	u.have[i] = true
 	due := u.prefix() >= u.file.Stored+saveEvery
 	w, ask := u.doubt(i, by)
-	if len(ask) < envelope.MaxOps {
+	b := &u.boxes[w.mailbox]
+	if b.left--; len(ask) < envelope.MaxOps && b.asked && b.left > 0 {
 		ask = nil
 	} else {
+		b.asked = true // the first question builds the circuit that the last one needs
 		delete(u.unsure, w)
 	}
 	u.mu.Unlock()

@@ -34,7 +34,7 @@ func (n *Network) Ask(ctx context.Context, mailbox ident.MailboxID, request []by
 	for _, id := range others {
 		var resp *envelope.Response
 		var c *openCircuit
-		resp, c, err = n.attempt(ctx, key{PurposeCheck, mailbox, id}, request, sign)
+		resp, c, err = n.attempt(ctx, key{purpose: PurposeCheck, mailbox: mailbox, storage: id}, request, sign)
 		if err == nil {
 			err = n.answered(c, resp)
 		}
@@ -64,7 +64,7 @@ func (n *Network) others(mailbox ident.MailboxID, replicas, besides []ident.Node
 
 // checkRank orders replicas by how soon they can give a second opinion. The caller holds mu.
 func (n *Network) checkRank(mailbox ident.MailboxID, id ident.NodeID) int {
-	switch s := n.pool[key{PurposeCheck, mailbox, id}]; {
+	switch s := n.pool[key{purpose: PurposeCheck, mailbox: mailbox, storage: id}]; {
 	case s != nil && s.current() != nil:
 		return 0
 	case s != nil && len(s.lock) > 0: // its circuit is being built

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/cellstream"
@@ -31,6 +32,7 @@ type plan struct {
 
 	arrived chan struct{} // closed once the guard is known to have the create packet
 	took    time.Duration // until its answer came
+	queued  atomic.Int64  // the part of took that it spent waiting for the line, a time.Duration
 }
 
 // follow makes the circuit that is planned.
@@ -130,6 +132,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	}
 	n.spawn(func() { // the time that the packet spends on the client's line is no node's fault
 		if n.responds(waiting, p.guard, p.conn) {
+			p.queued.Store(int64(n.line.noteCreate(time.Since(sent))))
 			close(p.arrived)
 			if sleep(waiting, patience+n.line.delay()) && n.responds(waiting, p.guard, p.conn) {
 				cancel()

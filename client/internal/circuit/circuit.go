@@ -20,7 +20,7 @@ import (
 const (
 	maxAnswer   = envelope.MaxPage + 64<<10 // bytes of one answer
 	creditBatch = 256                       // RESP cells that one CREDIT gives back
-	pushWindow  = 32                        // PUSH messages without an ACK
+	pushWindow  = 32                        // PUSH messages without an ACK, whatever their size
 	maxStream   = 1<<16 - 2*onion.MaxStreams
 )
 
@@ -63,11 +63,12 @@ type openCircuit struct {
 
 // call is one stream: a request or a subscription.
 type call struct {
-	gone   atomic.Bool         // nobody waits any more
-	came   atomic.Int64        // bytes of the answer's cells so far
-	body   []byte              // of the answer so far
-	result chan result         // gets the one result of a request or the end of a subscription
-	pushes chan onion.Received // subscriptions
+	gone   atomic.Bool          // nobody waits any more
+	came   atomic.Int64         // bytes of the answer's cells so far
+	body   []byte               // of the answer so far
+	result chan result          // gets the one result of a request or the end of a subscription
+	pushes chan *onion.Received // subscriptions
+	queued atomic.Int64         // cells in pushes
 }
 
 type result struct {

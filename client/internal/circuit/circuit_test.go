@@ -153,7 +153,7 @@ func silence(onion.Payload) []onion.Payload { return nil }
 // listen opens a subscription that nobody reads.
 func listen(t *testing.T, c *openCircuit) {
 	t.Helper()
-	if _, err := c.open(onion.Sub, []byte("subscription"), &call{pushes: make(chan onion.Received)}); err != nil {
+	if _, err := c.open(onion.Sub, []byte("subscription"), &call{pushes: make(chan *onion.Received)}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -115,6 +115,7 @@ func (n *Network) adopt(g *guard, conn *rpc.Conn, dead bool) (penalized bool) {
 			g.drops = 0
 		}
 		_ = old.Close()
+		n.line.forget()
 	}
 	if g.conn = conn; conn != nil {
 		if dead = g.drops >= guardDrops; dead || n.closed {

@@ -21,14 +21,14 @@ const (
 	largeBytes = 16_000
 	// chunkBytes is what a chunk of a file takes on the line, and the flow-control window of a circuit.
 	chunkBytes = 4 * onion.BulkSize
-	// queueTarget is how long the chunks in flight may queue in front of the line.
-	queueTarget = time.Second
+	// overtaking is how much later than a request a transfer may begin and still get in front of it.
+	overtaking = time.Second
 	// rateExpiry is how long a measured rate is used; the machine may be on another network by then.
 	rateExpiry = time.Minute
 )
 
 // line estimates the client's connection to the network, which all circuits share. It has two uses. Chunks of
-// files wait until the line can carry them soon, so that its queue stays short. And the time that the client's
+// files wait until the line can carry them soon, so that its queue stays short (window.go). And the time that the client's
 // own transfers need is not held against a node: every timeout is longer by delay.
 type line struct {
 	mu       sync.Mutex
@@ -36,7 +36,11 @@ type line struct {
 	arriving time.Time                        // when a cell of a slowly arriving answer or push last came
 	finished struct{ began, ended time.Time } // the transfer that was answered last
 	rtt      time.Duration                    // of the newest dial or a quicker ping; 0: none yet
-	turns    int                              // transfers admitted so far
+	burst    time.Duration                    // see noteCreate; 0: unknown
+	path     time.Duration                    // round trip of the circuit of the newest transfer
+	wrote    time.Time                        // when a message last left beside an upload
+	queue    lineQueue
+	turns    int // transfers admitted so far
 }
 
 // direction is the state of one direction of the line.
@@ -44,9 +48,14 @@ type direction struct {
 	backlog   int           // bytes in flight
 	delivered int           // bytes of all finished transfers
 	rate      float64       // bytes a second
-	quickest  time.Duration // of the transfers that gave the rate
 	measured  time.Time     // zero: the rate is unknown
-	proven    int           // the most bytes that were delivered during one transfer
+	grown     int           // the window until the line is found full
+	beyond    time.Duration // what transfers take lately, without their wait for the line
+	peak      float64       // the highest recent sample of the rate
+	peaked    time.Time     // when that was
+	started   time.Time     // when the newest transfer began
+	full      bool          // transfers have met a queue
+	pace      *time.Timer   // admits the next transfer; may be nil
 	cautious  bool          // a file or a failure followed the last measurement
 	waiting   []*transfer
 }
@@ -73,15 +82,6 @@ func (d *direction) delay() time.Duration {
 		return 0
 	}
 	return time.Duration(float64(d.backlog) / rate * float64(time.Second))
-}
-
-// fits reports whether size more bytes may be in flight. One transfer always may.
-func (d *direction) fits(size int) bool {
-	limit := 2 * chunkBytes
-	if d.known() {
-		limit = int(min(d.rate*(d.quickest+queueTarget).Seconds(), float64(limit+2*d.proven)))
-	}
-	return d.backlog == 0 || d.backlog+size <= limit
 }
 
 // trip returns the round trip to a node, or 0 if it is not known.
@@ -121,14 +121,14 @@ func (l *line) receiving() bool {
 // delaySince is delay for a request that began at a time, counted from then. It starts again whenever a transfer
 // from before the request finishes, because the line is then still working off the queue in front of it.
 // A chunk always gets its time on the slowest line: the rate can drop at any moment, and repeating is costly.
-func (l *line) delaySince(began time.Time, class onion.Class) time.Duration {
+func (l *line) delaySince(began time.Time, purpose string) time.Duration {
 	d := l.delay()
-	if class == onion.Bulk {
+	if purpose == PurposeFile {
 		d = max(d, atMinRate(chunkBytes))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.finished.began.Before(began.Add(queueTarget)) && l.finished.ended.After(began) {
+	if l.finished.began.Before(began.Add(overtaking)) && l.finished.ended.After(began) {
 		d += l.finished.ended.Sub(began)
 	}
 	return d
@@ -145,16 +145,18 @@ func (l *line) noteArrival() {
 // not count against the timeouts of ctx. It returns nil for a small request. Errors: Unavailable (ctx or the
 // circuit ended).
 func (l *line) begin(ctx context.Context, c *openCircuit, size int) (*transfer, error) {
-	bulk := c.circ.Class == onion.Bulk
+	file := c.purpose == PurposeFile
 	t := &transfer{dir: &l.up, circuit: c, size: size, admitted: make(chan struct{})}
 	if size < largeBytes {
-		if !bulk {
+		if !file {
+			l.noteSmall(c.purpose)
 			return nil, nil
 		}
 		t.dir, t.size = &l.down, chunkBytes
 	}
 	l.mu.Lock()
-	if bulk {
+	l.path = c.trip()
+	if file {
 		t.dir.cautious = true
 		t.dir.waiting = append(t.dir.waiting, t)
 		l.admitLocked(t.dir)
@@ -179,12 +181,25 @@ func (l *line) begin(ctx context.Context, c *openCircuit, size int) (*transfer, 
 	return nil, err
 }
 
+// noteSmall records a request that is no transfer.
+func (l *line) noteSmall(purpose string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if purpose == purposeSend && l.up.backlog > 0 {
+		l.wrote = time.Now()
+	}
+}
+
 // admitLocked starts the waiting transfers that fit. Circuits take turns, so that a file for a swarm that does
 // not answer cannot keep other files waiting.
 func (l *line) admitLocked(d *direction) {
 	for len(d.waiting) > 0 {
 		next := slices.MinFunc(d.waiting, func(a, b *transfer) int { return a.circuit.turn - b.circuit.turn })
-		if !d.fits(next.size) {
+		wait, ok := l.roomIn(next)
+		if ok && wait > 0 {
+			l.admitAfterLocked(d, wait)
+		}
+		if !ok || wait > 0 {
 			return
 		}
 		d.waiting = slices.DeleteFunc(d.waiting, func(t *transfer) bool { return t == next })
@@ -192,11 +207,25 @@ func (l *line) admitLocked(d *direction) {
 	}
 }
 
+func (l *line) admitAfterLocked(d *direction, wait time.Duration) {
+	if d.pace != nil {
+		d.pace.Stop()
+	}
+	d.pace = time.AfterFunc(wait, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.admitLocked(d)
+	})
+}
+
 func (l *line) startLocked(t *transfer) {
+	if t.dir.backlog == 0 && !t.dir.known() {
+		t.dir.grown = 0
+	}
 	l.turns++
 	t.circuit.turn = l.turns
 	t.began, t.before = time.Now(), t.dir.delivered
-	t.dir.backlog += t.size
+	t.dir.backlog, t.dir.started = t.dir.backlog+t.size, t.began
 	close(t.admitted)
 }
 
@@ -226,10 +255,10 @@ func (l *line) end(t *transfer, answer int, answered bool) {
 		d.delivered += answer
 		sample := float64(d.delivered-t.before) / took.Seconds()
 		if !d.known() {
-			d.rate, d.quickest, d.proven = sample, took, 0
+			d.rate, d.peak, d.beyond, d.full = sample, 0, 0, false
 		}
 		d.rate = min((d.rate+sample)/2, 2*sample) // a line that became much slower counts at once
-		d.quickest, d.proven = min(d.quickest, took), max(d.proven, d.delivered-t.before)
+		l.growLocked(t, took, d.delivered-t.before)
 		d.measured, d.cautious = time.Now(), false
 		l.finished.began, l.finished.ended = t.began, d.measured
 	}

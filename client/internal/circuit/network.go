@@ -43,9 +43,11 @@ type SignFunc = func(node ident.NodeID, tag [32]byte, at unixms.Time, label stri
 // which lives for hours. Circuits of every other purpose take new requests for ten minutes.
 const PurposeInbox = "inbox"
 
-// PurposeFile is the purpose of circuits to the mailboxes of files, which have large cells: messages never
-// wait for a file on theirs.
+// PurposeFile is the purpose of circuits to the mailboxes of files: messages never wait for a file on theirs.
 const PurposeFile = "file"
+
+// purposeSend is the purpose of circuits to other accounts' mailboxes.
+const purposeSend = "send"
 
 // Config is what a Network is made of.
 type Config struct {
@@ -77,6 +79,9 @@ type Status struct {
 	Caveats       []string      // what the cluster is too small to provide
 	Connected     bool          // the connection to a guard stands
 	Receiving     bool          // an answer or a push is arriving slowly
+
+	// Bytes of large requests, and of large answers, that should be in flight at most.
+	SendWindow, ReceiveWindow int
 }
 
 // Info is one live circuit.
@@ -201,7 +206,7 @@ func (n *Network) Now() time.Time { return n.clock.now() }
 // It tries until ctx ends, as Do does.
 func (n *Network) Prepare(ctx context.Context, purpose string, mailbox ident.MailboxID) error {
 	for wait := retryMin; ; wait = min(2*wait, retryMax) {
-		_, err := n.circuit(ctx, key{purpose: purpose, mailbox: mailbox})
+		_, err := n.circuit(ctx, n.keyFor(purpose, mailbox))
 		if err == nil || !retryable(err) || !sleep(ctx, wait/2+n.jitter(wait/2)) {
 			return err
 		}
@@ -221,7 +226,7 @@ const (
 // operations, with their errors, are in the response.
 func (n *Network) Do(ctx context.Context, purpose string, mailbox ident.MailboxID, request []byte,
 	sign SignFunc) (*envelope.Response, ident.Path, error) {
-	k := key{purpose: purpose, mailbox: mailbox}
+	k := n.keyFor(purpose, mailbox)
 	for wait := retryMin; ; wait = min(2*wait, retryMax) {
 		resp, c, err := n.attempt(ctx, k, request, sign)
 		if err == nil {
@@ -277,6 +282,12 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 	}
 	limited, cancel := stall.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
+	if t != nil && k.storage.IsZero() {
+		var done func()
+		c, done = n.spread(limited, k, c)
+		defer done()
+		n.probeQueue(c.via.conn)
+	}
 	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.Now()), envelope.LabelRequest, request)
 	b, err := c.do(limited, signed.Encode())
 	n.line.end(t, len(b), err == nil)

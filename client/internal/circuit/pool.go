@@ -26,14 +26,23 @@ const (
 
 // key says what circuits may be shared: the same purpose and the same destination.
 type key struct {
-	purpose string
-	mailbox ident.MailboxID
-	storage ident.NodeID // the replica to end at; zero: any
+	purpose  string
+	mailbox  ident.MailboxID
+	storage  ident.NodeID // the replica to end at; zero: any
+	bulk     bool         // it has large cells
+	parallel int          // above 0: one of the further circuits of spread
+}
+
+// keyFor returns the key of the circuit that Do uses. Large cells save processor time, which is the limit only
+// next to the nodes. Elsewhere they cost more: a whole one for each short request or answer adds a quarter to a
+// file's traffic, and does not fit TCP's first window.
+func (n *Network) keyFor(purpose string, mailbox ident.MailboxID) key {
+	return key{purpose: purpose, mailbox: mailbox, bulk: purpose == PurposeFile && n.line.trip() < localTrip}
 }
 
 // class is the kind of cells of its circuits.
 func (k key) class() onion.Class {
-	if k.purpose == PurposeFile {
+	if k.bulk {
 		return onion.Bulk
 	}
 	return onion.MSG
@@ -44,6 +53,7 @@ type slot struct {
 	lock chan struct{}
 	c    *openCircuit // Network.mu
 	used time.Time
+	load int // transfers that spread has given to it and that are not over
 
 	heading ident.NodeID // the replica of the circuit that is being built; zero: its path is not chosen yet
 }
@@ -68,12 +78,7 @@ func (n *Network) circuit(ctx context.Context, k key) (*openCircuit, error) {
 		n.mu.Unlock()
 		return nil, errClosed
 	}
-	s := n.pool[k]
-	if s == nil {
-		s = &slot{lock: make(chan struct{}, 1)}
-		n.pool[k] = s
-	}
-	s.used = time.Now()
+	s := n.slotLocked(k)
 	n.remember(k)
 	c := s.current()
 	n.mu.Unlock()
@@ -81,6 +86,17 @@ func (n *Network) circuit(ctx context.Context, k key) (*openCircuit, error) {
 		return c, nil
 	}
 	return n.fill(ctx, k, s)
+}
+
+// slotLocked returns the slot for k, and marks it as used.
+func (n *Network) slotLocked(k key) *slot {
+	s := n.pool[k]
+	if s == nil {
+		s = &slot{lock: make(chan struct{}, 1)}
+		n.pool[k] = s
+	}
+	s.used = time.Now()
+	return s
 }
 
 // fill builds the circuit of a slot, unless another caller does so first.
@@ -115,7 +131,7 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 
 // remember moves k to the front of the destinations to keep ready.
 func (n *Network) remember(k key) {
-	if k.purpose != "send" || len(n.recent) > 0 && n.recent[0] == k {
+	if k.purpose != purposeSend || len(n.recent) > 0 && n.recent[0] == k {
 		return
 	}
 	n.recent = slices.DeleteFunc(n.recent, func(r key) bool { return r == k })
@@ -239,6 +255,7 @@ func (n *Network) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := Status{Skew: n.clock.skew(), Receiving: n.line.receiving()}
+	s.SendWindow, s.ReceiveWindow = n.line.windows()
 	for _, g := range n.guards {
 		s.Connected = s.Connected || g.up()
 	}

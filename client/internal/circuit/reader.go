@@ -127,12 +127,12 @@ func (c *openCircuit) stored(p onion.Payload, asm *onion.Reassembler) error {
 	switch {
 	case cl == nil || m.Command == onion.Push && cl.gone.Load(): // crossed our END
 	case m.Command == onion.Push && cl.pushes != nil:
-		select {
-		case cl.pushes <- m:
-		default:
+		if cl.queued.Add(int64(c.circ.Class.Cells(len(m.Body)))) > onion.MaxPushCells &&
+			len(cl.pushes) >= pushWindow {
 			return fault.New(fault.Invalid, "read circuit", "more than %d pushes without an acknowledgement",
-				pushWindow)
+				len(cl.pushes))
 		}
+		cl.pushes <- new(m) // has room: each push is at least one cell
 	case m.Command == onion.Resp && cl.pushes == nil:
 		if len(cl.body)+len(m.Body) > maxAnswer {
 			return fault.New(fault.Invalid, "read circuit", "answer of more than %d bytes", maxAnswer)
@@ -154,7 +154,7 @@ func (c *openCircuit) stored(p onion.Payload, asm *onion.Reassembler) error {
 // noteProgress counts a cell of an answer or a push for cl, which may be nil. Circuits for files are left out:
 // the line knows beforehand how large their answers are.
 func (c *openCircuit) noteProgress(cl *call, complete bool) {
-	if c.circ.Class == onion.Bulk {
+	if c.purpose == PurposeFile {
 		return
 	}
 	if cl != nil {

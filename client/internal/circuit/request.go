@@ -20,7 +20,7 @@ const (
 func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 	queued := timeoutExtension{ctx: ctx, since: time.Now()}
 	defer queued.end()
-	delay := c.n.line.delaySince(queued.since, c.circ.Class)
+	delay := c.n.line.delaySince(queued.since, c.purpose)
 	queued.set(delay)
 	if err := c.acquireStream(ctx); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 			return nil, fault.Wrap(fault.Unavailable, "use circuit", ctx.Err())
 		case <-probe.C:
 			// Time that was excused and has passed stays excused.
-			delay = max(c.n.line.delaySince(queued.since, c.circ.Class), min(delay, time.Since(queued.since)))
+			delay = max(c.n.line.delaySince(queued.since, c.purpose), min(delay, time.Since(queued.since)))
 			queued.set(delay + atMinRate(int(min(cl.came.Load(), maxAnswer))))
 			switch now := c.heard.Load(); {
 			case now != heard:

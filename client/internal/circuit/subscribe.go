@@ -27,7 +27,7 @@ func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build 
 		return err
 	}
 	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.Now()), envelope.LabelSubscribe, build())
-	cl := &call{result: make(chan result, 1), pushes: make(chan onion.Received, pushWindow)}
+	cl := &call{result: make(chan result, 1), pushes: make(chan *onion.Received, onion.MaxPushCells)}
 	stream, err := c.open(onion.Sub, signed.Encode(), cl)
 	if err != nil {
 		c.end(err)
@@ -56,10 +56,18 @@ const ackEvery = pushWindow / 4
 func (c *openCircuit) consume(ctx context.Context, stream uint16, cl *call,
 	handle func(envelope.Envelope) error) error {
 	owed := 0 // pushes without an ACK
-	take := func(m onion.Received) error {
-		seq, err := push(m, handle)
+	var meter pushMeter
+	take := func(m *onion.Received) error {
+		cells := c.circ.Class.Cells(len(m.Body))
+		cl.queued.Add(-int64(cells))
+		seq, err := push(*m, handle)
 		if err != nil {
 			return err
+		}
+		if credit, due := meter.note(cells, c.via.took); due {
+			if err := c.cell(onion.Hops, credit); err != nil {
+				return err
+			}
 		}
 		if owed++; owed < ackEvery {
 			return nil

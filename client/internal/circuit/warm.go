@@ -9,7 +9,7 @@ import (
 // Warm starts to build the circuit that Do will use for a purpose and a mailbox, and returns at once. With
 // check it also builds one to another replica, for Ask. A failure is left for the request to report.
 func (n *Network) Warm(purpose string, mailbox ident.MailboxID, check bool) {
-	k := key{purpose: purpose, mailbox: mailbox}
+	k := n.keyFor(purpose, mailbox)
 	n.mu.Lock()
 	ready := n.pool[k] != nil && n.pool[k].current() != nil
 	n.mu.Unlock()
@@ -58,7 +58,7 @@ func (n *Network) warmCheck(ctx context.Context, k key) {
 		if first, ok := n.storageOf(k); ok {
 			swarm, _ := n.Directory().SwarmOf(k.mailbox)
 			if others := n.others(k.mailbox, swarm.Replicas, []ident.NodeID{first}); len(others) > 0 {
-				_, _ = n.circuit(ctx, key{PurposeCheck, k.mailbox, others[0]})
+				_, _ = n.circuit(ctx, key{purpose: PurposeCheck, mailbox: k.mailbox, storage: others[0]})
 			}
 			return
 		}

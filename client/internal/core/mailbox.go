@@ -64,6 +64,12 @@ func (c *Core) work(mailbox ident.MailboxID, put *envelope.Store, bits uint8) {
 // is tried: with ever more work, up to the most that a mailbox may want.
 func (c *Core) Mail(ctx context.Context, purpose string, mailbox ident.MailboxID, access account.Signer,
 	puts ...envelope.Store) (path ident.Path, err error) {
+	return c.MailAfter(ctx, purpose, mailbox, access, nil, puts...)
+}
+
+// MailAfter is Mail that fails with NotFound unless the inbox has stored the envelope after, if that is not nil.
+func (c *Core) MailAfter(ctx context.Context, purpose string, mailbox ident.MailboxID, access account.Signer,
+	after *envelope.Hash, puts ...envelope.Store) (path ident.Path, err error) {
 	const step = 2 // bits: more work than is wanted costs less than another round
 	least := c.leastWork()
 	bits, most := least, least+envelope.MaxRise
@@ -72,6 +78,9 @@ func (c *Core) Mail(ctx context.Context, purpose string, mailbox ident.MailboxID
 	}
 	for {
 		r := &envelope.Request{Mailbox: mailbox}
+		if after != nil {
+			r.Ops = append(r.Ops, envelope.Has{Namespace: envelope.Inbox, Hash: *after})
+		}
 		for _, put := range puts {
 			c.work(mailbox, &put, bits)
 			r.Ops = append(r.Ops, put)

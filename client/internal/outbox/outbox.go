@@ -1,7 +1,8 @@
 // Package outbox sends mail. Every envelope to be stored is a durable delivery, which is retried until a
 // majority of replicas has it or it has failed permanently.
 //
-// Deliveries to one mailbox are sent in order, with one request in flight, which may carry several messages.
+// Deliveries to one mailbox are stored in order. A request may carry several messages (batch.go), and a
+// backlog has several requests in flight (pipeline.go).
 // Other packages register a Deliverer for their kinds. The package owns the rows of deliveries and of
 // undelivered messages, and the delivery state of sent messages.
 package outbox
@@ -55,7 +56,7 @@ type Outbox struct {
 
 	lost func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error
 
-	tried atomic.Int64 // when a message last tried to leave, in nanoseconds
+	lockstep atomic.Int64 // until when batches leave one at a time, in Unix nanoseconds
 
 	Removed notify.Broadcast // a delivery went
 	failed  chan error       // a failure of the local store, which ends Run
@@ -140,16 +141,6 @@ func (o *Outbox) kickWaiting() error {
 	return err
 }
 
-// recentWindow is how long after a message the next one is expected.
-const recentWindow = 3 * time.Second
-
-// SentRecently reports whether somebody writes just now, and has since a file began to travel: what is large
-// makes room.
-func (o *Outbox) SentRecently(since time.Time) bool {
-	last := time.Unix(0, o.tried.Load())
-	return last.After(since) && time.Since(last) < recentWindow
-}
-
 // Kick makes the worker of a mailbox look for deliveries now.
 func (o *Outbox) Kick(peer ident.PeerKey) {
 	o.mu.Lock()
@@ -209,14 +200,11 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 			return
 		}
 		ok := len(legs) > 0
-		if ok && (legs[0].Kind == store.DeliveryMessage || legs[0].Kind == store.DeliveryGroup) {
-			o.tried.Store(time.Now().UnixNano())
-		}
 		switch {
 		case ok && full != nil && len(legs[0].Body) >= full.size:
 			err = o.markDelayed(legs[0], full.cause)
 		case len(legs) > 1:
-			alone, err = o.deliverBatch(ctx, legs)
+			alone, err = o.deliverBatches(ctx, legs, wake)
 		case ok && full == nil && isReceipt(legs[0]):
 			err, alone = o.deliverReceipt(ctx, legs[0], wake), max(alone-1, 0)
 		case ok:

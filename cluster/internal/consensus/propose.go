@@ -32,10 +32,16 @@ type outcome struct {
 // with ErrNotLeader or ErrClosed (not proposed), Unavailable with ErrOutcomeUnknown (leadership or ctx ended
 // first, or the disk hangs).
 func (g *Group) Propose(ctx context.Context, command []byte) (any, error) {
+	return g.ProposeThen(ctx, command, func() {})
+}
+
+// ProposeThen is Propose that calls queued once the command's place among other proposals is fixed.
+func (g *Group) ProposeThen(ctx context.Context, command []byte, queued func()) (any, error) {
 	p, err := g.enqueue(command)
 	if err != nil {
 		return nil, err
 	}
+	queued()
 	unknown := func(why error) error {
 		return &fault.Error{Kind: fault.Unavailable, Op: g.op("propose to"), Detail: why.Error(),
 			Cause: ErrOutcomeUnknown}

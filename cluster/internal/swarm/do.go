@@ -222,10 +222,11 @@ func (r *Replica) handle(ctx context.Context, in *statemachine.Ingress,
 	if !in.Replay {
 		r.svc.recompareClocksIfSkewed(ctx, in.Signed.TimeMS)
 	}
+	r.awaitPredecessor(ctx, req)
+	queued, over := r.order.track(req)
+	defer over()
 	quorum := int(r.quorum.Load())
-	res, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
-		return &statemachine.Request{Stamp: s, Ingress: *in}
-	})
+	res, err := r.proposeThen(ctx, &statemachine.Request{Stamp: r.stamp(), Ingress: *in}, queued)
 	if fault.KindOf(err) == fault.Unauthenticated { // the state machine gives a more precise error
 		err = cmp.Or(r.store.Authenticate(*in, req), err)
 	}

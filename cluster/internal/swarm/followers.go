@@ -11,8 +11,15 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// Window is how many envelopes the leader may send ahead of the subscriber.
-const Window = 32
+// The leader may send Window envelopes ahead of the subscriber. Once the follower has sent WideCredit, it may
+// send up to WideWindow if their bodies have at most SmallBody bytes, so a backlog of texts needs few round
+// trips and little memory.
+const (
+	Window     = 32
+	WideWindow = 256
+	SmallBody  = 4 << 10
+	WideCredit = 0 // as a credit it gives nothing, so a leader that does not know it is unaffected
+)
 
 // followers holds one stream of subscriptions per leader and swarm.
 type followers struct {
@@ -39,7 +46,7 @@ type follower struct {
 
 	mu   sync.Mutex
 	last uint64
-	// Holds Window+1, so receiving never blocks while the leader respects its credit.
+	// Holds WideWindow+1, so receiving never blocks while the leader respects its credit.
 	subs  map[uint64]chan *wire.Push
 	ended bool
 }
@@ -63,7 +70,7 @@ func (f *followers) subscribe(ctx context.Context, leader ident.NodeID, r *Repli
 		return err
 	}
 	defer l.close(id)
-	taken := uint32(0)
+	taken, wide := uint32(0), false
 	for {
 		var m *wire.Push
 		var ok bool
@@ -93,7 +100,12 @@ func (f *followers) subscribe(ctx context.Context, leader ident.NodeID, r *Repli
 			if err := l.write(&wire.Follow{ID: id, Credit: taken}); err != nil {
 				return err
 			}
-			taken = 0
+			if taken = 0; !wide {
+				wide = true
+				if err := l.write(&wire.Follow{ID: id, Credit: WideCredit}); err != nil {
+					return err
+				}
+			}
 		}
 	}
 }
@@ -178,7 +190,7 @@ func (l *follower) open(w *wire.Subscription) (id uint64, pushes chan *wire.Push
 	}
 	l.last++
 	id = l.last
-	pushes = make(chan *wire.Push, Window+1)
+	pushes = make(chan *wire.Push, WideWindow+1)
 	l.subs[id] = pushes
 	l.mu.Unlock()
 	if err = l.write(&wire.Follow{ID: id, Open: w}); err != nil {

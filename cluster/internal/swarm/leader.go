@@ -181,11 +181,17 @@ func (r *Replica) stamp() statemachine.Stamp {
 // Propose stamps and replicates a command; this replica must lead.
 func (r *Replica) Propose(ctx context.Context,
 	make func(statemachine.Stamp) statemachine.Command) (statemachine.Result, error) {
-	command := statemachine.EncodeCommand(make(r.stamp()))
+	return r.proposeThen(ctx, make(r.stamp()), func() {})
+}
+
+// proposeThen is Propose that calls queued once the command is queued.
+func (r *Replica) proposeThen(ctx context.Context, c statemachine.Command,
+	queued func()) (statemachine.Result, error) {
+	command := statemachine.EncodeCommand(c)
 	if _, err := r.signatures.Check(command); err != nil { // no other replica would append it
 		return statemachine.Result{}, err
 	}
-	out, err := r.group.Propose(ctx, command)
+	out, err := r.group.ProposeThen(ctx, command, queued)
 	if err != nil {
 		return statemachine.Result{}, err
 	}

@@ -27,6 +27,7 @@ type Replica struct {
 	group *consensus.Group
 	// limits the requests in flight through the log
 	signatures *mailstore.Signatures
+	order      ordering
 
 	mu            sync.Mutex
 	leadership    chan struct{}    // non-nil while this replica serves as leader; closed after

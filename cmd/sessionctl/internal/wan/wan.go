@@ -22,10 +22,13 @@ import (
 var Scenarios = []Scenario{
 	delivery,
 	commands,
+	backlog,
 	linking,
 	grouping,
+	files,
 	outage,
 	vanishing,
+	lines,
 	idling,
 }
 

@@ -1,0 +1,158 @@
+package circuit
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/starling-swarm/starling/onionrouter/onion"
+)
+
+// Large transfers share the line with messages, which wait behind whatever is queued there. So the bytes in
+// flight follow the measured delay, as in Tor's congestion control (proposal 324): enough to fill the path, and
+// a queue that is shorter than the path's own round trip.
+
+const (
+	// The first window is what the line seems to carry in a round trip, within these bounds.
+	// That of uploads can grow before the first answer (queue.go).
+	firstMin  = 2 * chunkBytes
+	firstUp   = 8 * chunkBytes
+	firstDown = 24 * chunkBytes
+	// maxWindow is the most bytes in flight in one direction.
+	maxWindow = 96 * chunkBytes
+	// The window grows by a factor for each round trip, the higher the less transfers are delayed. Below
+	// gainMin the line counts as full.
+	gainMax = 4.0
+	gainMin = 1.5
+	// queueShare is the queue that is allowed on the line, as a share of a transfer's time without one.
+	queueShare = 0.7
+	// beyondMax bounds the queues at the nodes, as a multiple of the time that a transfer takes without any.
+	beyondMax = 4
+	// pacedRate is the rate in bytes a second below which chunks are spaced out.
+	pacedRate = 10_000_000 / 8
+	// localTrip is the round trip of the line below which the nodes are on this machine or next to it.
+	localTrip = 5 * time.Millisecond
+	// minPathTrip stands in for shorter round trips, where processors and disks cause most of the delay. It does
+	// not apply to uploads for yieldFor after a message, since the next message would wait for them.
+	minPathTrip = 50 * time.Millisecond
+	yieldFor    = 3 * time.Second
+)
+
+// idleTime returns how long a transfer takes on an empty line, without its own bytes, given the round trip of
+// its circuit. A write also waits for a majority.
+func (l *line) idleTime(d *direction, trip time.Duration) time.Duration {
+	if d == &l.down {
+		return max(trip, minPathTrip)
+	}
+	if time.Since(l.wrote) > yieldFor {
+		trip = max(trip, minPathTrip)
+	}
+	return max(trip*5/4, 1)
+}
+
+// windowLocked returns how many bytes may be in flight when a transfer begins on a circuit with that round trip.
+func (l *line) windowLocked(d *direction, trip time.Duration) int {
+	idle := l.idleTime(d, trip).Seconds()
+	if d.known() && d.full {
+		// The transfer's own bytes count towards the queue.
+		queue := max(d.peak*idle*queueShare-chunkBytes, 0)
+		return int(min(d.peak*max(idle, d.beyond.Seconds())+queue, maxWindow))
+	}
+	most := firstDown
+	if d == &l.up {
+		most = firstUp
+	}
+	first := min(max(firstMin, l.burstRate()*idle), float64(most))
+	if d.known() || d.backlog > 0 {
+		return min(max(int(first), d.grown), maxWindow)
+	}
+	return int(first)
+}
+
+// growLocked applies a transfer during which so many bytes were delivered.
+func (l *line) growLocked(t *transfer, took time.Duration, delivered int) {
+	d := t.dir
+	idle := l.idleTime(d, t.circuit.trip())
+	if rate := l.burstRate(); !d.known() && d == &l.up && rate > 0 && rate < pacedRate {
+		d.full, d.peak, d.peaked = true, rate, time.Now() // known already: probing would only build a queue
+	}
+	if queued, ok := l.passingQueue(t.began); ok {
+		own := l.chunkTime() // a ping may miss the chunk's own time on the line
+		if d.full {
+			own = time.Duration(chunkBytes / d.peak * float64(time.Second))
+		}
+		idle = min(max(idle, took-queued-own), beyondMax*idle)
+	}
+	if l.rtt >= localTrip {
+		d.beyond = (3*cmp.Or(d.beyond, idle) + idle) / 4
+	}
+	gain := min(gainMax, 2*float64(idle)/float64(max(took-idle, 1)))
+	d.full, d.grown = d.full || gain < gainMin, max(d.grown, int(gain*float64(delivered)))
+	// Samples are low whenever the sender had little to send, so the highest of some round trips counts.
+	if sample := float64(delivered) / took.Seconds(); sample > d.peak || time.Since(d.peaked) > 3*idle {
+		d.peak, d.peaked = max(sample, d.rate), time.Now()
+	}
+}
+
+// roomIn returns how long t has to wait for the window: 0 if it fits, and false if another transfer must finish
+// first. The oldest transfer in flight counts as arriving at the measured rate, so that on a slow line the window
+// need not be a whole number of chunks.
+func (l *line) roomIn(t *transfer) (wait time.Duration, ok bool) {
+	d := t.dir
+	over := d.backlog - l.windowLocked(d, t.circuit.trip())
+	switch {
+	case d.backlog == 0:
+		return 0, true
+	case !d.known() || !d.full:
+		return 0, over < 0
+	case over >= chunkBytes:
+		return 0, false
+	}
+	onLine := func(n int) time.Duration { return time.Duration(float64(n) / d.peak * float64(time.Second)) }
+	if wait = onLine(over) - time.Since(d.measured); d.peak < pacedRate {
+		// Chunks that leave together arrive together, and the line would then idle for a round trip.
+		wait = max(wait, onLine(t.size)*3/4-time.Since(d.started))
+	}
+	return max(wait, 0), true
+}
+
+// windows returns the bytes that may be in flight in each direction.
+func (l *line) windows() (up, down int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.windowLocked(&l.up, l.path), l.windowLocked(&l.down, l.path)
+}
+
+// forget discards what create packets have shown: a new connection may be on another line.
+func (l *line) forget() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.burst = 0
+}
+
+// noteCreate records how long the guard took to answer a ping behind a create packet, and returns the part of it
+// that was not the round trip. Its minimum is the time that the line needs for the packet.
+func (l *line) noteCreate(took time.Duration) (queued time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if queued = max(took-l.rtt, 1); l.burst == 0 || queued < l.burst {
+		l.burst = queued
+	}
+	return queued
+}
+
+// burstRate returns the uplink's bytes a second as create packets show it, or 0. A line that lets short bursts
+// pass seems faster than it is.
+func (l *line) burstRate() float64 {
+	if l.burst == 0 {
+		return 0
+	}
+	return onion.CreateSize / l.burst.Seconds()
+}
+
+// chunkTime returns how long a chunk takes at burstRate, or 0.
+func (l *line) chunkTime() time.Duration { return l.burst * chunkBytes / onion.CreateSize }
+
+// trip returns the circuit's round trip on an empty line.
+func (c *openCircuit) trip() time.Duration {
+	return max(c.via.took-time.Duration(c.via.queued.Load()), 0)
+}

@@ -1,0 +1,49 @@
+package stories
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+// Batches in flight overtake each other on parallel circuits, and a reset loses some of them.
+func TestBacklogKeepsItsOrderThroughJitterAndResets(t *testing.T) {
+	testenv.Slow(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+		w.Net.Shape(memnet.Quality{Delay: 20 * time.Millisecond, Jitter: 60 * time.Millisecond})
+		w.Net.Shape(memnet.Quality{Delay: 20 * time.Millisecond}, "alice")
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		talk(t, alice, bob, "hello")
+		talk(t, bob, alice, "hello again")
+		var want []string
+		var last client.Sent
+		for i := range 300 {
+			want = append(want, fmt.Sprint("number ", i))
+			last = alice.writes(t, bob.id(), want[i])
+		}
+		for range 2 {
+			time.Sleep(900 * time.Millisecond)
+			for i := range 5 {
+				w.Net.Reset("alice", w.NodeHost(i))
+			}
+		}
+		alice.stored(t, last)
+		var got []string
+		for len(got) < len(want) {
+			got = append(got, bob.next(t, "a message", func(e client.Event) bool {
+				return e.Kind == client.EventMessage && strings.HasPrefix(e.Message.Text, "number")
+			}).Message.Text)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want them in the order of their numbers", got)
+		}
+	})
+}
