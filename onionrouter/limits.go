@@ -138,7 +138,8 @@ func (u *usage) idle(a allowance, now time.Time) bool {
 // smallAnswer is the size in bytes up to which an answer may wait beside others for its client to take it: of
 // larger ones a circuit has one at a time, of at most maxAnswer, and a node as many as
 // directory.Bounds.UnreadBytes allow. Besides these a circuit that is not read holds some 128 KiB in the
-// windows of each of its links, and what cellstream.Backlog allows.
+// windows of each of its links, and what cellstream.Backlog allows; 512 KiB more where it has a gRPC stream
+// between two nodes, for want of a link.
 const smallAnswer = 64 << 10
 
 // hold counts a large answer for the circuit until the function that it returns is called. With too many at

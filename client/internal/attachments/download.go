@@ -65,6 +65,17 @@ func (d *fetching) news() int {
 // each chunk opens, or it is fetched again.
 func (d *fetching) attempt(ctx context.Context) error {
 	size, buf := d.file.GetSize(), make([]byte, sealedfile.SealedSize)
+	for i := range d.here { // all of them first: chunks arrive out of order, and progress counts them
+		if ctx.Err() != nil || d.has(i) {
+			continue
+		}
+		b := buf[:sealedfile.Length(size, i)]
+		if _, err := d.part.ReadAt(b, int64(i)*sealedfile.SealedSize); err == nil {
+			if _, err := sealedfile.Open(d.key, size, i, b); err == nil {
+				d.chunkStored(i, false)
+			}
+		}
+	}
 	g, first := errgroup.WithContext(ctx)
 	g.SetLimit(maxChunks)
 	for i := range d.here {
@@ -73,13 +84,6 @@ func (d *fetching) attempt(ctx context.Context) error {
 		}
 		if d.has(i) {
 			continue
-		}
-		b := buf[:sealedfile.Length(size, i)]
-		if _, err := d.part.ReadAt(b, int64(i)*sealedfile.SealedSize); err == nil {
-			if _, err := sealedfile.Open(d.key, size, i, b); err == nil {
-				d.chunkStored(i, false)
-				continue
-			}
 		}
 		leave, err := d.c.downloads.enter(first)
 		if err != nil {

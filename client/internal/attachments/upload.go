@@ -268,10 +268,8 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	g.SetLimit(maxChunks)
 	for i := f.Stored; i < len(up.have); i++ {
 		to := sealedfile.MailboxOf(f.Size, i, f.Mailboxes)
-		if !up.boxes[to].opened {
-			if err = up.openFrom(first, to); err != nil {
-				break
-			}
+		if up.boxes[to].opened == nil {
+			up.openFrom(first, g, to)
 		}
 		var leave func()
 		if leave, err = c.uploads.enter(first); err != nil {

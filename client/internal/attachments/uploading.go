@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sealedfile"
@@ -34,28 +35,66 @@ type uploading struct {
 // box is a mailbox that chunks go to.
 type box struct {
 	onetime.Box
-	asked  bool // another replica has been asked about it; under uploading.mu
-	left   int  // chunks that are not stored yet; likewise
-	opened bool
+	asked   bool          // another replica has been asked about it; under uploading.mu
+	left    int           // chunks that are not stored yet; likewise
+	opening chan struct{} // closed once the request that makes it is leaving
+	opened  chan struct{} // closed once it exists; nil: not begun
 }
 
-// openFrom makes a mailbox and those that are filled beside it.
-func (u *uploading) openFrom(ctx context.Context, first int) error {
-	g, ctx := errgroup.WithContext(ctx)
+// openFrom begins to make a mailbox and those that are filled beside it. A failure ends g.
+func (u *uploading) openFrom(ctx context.Context, g *errgroup.Group, first int) {
 	for i := first; i < min(first+sealedfile.Stripe, len(u.boxes)); i++ {
-		if b := &u.boxes[i]; !b.opened {
-			b.opened = true
-			g.Go(func() error { return b.Open(ctx, u.c.core) })
+		if b := &u.boxes[i]; b.opened == nil {
+			b.opening, b.opened = make(chan struct{}), make(chan struct{})
+			leaving, genesis := sync.OnceFunc(func() { close(b.opening) }), b.Box
+			genesis.Key = signalingSigner{b.Key, leaving}
+			g.Go(func() error {
+				defer leaving()
+				err := genesis.Open(ctx, u.c.core)
+				if err == nil {
+					close(b.opened)
+				}
+				return err
+			})
 		}
 	}
-	return g.Wait()
 }
+
+// signalingSigner reports when a request is signed, which happens once its circuit stands.
+type signalingSigner struct {
+	account.Signer
+	signed func()
+}
+
+func (s signalingSigner) Sign(message []byte) [64]byte {
+	defer s.signed()
+	return s.Signer.Sign(message)
+}
+
+// eagerWindow is the network's window from which chunks leave before their mailbox is known to exist. On a slower
+// line they could delay its creation for longer than the leader holds them.
+const eagerWindow = 3 * sealedfile.SealedSize
 
 // chunk stores a chunk and returns who said that it is stored.
 func (u *uploading) chunk(ctx context.Context, i int, to *box) (by ident.NodeID, err error) {
 	sealed := make([]byte, sealedfile.Length(u.file.Size, i))
 	if _, err := u.in.ReadAt(sealed, int64(i)*sealedfile.SealedSize); err != nil {
 		return by, onDisk("send file", err)
+	}
+	<-to.opening // at the latest when ctx has ended
+	select {
+	case <-to.opened:
+	default:
+		if u.c.uploads.window() >= eagerWindow {
+			if by, err := to.PutBehindOpen(ctx, u.c.core, sealedfile.ChunkKey(i), sealed); err == nil {
+				return by, nil
+			}
+		}
+	}
+	select {
+	case <-to.opened:
+	case <-ctx.Done():
+		return by, ctx.Err()
 	}
 	return to.PutUnconfirmed(ctx, u.c.core, sealedfile.ChunkKey(i), sealed)
 }

@@ -27,7 +27,8 @@ const (
 type plan struct {
 	view  *view
 	guard *guard
-	conn  *rpc.Conn // to the guard
+	main  *rpc.Conn // the guard's connection
+	conn  *rpc.Conn // the circuit's: main, or one of its own
 	path  paths.Path
 
 	arrived chan struct{} // closed once the guard is known to have the create packet
@@ -120,6 +121,9 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	life, cancel := context.WithCancel(n.ctx) // of the circuit, not of the caller
 	patience := n.patience()
 	stop := context.AfterFunc(ctx, cancel)
+	if k.purpose == PurposeFile && n.line.slow() {
+		n.connectApart(life, p)
+	}
 	waiting, answered := context.WithCancel(life)
 	defer answered()
 	stream, err := cellstream.Open(n.withPass(life, p), p.conn)
@@ -132,7 +136,9 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	}
 	n.spawn(func() { // the time that the packet spends on the client's line is no node's fault
 		if n.responds(waiting, p.guard, p.conn) {
-			p.queued.Store(int64(n.line.noteCreate(time.Since(sent))))
+			n.mu.Lock()
+			p.queued.Store(int64(n.line.noteCreate(time.Since(sent), n.making)))
+			n.mu.Unlock()
 			close(p.arrived)
 			if sleep(waiting, patience+n.line.delay()) && n.responds(waiting, p.guard, p.conn) {
 				cancel()
@@ -144,7 +150,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	}
 	answered()
 	if timely := life.Err() == nil; !stop() || !timely || err != nil {
-		cancel()
+		defer cancel() // only then: it closes a connection of the circuit's own
 		cellstream.Put(created)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -156,7 +162,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 			err = errors.New("no answer in time")
 			n.slowCreate(patience)
 		}
-		if p.conn.Alive() {
+		if p.conn.Alive() || !timely && p.main.Alive() {
 			n.createFailed(p, began, err)
 		}
 		if !retryable(err) { // callers must not take a guard's word for the mailbox's

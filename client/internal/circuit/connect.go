@@ -235,7 +235,9 @@ func (n *Network) responds(ctx context.Context, g *guard, conn *rpc.Conn) bool {
 			return conn.Alive() && ctx.Err() == nil
 		case <-time.After(wait):
 		}
-		if time.Since(conn.Heard()) >= wait {
+		if min(time.Since(conn.Heard()), time.Since(began)) > (suspectTrips+1)*wait {
+			_ = conn.Close() // no search does so for a circuit's own connection
+		} else if time.Since(conn.Heard()) >= wait {
 			n.reconnect(g, conn)
 		} else if time.Since(began) > createMax { // it sends other things, and withholds the answer
 			return true

@@ -111,7 +111,7 @@ func (n *Network) connectGuard(ctx context.Context, skip ...ident.NodeID) (*plan
 			return nil, err
 		}
 		if conn, err := n.reach(ctx, g); err != errReplan {
-			return &plan{view: v, guard: g, conn: conn}, err
+			return &plan{view: v, guard: g, main: conn, conn: conn}, err
 		}
 		sleep(ctx, pause) // all guards may be dead
 	}

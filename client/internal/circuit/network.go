@@ -286,7 +286,7 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 		var done func()
 		c, done = n.spread(limited, k, c)
 		defer done()
-		n.probeQueue(c.via.conn)
+		n.probeQueue(c.via.main)
 	}
 	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.Now()), envelope.LabelRequest, request)
 	b, err := c.do(limited, signed.Encode())

@@ -3,6 +3,8 @@ package circuit
 import (
 	"context"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/rpc"
 )
 
 // A circuit carries at most onion.MaxStreams requests and one window of its guard at a time, which bounds what
@@ -16,17 +18,23 @@ const (
 // spread returns the circuit for a large transfer: first, which is that of k, or a less busy one beside it. The
 // caller calls done when the transfer is over.
 func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *openCircuit, done func()) {
-	up, down := n.line.windows()
+	most := maxParallel
+	if n.line.slow() { // each circuit costs the line as much as a fifth of a chunk
+		most = 2
+	}
 	n.mu.Lock()
 	best, bestKey := n.slotLocked(k), k
 	least := best.load
 	// A circuit that is made to end at the guard would go through another guard.
-	if first.trip() >= spreadTrip && max(up, down) >= firstUp && first.path.Storage != first.path.Guard {
+	if first.trip() >= spreadTrip && first.path.Storage != first.path.Guard {
 		k.storage = first.path.Storage
-		for k.parallel = 1; k.parallel < maxParallel && least > 0; k.parallel++ {
+		for k.parallel = 1; k.parallel < most && least > 0; k.parallel++ {
 			s := n.slotLocked(k)
 			load := s.load
 			if s.current() == nil {
+				if len(s.lock) == 0 && n.circuitsLocked() > maxPool/2 { // leave room for other destinations
+					continue
+				}
 				load += busyStreams - 1
 			}
 			if load < least {
@@ -45,5 +53,36 @@ func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *ope
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		best.load--
+	}
+}
+
+// circuitsLocked counts the circuits that stand or are being made.
+func (n *Network) circuitsLocked() int {
+	count := n.making
+	for _, s := range n.pool {
+		if s.c != nil {
+			count++
+		}
+	}
+	return count
+}
+
+// connectApart gives a circuit for files its own connection to the guard, if one can be made. On a slow or lossy
+// line messages would otherwise wait in TCP's buffer behind its chunks, and every loss would slow all circuits.
+// The connection ends with life, or with the guard's.
+func (n *Network) connectApart(life context.Context, p *plan) {
+	conn, err := rpc.Connect(life, p.guard.id, p.guard.addrs, n.cfg.Dial) // a busy line is not measured
+	if err != nil {
+		return
+	}
+	p.conn = conn
+	if !n.spawn(func() {
+		defer conn.Close()
+		select {
+		case <-life.Done():
+		case <-p.main.Done():
+		}
+	}) {
+		_ = conn.Close()
 	}
 }

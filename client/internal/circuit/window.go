@@ -27,8 +27,8 @@ const (
 	queueShare = 0.7
 	// beyondMax bounds the queues at the nodes, as a multiple of the time that a transfer takes without any.
 	beyondMax = 4
-	// pacedRate is the rate in bytes a second below which chunks are spaced out.
-	pacedRate = 10_000_000 / 8
+	// slowRate is the rate in bytes a second below which chunks are spaced out, and get connections of their own.
+	slowRate = 10_000_000 / 8
 	// localTrip is the round trip of the line below which the nodes are on this machine or next to it.
 	localTrip = 5 * time.Millisecond
 	// minPathTrip stands in for shorter round trips, where processors and disks cause most of the delay. It does
@@ -72,7 +72,7 @@ func (l *line) windowLocked(d *direction, trip time.Duration) int {
 func (l *line) growLocked(t *transfer, took time.Duration, delivered int) {
 	d := t.dir
 	idle := l.idleTime(d, t.circuit.trip())
-	if rate := l.burstRate(); !d.known() && d == &l.up && rate > 0 && rate < pacedRate {
+	if rate := l.burstRate(); !d.known() && d == &l.up && rate > 0 && rate < slowRate {
 		d.full, d.peak, d.peaked = true, rate, time.Now() // known already: probing would only build a queue
 	}
 	if queued, ok := l.passingQueue(t.began); ok {
@@ -108,7 +108,7 @@ func (l *line) roomIn(t *transfer) (wait time.Duration, ok bool) {
 		return 0, false
 	}
 	onLine := func(n int) time.Duration { return time.Duration(float64(n) / d.peak * float64(time.Second)) }
-	if wait = onLine(over) - time.Since(d.measured); d.peak < pacedRate {
+	if wait = onLine(over) - time.Since(d.measured); d.peak < slowRate {
 		// Chunks that leave together arrive together, and the line would then idle for a round trip.
 		wait = max(wait, onLine(t.size)*3/4-time.Since(d.started))
 	}
@@ -130,12 +130,15 @@ func (l *line) forget() {
 }
 
 // noteCreate records how long the guard took to answer a ping behind a create packet, and returns the part of it
-// that was not the round trip. Its minimum is the time that the line needs for the packet.
-func (l *line) noteCreate(took time.Duration) (queued time.Duration) {
+// that was not the round trip. Its minimum is the time that the line needs for the packet, unless the line has
+// become slower than so many packets at once and TCP's slow start explain.
+func (l *line) noteCreate(took time.Duration, packets int) (queued time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if queued = max(took-l.rtt, 1); l.burst == 0 || queued < l.burst {
 		l.burst = queued
+	} else if l.up.backlog+l.down.backlog == 0 {
+		l.burst = max(l.burst, (queued-2*l.rtt)/time.Duration(max(packets, 1)))
 	}
 	return queued
 }
@@ -147,6 +150,14 @@ func (l *line) burstRate() float64 {
 		return 0
 	}
 	return onion.CreateSize / l.burst.Seconds()
+}
+
+// slow reports whether the line is known to carry less than slowRate in a direction.
+func (l *line) slow() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	below := func(d *direction) bool { return d.known() && d.full && d.peak < slowRate }
+	return l.rtt >= localTrip && (l.burst > 0 && l.burstRate() < slowRate || below(&l.up) || below(&l.down))
 }
 
 // chunkTime returns how long a chunk takes at burstRate, or 0.

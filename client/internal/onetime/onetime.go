@@ -63,6 +63,14 @@ func (b Box) PutUnconfirmed(ctx context.Context, c *core.Core, key Key, blob []b
 	return by, err
 }
 
+// PutBehindOpen is PutUnconfirmed while Open is still under way. It makes one attempt, whose failure says nothing
+// about the mailbox or the replica.
+func (b Box) PutBehindOpen(ctx context.Context, c *core.Core, key Key, blob []byte) (by ident.NodeID, err error) {
+	_, err = b.do(core.NoteStorage(ctx, &by), c, b.Authority, b.hasMarker(),
+		envelope.Store{Namespace: envelope.Blobs, Key: key, TTL: b.TTL, Body: blob})
+	return by, err
+}
+
 // PutFirst is Put unless something lies under the key: then it fails with Stale.
 func (b Box) PutFirst(ctx context.Context, c *core.Core, key Key, blob []byte) error {
 	none := envelope.Seq(0)

@@ -17,7 +17,7 @@ import (
 // orderWait is how long a request is held back at most.
 const orderWait = 2 * time.Second
 
-// ordering knows the last envelopes of the batches of mail that are queued and not applied yet.
+// ordering knows the last envelopes of the requests with several operations that are queued and not applied yet.
 type ordering struct {
 	queued  sync.Map // of envelope.Hash
 	changed notify.Broadcast
@@ -26,7 +26,7 @@ type ordering struct {
 // awaitPredecessor waits until the envelope that a write requires is queued or stored.
 func (r *Replica) awaitPredecessor(ctx context.Context, req *envelope.Request) {
 	has, ok := req.Ops[0].(envelope.Has)
-	if !ok || has.Namespace != envelope.Inbox || req.Mode != envelope.All {
+	if !ok || req.Mode != envelope.All {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderWait)
@@ -50,8 +50,13 @@ func (r *Replica) awaitPredecessor(ctx context.Context, req *envelope.Request) {
 
 // track returns the functions to call when req is queued and when it is over.
 func (o *ordering) track(req *envelope.Request) (queued, over func()) {
-	last, ok := req.Ops[len(req.Ops)-1].(envelope.Store)
-	if !ok || last.Namespace != envelope.Inbox || len(req.Ops) == 1 {
+	var last *envelope.Store
+	for _, op := range req.Ops {
+		if put, ok := op.(envelope.Store); ok && put.Namespace != envelope.Blobs { // chunks are in no order
+			last = &put
+		}
+	}
+	if last == nil || len(req.Ops) == 1 {
 		return func() {}, func() {}
 	}
 	hash := envelope.HashOf(req.Mailbox, last.Namespace, last.Key, last.Body)
