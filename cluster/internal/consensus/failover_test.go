@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -189,6 +190,28 @@ func TestRestartedPeerIsAskedForItsVote(t *testing.T) {
 		asked.start()
 		if err := ask(); err != nil {
 			t.Errorf("after the restart: got %v, want an answer", err)
+		}
+	})
+}
+
+// Raft alone elects within this time only if both followers happen to time out early.
+func TestSilentLeaderIsReplacedAtTheSilenceLimit(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		for round := range 5 {
+			c.propose(fmt.Sprint("before ", round))
+			c.converge(fmt.Sprint("before ", round))
+			old := c.leader()
+			old.sw.Cut(true)
+			began := time.Now()
+			c.leader(others(c, old)...)
+			// An election that Raft starts by itself is given time to finish.
+			want := old.group.cfg.silenceLimit() + preVoteTimeout + 3*maxProbeDelay
+			if got := time.Since(began); got > want {
+				t.Errorf("round %d: got a leader after %v of fake time, want at most %v", round, got, want)
+			}
+			old.sw.Cut(false)
+			time.Sleep(10 * time.Second)
 		}
 	})
 }
