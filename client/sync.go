@@ -4,14 +4,13 @@ import (
 	"context"
 	"sync"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat"
 )
 
 // SyncToHeads fetches and applies everything that the mailboxes of the account and its groups held when it
 // was called. It needs Run.
 func (c *Client) SyncToHeads(ctx context.Context) error {
-	c.core.WarmPair(core.PurposeInbox, c.core.Mailbox)
+	c.core.WarmSync()
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}

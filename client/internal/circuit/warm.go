@@ -2,13 +2,15 @@ package circuit
 
 import (
 	"context"
+	"slices"
 
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Warm starts to build the circuit that Do will use for a purpose and a mailbox, and returns at once. With
-// check it also builds one to another replica, for Ask. A failure is left for the request to report.
-func (n *Network) Warm(purpose string, mailbox ident.MailboxID, check bool) {
+// check it also builds one for Ask, to another replica that is not among besides; if there is none, to all
+// others. A failure is left for the request to report.
+func (n *Network) Warm(purpose string, mailbox ident.MailboxID, check bool, besides ...ident.NodeID) {
 	k := n.keyFor(purpose, mailbox)
 	n.mu.Lock()
 	ready := n.pool[k] != nil && n.pool[k].current() != nil
@@ -17,7 +19,7 @@ func (n *Network) Warm(purpose string, mailbox ident.MailboxID, check bool) {
 		n.warm(func(ctx context.Context) { _, _ = n.circuit(ctx, k) })
 	}
 	if check {
-		n.warm(func(ctx context.Context) { n.warmCheck(ctx, k) })
+		n.warm(func(ctx context.Context) { n.warmCheck(ctx, k, besides) })
 	}
 }
 
@@ -51,14 +53,19 @@ func (n *Network) warmEarly() {
 	}
 }
 
-// warmCheck builds a circuit to another replica than that of k, as soon as the path of k is chosen.
-func (n *Network) warmCheck(ctx context.Context, k key) {
+// warmCheck builds the circuits for Ask beside that of k, as soon as the path of k is chosen.
+func (n *Network) warmCheck(ctx context.Context, k key, besides []ident.NodeID) {
 	for {
 		planned := n.planned.Watch()
 		if first, ok := n.storageOf(k); ok {
 			swarm, _ := n.Directory().SwarmOf(k.mailbox)
-			if others := n.others(k.mailbox, swarm.Replicas, []ident.NodeID{first}); len(others) > 0 {
-				_, _ = n.circuit(ctx, key{purpose: PurposeCheck, mailbox: k.mailbox, storage: others[0]})
+			others := n.others(k.mailbox, swarm.Replicas, []ident.NodeID{first})
+			if i := slices.IndexFunc(others, func(id ident.NodeID) bool { return !slices.Contains(besides, id) }); i >= 0 {
+				others = others[i : i+1]
+			}
+			for _, id := range others {
+				check := key{purpose: PurposeCheck, mailbox: k.mailbox, storage: id}
+				n.warm(func(ctx context.Context) { _, _ = n.circuit(ctx, check) })
 			}
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -13,7 +14,7 @@ import (
 // because other modules can implement that.
 type builder interface {
 	Prepare(ctx context.Context, purpose string, mailbox ident.MailboxID) error
-	Warm(purpose string, mailbox ident.MailboxID, check bool)
+	Warm(purpose string, mailbox ident.MailboxID, check bool, besides ...ident.NodeID)
 }
 
 // Warm starts to build the circuit for a request that will follow, and returns at once.
@@ -22,9 +23,19 @@ func (c *Core) Warm(purpose string, mailbox ident.MailboxID) { c.warm(purpose, m
 // WarmPair is Warm for a request that a second replica will confirm.
 func (c *Core) WarmPair(purpose string, mailbox ident.MailboxID) { c.warm(purpose, mailbox, true) }
 
-func (c *Core) warm(purpose string, mailbox ident.MailboxID, check bool) {
+// WarmSync is WarmPair for a comparison of the own mailbox, which cannot ask the replicas that gave its tail.
+func (c *Core) WarmSync() {
+	var tail Unconfirmed
+	c.View(func(tx *store.Tx) error {
+		tail, _ = UnconfirmedOf(tx)
+		return nil
+	})
+	c.warm(PurposeInbox, c.Mailbox, true, tail.by...)
+}
+
+func (c *Core) warm(purpose string, mailbox ident.MailboxID, check bool, besides ...ident.NodeID) {
 	if b, ok := c.Net.(builder); ok {
-		b.Warm(purpose, mailbox, check)
+		b.Warm(purpose, mailbox, check, besides...)
 	}
 }
 

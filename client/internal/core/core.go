@@ -114,7 +114,7 @@ type Core struct {
 	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for
 	// the journal
 	mailboxKey atomic.Pointer[account.MailboxKey]
-	making     atomic.Pointer[account.Change] // set during Begin: its device group need not be read
+	making     atomic.Pointer[account.Change] // set during Begin and AdoptKnown: its device group is not read
 	hooks      hooks
 	identity   atomic.Pointer[Identity] // see Identity
 	// by the ident.PeerKey of whom something left for: to compute one takes 0.2 ms

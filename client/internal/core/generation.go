@@ -68,9 +68,11 @@ func (c *Core) catchUp(ctx context.Context, minSeq envelope.Seq) (news bool, err
 	return news || adopted, err
 }
 
-// AdoptKnown takes part in the generations whose certificates were read already. The client must not run.
-// Errors: those of CatchUpOwn.
-func (c *Core) AdoptKnown(ctx context.Context) error {
+// AdoptKnown takes part in the generations whose certificates were read already. known can hold the device group
+// of one, which is used if it has a part for this device. The client must not run. Errors: those of CatchUpOwn.
+func (c *Core) AdoptKnown(ctx context.Context, known *account.Change) error {
+	c.making.Store(known)
+	defer c.making.Store(nil)
 	_, err := c.adoptKnown(ctx, nil)
 	return err
 }

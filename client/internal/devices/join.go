@@ -48,7 +48,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 			return err
 		}
 		c.core.Me = a.Account
-		state, err := c.joinLog(ctx, j, a)
+		state, admitting, err := c.joinLog(ctx, j, a)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 		if err := c.core.Profile.SetStage(core.StageLink); err != nil {
 			return err
 		}
-		return c.finishJoin(ctx)
+		return c.finishJoin(ctx, admitting)
 	})
 }
 
@@ -144,26 +144,33 @@ func (c *Manager) putOffer(ctx context.Context, box onetime.Box, j *account.Join
 	return box.Put(ctx, c.core, account.OfferKey, blob)
 }
 
-// joinLog reads the account's certificates up to the one that the answer names.
-func (c *Manager) joinLog(ctx context.Context, j *account.Joiner, a *account.Answer) (*account.State, error) {
+// joinLog reads the account's certificates up to the one that the answer names. The change that it returns holds
+// only that generation's device group, unverified; it can be nil.
+func (c *Manager) joinLog(ctx context.Context, j *account.Joiner,
+	a *account.Answer) (s *account.State, admitting *account.Change, err error) {
 	for delay := time.Duration(0); ; {
-		certs, err := c.core.ReadCerts(ctx, 0, 0)
-		if err == nil {
-			var s *account.State
+		certs, group, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
+			Namespaces: []envelope.Namespace{envelope.Certs},
+			Extra:      []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Devices, Key: account.GroupKey(a.G)}}})
+		if len(group) == 1 && len(group[0].Envelopes) == 1 {
+			admitting = &account.Change{G: a.G, Group: group[0].Envelopes[0].Body}
+		}
+		if err == nil || core.IsGone(err) {
 			if s, err = j.Join(a, certs); err == nil {
-				return s, nil
+				return s, admitting, nil
 			}
 		}
 		if !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		delay = min(retry.NextDelay(delay, err), 5*time.Second)
 		retry.Sleep(ctx, delay)
 	}
 }
 
-// finishJoin adopts the generation, loads the shared documents and empties the one-time mailbox.
-func (c *Manager) finishJoin(ctx context.Context) error {
+// finishJoin adopts the generation, loads the shared documents and empties the one-time mailbox. admitting
+// is the result of joinLog.
+func (c *Manager) finishJoin(ctx context.Context, admitting *account.Change) error {
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	if b, err := c.core.Profile.Joiner().Load(); err == nil {
@@ -172,7 +179,7 @@ func (c *Manager) finishJoin(ctx context.Context) error {
 			beside.Go(func() { c.core.Log.Debug("rendezvous closed", "error", boxOf(j.Invite()).Empty(ctx, c.core)) })
 		}
 	}
-	err := c.core.AdoptKnown(ctx)
+	err := c.core.AdoptKnown(ctx, admitting)
 	for delay := time.Duration(0); ; {
 		if _, g, _ := c.core.Keys.Summary(); g > 0 {
 			break
@@ -184,7 +191,11 @@ func (c *Manager) finishJoin(ctx context.Context) error {
 		retry.Sleep(ctx, delay)
 		err = c.core.CatchUpOwn(ctx, 0)
 	}
-	beside.Go(func() { c.histories.FindOffer(ctx) })
+	beside.Go(func() {
+		if !c.histories.FindOffer(ctx) { // the other device stores it at about this time
+			c.histories.FindOffer(ctx)
+		}
+	})
 	return c.loadAccountState(ctx, nil, "")
 }
 
@@ -222,7 +233,7 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 			}
 		}
 		if err = c.core.SetAccount(old.Account()); err == nil {
-			err = c.connected(ctx, c.finishJoin)
+			err = c.connected(ctx, func(ctx context.Context) error { return c.finishJoin(ctx, nil) })
 		}
 	}
 	if err == nil {

@@ -247,11 +247,13 @@ func (c *Manager) joinFrom(ctx context.Context, news <-chan envelope.Seq,
 
 // loadAccountState loads the shared documents and counts the mail that predates this device.
 func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name string) error {
+	var first envelope.Seq
+	c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
 	var early uint64
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return c.docs.Load(ctx, root) })
+	g.Go(func() error { return c.docs.LoadUpTo(ctx, root, first) })
 	g.Go(func() (err error) {
-		early, err = c.countEarlyMail(ctx)
+		early, err = c.countEarlyMail(ctx, first)
 		return err
 	})
 	if err := g.Wait(); err != nil {
@@ -272,9 +274,7 @@ func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name
 	})
 }
 
-func (c *Manager) countEarlyMail(ctx context.Context) (n uint64, err error) {
-	var first envelope.Seq
-	c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
+func (c *Manager) countEarlyMail(ctx context.Context, first envelope.Seq) (n uint64, err error) {
 	resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		return &envelope.Request{Ops: []envelope.Op{envelope.Retrieve{
 			Namespaces: []envelope.Namespace{envelope.Inbox}, MaxCount: 100}}}, nil

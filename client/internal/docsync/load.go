@@ -2,6 +2,7 @@ package docsync
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"golang.org/x/sync/errgroup"
@@ -17,6 +18,14 @@ import (
 
 // Load reads the shared documents: the newest snapshot and the deltas after it.
 func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
+	return c.LoadUpTo(ctx, root, math.MaxUint64)
+}
+
+// errLoaded ends the reading of deltas.
+var errLoaded = errors.New("loaded")
+
+// LoadUpTo is Load for a device whose cursor will begin at last. It can leave later deltas to the inbox.
+func (c *Syncer) LoadUpTo(ctx context.Context, root *account.Root, last envelope.Seq) error {
 	// The deltas are read at the same time as the snapshot, and merged after it.
 	var oldest ident.Generation
 	merged := make(chan struct{})
@@ -28,7 +37,7 @@ func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 		return err
 	})
 	g.Go(func() error {
-		return c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
+		err := c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
 			select {
 			case <-merged:
 			case <-ctx.Done():
@@ -39,8 +48,15 @@ func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 					oldest = olderGen(oldest, e.Body)
 				}
 			}
-			return c.mergeDeltas(ctx, root, page)
+			if err := c.mergeDeltas(ctx, root, page); err != nil || page[len(page)-1].Seq < last {
+				return err
+			}
+			return errLoaded
 		}, envelope.Sync)
+		if err == errLoaded {
+			return nil
+		}
+		return err
 	})
 	if err := g.Wait(); err != nil {
 		return err

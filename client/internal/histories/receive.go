@@ -54,21 +54,24 @@ func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, _ un
 
 // FindOffer looks for the offer of a history, for a device that has just joined and does not run yet. Run can then
 // fetch the history at once. The inbox delivers the offer in any case, so a failure only costs time.
-func (c *Histories) FindOffer(ctx context.Context) {
+func (c *Histories) FindOffer(ctx context.Context) (found bool) {
 	after := envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Sync}}
 	c.core.Keys.Read(func(s *account.State) { after.After = s.FirstSeq() })
 	resp, _, err := c.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{after}})
 	if err != nil {
-		return
+		return false
 	}
 	for _, e := range resp.Results[0].Envelopes {
 		var kind account.CopyKind
 		var body []byte
 		c.core.Keys.Read(func(s *account.State) { kind, body, err = s.OpenCopy(e.Body) })
 		if err == nil && kind == account.CopyHistory {
-			_ = c.core.Update(func(tx *store.Tx, fx *core.Effects) error { return c.applyOffer(tx, fx, body, e.StoredAt) })
+			found = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+				return c.applyOffer(tx, fx, body, e.StoredAt)
+			}) == nil
 		}
 	}
+	return found
 }
 
 // toReceive adds a job for each incoming history that is not done.
