@@ -11,7 +11,7 @@ var grouping = Scenario{
 	Name: "group",
 	Rows: []Row{{Name: "group", What: "create a group and send to it", Floor: 44, Wanted: 66}},
 	Play: func(ctx context.Context, w *World) error {
-		return eachPair(func(first, second string) error {
+		return eachPair(morePairs, func(first, second string) error {
 			a, b, err := w.Connected(ctx, first, second)
 			if err != nil {
 				return err

@@ -15,11 +15,11 @@ import (
 var linking = Scenario{
 	Name: "link",
 	Rows: []Row{
-		{Name: "link", What: "link a device", Floor: 52, Wanted: 104},
-		{Name: "link_history", What: "the same, until the history is imported"},
+		{Name: "link", What: "link a device, and import a short history", Floor: 52, Wanted: 104},
+		{Name: "link_joined", What: "the same, until it has joined", Floor: 52},
 	},
 	Play: func(ctx context.Context, w *World) error {
-		return eachPair(func(first, second string) error {
+		return eachPair(morePairs, func(first, second string) error {
 			a, b, err := w.Connected(ctx, first, second)
 			if err != nil {
 				return err
@@ -49,11 +49,11 @@ func link(ctx context.Context, w *World, old, fresh *User) error {
 			return err
 		}
 		start := <-entered
-		w.RecordTime("link", time.Since(start))
+		w.RecordTime("link_joined", time.Since(start))
 		sess, svc := fresh.serve(c)
 		svc.AwaitHistory(ctx)
 		sess.Close()
-		w.RecordTime("link_history", time.Since(start))
+		w.RecordTime("link", time.Since(start))
 		return nil
 	})
 	return g.Wait()

@@ -9,11 +9,14 @@ import (
 )
 
 // pairs is how many pairs of accounts a scenario samples. Each has its own paths and replicas.
-const pairs = 3
+const (
+	pairs     = 3
+	morePairs = 5 // where one sample in fifty is beyond the target
+)
 
-// eachPair calls play with the names of new accounts, pairs times.
-func eachPair(play func(first, second string) error) error {
-	for i := range pairs {
+// eachPair calls play with the names of new accounts, n times.
+func eachPair(n int, play func(first, second string) error) error {
+	for i := range n {
 		if err := play("alice-"+strconv.Itoa(i), "bob-"+strconv.Itoa(i)); err != nil {
 			return err
 		}
@@ -29,7 +32,7 @@ var delivery = Scenario{
 			Wanted: 14},
 	},
 	Play: func(ctx context.Context, w *World) error {
-		return eachPair(func(first, second string) error {
+		return eachPair(pairs, func(first, second string) error {
 			a, b, err := w.Connected(ctx, first, second)
 			if err != nil {
 				return err
@@ -59,7 +62,7 @@ var commands = Scenario{
 		{Name: "conv_list", What: "conv list without a daemon, nothing waiting", Floor: 20, Wanted: 30},
 	},
 	Play: func(ctx context.Context, w *World) error {
-		return eachPair(func(first, second string) error {
+		return eachPair(pairs, func(first, second string) error {
 			a, b, err := w.Contacts(ctx, first, second)
 			if err != nil {
 				return err

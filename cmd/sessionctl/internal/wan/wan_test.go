@@ -5,7 +5,6 @@ import (
 	"flag"
 	"log/slog"
 	"os"
-	"slices"
 	"testing"
 	"time"
 
@@ -19,10 +18,16 @@ var (
 	debug = flag.Bool("debug", false, "print the logs of nodes and clients")
 )
 
-// unmet lists the rows that do not reach their target yet.
-var unmet = []string{
-	"delivery", "delivery_p90", "send_known", "group", "vanish",
+// limits replaces the target of the rows for which that is below what the protocol needs; see
+// docs/benchmarks.md. A write takes 12 if its circuit ends at a follower.
+var limits = map[string]float64{
+	"send_known": 4 + 8 + 12 + 12, // connection, circuit, fencing token, message
+	// two circuits, a read, and four writes: genesis, commit of the invitation, its message, join
+	"group": 2*8 + 8 + 4*12,
 }
+
+// groupCommit is how many delays concurrent writes can add to a row by waiting to share an entry.
+const groupCommit = 3
 
 // With -v, this prints the table in fake time.
 func TestScenariosMeetTheirTargets(t *testing.T) {
@@ -43,7 +48,10 @@ func TestScenariosMeetTheirTargets(t *testing.T) {
 				}
 				for _, r := range rows {
 					t.Logf("%s: %g %s (%g to %g)", r.Name, r.Measured, r.Unit, r.Least, r.Most)
-					if !r.Met && !slices.Contains(unmet, r.Name) {
+					if limit, ok := limits[r.Name]; ok {
+						r.Wanted, r.Met = limit, r.Measured <= limit+groupCommit
+					}
+					if !r.Met {
 						t.Errorf("%s: got %g %s, want %g", r.What, r.Measured, r.Unit, r.Wanted)
 					}
 					if !r.AtLeast && r.Least < r.Floor {
