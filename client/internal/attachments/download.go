@@ -64,16 +64,10 @@ func (d *fetching) news() int {
 // attempt fetches the chunks that are not here yet. What lies on the disk from another time proves itself:
 // each chunk opens, or it is fetched again.
 func (d *fetching) attempt(ctx context.Context) error {
-	size, buf := d.file.GetSize(), make([]byte, sealedfile.SealedSize)
+	buf := make([]byte, sealedfile.SealedSize)
 	for i := range d.here { // all of them first: chunks arrive out of order, and progress counts them
-		if ctx.Err() != nil || d.has(i) {
-			continue
-		}
-		b := buf[:sealedfile.Length(size, i)]
-		if _, err := d.part.ReadAt(b, int64(i)*sealedfile.SealedSize); err == nil {
-			if _, err := sealedfile.Open(d.key, size, i, b); err == nil {
-				d.chunkStored(i, false)
-			}
+		if ctx.Err() == nil && !d.has(i) && d.onDisk(i, buf) {
+			d.chunkStored(i, false)
 		}
 	}
 	g, first := errgroup.WithContext(ctx)
@@ -103,6 +97,21 @@ func (d *fetching) attempt(ctx context.Context) error {
 		return ctx.Err()
 	}
 	return nil
+}
+
+// onDisk reports whether chunk i lies in the partial file. buf has room for it.
+func (d *fetching) onDisk(i int, buf []byte) bool {
+	size, at := d.file.GetSize(), int64(i)*sealedfile.SealedSize
+	var start [16]byte // zero where nothing was written, which saves reading the rest
+	if _, err := d.part.ReadAt(start[:], at); err != nil || start == [16]byte{} {
+		return false
+	}
+	b := buf[:sealedfile.Length(size, i)]
+	if _, err := d.part.ReadAt(b, at); err != nil {
+		return false
+	}
+	_, err := sealedfile.Open(d.key, size, i, b)
+	return err == nil
 }
 
 // chunkStored notes that chunk i is on the disk, and tells who waits for it.

@@ -71,10 +71,6 @@ func (s signalingSigner) Sign(message []byte) [64]byte {
 	return s.Signer.Sign(message)
 }
 
-// eagerWindow is the network's window from which chunks leave before their mailbox is known to exist. On a slower
-// line they could delay its creation for longer than the leader holds them.
-const eagerWindow = 3 * sealedfile.SealedSize
-
 // chunk stores a chunk and returns who said that it is stored.
 func (u *uploading) chunk(ctx context.Context, i int, to *box) (by ident.NodeID, err error) {
 	sealed := make([]byte, sealedfile.Length(u.file.Size, i))
@@ -85,10 +81,8 @@ func (u *uploading) chunk(ctx context.Context, i int, to *box) (by ident.NodeID,
 	select {
 	case <-to.opened:
 	default:
-		if u.c.uploads.window() >= eagerWindow {
-			if by, err := to.PutBehindOpen(ctx, u.c.core, sealedfile.ChunkKey(i), sealed); err == nil {
-				return by, nil
-			}
+		if by, err := to.PutBehindOpen(ctx, u.c.core, sealedfile.ChunkKey(i), sealed); err == nil {
+			return by, nil
 		}
 	}
 	select {

@@ -88,7 +88,8 @@ func (r result) answer() ([]byte, error) {
 func (n *Network) newOpenCircuit(ctx context.Context, cancel context.CancelFunc, k key, p *plan,
 	s cellstream.Stream, circ *onion.Circuit) (*openCircuit, error) {
 	c := &openCircuit{
-		n: n, purpose: k.purpose, path: p.path, via: p, best: p.took, born: time.Now(), stream: s, cancel: cancel, circ: circ,
+		n: n, purpose: k.purpose, path: p.path, via: p, best: p.took, born: time.Now(),
+		stream: s, cancel: cancel, circ: circ,
 		slots: make(chan struct{}, onion.MaxStreams), done: make(chan struct{}), owed: make(chan struct{}, 1),
 		calls: map[uint16]*call{}, life: sendLife, send: cellstream.NewLock(),
 	}

@@ -28,8 +28,8 @@ const (
 )
 
 // line estimates the client's connection to the network, which all circuits share. It has two uses. Chunks of
-// files wait until the line can carry them soon, so that its queue stays short (window.go). And the time that the client's
-// own transfers need is not held against a node: every timeout is longer by delay.
+// files wait until the line can carry them soon, so that its queue stays short (window.go). And the time that
+// the client's own transfers need is not held against a node: every timeout is longer by delay.
 type line struct {
 	mu       sync.Mutex
 	up, down direction

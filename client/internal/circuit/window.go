@@ -31,27 +31,39 @@ const (
 	slowRate = 10_000_000 / 8
 	// localTrip is the round trip of the line below which the nodes are on this machine or next to it.
 	localTrip = 5 * time.Millisecond
-	// minPathTrip stands in for shorter round trips, where processors and disks cause most of the delay. It does
-	// not apply to uploads for yieldFor after a message, since the next message would wait for them.
+	// minPathTrip stands in for shorter round trips, where processors and disks cause most of the delay. Such a
+	// path needs no more than nearWindow. Its uploads go one by one for yieldFor after a message, since the next
+	// message would wait for them at the nodes.
 	minPathTrip = 50 * time.Millisecond
+	nearWindow  = 16 * chunkBytes
 	yieldFor    = 3 * time.Second
 )
 
 // idleTime returns how long a transfer takes on an empty line, without its own bytes, given the round trip of
 // its circuit. A write also waits for a majority.
 func (l *line) idleTime(d *direction, trip time.Duration) time.Duration {
-	if d == &l.down {
-		return max(trip, minPathTrip)
+	if trip = max(trip, minPathTrip); d == &l.up {
+		return trip * 5 / 4
 	}
-	if time.Since(l.wrote) > yieldFor {
-		trip = max(trip, minPathTrip)
-	}
-	return max(trip*5/4, 1)
+	return trip
 }
 
 // windowLocked returns how many bytes may be in flight when a transfer begins on a circuit with that round trip.
 func (l *line) windowLocked(d *direction, trip time.Duration) int {
-	idle := l.idleTime(d, trip).Seconds()
+	window := l.measuredWindow(d, l.idleTime(d, trip).Seconds())
+	switch {
+	case trip >= minPathTrip:
+		return min(window, maxWindow)
+	case d == &l.up && time.Since(l.wrote) < yieldFor:
+		return 0
+	case !d.known():
+		return firstMin // so that the first chunk arrives soon
+	}
+	return min(window, nearWindow)
+}
+
+// measuredWindow returns the window without its upper bounds, for transfers with an idleTime of so many seconds.
+func (l *line) measuredWindow(d *direction, idle float64) int {
 	if d.known() && d.full {
 		// The transfer's own bytes count towards the queue.
 		queue := max(d.peak*idle*queueShare-chunkBytes, 0)
@@ -63,7 +75,7 @@ func (l *line) windowLocked(d *direction, trip time.Duration) int {
 	}
 	first := min(max(firstMin, l.burstRate()*idle), float64(most))
 	if d.known() || d.backlog > 0 {
-		return min(max(int(first), d.grown), maxWindow)
+		return max(int(first), d.grown)
 	}
 	return int(first)
 }
@@ -86,7 +98,7 @@ func (l *line) growLocked(t *transfer, took time.Duration, delivered int) {
 		d.beyond = (3*cmp.Or(d.beyond, idle) + idle) / 4
 	}
 	gain := min(gainMax, 2*float64(idle)/float64(max(took-idle, 1)))
-	d.full, d.grown = d.full || gain < gainMin, max(d.grown, int(gain*float64(delivered)))
+	d.full, d.grown = d.full || gain < gainMin, max(d.grown, int(min(gain*float64(delivered), maxWindow)))
 	// Samples are low whenever the sender had little to send, so the highest of some round trips counts.
 	if sample := float64(delivered) / took.Seconds(); sample > d.peak || time.Since(d.peaked) > 3*idle {
 		d.peak, d.peaked = max(sample, d.rate), time.Now()
@@ -98,11 +110,12 @@ func (l *line) growLocked(t *transfer, took time.Duration, delivered int) {
 // need not be a whole number of chunks.
 func (l *line) roomIn(t *transfer) (wait time.Duration, ok bool) {
 	d := t.dir
-	over := d.backlog - l.windowLocked(d, t.circuit.trip())
+	window := l.windowLocked(d, t.circuit.trip())
+	over := d.backlog - window
 	switch {
 	case d.backlog == 0:
 		return 0, true
-	case !d.known() || !d.full:
+	case !d.known() || !d.full || window == 0:
 		return 0, over < 0
 	case over >= chunkBytes:
 		return 0, false
