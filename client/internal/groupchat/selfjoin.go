@@ -100,7 +100,8 @@ func (w *worker) newJoinAttempt(ctx context.Context) (k *joinAttempt, err error)
 	defer beside.Wait()
 	if at, ok := k.ticket.InvitedSlot(); ok && k.in.Bound && k.log == nil {
 		// Usually it is still the newest. If it does not come, nextJoinSlot asks again.
-		beside.Go(func() { k.invited, _ = w.fetchSlot(ctx, seedKey{k.in.ReadKey()}, at) })
+		slot, key := &k.invited, seedKey{k.in.ReadKey()}
+		beside.Go(func() { *slot, _ = w.fetchSlot(ctx, key, at) })
 	}
 	return k, w.readJoinLog(ctx, k)
 }
