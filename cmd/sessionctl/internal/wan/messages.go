@@ -62,7 +62,7 @@ var commands = Scenario{
 		{Name: "conv_list", What: "conv list without a daemon, nothing waiting", Floor: 20, Wanted: 30},
 	},
 	Play: func(ctx context.Context, w *World) error {
-		return eachPair(pairs, func(first, second string) error {
+		return eachPair(morePairs, func(first, second string) error {
 			a, b, err := w.Contacts(ctx, first, second)
 			if err != nil {
 				return err
