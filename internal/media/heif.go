@@ -74,7 +74,7 @@ func (s *scrubber) replaceItem(kind string, extents []patch, method int64, idat 
 	var old []byte
 	for _, e := range extents {
 		switch {
-		case len(old) > maxHeader:
+		case len(old) > maxHeader || s.held > 2*maxHeader:
 			s.fail("its header is too large")
 		case method == 0:
 			old = append(old, s.read(e.at, e.n)...)
@@ -107,7 +107,7 @@ func (s *scrubber) replaceItem(kind string, extents []patch, method int64, idat 
 		if method == 0 {
 			s.overwrite(e.at, e.n, content[:e.n])
 		} else {
-			copy(idat[e.at:], content[:e.n])
+			s.held += int64(copy(idat[e.at:], content[:e.n])) // bounds the work for items that overlap
 		}
 		content = content[e.n:]
 	}

@@ -126,11 +126,12 @@ const movieKept = "mvex iods pssh edts tapt trgr elng vmhd smhd nmhd gmhd sthd h
 
 // movie cleans the contents of moov, or of a box inside it.
 func (s *scrubber) movie(b []byte, depth int) {
+	fragmented := s.find(b, "mvex") != nil
 	for c := range s.boxes(b) {
 		switch {
 		case c.kind == "cmov" || depth > 4:
 			s.fail("its header is compressed or malformed")
-		case c.kind == "trak" && !s.keepsTrack(c.body, s.find(b, "mvex") != nil):
+		case c.kind == "trak" && !s.keepsTrack(c.body, fragmented):
 			s.erase(c)
 		case among(c.kind, "trak mdia minf stbl"):
 			s.movie(c.body, depth+1)
