@@ -194,7 +194,9 @@ func (s *State) reconcile(now unixms.Time, changed bool) Result {
 		}
 		changed = changed || again
 	}
-	if s.grow() || s.nextStep() {
+	// nextStep drops a finished transfer, which lets the next split begin. Nodes of 82236e3 leave that to a later
+	// command, and must reach the same state; they cannot be part of a cluster that grows.
+	if s.grow() || s.nextStep() || s.params.Grows() && s.grow() {
 		changed = true
 	}
 	if !changed {
