@@ -154,6 +154,7 @@ func (g *Group) open() (err error) {
 		validate: g.validate,
 		sent:     g.sentSnapshot, onBadAnswer: g.recordBadAnswer, quiesced: g.quiesced,
 		sendHeartbeat: g.sendHeartbeat,
+		adoptTerm:     func(term uint64) { g.spawn(func() { g.advanceTerm(term - 1) }) },
 		checkOwnLog:   g.checkCandidateLog})
 	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, onUndecodable: g.skipUndecodable,
 		captured: g.captured,

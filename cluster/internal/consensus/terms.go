@@ -12,7 +12,7 @@ import (
 // maxAnswerJump is how far one answer to a vote request may raise this replica's term. Raft adopts the term
 // of such an answer, and after the highest term no leader can be elected. The answer is lowered and not
 // refused, and the bound is far above maxTermJump, because a replica that refuses another's requests as too
-// far ahead can catch up only through these answers. Answers to other calls never change the term.
+// far ahead can catch up only through these answers. Answers to other calls raise the term by less than maxTermJump.
 const maxAnswerJump = 1 << 30
 
 // exceeds reports whether term is more than limit above base.
@@ -47,7 +47,15 @@ type termBudgets struct {
 // checkAnswerTerm refuses an answer with a higher term than was asked if the peer has used up its budget.
 // spend is false for answers whose term Raft ignores.
 func (t *transport) checkAnswerTerm(peer raft.ServerID, asked, term uint64, spend bool) error {
-	if term <= asked || t.budgets.allow(peer, spend) {
+	if term <= asked {
+		return nil
+	}
+	if t.budgets.allow(peer, spend) {
+		// Raft's leader steps down without adopting the term, and is elected again in the next one. At one answer
+		// a minute, a replica that is many terms ahead would stay out for as many minutes.
+		if spend && t.adoptTerm != nil && term > asked+1 && !exceeds(asked, term, maxTermJump/2) {
+			t.adoptTerm(term)
+		}
 		return nil
 	}
 	err := fault.New(fault.Denied, "call node "+nodeOf(peer).Short(),

@@ -44,6 +44,8 @@ type transport struct {
 
 // filters say what becomes of a message on its way.
 type filters struct {
+	adoptTerm func(uint64) // raises this replica's term to that of a peer's answer; must not block
+
 	clamp     bool
 	quiet     time.Duration // how long a follower that is there is told nothing new; see pipeline.go
 	bootstrap *bootstrapCalls
