@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// EchoDelay is how much later a test call returns audio.
+// EchoDelay is the delay with which a test call returns audio.
 const EchoDelay = calls.EchoDelay
 
 // A Call is this device's part in a voice or video call. A device is in at most one call; further callers

@@ -123,7 +123,7 @@ type Room struct {
 	Members []ident.AccountID // in the order of joining
 }
 
-// An Outcome is how a call between two accounts went.
+// An Outcome is the result of a call between two accounts.
 type Outcome string
 
 // The outcomes.

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// maxLag is how far a slow source may fall behind before Play stops trying to catch up.
+// maxLag is the largest delay of a slow source that Play tries to make up.
 const maxLag = 200 * time.Millisecond
 
 // An Input is a stream of audio or of video.

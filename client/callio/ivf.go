@@ -16,7 +16,7 @@ import (
 
 const (
 	maxFrame = 1 << 20
-	// switchAfter is how long a participant's video must have paused before another's is recorded.
+	// switchAfter is the pause in a participant's video after which another's is recorded.
 	switchAfter = 2 * time.Second
 )
 

@@ -99,7 +99,7 @@ func (d *fetching) attempt(ctx context.Context) error {
 	return nil
 }
 
-// onDisk reports whether chunk i lies in the partial file. buf has room for it.
+// onDisk reports whether chunk i is in the partial file. buf has room for it.
 func (d *fetching) onDisk(i int, buf []byte) bool {
 	size, at := d.file.GetSize(), int64(i)*sealedfile.SealedSize
 	var start [16]byte // zero where nothing was written, which saves reading the rest

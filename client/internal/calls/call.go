@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// tickEvery is how often deadlines are checked and statuses sent.
+// tickEvery is the interval at which deadlines are checked and statuses sent.
 const tickEvery = 200 * time.Millisecond
 
 // A Call is this device's part in one call. Its exported methods are safe for concurrent use; the others

@@ -12,7 +12,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// EchoDelay is how much later a test call returns audio, so that the speaker hears whole words.
+// EchoDelay is the delay with which a test call returns audio, so that the speaker hears whole words.
 const EchoDelay = time.Second
 
 // startTest connects c to a second end in this process, which returns what it receives. The two ends have

@@ -26,7 +26,7 @@ const (
 	lossSample     = 25 // datagrams
 )
 
-// observations are what a link has seen.
+// observations holds the state that a link has observed.
 type observations struct {
 	heard                  time.Time
 	connected, bye, closed bool

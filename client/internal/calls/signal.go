@@ -17,7 +17,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// clockSlack is how far the client times of two devices can differ.
+// clockSlack is the largest difference between the client times of two devices.
 const clockSlack = 5 * time.Second
 
 // signalOf returns the signal in a body, or nil if there is none or it is malformed. The other functions

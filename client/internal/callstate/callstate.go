@@ -99,7 +99,7 @@ func (m *Machine) PeerEnded(now time.Time, from Endpoint, outcome call.Outcome) 
 	case !m.ConnectedAt.IsZero():
 		m.end(now, call.HungUp, call.OutcomeCompleted, true)
 	case outcome == call.OutcomeDeclined:
-		// The caller repeats a refusal, because that is what stops the callee's other devices.
+		// The caller repeats a refusal, because that stops the callee's other devices.
 		m.end(now, call.Declined, outcome, m.Outgoing)
 	case outcome == call.OutcomeBusy && m.Outgoing:
 		m.end(now, call.Busy, outcome, true)
