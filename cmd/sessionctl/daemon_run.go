@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/bot"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -140,7 +141,12 @@ func (a *app) serveHTTP(ctx context.Context, addr string) (stop func(), err erro
 	srv := &http.Server{Handler: a.server().HTTP(ctx), ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = srv.Serve(l) }()
 	a.Say("http://%s/ accepts requests with a token", l.Addr())
-	return func() { _ = srv.Close() }, nil
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		defer cancel()
+		_ = srv.Shutdown(ctx) // completes the response to daemon.stop
+		_ = srv.Close()
+	}, nil
 }
 
 // Status implements service.Daemon.
@@ -155,11 +161,20 @@ func (d *daemonState) Status() sessionapi.DaemonStatus {
 		Socket: socket, Online: a.Client.Net().Connected, Since: sessionapi.Millis(d.since)}
 }
 
-// stopDelay lets the response to "daemon stop" be written first.
-const stopDelay = 100 * time.Millisecond
+// stopTimeout is how long a stopping daemon waits for a caller to read its response.
+const stopTimeout = 5 * time.Second
 
 // Stop implements service.Daemon.
-func (d *daemonState) Stop() { time.AfterFunc(stopDelay, d.cancel) }
+func (d *daemonState) Stop(ctx context.Context) {
+	go func() {
+		defer d.cancel()
+		select {
+		case <-daemon.Responded(ctx):
+		case <-time.After(stopTimeout):
+		case <-d.ctx.Done():
+		}
+	}()
+}
 
 // StartHook implements service.Daemon.
 func (d *daemonState) StartHook(hook sessionapi.KeptHook) {

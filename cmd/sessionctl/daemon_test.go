@@ -132,7 +132,12 @@ func TestDaemonStops(t *testing.T) {
 	if info, err := os.Stat(status["socket"].(string)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("socket: got %v, %v, want one for its owner alone", info, err)
 	}
-	term.do("-p", "alice", "daemon", "stop")
+	// The daemon must outlast a caller that is slow to print the response.
+	slow := writerFunc(func(b []byte) (int, error) { time.Sleep(300 * time.Millisecond); return len(b), nil })
+	if code := run(t.Context(), term.args([]string{"-p", "alice", "daemon", "stop"}), strings.NewReader(""), slow,
+		t.Output()); code != 0 {
+		t.Errorf("daemon stop: got exit code %d, want 0", code)
+	}
 	for deadline := time.Now().Add(patience); client.InUse(term.home + "/profiles/alice"); {
 		if time.Now().After(deadline) {
 			t.Fatal("the daemon goes on")

@@ -56,12 +56,12 @@ type command struct {
 }
 
 // newCommand returns nil if params is not a command line.
-func newCommand(conn *connection, params json.RawMessage) *command {
+func newCommand(ctx context.Context, conn *connection, params json.RawMessage) *command {
 	c := &command{conn: conn, typed: make(chan sessionapi.CommandInput)}
 	if json.Unmarshal(params, &c.line) != nil {
 		return nil
 	}
-	c.ctx, c.cancel = context.WithCancel(conn.caller)
+	c.ctx, c.cancel = context.WithCancel(ctx)
 	return c
 }
 

@@ -80,9 +80,9 @@ func (c *connection) readRequests() {
 			c.send(response)
 			continue
 		}
-		handle := c.handlerFor(requests)
-		slots <- struct{}{}
 		answered := make(chan struct{})
+		handle := c.handlerFor(requests, answered)
+		slots <- struct{}{}
 		if !c.start(func() {
 			defer close(answered)
 			c.send(respond(requests, handle))
@@ -138,15 +138,29 @@ func (c *connection) drain(out io.Writer) {
 	<-done
 }
 
+type respondedKey struct{}
+
+// Responded returns a channel that is closed once Serve has written the response to the call whose context
+// is ctx. For any other context it is closed already.
+func Responded(ctx context.Context) <-chan struct{} {
+	done, ok := ctx.Value(respondedKey{}).(chan struct{})
+	if !ok {
+		done = make(chan struct{})
+		close(done)
+	}
+	return done
+}
+
 // handlerFor returns the handler of a message. It registers a forwarded command at once, so that the
 // notifications that follow it find it.
-func (c *connection) handlerFor(requests []*jrpc2.ParsedRequest) handler {
+func (c *connection) handlerFor(requests []*jrpc2.ParsedRequest, answered chan struct{}) handler {
 	commands := map[*jrpc2.ParsedRequest]*command{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, req := range requests {
 		if req.Method == runMethod && req.Error == nil {
-			if cmd := newCommand(c, req.Params); cmd != nil {
+			ctx := context.WithValue(c.caller, respondedKey{}, answered)
+			if cmd := newCommand(ctx, c, req.Params); cmd != nil {
 				c.command, commands[req] = cmd, cmd
 			}
 		}
@@ -163,7 +177,7 @@ func (c *connection) handlerFor(requests []*jrpc2.ParsedRequest) handler {
 		case req.Method == cancelMethod && current != nil:
 			current.cancel()
 		default:
-			return c.server.call(c.ctx, c.caller, req, nil)
+			return c.server.call(context.WithValue(c.ctx, respondedKey{}, answered), c.caller, req, nil)
 		}
 		return json.RawMessage("null"), nil
 	}

@@ -19,8 +19,8 @@ import (
 // Daemon controls the daemon that holds the profile.
 type Daemon interface {
 	Status() sessionapi.DaemonStatus
-	// Stop ends the daemon after the current call has been answered.
-	Stop()
+	// Stop ends the daemon once the call with the given context has been answered.
+	Stop(call context.Context)
 	StartHook(sessionapi.KeptHook)
 	// StopHook returns when the hook has ended.
 	StopHook(name string)
@@ -45,12 +45,12 @@ func (s *Service) DaemonStatus(context.Context, sessionapi.NoParams) (sessionapi
 }
 
 // StopDaemon stops the running daemon.
-func (s *Service) StopDaemon(context.Context, sessionapi.NoParams) (out Change[sessionapi.DaemonStopped],
-	err error) {
+func (s *Service) StopDaemon(ctx context.Context,
+	_ sessionapi.NoParams) (out Change[sessionapi.DaemonStopped], err error) {
 	if s.cfg.Daemon == nil {
 		return out, s.NoDaemon("daemon stop")
 	}
-	s.cfg.Daemon.Stop()
+	s.cfg.Daemon.Stop(ctx)
 	return changed(sessionapi.DaemonStopped{Profile: s.sess.Profile}, "the daemon is stopping")
 }
 
