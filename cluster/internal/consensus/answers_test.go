@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -63,8 +65,8 @@ func (m *member) answerFalsely(t *testing.T, answer func(term uint64) falseAnswe
 	})
 }
 
-// Whatever one replica answers to appends, heartbeats, snapshots and requests for votes, the other two keep
-// a leader most of the time and lose nothing.
+// Whatever one replica answers to appends, heartbeats, snapshots and requests for votes, two others with
+// equal logs keep a leader most of the time and lose nothing. The next test covers unequal logs.
 func TestFalseAnswersOfOneReplicaOnlyDelay(t *testing.T) {
 	testenv.Slow(t)
 	for name, answer := range map[string]func(term uint64) falseAnswer{
@@ -91,6 +93,11 @@ func TestFalseAnswersOfOneReplicaOnlyDelay(t *testing.T) {
 					t.Fatal(err)
 				}
 				honest := others(c, faulty)
+				for _, m := range honest {
+					for m.group.Committed() < faulty.group.Committed() {
+						time.Sleep(time.Millisecond)
+					}
+				}
 				faulty.answerFalsely(t, answer)
 				time.Sleep(time.Minute) // uses up its burst of higher terms
 				acknowledged := []string{"before"}
@@ -114,4 +121,32 @@ func TestFalseAnswersOfOneReplicaOnlyDelay(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A faulty replica can vote for one that lags, and no group of three can prevent that. The replica that has
+// the missing entries must keep them and report the leader, so that the supervisor can store them again.
+func TestFalseVoteForALaggingReplicaErasesNoCommittedEntry(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.propose("before")
+		c.converge("before")
+		faulty := c.leader()
+		lagging, complete := others(c, faulty)[0], others(c, faulty)[1]
+		lagging.crash()
+		c.propose("committed", faulty, complete)
+		want := c.converge("committed", faulty, complete)
+		complete.crash()
+		faulty.answerFalsely(t, func(term uint64) falseAnswer { return falseAnswer{term: term, ok: true} })
+		lagging.start()
+		c.propose("forked", lagging)
+
+		complete.start()
+		time.Sleep(time.Minute)
+		if got := complete.fsm.commands(); !slices.Equal(got, want) {
+			t.Errorf("got commands %q, want %q", got, want)
+		}
+		if got := fmt.Sprint(complete.group.Problems()); !strings.Contains(got, "is committed") {
+			t.Errorf("got problems %s, want a leader that overwrites a committed entry", got)
+		}
+	})
 }
