@@ -307,6 +307,34 @@ func TestLaggingReplicaIsNotSalvaged(t *testing.T) {
 	})
 }
 
+// A replica looks up its newest mail before it installs a snapshot. The leader must answer that although it
+// can commit nothing until the replica has caught up.
+func TestLaggingReplicaCatchesUpWhenTheLeaderNeedsIt(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := prepareCluster(t, 5, 5, func(_ int, cfg *Config) { cfg.Swarms, cfg.retainBytes = 1, 1 })
+		for _, n := range c.nodes {
+			n.start()
+		}
+		c.waitReady()
+		r := &rollback{testCluster: c, box: newMailbox("alice")}
+		replicas := c.replicasOf(r.box)
+		leader, lost, away := replicas[0], replicas[1], replicas[2]
+		r.box.genesis(t, leader.node)
+		seqs := map[int]envelope.Seq{0: r.box.sendUntilDone(t, leader.node, 0)}
+		time.Sleep(time.Second)
+		away.crash()
+		r.compact(t)
+		lost.crash()
+		time.Sleep(10 * time.Second)
+		away.start()
+		time.Sleep(dirservice.DeadAfter + time.Minute)
+		seqs[1] = r.box.sendUntilDone(t, leader.node, 1)
+		checkAll(t, r.box.fetch(t, away.node, seqs[1]), seqs)
+	})
+}
+
 func TestStoresReportAReducedQuorum(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

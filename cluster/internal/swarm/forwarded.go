@@ -28,10 +28,11 @@ func (svc *Service) HandleForwarded(ctx context.Context, from ident.NodeID, q *w
 	if r == nil {
 		return notLeader("swarm " + q.Swarm.String() + " is not here")
 	}
-	if leadership, _, _, _ := r.Role(); leadership == nil {
+	replay := !q.ReplayIngress.IsZero() // needs no privilege, and may come from a former replica
+	leadership, _, _, _ := r.Role()
+	if leadership == nil && !(replay && r.group.IsLeader()) {
 		return notLeader("another node leads swarm " + q.Swarm.String())
 	}
-	replay := !q.ReplayIngress.IsZero() // needs no privilege, and may come from a former replica
 	if !replay && !svc.view.IsReplica(q.Swarm, from) {
 		// The peer may have just lost its replica. It retries until its directory shows the mailbox's new
 		// place.
@@ -49,6 +50,11 @@ func (svc *Service) HandleForwarded(ctx context.Context, from ident.NodeID, q *w
 	req, err := envelope.DecodeRequest(in.Signed.Bytes)
 	if err != nil {
 		return refuse(err)
+	}
+	// A new leader answers lookups before it has committed an entry. It may need the caller for that, which
+	// looks up its mail before it installs a snapshot (probe.go).
+	if leadership == nil && !req.ReadOnly() {
+		return notLeader("swarm " + q.Swarm.String() + " is changing its leader")
 	}
 	if replay && req.ReadOnly() && req.Authority != [32]byte{} {
 		return refuse(fault.New(fault.Denied, "replay request", "a signed read cannot be replayed"))
