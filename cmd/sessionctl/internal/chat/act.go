@@ -161,6 +161,10 @@ func (m *Model) inList(msg tea.KeyPressMsg) tea.Cmd {
 		if m.list.at != "" {
 			return m.open(m.list.at, 0)
 		}
+	case actCommand:
+		if m.execute != nil {
+			return m.show(m.commandPrompt())
+		}
 	}
 	return nil
 }

@@ -92,6 +92,23 @@ func (m *Model) runCommand(args []string, undo func()) tea.Cmd {
 	})
 }
 
+// commandPrompt asks for a command where there is no composer to type it in.
+func (m *Model) commandPrompt() *menu {
+	prompt := &menu{title: "Run a command", ask: asking("/"), hint: "esc cancels"}
+	conversation := m.thread.id
+	prompt.fill = func(typed string) ([]row, error) {
+		args, _ := CommandIn("/"+typed, conversation)
+		if args == nil {
+			return []row{{left: "for example: device list, or help"}}, nil
+		}
+		return []row{{left: "/" + typed, right: "enter runs it", choose: func() tea.Cmd {
+			m.menu = nil
+			return m.runCommand(args, func() { m.menu = prompt })
+		}}}, nil
+	}
+	return prompt
+}
+
 // commandHelpMenu is the help page with the commands in front.
 func (m *Model) commandHelpMenu() *menu {
 	width := min(m.width, readable)

@@ -34,11 +34,13 @@ func ReadConfig(r io.Reader) (Keys, Theme, error) {
 				"keys: unknown action "+string(does)+"; want one of "+strings.Join(keys.names(), ", "))
 		}
 	}
-	if _, set := c.Keys[actFile]; !set { // a file that gives these keys another action stays valid
-		taken := slices.Concat(slices.Collect(maps.Values(c.Keys))...)
-		keys.set(actFile, slices.DeleteFunc(slices.Clone(fileKeys), func(k string) bool {
-			return slices.Contains(taken, k)
-		}))
+	taken := slices.Concat(slices.Collect(maps.Values(c.Keys))...)
+	for does, defaults := range yieldingKeys {
+		if _, set := c.Keys[does]; !set {
+			keys.set(does, slices.DeleteFunc(slices.Clone(defaults), func(k string) bool {
+				return slices.Contains(taken, k)
+			}))
+		}
 	}
 	problems = append(problems, keys.twice()...)
 	for _, part := range slices.Sorted(maps.Keys(c.Colours)) {

@@ -23,6 +23,9 @@ func TestKeysAndColoursOfAFile(t *testing.T) {
 	if _, _, err := ReadConfig(strings.NewReader("")); err != nil {
 		t.Errorf("an empty file: %v", err)
 	}
+	if _, _, err := ReadConfig(strings.NewReader("keys:\n  search: [/]\n  jump: [f4]\n")); err != nil {
+		t.Errorf("a file that uses keys which earlier releases left free: %v", err)
+	}
 	for text, want := range map[string]string{
 		"keys:\n  jmp: [x]\n":           "unknown action jmp; want one of back",
 		"keys:\n  jump: [ctrl+f]\n":     "ctrl+f is both jump and search",

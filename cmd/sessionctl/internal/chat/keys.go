@@ -34,6 +34,7 @@ const (
 	actTop      action = "top"
 	actBottom   action = "bottom"
 	actOpen     action = "open"
+	actCommand  action = "command"
 
 	actSend    action = "send"
 	actNewline action = "newline"
@@ -72,7 +73,9 @@ const (
 	onMessage
 )
 
-var fileKeys = []string{"ctrl+s", "f4"}
+// yieldingKeys are default bindings that a user's file may give to another action, because earlier releases
+// left these keys free.
+var yieldingKeys = map[action][]string{actFile: {"ctrl+s", "f4"}, actCommand: {"/"}}
 
 // DefaultKeys returns the default bindings.
 func DefaultKeys() Keys {
@@ -83,7 +86,7 @@ func DefaultKeys() Keys {
 			{actSearch, []string{"ctrl+f"}, "search this conversation; press again to search all"},
 			{actAbout, []string{"ctrl+o", "f2"}, "actions and members of this conversation"},
 			{actAccount, []string{"ctrl+t", "f3"}, "requests, contacts, devices, settings, groups, network"},
-			{actFile, fileKeys, "send a file"},
+			{actFile, yieldingKeys[actFile], "send a file"},
 			{actNext, []string{"ctrl+n", "alt+down"}, "next conversation"},
 			{actPrevious, []string{"ctrl+p", "alt+up"}, "previous conversation"},
 			{actPane, []string{"tab"}, "move between the list, the composer and the messages"},
@@ -99,6 +102,7 @@ func DefaultKeys() Keys {
 			{actTop, []string{"home", "g"}, "first item"},
 			{actBottom, []string{"end", "G"}, "last item"},
 			{actOpen, []string{"enter"}, "open; on a message: reply"},
+			{actCommand, yieldingKeys[actCommand], "in the list of conversations: run a command"},
 		}},
 		{"While you write", []binding{
 			{actSend, []string{"enter"}, "send"},

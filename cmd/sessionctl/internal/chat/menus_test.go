@@ -30,6 +30,17 @@ func withCommands(t *testing.T, conversation string) *tester {
 		}}, 80, 30)
 }
 
+func TestCommandsRunWithoutAConversation(t *testing.T) {
+	d := withCommands(t, "")
+	if d.press("/", "bad", "enter"); d.menu == nil || d.menu.typed() != "bad" {
+		t.Errorf("a mistyped command is not offered again:\n%s", d.frame())
+	}
+	if d.press("esc", "esc", "/", "sync pull", "enter"); d.menu != nil {
+		t.Errorf("the prompt stays after the command:\n%s", d.frame())
+	}
+	d.did("sync pull")
+}
+
 func TestSlashCommands(t *testing.T) {
 	d := withCommands(t, bob.String())
 	if d.press("/help", "enter"); !strings.Contains(d.frame(), "/quit") ||
