@@ -1,0 +1,90 @@
+package browser
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+func TestLinkPreviewIsFetchedByTheSenderAlone(t *testing.T) {
+	testenv.Long(t)
+	needBrowser(t)
+	alice, bob := friends(t)
+	thumbnail := picture(t, "map.png", 300, 300)
+	var fetched atomic.Int32
+	// Previews refuse loopback addresses, so the site is reached as a proxy.
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/map.png" {
+			http.ServeFile(w, r, thumbnail)
+			return
+		}
+		if r.Host == "walks.test" { // the browsers inherit the proxy too
+			fetched.Add(1)
+		}
+		fmt.Fprint(w, `<!doctype html><title>Lake walk &lt;b&gt;12 km&lt;/b&gt;</title>
+			<meta name="description" content="An easy loop with a café halfway.">
+			<meta property="og:image" content="/map.png">`)
+	}))
+	defer site.Close()
+	t.Setenv("HTTP_PROXY", site.URL)
+	t.Setenv("NO_PROXY", "localhost")
+
+	p := alice.open()
+	p.press("Bob")
+	p.say("Previews are off: http://walks.test/first")
+	p.sees("Previews are off")
+	p.press("Settings", "Privacy")
+	p.click("switch", "Link previews")
+	p.press("Bob")
+	p.say("Saturday? http://walks.test/lake")
+	p.sees("Lake walk <b>12 km</b>", "a café halfway")
+
+	other := bob.open()
+	other.press("Alice")
+	other.sees("Lake walk <b>12 km</b>")
+	other.until(`document.querySelector('.preview img')?.naturalWidth > 0`)
+	other.screen("link-preview")
+	other.press("Lake walk")
+	other.sees("It leads to walks.test")
+	other.screen("link-dialog")
+	if n := fetched.Load(); n != 1 {
+		t.Errorf("the site served %d pages, want 1", n)
+	}
+}
+
+func TestInvitationMadeInTheBrowserAdmitsAFriend(t *testing.T) {
+	testenv.Long(t)
+	needBrowser(t)
+	alice := newDevice(t)
+	club := swarmtest.Start(t, node.EmbeddedConfig{Name: "club", Nodes: 1, InviteOnly: true})
+	first, err := club.Invite(t.Context(), "Alice")
+	must(t, err)
+	alice.run("init", "--name", "Alice", "--invite", first)
+	p := alice.open()
+	p.screen("small-cluster")
+	p.press("Settings", "Invite a friend")
+	p.sees("Only the operator")
+	p.screen("invite-refused")
+
+	must(t, club.SetLimit(t.Context(), "user-invites", 1))
+	p.press("Invite a friend")
+	p.find("image", "QR code")
+	p.screen("invite")
+	link := eval[string](p, `document.querySelector('dialog').innerText.match(/starling:invite\S+/)[0]`)
+
+	friend := newDevice(t).open()
+	friend.fill("Invitation link", link)
+	friend.press("Continue")
+	friend.screen("invited")
+	friend.press("Create an account")
+	friend.fill("Your name", "Bob")
+	friend.press("Create account")
+	friend.sees("Save your recovery phrase")
+	alice.eventually("Bob", "contact", "list")
+}
