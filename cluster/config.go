@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net"
@@ -43,7 +44,10 @@ type Config struct {
 	OnFatal func(error)
 	// called when the disk hangs for 20 s; Run cannot return, so exit at once
 	OnHung func(error)
-	Disk   DiskConfig // tests only: a disk that hangs, is slow or full
+	// ProbeCalls reports whether a node's call relay answers at all, and by UDP. If nil, Status omits that port.
+	ProbeCalls func(ctx context.Context, node ident.NodeID) (running, udp bool)
+
+	Disk DiskConfig // tests only: a disk that hangs, is slow or full
 	// tests only: added to the machine's clock
 	ClockOffset time.Duration
 

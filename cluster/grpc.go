@@ -181,7 +181,8 @@ func (s upkeepServer) Reach(ctx context.Context, q *pb.ReachRequest) (*pb.ReachR
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ReachResponse{Blocked: uint32(s.n.tryPorts(ctx, addrs))}, nil
+	from, _ := rpc.PeerOf(ctx)
+	return &pb.ReachResponse{Blocked: uint32(s.n.tryNode(ctx, from, addrs))}, nil
 }
 
 // Backup sends a fresh snapshot to the node that the admin key has permitted.

@@ -29,8 +29,28 @@ type PortCheck struct {
 	Node, From ident.NodeID // Node is zero for an address of Config.Join
 	Addr       string       // host:port
 	Protocol   string       // "tcp" or "udp"
-	Purpose    string       // "clients", "nodes" or "gossip"
+	Purpose    string       // "clients", "nodes", "gossip" or "calls"
 	Open       bool
+}
+
+// tryNode is tryPorts for a node of the directory, whose call relay can be tried as well.
+func (n *Node) tryNode(ctx context.Context, id ident.NodeID, a wire.Addrs) wire.Ports {
+	var calls wire.Ports
+	var probing sync.WaitGroup
+	if n.cfg.ProbeCalls != nil {
+		probing.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+			defer cancel()
+			if running, udp := n.cfg.ProbeCalls(ctx, id); udp {
+				calls = wire.CallsTried
+			} else if running {
+				calls = wire.CallsTried | wire.CallsUDP
+			}
+		})
+	}
+	blocked := n.tryPorts(ctx, a)
+	probing.Wait()
+	return blocked | calls
 }
 
 // tryPorts returns the ports at a that do not answer. One address for clients is enough, as it is for them.
@@ -86,6 +106,9 @@ func portChecks(node, from ident.NodeID, a wire.Addrs, blocked wire.Ports) (out 
 		}
 	}
 	add(wire.ClientPort, cmp.Or(a.Client...), "tcp", "clients")
+	if blocked&wire.CallsTried != 0 {
+		add(wire.CallsUDP, cmp.Or(a.Client...), "udp", "calls")
+	}
 	add(wire.PeerPort, a.Peer, "tcp", "nodes")
 	add(wire.GossipTCP, a.Gossip, "tcp", "gossip")
 	add(wire.GossipUDP, a.Gossip, "udp", "gossip")
@@ -108,7 +131,7 @@ func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
 		if s := answers[e.ID]; s != nil {
 			a.Gossip = s.GossipAddr
 		}
-		all.Go(func() { results[2*i] = portChecks(e.ID, n.id, a, n.tryPorts(ctx, a)) })
+		all.Go(func() { results[2*i] = portChecks(e.ID, n.id, a, n.tryNode(ctx, e.ID, a)) })
 		if answers[e.ID] == nil || e.Protocol() < 3 || asked == witnesses {
 			continue
 		}
@@ -171,6 +194,9 @@ func (s *Status) addPorts(checks []PortCheck) {
 			what += ", unless the node is down"
 		} else {
 			what = "node " + c.Node.Short() + ": " + what
+		}
+		if c.Purpose == "calls" {
+			what += "; calls use TLS instead, which suffers more from packet loss"
 		}
 		s.Blocked++
 		s.Problems = append(s.Problems, Problem{What: what, Try: fmt.Sprintf(

@@ -135,6 +135,25 @@ func TestPayloadsTakeThreeLinksWhereverUDPIsBlocked(t *testing.T) {
 	}
 }
 
+func TestProbeTellsABlockedPortFromAnAbsentRelay(t *testing.T) {
+	inWorld(t, Limits{}, func(t *testing.T, w *world) {
+		want := func(state string, id ident.NodeID, wantRunning, wantUDP bool) {
+			ctx, stop := context.WithTimeout(t.Context(), time.Second)
+			defer stop()
+			if running, udp := w.relays[0].Probe(ctx, id); running != wantRunning || udp != wantUDP {
+				t.Errorf("%s: got running %v and UDP %v, want %v and %v", state, running, udp, wantRunning, wantUDP)
+			}
+		}
+		other := &w.dir.Nodes[1]
+		want("open", other.ID, true, true)
+		want("not in the directory", ident.NodeID{1}, false, false)
+		w.net.Host("relay-1").BlockPackets(true)
+		want("blocked", other.ID, true, false)
+		other.ClientAddrs = []string{"relay-1:7799"}
+		want("no relay", other.ID, false, false)
+	})
+}
+
 func TestAllocationFollowsItsClientToAnotherPath(t *testing.T) {
 	inWorld(t, Limits{}, func(t *testing.T, w *world) {
 		alice, bob := w.user("alice", 0), w.user("bob", 0)

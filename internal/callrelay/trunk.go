@@ -28,6 +28,20 @@ func (t *trunk) seal(f callwire.Frame) []byte {
 	return t.keys.Seal(nonce, f)
 }
 
+// newLine returns a line to the other relay that calls onAnswer for each answer to its greeting. The answer
+// must repeat a nonce, so a node cannot direct a trunk at an address where it does not receive.
+func (t *trunk) newLine(d Dialer, onAnswer func()) *line {
+	hello := callwire.Frame{Op: callwire.OpHello}
+	rand.Read(hello.Nonce[:])
+	return newLine(d, t.node, func() []byte { return t.seal(hello) }, func(b []byte) bool {
+		answer, ok := t.keys.Open(b)
+		if ok = ok && answer.Op == callwire.OpReady && answer.Nonce == hello.Nonce; ok {
+			onAnswer()
+		}
+		return ok
+	})
+}
+
 func (t *trunk) close() {
 	if t.line != nil {
 		t.stop()
@@ -74,14 +88,7 @@ func (r *Relay) forward(f callwire.Frame) {
 		return
 	}
 	if t.line == nil {
-		// The answer must repeat a nonce, so a node cannot direct a trunk at an address where it does not
-		// receive.
-		hello := callwire.Frame{Op: callwire.OpHello}
-		rand.Read(hello.Nonce[:])
-		l := newLine(r.cfg.Dialer, t.node, func() []byte { return t.seal(hello) }, func(b []byte) bool {
-			answer, ok := t.keys.Open(b)
-			return ok && answer.Op == callwire.OpReady && answer.Nonce == hello.Nonce
-		})
+		l := t.newLine(r.cfg.Dialer, func() {})
 		ctx, stop := context.WithCancel(r.ctx)
 		t.line, t.stop = l, stop
 		r.wg.Go(func() { l.run(ctx) })

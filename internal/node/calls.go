@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/onionrouter"
 )
@@ -61,6 +62,14 @@ func (p *parts) takeCall() func(net.Conn) {
 		return nil
 	}
 	return p.calls.TakeStream
+}
+
+// probeCalls implements cluster.Config.ProbeCalls. Only a relay has the keys to greet another.
+func (p *parts) probeCalls(ctx context.Context, id ident.NodeID) (running, udp bool) {
+	if p.calls == nil {
+		return false, false
+	}
+	return p.calls.Probe(ctx, id)
 }
 
 // relayCalls runs the call relay until ctx ends. A UDP port that is taken does not stop the node, because

@@ -41,7 +41,9 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 			p.closeListeners()
 		}
 	}()
-	if p.cluster, err = cluster.New(n.clusterConfig(data, end, p.hung)); err != nil {
+	cfg := n.clusterConfig(data, end, p.hung)
+	cfg.ProbeCalls = p.probeCalls
+	if p.cluster, err = cluster.New(cfg); err != nil {
 		return nil, err
 	}
 	p.calls = n.newCallRelay(p.cluster)

@@ -17,6 +17,9 @@ const (
 	PeerPort
 	GossipTCP
 	GossipUDP
+	CallsUDP
+	// CallsTried is not a port. It says that the node's call relay answered, so that CallsUDP is known.
+	CallsTried
 )
 
 // Addrs are the addresses that a node advertises. Empty ones are not known.

@@ -104,7 +104,7 @@ func TestHostingGuide(t *testing.T) {
 
 	g.follow(t, "More operators")
 	a.await(t, "swarmd status", 0, "paths have two relays") // it has grown
-	for _, port := range [][2]string{{"tcp", "7701"}, {"udp", "7702"}, {"tcp", "7700"}} {
+	for _, port := range [][2]string{{"tcp", "7701"}, {"udp", "7702"}, {"tcp", "7700"}, {"udp", "7700"}} {
 		c.must(t, `nft "add table inet wall; add chain inet wall in { type filter hook input priority 0; }
 			add rule inet wall in $1 dport $2 drop"`, port[:]...)
 		blocked := strings.ToUpper(port[0]) + " port " + port[1]
