@@ -22,8 +22,8 @@ var (
 	adminNamespaces = []envelope.Namespace{envelope.GroupLeaves, envelope.GroupAsk}
 )
 
-// administer applies what members and those who want to be tell the admins, while the account is one of
-// them. A push only says that there is something: it is read as two replicas have it.
+// administer applies member notes and join requests while the account is an admin. A push is only a hint: the
+// envelopes are read again and confirmed by a second replica.
 func (w *worker) administer(ctx context.Context) error {
 	return w.subscribe(ctx, w.adminSubscription, func(ctx context.Context, _ subscription,
 		batch []envelope.Envelope) error {
@@ -43,10 +43,10 @@ func (w *worker) adminSubscription(tx *store.Tx) (p subscription, err error) {
 	return subscription{namespaces: adminNamespaces, key: key, cursor: g.AdminCursor}, nil
 }
 
-// asksEvery is how often an admin's device looks for what no push told it of.
+// asksEvery is how often an admin's device polls for requests that no push announced.
 const asksEvery = time.Hour
 
-// runAskReader finds what a storage node kept back, until ctx ends.
+// runAskReader polls for requests that a storage node withheld, until ctx ends.
 func (w *worker) runAskReader(ctx context.Context) {
 	for ctx.Err() == nil {
 		retry.Sleep(ctx, retry.Jitter(asksEvery/2, asksEvery))
@@ -56,8 +56,8 @@ func (w *worker) runAskReader(ctx context.Context) {
 	}
 }
 
-// readAsks applies what came for the admins since the last time; reached is a number of the mailbox that
-// somebody named; 1: nobody named any.
+// readAsks applies the envelopes stored for the admins since the last call. reached is a sequence number that
+// the mailbox is known to have reached, or 1 if none is known.
 func (w *worker) readAsks(ctx context.Context, reached envelope.Seq) error {
 	w.asks.Lock()
 	defer w.asks.Unlock()
@@ -74,7 +74,7 @@ func (w *worker) readAsks(ctx context.Context, reached envelope.Seq) error {
 	return err
 }
 
-// applyAsks keeps what is asked until it is answered, in one transaction with the cursor.
+// applyAsks stores requests until they are answered, in the same transaction as the cursor.
 func (w *worker) applyAsks(ctx context.Context, batch []envelope.Envelope) error {
 	for checked := envelope.Seq(0); len(batch) > 0; {
 		n := 0
@@ -116,7 +116,7 @@ func (w *worker) applyAsks(ctx context.Context, batch []envelope.Envelope) error
 	return nil
 }
 
-// waitLog returns once the follow loop has applied the commits that lie before a number in the mailbox.
+// waitLog waits until the follow loop has applied all commits that precede sequence number before.
 func (w *worker) waitLog(ctx context.Context, before envelope.Seq) error {
 	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
@@ -154,8 +154,8 @@ func (w *worker) waitLog(ctx context.Context, before envelope.Seq) error {
 	}
 }
 
-// applyAdminNote keeps what a member said to the admins. An error means that it does not open: it is noise,
-// or its sender joined by a commit that was not applied yet.
+// applyAdminNote stores a member's note to the admins. An error means that the note cannot be decrypted: it
+// is garbage, or its sender joined in a commit that has not been applied yet.
 func (c *Groups) applyAdminNote(tx *store.Tx, fx *core.Effects, g *group, e envelope.Envelope) error {
 	word, err := g.state.ReadToAdmins(e.Body)
 	switch {
@@ -173,8 +173,8 @@ func (c *Groups) applyAdminNote(tx *store.Tx, fx *core.Effects, g *group, e enve
 	return nil
 }
 
-// answer makes one attempt at what is asked: everybody who leaves goes with one commit, everybody who may
-// come in comes with another.
+// answer makes one attempt to grant the pending requests. Departures are batched into one commit, admissions
+// into another.
 func (w *worker) answer(ctx context.Context) error {
 	var t *attempt
 	rest := false
@@ -224,7 +224,7 @@ func (w *worker) answer(ctx context.Context) error {
 	return nil
 }
 
-// leavers is the removal of those who said that they leave.
+// leavers returns the change that removes the members who asked to leave.
 func (a *answers) leavers(tx *store.Tx, g *group) (*groups.Change, error) {
 	out := groups.Change{Kind: groups.KindRemove, Left: true}
 	for _, ask := range tx.GroupAsks(g.ID) {
@@ -238,7 +238,7 @@ func (a *answers) leavers(tx *store.Tx, g *group) (*groups.Change, error) {
 		m := g.state.Member(ask.Account)
 		if len(ch.Targets) != 1 || m == nil || m.Joined != ch.Targets[0].Joined ||
 			ask.Account == a.w.c.core.Me {
-			// Gone already. Nobody removes the own account: another admin does.
+			// Already removed, or this account itself, which only another admin can remove.
 			if ask.Account != a.w.c.core.Me {
 				tx.DropGroupAsk(ask.N)
 			} else {
@@ -255,7 +255,8 @@ func (a *answers) leavers(tx *store.Tx, g *group) (*groups.Change, error) {
 	return &out, tx.Err()
 }
 
-// newcomers is the addition of those whose requests count. What never will is answered with that.
+// newcomers returns the change that adds the accounts with valid join requests. It discards requests that can
+// never be granted.
 func (a *answers) newcomers(tx *store.Tx, g *group) (*groups.Change, error) {
 	var all []groups.Change
 	for _, ask := range tx.GroupAsks(g.ID) {
@@ -286,7 +287,7 @@ func (a *answers) newcomers(tx *store.Tx, g *group) (*groups.Change, error) {
 		case err == nil:
 			all, a.asked = append(all, ch), append(a.asked, ask)
 		case errors.Is(err, fault.Limited):
-			ask.Held = true // until somebody makes room
+			ask.Held = true // until the group has room
 			tx.SaveGroupAsk(&ask)
 		default:
 			a.w.c.core.Log.Debug("request to join not granted", "error", err)
@@ -300,12 +301,12 @@ func (a *answers) newcomers(tx *store.Tx, g *group) (*groups.Change, error) {
 	if a.w.grant > 0 {
 		all = all[:min(len(all), a.w.grant)]
 	}
-	out, _ := groups.JoinAdds(g.state.MaxAdds(), all...) // the rest comes in with the next
+	out, _ := groups.JoinAdds(g.state.MaxAdds(), all...) // the rest go into the next commit
 	a.asked = a.asked[:len(out.Adds)]
 	return &out, tx.Err()
 }
 
-// returns turns the wish of members who lost their keys to come back into changes: first out, then in.
+// returns queues a removal followed by an addition for each member who lost its keys and asked to rejoin.
 func (a *answers) returns(tx *store.Tx, g *group) error {
 	for _, ask := range tx.GroupAsks(g.ID) {
 		if ask.Kind != askReturn || ask.Held {

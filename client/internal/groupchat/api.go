@@ -15,13 +15,13 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// inviteLife is how long an invitation of an account is good for.
+// inviteLife is how long an account's invitation is valid.
 const inviteLife = 14 * 24 * time.Hour
 
-// maxHistory is the most days of earlier messages that somebody who joins can get.
+// maxHistory is the maximum number of days of history that a new member can get.
 const maxHistory = 30
 
-// check checks what the user wants, and leaves the name as it is kept.
+// check validates i and normalizes its name.
 func (i *Info) check() error {
 	if i.Name != nil {
 		name, err := naming.Check("name group", *i.Name)
@@ -37,9 +37,8 @@ func (i *Info) check() error {
 	return nil
 }
 
-// Create makes a group with the own account as its only admin. It returns when the group is on disk on a
-// majority. It needs Run. Errors: Invalid (limits of GroupInfo, the form), Denied (this device was revoked),
-// Unavailable.
+// Create creates a group with this account as its only admin. It returns when a quorum has the group on disk.
+// It needs Run. Errors: Invalid (limits of Info, the form), Denied (this device was revoked), Unavailable.
 func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, err error) {
 	if err := info.check(); err != nil {
 		return out, err
@@ -114,7 +113,7 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 	return out, nil
 }
 
-// changer is who may make a change of a group.
+// changer is the role that a group change requires.
 type changer int
 
 const (
@@ -122,8 +121,8 @@ const (
 	byMember
 )
 
-// changeGroup queues what plan wants of a group and waits until it is in the log. plan runs in a transaction.
-// Errors: Denied (this account may not), those of plan, Unavailable, ctx's.
+// changeGroup queues the changes that plan returns and waits until they are in the log. plan runs in a
+// transaction. Errors: Denied (this account lacks the role), those of plan, Unavailable, ctx's.
 func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, plan func(tx *store.Tx,
 	g *group) ([]pendingChange, error)) error {
 	if err := ctx.Err(); err != nil {
@@ -169,11 +168,10 @@ func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, 
 	return first
 }
 
-// Add invites accounts; those that were banned are allowed again, and those that are invited get an
-// invitation anew, which takes the place of the one before. history is how many days of earlier messages they
-// get, 0 to 30, as far as this device keeps their keys: for 16 days. It returns when the group's log has the
-// invitations; the messages to the invited leave by the outbox. It needs Run. Errors: Denied (no admin),
-// Limited (too many members), Exists (all are members).
+// Add invites accounts, lifting any ban and replacing any earlier invitation. history is how many days of
+// earlier messages they get, 0 to 30, limited by the 16 days for which this device keeps keys. It returns
+// when the invitations are in the group's log; the outbox sends them to the invitees. It needs Run. Errors:
+// Denied (not an admin), Limited (too many members), Exists (all are members).
 func (c *Groups) Add(ctx context.Context, id ident.GroupID, history int, accounts ...ident.AccountID) error {
 	if history < 0 || history > maxHistory {
 		return fault.New(fault.Invalid, "add to group", "%d days of history, want 0 to %d",
@@ -207,18 +205,18 @@ func (c *Groups) Add(ctx context.Context, id ident.GroupID, history int, account
 	})
 }
 
-// Removal says what becomes of who is removed.
+// Removal specifies whether a removed member is also banned.
 type Removal bool
 
-// The removals.
+// The kinds of removal.
 const (
-	Remove Removal = false // they may be invited again, and come by links
-	Ban    Removal = true  // they stay out until they are added again
+	Remove Removal = false // they can be invited again or join by link
+	Ban    Removal = true  // they cannot join until an admin adds them again
 )
 
-// Remove removes members, or withdraws invitations, and begins a new generation. In a public group who has a
-// link can come back as another account: see RevokeLink. It needs Run. Errors: Denied (no admin; an admin is
-// removed by another one), NotFound (none of them is in the group).
+// Remove removes members or withdraws their invitations, and starts a new generation. Anyone with a link to a
+// public group can rejoin under another account: see RevokeLink. It needs Run. Errors: Denied (not an admin,
+// or removing oneself), NotFound (none of them is in the group).
 func (c *Groups) Remove(ctx context.Context, id ident.GroupID, how Removal,
 	accounts ...ident.AccountID) error {
 	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *group) (out []pendingChange, err error) {
@@ -242,7 +240,7 @@ func (c *Groups) Remove(ctx context.Context, id ident.GroupID, how Removal,
 		switch {
 		case len(remove.Targets) > 0:
 			out = append(out, wantChange(remove))
-		case withdrawn: // who is invited has the keys of this generation
+		case withdrawn: // invitees have the current generation's keys
 			out = append(out, wantChange(groups.Change{Kind: groups.KindRekey}))
 		}
 		if len(out) == 0 {
@@ -252,8 +250,8 @@ func (c *Groups) Remove(ctx context.Context, id ident.GroupID, how Removal,
 	})
 }
 
-// SetRole promotes or demotes a member. Nobody lowers their own role; an admin asks another one. It needs
-// Run. Errors: Denied, NotFound (no member), Invalid.
+// SetRole promotes or demotes a member. An admin can be demoted only by another admin. It needs Run. Errors:
+// Denied, NotFound (not a member), Invalid.
 func (c *Groups) SetRole(ctx context.Context, id ident.GroupID, account ident.AccountID, role Role) error {
 	want, err := role.core()
 	if err != nil {
@@ -275,8 +273,7 @@ func (c *Groups) SetRole(ctx context.Context, id ident.GroupID, account ident.Ac
 	})
 }
 
-// SetInfo renames, describes, illustrates, or sets the timer. It needs Run. Errors: Denied (no admin),
-// Invalid.
+// SetInfo sets the name, description, picture or timer. It needs Run. Errors: Denied (not an admin), Invalid.
 func (c *Groups) SetInfo(ctx context.Context, id ident.GroupID, info Info) error {
 	if err := info.check(); err != nil {
 		return err
@@ -291,7 +288,7 @@ func (c *Groups) SetInfo(ctx context.Context, id ident.GroupID, info Info) error
 	})
 }
 
-// Rekey begins a new generation. It needs Run. Errors: Denied (no admin).
+// Rekey starts a new generation. It needs Run. Errors: Denied (not an admin).
 func (c *Groups) Rekey(ctx context.Context, id ident.GroupID) error {
 	return c.changeGroup(ctx, id, byAdmin, func(_ *store.Tx, g *group) ([]pendingChange, error) {
 		w := wantChange(groups.Change{Kind: groups.KindRekey})
@@ -300,9 +297,8 @@ func (c *Groups) Rekey(ctx context.Context, id ident.GroupID) error {
 	})
 }
 
-// Accept joins a group that this account was invited to, as soon as the cluster answers; Decline forgets the
-// invitation, and tells who sent it. Errors: NotFound (no invitation waits), Corrupt (the invitation on
-// disk).
+// Accept accepts an invitation. The account joins as soon as the cluster is reachable. Errors: NotFound (no
+// pending invitation), Corrupt (the invitation on disk).
 func (c *Groups) Accept(ctx context.Context, id ident.GroupID) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -313,8 +309,8 @@ func (c *Groups) Accept(ctx context.Context, id ident.GroupID) error {
 	})
 }
 
-// Decline is described at Accept. A join that is under way is undone: if its commit went in, the account
-// leaves.
+// Decline declines an invitation and notifies the inviter. It cancels a join in progress: if the join was
+// already committed, the account leaves. Errors: as for Accept.
 func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -357,8 +353,7 @@ func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *group,
 	return nil
 }
 
-// Approve lets somebody in whose request or return waits for an admin's word. Errors: Denied (no admin),
-// NotFound.
+// Approve approves an account's held request to join or rejoin. Errors: Denied (not an admin), NotFound.
 func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.AccountID) error {
 	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *group) ([]pendingChange, error) {
 		found := false
@@ -375,7 +370,7 @@ func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.Ac
 	})
 }
 
-// Leave leaves. Any admin finishes it with a new generation. It needs Run. Errors: Denied for the last admin.
+// Leave leaves a group. An admin then starts a new generation. It needs Run. Errors: Denied (last admin).
 func (c *Groups) Leave(ctx context.Context, id ident.GroupID) error {
 	return c.changeGroup(ctx, id, byMember, func(_ *store.Tx, g *group) ([]pendingChange, error) {
 		if _, err := g.state.Leave(rand.Reader); err != nil {
@@ -385,7 +380,7 @@ func (c *Groups) Leave(ctx context.Context, id ident.GroupID) error {
 	})
 }
 
-// Disband ends the group for all. It needs Run. Errors: Denied (no admin).
+// Disband ends the group for all members. It needs Run. Errors: Denied (not an admin).
 func (c *Groups) Disband(ctx context.Context, id ident.GroupID) error {
 	return c.changeGroup(ctx, id, byAdmin, func(*store.Tx, *group) ([]pendingChange, error) {
 		return []pendingChange{wantChange(groups.Change{Kind: groups.KindDisband})}, nil

@@ -17,22 +17,21 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// A change that the nodes refuse stands aside: it is tried again less and less often, and what was wanted
-// after it goes on meanwhile. What concerns the same accounts keeps its order, but a removal waits for
-// nothing that stands aside.
+// A change that the nodes reject is retried with backoff while later changes proceed. Changes that affect the
+// same accounts keep their order, except that a removal never waits for a change in backoff.
 
-// maxRefusals is how often the nodes may refuse a change until it is given up. Each time others of them are
-// asked, as far as there are any: one that lies keeps no removal away.
+// maxRefusals is how many rejections it takes to abandon a change. Each retry uses another replica if there
+// is one, so that a single dishonest node cannot block a removal.
 const maxRefusals = 5
 
-// backoff is how long a change stands aside.
+// backoff is the retry state of a rejected change.
 type backoff struct {
 	until time.Time
 	delay time.Duration
 }
 
-// refusal tells the nodes' word about a change from what happened on the way to them. forGood: they gave no
-// hope.
+// refusal reports whether err is a rejection by the nodes rather than a transient failure, and whether the
+// rejection is permanent.
 func refusal(err error) (refused, forGood bool) {
 	var f *fault.Error
 	if !errors.As(err, &f) {
@@ -45,8 +44,8 @@ func refusal(err error) (refused, forGood bool) {
 	return true, f.Kind != fault.Limited
 }
 
-// recordAttempt keeps with a change what an attempt at it met. nil: others may have their turn, the change is
-// done, stands aside, or was given up.
+// recordAttempt records the outcome of an attempt at ch. It returns nil if the next change can proceed,
+// because ch is done, in backoff or abandoned.
 func (w *worker) recordAttempt(ctx context.Context, ch store.GroupChange, cause error) error {
 	var broken *core.StoreError
 	refused, _ := refusal(cause)
@@ -75,16 +74,16 @@ func (w *worker) recordAttempt(ctx context.Context, ch store.GroupChange, cause 
 	return cause
 }
 
-// failureText is what an attempt at a change met, for whom the change is named beside it.
+// failureText returns the text of cause without the operation, for display next to the change.
 func failureText(cause error) string { return strings.TrimPrefix(cause.Error(), "change group: ") }
 
-// noteCause saves a change with its cause, or gives it up if it was refused too often.
+// noteCause saves a change with its failure cause, or abandons it after too many rejections.
 func (c *Groups) noteCause(tx *store.Tx, fx *core.Effects, ch store.GroupChange, cause error) error {
 	if !slices.ContainsFunc(tx.GroupChanges(ch.Group),
 		func(o store.GroupChange) bool { return o.N == ch.N }) {
-		return tx.Err() // it came about all the same, or the group is over
+		return tx.Err() // it was committed after all, or the group has ended
 	}
-	// without waking the worker, which is to wait
+	// Do not wake the worker, which must back off.
 	fx.Emit(core.Event{Kind: core.EventGroup, Group: &ch.Group})
 	if _, forGood := refusal(cause); forGood {
 		w, err := decodePending(ch.Want)
@@ -106,8 +105,8 @@ func (c *Groups) noteCause(tx *store.Tx, fx *core.Effects, ch store.GroupChange,
 	return tx.Err()
 }
 
-// nextChange returns the change whose turn it is, nil if all stand aside, and when the first of those is to
-// be tried again: 0 if there is none.
+// nextChange returns the next change to attempt, or nil if all are blocked, and the time until the first
+// skipped change is due for a retry, or 0 if there is none.
 func (w *worker) nextChange(changes []store.GroupChange) (next *store.GroupChange, again time.Duration) {
 	if len(changes) == 0 || len(w.backoffs) == 0 {
 		clear(w.backoffs)
@@ -116,7 +115,7 @@ func (w *worker) nextChange(changes []store.GroupChange) (next *store.GroupChang
 	maps.DeleteFunc(w.backoffs, func(n int64, _ backoff) bool {
 		return !slices.ContainsFunc(changes, func(ch store.GroupChange) bool { return ch.N == n })
 	})
-	before := map[string]bool{} // what those concern that were passed over
+	before := map[string]bool{} // subjects of the skipped changes
 	for i := range changes {
 		about, removal := concern(&changes[i])
 		left := time.Until(w.backoffs[changes[i].N].until)
@@ -135,8 +134,8 @@ func (w *worker) nextChange(changes []store.GroupChange) (next *store.GroupChang
 	return nil, again
 }
 
-// concern says what a change is about, for the order of those that are about the same, and whether it only
-// takes away.
+// concern returns the subjects of a change, which order it relative to other changes, and whether the change
+// is a removal.
 func concern(row *store.GroupChange) (about []string, removal bool) {
 	w, err := decodePending(row.Want)
 	if err != nil {
@@ -163,8 +162,8 @@ func accountsOf(ch *groups.Change) []ident.AccountID {
 	return append(out, ch.Invite.Accounts()...)
 }
 
-// dropOvertaken ends what was wanted before a removal and stood aside as it came about: it would let those in
-// again.
+// dropOvertaken cancels the additions and invitations that were queued before a committed removal and are
+// still pending, because they would readmit the removed accounts.
 func (c *Groups) dropOvertaken(tx *store.Tx, fx *core.Effects, g *group, by store.GroupChange,
 	removed *groups.Change) error {
 	if removed.Kind != groups.KindRemove && removed.Kind != groups.KindRevokeInvite || removed.Return {

@@ -16,8 +16,8 @@ var errBehind = fault.New(fault.Unavailable, "fetch group",
 	"the cluster does not know the group's current keys, probably because it was restored from a backup: "+
 		"messages stay queued until the members who last changed the group come online")
 
-// catchUp returns once a group has applied all that the leader of its swarm had in its log when catchUp was
-// called, or once the account is no member any more. It needs Run.
+// catchUp waits until the group has applied everything that its swarm's leader had at the time of the call,
+// or until the account is no longer a member. It needs Run.
 func (c *Groups) catchUp(ctx context.Context, id ident.GroupID) error {
 	c.kick(id)
 	w := c.worker(id)
@@ -31,15 +31,15 @@ func (c *Groups) catchUp(ctx context.Context, id ident.GroupID) error {
 	return nil
 }
 
-// TryConfirm has a second replica confirm what came from a group just now, if one answers soon.
+// TryConfirm has a second replica confirm the group's latest envelopes, if one responds quickly.
 func (c *Groups) TryConfirm(ctx context.Context, id ident.GroupID) {
 	if w := c.worker(id); w != nil {
 		w.confirmer.TryConfirm(ctx)
 	}
 }
 
-// catchUpAsks returns once what was asked of a group's admins when it was called is applied, if the account
-// is one of them.
+// catchUpAsks waits until the requests to the admins that were stored before the call are applied. It does
+// nothing unless the account is an admin.
 func (c *Groups) catchUpAsks(ctx context.Context, id ident.GroupID) error {
 	w := c.worker(id)
 	if w == nil {
@@ -48,8 +48,8 @@ func (c *Groups) catchUpAsks(ctx context.Context, id ident.GroupID) error {
 	return w.reachHead(ctx, w.adminSubscription, len(adminNamespaces))
 }
 
-// reachHead returns once the course that plan wants has come to where the leader of the swarm is, or if plan
-// wants fewer than so many namespaces.
+// reachHead waits until plan's subscription has caught up with the swarm's leader, or has fewer than the
+// given number of namespaces.
 func (w *worker) reachHead(ctx context.Context, plan func(*store.Tx) (subscription, error),
 	namespaces int) error {
 	for unknown := 0; ; {
@@ -75,7 +75,7 @@ func (w *worker) reachHead(ctx context.Context, plan func(*store.Tx) (subscripti
 		case err != nil && !errors.Is(err, fault.Stale):
 			return err
 		}
-		// The follow loops apply what was found, or look for the next key.
+		// The follow loops apply the new envelopes or find the next key.
 		select {
 		case <-moved:
 		case <-ctx.Done():
@@ -84,7 +84,8 @@ func (w *worker) reachHead(ctx context.Context, plan func(*store.Tx) (subscripti
 	}
 }
 
-// CatchUpAll is catchUp and catchUpAsks for all groups at once, except those that are current. current can be nil.
+// CatchUpAll runs catchUp and catchUpAsks concurrently for all groups that current does not cover. current
+// may be nil.
 func (c *Groups) CatchUpAll(ctx context.Context, current Current) error {
 	ids, err := c.living()
 	if err != nil {

@@ -12,22 +12,21 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// pendingChange is what this device wants of a group, as it lies in the store until it is in the log: as
-// JSON.
+// pendingChange is a group change requested by this device. It is stored as JSON until it is committed.
 type pendingChange struct {
 	Change     []byte                `json:",omitempty"` // groups.Change
-	Info       *Info                 `json:",omitempty"` // instead: what to change of the info
-	Seed       []byte                `json:",omitempty"` // of the invitation that Change opens
-	Generation ident.GroupGeneration `json:",omitempty"` // it is done once the group is beyond that
-	Leave      bool                  `json:",omitempty"` // instead: tell the admins that this account leaves
-	Revoke     uint64                `json:",omitempty"` // instead: serial of a capability that nodes forget
-	Refused    int                   `json:",omitempty"` // how often the nodes refused it
+	Info       *Info                 `json:",omitempty"` // instead of Change: the info fields to set
+	Seed       []byte                `json:",omitempty"` // seed of the invitation that Change opens
+	Generation ident.GroupGeneration `json:",omitempty"` // done once the group is past this generation
+	Leave      bool                  `json:",omitempty"` // instead of Change: ask the admins for removal
+	Revoke     uint64                `json:",omitempty"` // instead of Change: capability serial to revoke
+	Refused    int                   `json:",omitempty"` // number of rejections by the nodes
 }
 
-// wantChange is a change that means the same upon any later head.
+// wantChange returns a pendingChange for ch, which must mean the same on any later head.
 func wantChange(ch groups.Change) pendingChange { return pendingChange{Change: ch.Encode()} }
 
-// queuePending queues what this device wants of a group. Kick the group afterwards, and wait with waitChange.
+// queuePending queues a change. The caller must kick the group afterwards and can wait with waitChange.
 func (c *Groups) queuePending(tx *store.Tx, id ident.GroupID, w pendingChange) (n int64, err error) {
 	b, err := json.Marshal(w)
 	if err != nil {
@@ -45,7 +44,7 @@ func decodePending(b []byte) (w pendingChange, err error) {
 	return w, nil
 }
 
-// on returns the change upon the state s. Errors: Exists (nothing is left to do).
+// on returns the change rebased on state s. Errors: Exists (nothing is left to do).
 func (w *pendingChange) on(s *groups.State) (groups.Change, error) {
 	if w.Generation != 0 && s.Generation() > w.Generation {
 		return groups.Change{}, fault.New(fault.Exists, "change group", "generation %d has begun",
@@ -60,7 +59,7 @@ func (w *pendingChange) on(s *groups.State) (groups.Change, error) {
 	}
 	out := groups.Change{Kind: groups.KindRemove, Ban: ch.Ban}
 	for _, id := range ch.Accounts {
-		if m := s.Member(id); m != nil { // it came in before its invitation was withdrawn
+		if m := s.Member(id); m != nil { // it joined before its invitation was withdrawn
 			out.Targets = append(out.Targets, groups.Target{Account: id, Joined: m.Joined})
 		}
 	}
@@ -70,7 +69,7 @@ func (w *pendingChange) on(s *groups.State) (groups.Change, error) {
 	return ch, nil
 }
 
-// on returns old with what i changes.
+// on returns old with the fields of i applied.
 func (i *Info) on(old groups.Info) groups.Info {
 	if i.Name != nil {
 		old.Name = *i.Name
@@ -87,7 +86,7 @@ func (i *Info) on(old groups.Info) groups.Info {
 	return old
 }
 
-// pending describes a change for people.
+// pending describes a change for display.
 func (w *pendingChange) pending() (out []Pending) {
 	if w.Leave {
 		return []Pending{{Kind: "leave"}}
@@ -120,8 +119,8 @@ func (w *pendingChange) pending() (out []Pending) {
 	return out
 }
 
-// waitChange returns once change n is in the log, or was given up: then with the reason. Unavailable as soon
-// as the cluster proves to be out of reach; the change stays wanted then, as it does when ctx ends.
+// waitChange waits until change n is in the log, or returns the reason why it was abandoned. It returns
+// Unavailable as soon as the cluster is unreachable; the change then stays queued, as it does when ctx ends.
 func (c *Groups) waitChange(ctx context.Context, id ident.GroupID, n int64) error {
 	c.countWaiter(n, 1)
 	defer c.countWaiter(n, -1)
@@ -152,10 +151,10 @@ func (c *Groups) waitChange(ctx context.Context, id ident.GroupID, n int64) erro
 	}
 }
 
-// maxFailures bounds the reasons that are kept for those who wait.
+// maxFailures limits the number of failure causes kept for waiters.
 const maxFailures = 256
 
-// outcome returns why a change was given up; nil: it was not.
+// outcome returns the reason why change n was abandoned, or nil.
 func (c *Groups) outcome(n int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,7 +163,7 @@ func (c *Groups) outcome(n int64) error {
 	return err
 }
 
-// forgetChange forgets a change that can never come about. heard: somebody waits for it and is told why.
+// forgetChange drops a change that can never succeed, and reports whether a waiter will receive the cause.
 func (c *Groups) forgetChange(tx *store.Tx, ch store.GroupChange, cause error) (heard bool) {
 	tx.DropGroupChange(ch.N)
 	c.mu.Lock()
@@ -176,7 +175,7 @@ func (c *Groups) forgetChange(tx *store.Tx, ch store.GroupChange, cause error) (
 	return c.waiters[ch.N] > 0
 }
 
-// giveUp forgets a change that can never come about. If nobody waits for it any more, the user is told.
+// giveUp drops a change that can never succeed. If it has no waiter, the user gets a notice.
 func (c *Groups) giveUp(tx *store.Tx, fx *core.Effects, g *group, ch store.GroupChange, cause error) {
 	if !c.forgetChange(tx, ch, cause) {
 		fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID, Text: "group " + g.Name +
@@ -185,7 +184,7 @@ func (c *Groups) giveUp(tx *store.Tx, fx *core.Effects, g *group, ch store.Group
 	c.changed(fx, g.ID)
 }
 
-// countWaiter counts those who wait for a change.
+// countWaiter adjusts the number of waiters for change n.
 func (c *Groups) countWaiter(n int64, by int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -194,7 +193,7 @@ func (c *Groups) countWaiter(n int64, by int) {
 	}
 }
 
-// completeChanges ends the changes that a commit brought about.
+// completeChanges completes the pending changes that a commit carried out.
 func (c *Groups) completeChanges(tx *store.Tx, fx *core.Effects, g *group, commit [32]byte) error {
 	for _, ch := range tx.GroupChanges(g.ID) {
 		if ch.Tried != commit {
@@ -207,7 +206,7 @@ func (c *Groups) completeChanges(tx *store.Tx, fx *core.Effects, g *group, commi
 	return tx.Err()
 }
 
-// changeDone ends a change that is in the log. What an invitation leads to begins with it.
+// changeDone completes a committed change. For an invitation, it starts the delivery.
 func (c *Groups) changeDone(tx *store.Tx, fx *core.Effects, g *group, ch store.GroupChange) error {
 	tx.DropGroupChange(ch.N)
 	c.changed(fx, g.ID)

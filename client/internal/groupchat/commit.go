@@ -19,23 +19,23 @@ import (
 )
 
 const (
-	stagedTTL = 3600 // seconds that slots wait for their commit
-	// how long a commit that was stored may take to come back through the subscription
+	stagedTTL = 3600 // seconds for which staged slots wait for their commit
+	// how long a stored commit may take to arrive through the subscription
 	commitAlone  = 30 * time.Second
-	stageAtOnce  = 4 // requests with slots under way
-	burst        = 8 // own commits within a second that nobody has to wait for
+	stageAtOnce  = 4 // concurrent requests that stage slots
+	burst        = 8 // own commits per second before pausing
 	requestSpace = envelope.MaxClientBatch - 2048
 )
 
-// attempt is a commit on its way to the log.
+// attempt is a commit in flight.
 type attempt struct {
 	p     *groups.Proposal
-	admin private.Key  // seed of the key in force before it
-	head  envelope.Seq // sequence number of the commit before it
+	admin private.Key  // seed of the admin key before the commit
+	head  envelope.Seq // sequence number of the previous commit
 	index uint64
 }
 
-// propose makes the commit for a change upon the group's head. It runs inside a transaction. Errors: those of
+// propose builds the commit for a change on the group's head. It runs inside a transaction. Errors: those of
 // State.Propose.
 func (c *Groups) propose(tx *store.Tx, g *group, ch groups.Change) (*attempt, error) {
 	key, ok := g.state.AdminKey()
@@ -53,14 +53,13 @@ func (c *Groups) propose(tx *store.Tx, g *group, ch groups.Change) (*attempt, er
 	return &attempt{p: p, admin: key, head: g.HeadSeq, index: index + 1}, nil
 }
 
-// submit stages the slots of a commit and stores it, if the log's head is still the one that it was made
-// upon. Errors: Stale (another commit came first), NotFound (another admin staged over the slots), those of
-// requests.
+// submit stages a commit's slots and stores the commit if the log's head is unchanged. Errors: Stale (another
+// commit came first), NotFound (another admin overwrote the staged slots), those of requests.
 func (w *worker) submit(ctx context.Context, t *attempt) error {
 	commit := envelope.Store{Namespace: envelope.GroupLog, IfHead: &t.head, Body: t.p.Commit}
 	last := append([]envelope.Op{commit}, t.p.Ops...)
 	room, ops := requestSpace-len((&envelope.Request{Ops: last}).Encode()), envelope.MaxOps-len(last)
-	early := len(t.p.Slots) // what does not fit beside the commit goes before it
+	early := len(t.p.Slots) // slots that do not fit in the commit's request are sent first
 	for size := 0; early > 0 && ops > 0; ops-- {
 		if size += len(t.p.Body(early-1)) + 64; size > room {
 			break
@@ -103,14 +102,14 @@ func (w *worker) journal(index uint64, signer private.Key, batches ...[]envelope
 	})
 }
 
-// commitHook is where tests let a process die.
+// commitHook lets tests simulate a crash at a named point.
 func (w *worker) commitHook(ctx context.Context, name string) {
 	if w.c.core.Tunables.CommitHook != nil {
 		w.c.core.Tunables.CommitHook(ctx, name)
 	}
 }
 
-// stage returns the stores of some of a commit's slots.
+// stage returns the Store operations for p.Slots[from:to].
 func stage(p *groups.Proposal, from, to int) (ops []envelope.Op) {
 	for i := from; i < to; i++ {
 		ops = append(ops, envelope.Store{Namespace: envelope.GroupSlots, Key: p.Slots[i].Locator,
@@ -135,8 +134,8 @@ func stageBatches(p *groups.Proposal, n int) (out [][]envelope.Op) {
 	return out
 }
 
-// commitAndWait brings a commit into the log and waits until the group has applied the commit of its index,
-// its own or the one that came first. nil: look what is left to do.
+// commitAndWait submits a commit and waits until the group has applied the commit at that index, which may be
+// a competing one. A nil result means that the caller must check what remains to be done.
 func (w *worker) commitAndWait(ctx context.Context, t *attempt) error {
 	err := w.submit(ctx, t)
 	switch {
@@ -157,8 +156,8 @@ func (w *worker) commitAndWait(ctx context.Context, t *attempt) error {
 	return err
 }
 
-// jitter waits a little, longer after each race that was lost, but for the first: who lost one is at hand to
-// win the next.
+// jitter backs off after a lost race, longer each time. The first retry is immediate, so that the loser has a
+// good chance to win the next race.
 func (w *worker) jitter(ctx context.Context) {
 	if w.lost = min(w.lost+1, 6); w.lost > 1 {
 		retry.Sleep(ctx, retry.Jitter(0, w.c.core.Tunables.RaceBackoff<<w.lost))
@@ -178,7 +177,7 @@ func (w *worker) pauseAfterBurst(ctx context.Context) {
 	}
 }
 
-// waitIndex returns once the group has applied the commit with an index, or cannot any more.
+// waitIndex waits until the group has applied the commit at index or has lost its keys.
 func (w *worker) waitIndex(ctx context.Context, index uint64) error {
 	ctx, stop := context.WithTimeout(ctx, commitAlone)
 	defer stop()
@@ -210,8 +209,8 @@ func (w *worker) waitIndex(ctx context.Context, index uint64) error {
 	}
 }
 
-// findHead learns where the newest commit that was applied lies in the mailbox: the next is stored on the
-// condition that it is still the newest there.
+// findHead looks up the sequence number of the newest applied commit. Storing the next commit is conditional
+// on that still being the head.
 func (w *worker) findHead(ctx context.Context, key account.Signer, sum [32]byte) error {
 	log, err := w.fetchLog(ctx, key, 0, 0)
 	if err != nil {

@@ -15,23 +15,23 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// The credential of a member is the account's vouch for the signing key that the member has in the group. An
-// admin checks it before it lets somebody in, against the newest certificates; the others check it when they
-// have the certificates, which they read when the member's first message comes.
+// A member's credential is its account's vouch for its signing key in the group. An admin verifies it against
+// the newest certificates before admitting the account. Other members fetch the certificates and verify it
+// when the member's first message arrives.
 
-// vouchKey names one stay of a member.
+// vouchKey identifies one period of membership.
 type vouchKey struct {
 	group   ident.GroupID
 	account ident.AccountID
 	joined  uint64
 }
 
-// vouches are credentials on their way to being checked. Only what was found is on disk: a message that stays
-// marked as unverified asks for its sender again after a restart.
+// vouches tracks credentials that await verification. Only results are stored: after a restart, messages that
+// are still marked unverified trigger a new check of their senders.
 type vouches struct {
 	mu     sync.Mutex
-	wanted map[vouchKey]bool // whose certificates are to be read
-	found  map[vouchKey]bool // what is to be written
+	wanted map[vouchKey]bool // members whose certificates must be fetched
+	found  map[vouchKey]bool // results to be stored
 }
 
 func (v *vouches) init() {
@@ -50,7 +50,7 @@ func (v *vouches) note(k vouchKey, good bool) {
 	v.found[k] = good
 }
 
-// drain empties one of the maps.
+// drain empties one of the maps and returns its contents.
 func (v *vouches) drain(m *map[vouchKey]bool) map[vouchKey]bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -59,7 +59,7 @@ func (v *vouches) drain(m *map[vouchKey]bool) map[vouchKey]bool {
 	return out
 }
 
-// groupCredential makes the own account's credential for a signing key in a group.
+// groupCredential returns this account's credential for a signing key in a group.
 func (c *Groups) groupCredential(id ident.GroupID, sign [32]byte) (credential []byte, err error) {
 	c.core.Keys.Read(func(s *account.State) {
 		credential,
@@ -68,13 +68,12 @@ func (c *Groups) groupCredential(id ident.GroupID, sign [32]byte) (credential []
 	return credential, err
 }
 
-// checkGroupCredential says whether the account of a member answers for its signing key: nil if so. For a
-// member, what is found is remembered for its stay, and certificates that are missing are read in the
-// background. For somebody who asks to be let in (Joined is 0) only the newest certificates count, since a
-// device that was revoked holds the keys of older ones.
+// checkGroupCredential verifies that m's account vouches for m's signing key. For a member, the result is
+// cached for the period of membership, and missing certificates are fetched in the background. For a join
+// request (Joined is 0) only the newest certificate counts, since a revoked device holds the keys of older
+// ones.
 //
-// Errors: Denied (it does not), NotFound (the certificates are not known, or not of late: People.Fetch reads
-// them).
+// Errors: Denied (it does not), NotFound (the certificates are missing or outdated: call People.Fetch).
 func (c *Groups) checkGroupCredential(tx *store.Tx, id ident.GroupID, m *groups.Member) error {
 	if m.Joined == 0 {
 		return c.checkNewcomer(tx, id, m)
@@ -103,7 +102,7 @@ func (c *Groups) checkGroupCredential(tx *store.Tx, id ident.GroupID, m *groups.
 	return nil
 }
 
-// checkNewcomer is checkGroupCredential for somebody who asks to be let in.
+// checkNewcomer is checkGroupCredential for a join request.
 func (c *Groups) checkNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member) error {
 	chain, current, err := c.groupChain(tx, m.Account)
 	if err != nil {
@@ -123,8 +122,8 @@ func (c *Groups) checkNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member)
 	return nil
 }
 
-// vouched says whether an account answers for the key of a member; known is false if its certificates do not
-// tell: they end before the credential, or begin after it, with a recovery.
+// vouched reports whether an account vouches for a member's key. known is false if the chain cannot decide:
+// it ends before the credential's generation, or starts after it with a recovery.
 func vouched(chain *account.Chain, id ident.GroupID, m *groups.Member) (good, known bool) {
 	if chain == nil {
 		return false, false
@@ -142,8 +141,8 @@ func errForged(id ident.AccountID) error {
 		"the account has not certified the member's key")
 }
 
-// groupChain returns what is known of an account's certificates, and whether that is its newest. Denied: no
-// account can have that ID.
+// groupChain returns the known certificates of an account and whether they are current. It returns Denied for
+// an invalid account ID.
 func (c *Groups) groupChain(tx *store.Tx,
 	id ident.AccountID) (chain *account.Chain, current bool, err error) {
 	if id == c.core.Me {
@@ -158,9 +157,9 @@ func (c *Groups) groupChain(tx *store.Tx,
 	return p.Certs, p.Sealable(c.core.Net.Now()), nil
 }
 
-// checkVouches reads the certificates of members whose messages came, and writes down what was found.
+// checkVouches fetches the certificates of members that await verification and stores the results.
 func (c *Groups) checkVouches(ctx context.Context) (err error) {
-	n := 0 // then other tasks have their turn
+	n := 0 // limited, so that other tasks can run
 	for k := range c.scheduler.drain(&c.scheduler.wanted) {
 		if n++; n > learnMost {
 			c.scheduler.want(k)
@@ -178,7 +177,7 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 			return serr
 		}
 	}
-	if n > learnMost && err == nil { // after an error the scheduler waits, and comes back
+	if n > learnMost && err == nil { // after an error the scheduler retries by itself
 		c.WakeScheduler()
 	}
 	found := c.scheduler.drain(&c.scheduler.found)
@@ -208,7 +207,7 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 	return err
 }
 
-// recheckMember looks at a member again whose certificates were read.
+// recheckMember verifies a member again after its certificates were fetched.
 func (c *Groups) recheckMember(k vouchKey) error {
 	err := c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := c.get(tx, k.group)
@@ -221,13 +220,13 @@ func (c *Groups) recheckMember(k vouchKey) error {
 		}
 		chain, current, err := c.groupChain(tx, k.account)
 		good, known := vouched(chain, k.group, m)
-		// The next generation of the account may have begun since; the one after it has not.
+		// The account may be one generation ahead of the fetched chain, but not two.
 		if v, verr := account.VouchGeneration(m.Credential); !known && current && verr == nil &&
 			v > chain.G()+1 {
 			known = true
 		}
 		if err != nil || !known {
-			return nil // its messages stay marked
+			return nil // its messages stay unverified
 		}
 		tx.SaveGroupVouch(store.GroupVouch{Group: k.group, Account: k.account, Joined: k.joined, Good: good})
 		c.changed(fx, k.group)
@@ -242,8 +241,7 @@ func (c *Groups) recheckMember(k vouchKey) error {
 	return nil
 }
 
-// refetchUnverified asks anew, after a restart, for the certificates of members with messages that are marked
-// as unverified.
+// refetchUnverified requests, after a restart, the certificates of members with unverified messages.
 func (c *Groups) refetchUnverified(tx *store.Tx, g *group) {
 	for _, id := range tx.UnverifiedGroupSenders(g.ID.String()) {
 		if m := g.state.Member(id); m != nil {
@@ -254,7 +252,7 @@ func (c *Groups) refetchUnverified(tx *store.Tx, g *group) {
 	}
 }
 
-// orNoGroup is nil for a group that is not there any more.
+// orNoGroup returns nil if err means that the group no longer exists, and err otherwise.
 func orNoGroup(err error) error {
 	if errors.Is(err, fault.NotFound) {
 		return nil

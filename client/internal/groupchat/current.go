@@ -14,8 +14,8 @@ import (
 // checked.
 type Current map[ident.GroupID][2]subscription
 
-// FindCurrent asks the leaders of all groups whether anything waits. It applies nothing and raises no warning,
-// so it can run while the account's own mailbox is fetched, which must precede CatchUpAll.
+// FindCurrent asks the leaders of all groups for new envelopes. It applies nothing and raises no warning, so
+// it can run while the account's own mailbox is fetched, which must precede CatchUpAll.
 func (c *Groups) FindCurrent(ctx context.Context) Current {
 	ids, _ := c.living() // CatchUpAll reports the error
 	var mu sync.Mutex
@@ -68,7 +68,8 @@ func (w *worker) atHeads(ctx context.Context, plans [2]subscription) bool {
 	return behind == [2]bool{}
 }
 
-// covers reports whether what was found of w's group still holds: its keys are the same, and no cursor went back.
+// covers reports whether the result for w's group still holds: its keys are the same and no cursor was
+// rewound.
 func (current Current) covers(w *worker) bool {
 	then, found := current[w.id]
 	now, err := w.subscriptions()

@@ -15,11 +15,10 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// All devices of an account are the same member of a group, each with a state of its own. Which groups there
-// are, the groups document says; the keys travel in copies from device to device. A device that has none asks
-// the others.
+// All devices of an account act as the same group member, each with its own state. The groups document lists
+// the groups; the keys are sent between devices in handovers. A device without keys asks the others.
 
-// entered tells the other devices of a group that this one made or joined, and begins its schedules.
+// entered announces a group that this device created or joined to the other devices, and schedules its tasks.
 func (c *Groups) entered(tx *store.Tx, g *group) error {
 	if err := c.recordKeysPresent(tx, g); err != nil {
 		return err
@@ -30,11 +29,11 @@ func (c *Groups) entered(tx *store.Tx, g *group) error {
 	return tx.Err()
 }
 
-// recordKeysPresent writes down that this device has the keys of a group.
+// recordKeysPresent records that this device has the keys of a group.
 func (c *Groups) recordKeysPresent(tx *store.Tx, g *group) error {
 	me := g.state.Member(c.core.Me)
 	if me == nil {
-		return tx.Err() // the follow loop is about to find that out
+		return tx.Err() // the follow loop will detect the removal
 	}
 	tx.DropGroupTasks(g.ID)
 	tx.DropGroupHandovers(g.ID)
@@ -50,7 +49,7 @@ func (c *Groups) recordKeysPresent(tx *store.Tx, g *group) error {
 	return c.core.SaveDocuments(tx)
 }
 
-// recordMembership puts what the account is to a group into the document, unless it is there.
+// recordMembership writes the account's status in a group to the groups document if it has changed.
 func (c *Groups) recordMembership(tx *store.Tx, g *group, status devicesync.GroupStatus,
 	joined uint64) error {
 	subject := string(g.ID[:])
@@ -74,7 +73,7 @@ func (c *Groups) recordMembership(tx *store.Tx, g *group, status devicesync.Grou
 	return tx.Err()
 }
 
-// recordName keeps under which name the user joined a group, or the one that they gave it.
+// recordName records the group's name at the time of joining, or the name that the user gave it.
 func (c *Groups) recordName(id ident.GroupID, name string) error {
 	return c.core.Docs.Set(c.core.NowMS(), devicesync.GroupKnown, string(id[:]), devicesync.Text(name))
 }
@@ -84,9 +83,8 @@ func (c *Groups) membership(id ident.GroupID) (s devicesync.Standing, ok bool) {
 	return devicesync.UnpackStanding(b)
 }
 
-// writeGroup puts name, admins and spare keys into the document, as far as they are not there: they are what
-// a device knows of the group that has no keys, whom it asks for them, and what it has if there is nobody to
-// ask.
+// writeGroup updates the group's name, admins and spare keys in the groups document. A device without keys
+// uses them to show the group, to ask for keys, and to recover if there is no admin to ask.
 func (c *Groups) writeGroup(g *group) error {
 	if err := c.writeSpare(g.ID, g.state.Generation(), g.state.Spare()); err != nil {
 		return err
@@ -116,7 +114,7 @@ func (c *Groups) writeGroup(g *group) error {
 	for _, id := range admins {
 		if !slices.Contains(known, id) {
 			err := c.core.Docs.Add(devicesync.GroupAdmins, subject, []byte(id))
-			// full of made-up devices: there are other admins
+			// Limited: the entry is full of forged devices. Other admins remain.
 			if err != nil && !errors.Is(err, fault.Limited) {
 				return err
 			}
@@ -125,8 +123,8 @@ func (c *Groups) writeGroup(g *group) error {
 	return nil
 }
 
-// recordDeparture tells the other devices that the account is no member any more, or does not want to be one,
-// and forgets what only a member needs.
+// recordDeparture records for the other devices that the account left, was removed or declined, and deletes
+// the data that only a member needs.
 func (c *Groups) recordDeparture(tx *store.Tx, g *group) error {
 	stay, had := c.stay(tx, g.ID)
 	c.forgetKeys(tx, g.ID)
@@ -162,7 +160,7 @@ func (c *Groups) stay(tx *store.Tx, id ident.GroupID) (joined uint64, ok bool) {
 	return devicesync.AsUint(e.Note), ok
 }
 
-// forgetKeys erases all that could open a group, but its state, which leave erases.
+// forgetKeys erases a group's key material, except for its state, which leave erases.
 func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
 	tx.DropGroupTasks(id, taskAsk, taskAnswer, taskSpare, taskReturn, taskJudge, taskLeaf,
 		taskUrgent, taskRekey, taskRest, taskErase)
@@ -172,7 +170,7 @@ func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
 	}
 }
 
-// committed keeps documents and schedules in step with a commit that was applied.
+// committed updates the documents and schedules after a commit was applied.
 func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) error {
 	if b.Generation != g.state.Generation() {
 		c.countLate(tx, fx, g)
@@ -190,7 +188,7 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) e
 	return c.core.SaveDocuments(tx)
 }
 
-// Merged brings a group in step with what another device wrote into the document.
+// Merged updates a group after another device changed the groups document.
 func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
 	if err := c.applyMembership(tx, id); err != nil {
 		c.core.Log.Error("group not synchronized", "error", err)
@@ -199,7 +197,7 @@ func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
 	c.WakeScheduler()
 }
 
-// applyMembership brings a group in step with the document.
+// applyMembership updates a group to match the groups document.
 func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
 	s, ok := c.membership(id)
 	if !ok {
@@ -218,17 +216,17 @@ func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
 		return c.applyMembershipWithKeys(tx, g, s)
 	}
 	if Status(g.Status) == Disbanded {
-		return nil // nothing follows that
+		return nil // disbanding is final
 	}
 	if Status(g.Status) == Invited || Status(g.Status) == Waiting {
 		if in, err := groups.DecodeInvitation(g.Invitation); err == nil && follows(in, s) &&
 			s.Status != devicesync.GroupJoined {
-			return nil // the invitation came after what ended
+			return nil // the invitation is newer than the ended membership
 		}
 	}
 	switch s.Status {
 	case devicesync.GroupJoined:
-		if Status(g.Status) != Waiting { // a request of this device may be answered as well
+		if Status(g.Status) != Waiting { // this device's own request may still be granted
 			g.Status = string(Returning)
 		}
 		c.save(tx, g)
@@ -241,12 +239,12 @@ func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
 		g.Status = string(Left)
 	case devicesync.GroupRemoved:
 		if stay, ok := c.stay(tx, id); ok && stay == s.Joined && Status(g.Status) == Left {
-			// another device saw how an admin finished it
+			// Another device saw an admin complete the departure.
 			return c.recordMembership(tx, g, devicesync.GroupLeft, stay)
 		}
 		g.Status = string(Removed)
 	case devicesync.GroupDisbanded:
-		g.Status, g.Invitation = string(Disbanded), nil // nobody comes back to it
+		g.Status, g.Invitation = string(Disbanded), nil // a disbanded group cannot be rejoined
 	case devicesync.GroupDeclined:
 		if Status(g.Status) != Invited && g.Status != "" {
 			return nil
@@ -259,18 +257,18 @@ func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
 	return tx.Err()
 }
 
-// applyMembershipWithKeys is stands for a group whose keys this device has: they go if the stay that they are
-// of has ended.
+// applyMembershipWithKeys is applyMembership for a group whose keys this device has. It erases the keys if
+// their period of membership has ended.
 func (c *Groups) applyMembershipWithKeys(tx *store.Tx, g *group, s devicesync.Standing) error {
 	stay, ok := c.stay(tx, g.ID)
 	if ok && g.Leaving && s.Status == devicesync.GroupRemoved && s.Joined == stay {
-		// as in stands; this device has not seen yet how it was finished
+		// As in applyMembership; this device has not yet seen the commit that completed the departure.
 		return c.recordMembership(tx, g, devicesync.GroupLeft, stay)
 	}
 	if !ok || s.Status == devicesync.GroupJoined || g.Leaving || Status(g.Status) != Joined {
 		return nil
 	}
-	if s.Status == devicesync.GroupDeclined || s.Joined < stay { // old news
+	if s.Status == devicesync.GroupDeclined || s.Joined < stay { // outdated
 		return c.recordMembership(tx, g, devicesync.GroupJoined, stay)
 	}
 	how := Removed

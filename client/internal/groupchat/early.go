@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// An invited account subscribes while its join commit is under way, which saves a round trip before the first
+// An invited account subscribes while its join commit is in flight, which saves a round trip before the first
 // message. What arrives is applied only once the account is a member.
 
 // followEarly starts the subscription that the account will have if its join succeeds. The function that it
@@ -25,7 +25,7 @@ func (w *worker) followEarly(k *joinAttempt) (stop func()) {
 	return func() { set(nil) }
 }
 
-// followSubscription is memberSubscription, or else the early one.
+// followSubscription returns the member subscription if there is one, and otherwise the early one.
 func (w *worker) followSubscription(tx *store.Tx) (subscription, error) {
 	p, err := w.memberSubscription(tx)
 	if early := w.early.Load(); err == nil && len(p.namespaces) == 0 && early != nil {

@@ -25,39 +25,39 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// group is one closed group as this device holds it. It and its state are only touched inside a transaction
-// of the store, which serialises them.
+// group is this device's copy of a closed group. It and its state are accessed only inside store
+// transactions, which serialize access.
 type group struct {
 	store.Group
 	state *groups.State // nil: no keys
 }
 
-// Groups keeps the closed groups of an account in step with their mailboxes: for each group a worker, which
-// follows the mailbox, serves the admins' part, and carries out what this device wants changed.
+// Groups synchronizes an account's closed groups with their mailboxes. Each group has a worker that follows
+// the mailbox, handles requests to the admins, and commits this device's changes.
 type Groups struct {
 	core      *core.Core
 	people    *people.People
 	convs     *conv.Conversations
-	syncOwn   func(context.Context) error // applies what lies in the account's own mailbox
+	syncOwn   func(context.Context) error // fetches and applies the account's own mailbox
 	scheduler scheduler
 
-	known map[ident.GroupID]*group // what was read from the store; a failed transaction forgets it
+	known map[ident.GroupID]*group // cache of the store; cleared when a transaction fails
 
 	mu       sync.Mutex
 	ctx      context.Context // nil: not running
 	workers  map[ident.GroupID]*worker
 	wg       sync.WaitGroup
-	waiters  map[int64]int   // of changes
-	failures map[int64]error // of changes that were given up, for those who wait for them
+	waiters  map[int64]int   // number of waiters by change
+	failures map[int64]error // why changes were abandoned, for their waiters
 
 	pool   circuitPool
-	Moved  notify.Broadcast // a group's cursor, status or changes moved
+	Moved  notify.Broadcast // a group's cursor, status or pending changes changed
 	failed chan error       // a failure of the local store, which ends Run
 
 	onSignal func(*store.Tx, *core.Effects, Signal) // nil: signals are ignored
 }
 
-// New makes Groups.
+// New returns a Groups and registers its handlers with c, in and out.
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox) *Groups {
 	e := &Groups{core: c, people: p, convs: r, syncOwn: in.Sync, known: map[ident.GroupID]*group{},
 		workers: map[ident.GroupID]*worker{},
@@ -91,7 +91,7 @@ func (c *Groups) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// runWorkers starts the workers of all groups that may change, and returns when ctx has ended and they have.
+// runWorkers starts a worker for each active group. It returns when ctx ends and all workers have stopped.
 func (c *Groups) runWorkers(ctx context.Context) error {
 	c.mu.Lock()
 	c.ctx = ctx
@@ -132,7 +132,7 @@ func (c *Groups) fail(err error) {
 	}
 }
 
-// kick makes the worker of a group look at it anew, and starts it if there is none.
+// kick wakes the worker of a group, starting one if necessary.
 func (c *Groups) kick(id ident.GroupID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,7 +143,7 @@ func (c *Groups) kick(id ident.GroupID) {
 	if w == nil {
 		mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
 		if err != nil {
-			return // no group can have that ID
+			return // invalid group ID
 		}
 		w = &worker{c: c, id: id, mailbox: mailbox, wake: make(chan struct{}, 1),
 			backoffs: map[int64]backoff{},
@@ -157,7 +157,7 @@ func (c *Groups) kick(id ident.GroupID) {
 	w.kick()
 }
 
-// kickAll makes every worker try again at once: the network is back.
+// kickAll makes every worker retry immediately when the network is back.
 func (c *Groups) kickAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,48 +171,48 @@ func (w *worker) kick() {
 	notify.Wake(w.wake)
 }
 
-// worker runs what one group needs.
+// worker runs the loops of one group.
 type worker struct {
 	c       *Groups
 	id      ident.GroupID
 	mailbox ident.MailboxID
 	changed notify.Broadcast // status, role or generation may have changed
-	wake    chan struct{}    // something is wanted
+	wake    chan struct{}    // there is work for runChanges
 
 	mu    sync.Mutex
-	ahead *scouted // what a scout found; nil: nothing that the state does not know
+	ahead *scouted // result of scout; nil: nothing beyond the state
 
 	early atomic.Pointer[subscription] // see followEarly
 
-	confirmer *core.Confirmer // of what the follow loop applies
-	asks      sync.Mutex      // held while what is asked of the admins is read
+	confirmer *core.Confirmer // confirms the envelopes that the follow loop applies
+	asks      sync.Mutex      // held while requests to the admins are read
 
-	log          heldLog      // of a group that the account asked to join; it and shut are the follow loop's
-	unopenedSlot envelope.Seq // the commit whose slot does not open, although the own mailbox was read
+	log          heldLog      // read while joining; the follow loop owns it and unopenedSlot
+	unopenedSlot envelope.Seq // commit whose slot failed to decrypt; the own mailbox was synced since
 
-	lost     int         // races lost in a row; it and what follows is runChanges's
-	recent   []time.Time // of the newest own commits
-	selfJoin *selfJoin   // of a join that needs no admin; nil: none is tried
+	lost     int         // races lost in a row; runChanges owns this and the following fields
+	recent   []time.Time // times of this device's latest commits
+	selfJoin *selfJoin   // nil: no self-join in progress
 	backoffs map[int64]backoff
 
-	recheck backoff // when a warning is looked into again
+	recheck backoff // when to recheck the warning
 
-	noise time.Time // when the log was last read for a message that nothing explains; the follow loop's
+	noise time.Time // last log read for an undecryptable message; owned by the follow loop
 
-	learnt map[ident.AccountID]int // how often the certificates of who asks to join were read
+	learnt map[ident.AccountID]int // certificate fetches per requester
 	grant  int                     // how many requests the next commit may grant; 0: as many as fit
-	// how often the nodes refused to let an account in that was alone in a commit
+	// rejections of commits that added only this account
 	suspect map[ident.AccountID]int
 }
 
-// worker returns the worker of a group; nil: there is none.
+// worker returns the worker of a group, or nil.
 func (c *Groups) worker(id ident.GroupID) *worker {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.workers[id]
 }
 
-// run ends with ctx, or once the group is forgotten.
+// run runs the worker's loops until ctx ends or the group is deleted.
 func (w *worker) run(ctx context.Context) {
 	all, stop := context.WithCancel(ctx)
 	defer stop()
@@ -232,7 +232,7 @@ func (w *worker) run(ctx context.Context) {
 	w.c.ended(ctx, w)
 }
 
-// ended takes out a worker that has ended, and starts another one if something was wanted of it meanwhile.
+// ended unregisters a stopped worker, and starts a new one if it was kicked in the meantime.
 func (c *Groups) ended(ctx context.Context, w *worker) {
 	c.mu.Lock()
 	delete(c.workers, w.id)
@@ -240,13 +240,13 @@ func (c *Groups) ended(ctx context.Context, w *worker) {
 	if ctx.Err() != nil {
 		return
 	}
-	c.Moved.Fire() // who waits for the group need not
+	c.Moved.Fire() // release the group's waiters
 	if len(w.wake) > 0 {
 		c.kick(w.id)
 	}
 }
 
-// lives reports whether the group can still move.
+// lives reports whether the group can still change.
 func (g *group) lives() bool {
 	switch Status(g.Status) {
 	case Waiting, Joined, Returning:
@@ -257,12 +257,12 @@ func (g *group) lives() bool {
 	return false
 }
 
-// admin reports whether the own account may change the group.
+// admin reports whether this account may change the group.
 func (g *group) admin() bool {
 	return g.state != nil && g.state.Admin() && Status(g.Status) == Joined
 }
 
-// get returns a group as the store has it. Errors: NotFound. It must not be kept beyond the transaction.
+// get returns a stored group, which must not be retained beyond the transaction. Errors: NotFound.
 func (c *Groups) get(tx *store.Tx, id ident.GroupID) (*group, error) {
 	if g := c.known[id]; g != nil {
 		return g, nil
@@ -285,7 +285,7 @@ func (c *Groups) get(tx *store.Tx, id ident.GroupID) (*group, error) {
 	return g, nil
 }
 
-// forgetKnown drops what was read from the store: a transaction failed.
+// forgetKnown clears the cache of groups after a failed transaction.
 func (c *Groups) forgetKnown() {
 	c.core.View(func(*store.Tx) error {
 		clear(c.known)
@@ -293,7 +293,7 @@ func (c *Groups) forgetKnown() {
 	})
 }
 
-// save writes all of a group but its secret state.
+// save writes a group without its secret state.
 func (c *Groups) save(tx *store.Tx, g *group) {
 	if g.state != nil {
 		g.Name = naming.Clean(g.state.Info().Name)
@@ -312,9 +312,8 @@ func (c *Groups) saveState(tx *store.Tx, g *group) {
 	tx.SaveGroupState(g.ID, g.state.Marshal())
 }
 
-// enter puts a state in force that another own device handed over, or that was joined with: what follows the
-// cursor in the mailbox is still to be applied. Messages that waited for keys leave. Kick the group
-// afterwards.
+// enter installs a state obtained by joining or from a handover. Envelopes after cursor remain to be applied.
+// Messages that were waiting for keys are sent. The caller must kick the group afterwards.
 func (c *Groups) enter(tx *store.Tx, fx *core.Effects, id ident.GroupID, state *groups.State,
 	cursor envelope.Seq) error {
 	g, err := c.get(tx, id)
@@ -327,7 +326,7 @@ func (c *Groups) enter(tx *store.Tx, fx *core.Effects, id ident.GroupID, state *
 	g.state, g.Status, g.Cursor, g.HeadSeq, g.AdminCursor = state, string(Joined), cursor, 0, 0
 	g.Tail = nil
 	if w := c.worker(id); w != nil && !w.followsEarly(g) {
-		w.confirmer.Abort() // it follows an earlier stay
+		w.confirmer.Abort() // it follows an earlier membership
 	}
 	g.Invitation, g.Keys, g.Request, g.Asked, g.Cause, g.Past, g.Leaving, g.Warning = nil, nil, nil, false,
 		"", 0, false, ""
@@ -337,7 +336,7 @@ func (c *Groups) enter(tx *store.Tx, fx *core.Effects, id ident.GroupID, state *
 	return tx.Err()
 }
 
-// leave erases the keys of a group that is over, or that the account is no member of any more.
+// leave erases the keys of a group that has ended or of which the account is no longer a member.
 func (c *Groups) leave(tx *store.Tx, g *group, status Status) {
 	g.Status, g.Leaving = string(status), false
 	if g.state != nil {
@@ -352,12 +351,12 @@ func (c *Groups) leave(tx *store.Tx, g *group, status Status) {
 	}
 }
 
-// before is what a group was before a commit.
+// before is a snapshot of a group before a commit.
 type before struct {
 	Index      uint64
 	Generation ident.GroupGeneration
 	Info       groups.Info
-	Members    []*groups.Member // by account; not to be changed
+	Members    []*groups.Member // sorted by account; read-only
 	Invites    []groups.Invite
 }
 
@@ -370,13 +369,13 @@ func beforeOf(s *groups.State) before {
 // requestTimeout bounds one request to a group's mailbox.
 const requestTimeout = 20 * time.Second
 
-// changed tells, after the transaction, that what Group returns changed.
+// changed announces, after the transaction, that the group's View has changed.
 func (c *Groups) changed(fx *core.Effects, id ident.GroupID) {
 	if fx.Emitted(id) {
 		return
 	}
 	fx.Emit(core.Event{Kind: core.EventGroup, Group: &id})
-	fx.Kick(c.core.Me) // what the account's other devices are told of it
+	fx.Kick(c.core.Me) // send the updates for the account's other devices
 	fx.Then(func() {
 		c.kick(id)
 		c.Moved.Fire()
@@ -385,10 +384,10 @@ func (c *Groups) changed(fx *core.Effects, id ident.GroupID) {
 
 // The kinds of store.GroupAsk.
 const (
-	askRequest = "request" // Body is from the group's namespace of requests
-	askLeave   = "leave"   // Body is a groups.Change that a member said it wants: its own removal
+	askRequest = "request" // Body is an envelope from the GroupAsk namespace
+	askLeave   = "leave"   // Body is a groups.Change in which a member removes itself
 	askLeaf    = "leaf"    // Body is a groups.LeafUpdate
-	askUrgent  = "urgent"  // the same, and a generation is to begin with it at once
-	askReturn  = "return"  // Body is what a member without keys wrote to us
-	askDone    = "done"    // Body is the hash of an answered request that the nodes are to delete
+	askUrgent  = "urgent"  // like askLeaf, but starts a new generation immediately
+	askReturn  = "return"  // Body is the rejoin request of a member without keys
+	askDone    = "done"    // Body is the hash of an answered request to delete from the nodes
 )

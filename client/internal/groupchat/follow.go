@@ -29,7 +29,7 @@ func (p subscription) same(q subscription) bool {
 	return p.key.Equal(q.key) && slices.Equal(p.namespaces, q.namespaces)
 }
 
-// follow applies the group's mailbox, in its order, until ctx ends.
+// follow applies the group's mailbox in order until ctx ends.
 func (w *worker) follow(ctx context.Context) error {
 	return w.subscribe(ctx, w.followSubscription, func(ctx context.Context, p subscription,
 		batch []envelope.Envelope) error {
@@ -45,8 +45,8 @@ func (w *worker) follow(ctx context.Context) error {
 	}, w.scout)
 }
 
-// memberSubscription is what the follow loop subscribes to: as a member everything, from the cursor; while
-// the account waits to be let in, the log from its first commit.
+// memberSubscription returns the follow loop's subscription: all member namespaces from the cursor or, while
+// the account awaits admission, the log from its first commit.
 func (w *worker) memberSubscription(tx *store.Tx) (p subscription, err error) {
 	g, err := w.c.get(tx, w.id)
 	if err != nil {
@@ -68,8 +68,8 @@ func (w *worker) memberSubscription(tx *store.Tx) (p subscription, err error) {
 	return p, nil
 }
 
-// subscribe keeps the subscription that plan wants, and subscribes anew when it wants another. When a
-// subscription ends because its key is one of the past, stale looks for the next.
+// subscribe maintains the subscription that plan returns, and resubscribes when that changes. When a
+// subscription ends because its key is outdated, it calls stale to find the next key.
 func (w *worker) subscribe(ctx context.Context, plan func(*store.Tx) (subscription, error),
 	take func(context.Context, subscription, []envelope.Envelope) error, stale func(context.Context,
 		envelope.Seq) error) error {
@@ -102,7 +102,7 @@ func (w *worker) subscribe(ctx context.Context, plan func(*store.Tx) (subscripti
 			}
 		}
 		if err == nil {
-			continue // another course
+			continue // resubscribe immediately
 		}
 		delay = min(retry.NextDelay(delay, err), 10*time.Second)
 		w.c.core.Log.Debug("group subscription ended", "error", err)
@@ -111,7 +111,7 @@ func (w *worker) subscribe(ctx context.Context, plan func(*store.Tx) (subscripti
 	return ctx.Err()
 }
 
-// subscribeLeased is subscribeOnce, as soon as it is the group's turn.
+// subscribeLeased acquires a lease from the pool and calls subscribeOnce.
 func (w *worker) subscribeLeased(ctx context.Context, plan func(*store.Tx) (subscription, error),
 	take func(context.Context, subscription, []envelope.Envelope) error) (live bool, err error) {
 	h, err := w.c.pool.acquire(ctx, w.id)
@@ -119,7 +119,7 @@ func (w *worker) subscribeLeased(ctx context.Context, plan func(*store.Tx) (subs
 		return false, err
 	}
 	defer w.c.pool.release(w.id, h)
-	p, err := w.subscription(plan) // it may have waited for long
+	p, err := w.subscription(plan) // the wait for the lease may have been long
 	if err != nil {
 		return false, core.WrapStoreError(err)
 	}
@@ -133,7 +133,7 @@ func (w *worker) subscription(plan func(*store.Tx) (subscription, error)) (p sub
 	err = w.c.core.View(func(tx *store.Tx) (err error) {
 		p, err = plan(tx)
 		if errors.Is(err, fault.NotFound) {
-			err = nil // forgotten
+			err = nil // the group was deleted
 		}
 		return err
 	})
@@ -151,8 +151,8 @@ func (w *worker) pause(ctx context.Context, turned <-chan struct{}, d time.Durat
 	}
 }
 
-// subscribeOnce holds one subscription until it ends, or until plan wants another or the turn is over: then
-// the error is nil. live: something came.
+// subscribeOnce runs one subscription until it ends. The error is nil if it ended because plan's result
+// changed or the lease expired. live reports whether any envelope arrived.
 func (w *worker) subscribeOnce(ctx context.Context, h *lease, p subscription,
 	plan func(*store.Tx) (subscription, error),
 	take func(context.Context, subscription, []envelope.Envelope) error) (live bool, err error) {
@@ -163,7 +163,7 @@ func (w *worker) subscribeOnce(ctx context.Context, h *lease, p subscription,
 	if all {
 		ctx, cancel = w.confirmer.Begin(ctx)
 		sign = w.confirmer.Noting(sign)
-		if now, err := w.subscription(plan); err == nil && !p.same(now) { // another stay began just before
+		if now, err := w.subscription(plan); err == nil && !p.same(now) { // a new membership has just begun
 			cancel(nil)
 			return false, nil
 		}
@@ -176,13 +176,13 @@ func (w *worker) subscribeOnce(ctx context.Context, h *lease, p subscription,
 	done := make(chan error, 1)
 	go func() {
 		done <- core.Drain(queue, func(batch []envelope.Envelope) error { return take(ctx, p, batch) })
-		stop() // what could not be applied is asked for again, even if nothing else comes
+		stop() // resubscribe to refetch unapplied envelopes even if no more arrive
 	}()
 	other := make(chan bool, 1)
 	go func() { other <- w.watchSubscription(ctx, h, p, plan, stop) }()
 	build := func() []byte {
 		cursor := p.cursor
-		if now, err := w.subscription(plan); err == nil { // it may have gone back since
+		if now, err := w.subscription(plan); err == nil { // the cursor may have been rewound
 			cursor = now.cursor
 		}
 		sub := envelope.Subscribe{Mailbox: w.mailbox, Authority: key.Public(), Namespaces: p.namespaces,
@@ -215,8 +215,7 @@ func (w *worker) subscribeOnce(ctx context.Context, h *lease, p subscription,
 	return live, err
 }
 
-// watchSubscription ends a subscription when plan wants another or the turn is over, and reports whether it
-// did.
+// watchSubscription calls stop when plan's result changes or the lease expires, and reports whether it did.
 func (w *worker) watchSubscription(ctx context.Context, h *lease, p subscription,
 	plan func(*store.Tx) (subscription, error), stop func()) bool {
 	for {
@@ -236,7 +235,8 @@ func (w *worker) watchSubscription(ctx context.Context, h *lease, p subscription
 	}
 }
 
-// applyBatch applies envelopes in order. A commit ends a stretch: what follows it is of the state after it.
+// applyBatch applies envelopes in order. Each commit ends a segment, since later envelopes need the new
+// state.
 func (w *worker) applyBatch(ctx context.Context, batch []envelope.Envelope) error {
 	return core.InSegments(ctx, batch, envelope.GroupLog, w.applyMessages, w.applyCommit)
 }

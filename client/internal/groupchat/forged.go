@@ -9,12 +9,12 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Whoever has a link of a public group can come in under the ID of another account, which never vouched for
-// that member's key. An admin's device reads the certificates of everybody who comes in so, and removes whom
-// the account does not answer for. It is no ban: the account itself did nothing.
+// Anyone with a link to a public group can join under the ID of another account, which never vouched for that
+// member's key. An admin's device therefore fetches the certificates of every self-joined member and removes
+// those with forged credentials. It does not ban them: the real account is not at fault.
 
-// checkSelfJoins has an admin's device check who came in by itself with the newest commit, or before the
-// account became an admin.
+// checkSelfJoins verifies, on an admin's device, the members who self-joined in the newest commit, or all
+// self-joined members if the account has just become an admin.
 func (c *Groups) checkSelfJoins(tx *store.Tx, fx *core.Effects, g *group, was *before) error {
 	if !g.admin() {
 		return nil
@@ -29,14 +29,14 @@ func (c *Groups) checkSelfJoins(tx *store.Tx, fx *core.Effects, g *group, was *b
 	}
 	for _, m := range g.state.Members() {
 		if m.Door && m.Joined == index {
-			_ = c.checkGroupCredential(tx, g.ID, m) // what is found, or not known yet, is for checkVouches
+			_ = c.checkGroupCredential(tx, g.ID, m) // checkVouches handles the result
 		}
 	}
 	return tx.Err()
 }
 
-// auditSelfJoins does what an admin's device owes a group that it has known for a while: it asks for what is
-// not known of those who came in by themselves, and removes those of whom it knows enough.
+// auditSelfJoins verifies all self-joined members on an admin's device. It requests missing certificates and
+// removes the members whose credentials are known to be forged.
 func (c *Groups) auditSelfJoins(tx *store.Tx, g *group) error {
 	if !g.admin() {
 		return nil
@@ -49,7 +49,7 @@ func (c *Groups) auditSelfJoins(tx *store.Tx, g *group) error {
 	return c.removeForged(tx, g)
 }
 
-// removeForged wants the members removed whose accounts are known not to answer for them, each once. Kick the
+// removeForged queues the removal of members with forged credentials, once each. The caller must kick the
 // group afterwards.
 func (c *Groups) removeForged(tx *store.Tx, g *group) error {
 	if !g.admin() {
@@ -82,8 +82,8 @@ func (c *Groups) removeForged(tx *store.Tx, g *group) error {
 	return err
 }
 
-// forged applies that a member is not the account whose ID it has. What it wrote meanwhile goes, unless the
-// account was a member before: then that may be the account's, and stays marked as unverified.
+// forged handles a member that impersonates account id. Its messages are deleted, unless the account was a
+// member before: then they may be genuine, and stay marked as unverified.
 func (c *Groups) forged(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID) error {
 	if !g.state.WasMember(id) {
 		rows, err := tx.Messages(store.Query{Conversation: g.ID.String()})

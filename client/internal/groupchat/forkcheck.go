@@ -14,23 +14,23 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// What a member writes says which log of the group it knows. If that is not the log of this device, the nodes
-// may show one of the two a log of its own, or keep commits back; or the member is at fault. So the log is
-// read again, from several replicas: commits that were kept back are applied, a log that differs makes a
-// warning, and if the replicas agree with this device the user is told, once, that the member is at fault. A
-// warning is looked into again until the replicas agree with this device.
+// Each message names the head of its sender's group log. If that differs from this device's log, either the
+// nodes have forked the log or withheld commits, or the sender is faulty. The log is then read again from
+// several replicas. Withheld commits are applied, and a differing log raises a warning. If the replicas agree
+// with this device, the user is notified once that the sender is faulty. A warning is rechecked until the
+// replicas agree with this device.
 
 const (
-	logWitnesses = 3 // replicas that are asked for the log
+	logWitnesses = 3 // replicas queried for the log
 	taskDoubted  = "doubted/"
 )
 
 var errOtherLog = fault.New(fault.Unavailable, "follow group",
 	"the nodes return a group log that differs from this device's")
 
-// compareLog reads the log from several replicas, beginning with the newest commit that was applied: each
-// commit names the one before, so what precedes it is the same if it is. missing are commits after it that
-// lie before a number. odd says that most replicas have another log.
+// compareLog reads the log from several replicas, starting at the newest applied commit. Commits are hash
+// chained, so if that one matches, so do all earlier ones. missing holds the later commits that precede
+// sequence number before. odd is non-nil if most replicas have a different log.
 func (w *worker) compareLog(ctx context.Context,
 	before envelope.Seq) (missing []envelope.Envelope, odd, err error) {
 	var p subscription
@@ -70,7 +70,7 @@ func (w *worker) compareLog(ctx context.Context,
 		}
 		for _, e := range log[1:] {
 			if c, err := envelope.DecodeCommit(e.Body); e.Seq < before && (err != nil || c.Index > index) {
-				// none that was applied is missing
+				// Commits that were already applied are not missing.
 				missing = append(missing, e)
 			}
 		}
@@ -84,12 +84,12 @@ func (w *worker) compareLog(ctx context.Context,
 	return nil, odd, nil
 }
 
-// noiseRest is how long no message without a sender is looked into after one that commits did not explain:
-// members can store any number of them.
+// noiseRest is how long undecryptable messages trigger no fork check after one that no missing commit
+// explained. Members can store any number of them.
 const noiseRest = time.Minute
 
-// checkFork looks into a message whose sender has another log than this device, or a longer one. The message
-// is let pass afterwards, unless commits came that explain it.
+// checkFork investigates a message whose sender has a different or longer log than this device. It reports
+// whether missing commits explain the message; if not, the caller lets the message pass.
 func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 	m *groups.Message) (explained bool, err error) {
 	nobody := m.Sender == ident.AccountID{}
@@ -129,7 +129,7 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 	})
 }
 
-// doubted reports whether a member was found at fault.
+// doubted reports whether a member was found to be faulty.
 func (w *worker) doubted(id ident.AccountID) (yes bool) {
 	w.c.core.View(func(tx *store.Tx) error {
 		_, yes = tx.GroupTask(w.id, taskDoubted+id.String())
@@ -138,7 +138,7 @@ func (w *worker) doubted(id ident.AccountID) (yes bool) {
 	return yes
 }
 
-// note runs f in a transaction, if the group is there.
+// note runs f in a transaction if the group exists.
 func (w *worker) note(f func(*store.Tx, *core.Effects, *group)) error {
 	return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
@@ -149,7 +149,7 @@ func (w *worker) note(f func(*store.Tx, *core.Effects, *group)) error {
 	})
 }
 
-// warn keeps a warning with a group and tells it, unless there is one.
+// warn sets the group's warning and notifies the user, unless it already has a warning.
 func (c *Groups) warn(tx *store.Tx, fx *core.Effects, g *group, text string) {
 	if g.Warning != "" {
 		return
@@ -159,19 +159,18 @@ func (c *Groups) warn(tx *store.Tx, fx *core.Effects, g *group, text string) {
 	c.emitNotice(fx, g, text)
 }
 
-// emitNotice tells something of a group once.
+// emitNotice emits a one-time notice about a group.
 func (c *Groups) emitNotice(fx *core.Effects, g *group, text string) {
 	fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID, Text: "group " + g.Name + ": " + text})
 	c.changed(fx, g.ID)
 }
 
-// warned reports whether a group has a warning that may cease to hold by itself.
+// warned reports whether a group has a warning that may resolve itself.
 func (g *group) warned() bool {
 	return g.Warning != "" && g.state != nil && Status(g.Status) == Joined
 }
 
-// recheckIn returns how long it is until a warning is to be looked into again: first soon, then less and
-// less often.
+// recheckIn returns the time until the warning is rechecked. The interval grows exponentially.
 func (w *worker) recheckIn() time.Duration {
 	if w.recheck.delay == 0 {
 		w.postponeRecheck()
@@ -184,7 +183,7 @@ func (w *worker) postponeRecheck() {
 	w.recheck = backoff{time.Now().Add(delay), delay}
 }
 
-// recheckWarning takes the warning back if the replicas have the log of this device and nothing beyond.
+// recheckWarning clears the warning if the replicas have exactly this device's log.
 func (w *worker) recheckWarning(ctx context.Context) error {
 	w.postponeRecheck()
 	missing, odd, err := w.compareLog(ctx, math.MaxUint64)
@@ -195,7 +194,7 @@ func (w *worker) recheckWarning(ctx context.Context) error {
 	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) { w.c.unwarn(tx, fx, g) })
 }
 
-// unwarn takes a warning back.
+// unwarn clears the group's warning.
 func (c *Groups) unwarn(tx *store.Tx, fx *core.Effects, g *group) {
 	g.Warning = ""
 	c.save(tx, g)

@@ -10,13 +10,13 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Status says what the own account is to a group.
+// Status is this account's membership status in a group.
 type Status string
 
-// What the own account can be to a group.
+// The membership statuses.
 const (
-	Invited Status = "invited" // an invitation waits for an answer
-	// asked to join, and not in yet: GroupPending says if no admin has to answer
+	Invited Status = "invited" // an invitation awaits an answer
+	// asked to join and not yet admitted; a Pending of kind "join" marks a self-join
 	Waiting   Status = "waiting"
 	Joined    Status = "joined"    // a member, with keys
 	Returning Status = "returning" // a member whose keys this device does not have (yet)
@@ -25,19 +25,18 @@ const (
 	Disbanded Status = "disbanded"
 )
 
-// Form says with whose keys members store messages, and how somebody comes in. It never changes.
+// Form determines which keys members store messages with and how accounts join. It never changes.
 type Form string
 
 // The forms of groups.
 const (
-	Shared Form = "shared" // with one key that all share: nodes do not tell members apart
-	// each with a key of its own: nodes shut out at once who was removed, and see how many write, and how
-	// much
+	Shared Form = "shared" // one write key for all: nodes cannot tell members apart
+	// one write key per member: nodes reject removed members immediately, but see how many write and how much
 	OwnKeys Form = "own-keys"
-	Public  Form = "public" // likewise, and whoever has a link comes in without an admin
+	Public  Form = "public" // like OwnKeys, and anyone with a link joins without an admin
 )
 
-// core returns the form as the log has it. Errors: Invalid.
+// core converts f to its representation in the log. Errors: Invalid.
 func (f Form) core() (groups.Form, error) {
 	if f == "" {
 		f = Shared
@@ -52,8 +51,8 @@ func (f Form) core() (groups.Form, error) {
 
 var forms = []Form{groups.FormShared: Shared, groups.FormOwn: OwnKeys, groups.FormPublic: Public}
 
-// Role is what a member may do: "member", "moderator" (deletes what others wrote, pins) or "admin" (changes
-// the group).
+// Role is a member's permission level: "member", "moderator" (deletes others' messages, pins) or "admin"
+// (changes the group).
 type Role string
 
 // The roles, each with the rights of those before it.
@@ -69,65 +68,63 @@ type View struct {
 	Status      Status
 	Form        Form // "": not known yet
 	Name        string
-	Known       string // its name when the account came in, or as it set it
+	Known       string // its name when the account joined, or as the account set it
 	Description string
-	Picture     []byte // as it was set: a small image; empty: none
+	Picture     []byte // a small image, as it was set; empty: none
 	Timer       conv.Timer
-	Role        Role // of the own account; "" if it is no member
+	Role        Role // of this account; "" if it is not a member
 	Generation  ident.GroupGeneration
-	Commits     uint64 // length of the log that was applied
+	Commits     uint64 // number of applied commits
 	Members     []Member
 	Links       []Link    // open invitations by link
-	Pending     []Pending // what waits: changes of this device, requests that an admin must answer
+	Pending     []Pending // this device's uncommitted changes, and requests to the admins
 	Banned      []ident.AccountID
-	Invitation  *Invitation // of Invited and Waiting
-	Cause       string      // why a join came to nothing; ""
-	// what is wrong with the group's log or mailbox; "": nothing. It is told once as a notice, and
-	// taken back when it holds no more
+	Invitation  *Invitation // set if Status is Invited or Waiting
+	Cause       string      // why a join failed, or ""
+	// Warning describes a problem with the group's log or mailbox, or is empty. It is emitted once as a
+	// notice and cleared when it no longer holds.
 	Warning string
 }
 
-// Member is a member, or somebody who was invited.
+// Member is a member or an invitee.
 type Member struct {
 	Account    ident.AccountID
-	Name       string // what contacts or their profile call them
+	Name       string // from the contacts or their profile
 	Role       Role
 	Status     string // "member", "invited", or "removing": a removal waits for an admin
-	Unverified bool   // the account's certificates were not compared with the member's key yet
-	Joined     uint64 // the commit of the log that let them in; 0: invited
-	Invitation Reach  // how far their invitation has come; "" of who made the group
+	Unverified bool   // the member's key is not yet verified against the account's certificates
+	Joined     uint64 // index of the commit that admitted them; 0: invited
+	Invitation Reach  // delivery state of their invitation; "" for the group's creator
 }
 
 // Link is an open invitation by link.
 type Link struct {
 	Serial  uint64
 	Expires time.Time
-	Uses    int    // left
-	Link    string // its text, on the device that made it; "" elsewhere, and if that was interrupted
+	Uses    int    // remaining
+	Link    string // its text on the device that created it; "" elsewhere or if that was interrupted
 }
 
-// Pending is something that waits.
+// Pending is an uncommitted change or an unanswered request.
 type Pending struct {
-	// "add", "remove", "role", "info", "rekey", "invite", "disband": a change of this device; "request",
-	// "return": somebody asks; "join": this account comes in by the link of a public group, without an admin
-	// unless it is Held
+	// Kind is "add", "remove", "role", "info", "rekey", "invite", "disband" or "leave" for a change by this
+	// device, "request" or "return" for another account's request, or "join" for this account's self-join.
 	Kind    string
 	Account ident.AccountID
 	Since   time.Time
-	Cause   string // what the last attempt met; ""
-	// of a request or a return: an admin must approve it; of a join: an admin must let this account in, Cause
-	// says why
+	Cause   string // why the last attempt failed, or ""
+	// Held means that an admin must approve the request, return or join. For a join, Cause gives the reason.
 	Held bool
 }
 
-// Invitation is an invitation that came to this account.
+// Invitation is an invitation that this account received.
 type Invitation struct {
 	From    ident.AccountID
 	Name    string // of the group
 	Expires time.Time
 }
 
-// Info changes what it has pointers for.
+// Info is an update of a group's info. Nil fields are left unchanged.
 type Info struct {
 	Name        *string     // at most 128 bytes
 	Description *string     // at most 2,048 bytes

@@ -18,15 +18,15 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// addHandover queues the keys of a group for own devices, and returns the delivery.
+// addHandover queues a group's keys for the account's other devices and returns the delivery ID.
 func (c *Groups) addHandover(tx *store.Tx, g *group) int64 {
 	cp := account.GroupCopy{Kind: account.GroupHandover, From: c.core.Keys.Device(), Group: g.ID,
 		Body: g.state.Handover()}
 	return c.addGroupCopy(tx, cp)
 }
 
-// HandOver queues the keys of all groups for own devices: one joined, which would otherwise have to ask for
-// them.
+// HandOver queues the keys of all groups for the account's other devices, so that a newly linked device need
+// not ask for them.
 func (c *Groups) HandOver() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for _, id := range tx.GroupIDs() {
@@ -52,7 +52,7 @@ func (c *Groups) addGroupCopy(tx *store.Tx, cp account.GroupCopy) int64 {
 	return leg.ID
 }
 
-// applyOwnCopy applies what another own device says of a group.
+// applyOwnCopy applies a handover or a request for keys from another device of the account.
 func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
 	cp, err := account.DecodeGroupCopy(b)
 	if err != nil || cp.From == c.core.Keys.Device() {
@@ -68,10 +68,10 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 	case cp.Kind == account.GroupAsk && here:
 		c.setTask(tx, cp.Group, taskAnswer, retry.Jitter(0, c.core.Tunables.GroupAnswer), nil)
 	case cp.Kind == account.GroupHandover && here:
-		tx.DropGroupTasks(cp.Group, taskAnswer) // somebody else was faster
+		tx.DropGroupTasks(cp.Group, taskAnswer) // another device answered first
 		switch err := g.state.TakeHandover(cp.Body); {
 		case errors.Is(err, fault.Stale):
-			// perhaps of the next stay, whose beginning this device has not read yet
+			// It may belong to a later membership whose first commit this device has not read yet.
 			tx.AddGroupHandover(store.GroupHandover{Group: cp.Group, Body: cp.Body})
 			return tx.Err()
 		case err != nil:
@@ -86,8 +86,8 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 	return tx.Err()
 }
 
-// askDevices asks the other devices for the keys of a group. When none of them answers, the account comes
-// back with its spare keys if it has some, and else asks the admins.
+// askDevices asks the account's other devices for a group's keys. If none responds, the account rejoins with
+// its spare keys if it has any, and otherwise asks the admins.
 func (c *Groups) askDevices(e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskAsk)
@@ -102,7 +102,7 @@ func (c *Groups) askDevices(e store.GroupTask) error {
 			c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupAsk, From: c.core.Keys.Device(),
 				Group: e.Group})
 		case spare:
-			wait = 0 // until then a lost device is an admin
+			wait = 0 // a lost device remains an admin until then
 		}
 		next := taskReturn
 		if spare {
@@ -124,15 +124,15 @@ func (c *Groups) answerDevice(e store.GroupTask) error {
 	})
 }
 
-// handed is what lets this account enter a group.
+// handed holds the keys with which this account enters a group.
 type handed struct {
 	key    private.Key // seed of a key that reads its log
 	ticket *groups.Ticket
-	index  uint64 // a commit that the log has, with its hash; 0: none
+	index  uint64 // a commit that the log must contain, with this hash; 0: none
 	hash   [32]byte
 }
 
-// applyHandover enters a group with what another own device or an admin gave.
+// applyHandover enters a group with a handover from another device or a welcome from an admin.
 func (c *Groups) applyHandover(ctx context.Context, h store.GroupHandover) error {
 	given, ok, err := c.ticketOf(h)
 	if err != nil {
@@ -155,7 +155,7 @@ func (c *Groups) applyHandover(ctx context.Context, h store.GroupHandover) error
 	return c.enterHandedOver(h, s, place)
 }
 
-// ApplyHandovers enters every group that was handed over so far, as far as that is possible now.
+// ApplyHandovers makes one attempt to apply each stored handover.
 func (c *Groups) ApplyHandovers(ctx context.Context) {
 	var all []store.GroupHandover
 	c.core.View(func(tx *store.Tx) error {
@@ -164,12 +164,12 @@ func (c *Groups) ApplyHandovers(ctx context.Context) {
 	})
 	for _, h := range all {
 		if err := c.applyHandover(ctx, h); err != nil {
-			c.core.Log.Debug("handover waits", "error", err) // the scheduler tries it again
+			c.core.Log.Debug("handover waits", "error", err) // the scheduler retries it
 		}
 	}
 }
 
-// ticketOf returns what a handover enters with; false: it is of no use.
+// ticketOf returns the keys in a handover, or false if the handover is unusable.
 func (c *Groups) ticketOf(h store.GroupHandover) (handed, bool, error) {
 	if h.Welcome {
 		return c.welcomeTicket(h)
@@ -188,13 +188,13 @@ func (c *Groups) dropHandover(h store.GroupHandover) error {
 	})
 }
 
-// placed is where in the mailbox a state stands that was entered with.
+// placed is the mailbox position of a newly entered state.
 type placed struct {
-	cursor  envelope.Seq // of a commit: what it opens comes after it
-	headSeq envelope.Seq // of its head
+	cursor  envelope.Seq // a commit that precedes all messages that the state can decrypt
+	headSeq envelope.Seq // the state's head
 }
 
-// enterWith makes a state from the group's log and the slot that a ticket opens.
+// enterWith builds a state from the group's log and the slot that a ticket decrypts.
 func (w *worker) enterWith(ctx context.Context, given handed) (*groups.State, placed, error) {
 	key, t := seedKey{given.key}, given.ticket
 	log, err := w.fetchLog(ctx, key, 0, 0)
@@ -226,7 +226,7 @@ func (w *worker) enterWith(ctx context.Context, given handed) (*groups.State, pl
 		s, err := groups.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, t, nil, bodies, slot)
 		if err == nil {
 			index, _ := s.Head()
-			// it may open days of earlier generations
+			// The state may hold day keys of earlier generations.
 			first := min(generationSeq(log, s.Generation()), lastBefore(log, s.Since()))
 			return s, placed{cursor: first, headSeq: log[index-1].Seq}, nil
 		}
@@ -245,7 +245,7 @@ func generationSeq(log []envelope.Envelope, g ident.GroupGeneration) envelope.Se
 	return 0
 }
 
-// enterHandedOver puts a state in force, unless the stay that it is of has ended or another one is in force.
+// enterHandedOver installs s, unless its membership has ended or a state at least as recent is installed.
 func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place placed) error {
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DropGroupHandover(h.N)
@@ -262,7 +262,7 @@ func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place p
 			old.Status != devicesync.GroupDeclined && old.Joined >= me.Joined {
 			return tx.Err()
 		}
-		fresh := c.restoreComebackKeys(tx, h.Group, s) || h.Welcome // the other own devices have no such keys
+		fresh := c.restoreComebackKeys(tx, h.Group, s) || h.Welcome // the other devices lack these keys
 		if err := c.enter(tx, fx, h.Group, s, place.cursor); err != nil {
 			return err
 		}

@@ -8,9 +8,8 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-// fetchHistoryKeys gives s, which the account just entered with, the keys for days of earlier generations
-// that lie beside the commit that brought its slot. What is missing there, or of no use, only means that less
-// of what was written earlier opens.
+// fetchHistoryKeys adds to the newly entered state s the day keys of earlier generations, which are stored
+// with the commit that carried its slot. Missing or unusable keys only reduce the readable history.
 func (w *worker) fetchHistoryKeys(ctx context.Context, key account.Signer, ticket *groups.Ticket,
 	s *groups.State,
 	log []envelope.Envelope) error {
@@ -35,7 +34,7 @@ func (w *worker) fetchHistoryKeys(ctx context.Context, key account.Signer, ticke
 	return nil
 }
 
-// lastBefore returns the sequence number of the last commit that was stored before a day; 0: none was.
+// lastBefore returns the sequence number of the last commit stored before day, or 0.
 func lastBefore(log []envelope.Envelope, day uint32) (cursor envelope.Seq) {
 	for _, e := range log {
 		if e.StoredAt.Day() < day {

@@ -13,7 +13,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// invite follows up an invitation that is in the log: a link is kept, accounts are written to.
+// invite acts on a committed invitation: it stores the link's seed or sends the invitation to the invitees.
 func (c *Groups) invite(tx *store.Tx, fx *core.Effects, g *group, invite groups.Invite,
 	seed private.Key) error {
 	if len(invite.For) == 0 {
@@ -37,12 +37,12 @@ func (c *Groups) invite(tx *store.Tx, fx *core.Effects, g *group, invite groups.
 	return tx.Err()
 }
 
-// sendInvitation writes an invitation to an account.
+// sendInvitation queues an invitation for delivery to an account.
 func (c *Groups) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountID,
 	in *groups.Invitation) error {
 	p, err := c.people.Get(tx, to)
 	if err != nil {
-		return nil // no account can have that ID
+		return nil // invalid account ID
 	}
 	b := &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{GroupInvitation: &bodyv1.GroupInvitation{
 		GroupId: in.Group[:], Name: in.Name, Invitation: in.Encode()}}}

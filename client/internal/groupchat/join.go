@@ -21,19 +21,19 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// requestTTL is how long a request to join waits for an admin, seconds.
+// requestTTL is how long a request to join waits for an admin, in seconds.
 const requestTTL = 14 * 24 * 3600
 
-// trust says whose wish an invitation is.
+// trust classifies the source of an invitation.
 type trust bool
 
 const (
 	ofStranger trust = false
-	ofTrusted  trust = true // the user's own, or an approved contact's
+	ofTrusted  trust = true // the user or an approved contact
 )
 
-// invited applies an invitation, and says whether it changes anything: an older one than what the group
-// knows of this account does not, nor does a repeated one.
+// invited applies an invitation and reports whether it is fresh. A duplicate is not, nor is one that predates
+// the account's recorded status in the group.
 func (c *Groups) invited(tx *store.Tx, in *groups.Invitation, raw []byte,
 	by trust) (g *group, fresh bool, err error) {
 	g, err = c.get(tx, in.Group)
@@ -48,13 +48,13 @@ func (c *Groups) invited(tx *store.Tx, in *groups.Invitation, raw []byte,
 	case in.NotAfter <= c.core.NowMS() || in.Generation < g.Past || Status(g.Status) == Disbanded,
 		in.Bound && told && !follows(in, s),
 		g.state != nil && in.Generation <= g.state.Generation(),
-		// its admins are asked already; only one of them can know better
+		// The admins were already asked; only their invitations count.
 		Status(g.Status) == Returning && by == ofStranger &&
 			!slices.Contains(c.groupAdmins(g.ID), in.Inviter),
 		!c.supersedes(tx, g, in, by):
 		return g, false, nil
 	case g.state != nil:
-		// It overtook the commit that removed this account: it is answered once that has come.
+		// It arrived before the commit that removed this account, and is answered after that commit.
 		g.Invitation = raw
 		c.save(tx, g)
 		return g, false, tx.Err()
@@ -63,8 +63,8 @@ func (c *Groups) invited(tx *store.Tx, in *groups.Invitation, raw []byte,
 	return g, true, nil
 }
 
-// follows reports whether an invitation of this account came after what a device of it says that the account
-// is to the group. The numbers of the group's log tell, for clocks differ: nobody is invited during a stay.
+// follows reports whether an invitation is newer than the status s from the groups document. It compares log
+// indexes because clocks differ; a current member is never invited.
 func follows(in *groups.Invitation, s devicesync.Standing) bool {
 	if s.Status == devicesync.GroupDeclined {
 		return in.Serial != s.Joined
@@ -72,9 +72,8 @@ func follows(in *groups.Invitation, s devicesync.Standing) bool {
 	return in.HeadIndex >= s.Joined
 }
 
-// supersedes reports whether an invitation takes the place of the one that a group has. Whoever knows the
-// group's ID can make one up, with any head: that neither stops what is asked for already nor outdates what
-// somebody else sends.
+// supersedes reports whether in replaces the group's stored invitation. Anyone who knows the group ID can
+// forge one with any head, so it must neither cancel a join in progress nor displace another inviter's.
 func (c *Groups) supersedes(tx *store.Tx, g *group, in *groups.Invitation, by trust) bool {
 	if g.Invitation == nil {
 		return true
@@ -83,7 +82,7 @@ func (c *Groups) supersedes(tx *store.Tx, g *group, in *groups.Invitation, by tr
 	if err != nil || old.NotAfter <= c.core.NowMS() {
 		return true
 	}
-	if g.selfJoining() && !old.Bound { // nobody has to answer that
+	if g.selfJoining() && !old.Bound { // a self-join needs no answer
 		return false
 	}
 	if old.Inviter != in.Inviter {
@@ -98,8 +97,8 @@ func (c *Groups) supersedes(tx *store.Tx, g *group, in *groups.Invitation, by tr
 	return old.Serial != in.Serial && old.HeadIndex < in.HeadIndex
 }
 
-// applyInvitation applies an invitation that somebody sent: from an approved contact it is answered at once,
-// unless there were many lately; from anybody else it waits.
+// applyInvitation applies a received invitation. One from an approved contact is accepted automatically, up
+// to a rate limit; any other waits for the user.
 func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person, from ident.AccountID,
 	raw []byte) error {
 	in, err := groups.DecodeInvitation(raw)
@@ -112,7 +111,7 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person
 	}
 	g.Since = unixms.Of(fx.Now)
 	c.changed(fx, g.ID)
-	// Who declined is asked again.
+	// A user who declined must confirm again.
 	if p.Approved && g.Status != Declined && (Status(g.Status) == Waiting || c.mayAutoJoin(tx, from, g.ID)) {
 		if Status(g.Status) != Waiting {
 			if err := c.groupInvited(tx, fx, g, in); err != nil {
@@ -122,11 +121,11 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person
 		return c.askToJoin(tx, g, in)
 	}
 	told := Status(g.Status) == Invited
-	if Status(g.Status) != Waiting { // what is asked for already goes on
+	if Status(g.Status) != Waiting { // a join in progress continues
 		g.Status = string(Invited)
 	}
 	c.save(tx, g)
-	if told { // nobody fills a conversation with invitations
+	if told { // one notice only, so that invitations cannot flood the conversation
 		return tx.Err()
 	}
 	if err := c.groupInvited(tx, fx, g, in); err != nil {
@@ -135,7 +134,7 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person
 	return c.boundWaiting(tx, fx, g)
 }
 
-// answerLate looks at an invitation that came before the removal of the account did.
+// answerLate applies an invitation that arrived before the commit that removed the account.
 func (c *Groups) answerLate(tx *store.Tx, fx *core.Effects, g *group) error {
 	raw := g.Invitation
 	if raw == nil {
@@ -148,13 +147,13 @@ func (c *Groups) answerLate(tx *store.Tx, fx *core.Effects, g *group) error {
 	}
 	p, err := c.people.Get(tx, in.Inviter)
 	if err != nil {
-		return nil // no account can have that ID
+		return nil // invalid account ID
 	}
 	return c.applyInvitation(tx, fx, p, in.Inviter, raw)
 }
 
-// askToJoin makes the request to join by an invitation, if that wants one; the group's worker does the rest.
-// Who asks already asks again with the same keys, so that either request may be granted.
+// askToJoin prepares a join, with a request if the invitation needs one; the group's worker does the rest. A
+// repeated request uses the same keys, so that either one can be granted.
 func (c *Groups) askToJoin(tx *store.Tx, g *group, in *groups.Invitation) error {
 	keys, err := g.joinKeys()
 	if err != nil {
@@ -179,7 +178,7 @@ func (g *group) joinKeys() (*groups.Keys, error) {
 	return groups.NewKeys(rand.Reader)
 }
 
-// ask stores the request to join. Its answer is a slot beside a commit.
+// ask stores the join request. The answer is a key slot stored with a commit.
 func (w *worker) ask(ctx context.Context, g store.Group) error {
 	in, err := groups.DecodeInvitation(g.Invitation)
 	if err != nil {
@@ -197,7 +196,7 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 		if err != nil || Status(g.Status) != Waiting {
 			return err
 		}
-		if gone { // revoked, or over
+		if gone { // revoked or expired
 			return w.c.joinEnded(tx, fx, g, "the invitation was revoked or has expired")
 		}
 		g.Asked = true
@@ -211,7 +210,7 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 	return nil
 }
 
-// joinEnded gives up on a join that no admin will answer.
+// joinEnded abandons a join that no admin will answer.
 func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string) error {
 	g.Status, g.Invitation, g.Keys, g.Request, g.Asked, g.Cause = string(Removed), nil, nil, nil, false, why
 	c.save(tx, g)
@@ -221,8 +220,8 @@ func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string)
 	return c.recordDeparture(tx, g)
 }
 
-// applyLogWhileJoining reads the log of a group that the account asked to join, from its first commit, and
-// enters once a slot of its own lies beside an addition.
+// applyLogWhileJoining reads the log, from its first commit, of a group that the account asked to join, and
+// enters the group once an addition has a slot for the account.
 func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Envelope) error {
 	in, ticket, err := w.joining()
 	if err != nil || ticket == nil {
@@ -249,7 +248,7 @@ func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 		}
 	}
 	for look := 0; look < maxLooks && len(places) > 0; look++ {
-		if look > 0 { // a replica that lags does not have the slot of a commit that another one gave
+		if look > 0 { // a lagging replica may lack the slot of a commit that another replica sent
 			w.c.core.Net.Elsewhere(w.mailbox)
 			retry.Sleep(ctx, lookPause)
 		}
@@ -267,12 +266,12 @@ func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 }
 
 const (
-	// maxLooks is how often a slot is looked for beside a commit: most commits let in somebody else.
+	// maxLooks limits the attempts to fetch a commit's slot: most commits admit someone else.
 	maxLooks  = 3
 	lookPause = 200 * time.Millisecond
 )
 
-// brought reports whether the log so far has the commit that a slot is of: it may have overtaken it.
+// brought reports whether the log read so far contains the slot's commit. A slot can arrive first.
 func (w *worker) brought(slot []byte) bool {
 	return slices.ContainsFunc(w.log.commits, func(e envelope.Envelope) bool {
 		c, err := envelope.DecodeCommit(e.Body)
@@ -294,7 +293,7 @@ func (w *worker) endJoin(why string) error {
 	return nil
 }
 
-// joining returns what the account asked to join with; no ticket: it does not ask any more.
+// joining returns the invitation and ticket of the pending join. The ticket is nil if there is none.
 func (w *worker) joining() (in *groups.Invitation, ticket *groups.Ticket, err error) {
 	err = w.c.core.View(func(tx *store.Tx) error {
 		g, err := w.c.get(tx, w.id)
@@ -337,7 +336,7 @@ func bodies(log []envelope.Envelope) [][]byte {
 	return out
 }
 
-// entered puts the state in force that the account has joined with.
+// entered installs the state that the account joined with.
 func (w *worker) entered(s *groups.State, log []envelope.Envelope) error {
 	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
@@ -347,7 +346,7 @@ func (w *worker) entered(s *groups.State, log []envelope.Envelope) error {
 		}
 		cursor := w.readFrom(log, s)
 		if in, err := groups.DecodeInvitation(g.Invitation); err == nil && in.Bound {
-			cursor = min(cursor, log[s.SlotIndex()-1].Seq) // what was written since this account was invited
+			cursor = min(cursor, log[s.SlotIndex()-1].Seq) // include messages sent since the invitation
 		}
 		if err := w.c.enter(tx, fx, w.id, s, cursor); err != nil {
 			return err
@@ -371,8 +370,8 @@ func (w *worker) entered(s *groups.State, log []envelope.Envelope) error {
 	return nil
 }
 
-// readFrom returns the cursor from which a member that joined reads: the commit that let it in or, if it was
-// given days of earlier messages, the last commit before the first of them.
+// readFrom returns a new member's initial cursor: the commit that admitted it or, if it was granted history,
+// the last commit before that history.
 func (w *worker) readFrom(log []envelope.Envelope, s *groups.State) (cursor envelope.Seq) {
 	index, _ := s.Head()
 	entry := log[index-1]
@@ -382,7 +381,7 @@ func (w *worker) readFrom(log []envelope.Envelope, s *groups.State) (cursor enve
 	return lastBefore(log, s.Since())
 }
 
-// given reports whether the commit that let this account in, the head of s, gave it days of earlier messages.
+// given reports whether the commit that admitted this account, the head of s, granted it history.
 func (w *worker) given(s *groups.State, commit []byte) bool {
 	d, err := s.Describe(commit)
 	if err != nil || d.Change == nil {

@@ -12,10 +12,9 @@ import (
 )
 
 const (
-	// slotLife is how long the nodes keep the slots of a generation once the next has begun, if they have
-	// room.
+	// slotLife is how long nodes keep a generation's slots after the next one starts, space permitting.
 	slotLife = 60 * 24 * time.Hour
-	// slotGenerations is of how many generations, the newest, they keep the slots for lack of room even.
+	// slotGenerations is the number of recent generations whose slots nodes never evict.
 	slotGenerations = 4
 )
 
@@ -33,11 +32,11 @@ func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish slotRequ
 	return w.end(e, Returning)
 }
 
-// neverHad reports whether a slot that nodes do not have cannot have been dropped: those stored first go
-// first, so the slot before would be gone as well, and those of the newest generations stay.
+// neverHad reports whether a missing slot never existed, as opposed to having been evicted. Nodes evict the
+// oldest slots first, so the previous slot would be gone too, and they keep those of the newest generations.
 func (w *worker) neverHad(ctx context.Context, e envelope.Envelope, wish slotRequest,
 	key account.Signer) (bool, error) {
-	// a replica that lags still has what was dropped
+	// A lagging replica may still have an evicted slot.
 	_, head, err := w.throughLeader(ctx, key, envelope.RetrieveKey{Namespace: envelope.GroupSlots,
 		Key: wish.before})
 	if err == nil {
@@ -49,7 +48,7 @@ func (w *worker) neverHad(ctx context.Context, e envelope.Envelope, wish slotReq
 	if w.c.core.Net.Now().Sub(e.StoredAt.Time()) > slotLife {
 		return false, nil
 	}
-	// at least what the leader has, after the slot was found missing
+	// Read at least up to the leader's head, after the slot was found missing.
 	log, err := w.fetchLog(ctx, key, e.Seq-1, head)
 	if err != nil {
 		return false, err

@@ -19,11 +19,11 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// linkClearTimeout is how long closing a link waits until nothing lies at it any more. The group's worker
-// goes on with it.
+// linkClearTimeout is how long RevokeLink waits for the link's mailbox to be emptied. After that, the group's
+// worker continues in the background.
 const linkClearTimeout = 5 * time.Second
 
-// linkText is the text of a link, "" if nothing lies at it yet.
+// linkText returns the text of a link, or "" if its invitation is not published yet.
 func linkText(l store.GroupLink) string {
 	if len(l.Pin) != 16 {
 		return ""
@@ -31,11 +31,11 @@ func linkText(l store.GroupLink) string {
 	return groups.NewLink(l.Seed, [16]byte(l.Pin)).Text()
 }
 
-// MakeLink opens an invitation for uses joiners until it expires, in 30 days at most, and returns its text
-// once the group's log has it and the cluster has what the text leads to. In a public group whoever has the
-// text is in at once. history is as for Add. If it is interrupted, an invitation may be open that has no
-// text: RevokeLink closes it. It needs Run. Errors: Denied (no admin), Limited (too many open invitations, or
-// links of a public group), Invalid, Unavailable.
+// MakeLink opens an invitation for uses accounts that expires within 30 days. It returns the link once the
+// invitation is committed and published. Anyone with a link to a public group joins without an admin. history
+// is as for Add. An interrupted call may leave an open invitation without a link; RevokeLink closes it. It
+// needs Run. Errors: Denied (not an admin), Limited (too many open invitations, or links of a public group),
+// Invalid, Unavailable.
 func (c *Groups) MakeLink(ctx context.Context, id ident.GroupID, expires time.Time, uses int,
 	history int) (out Link, err error) {
 	now := c.core.Net.Now()
@@ -44,7 +44,7 @@ func (c *Groups) MakeLink(ctx context.Context, id ident.GroupID, expires time.Ti
 			"%d uses and %d days of history, want 1 to %d and 0 to %d", uses, history,
 			groups.MaxMembers, maxHistory)
 	}
-	// The caller's clock may be off: a minute counts as none.
+	// Allow a minute of clock skew.
 	if !expires.After(now) || expires.After(now.Add(groups.LinkLife+time.Minute)) {
 		return out, fault.New(fault.Invalid, "make group link",
 			"expiry %s, want a time within the next 30 days", expires.UTC().Format(time.DateTime))
@@ -82,14 +82,14 @@ func (c *Groups) MakeLink(ctx context.Context, id ident.GroupID, expires time.Ti
 	return out, errLinkClosed
 }
 
-// roomForLink says whether the group can have one more link.
+// roomForLink returns an error if the group cannot have another link.
 func (g *group) roomForLink(now time.Time) error {
 	if g.state.Form() != groups.FormPublic {
 		return nil
 	}
 	doors := 0
 	for _, i := range g.state.Invites() {
-		if len(i.For) == 0 && i.NotAfter >= unixms.Of(now) { // those that are over make room
+		if len(i.For) == 0 && i.NotAfter >= unixms.Of(now) { // expired links do not count
 			doors++
 		}
 	}
@@ -105,7 +105,7 @@ var errOldLink = fault.New(fault.Denied, "join group",
 
 var errLinkClosed = fault.New(fault.NotFound, "make group link", "another admin closed the link immediately")
 
-// publishLink stores what a link leads to and keeps the link.
+// publishLink stores the invitation in the link's mailbox and saves the link's pin.
 func (c *Groups) publishLink(ctx context.Context, id ident.GroupID, serial uint64, seed private.Key) error {
 	var in *groups.Invitation
 	err := c.core.View(func(tx *store.Tx) error {
@@ -143,7 +143,7 @@ func (c *Groups) publishLink(ctx context.Context, id ident.GroupID, serial uint6
 	return nil
 }
 
-// storeLink makes the mailbox of a link and puts the invitation there, for as long as it is good.
+// storeLink creates a link's mailbox and stores the invitation there until it expires.
 func (c *Groups) storeLink(ctx context.Context, link *groups.Link, in *groups.Invitation) error {
 	blob, err := link.Seal(rand.Reader, in)
 	if err != nil {
@@ -158,7 +158,7 @@ func (c *Groups) storeLink(ctx context.Context, link *groups.Link, in *groups.In
 	return box.Put(ctx, c.core, onetime.Key{}, blob)
 }
 
-// boxOf is the mailbox of a link. It is not reached by the circuits that the group's mailbox is reached by.
+// boxOf returns a link's mailbox. It is accessed over different circuits than the group's mailbox.
 func boxOf(link *groups.Link) onetime.Box {
 	return onetime.Box{Mailbox: link.Mailbox(), Key: seedKey{link.MailboxKey()},
 		Authority: seedKey{link.Authority()}, Purpose: core.PurposeFetch}
@@ -178,9 +178,9 @@ func (c *Groups) fetchLink(ctx context.Context,
 	return link.Open(blob)
 }
 
-// RevokeLink closes an invitation. What its text leads to is deleted, at once if the device that made it can.
-// In a public group a new generation begins, too: whoever had the text has the keys of the one that is. It
-// needs Run. Errors: Denied (no admin), NotFound (no such invitation).
+// RevokeLink closes an invitation. The device that created the link deletes the published invitation as soon
+// as it can. A public group also starts a new generation, because the link gave access to the current keys.
+// It needs Run. Errors: Denied (not an admin), NotFound (no such invitation).
 func (c *Groups) RevokeLink(ctx context.Context, id ident.GroupID, serial uint64) error {
 	err := c.changeGroup(ctx, id, byAdmin, func(_ *store.Tx, g *group) ([]pendingChange, error) {
 		if !slices.ContainsFunc(g.state.Invites(), func(i groups.Invite) bool { return i.Serial == serial }) {
@@ -199,7 +199,7 @@ func (c *Groups) RevokeLink(ctx context.Context, id ident.GroupID, serial uint64
 	return nil
 }
 
-// waitCleared returns once nothing lies at a link any more, or some time has passed.
+// waitCleared waits until a link's mailbox has been emptied, for at most linkClearTimeout.
 func (c *Groups) waitCleared(ctx context.Context, id ident.GroupID, serial uint64) {
 	ctx, stop := context.WithTimeout(ctx, linkClearTimeout)
 	defer stop()
@@ -221,7 +221,7 @@ func (c *Groups) waitCleared(ctx context.Context, id ident.GroupID, serial uint6
 	}
 }
 
-// endedLink finds a link of this device whose invitation is over, whoever ended it.
+// endedLink returns a link created by this device whose invitation is no longer open.
 func endedLink(tx *store.Tx, g *group) (store.GroupLink, bool) {
 	links := tx.GroupLinks(g.ID)
 	if len(links) == 0 {
@@ -238,8 +238,7 @@ func endedLink(tx *store.Tx, g *group) (store.GroupLink, bool) {
 	return links[i], true
 }
 
-// clearLink deletes what lies at a link, and then its seed. What was never stored is not there, nor what has
-// expired.
+// clearLink empties a link's mailbox, which may have expired or never existed, and then deletes its seed.
 func (w *worker) clearLink(ctx context.Context, l store.GroupLink) error {
 	if err := boxOf(groups.NewLink(l.Seed, [16]byte{})).Empty(ctx, w.c.core); err != nil {
 		return err
@@ -250,13 +249,13 @@ func (w *worker) clearLink(ctx context.Context, l store.GroupLink) error {
 	})
 }
 
-// JoinLink joins by an invitation's text. The group is waiting until an admin's device answers; a public one
-// lets the account in before this returns, unless an admin must be asked all the same (a pending "join" says
-// why), or another device of the account was faster and its keys are on their way. It needs Run. Errors:
-// Invalid (the text), NotFound (the link was closed, is used up or has expired), Denied (it is older than the
-// removal of this account; of a public group also if the account is banned or the group has ended), Corrupt
-// (somebody replaced what lies there), Unavailable. A join that was begun goes on after Unavailable, and when
-// ctx ends.
+// JoinLink joins a group by link. The status is Waiting until an admin's device responds. A public group
+// admits the account before JoinLink returns, unless an admin is needed after all (a pending "join" gives the
+// reason) or another device of the account joined first and its keys are in transit. It needs Run. Errors:
+// Invalid (the text), NotFound (the link was closed, is used up or has expired), Denied (the link predates
+// this account's removal; for a public group also if the account is banned or the group has ended), Corrupt
+// (the published invitation was replaced), Unavailable. A join that has started continues after Unavailable
+// and after ctx ends.
 func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error) {
 	link, err := groups.ParseLink(text)
 	if err != nil {
@@ -272,7 +271,7 @@ func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error
 	return c.joinBy(ctx, in, raw)
 }
 
-// joinBy joins by what a link leads to.
+// joinBy joins a group with the invitation fetched from a link.
 func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) (out View, err error) {
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, fresh, err := c.invited(tx, in, raw, ofTrusted)
@@ -281,9 +280,9 @@ func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) 
 			return err
 		case fresh || Status(g.Status) == Invited || g.Status == Declined && g.Invitation != nil ||
 			g.asksAt(in),
-			// the log says why that cannot be
+			// If this join is not allowed, the log will show why.
 			in.Door && in.NotAfter > unixms.Of(fx.Now) && Status(g.Status) == Removed:
-			// another one may have waited
+			// Replace any other pending invitation.
 			g.Invitation, g.Name, g.Since = raw, naming.Clean(in.Name), unixms.Of(fx.Now)
 			err = c.askToJoin(tx, g, in)
 		case g.lives():

@@ -15,11 +15,11 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// slotWitnesses is how many replicas must not have a slot, until an account believes that it was removed.
+// slotWitnesses is how many replicas must lack a slot before the account concludes that it was removed.
 const slotWitnesses = 3
 
-// scouted is what lies ahead of the state in the log: the newest read key, which messages want, and the slots
-// on the way.
+// scouted is the result of reading the log ahead of the state: the newest read key, which is needed to fetch
+// messages, and the slots up to it.
 type scouted struct {
 	generation ident.GroupGeneration
 	read       private.Key // seed
@@ -44,14 +44,14 @@ func (w *worker) scoutedSlot(at groups.Locator) []byte {
 	return w.ahead.slots[at]
 }
 
-// heldLog is a log in memory. What a thousand members' leaf keys and some changes a day make in two years
-// takes less than 200 MB; beyond the limit of pace nodes or an admin make the log up.
+// heldLog is a log in memory. Two years of leaf keys and a few changes a day for a thousand members take less
+// than 200 MB, so a log beyond Tunables.GroupLog was fabricated by the nodes or an admin.
 type heldLog struct {
 	commits []envelope.Envelope
 	size    int
 }
 
-// add appends commits. Errors: Corrupt (it would be larger than any log is).
+// add appends commits. Errors: Corrupt (the log would exceed most bytes).
 func (l *heldLog) add(most int, all ...envelope.Envelope) error {
 	for _, e := range all {
 		if l.size += len(e.Body) + 128; l.size > most {
@@ -63,8 +63,8 @@ func (l *heldLog) add(most int, all ...envelope.Envelope) error {
 	return nil
 }
 
-// fetchLog returns the commits after a number, from a replica that has the one at head. Errors: Corrupt (it
-// has no end).
+// fetchLog returns the commits that follow after, from a replica that has reached head. Errors: Corrupt (the
+// log does not end).
 func (w *worker) fetchLog(ctx context.Context, key account.Signer, after,
 	head envelope.Seq) ([]envelope.Envelope, error) {
 	var log heldLog
@@ -99,7 +99,7 @@ func (w *worker) fetchPage(ctx context.Context, key account.Signer, after,
 	return resp.Results[0], nil
 }
 
-// fetchSlot returns the slot at a locator, nil if there is none: a refusal comes from the swarm's leader.
+// fetchSlot returns the slot at a locator, or nil if the swarm's leader reports that there is none.
 func (w *worker) fetchSlot(ctx context.Context, key account.Signer, at groups.Locator) ([]byte, error) {
 	resp, _, err := w.c.request(ctx, w.id, key, envelope.RetrieveKey{Namespace: envelope.GroupSlots, Key: at})
 	switch {
@@ -114,20 +114,20 @@ func (w *worker) fetchSlot(ctx context.Context, key account.Signer, at groups.Lo
 	return resp.Results[0].Envelopes[0].Body, nil
 }
 
-// slotRequest is what a commit brings for this account.
+// slotRequest describes the slot that a commit has for this account.
 type slotRequest struct {
 	at    groups.Locator
 	must  bool // there is a slot
-	fresh bool // it holds the keys of a generation: without one the account is left out
+	fresh bool // it holds a new generation's keys: without it the account is excluded
 
-	before groups.Locator // of the own slot before
+	before groups.Locator // the account's previous slot
 }
 
-// slotRequestOf says which slot stands beside the commit that follows s.
+// slotRequestOf returns this account's slotRequest for the commit that follows s.
 func slotRequestOf(s *groups.State, commit []byte) (out slotRequest) {
 	c, err := envelope.DecodeCommit(commit)
 	if index, _ := s.Head(); err != nil || c.Index != index+1 {
-		return out // Apply says what is wrong with it
+		return out // Apply reports the error
 	}
 	if out.at, out.must, err = s.Needs(commit); err != nil {
 		return slotRequest{}
@@ -136,8 +136,8 @@ func slotRequestOf(s *groups.State, commit []byte) (out slotRequest) {
 	return out
 }
 
-// slot fetches what a commit brings; nil: nothing. One storage node could keep a slot back and make a member
-// believe that it was removed, so others are asked before that is believed.
+// slot fetches the requested slot, or returns nil. A single node could withhold a slot to make a member
+// believe that it was removed, so other replicas must confirm that it is missing.
 func (w *worker) slot(ctx context.Context, wish slotRequest, key account.Signer) ([]byte, error) {
 	if !wish.must {
 		return nil, nil
@@ -153,8 +153,8 @@ func (w *worker) slot(ctx context.Context, wish slotRequest, key account.Signer)
 	return b, err
 }
 
-// scout reads the log ahead of the state, for the read key of the newest generation: nobody gets messages
-// with an older one. The state itself takes the commits in where they stand among the messages.
+// scout reads the log ahead of the state to find the newest generation's read key, since nodes serve no
+// messages to older keys. The state itself applies the commits in order with the messages.
 func (w *worker) scout(ctx context.Context, head envelope.Seq) error {
 	var s *groups.State
 	var cursor envelope.Seq
@@ -204,10 +204,10 @@ func (w *worker) scout(ctx context.Context, head envelope.Seq) error {
 	return nil
 }
 
-// applied reports whether a commit was applied. One that lies before what was may have been kept back.
+// applied reports whether commit e was applied. The cursor alone cannot tell: a node may have withheld e.
 func (g *group) applied(e envelope.Envelope) bool { return e.Seq <= min(g.Cursor, g.HeadSeq) }
 
-// applyCommit applies one commit, in one transaction with what it brings about.
+// applyCommit applies one commit and its effects in a single transaction.
 func (w *worker) applyCommit(ctx context.Context, e envelope.Envelope) error {
 	var wish slotRequest
 	var key seedKey
@@ -250,9 +250,9 @@ func (w *worker) applyCommit(ctx context.Context, e envelope.Envelope) error {
 	return nil
 }
 
-// refused decides what becomes of a commit that cannot follow the state. A slot that does not open is no
-// fault of the log: another own device may have changed the leaf key, which then lies in the own mailbox. If
-// nothing there opens it, the account is a member without keys.
+// refused handles a commit that the state rejected. A slot that fails to decrypt is not the log's fault:
+// another device may have rotated the leaf key and stored it in the account's mailbox. If the slot still
+// fails after that mailbox is synced, the account is a member without keys.
 func (w *worker) refused(ctx context.Context, e envelope.Envelope, wish slotRequest, cause error) error {
 	if !wish.fresh || !errors.Is(cause, fault.Denied) && !errors.Is(cause, fault.Corrupt) {
 		return w.refuse(cause)
@@ -269,7 +269,7 @@ func (w *worker) refused(ctx context.Context, e envelope.Envelope, wish slotRequ
 	return fault.Wrap(fault.Unavailable, "follow group", cause)
 }
 
-// commitTo applies a commit. refused is why it cannot follow the state: then nothing changes.
+// commitTo applies a commit to g. If the state rejects it, refused is the reason and nothing changes.
 func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.Envelope,
 	slot []byte) (refused, err error) {
 	c := w.c
@@ -280,9 +280,9 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.E
 	w.advanceCursor(g, e)
 	index, sum := g.state.Head()
 	if envelope.CommitHash(e.Body) == sum {
-		g.HeadSeq = e.Seq // also if another storage node said otherwise before
+		g.HeadSeq = e.Seq // even if another storage node reported a different position
 	}
-	if index == was.Index { // it was applied before
+	if index == was.Index { // already applied
 		c.save(tx, g)
 		return nil, tx.Err()
 	}
@@ -308,7 +308,7 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.E
 		}
 	}
 	if g.state.Disbanded() {
-		g.Invitation = nil // nobody comes back to it
+		g.Invitation = nil // a disbanded group cannot be rejoined
 		c.leave(tx, g, Disbanded)
 		if err := c.recordDeparture(tx, g); err != nil {
 			return nil, err
@@ -318,16 +318,15 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.E
 	return nil, tx.Err()
 }
 
-// beyond reports whether the state has a commit behind it.
+// beyond reports whether the state has reached or passed a commit.
 func (g *group) beyond(commit envelope.Envelope) bool {
 	c, err := envelope.DecodeCommit(commit.Body)
 	index, _ := g.state.Head()
 	return err == nil && c.Index <= index
 }
 
-// end erases the keys of the group: by the commit e the account was removed, had left, or has to return. To
-// find that out takes several requests. Meanwhile another device may have said so, and the next stay have
-// begun.
+// end erases the group's keys because, as of commit e, the account was removed, has left or must rejoin.
+// Detecting that takes several requests, during which a new membership may have begun; then end does nothing.
 func (w *worker) end(e envelope.Envelope, how Status) error {
 	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
@@ -345,7 +344,7 @@ func (w *worker) end(e envelope.Envelope, how Status) error {
 		w.c.leave(tx, g, how)
 		w.c.changed(fx, g.ID)
 		if how == Returning {
-			return w.c.applyMembership(tx, g.ID) // it asks for keys
+			return w.c.applyMembership(tx, g.ID) // requests the keys
 		}
 		if err := w.c.recordDeparture(tx, g); err != nil {
 			return err
@@ -359,13 +358,13 @@ func (w *worker) end(e envelope.Envelope, how Status) error {
 	return nil
 }
 
-// refuse tells, once, that the log that the nodes show is not the one that this device knows.
+// refuse warns, once, that the log from the nodes differs from this device's.
 func (w *worker) refuse(cause error) error {
 	return w.warn(errOtherLog.Detail + ": " + cause.Error())
 }
 
-// warn keeps a warning with the group and tells it once. It returns an error, so that the subscription ends
-// and another replica is asked after a while.
+// warn sets the group's warning and notifies the user once. It returns an error, so that the subscription
+// ends and is retried on another replica.
 func (w *worker) warn(text string) error {
 	if err := w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
 		w.c.warn(tx, fx, g,

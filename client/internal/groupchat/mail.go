@@ -14,9 +14,9 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// applyMessages applies messages and notices between two commits, in one transaction. A message whose sender
-// has another log than this device, or a longer one, stops it: the nodes give commits before what was written
-// after them, so something is wrong.
+// applyMessages applies the messages and notices between two commits in one transaction. It stops for a fork
+// check at a message whose sender has a different or longer log: honest nodes deliver a commit before the
+// messages that depend on it.
 func (w *worker) applyMessages(ctx context.Context, batch []envelope.Envelope) error {
 	for checked := envelope.Seq(0); len(batch) > 0; {
 		n, odd := 0, (*groups.Message)(nil)
@@ -46,8 +46,9 @@ func (w *worker) applyMessages(ctx context.Context, batch []envelope.Envelope) e
 	return nil
 }
 
-// applyGroupMail applies envelopes until one names a commit that this device has not, or another than it
-// has: that is odd, without a sender if its keys have not come. The one with the number checked is let pass.
+// applyGroupMail applies envelopes until one names a commit that this device lacks or that differs from its
+// own. It returns that message as odd, without a sender if its keys are unknown. The envelope with sequence
+// number checked is exempt.
 func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch []envelope.Envelope,
 	checked envelope.Seq) (n int, odd *groups.Message, err error) {
 	g, err := c.get(tx, w.id)
@@ -57,20 +58,20 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 	for ; n < len(batch); n++ {
 		e := batch[n]
 		if e.Seq <= g.Cursor {
-			continue // a resumed subscription may repeat what was under way
+			continue // a resumed subscription may repeat envelopes that were in flight
 		}
 		if e.Namespace == envelope.GroupMail && g.state != nil && Status(g.Status) == Joined {
 			m, err := g.state.Open(e.Body)
 			switch {
-			case errors.Is(err, fault.Stale) && e.Seq != checked: // its sender has another log
+			case errors.Is(err, fault.Stale) && e.Seq != checked: // its sender has a different log
 				return n, m, c.saveCursor(tx, fx, g)
 			case err != nil && groups.GenerationOf(e.Body) > g.state.Generation() && e.Seq != checked:
 				return n, new(groups.Message), c.saveCursor(tx, fx, g)
 			case err != nil:
 				c.core.Log.Debug("group message not decrypted", "error", err)
 			case m.Generation != g.state.Generation() && e.Seq > g.HeadSeq:
-				// No node takes a message of a generation that is over: whoever was left out must not speak
-				// through one that lies.
+				// Honest nodes reject messages of past generations. A removed member must not be able to send
+				// through a dishonest one.
 				c.core.Log.Debug("group message of a past generation dropped")
 			case m.Behind && e.Seq != checked:
 				return n, m, c.saveCursor(tx, fx, g)
@@ -85,7 +86,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 	return n, nil, c.saveCursor(tx, fx, g)
 }
 
-// followed says how far the follow loop is, and that a second replica has to confirm it.
+// followed describes the follow loop's position to the Confirmer, which checks it against a second replica.
 func (w *worker) followed() core.Followed {
 	return core.Followed{Mailbox: func() ident.MailboxID { return w.mailbox }, Moved: &w.c.Moved,
 		Unproven: true,
@@ -114,7 +115,7 @@ func (w *worker) followed() core.Followed {
 		}}
 }
 
-// advanceCursor moves the cursor behind an envelope that was applied.
+// advanceCursor moves the cursor past an applied envelope.
 func (w *worker) advanceCursor(g *group, e envelope.Envelope) {
 	t := core.DecodeUnconfirmed(g.Tail, g.Cursor)
 	w.confirmer.Advance(&t, &g.Cursor, e)
@@ -126,8 +127,7 @@ func (c *Groups) saveCursor(tx *store.Tx, fx *core.Effects, g *group) error {
 	return tx.Err()
 }
 
-// readLinearizable reads what follows the cursor, most envelopes of it at most (0: as many as fit), from the
-// swarm's leader.
+// readLinearizable reads up to most envelopes (0: as many as fit) after the cursor from the swarm's leader.
 func (w *worker) readLinearizable(ctx context.Context, p subscription, ns []envelope.Namespace,
 	most uint16) (envelope.Result, error) {
 	res, _, err := w.throughLeader(ctx, seedKey{p.key}, envelope.Retrieve{Namespaces: ns, After: p.cursor,
@@ -135,9 +135,9 @@ func (w *worker) readLinearizable(ctx context.Context, p subscription, ns []enve
 	return res, err
 }
 
-// throughLeader reads in the order of writes, and returns the head of the group's log at that point. The
-// delete is refused, but as a write it goes through the swarm's log: a replica that lags, or leads no more,
-// cannot answer.
+// throughLeader performs a linearizable read and returns the head of the group's log at that point. The
+// delete is rejected, but as a write it goes through Raft, so a lagging replica or former leader cannot
+// answer.
 func (w *worker) throughLeader(ctx context.Context, key account.Signer,
 	read envelope.Op) (res envelope.Result, head envelope.Seq, err error) {
 	ctx, stop := stall.WithTimeout(ctx, requestTimeout)

@@ -18,11 +18,11 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// groupMessage applies what a member wrote. g is the group at that place in its log. An error is one of the
-// store.
+// groupMessage applies a member's message. g is the group at that position in its log. It returns only store
+// errors.
 func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *groups.Message,
 	env envelope.Envelope) error {
-	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or read again elsewhere
+	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
 		tx.CorrectPosition(m.Sender, m.ID, env.Seq, env.StoredAt, content.Capped(m.SentAt, env.StoredAt))
 		return tx.Err()
 	}
@@ -43,7 +43,7 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 		switch name := body.GetProfile().GetName(); {
 		case verified:
 			c.people.LearnProfile(tx, fx, &p, body.GetProfile())
-		case p.Name == "" && name != "": // better than none, until the account itself says so
+		case p.Name == "" && name != "": // provisional, until a verified message gives the name
 			p.Name = name
 			c.people.Save(tx, p)
 		}
@@ -63,15 +63,15 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 		*bodyv1.Body_CallSignal, *bodyv1.Body_Contest, *bodyv1.Body_Invited,
 		*bodyv1.Body_GroupInvitation, *bodyv1.Body_GroupReturn:
 		// These have no meaning in a group.
-	case nil: // a newcomer's name
+	case nil: // only a new member's profile
 	default:
 		c.groupRow(tx, fx, g, s, body, m.Body, env, verified)
 	}
 	return tx.Err()
 }
 
-// verifyMember reports whether a member's account answers for what the member signs. An error means that it
-// does not: the member is somebody else.
+// verifyMember reports whether a member's account is known to vouch for its signing key. An error means that
+// the member is an impostor.
 func (c *Groups) verifyMember(tx *store.Tx, fx *core.Effects, g *group,
 	id ident.AccountID) (verified bool, err error) {
 	m := g.state.Member(id)
@@ -79,7 +79,7 @@ func (c *Groups) verifyMember(tx *store.Tx, fx *core.Effects, g *group,
 		return true, nil
 	}
 	if m == nil {
-		return false, nil // not there any more
+		return false, nil // no longer a member
 	}
 	err = c.checkGroupCredential(tx, g.ID, m)
 	if errors.Is(err, fault.Denied) {
@@ -88,7 +88,7 @@ func (c *Groups) verifyMember(tx *store.Tx, fx *core.Effects, g *group,
 	return err == nil, nil
 }
 
-// groupRow adds a message to the conversation, or says where one of ours lies that this device sent.
+// groupRow adds a message to the conversation or, if this device sent it, records its mailbox position.
 func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Origin, body *bodyv1.Body,
 	raw []byte,
 	env envelope.Envelope, verified bool) {
@@ -112,8 +112,8 @@ func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Origi
 	}
 }
 
-// ownPlaced applies that a message which this device sent lies in the group's mailbox. What is still queued
-// waits for its acknowledgement, which brings the path; the delivery is tried until it comes.
+// ownPlaced records that a message sent by this device is stored in the group's mailbox. A queued message
+// keeps its state: its delivery is retried until the acknowledgement, which carries the path, arrives.
 func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, g *group, old store.Message, m *store.Message,
 	expire *bodyv1.Timer) {
 	if old.Conversation != m.Conversation {
@@ -135,13 +135,12 @@ func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, g *group, old store.M
 func (c *Groups) groupMailbox(fx *core.Effects, id ident.GroupID) ident.MailboxID {
 	m, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
 	if err != nil {
-		return ident.MailboxID{} // it had none, then nothing came from it
+		return ident.MailboxID{} // a group with an invalid ID has no envelopes
 	}
 	return m
 }
 
-// groupVerified applies that the certificates of a member have come and answer for it: what was kept
-// unverified is theirs.
+// groupVerified marks a member's messages as verified after its certificates confirmed its credential.
 func (c *Groups) groupVerified(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID) error {
 	if tx.VerifySender(g.ID.String(), id) {
 		c.convs.ConversationChanged(fx, g.ID.String())
@@ -149,8 +148,8 @@ func (c *Groups) groupVerified(tx *store.Tx, fx *core.Effects, g *group, id iden
 	return tx.Err()
 }
 
-// IsOpen reports whether a group without messages belongs into the list of conversations: the user has not
-// cleared it away.
+// IsOpen reports whether a group without messages belongs in the list of conversations: it is active or has a
+// pending invitation, and the user has not cleared it.
 func (c *Groups) IsOpen(tx *store.Tx, id ident.GroupID) bool {
 	g, err := c.get(tx, id)
 	if err != nil {
@@ -160,7 +159,7 @@ func (c *Groups) IsOpen(tx *store.Tx, id ident.GroupID) bool {
 	return live && c.core.Docs.Number(devicesync.ConvClearedAt, string(id[:])) == 0
 }
 
-// Heading is what a list of conversations shows of a group.
+// Heading summarizes a group for the list of conversations.
 type Heading struct {
 	Name   string
 	Status Status
@@ -168,7 +167,7 @@ type Heading struct {
 	Since  time.Time
 }
 
-// Heading returns what a list of conversations shows of a group. Errors: NotFound.
+// Heading returns the summary of a group. Errors: NotFound.
 func (c *Groups) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) {
 	g, err := c.get(tx, id)
 	if err != nil {

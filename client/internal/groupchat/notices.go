@@ -18,10 +18,10 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Notices are rows of a group's conversation that nobody wrote: every device makes them of the group's log,
-// at the same place and with the same IDs.
+// Notices are generated rows in a group's conversation. Every device derives them from the group's log, at
+// the same position and with the same IDs.
 
-// groupNotices adds what a commit changed, in words. g is the group after the commit.
+// groupNotices adds notices that describe a commit. g is the group after the commit.
 func (c *Groups) groupNotices(tx *store.Tx, fx *core.Effects, g *group, b before, commit []byte,
 	env envelope.Envelope) error {
 	c.resetProfileSent(tx, g, b)
@@ -38,7 +38,7 @@ func (c *Groups) groupNotices(tx *store.Tx, fx *core.Effects, g *group, b before
 	return tx.Err()
 }
 
-// noticesOf says what a commit changed, from what was before it and who is a member after it.
+// noticesOf returns the notices for a commit, given the group before it and the members after it.
 func noticesOf(d *groups.Described, b *before, after []*groups.Member) (out []*bodyv1.Notice) {
 	say := func(kind bodyv1.Notice_Kind, text string, members ...ident.AccountID) {
 		n := &bodyv1.Notice{Kind: kind, Members: content.MentionBytes(members), Text: text}
@@ -76,7 +76,7 @@ func noticesOf(d *groups.Described, b *before, after []*groups.Member) (out []*b
 		}
 	case groups.KindRemove:
 		if ch.Return {
-			return out // the addition says that they are back
+			return out // the following addition reports the rejoin
 		}
 		kind := bodyv1.Notice_KIND_REMOVED
 		switch {
@@ -102,7 +102,7 @@ func noticesOf(d *groups.Described, b *before, after []*groups.Member) (out []*b
 	return out
 }
 
-// newcomers tells those whom an admin invited from those who came by a link.
+// newcomers splits a commit's new members into those invited by an admin and those who joined by link.
 func newcomers(index uint64, invites []groups.Invite,
 	after []*groups.Member) (added, joined []ident.AccountID) {
 	for _, m := range after {
@@ -118,7 +118,7 @@ func newcomers(index uint64, invites []groups.Invite,
 	return added, joined
 }
 
-// returned are those whom an addition lets in again with new keys.
+// returned returns the accounts that an addition readmits with new keys.
 func returned(ch *groups.Change) (out []ident.AccountID) {
 	for _, a := range ch.Adds {
 		if a.Serial == 0 && a.Replaces != 0 {
@@ -154,7 +154,8 @@ func infoNotices(old, now *groups.Info, say func(bodyv1.Notice_Kind, string)) {
 	}
 }
 
-// groupStarted adds that the own account created or joined the group; once for each stay, on all devices.
+// groupStarted adds a notice that this account created or joined the group, once per membership, on all
+// devices.
 func (c *Groups) groupStarted(tx *store.Tx, fx *core.Effects, g *group) {
 	me := g.state.Member(c.core.Me)
 	if me == nil {
@@ -167,7 +168,7 @@ func (c *Groups) groupStarted(tx *store.Tx, fx *core.Effects, g *group) {
 	c.notice(tx, fx, g, noticeID("start", g.ID, me.Joined), n, c.core.NowMS(), g.Cursor)
 }
 
-// groupEnded adds that the own account is no member any more; once for each stay, on all devices.
+// groupEnded adds a notice that this account is no longer a member, once per membership, on all devices.
 func (c *Groups) groupEnded(tx *store.Tx, fx *core.Effects, g *group, how Status,
 	env envelope.Envelope) error {
 	joined := uint64(0)
@@ -187,31 +188,31 @@ func (c *Groups) groupEnded(tx *store.Tx, fx *core.Effects, g *group, how Status
 	return tx.Err()
 }
 
-// groupInvited adds that an invitation waits for an answer.
+// groupInvited adds a notice of a pending invitation.
 func (c *Groups) groupInvited(tx *store.Tx, fx *core.Effects, g *group, in *groups.Invitation) error {
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_INVITED, By: in.Inviter[:], Members: [][]byte{c.core.Me[:]}}
 	c.notice(tx, fx, g, noticeID("invited", g.ID, in.Serial), n, unixms.Of(fx.Now), g.Cursor)
 	return tx.Err()
 }
 
-// noticeID is the ID of a notice that no commit of the log gives.
+// noticeID returns the ID of a notice that does not derive from a commit.
 func noticeID(what string, id ident.GroupID, n uint64) ident.MessageID {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append([]byte("starling notice "+what+" "), id[:]...),
 		n))
 	return ident.MessageID(sum[:16])
 }
 
-// notice adds a row. Its author is who did it, or else whom it concerns.
+// notice adds a notice row. Its sender is the actor or, if there is none, the first affected member.
 func (c *Groups) notice(tx *store.Tx, fx *core.Effects, g *group, id ident.MessageID, n *bodyv1.Notice,
 	at unixms.Time, seq envelope.Seq) {
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Notice{Notice: n}})
 	if err != nil {
-		c.core.Log.Debug("notice dropped", "error", err) // names are UTF-8, the log sees to it
+		c.core.Log.Debug("notice dropped", "error", err) // the log ensures that names are UTF-8
 		return
 	}
 	m := store.Message{ID: id, Conversation: g.ID.String(), Text: c.convs.NoticeText(tx, conv.NoticeOf(n)),
 		Body: body, SentAt: at, ReceivedAt: unixms.Of(fx.Now),
-		HandedOut: true, Notice: true, MailboxSeq: max(seq, 1)} // 0 would mean that it is still to be sent
+		HandedOut: true, Notice: true, MailboxSeq: max(seq, 1)} // 0 would mean unsent
 	switch {
 	case len(n.GetBy()) > 0:
 		m.Sender = ident.AccountID(n.GetBy())

@@ -9,42 +9,41 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Every group is followed over a circuit of its own, so that no node learns which groups one device is in;
-// and a guard allows a client a number of circuits. A device in more groups than that follows them in turns:
-// whoever was quiet for longest makes room for the one that waits longest, and where all are busy, whoever
-// was followed for longest.
+// Each group is followed over its own circuit, so that no node learns which groups a device is in, but a
+// guard limits the circuits per client. A device with more groups follows them in rotation: the longest idle
+// group yields to the longest waiting one. If all are busy, the group with the oldest lease yields.
 
-// maxLease is after how many times turns.least a group makes room although it is busy.
+// maxLease is the multiple of circuitPool.least after which even a busy group yields.
 const maxLease = 10
 
-// circuitPool hands out the circuits of groups.
+// circuitPool leases circuits to groups.
 type circuitPool struct {
-	most  int           // groups that are followed at once
-	least time.Duration // that a group is followed, and without anything new, before it makes room
+	most  int           // maximum number of groups followed at once
+	least time.Duration // idle time after which a group yields
 
 	mu      sync.Mutex
 	held    map[ident.GroupID]*lease
-	waiting []*waiter   // the next first
-	timer   *time.Timer // looks again for who makes room; nil: nobody waits
+	waiting []*waiter   // in order of service
+	timer   *time.Timer // runs arrange when a lease is due; nil: no waiters
 }
 
-// lease is a group's leave to be followed.
+// lease is a group's permission to hold a circuit.
 type lease struct {
 	users int // subscriptions of the group
 	began time.Time
-	moved time.Time     // when something came, or when it began
-	over  chan struct{} // closed when it has to make room
+	moved time.Time     // time of the last activity, initially began
+	over  chan struct{} // closed when the group must yield
 	ended bool
 }
 
-// waiter is a subscription that waits for its group's turn.
+// waiter is a subscription that waits for a lease.
 type waiter struct {
 	id    ident.GroupID
 	hurry bool
-	ready chan *lease // gets one
+	ready chan *lease // receives one lease
 }
 
-// acquire waits for the group's turn. Give it back.
+// acquire waits for a lease for the group. The caller must release it.
 func (t *circuitPool) acquire(ctx context.Context, id ident.GroupID) (*lease, error) {
 	t.mu.Lock()
 	if h := t.held[id]; h != nil && !h.ended {
@@ -65,7 +64,7 @@ func (t *circuitPool) acquire(ctx context.Context, id ident.GroupID) (*lease, er
 	defer t.mu.Unlock()
 	t.waiting = slices.DeleteFunc(t.waiting, func(o *waiter) bool { return o == w })
 	select {
-	case h := <-w.ready: // it came meanwhile
+	case h := <-w.ready: // granted in the meantime
 		t.leave(id, h)
 	default:
 		t.arrange()
@@ -73,7 +72,7 @@ func (t *circuitPool) acquire(ctx context.Context, id ident.GroupID) (*lease, er
 	return nil, ctx.Err()
 }
 
-// release gives a turn back.
+// release returns a lease to the pool.
 func (t *circuitPool) release(id ident.GroupID, h *lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,14 +86,14 @@ func (t *circuitPool) leave(id ident.GroupID, h *lease) {
 	t.arrange()
 }
 
-// touch notes that something came.
+// touch records activity on a lease.
 func (t *circuitPool) touch(h *lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h.moved = time.Now()
 }
 
-// hurry lets a group that waits go first: the user wants something of it.
+// hurry moves a waiting group to the front of the queue because the user is waiting for it.
 func (t *circuitPool) hurry(id ident.GroupID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -114,7 +113,7 @@ func (t *circuitPool) hurry(id ident.GroupID) {
 	t.arrange()
 }
 
-// due is when a group makes room if others wait.
+// due returns the time at which a lease must yield to waiters.
 func (t *circuitPool) due(h *lease) time.Time {
 	quiet, long := h.moved.Add(t.least), h.began.Add(maxLease*t.least)
 	if long.Before(quiet) {
@@ -123,8 +122,8 @@ func (t *circuitPool) due(h *lease) time.Time {
 	return quiet
 }
 
-// arrange gives free turns to those who wait, and ends the turn that is due first for the next of them. mu is
-// held.
+// arrange grants free leases to waiters and, if waiters remain, ends the lease that is due first. t.mu must
+// be held.
 func (t *circuitPool) arrange() {
 	now := time.Now()
 	var rest []*waiter
@@ -152,7 +151,7 @@ func (t *circuitPool) arrange() {
 	var next *lease
 	for _, h := range t.held {
 		if h.ended {
-			return // it calls again
+			return // its release calls arrange again
 		}
 		if next == nil || t.due(h).Before(t.due(next)) {
 			next = h

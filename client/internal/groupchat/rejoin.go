@@ -23,22 +23,22 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// An account that was restored from its phrase alone knows its groups and has the keys of none. Where it is
-// the only admin, it comes back by itself (spare.go). Elsewhere it asks the admins, whose accounts the groups
-// document names, by direct messages; an admin's device takes it out and in again with new keys and says what
-// finds its slot. What it was besides a member, an admin grants anew.
+// An account restored from its phrase alone knows its groups but has none of their keys. As the only admin it
+// rejoins by itself (spare.go). Otherwise it sends direct messages to the admins listed in the groups
+// document. An admin's device removes the account, adds it again with new keys, and sends a welcome that
+// locates its slot. An admin must grant any higher role again.
 
 const (
 	// returnAgain is how long an account waits before it asks the admins once more.
 	returnAgain = 24 * time.Hour
-	// recoveryDoubt is how long after a recovery nobody returns without an admin's word: who has the phrase
-	// may not be who was a member, and a device that was left out has that long to object.
+	// recoveryDoubt is how long after a recovery a rejoin needs an admin's approval. The phrase may have been
+	// stolen, and the excluded devices have that long to contest the recovery.
 	recoveryDoubt = 72 * time.Hour
-	// maxWelcomes bounds what waits to be tried.
+	// maxWelcomes limits the pending welcomes per group.
 	maxWelcomes = 8
 )
 
-// askAdmins asks all admins of a group that the document knows to let this account in again.
+// askAdmins sends a rejoin request to every admin listed in the groups document.
 func (c *Groups) askAdmins(e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskReturn)
@@ -71,7 +71,7 @@ func (c *Groups) askAdmins(e store.GroupTask) error {
 	})
 }
 
-// groupAdmins returns the admins of a group but the own account, as the document knows them.
+// groupAdmins returns a group's other admins according to the groups document.
 func (c *Groups) groupAdmins(id ident.GroupID) (out []ident.AccountID) {
 	for _, b := range c.core.Docs.Elements(devicesync.GroupAdmins, string(id[:])) {
 		if len(b) == len(c.core.Me) && !bytes.Equal(b, c.core.Me[:]) && len(out) < devicesync.MaxGroupAdmins {
@@ -81,7 +81,7 @@ func (c *Groups) groupAdmins(id ident.GroupID) (out []ident.AccountID) {
 	return out
 }
 
-// returnKeys returns the keys that the account returns with, the same until it has.
+// returnKeys returns the keys for a rejoin request. They stay the same until the account has rejoined.
 func (g *group) returnKeys() (*groups.Keys, error) {
 	if Status(g.Status) == Returning && g.Keys != nil {
 		return groups.UnmarshalKeys(g.Keys)
@@ -103,7 +103,7 @@ func (c *Groups) askAdmin(tx *store.Tx, admin ident.AccountID, id ident.GroupID,
 		c.core.Me, keys, credential)})
 }
 
-// sendDeclined tells who invited this account that it will not join.
+// sendDeclined notifies the inviter that this account declined.
 func (c *Groups) sendDeclined(tx *store.Tx, in *groups.Invitation) error {
 	return c.sendControl(tx, in.Inviter, &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{
 		GroupInvitation: &bodyv1.GroupInvitation{GroupId: in.Group[:], Declined: true}}})
@@ -127,8 +127,8 @@ func (c *Groups) sendControl(tx *store.Tx, to ident.AccountID, b *bodyv1.Body) e
 	return tx.Err()
 }
 
-// welcomeBack welcomes those who asked to return and are members anew with the commit that was applied,
-// whoever let them in.
+// welcomeBack sends a welcome to each account that asked to rejoin and was readmitted by the commit just
+// applied, regardless of which admin made it.
 func (c *Groups) welcomeBack(tx *store.Tx, g *group, b before) error {
 	for _, m := range g.state.Members() {
 		if m.Joined <= b.Index {
@@ -145,9 +145,9 @@ func (c *Groups) welcomeBack(tx *store.Tx, g *group, b before) error {
 	return tx.Err()
 }
 
-// finishReturns lets those in again whose removal for their return was applied, and who asked this admin
-// too: the one who removed them may be gone. What is in the log when its turn comes is passed over. Any other
-// removal ends a return.
+// finishReturns queues the readmission of accounts that another admin removed for a rejoin and that also
+// asked this admin, in case the other admin goes offline. A readmission that is already committed is skipped
+// later. Any other removal cancels the rejoin.
 func (c *Groups) finishReturns(tx *store.Tx, g *group, commit []byte) error {
 	d, err := g.state.Describe(commit)
 	if err != nil || d.Void || d.Kind != groups.KindRemove || !g.admin() {
@@ -176,8 +176,7 @@ func (c *Groups) finishReturns(tx *store.Tx, g *group, commit []byte) error {
 	return tx.Err()
 }
 
-// dropReturns forgets that this device wanted members back in again who were removed meanwhile: they do not
-// return from that.
+// dropReturns cancels the pending readmissions of members who have since been removed for good.
 func (c *Groups) dropReturns(tx *store.Tx, id ident.GroupID, removed []groups.Target) error {
 	for _, row := range tx.GroupChanges(id) {
 		w, err := decodePending(row.Want)
@@ -186,7 +185,7 @@ func (c *Groups) dropReturns(tx *store.Tx, id ident.GroupID, removed []groups.Ta
 		}
 		ch, err := groups.DecodeChange(w.Change)
 		if err != nil || ch.Kind != groups.KindAdd || len(ch.Adds) != 1 {
-			continue // no return: those have a row of their own
+			continue // not a rejoin, which always has its own row
 		}
 		if a := &ch.Adds[0]; slices.Contains(removed, groups.Target{Account: a.Member.Account,
 			Joined: a.Replaces}) {
@@ -196,12 +195,12 @@ func (c *Groups) dropReturns(tx *store.Tx, id ident.GroupID, removed []groups.Ta
 	return tx.Err()
 }
 
-// welcome tells an account that is in again what finds its slot.
+// welcome sends a readmitted account the data that locates its slot.
 func (c *Groups) welcome(tx *store.Tx, g *group, id ident.AccountID) error {
 	return c.sendGroupControl(tx, id, &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.state.Welcome()})
 }
 
-// applyRejoin applies what a member without keys asks, or what an admin answers.
+// applyRejoin applies a member's rejoin request or an admin's welcome.
 func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, from ident.AccountID,
 	r *bodyv1.GroupReturn) error {
 	g, err := c.get(tx, ident.GroupID(r.GetGroupId()))
@@ -227,8 +226,7 @@ func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, from ident.AccountI
 	return tx.Err()
 }
 
-// returnAsked keeps the wish of a member to return, the newest only, until it is known whether it needs an
-// admin's word.
+// returnAsked stores a member's newest rejoin request, held until approveRejoins or an admin approves it.
 func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from ident.AccountID,
 	request []byte) error {
 	waits := false
@@ -243,7 +241,7 @@ func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from iden
 		waits = true
 	}
 	if _, _, err := g.state.OpenReturn(from, request); errors.Is(err, fault.Exists) {
-		return c.welcome(tx, g, from) // another admin was faster, or the answer was lost
+		return c.welcome(tx, g, from) // another admin was faster, or the welcome was lost
 	} else if err != nil {
 		c.core.Log.Debug("return not taken", "error", err)
 		return tx.Err()
@@ -260,8 +258,8 @@ func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from iden
 	return err
 }
 
-// approveRejoins lets those return without an admin's word whose accounts were not recovered of late, and who
-// do not do so again and again.
+// approveRejoins automatically approves the rejoin requests of accounts that were not recovered recently and
+// are not rate-limited.
 func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 	held, from := map[ident.AccountID]bool{}, map[ident.AccountID]unixms.Time{}
 	err := c.core.View(func(tx *store.Tx) error {
@@ -301,8 +299,8 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// recoveredAt returns when an account was last recovered, by the nodes' stamps: what the certificate itself
-// says is written by whoever has the phrase. The zero time: never.
+// recoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,
+// because anyone with the phrase controls the time in the certificate.
 func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.Time, err error) {
 	p, err := c.people.Lookup(id)
 	if err != nil {
@@ -320,7 +318,7 @@ func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.T
 	return at, err
 }
 
-// welcomeTicket returns what an admin's answer lets this account enter with.
+// welcomeTicket returns the keys for entering a group with an admin's welcome.
 func (c *Groups) welcomeTicket(h store.GroupHandover) (out handed, ok bool, err error) {
 	w, werr := groups.DecodeWelcome(h.Body)
 	if werr != nil || w.Group != h.Group {
@@ -345,7 +343,8 @@ func (c *Groups) welcomeTicket(h store.GroupHandover) (out handed, ok bool, err 
 	return out, ok, nil
 }
 
-// renewAsks makes anew what waits for an admin: the credential in it is of a generation that is over.
+// renewAsks recreates pending join and rejoin requests, whose credentials belong to a past account
+// generation.
 func (c *Groups) renewAsks(tx *store.Tx) error {
 	for _, id := range tx.GroupIDs() {
 		g, err := c.get(tx, id)
@@ -369,7 +368,7 @@ func (c *Groups) renewAsks(tx *store.Tx) error {
 	return tx.Err()
 }
 
-// makeRequest makes the request to join by the group's invitation.
+// makeRequest builds the join request for the group's invitation.
 func (c *Groups) makeRequest(g *group) error {
 	in, err := groups.DecodeInvitation(g.Invitation)
 	if err != nil {

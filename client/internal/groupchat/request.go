@@ -24,7 +24,7 @@ func (k seedKey) Public() [32]byte { return k.seed.Signing().Public() }
 // Sign signs msg.
 func (k seedKey) Sign(msg []byte) [64]byte { return k.seed.Signing().Sign(msg) }
 
-// request carries operations to a group's mailbox, on the circuit of its subscription.
+// request sends operations to a group's mailbox over the circuit of its subscription.
 func (c *Groups) request(ctx context.Context, id ident.GroupID, key account.Signer,
 	ops ...envelope.Op) (*envelope.Response, ident.Path, error) {
 	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
@@ -43,16 +43,15 @@ type outgoing struct {
 	Body   []byte
 }
 
-// sealed is a message as it is stored.
+// sealed is an encrypted message, ready to be stored.
 type sealed struct {
 	Blob       []byte
 	Mailbox    ident.MailboxID
 	Write      account.Signer
-	Generation ident.GroupGeneration // a store that meets Stale is sealed again for a later one
+	Generation ident.GroupGeneration // after Stale, the message is sealed again for a later one
 }
 
-// sealGroup seals a message of the own account for a group. Errors: NotFound; Denied if the account is no
-// member.
+// sealGroup encrypts a message for a group. Errors: NotFound, Denied (this account is not a member).
 func (c *Groups) sealGroup(tx *store.Tx, id ident.GroupID, m outgoing) (out sealed, err error) {
 	g, err := c.get(tx, id)
 	if err != nil {
@@ -70,7 +69,7 @@ func (c *Groups) sealGroup(tx *store.Tx, id ident.GroupID, m outgoing) (out seal
 		Generation: g.state.Generation()}, err
 }
 
-// askGroup keeps what somebody asks the admins for. Kick the group afterwards.
+// askGroup stores a request to the admins. The caller must kick the group afterwards.
 func (c *Groups) askGroup(tx *store.Tx, ask store.GroupAsk) error {
 	tx.AddGroupAsk(&ask)
 	return tx.Err()

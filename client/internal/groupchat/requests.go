@@ -20,31 +20,31 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Whoever has a link may store requests to join, and the nodes keep a thousand of them. So the admins'
-// devices delete what they have answered, whatever the answer was.
+// Anyone with a link can store join requests, and the nodes keep only a thousand. The admins' devices
+// therefore delete each request once they have granted or rejected it.
 
 const (
-	// nobodyAfter is how long a request of an account that does not exist is kept, for the nodes may not know
-	// it yet.
+	// nobodyAfter is how long a request from an unknown account is kept, since the nodes may not have the
+	// account yet.
 	nobodyAfter = time.Hour
-	// nobodyAsked is how often the nodes must have said that it does not exist, each time others of them.
+	// nobodyAsked is how many lookups, each on another replica, must fail to find the account.
 	nobodyAsked = 3
 	learnAtOnce = 4
-	// learnMost is how many accounts' certificates are read at a time, and learnTime how long: then other
-	// work has its turn.
+	// learnMost and learnTime limit the number of accounts and the duration of one round of certificate
+	// fetches, so that other work can proceed.
 	learnMost = 16
 	learnTime = 10 * time.Second
 )
 
-// answers is one attempt at what is asked of a group's admins.
+// answers is one attempt to grant the requests to a group's admins.
 type answers struct {
 	*core.Effects
 	w     *worker
-	who   map[ident.AccountID]bool // whose certificates must be read first
+	who   map[ident.AccountID]bool // accounts whose certificates must be fetched first
 	asked []store.GroupAsk         // the requests that the change grants
 }
 
-// answered ends a request to join, and makes sure that it is deleted from the nodes.
+// answered completes a join request and queues its deletion from the nodes.
 func (c *Groups) answered(tx *store.Tx, fx *core.Effects, ask *store.GroupAsk) {
 	tx.DropGroupAsk(ask.N)
 	hash := envelope.HashOf(c.groupMailbox(fx, ask.Group), envelope.GroupAsk, [envelope.KeySize]byte{},
@@ -53,8 +53,7 @@ func (c *Groups) answered(tx *store.Tx, fx *core.Effects, ask *store.GroupAsk) {
 	c.changed(fx, ask.Group)
 }
 
-// hopeless reports whether nobody needs to look at a request any more: it is older than it lies at the nodes,
-// or of an account that does not exist.
+// hopeless reports whether a request can be discarded because it has expired or its account does not exist.
 func (a *answers) hopeless(tx *store.Tx, ask *store.GroupAsk) bool {
 	age := a.Now.Sub(ask.At.Time())
 	if age > requestTTL*time.Second {
@@ -64,8 +63,8 @@ func (a *answers) hopeless(tx *store.Tx, ask *store.GroupAsk) bool {
 	return err == nil && p.Certs == nil && age > nobodyAfter && a.w.learnt[ask.Account] >= nobodyAsked
 }
 
-// certain leaves out of what may be granted the requests of accounts that the nodes refused to let in: these
-// come when nobody else waits, each alone. It orders a.asked likewise.
+// certain filters out the requests of accounts whose admission the nodes rejected. Those are retried one at a
+// time when no other request is pending. It filters a.asked to match.
 func (a *answers) certain(all []groups.Change) []groups.Change {
 	least := func(n int) (changes []groups.Change, asked []store.GroupAsk) {
 		for i := range a.asked {
@@ -90,9 +89,8 @@ func (a *answers) certain(all []groups.Change) []groups.Change {
 	}
 }
 
-// granted notes how the attempt to grant requests ended. One that makes the nodes refuse the commit does not
-// keep the others from being granted: fewer are put into the next, until it is found, and then what others
-// ask comes first.
+// granted records the outcome of an attempt to grant requests. So that one bad request cannot block the
+// others, a rejection halves the batch until that request is isolated; other requests then take priority.
 func (w *worker) granted(ctx context.Context, asked []store.GroupAsk, err error) error {
 	var broken *core.StoreError
 	_, forGood := refusal(err)
@@ -108,7 +106,7 @@ func (w *worker) granted(ctx context.Context, asked []store.GroupAsk, err error)
 		w.c.core.Net.Elsewhere(w.mailbox)
 		who := asked[0].Account
 		if w.suspect[who]++; w.suspect[who] == 1 {
-			return nil // others have their turn at once
+			return nil // proceed with the other requests immediately
 		}
 		if w.suspect[who] < maxRefusals {
 			break
@@ -124,8 +122,8 @@ func (w *worker) granted(ctx context.Context, asked []store.GroupAsk, err error)
 	return err
 }
 
-// learn reads certificates, of those first that were asked for least. Who is not known after that has to
-// wait.
+// learn fetches the certificates of the accounts in who, least tried first. Accounts that are still unknown
+// afterwards are retried later.
 func (w *worker) learn(ctx context.Context, who map[ident.AccountID]bool) error {
 	maps.DeleteFunc(w.learnt, func(id ident.AccountID, _ int) bool { return !who[id] })
 	all := slices.SortedFunc(maps.Keys(who),
@@ -158,8 +156,8 @@ func (w *worker) learn(ctx context.Context, who map[ident.AccountID]bool) error 
 	return failed
 }
 
-// learnNewcomer reads the certificates of who asks to join. Nodes that did not have them before are passed
-// over: missed counts how often that was.
+// learnNewcomer fetches a requester's certificates. missed counts the earlier fetches that did not find them;
+// if it is positive, another replica is used.
 func (c *Groups) learnNewcomer(ctx context.Context, id ident.AccountID, missed int) error {
 	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
@@ -178,7 +176,7 @@ func answeredAsks(asks []store.GroupAsk) []store.GroupAsk {
 	return slices.DeleteFunc(slices.Clone(asks), func(ask store.GroupAsk) bool { return ask.Kind != askDone })
 }
 
-// clearAsks deletes answered requests from the nodes. What is gone already is passed over there.
+// clearAsks deletes answered requests from the nodes, which ignore those that are already gone.
 func (w *worker) clearAsks(ctx context.Context, key seedKey, done []store.GroupAsk) error {
 	done = done[:min(len(done), requestSpace/len(envelope.Hash{}))]
 	del := envelope.Delete{Namespace: envelope.GroupAsk}

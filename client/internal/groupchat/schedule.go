@@ -19,19 +19,20 @@ import (
 
 const (
 	groupDay = 24 * time.Hour
-	// leafLife is how old a leaf key gets; each device draws its own time within the day before, and whoever
-	// is first has done it for all of them.
+	// leafLife is the maximum age of a leaf key. Each device picks a random time on the last day, and the
+	// first one rotates the key for all of them.
 	leafLife = 7 * groupDay
-	// generationLife is how old a generation gets. The admins take it up one after the other, a turn apart.
+	// generationLife is the age at which a generation is replaced. The admins try in turn, rekeyTurn apart.
 	generationLife = 7 * groupDay
 	rekeyTurn      = 6 * time.Hour
-	// groupKeyDays is for how many days messages can be opened: longer than any of them waits for a device.
+	// groupKeyDays is for how many days messages can be decrypted: longer than any message waits for a
+	// device.
 	groupKeyDays = 16
-	// leafTTL is how long an admin that is away may take to find a leaf key, in seconds.
+	// leafTTL is how long a leaf key is stored for offline admins, in seconds.
 	leafTTL = 30 * 24 * 3600
 )
 
-// scheduleGroup makes sure that the group's tasks of the clock are there.
+// scheduleGroup ensures that the group's periodic tasks exist.
 func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {
 	c.addTask(tx, g.ID, taskLeaf, nextLeaf())
 	c.addTask(tx, g.ID, taskErase, groupDay)
@@ -42,13 +43,13 @@ func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {
 
 func nextLeaf() time.Duration { return retry.Jitter(leafLife-groupDay, leafLife-2*time.Hour) }
 
-// scheduleRekey puts the next generation off: one has just begun.
+// scheduleRekey schedules the next generation after one has started.
 func (c *Groups) scheduleRekey(tx *store.Tx, g *group) {
 	if g.admin() {
 		c.setTask(tx, g.ID, taskRest, c.core.Tunables.MinGeneration, nil)
 	}
 	c.postponeRekey(tx, g)
-	c.hurryRekey(tx, g) // for a key that came too late for the one that began
+	c.hurryRekey(tx, g) // for an urgent leaf key that missed this generation
 }
 
 func (c *Groups) postponeRekey(tx *store.Tx, g *group) {
@@ -56,7 +57,7 @@ func (c *Groups) postponeRekey(tx *store.Tx, g *group) {
 	c.setTask(tx, g.ID, taskRekey, after, nil)
 }
 
-// rekeyGroup begins a generation that nothing else began for a week.
+// rekeyGroup starts a new generation when taskRekey is due.
 func (c *Groups) rekeyGroup(e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		if g.state == nil {
@@ -74,7 +75,7 @@ func (c *Groups) rekeyGroup(e store.GroupTask) error {
 	})
 }
 
-// leafTaken notes that a commit applied a leaf key of the own account.
+// leafTaken reschedules the leaf key rotation if a commit applied a new leaf key of this account.
 func (c *Groups) leafTaken(tx *store.Tx, id ident.GroupID, was, number uint32) {
 	e, ok := tx.GroupTask(id, taskLeaf)
 	if ok && was != number && (len(e.Note) == 0 || leafNumber(e.Note) <= number) {
@@ -82,15 +83,15 @@ func (c *Groups) leafTaken(tx *store.Tx, id ident.GroupID, was, number uint32) {
 	}
 }
 
-// leafHeard notes that another device handed over what may be a new leaf key: this one need not make one.
+// leafHeard postpones the leaf key rotation after a handover, which may contain a new leaf key.
 func (c *Groups) leafHeard(tx *store.Tx, id ident.GroupID) {
 	if e, ok := tx.GroupTask(id, taskLeaf); ok && len(e.Note) == 0 {
 		c.setTask(tx, id, taskLeaf, nextLeaf(), nil)
 	}
 }
 
-// The note of taskLeaf and taskUrgent, once the key is made: the delivery of its handover (0: there are no
-// other devices) and the update.
+// leafNote encodes the note of taskLeaf and taskUrgent once the key exists: the delivery ID of its handover
+// (0 if there are no other devices) and the update.
 func leafNote(leg int64, u *groups.LeafUpdate) []byte {
 	return append(binary.BigEndian.AppendUint64(nil, uint64(leg)), u.Encode()...)
 }
@@ -110,7 +111,7 @@ func leafNumber(note []byte) uint32 {
 	return 0
 }
 
-// changeLeaf gives the account a new leaf key: first every own device has it, then the admins hear of it.
+// changeLeaf rotates the account's leaf key. It sends the key to the other devices first, then to the admins.
 func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 	if len(e.Note) < 8 {
 		return c.makeLeaf(e)
@@ -146,7 +147,7 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 	if err != nil {
 		return core.WrapStoreError(err)
 	}
-	if waits { // handoverStored ends that
+	if waits { // handoverStored ends the wait
 		return c.task(e, func(tx *store.Tx, _ *group) error {
 			c.setTask(tx, e.Group, e.Kind, time.Minute, e.Note)
 			return tx.Err()
@@ -172,7 +173,7 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// handoverStored lets a leaf key go to the admins whose handover is in the account's mailbox.
+// handoverStored releases a leaf update to the admins once its handover is stored in the account's mailbox.
 func (c *Groups) handoverStored(tx *store.Tx, leg store.Delivery) {
 	for _, e := range tx.GroupTasks() {
 		if e.Kind != taskLeaf && e.Kind != taskUrgent || len(e.Note) < 8 {
@@ -185,7 +186,7 @@ func (c *Groups) handoverStored(tx *store.Tx, leg store.Delivery) {
 	}
 }
 
-// makeLeaf draws a leaf key and hands it over to the other devices.
+// makeLeaf generates a leaf key and hands it over to the other devices.
 func (c *Groups) makeLeaf(e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		if g.state == nil {
@@ -197,8 +198,8 @@ func (c *Groups) makeLeaf(e store.GroupTask) error {
 				tx.DropGroupTasks(e.Group, e.Kind)
 				return tx.Err()
 			}
-			// Another device made one and may have ended before it told the admins, or none was there: they
-			// hear of the same one twice.
+			// Another device generated a key but may have stopped before notifying the admins. Send the
+			// update again; a duplicate is harmless.
 			c.setTask(tx, e.Group, e.Kind, 0, leafNote(0, g.state.LeafUpdate()))
 			c.WakeScheduler()
 			return tx.Err()
@@ -218,8 +219,8 @@ func (c *Groups) makeLeaf(e store.GroupTask) error {
 	})
 }
 
-// eraseGroup erases keys of days that are over, and leaf keys that were superseded long ago. First everything
-// sealed to them is fetched.
+// eraseGroup erases expired day keys and long-superseded leaf keys, after fetching everything encrypted to
+// them.
 func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {

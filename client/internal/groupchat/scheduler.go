@@ -15,10 +15,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// scheduler does for groups what the account's devices owe each other and what time brings: it enters groups
-// with what other devices or admins handed over (devices.go, return.go) or with spare keys (spare.go),
-// changes and erases keys by the clock (schedule.go), and checks for whose keys their accounts answer
-// (credential.go). What it has to do lies in the store as tasks.
+// scheduler runs the groups' background tasks, which are persisted in the store. It enters groups with
+// handovers and welcomes (handover.go, rejoin.go) or spare keys (spare.go), rotates and erases keys on
+// schedule (schedule.go), and verifies members' credentials (credential.go).
 type scheduler struct {
 	vouches
 	woken chan struct{}
@@ -29,34 +28,34 @@ func (k *scheduler) init() {
 	k.woken = make(chan struct{}, 1)
 }
 
-// wake makes the scheduler look now.
+// wake makes the scheduler check for due tasks.
 func (k *scheduler) wake() { notify.Wake(k.woken) }
 
-// WakeScheduler makes the scheduler look at its tasks now.
+// WakeScheduler makes the scheduler check for due tasks.
 func (c *Groups) WakeScheduler() { c.scheduler.wake() }
 
 // The kinds of tasks.
 const (
-	taskAsk    = "ask"    // ask own devices for the keys
-	taskAnswer = "answer" // give them to a device that asked
-	// come back with the spare keys; Note is the handovers of commits on their way (spare.go)
+	taskAsk    = "ask"    // ask the account's other devices for the keys
+	taskAnswer = "answer" // send the keys to a device that asked
+	// rejoin with the spare keys; Note holds the handovers of commits in flight (spare.go)
 	taskSpare  = "spare"
-	taskReturn = "return" // ask the admins to be let in again
-	taskJudge  = "judge"  // decide whether members who want to return may without an admin's word
-	taskLeaf   = "leaf"   // change the leaf key; Note is the update on its way
-	taskUrgent = "urgent" // change the leaf key for a generation at once: a device was shut out (urgent.go)
-	taskRekey  = "rekey"  // begin a generation
-	// nothing to do: until it is due, nobody else's urgent leaf key begins another generation
+	taskReturn = "return" // ask the admins for readmission
+	taskJudge  = "judge"  // decide which rejoin requests to approve automatically
+	taskLeaf   = "leaf"   // rotate the leaf key; Note is the update in flight
+	taskUrgent = "urgent" // rotate the leaf key and rekey now: a device was revoked (urgent.go)
+	taskRekey  = "rekey"  // start a generation
+	// marker: until it is due, other members' urgent leaf keys start no generation
 	taskRest = "rest"
-	// nothing to do: a member wanted generations to begin; its account follows (urgent.go)
+	// marker, followed by an account: the member forced new generations (urgent.go)
 	taskWanted = "wanted/"
-	// nothing to do: a contact put this account into the group; its account follows (strangers.go)
+	// marker, followed by an account: the contact's invitation was accepted automatically (strangers.go)
 	taskDrawn = "drawn/"
-	taskErase = "erase" // erase the keys of days and leaf keys that are over
-	// nothing to do: a member asked to return and is welcomed once it is in again; its account follows
+	taskErase = "erase" // erase expired day keys and leaf keys
+	// marker, followed by an account: the member asked to rejoin and gets a welcome once readmitted
 	taskBack = "back/"
-	taskStay = "stay" // nothing to do: Note is the commit that began the account's stay
-	// nothing to do: Note is how far an invitation has come; its account follows (sent.go)
+	taskStay = "stay" // marker: Note is the index of the commit that admitted this account
+	// marker, followed by an account: Note is the delivery state of its invitation (sent.go)
 	taskSent = "sent/"
 )
 
@@ -86,7 +85,7 @@ func (c *Groups) runScheduler(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// sleep waits for d, for ever if it is not timed, or until the scheduler is woken.
+// sleep waits until the scheduler is woken or, if timed is set, d has passed.
 func (k *scheduler) sleep(ctx context.Context, d time.Duration, timed bool) {
 	var after <-chan time.Time
 	if timed {
@@ -101,8 +100,7 @@ func (k *scheduler) sleep(ctx context.Context, d time.Duration, timed bool) {
 	}
 }
 
-// resumeGroups finds what a device has to do that knows of groups but has no keys, or whose process ended in
-// between.
+// resumeGroups schedules, at startup, the tasks for groups without keys and for work that was interrupted.
 func (c *Groups) resumeGroups() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, subject := range c.core.Docs.Subjects(devicesync.Groups) {
@@ -133,7 +131,7 @@ func (c *Groups) resumeGroups() error {
 	})
 }
 
-// runDueTasks does all that is due. One task that fails does not keep the others from theirs.
+// runDueTasks runs all due tasks. A failing task does not stop the others.
 func (c *Groups) runDueTasks(ctx context.Context) (failed error) {
 	var handovers []store.GroupHandover
 	var due []store.GroupTask
@@ -165,7 +163,7 @@ func (c *Groups) runDueTasks(ctx context.Context) (failed error) {
 	return failed
 }
 
-// nextTask returns how long it is until the next task; false: there is none.
+// nextTask returns the time until the next task, or false if there is none.
 func (c *Groups) nextTask() (d time.Duration, ok bool) {
 	now := c.core.NowMS()
 	c.core.View(func(tx *store.Tx) error {
@@ -180,7 +178,7 @@ func (c *Groups) nextTask() (d time.Duration, ok bool) {
 	return d, ok
 }
 
-// runTask does one task, which then is dropped or has another time.
+// runTask runs one task, which is then dropped or rescheduled.
 func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 	switch e.Kind {
 	case taskAsk:
@@ -201,13 +199,12 @@ func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 		return c.eraseGroup(ctx, e)
 	}
 	return c.task(e, func(tx *store.Tx, _ *group) error {
-		tx.DropGroupTasks(e.Group, e.Kind) // errandRest, or of another version
+		tx.DropGroupTasks(e.Group, e.Kind) // a marker such as taskRest, or a kind from another version
 		return nil
 	})
 }
 
-// task runs f in a transaction if the task is still there as it was; a task of a group that is gone is
-// dropped.
+// task runs f in a transaction if task e is unchanged. It drops the tasks of a deleted group.
 func (c *Groups) task(e store.GroupTask, f func(*store.Tx, *group) error) error {
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		if now, ok := tx.GroupTask(e.Group, e.Kind); !ok || now.Due != e.Due ||
@@ -235,13 +232,13 @@ func (c *Groups) task(e store.GroupTask, f func(*store.Tx, *group) error) error 
 	return nil
 }
 
-// setTask sets a task of a group, due after a time from now.
+// setTask schedules a group task to run after a delay.
 func (c *Groups) setTask(tx *store.Tx, id ident.GroupID, kind string, after time.Duration, note []byte) {
 	tx.SetGroupTask(store.GroupTask{Group: id, Kind: kind, Due: unixms.Of(c.core.Net.Now().Add(after)),
 		Note: note})
 }
 
-// addTask is put unless there is one of its kind.
+// addTask is like setTask but keeps an existing task of the same kind.
 func (c *Groups) addTask(tx *store.Tx, id ident.GroupID, kind string, after time.Duration) {
 	if _, ok := tx.GroupTask(id, kind); !ok {
 		c.setTask(tx, id, kind, after, nil)

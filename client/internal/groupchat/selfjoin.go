@@ -15,24 +15,24 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Whoever is invited, or has a link of a public group, needs no admin: the invitation opens a slot with the
-// keys of the generation, and with these its holder makes the commit that lets it in. The wish lies in the
-// store like any wish to join, with keys and without a request; a commit that went in before the process died
-// is found in the log by those keys. What cannot be done so is asked of the admins, as by any link.
+// An invitee, or anyone with a link to a public group, joins without an admin. The invitation decrypts a slot
+// with the generation's keys, with which its holder commits its own admission. A pending self-join is stored
+// like any other join, with keys but no request; after a crash, those keys find a commit that already
+// succeeded. If a self-join is impossible, the account falls back to a join request.
 
-// selfJoining reports whether the account is about to come in without an admin.
+// selfJoining reports whether a self-join is in progress.
 func (g *group) selfJoining() bool {
 	return Status(g.Status) == Waiting && g.Keys != nil && g.Request == nil
 }
 
-// cancelsJoin reports whether the account declined while it was about to come in: a commit may have gone in,
-// and then it leaves.
+// cancelsJoin reports whether the account declined during a self-join. If the commit succeeded, it must
+// leave.
 func (g *group) cancelsJoin() bool {
 	return g.Status == Declined && g.Keys != nil && g.Invitation != nil
 }
 
-// asksAt reports whether the account waits for an admin who was asked because an invitation did not let it in
-// at once: that may have changed.
+// asksAt reports whether a self-join with in fell back to a request that is still pending. A new attempt may
+// succeed.
 func (g *group) asksAt(in *groups.Invitation) bool {
 	if !in.Door || Status(g.Status) != Waiting || g.Request == nil {
 		return false
@@ -40,33 +40,32 @@ func (g *group) asksAt(in *groups.Invitation) bool {
 	return g.by(in)
 }
 
-// by reports whether an invitation is the one that the group has.
+// by reports whether in is the group's stored invitation.
 func (g *group) by(in *groups.Invitation) bool {
 	of, err := groups.DecodeInvitation(g.Invitation)
 	return err == nil && of.Serial == in.Serial
 }
 
-// selfJoin is what the attempts to come in by one invitation have read.
+// selfJoin is the state shared by all attempts to join with one invitation.
 type selfJoin struct {
 	serial uint64
 	log    []envelope.Envelope
 	head   envelope.Seq // a sequence number that the log is known to reach
-	denied int          // attempts that found no way in
+	denied int          // attempts that were denied
 	shared groups.Shared
 }
 
-// joinAttempt is one attempt to come in.
+// joinAttempt is one attempt at a self-join.
 type joinAttempt struct {
 	*selfJoin
-	canceled   bool // it only looks whether an earlier one went in
+	canceled   bool // only check whether an earlier attempt was committed
 	in         *groups.Invitation
 	ticket     *groups.Ticket
 	credential []byte
 	invited    []byte // the slot that came with the invitation; nil: it was not fetched
 }
 
-// newJoinAttempt begins an attempt, with the log as it is now; nil: the account does not want to come in any
-// more.
+// newJoinAttempt starts an attempt with the current log. It returns nil if no self-join is pending.
 func (w *worker) newJoinAttempt(ctx context.Context) (k *joinAttempt, err error) {
 	err = w.c.core.View(func(tx *store.Tx) error {
 		g, err := w.c.get(tx, w.id)
@@ -99,14 +98,14 @@ func (w *worker) newJoinAttempt(ctx context.Context) (k *joinAttempt, err error)
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	if at, ok := k.ticket.InvitedSlot(); ok && k.in.Bound && k.log == nil {
-		// Usually it is still the newest. If it does not come, nextJoinSlot asks again.
+		// Prefetch the invitation's slot, which is usually still the newest. On failure nextJoinSlot retries.
 		slot, key := &k.invited, seedKey{k.in.ReadKey()}
 		beside.Go(func() { *slot, _ = w.fetchSlot(ctx, key, at) })
 	}
 	return k, w.readJoinLog(ctx, k)
 }
 
-// readJoinLog reads what came to the log since the last attempt.
+// readJoinLog fetches the commits added since the last attempt.
 func (w *worker) readJoinLog(ctx context.Context, k *joinAttempt) error {
 	after := envelope.Seq(0)
 	if n := len(k.log); n > 0 {
@@ -120,7 +119,7 @@ func (w *worker) readJoinLog(ctx context.Context, k *joinAttempt) error {
 		}
 		return err
 	}
-	if k.canceled || k.denied > 0 { // a replica that lags must not hide a commit
+	if k.canceled || k.denied > 0 { // a lagging replica must not hide a commit
 		if n := len(more); n > 0 {
 			after = more[n-1].Seq
 		}
@@ -132,7 +131,7 @@ func (w *worker) readJoinLog(ctx context.Context, k *joinAttempt) error {
 		more = append(more, res.Envelopes...)
 	}
 	if k.log = append(k.log, more...); uint64(len(k.log)) < k.in.HeadIndex {
-		w.selfJoin = nil // what a node made up does not add up
+		w.selfJoin = nil // discard the log, which a node may have fabricated
 		w.c.core.Net.Elsewhere(w.mailbox)
 		return fault.New(fault.Unavailable, "join group", "the node has %d commits, want at least %d",
 			len(k.log), k.in.HeadIndex)
@@ -140,13 +139,13 @@ func (w *worker) readJoinLog(ctx context.Context, k *joinAttempt) error {
 	return nil
 }
 
-// joinSlot is where a slot of the door may lie.
+// joinSlot is a possible location of a self-join invitation's slot.
 type joinSlot struct {
 	at         groups.Locator
 	generation ident.GroupGeneration
 }
 
-// slots returns where the door's slots may lie, the newest first.
+// slots returns the possible locations of the invitation's slots, newest first.
 func (k *joinAttempt) slots() (out []joinSlot) {
 	for _, e := range slices.Backward(k.log) {
 		at, ok := k.ticket.Locator(e.Body)
@@ -160,7 +159,8 @@ func (k *joinAttempt) slots() (out []joinSlot) {
 	return out
 }
 
-// nextJoinSlot takes the first of some slots that the nodes have; nil: none.
+// nextJoinSlot pops locations off from until it finds a slot that the nodes have. It returns nil if none
+// does.
 func (w *worker) nextJoinSlot(ctx context.Context, k *joinAttempt,
 	from *[]joinSlot) (slot []byte, generation ident.GroupGeneration, err error) {
 	for slot == nil && err == nil && len(*from) > 0 {
@@ -175,7 +175,7 @@ func (w *worker) nextJoinSlot(ctx context.Context, k *joinAttempt,
 	return slot, generation, err
 }
 
-// trySelfJoin makes one attempt to come in. nil: look what is left to do.
+// trySelfJoin makes one attempt to join. After a nil result the caller must check what remains to be done.
 func (w *worker) trySelfJoin(ctx context.Context) error {
 	k, err := w.newJoinAttempt(ctx)
 	switch {
@@ -201,7 +201,7 @@ func (w *worker) trySelfJoin(ctx context.Context) error {
 			return w.storeJoin(ctx, k, p, write, slot)
 		}
 	}
-	for slot != nil { // a commit of an earlier attempt may have gone in
+	for slot != nil { // an earlier attempt may have been committed
 		if s, err := k.shared.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in, bodies(k.log),
 			slot); err == nil {
 			return w.finishSelfJoin(ctx, k, s, k.log)
@@ -213,7 +213,7 @@ func (w *worker) trySelfJoin(ctx context.Context) error {
 	return w.joinRefused(k, why)
 }
 
-// awaitSelfJoin returns once a join that needs no admin was made, or an admin was asked all the same.
+// awaitSelfJoin waits until a self-join completes or falls back to a join request.
 func (c *Groups) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out View, err error) {
 	for {
 		moved, changed := c.Moved.Watch(), c.core.Link.Changed.Watch()
@@ -246,8 +246,8 @@ func (c *Groups) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out View,
 	}
 }
 
-// revoke tells the nodes to forget the capabilities of joins that do not count, as many as a request takes:
-// whoever has a link can make many. Another admin may have been faster.
+// revoke revokes the capabilities of void joins, as many as fit in one request, since anyone with a link can
+// create many. Another admin may have revoked them already.
 func (w *worker) revoke(ctx context.Context) error {
 	var rows []int64
 	var key private.Key

@@ -14,9 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// storeJoin stores the commit that lets the account in and the capability of its key, if the log's head is
-// still the one that it was made upon. Many may come at once: each that loses the race reads on and tries
-// again.
+// storeJoin stores the self-join commit and the capability for its key if the log's head is unchanged. When
+// several accounts join at once, each loser of the race reads the new commits and retries.
 func (w *worker) storeJoin(ctx context.Context, k *joinAttempt, p *groups.Proposal, write private.Key,
 	slot []byte) error {
 	head := k.log[len(k.log)-1].Seq
@@ -60,8 +59,8 @@ func (w *worker) finishSelfJoin(ctx context.Context, k *joinAttempt, s *groups.S
 	return w.entered(s, log)
 }
 
-// joinLogMissing notes that the nodes show no log to who has the link: they have no such group, or know
-// nothing of its keys. One of them could lie, or lag.
+// joinLogMissing handles a reply that the group does not exist or that the invitation's key is unknown. A
+// single replica could lie or lag, so several must agree.
 func (w *worker) joinLogMissing(k *joinAttempt, cause error) error {
 	if k.denied++; k.denied < slotWitnesses {
 		w.c.core.Net.Elsewhere(w.mailbox)
@@ -75,19 +74,19 @@ func (w *worker) joinLogMissing(k *joinAttempt, cause error) error {
 		reasonOf(cause))
 }
 
-// joinRefused ends the attempts: the account is in already, has to ask an admin, or cannot come in at all.
+// joinRefused ends a self-join because the account is already a member, must ask an admin, or cannot join.
 func (w *worker) joinRefused(k *joinAttempt, why error) error {
 	if k.canceled {
 		return w.finishCanceledJoin()
 	}
 	switch fault.KindOf(why) {
-	case fault.Denied: // one node could say so by giving something else than the slot
+	case fault.Denied: // a single node could cause this by returning a wrong slot
 		if k.denied++; k.denied < slotWitnesses {
 			w.c.core.Net.Elsewhere(w.mailbox)
 			return nil
 		}
 	case fault.Exists, fault.Limited, fault.Unavailable:
-	case fault.Stale: // a replica that lags
+	case fault.Stale: // a lagging replica
 		return fault.Wrap(fault.Unavailable, "join group", why)
 	default:
 		w.selfJoin = nil
@@ -106,12 +105,12 @@ func (w *worker) joinRefused(k *joinAttempt, why error) error {
 		case fault.Denied:
 			return w.c.joinEnded(tx, fx, g, reasonOf(why))
 		}
-		if k.in.Generation < g.Past { // no admin lets the account in by that
+		if k.in.Generation < g.Past { // no admin accepts an invitation this old
 			return w.c.joinEnded(tx, fx, g, errOldLink.Detail)
 		}
 		g.Cause = reasonOf(why)
 		if errors.Is(why, fault.Invalid) {
-			// the nodes may know the key from a stay that this device never heard of
+			// The nodes may know the key from an earlier membership that this device has not seen.
 			keys, err := groups.NewKeys(cryptoRand)
 			if err != nil {
 				return err
@@ -132,7 +131,7 @@ func (w *worker) joinRefused(k *joinAttempt, why error) error {
 	return nil
 }
 
-// finishCanceledJoin notes that no commit went in of a join that was declined.
+// finishCanceledJoin discards the keys of a declined self-join that was never committed.
 func (w *worker) finishCanceledJoin() error {
 	w.selfJoin = nil
 	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
@@ -143,7 +142,7 @@ func (w *worker) finishCanceledJoin() error {
 	})
 }
 
-// awaitKeys waits for the keys: the account is a member, and not by this device.
+// awaitKeys makes this device request the group's keys, because another device of the account joined.
 func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group) error {
 	g.Status, g.Invitation, g.Keys, g.Cause = string(Returning), nil, nil, ""
 	g.Warning = "the account is already in the group, and this device is waiting for its keys: if no other " +
@@ -154,7 +153,7 @@ func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group) error {
 	return tx.Err()
 }
 
-// reasonOf is what an error says to people, without what was done.
+// reasonOf returns the user-facing detail of err without the operation.
 func reasonOf(err error) string {
 	var f *fault.Error
 	for errors.As(err, &f) && f.Detail == "" && f.Cause != nil {
@@ -166,8 +165,8 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// voidJoin notes that somebody let itself in who may not come in: the nodes accepted the capability of its key
-// before any member could look, and are told to forget it.
+// voidJoin queues the revocation of a void self-join's capability, which the nodes accepted before any member
+// could validate the commit.
 func (c *Groups) voidJoin(tx *store.Tx, g *group, commit []byte) error {
 	if !g.admin() || g.state.Form() == groups.FormShared {
 		return nil
@@ -180,7 +179,7 @@ func (c *Groups) voidJoin(tx *store.Tx, g *group, commit []byte) error {
 	return err
 }
 
-// each carries operations that stand alone. What is not there needs nothing done to it.
+// each sends a request of independent operations, ignoring NotFound results.
 func (w *worker) each(ctx context.Context, r *envelope.Request, key seedKey) error {
 	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()

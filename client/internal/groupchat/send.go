@@ -21,15 +21,15 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// A message to a group is one delivery of the outbox: sealed with the group's keys, stored under the key that
-// this member writes with. Own devices find it in the group's mailbox, as everybody does, so there are no
-// copies; nobody acknowledges it but the nodes.
+// A group message is a single outbox delivery, encrypted with the group's keys and stored under this member's
+// write key. The account's other devices read it from the group's mailbox, so it needs no copies. Only the
+// nodes acknowledge it.
 
-// mailTTL is how long messages of groups lie in their mailbox, in seconds.
+// mailTTL is how long a group's mailbox keeps messages, in seconds.
 const mailTTL = 30 * 24 * 3600
 
-// Moderates reports whether the own account may change what others wrote in a group. What one that is not
-// known any more left behind can still be removed here.
+// Moderates reports whether this account may change other members' messages. An unknown group is not an
+// error, so that its leftover messages can still be removed locally.
 func (c *Groups) Moderates(tx *store.Tx, id ident.GroupID) (bool, error) {
 	g, err := c.get(tx, id)
 	if errors.Is(err, fault.NotFound) {
@@ -38,7 +38,7 @@ func (c *Groups) Moderates(tx *store.Tx, id ident.GroupID) (bool, error) {
 	return err == nil && g.moderatedBy(c.core.Me), err
 }
 
-// moderatedBy reports whether a member may change what others wrote.
+// moderatedBy reports whether a member may change other members' messages.
 func (g *group) moderatedBy(id ident.AccountID) bool {
 	if g.state == nil {
 		return false
@@ -47,7 +47,7 @@ func (g *group) moderatedBy(id ident.AccountID) bool {
 	return m != nil && m.Role >= groups.Moderator
 }
 
-// mayWrite says whether the own account is a member, or will be one.
+// mayWrite returns an error unless this account is a member or is joining.
 func (g *group) mayWrite(op string) error {
 	switch Status(g.Status) {
 	case Joined, Waiting, Returning:
@@ -58,10 +58,10 @@ func (g *group) mayWrite(op string) error {
 	return fault.New(fault.Denied, op, "this account is not a member of the group")
 }
 
-// opens reports whether the own account has the group's keys.
+// opens reports whether this device has the group's keys.
 func (g *group) opens() bool { return g.state != nil && Status(g.Status) == Joined }
 
-// timer returns how many seconds a message in the group lives, 0 for good.
+// timer returns the lifetime of the group's messages in seconds, or 0 if they do not expire.
 func (g *group) timer() uint32 {
 	if g.state == nil {
 		return 0
@@ -69,7 +69,7 @@ func (g *group) timer() uint32 {
 	return min(g.state.Info().Timer, devicesync.MaxTimer)
 }
 
-// expire is the timer that counts for a message in the group: its own one, but never later than the group's.
+// expire returns the effective timer of a message: its own, capped by the group's.
 func (g *group) expire(own *bodyv1.Timer) *bodyv1.Timer {
 	limit := g.timer()
 	if s := own.GetSeconds(); limit == 0 || own.GetMode() == bodyv1.Timer_MODE_AFTER_SEND &&
@@ -79,7 +79,7 @@ func (g *group) expire(own *bodyv1.Timer) *bodyv1.Timer {
 	return &bodyv1.Timer{Mode: bodyv1.Timer_MODE_AFTER_SEND, Seconds: limit}
 }
 
-// Queue writes a message to a group and its delivery.
+// Queue stores a group message and queues its delivery.
 func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	m conv.Outgoing) (sent conv.Sent, err error) {
 	g, err := c.get(tx, id)
@@ -120,13 +120,13 @@ func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 		return sent, err
 	}
 	c.convs.EndDraft(tx, row.Conversation, ms)
-	c.pool.hurry(id) // an answer may come
+	c.pool.hurry(id) // a reply may follow
 	c.convs.EmitQueued(fx, &row)
 	return conv.Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}, tx.Err()
 }
 
-// queueGroupDelivery adds a delivery to a group, sealed at once if there are keys: then the message leaves
-// with the one commit that makes it durable.
+// queueGroupDelivery queues a delivery to a group. If the keys are available it is encrypted right away, so
+// that sending needs no second transaction.
 func (c *Groups) queueGroupDelivery(tx *store.Tx, g *group, leg store.Delivery) error {
 	if g.opens() && leg.Due != store.Held {
 		s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
@@ -141,7 +141,8 @@ func (c *Groups) queueGroupDelivery(tx *store.Tx, g *group, leg store.Delivery) 
 	return tx.Err()
 }
 
-// QueueChange is queueChange for a group.
+// QueueChange queues a change to a group's messages and returns the encoded body. A change that is private to
+// the account is sent only to its other devices.
 func (c *Groups) QueueChange(tx *store.Tx, id ident.GroupID, stamp store.Stamp,
 	body *bodyv1.Body) ([]byte, error) {
 	own := content.StaysHome(body)
@@ -171,21 +172,21 @@ func (c *Groups) QueueChange(tx *store.Tx, id ident.GroupID, stamp store.Stamp,
 		SentAt:  stamp.At, Body: raw})
 }
 
-// toldKey names the change of our profile that a group was told last.
+// toldKey returns the store key for the profile version last sent to a group.
 func toldKey(id ident.GroupID) string { return "told/" + id.String() }
 
-// attachProfile adds to a body what the group does not know of our profile yet.
+// attachProfile adds this account's profile to b if the group has not received its latest version.
 func (c *Groups) attachProfile(tx *store.Tx, id ident.GroupID, b *bodyv1.Body) {
 	if c.people.AddProfile(tx, b, unixms.Time(tx.Number(toldKey(id)))) {
 		tx.SetNumber(toldKey(id), uint64(b.Profile.ChangedAt))
 	}
 }
 
-// introduced is up to how many members a group may have for a newcomer to say its name at once; in a larger
-// one the name comes with the first message.
+// introduced is the largest group in which a new member announces its name on joining. In larger groups the
+// name is sent with the first message.
 const introduced = 100
 
-// introduce tells the other members our name.
+// introduce sends this account's profile to the other members.
 func (c *Groups) introduce(tx *store.Tx, g *group) error {
 	body := new(bodyv1.Body)
 	if len(g.state.Members()) <= introduced {
@@ -203,7 +204,7 @@ func (c *Groups) introduce(tx *store.Tx, g *group) error {
 	return c.queueGroupDelivery(tx, g, leg)
 }
 
-// QueueErase lets a moderator's device take a message off the nodes, too, if it knows where it lies there.
+// QueueErase queues a moderator's deletion of a message from the nodes, if its envelope hash is known.
 func (c *Groups) QueueErase(tx *store.Tx, id ident.GroupID, m *store.Message) {
 	if len(m.Envelope) == len(envelope.Hash{}) {
 		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryErase, Peer: id.Key(), Message: m.ID,
@@ -212,8 +213,8 @@ func (c *Groups) QueueErase(tx *store.Tx, id ident.GroupID, m *store.Message) {
 	}
 }
 
-// deliver stores a message in a group's mailbox. A store that meets a newer generation waits until the log is
-// applied and is sealed again under the same message ID.
+// deliver stores a message in a group's mailbox. If a newer generation has started, it catches up with the
+// log and encrypts the message again under the same ID.
 func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	return c.toGroup(ctx, &leg, func(tx *store.Tx, g *group) (envelope.Op, account.Signer, error) {
 		if leg.Sealed == nil || leg.Certs != uint64(g.state.Generation()) ||
@@ -232,7 +233,7 @@ func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Pa
 	})
 }
 
-// deliverErase deletes a message from a group's mailbox, as long as the own account is a moderator.
+// deliverErase deletes a message from a group's mailbox, if this account is still a moderator.
 func (c *Groups) deliverErase(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	if len(leg.Body) != len(envelope.Hash{}) {
 		return path, fault.New(fault.Invalid, "delete from group", "hash of %d bytes", len(leg.Body))
@@ -247,12 +248,12 @@ func (c *Groups) deliverErase(ctx context.Context, leg store.Delivery) (path ide
 			Hashes: []envelope.Hash{envelope.Hash(leg.Body)}}, seedKey{seed}, nil
 	})
 	if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) {
-		return path, nil // it is for others to do, or done
+		return path, nil // left to other moderators, or already deleted
 	}
 	return path, err
 }
 
-// toGroup makes a request with the group's newest keys. Errors: Denied (this account is no member),
+// toGroup sends a request with the group's newest keys. Errors: Denied (this account is not a member),
 // Unavailable (it has no keys yet).
 func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*store.Tx, *group) (envelope.Op,
 	account.Signer, error)) (path ident.Path, err error) {
@@ -310,7 +311,7 @@ func (c *Groups) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store
 	return build(tx, g)
 }
 
-// ApplySentCopy applies what another own device did to a conversation in a group for this account alone.
+// ApplySentCopy applies an account-private change that another device made to a group conversation.
 func (c *Groups) ApplySentCopy(tx *store.Tx, fx *core.Effects, cp *account.SentCopy,
 	storedAt unixms.Time) error {
 	if body, ok := content.DecodeBody(cp.Body); ok && content.StaysHome(body) {
@@ -321,7 +322,7 @@ func (c *Groups) ApplySentCopy(tx *store.Tx, fx *core.Effects, cp *account.SentC
 	return tx.Err()
 }
 
-// resetProfileSent makes the next message to a group carry our profile again: there is somebody new.
+// resetProfileSent makes the next message to a group carry the profile again if a member has joined.
 func (c *Groups) resetProfileSent(tx *store.Tx, g *group, b before) {
 	for _, m := range g.state.Members() {
 		if m.Joined > b.Index && m.Account != c.core.Me {

@@ -12,29 +12,29 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// How far an invitation has come lies in a task of its account that nothing has to be done for. Every
-// device of the account that invited finds out by itself: receipts and answers come to all of them, and the
-// ID of the message that an invitation travels in follows from the invitation.
+// The delivery state of an invitation is stored in a marker task for the invitee. Each of the inviter's
+// devices tracks it independently: all of them receive the receipts and answers, and the message ID is
+// derived from the invitation.
 
-// Reach says how far an invitation has come.
+// Reach is the delivery state of an invitation.
 type Reach string
 
-// How far invitations come.
+// The delivery states of an invitation.
 const (
-	ReachQueued    Reach = "queued"    // it has not left this device
-	ReachSent      Reach = "sent"      // the cluster has it
-	ReachDelivered Reach = "delivered" // a device of the account has it
+	ReachQueued    Reach = "queued"    // not sent yet
+	ReachSent      Reach = "sent"      // stored in the cluster
+	ReachDelivered Reach = "delivered" // received by one of the invitee's devices
 	ReachJoined    Reach = "joined"
 	ReachDeclined  Reach = "declined"
-	ReachFailed    Reach = "failed" // it cannot be delivered, or is over
+	ReachFailed    Reach = "failed" // undeliverable or expired
 )
 
-// invitationID is the ID of the message that brings an invitation to an account.
+// invitationID returns the ID of the message that carries an invitation to an account.
 func invitationID(id ident.GroupID, serial uint64, to ident.AccountID) ident.MessageID {
 	return noticeID("to "+string(to[:]), id, serial)
 }
 
-// openInvite returns the open invitation of an account; nil: there is none.
+// openInvite returns the open invitation for an account, or nil.
 func (g *group) openInvite(id ident.AccountID) *groups.Invite {
 	if g.state == nil {
 		return nil
@@ -49,7 +49,7 @@ func (g *group) openInvite(id ident.AccountID) *groups.Invite {
 	return nil
 }
 
-// noteReach keeps how far the open invitation of an account has come.
+// noteReach records the delivery state of an account's open invitation.
 func (c *Groups) noteReach(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID, reach Reach) error {
 	in := g.openInvite(id)
 	if in == nil {
@@ -61,7 +61,7 @@ func (c *Groups) noteReach(tx *store.Tx, fx *core.Effects, g *group, id ident.Ac
 	return tx.Err()
 }
 
-// reach returns how far an open invitation of an account has come.
+// reach returns the delivery state of an account's open invitation.
 func (c *Groups) reach(tx *store.Tx, g *group, id ident.AccountID) Reach {
 	in := g.openInvite(id)
 	if in == nil {
@@ -85,8 +85,7 @@ func (c *Groups) reach(tx *store.Tx, g *group, id ident.AccountID) Reach {
 	return ReachSent
 }
 
-// invitationsDelivered applies that a device of an account has messages, and returns those that are no
-// invitations.
+// invitationsDelivered applies a delivery receipt to invitations and returns the other message IDs.
 func (c *Groups) invitationsDelivered(tx *store.Tx, fx *core.Effects, by ident.AccountID,
 	ids [][]byte) (rest [][]byte) {
 	open := c.invitationsTo(tx, by)
@@ -99,7 +98,7 @@ func (c *Groups) invitationsDelivered(tx *store.Tx, fx *core.Effects, by ident.A
 	return rest
 }
 
-// invitationLost applies that a message can never be delivered: perhaps an invitation.
+// invitationLost marks an invitation as failed if the undeliverable message id carried one.
 func (c *Groups) invitationLost(tx *store.Tx, fx *core.Effects, to ident.AccountID,
 	id ident.MessageID) error {
 	if g := c.invitationsTo(tx, to)[id]; g != nil {
@@ -108,7 +107,7 @@ func (c *Groups) invitationLost(tx *store.Tx, fx *core.Effects, to ident.Account
 	return tx.Err()
 }
 
-// invitationsTo returns the groups that have an open invitation of an account, by the message that brings it.
+// invitationsTo returns the groups with an open invitation for an account, keyed by invitation message ID.
 func (c *Groups) invitationsTo(tx *store.Tx, who ident.AccountID) map[ident.MessageID]*group {
 	open := map[ident.MessageID]*group{}
 	for _, id := range tx.GroupIDs() {

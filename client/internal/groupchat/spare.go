@@ -18,18 +18,18 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// The only admin of a group has nobody to ask when its devices are lost. So the groups document, which the
-// phrase opens after a recovery, has spare keys of such a group: they open no message, but begin a generation
-// with a new leaf key. That makes the account an admin with keys again, and shuts the lost devices out.
+// A group's only admin has no one to ask if its devices are lost. The groups document, which the phrase
+// decrypts after a recovery, therefore holds spare keys for such a group. They decrypt no messages but can
+// start a generation with a new leaf key, which restores the admin's access and excludes the lost devices.
 
 const (
-	maxComebacks   = 4                      // commits of which it is not known whether they reached the log
-	comebackLooks  = 20                     // at the log, for a commit that was stored
-	comebackPauses = 250 * time.Millisecond // between two of them
+	maxComebacks   = 4                      // commits with an unknown outcome
+	comebackLooks  = 20                     // polls of the log for a stored commit
+	comebackPauses = 250 * time.Millisecond // between polls
 )
 
-// writeSpare puts the spare keys of a generation into the document, or takes out what is there. Those of a
-// later generation stay, alone or beside these: another device is ahead, or a commit is on its way.
+// writeSpare stores a generation's spare keys in the groups document, or removes them if want is empty. Keys
+// of a later generation are kept: another device is ahead, or a commit is in flight.
 func (c *Groups) writeSpare(id ident.GroupID, generation ident.GroupGeneration, want []byte) error {
 	old, _ := c.core.Docs.Get(devicesync.GroupSpare, string(id[:]))
 	if all := c.spares(id); len(all) > 0 && all[0].Generation() > generation ||
@@ -46,8 +46,8 @@ func (c *Groups) setSpare(id ident.GroupID, value []byte) error {
 	return c.core.Docs.Set(c.core.NowMS(), devicesync.GroupSpare, string(id[:]), value)
 }
 
-// spareAhead puts the spare keys of the generation that a commit begins beside those in force, before it
-// leaves: the device may be lost before it has read in the log that the generation began.
+// spareAhead stores the spare keys of the generation that p starts next to the current ones, before p is
+// sent. The device may be lost before it reads the commit back from the log.
 func (c *Groups) spareAhead(tx *store.Tx, g *group, p *groups.Proposal) error {
 	if commit, err := envelope.DecodeCommit(p.Commit); err != nil ||
 		commit.Generation == g.state.Generation() {
@@ -69,8 +69,7 @@ func (c *Groups) spareAhead(tx *store.Tx, g *group, p *groups.Proposal) error {
 	return c.core.SaveDocuments(tx)
 }
 
-// spares returns the spare keys of a group that the document has, the older ones first. Only inside a
-// transaction.
+// spares returns a group's spare keys from the document, oldest first. It must run inside a transaction.
 func (c *Groups) spares(id ident.GroupID) (out []*groups.Spare) {
 	b, _ := c.core.Docs.Get(devicesync.GroupSpare, string(id[:]))
 	for ; len(b) >= groups.SpareSize; b = b[groups.SpareSize:] {
@@ -82,8 +81,7 @@ func (c *Groups) spares(id ident.GroupID) (out []*groups.Spare) {
 	return out
 }
 
-// comeBack begins a generation with spare keys and enters the group with it. If that cannot be, the admins
-// are asked.
+// comeBack rejoins a group by starting a generation with spare keys, or falls back to asking the admins.
 func (c *Groups) comeBack(ctx context.Context, e store.GroupTask) error {
 	var all []*groups.Spare
 	err := c.core.View(func(tx *store.Tx) error {
@@ -117,7 +115,7 @@ func (c *Groups) comeBack(ctx context.Context, e store.GroupTask) error {
 	}
 	t := &attempt{p: back.Proposal, admin: back.Admin, head: log[len(log)-1].Seq, index: back.Index}
 	if err := w.submit(ctx, t); err != nil {
-		return err // perhaps it is in the log all the same: the next attempt looks there first
+		return err // it may have been committed anyway: the next attempt checks first
 	}
 	for range comebackLooks {
 		if entered, _, err = w.enterComeback(ctx, all, [][]byte{back.Handover}); entered || err != nil {
@@ -132,7 +130,7 @@ func (c *Groups) comeBack(ctx context.Context, e store.GroupTask) error {
 // returns the log.
 func (w *worker) enterComeback(ctx context.Context, all []*groups.Spare,
 	handovers [][]byte) (entered bool, log []envelope.Envelope, err error) {
-	key := all[0].ReadKey() // the nodes need not know that of the next generation
+	key := all[0].ReadKey() // the nodes may not know the next generation's key
 	if log, err = w.fetchLog(ctx, seedKey{key}, 0, 0); err != nil {
 		return false, nil, err
 	}
@@ -143,17 +141,17 @@ func (w *worker) enterComeback(ctx context.Context, all []*groups.Spare,
 		}
 		s, place, err := w.enterWith(ctx, handed{key: key, ticket: t})
 		if err != nil {
-			// it is the own commit: there is a way in
+			// The commit is this device's own, so a retry can succeed.
 			return false, log, fault.Wrap(fault.Unavailable, "rejoin group", err)
 		}
-		// As the only admin the account let itself in.
+		// As the only admin, the account readmitted itself.
 		err = w.c.enterHandedOver(store.GroupHandover{Group: w.id, Welcome: true}, s, place)
 		return err == nil, log, err
 	}
 	return false, log, nil
 }
 
-// unlessHopeless passes on what may be better later, and asks the admins if the spare keys are of no use.
+// unlessHopeless returns transient errors, and falls back to the admins if the spare keys are unusable.
 func (c *Groups) unlessHopeless(e store.GroupTask, err error) error {
 	switch fault.KindOf(err) {
 	case fault.Denied, fault.NotFound, fault.Corrupt, fault.Unauthenticated:
@@ -171,8 +169,8 @@ func (c *Groups) askInstead(e store.GroupTask) error {
 	})
 }
 
-// saveComeback writes down what enters the group with a commit that is about to leave; false: it is not
-// wanted any more.
+// saveComeback stores the handover for a commit that is about to be sent. It returns false if the rejoin is
+// no longer needed.
 func (c *Groups) saveComeback(e store.GroupTask, handover []byte) (kept bool, err error) {
 	err = c.task(e, func(tx *store.Tx, g *group) error {
 		if kept = g.state == nil; !kept {
@@ -185,8 +183,8 @@ func (c *Groups) saveComeback(e store.GroupTask, handover []byte) (kept bool, er
 	return kept, err
 }
 
-// restoreComebackKeys adds to a state that was entered with the leaf keys of commits that may still reach the
-// log; false: there are none.
+// restoreComebackKeys adds to s the leaf keys of commits that may still reach the log, and reports whether
+// there were any.
 func (c *Groups) restoreComebackKeys(tx *store.Tx, id ident.GroupID, s *groups.State) (any bool) {
 	e, _ := tx.GroupTask(id, taskSpare)
 	for _, h := range comebacks(e.Note) {
@@ -195,7 +193,7 @@ func (c *Groups) restoreComebackKeys(tx *store.Tx, id ident.GroupID, s *groups.S
 	return any
 }
 
-// The note of taskSpare: handovers, the newest first, each after its length.
+// noteOfComebacks encodes the note of taskSpare: length-prefixed handovers, newest first.
 func noteOfComebacks(handovers [][]byte) (note []byte) {
 	for _, h := range handovers[:min(len(handovers), maxComebacks)] {
 		note = append(binary.BigEndian.AppendUint16(note, uint16(len(h))), h...)

@@ -16,20 +16,19 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// step is one thing that a group's worker has to do; wait is how long it may be put off for others to do it.
+// step is a unit of work for a group's worker. wait delays it so that another admin can do it first.
 type step struct {
-	over bool // instead: the group is forgotten
+	over bool // the group was deleted; nothing else is set
 	run  func(context.Context) error
 	wait time.Duration
-	// when to look again: for a change that stands aside, or into a warning; 0: there is none
+	// time until a change in backoff or a warning is due; 0: none
 	again time.Duration
 }
 
-// runChanges does what waits for a group: its request to join, what this device wants changed, what others
-// ask the admins for.
+// runChanges performs a group's pending work: joining, this device's changes, and requests to the admins.
 func (w *worker) runChanges(ctx context.Context) error {
 	delay := time.Duration(0)
-	var since time.Time // when there was first something that others may do instead
+	var since time.Time // when the work that another admin may do first appeared
 	for ctx.Err() == nil {
 		t, err := w.nextStep()
 		if err != nil {
@@ -74,7 +73,7 @@ func (w *worker) runChanges(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// sleepUntilWoken waits for d, for ever if it is 0, or until something is wanted.
+// sleepUntilWoken waits until the worker is kicked or, if d is positive, d has passed.
 func (w *worker) sleepUntilWoken(ctx context.Context, d time.Duration) {
 	var after <-chan time.Time
 	if d > 0 {
@@ -89,7 +88,7 @@ func (w *worker) sleepUntilWoken(ctx context.Context, d time.Duration) {
 	}
 }
 
-// nextStep picks what to do next. No run: nothing.
+// nextStep picks the next step. Its run field is nil if there is nothing to do.
 func (w *worker) nextStep() (t step, err error) {
 	err = w.c.core.View(func(tx *store.Tx) error {
 		g, err := w.c.get(tx, w.id)
@@ -142,8 +141,8 @@ func (w *worker) nextStep() (t step, err error) {
 	return t, err
 }
 
-// waiting reports whether there is something that no admin's word is needed for, besides leaf keys: those
-// wait for the next generation.
+// waiting reports whether any request can be granted without approval. Leaf keys do not count: they wait for
+// the next generation.
 func waiting(asks []store.GroupAsk) bool {
 	for _, ask := range asks {
 		if !ask.Held && !ofLeaf(&ask) && ask.Kind != askDone {
@@ -153,7 +152,7 @@ func waiting(asks []store.GroupAsk) bool {
 	return false
 }
 
-// rank is the place of the own account among the admins: those after the first wait a while for those before.
+// rank returns this account's position among the admins. Later admins wait for earlier ones to act first.
 func rank(s *groups.State) (n int) {
 	for _, m := range s.Members() {
 		if m.Account == s.Self() {
@@ -166,7 +165,7 @@ func rank(s *groups.State) (n int) {
 	return n
 }
 
-// change makes one attempt at what this device wants.
+// change makes one attempt at a pending change.
 func (w *worker) change(ctx context.Context, ch store.GroupChange) error {
 	want, err := decodePending(ch.Want)
 	if err != nil {
@@ -228,7 +227,7 @@ func (w *worker) addLeaves(tx *store.Tx, g *group, ch *groups.Change) error {
 			tx.DropGroupAsk(ask.N)
 			continue
 		}
-		// A member's devices may have drawn two; a commit takes one.
+		// A member's devices may have generated two; a commit takes one.
 		i := slices.IndexFunc(ch.Leaves, func(o groups.LeafUpdate) bool { return o.Account == u.Account })
 		switch {
 		case i < 0:
@@ -240,7 +239,7 @@ func (w *worker) addLeaves(tx *store.Tx, g *group, ch *groups.Change) error {
 	return tx.Err()
 }
 
-// lowers reports whether a change of a role begins a generation.
+// lowers reports whether a role change is a demotion, which starts a generation.
 func lowers(s *groups.State, ch *groups.Change) bool {
 	if len(ch.Targets) != 1 {
 		return false
@@ -249,7 +248,7 @@ func lowers(s *groups.State, ch *groups.Change) bool {
 	return m != nil && ch.Role < m.Role
 }
 
-// sendLeave tells the admins that this account leaves; any of them ends its membership.
+// sendLeave notifies the admins that this account leaves; any of them ends its membership.
 func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 	var word []byte
 	var key seedKey

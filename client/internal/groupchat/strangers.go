@@ -11,17 +11,16 @@ import (
 )
 
 const (
-	// maxWaiting is how many invitations of approved contacts wait for an answer at the same time, and how
-	// many of others. The oldest goes: anybody can make up groups.
+	// maxWaiting limits the pending invitations, separately for approved contacts and for strangers. The
+	// oldest is dropped, since anyone can invent groups.
 	maxWaiting = 64
-	// maxDrawn is how many groups an approved contact may put this account into within drawnFor without a
-	// word of its user. Further invitations wait.
+	// maxDrawn is how many invitations from one approved contact are accepted automatically within drawnFor.
+	// Further ones wait for the user.
 	maxDrawn = 16
 	drawnFor = 7 * groupDay
 )
 
-// mayAutoJoin reports whether an approved contact may put this account into a group at once, and notes that
-// it did.
+// mayAutoJoin reports whether an approved contact's invitation may be accepted automatically, and counts it.
 func (c *Groups) mayAutoJoin(tx *store.Tx, from ident.AccountID, id ident.GroupID) bool {
 	kind, drawn := taskDrawn+from.String(), 0
 	for _, e := range tx.GroupTasks() {
@@ -36,7 +35,7 @@ func (c *Groups) mayAutoJoin(tx *store.Tx, from ident.AccountID, id ident.GroupI
 	return true
 }
 
-// byContact reports whether an invitation is of an approved contact.
+// byContact reports whether an invitation is from an approved contact.
 func (c *Groups) byContact(tx *store.Tx, raw []byte) bool {
 	in, err := groups.DecodeInvitation(raw)
 	if err != nil {
@@ -46,8 +45,8 @@ func (c *Groups) byContact(tx *store.Tx, raw []byte) bool {
 	return err == nil && p.Approved
 }
 
-// boundWaiting forgets the oldest invitations beyond maxWaiting, but not the one that just came: those of
-// contacts if it is a contact's, else those of strangers.
+// boundWaiting drops the oldest invitations beyond maxWaiting in the class (contact or stranger) of the new
+// invitation came, which it keeps.
 func (c *Groups) boundWaiting(tx *store.Tx, fx *core.Effects, came *group) error {
 	held, ofContact := 1, c.byContact(tx, came.Invitation)
 	for _, id := range tx.GroupIDs() { // newest first
@@ -67,8 +66,8 @@ func (c *Groups) boundWaiting(tx *store.Tx, fx *core.Effects, came *group) error
 	return tx.Err()
 }
 
-// forgetInvitation forgets a group that this account never had anything to do with but the invitation, and
-// its conversation if nobody wrote there. Of a group that it was in, the invitation alone.
+// forgetInvitation drops an invitation. If the account was never a member, it also deletes the group, and the
+// conversation if that holds only notices.
 func (c *Groups) forgetInvitation(tx *store.Tx, fx *core.Effects, g *group) error {
 	c.changed(fx, g.ID)
 	if g.Past > 0 {

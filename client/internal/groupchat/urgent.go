@@ -14,17 +14,16 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A device that was shut out of the account still has the account's keys in its groups. So each group gets a
-// generation at once that is sealed to a leaf key which the device never had: one of the remaining devices
-// makes the key, hands it over to the others and tells the admins that it is urgent.
+// A revoked device still has the account's group keys. Each group therefore immediately starts a generation
+// encrypted to a leaf key that the device never had. One of the remaining devices generates the key, hands it
+// over to the others and sends it to the admins as urgent.
 
-// DeviceRevoked begins that in all groups, on the device that shut the other one out.
+// DeviceRevoked starts the urgent key rotation in all groups, on the device that revoked the other one.
 func (c *Groups) DeviceRevoked(tx *store.Tx) {
 	c.urgent(tx, func(*group) (time.Duration, []byte) { return 0, nil })
 }
 
-// DeviceRevokedElsewhere begins it later on the remaining devices, if the one that shut the other out has not
-// by then.
+// DeviceRevokedElsewhere schedules the rotation on the other devices, in case the revoking device fails to.
 func (c *Groups) DeviceRevokedElsewhere(tx *store.Tx) {
 	c.urgent(tx, func(g *group) (time.Duration, []byte) {
 		return retry.Jitter(c.core.Tunables.RevokeWait, 2*c.core.Tunables.RevokeWait),
@@ -32,8 +31,7 @@ func (c *Groups) DeviceRevokedElsewhere(tx *store.Tx) {
 	})
 }
 
-// urgent writes an taskUrgent for every group that the account is in; when says how long it waits and what
-// leaf key is known.
+// urgent schedules a taskUrgent for every joined group. when returns its delay and the newest known leaf key.
 func (c *Groups) urgent(tx *store.Tx, when func(*group) (wait time.Duration, known []byte)) {
 	for _, id := range tx.GroupIDs() {
 		g, err := c.get(tx, id)
@@ -50,8 +48,8 @@ func (c *Groups) urgent(tx *store.Tx, when func(*group) (wait time.Duration, kno
 	c.WakeScheduler()
 }
 
-// knownLeaf returns the newest leaf key that there was when an taskUrgent was written; false if this device
-// has to make one in any case.
+// knownLeaf returns the number of the newest leaf key at the time a taskUrgent was scheduled, or false if
+// this device must generate a key regardless.
 func knownLeaf(note []byte) (number uint32, ok bool) {
 	if len(note) != 4 {
 		return 0, false
@@ -60,17 +58,16 @@ func knownLeaf(note []byte) (number uint32, ok bool) {
 }
 
 const (
-	// wantedAtOnce is how many generations a member gets as soon as can be, with urgent leaf keys or because
-	// it returns with new keys. The next one waits for wantedPause, and each further one for twice as long,
-	// up to a week: then one begins anyway.
+	// wantedAtOnce is how many generations a member can force without delay, by urgent leaf keys or by
+	// rejoining. The next one waits for wantedPause and each further one twice as long, up to a week, when a
+	// generation starts anyway.
 	wantedAtOnce = 3
 	wantedPause  = time.Hour
-	// wantedMemory is how long after its last pause a member has to be quiet to be as trusted as before.
+	// wantedMemory is how long after its last delay a member's count is reset.
 	wantedMemory = 7 * groupDay
 )
 
-// applyUrgentLeaf keeps a leaf key that wants a generation of its own. The admins take it up one after the
-// other.
+// applyUrgentLeaf stores a leaf key that needs a new generation. The admins act on it in order of rank.
 func (c *Groups) applyUrgentLeaf(tx *store.Tx, fx *core.Effects, g *group, word *groups.Word,
 	at unixms.Time) {
 	waits := slices.ContainsFunc(urgentAsks(tx, g), func(ask store.GroupAsk) bool {
@@ -86,7 +83,7 @@ func (c *Groups) applyUrgentLeaf(tx *store.Tx, fx *core.Effects, g *group, word 
 	c.hurryRekey(tx, g)
 }
 
-// countWanted notes that a member wants another generation, and until when that waits.
+// countWanted counts a generation forced by a member and records the earliest time at which it may start.
 func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident.AccountID) {
 	n := 1
 	if e, ok := tx.GroupTask(g.ID, taskWanted+who.String()); ok && len(e.Note) == wantedNote {
@@ -111,8 +108,7 @@ func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident
 	c.setTask(tx, g.ID, taskWanted+who.String(), pause+wantedMemory, note)
 }
 
-// countLate counts a further generation for those whose urgent leaf keys came too late for the one that has
-// begun.
+// countLate counts another generation for members whose urgent leaf keys missed the one that just started.
 func (c *Groups) countLate(tx *store.Tx, fx *core.Effects, g *group) {
 	counted := map[ident.AccountID]bool{}
 	for _, ask := range urgentAsks(tx, g) {
@@ -123,11 +119,11 @@ func (c *Groups) countLate(tx *store.Tx, fx *core.Effects, g *group) {
 	}
 }
 
-// wantedNote is the size of taskWanted's note: how many generations the member wanted lately, and when the
-// last of them may begin.
+// wantedNote is the size of taskWanted's note: the number of generations that the member forced recently, and
+// the earliest start of the last one.
 const wantedNote = 1 + 8
 
-// wantedFrom returns when the generation may begin that a member wants; 0: now.
+// wantedFrom returns the earliest start of a generation forced by a member, or 0 if there is no delay.
 func wantedFrom(tx *store.Tx, id ident.GroupID, who ident.AccountID) unixms.Time {
 	e, ok := tx.GroupTask(id, taskWanted+who.String())
 	if !ok || len(e.Note) != wantedNote {
@@ -136,9 +132,8 @@ func wantedFrom(tx *store.Tx, id ident.GroupID, who ident.AccountID) unixms.Time
 	return unixms.Time(binary.BigEndian.Uint64(e.Note[1:]))
 }
 
-// hurryRekey begins a generation for the urgent leaf keys that wait, if there are any: as soon as it is this
-// admin's turn, the generation that is has lasted a little, and it is not too early for whoever wants it. No
-// member keeps all others busy.
+// hurryRekey schedules a generation for pending urgent leaf keys. It waits for this admin's turn, the current
+// generation's minimum age and the requester's delay, so that no member can keep the group busy rekeying.
 func (c *Groups) hurryRekey(tx *store.Tx, g *group) {
 	asks := urgentAsks(tx, g)
 	if len(asks) == 0 {
@@ -158,7 +153,7 @@ func (c *Groups) hurryRekey(tx *store.Tx, g *group) {
 	}
 }
 
-// urgentAsks returns the urgent leaf keys that still wait, if this account is an admin.
+// urgentAsks returns the pending urgent leaf keys, if this account is an admin.
 func urgentAsks(tx *store.Tx, g *group) []store.GroupAsk {
 	if !g.admin() {
 		return nil
@@ -170,11 +165,10 @@ func urgentAsks(tx *store.Tx, g *group) []store.GroupAsk {
 	})
 }
 
-// maxLeaves is how many leaf keys of a member wait for a generation: its devices may draw some at once.
+// maxLeaves limits a member's pending leaf keys. Its devices may generate several concurrently.
 const maxLeaves = 8
 
-// saveLeaf keeps a leaf key that a member sent, in place of its oldest if there are too many, and reports
-// whether it is new.
+// saveLeaf stores a member's leaf key, evicting its oldest beyond maxLeaves, and reports whether it is new.
 func (c *Groups) saveLeaf(tx *store.Tx, leaf *store.GroupAsk) bool {
 	if !tx.AddGroupAsk(leaf) {
 		return false

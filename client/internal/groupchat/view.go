@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// Declined is the status of a group whose invitation was declined: nobody is shown it.
+// Declined is the status of a group whose invitation was declined. Such a group is hidden.
 const Declined = "declined"
 
 func roleOf(r groups.Role) Role {
@@ -40,7 +40,7 @@ func (r Role) core() (groups.Role, error) {
 		RoleModerator, RoleAdmin)
 }
 
-// viewGroup is a group as programs see it.
+// viewGroup returns the View of g.
 func (c *Groups) viewGroup(tx *store.Tx, g *group) View {
 	out := View{ID: g.ID, Status: Status(g.Status), Name: g.Name, Known: g.Name, Warning: g.Warning}
 	if known, ok := c.core.Docs.Get(devicesync.GroupKnown, string(g.ID[:])); ok {
@@ -85,7 +85,7 @@ func (c *Groups) viewGroup(tx *store.Tx, g *group) View {
 	return out
 }
 
-// viewState adds what the keys show.
+// viewState fills in the fields of out that need the group's keys.
 func (c *Groups) viewState(tx *store.Tx, g *group, asks []store.GroupAsk, out *View) {
 	s := g.state
 	info := s.Info()
@@ -130,7 +130,7 @@ func (c *Groups) viewState(tx *store.Tx, g *group, asks []store.GroupAsk, out *V
 	}
 }
 
-// View returns one of them. Errors: NotFound.
+// View returns the group with the given ID. Errors: NotFound.
 func (c *Groups) View(ctx context.Context, id ident.GroupID) (out View, err error) {
 	if err := ctx.Err(); err != nil {
 		return out, err
@@ -149,7 +149,7 @@ func (c *Groups) View(ctx context.Context, id ident.GroupID) (out View, err erro
 	return out, err
 }
 
-// All returns all groups that this account has or had to do with, newest first.
+// All returns all groups known to this account except declined ones, newest first.
 func (c *Groups) All(ctx context.Context) (out []View, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
