@@ -39,7 +39,7 @@ func (c *Core) InviteOnly() bool {
 	return d != nil && d.Params.InviteOnly()
 }
 
-// enrollPatience is how long a change of the roster waits for the directory to have a leader.
+// enrollPatience is how long a roster change waits for the directory to elect a leader.
 const enrollPatience = 15 * time.Second
 
 // Enroll sends a signed change of the roster. It needs a running network. Errors: Unavailable; Denied with

@@ -17,13 +17,14 @@ type builder interface {
 	Warm(purpose string, mailbox ident.MailboxID, check bool, besides ...ident.NodeID)
 }
 
-// Warm starts to build the circuit for a request that will follow, and returns at once.
+// Warm starts building the circuit for an upcoming request and returns immediately.
 func (c *Core) Warm(purpose string, mailbox ident.MailboxID) { c.warm(purpose, mailbox, false) }
 
 // WarmPair is Warm for a request that a second replica will confirm.
 func (c *Core) WarmPair(purpose string, mailbox ident.MailboxID) { c.warm(purpose, mailbox, true) }
 
-// WarmSync is WarmPair for a comparison of the own mailbox, which cannot ask the replicas that gave its tail.
+// WarmSync is WarmPair for confirming the own mailbox. It excludes the replicas that sent the unconfirmed
+// part.
 func (c *Core) WarmSync() {
 	var tail Unconfirmed
 	c.View(func(tx *store.Tx) error {
@@ -56,7 +57,7 @@ func (c *Core) Reach(ctx context.Context) error {
 // onSign is the context key of a function that Request calls with each replica that it signs for.
 type onSign struct{}
 
-// A SecondOpinion is a request to a second replica that travels at the same time as the request to the first.
+// A SecondOpinion is a request to a second replica that runs concurrently with the request to the first.
 type SecondOpinion struct {
 	start sync.Once
 	stop  context.CancelFunc
@@ -84,8 +85,8 @@ func (c *Core) AskAlongside(ctx context.Context, purpose string, r *envelope.Req
 	}), o
 }
 
-// Wait returns the second replica's response. It returns nil if there is none, or if the first request ended up
-// at the same replica, which is first.
+// Wait returns the second replica's response. It returns nil if there is none, or if it came from first, the
+// replica that answered the first request.
 func (o *SecondOpinion) Wait(first ident.NodeID) *envelope.Response {
 	o.start.Do(func() { close(o.done) })
 	<-o.done
@@ -95,7 +96,7 @@ func (o *SecondOpinion) Wait(first ident.NodeID) *envelope.Response {
 	return o.resp
 }
 
-// Close withdraws the request if it is still under way.
+// Close cancels the request if it is still in flight.
 func (o *SecondOpinion) Close() {
 	o.stop()
 	o.Wait(ident.NodeID{})

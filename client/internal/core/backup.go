@@ -22,8 +22,9 @@ const (
 	exportRecord = "STARLING.format"
 )
 
-// ExportProfile writes all that a profile is into w, as a tar archive of its files, with its key in the
-// clear: whoever calls encrypts it. The profile is locked meanwhile. Errors: those of OpenProfile and of w.
+// ExportProfile writes a profile to w as a tar archive of its files. The archive holds the master key in
+// plaintext, so the caller must encrypt it. The profile is locked during the export. Errors: those of
+// OpenProfile and of w.
 func ExportProfile(dir, password string, w io.Writer) error {
 	p, err := OpenProfile(dir, password)
 	if err != nil {
@@ -31,7 +32,7 @@ func ExportProfile(dir, password string, w io.Writer) error {
 	}
 	defer p.lock.Unlock()
 	key, err := masterKey(dir, password)
-	// The files are complete once the store is closed: its log is in it then.
+	// Closing the store checkpoints its write-ahead log, so that the files are complete.
 	if err := errors.Join(err, p.db.Close(), p.KeepUpgrade()); err != nil {
 		return err
 	}
@@ -81,9 +82,9 @@ func addFile(archive *tar.Writer, dir, name string) error {
 	return err
 }
 
-// ImportProfile makes the profile at dir, where none may be, of what ExportProfile wrote. It appears there
-// once all of it was read and opens. Errors: Exists, Corrupt, Invalid (fault.ErrNewer), those of r and of
-// the disk.
+// ImportProfile creates a profile at dir, which must not hold one, from the output of ExportProfile. The
+// profile appears only after it was fully read and verified. Errors: Exists, Corrupt, Invalid
+// (fault.ErrNewer), those of r and of the disk.
 func ImportProfile(dir string, r io.Reader) error {
 	const op = "import profile"
 	if held, err := holds(dir, accountFiles...); err != nil || held {
@@ -107,7 +108,7 @@ func ImportProfile(dir string, r io.Reader) error {
 	if err := errors.Join(DamageOf("store.db", p.db.Check()), p.Close()); err != nil {
 		return err
 	}
-	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) { // an empty one may be there
+	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) { // dir may exist and be empty
 		return fault.Wrap(fault.Exists, op, err)
 	}
 	return safefile.Rename(fresh, dir)

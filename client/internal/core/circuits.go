@@ -8,11 +8,11 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// circuits joins the onion network's type to the interface that the engine declares.
+// circuits adapts circuit.Network to the Network interface.
 type circuits struct{ *circuit.Network }
 
-// NewCircuits makes the onion network of a cluster; it connects when it runs. Errors: Invalid, Corrupt (what
-// lies in its directory).
+// NewCircuits returns the onion network of a cluster. It connects when Run is called. Errors: Invalid,
+// Corrupt (the files in its directory).
 func NewCircuits(cfg NetworkConfig) (Network, error) {
 	if cfg.Dial == nil && cfg.DialUDP == nil {
 		cfg.DialUDP = func(ctx context.Context, addr string) (net.Conn, error) {
@@ -29,7 +29,7 @@ func NewCircuits(cfg NetworkConfig) (Network, error) {
 	return circuits{n}, nil
 }
 
-// onTCP is a dialer of TCP as package net would have it; nil stays nil.
+// onTCP adapts a TCP dial function to rpc.DialFunc. It returns nil if dial is nil.
 func onTCP(dial func(context.Context, string) (net.Conn, error)) rpc.DialFunc {
 	if dial == nil {
 		return nil
@@ -37,7 +37,7 @@ func onTCP(dial func(context.Context, string) (net.Conn, error)) rpc.DialFunc {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }
 }
 
-// Run is circuit.Network.Run; that ctx ended is no error of it.
+// Run calls circuit.Network.Run. If ctx has ended, it returns ctx's error instead of the network's.
 func (n circuits) Run(ctx context.Context) error {
 	err := n.Network.Run(ctx)
 	if ctx.Err() != nil {

@@ -14,33 +14,33 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// Followed is a mailbox that subscriptions bring in. Its owner keeps the cursor and the Unconfirmed, and
-// moves them in the transactions in which it takes envelopes in.
+// Followed describes a mailbox that is read by subscription. Its owner stores the cursor and the Unconfirmed,
+// and updates them in the transactions that apply envelopes.
 type Followed struct {
-	Mailbox func() ident.MailboxID // a device that is being linked learns later whose it is
-	// Reader says which namespaces are followed, and with which key; none: nothing is for now.
+	Mailbox func() ident.MailboxID // a func, since a device that is being linked learns its account later
+	// Reader returns the followed namespaces and their key. No namespaces: nothing is followed at present.
 	Reader func() (Reader, error)
 	Load   func(*store.Tx) (Unconfirmed, envelope.Seq, error)
 	Save   func(*store.Tx, Unconfirmed, envelope.Seq) error
 	// Moved fires when the cursor has moved.
 	Moved *notify.Broadcast
-	// Unproven is for a mailbox whose first cursor is one node's word: if no other replica has come as far,
-	// it is read from the beginning.
+	// Unproven marks a mailbox whose initial cursor came from a single node. If no other replica has reached
+	// that cursor, the mailbox is read from the beginning.
 	Unproven bool
 }
 
-// Confirmer compares what the subscriptions to a mailbox gave with other replicas. Where they differ it goes
-// back, and the mailbox is read again elsewhere.
+// Confirmer checks the envelopes from a mailbox's subscriptions against other replicas. On a mismatch it
+// rewinds the cursor, and the mailbox is read again from another replica.
 type Confirmer struct {
 	core *Core
 	of   Followed
 
 	mu    sync.Mutex
-	node  ident.NodeID            // where the subscription under way ends
-	leave context.CancelCauseFunc // ends it; nil: there is none
+	node  ident.NodeID            // storage node of the current subscription
+	leave context.CancelCauseFunc // cancels it; nil: there is none
 
-	comparing chan struct{} // held by the one comparison at a time
-	returning sync.Mutex    // held while the cursor goes back: no subscription begins
+	comparing chan struct{} // serializes comparisons
+	returning sync.Mutex    // held during a rewind, so that no subscription starts
 }
 
 // Confirmer returns the Confirmer of a mailbox.
@@ -48,14 +48,14 @@ func (c *Core) Confirmer(f Followed) *Confirmer {
 	return &Confirmer{core: c, of: f, comparing: make(chan struct{}, 1)}
 }
 
-// ErrReread ends a subscription whose replica gave something else than the others have.
+// ErrReread cancels a subscription whose replica disagrees with the others.
 var ErrReread = errors.New("reading again from another replica")
 
-// Aborted reports whether what the subscription of ctx gave is to be read again: none of it may be applied
-// any more.
+// Aborted reports whether the subscription of ctx was canceled for a reread. Its remaining envelopes must not
+// be applied.
 func Aborted(ctx context.Context) bool { return context.Cause(ctx) == ErrReread }
 
-// Begin returns the context of a new subscription, and what ends it.
+// Begin returns the context and cancel function for a new subscription.
 func (f *Confirmer) Begin(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, stop := context.WithCancelCause(ctx)
 	f.returning.Lock()
@@ -66,8 +66,8 @@ func (f *Confirmer) Begin(ctx context.Context) (context.Context, context.CancelC
 	return ctx, stop
 }
 
-// Abort ends the subscription under way, of which nothing is applied any more. Before the cursor moves
-// elsewhere it is called in the transaction that moves it.
+// Abort cancels the current subscription, so that none of its remaining envelopes are applied. Call it in any
+// transaction that repositions the cursor.
 func (f *Confirmer) Abort() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,7 +76,7 @@ func (f *Confirmer) Abort() {
 	}
 }
 
-// Noting is sign that notes the replica at which the subscription ends.
+// Noting wraps sign to record the subscription's storage node.
 func (f *Confirmer) Noting(sign SignFunc) SignFunc {
 	return Observing(sign, func(to ident.NodeID) {
 		f.mu.Lock()
@@ -91,7 +91,7 @@ func (f *Confirmer) source() ident.NodeID {
 	return f.node
 }
 
-// Advance moves tail and cursor behind an envelope that the subscription gave.
+// Advance moves t and cursor past an envelope from the subscription.
 func (f *Confirmer) Advance(t *Unconfirmed, cursor *envelope.Seq, e envelope.Envelope) {
 	if e.Seq > *cursor {
 		t.Add(f.of.Mailbox(), f.source(), e)
@@ -100,17 +100,17 @@ func (f *Confirmer) Advance(t *Unconfirmed, cursor *envelope.Seq, e envelope.Env
 }
 
 const (
-	// idleCheckFirst is how long nothing comes until another replica is asked whether that is true; the time
-	// doubles with each such look, up to idleCheckMax.
+	// idleCheckFirst is how long a mailbox may be idle before another replica is asked to confirm that. The
+	// interval doubles after each check, up to idleCheckMax.
 	idleCheckFirst = 2 * time.Minute
 	idleCheckMax   = time.Hour
-	// deliveryTimeout is how long what another replica has already may take to come.
+	// deliveryTimeout is how long an envelope that another replica already has may take to arrive.
 	deliveryTimeout = 5 * time.Second
 	// rounds bounds the comparisons of one Confirm.
 	rounds = 8
 )
 
-// Run compares what came with other replicas until ctx ends. What comes together is compared together.
+// Run confirms received envelopes with other replicas, in batches, until ctx ends.
 func (f *Confirmer) Run(ctx context.Context) {
 	for quiet := idleCheckFirst; ctx.Err() == nil; {
 		moved := f.of.Moved.Watch()
@@ -147,9 +147,8 @@ func (f *Confirmer) unconfirmed() (n envelope.Seq) {
 	return n
 }
 
-// Confirm returns once another replica than the one that is followed has what was applied, and nothing more.
-// Where they differ, what was not confirmed is read again from another replica; what is known already changes
-// nothing.
+// Confirm returns once a replica other than the followed one has exactly the applied envelopes. On a
+// mismatch, the unconfirmed part is read again from another replica; duplicates have no effect.
 //
 // Errors: Unavailable (no other replica could be asked), Stale, Denied and Unauthenticated (the key is not
 // the newest), ctx's, those of the store.
@@ -171,7 +170,7 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 			err := f.WaitCursor(wait, cursor+1)
 			stop()
 			if err == nil || giver == (ident.NodeID{}) && ctx.Err() == nil {
-				continue // no replica was asked for what is missing yet
+				continue // without a subscription, no replica is at fault yet
 			}
 		}
 		if ctx.Err() != nil {
@@ -190,8 +189,8 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 		"than %d comparisons can follow", rounds)
 }
 
-// AgreesAt compares once, and reports whether another replica than the one that is followed has what was applied
-// up to cursor, and nothing more. Unlike Confirm, it draws no conclusion from a difference.
+// AgreesAt compares once and reports whether a replica other than the followed one has exactly the envelopes
+// applied up to cursor. Unlike Confirm, it does not act on a mismatch.
 func (f *Confirmer) AgreesAt(ctx context.Context, cursor envelope.Seq) bool {
 	select {
 	case f.comparing <- struct{}{}:
@@ -206,7 +205,7 @@ func (f *Confirmer) AgreesAt(ctx context.Context, cursor envelope.Seq) bool {
 	return err == nil && verdict == Agrees && at == cursor
 }
 
-// ConfirmEarly is TryConfirm that, like AgreesAt, draws no conclusion from a difference.
+// ConfirmEarly is TryConfirm that, like AgreesAt, does not act on a mismatch.
 func (f *Confirmer) ConfirmEarly(ctx context.Context) {
 	if f.unconfirmed() > 0 {
 		ctx, stop := context.WithTimeout(ctx, deliveryTimeout)
@@ -215,7 +214,7 @@ func (f *Confirmer) ConfirmEarly(ctx context.Context) {
 	}
 }
 
-// compare asks other replicas for their word on what was applied up to the cursor.
+// compare checks the envelopes applied up to the cursor against other replicas.
 func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq, err error) {
 	r, err := f.of.Reader()
 	if err != nil || len(r.Namespaces) == 0 {
@@ -244,7 +243,7 @@ func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq
 	})
 }
 
-// rewind goes back to where the replicas agreed, and follows the mailbox at another one.
+// rewind resets the cursor to the last confirmed position and resubscribes at another replica.
 func (f *Confirmer) rewind(v Verdict) error {
 	f.returning.Lock()
 	defer f.returning.Unlock()
@@ -286,8 +285,7 @@ func (f *Confirmer) WaitCursor(ctx context.Context, seq envelope.Seq) error {
 	}
 }
 
-// TryConfirm asks another replica for what came just now, if there is anything that none has confirmed and
-// one answers soon.
+// TryConfirm has another replica confirm any unconfirmed envelopes, waiting at most deliveryTimeout.
 func (f *Confirmer) TryConfirm(ctx context.Context) {
 	if online, _ := f.core.Link.Get(); !online || f.unconfirmed() == 0 {
 		return

@@ -18,40 +18,39 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Tunables holds the delays that keep a node which hosts two mailboxes from pairing what belongs together by
-// time, and the thresholds of snapshots.
+// Tunables holds the client's timeouts and limits, including the random delays that prevent a node that hosts
+// two mailboxes from correlating their traffic by time.
 type Tunables struct {
-	// from a sent message to the copy for own devices
+	// delay from a sent message to its copy for the account's other devices
 	CopyMin, CopyMax       time.Duration
-	ReceiptMin, ReceiptMax time.Duration // from a message to its receipt
-	// of silence, until those who wait are told
+	ReceiptMin, ReceiptMax time.Duration // delay from a message to its receipt
+	// how long the cluster may be silent before waiting callers fail
 	Unreachable time.Duration
-	// from what a replica gave until another one is asked whether it has the same
+	// delay from receiving envelopes to confirming them with another replica
 	Confirm time.Duration
-	// how long the second admin of a group lets the first answer a request, the third twice that
+	// how long a group's second admin lets the first answer a request; the third waits twice as long
 	AdminDelay time.Duration
-	// how long a generation of a group lasts before another member's urgent leaf key begins the next
+	// minimum age of a group generation before another member's urgent leaf key starts the next
 	MinGeneration time.Duration
-	// the least that a device waits, after another one was shut out, for the one that did it to change the
-	// leaf keys
+	// minimum time that a device waits, after a revocation, for the revoking device to rotate the leaf keys
 	RevokeWait time.Duration
-	// the most that is waited after a race for a group's log was lost; it doubles with each
+	// base of the randomized backoff after a lost race for a group's log; doubles with each loss
 	RaceBackoff time.Duration
-	// called around the store of a commit, at "staged" and "stored"; nil: nothing
+	// called while a commit is stored, at "staged" and "stored"; may be nil
 	CommitHook func(ctx context.Context, point string)
-	// how long a device that has no keys of a group waits for them before it asks the others
+	// how long a device without a group's keys waits before it asks the other devices
 	GroupAsk time.Duration
-	// the most that a device waits before it answers, so that one of them does
+	// maximum random delay before a device answers that request, so that only one does
 	GroupAnswer time.Duration
-	// how long the only device of an account waits before it asks the admins
+	// how long an account's only device waits before it asks the admins
 	GroupAlone    time.Duration
 	GroupPatience time.Duration // likewise for one of several devices
-	// the most bytes of a group's log that are read at once
+	// maximum size in bytes of a group's log in memory
 	GroupLog         int
-	MaxSubscriptions int // groups that are followed at once
-	// how long a group stays silent before it makes room for another
+	MaxSubscriptions int // maximum number of groups followed at once
+	// idle time after which a group yields its subscription to another
 	Quiet time.Duration
-	// how long changes of documents after a delta wait for each other: the first leaves at once
+	// how long document changes are batched after a delta; the first change is sent immediately
 	Coalesce       time.Duration
 	SnapshotDeltas int
 	SnapshotBytes  int
@@ -69,61 +68,60 @@ var DefaultTunables = Tunables{
 	SnapshotDeltas: 64, SnapshotBytes: 256 << 10,
 }
 
-// Config is what a Core is made of.
+// Config configures a Core.
 type Config struct {
 	Profile  *Profile
 	Cluster  *directory.ClusterFile
-	Account  ident.AccountID // zero: not known yet, see Become
+	Account  ident.AccountID // zero: not known yet, see SetAccount
 	Keys     *Keyring        // nil: the device has none yet
-	Label    string          // what other devices call a device that is made
+	Label    string          // name of a new device, as other devices show it
 	Logger   *slog.Logger
 	Tunables *Tunables
-	// how long the cluster may be silent; 0: Pace.Unreachable
+	// how long the cluster may be silent; 0: Tunables.Unreachable
 	Patience time.Duration
 	Clock    func() time.Time // this machine's clock
-	// Clock, but not the network's idea of it
+	// like Clock, but does not affect the network's time
 	Wall    func() time.Time
 	Dial    func(ctx context.Context, addr string) (net.Conn, error) // how nodes are reached; nil: TCP
 	DialUDP func(ctx context.Context, addr string) (net.Conn, error) // as in NetworkConfig
 	Network func(NetworkConfig) (Network, error)                     // nil: NewCircuits
 }
 
-// Core is what every room of the client stands on.
+// Core holds the state and services that all parts of the client share.
 type Core struct {
 	Me       ident.AccountID
 	Mailbox  ident.MailboxID
 	Cluster  *directory.ClusterFile
 	Profile  *Profile
 	Keys     *Keyring            // the device's secrets
-	Docs     *devicesync.Replica // only touched inside a transaction, which serialises it
-	toShare  bool                // SaveDocuments wrote what other devices lack; as Docs
+	Docs     *devicesync.Replica // accessed only inside transactions, which serialize access
+	toShare  bool                // SaveDocuments wrote changes that other devices lack; guarded like Docs
 	Net      Network
 	Link     LinkState
 	Log      *slog.Logger
 	Tunables *Tunables
-	Label    string           // of a device that is made
+	Label    string           // name of a new device
 	Moved    notify.Broadcast // the cursor of the own mailbox moved
-	Logged   notify.Broadcast // the log of events grew
+	Logged   notify.Broadcast // the event log grew
 
 	cfg     Config
-	lastDay atomic.Uint64 // that the day keys were moved to, behind its generation
-	full    atomic.Bool   // the disk, when the last transaction was written
-	own     chan struct{} // held by the one catch-up of the own certificates at a time
+	lastDay atomic.Uint64 // generation<<32 | day of the last Advance
+	full    atomic.Bool   // the last transaction found the disk full
+	own     chan struct{} // serializes catch-ups of the account's certificates
 	fence   fence
 	restore restoreCheck
 	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for
 	// the journal
 	mailboxKey atomic.Pointer[account.MailboxKey]
-	making     atomic.Pointer[account.Change] // set during Begin and AdoptKnown: its device group is not read
+	making     atomic.Pointer[account.Change] // set during Begin and AdoptKnown, to avoid fetching its device group
 	hooks      hooks
 	identity   atomic.Pointer[Identity] // see Identity
-	// by the ident.PeerKey of whom something left for: to compute one takes 0.2 ms
+	// cache of mailbox IDs by ident.PeerKey; computing one takes 0.2 ms
 	mailboxes sync.Map
 	quorums   sync.Map // ident.MailboxID to the quorum of its last store, if that was reduced
 }
 
-// hooks are what other packages do at certain moments. They are registered before Run, by those who make the
-// rooms.
+// hooks are callbacks that other packages register before Run.
 type hooks struct {
 	rollback []func()
 	online   []func()
@@ -133,7 +131,7 @@ type hooks struct {
 	render   func(*store.Tx, []Event) (publish func())
 }
 
-// New makes a Core and its network; it starts nothing.
+// New returns a Core and its network. It starts no goroutines.
 func New(cfg Config) (*Core, error) {
 	c := &Core{Label: cfg.Label, Cluster: cfg.Cluster, Profile: cfg.Profile, Keys: cfg.Keys, Log: cfg.Logger,
 		Tunables: cfg.Tunables, cfg: cfg, own: make(chan struct{}, 1), fence: newFence()}
@@ -155,7 +153,7 @@ func New(cfg Config) (*Core, error) {
 	return c, c.SetAccount(cfg.Account)
 }
 
-// SetAccount makes c the core of an account's device, with a network of its own.
+// SetAccount binds c to an account and creates a new network for it.
 func (c *Core) SetAccount(id ident.AccountID) (err error) {
 	c.Me = id
 	if c.Mailbox, err = account.MailboxOf(id, c.Cluster.ID); err != nil {
@@ -170,7 +168,7 @@ func (c *Core) SetAccount(id ident.AccountID) (err error) {
 	return c.Reconnect()
 }
 
-// Resume takes the keys that an earlier, unfinished call left on disk.
+// Resume loads the keys that an earlier, unfinished call left on disk.
 func (c *Core) Resume() (err error) {
 	if c.Keys, err = LoadKeyring(c.Profile.Secrets); err != nil {
 		return err
@@ -178,7 +176,7 @@ func (c *Core) Resume() (err error) {
 	return c.loadDocuments()
 }
 
-// Reconnect replaces the network by a new one, which has not run yet.
+// Reconnect replaces the network with a new one that has not been started.
 func (c *Core) Reconnect() (err error) {
 	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Profile.Dir, Mailbox: c.Mailbox,
 		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, DialUDP: c.cfg.DialUDP, Identity: c.Identity})
@@ -194,40 +192,40 @@ func (c *Core) SetKeys(state *account.State) error {
 	return c.loadDocuments()
 }
 
-// OnRollback registers what forgets, after a failed transaction, what memory knows better than the disk.
+// OnRollback registers a function that discards in-memory caches after a failed transaction.
 func (c *Core) OnRollback(f func()) { c.hooks.rollback = append(c.hooks.rollback, f) }
 
-// OnOnline registers what is tried again at once when the network is back.
+// OnOnline registers a function that retries pending work when the network is back.
 func (c *Core) OnOnline(f func()) { c.hooks.online = append(c.hooks.online, f) }
 
-// OnAdopted registers what happens in the transaction that takes note of a new generation of the account.
+// OnAdopted registers a function to run in the transaction that records a new account generation.
 func (c *Core) OnAdopted(f func(*store.Tx, *Effects, *account.Adoption) error) {
 	c.hooks.adopted = append(c.hooks.adopted, f)
 }
 
-// OnKick registers what looks for deliveries to an account or a group.
+// OnKick registers the function that checks for deliveries to an account or a group.
 func (c *Core) OnKick(f func(peer ident.PeerKey)) { c.hooks.kick = f }
 
-// OnEvents registers what makes events of events, inside of the transaction that they are of; publish runs
-// after it.
+// OnEvents registers the function that converts a transaction's events to client events. render runs inside
+// the transaction and publish after it.
 func (c *Core) OnEvents(render func(*store.Tx, []Event) (publish func())) { c.hooks.render = render }
 
 // Kick makes the outbox look for deliveries to an account or a group.
 func (c *Core) Kick(peer ident.Peer) { c.hooks.kick(peer.Key()) }
 
-// View runs f in a transaction that only reads. It serialises with Update. Errors: those of f; Corrupt and
-// Internal of the store.
+// View runs f in a read-only transaction, serialized with Update. Errors: those of f; Corrupt and Internal of
+// the store.
 func (c *Core) View(f func(*store.Tx) error) error { return c.Profile.db.View(f) }
 
-// Update runs a transaction that is on disk when it returns, and publishes what its batch gathered. If it
-// fails, what memory knows better than the disk is forgotten.
+// Update runs f in a transaction that is durable on return, and then releases its Effects. If it fails,
+// in-memory caches are discarded.
 //
 // Errors: those of f; Limited (the disk is full), Corrupt, Internal of the store.
 func (c *Core) Update(f func(*store.Tx, *Effects) error) error {
 	return c.transact(c.Profile.db.Update, f)
 }
 
-// UpdateLazy is update for what the cluster still holds: see store.DB.UpdateLazy.
+// UpdateLazy is Update for data that can be refetched from the cluster: see store.DB.UpdateLazy.
 func (c *Core) UpdateLazy(f func(*store.Tx, *Effects) error) error {
 	return c.transact(c.Profile.db.UpdateLazy, f)
 }
@@ -252,7 +250,7 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 		for _, forget := range c.hooks.rollback {
 			forget()
 		}
-		if c.Keys != nil { // there may be documents
+		if c.Keys != nil { // documents exist only with keys
 			err = errors.Join(err, c.loadDocuments())
 		}
 		c.noteDisk(err)
@@ -272,7 +270,7 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 	return nil
 }
 
-// Announce publishes events that are of no transaction.
+// Announce publishes events outside a transaction.
 func (c *Core) Announce(facts ...Event) {
 	fx := Effects{Now: c.Net.Now()}
 	fx.Emit(facts...)
@@ -285,7 +283,7 @@ func (c *Core) Announce(facts ...Event) {
 	}
 }
 
-// Number returns a number of the store's table meta; 0 if there is none or the store is closed.
+// Number returns a number from the store's meta table, or 0 if it is unset or the store is closed.
 func (c *Core) Number(key string) (n uint64) {
 	c.View(func(tx *store.Tx) error {
 		n = tx.Number(key)
@@ -294,11 +292,11 @@ func (c *Core) Number(key string) (n uint64) {
 	return n
 }
 
-// NowMS is the client time.
+// NowMS returns the client time in milliseconds.
 func (c *Core) NowMS() unixms.Time { return unixms.Of(c.Net.Now()) }
 
-// StoreError marks a failure of the local store, which ends Run: everything else is tried again, also what
-// found no room on the disk.
+// StoreError marks a failure of the local store, which ends Run. Other errors, including a full disk, are
+// retried.
 type StoreError struct{ Cause error }
 
 // Error returns the cause's text.
@@ -307,7 +305,7 @@ func (e *StoreError) Error() string { return e.Cause.Error() }
 // Unwrap returns the cause.
 func (e *StoreError) Unwrap() error { return e.Cause }
 
-// ApplyIncoming runs a transaction of the receiving side; its failure is a StoreError.
+// ApplyIncoming runs a lazy transaction for received data. Its errors go through WrapStoreError.
 func (c *Core) ApplyIncoming(f func(*store.Tx, *Effects) error) error {
 	if err := c.UpdateLazy(f); err != nil {
 		return WrapStoreError(err)
@@ -316,7 +314,7 @@ func (c *Core) ApplyIncoming(f func(*store.Tx, *Effects) error) error {
 	return nil
 }
 
-// Advance moves the day keys to today; a new day is written to disk, as is the first one of a generation.
+// Advance advances the day keys to today. It writes them to disk when the day or the generation has changed.
 func (c *Core) Advance() {
 	now := c.Net.Now()
 	_, g, _ := c.Keys.Summary()
@@ -330,7 +328,7 @@ func (c *Core) Advance() {
 	}
 }
 
-// WrapStoreError marks a failure of the local store, unless it only has no room.
+// WrapStoreError wraps cause in a StoreError, unless it reports a full disk.
 func WrapStoreError(cause error) error {
 	if IsDiskFull(cause) {
 		return cause

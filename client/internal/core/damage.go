@@ -10,10 +10,10 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// Damage is the error of a profile of which a file is damaged, cut or gone. It is Corrupt.
+// Damage is the error for a damaged, truncated or missing profile file. Its kind is Corrupt.
 type Damage struct {
 	File  string // its name in the profile's directory
-	Why   string // in a few words
+	Why   string // a short description
 	cause error
 }
 
@@ -22,7 +22,7 @@ func (d *Damage) Error() string { return d.File + ": " + d.Why }
 // Unwrap returns the cause.
 func (d *Damage) Unwrap() error { return d.cause }
 
-// DamageOf names the file that an error of kind Corrupt is about. Others stay as they are.
+// DamageOf wraps an error of kind Corrupt in a Damage for file. It returns other errors unchanged.
 func DamageOf(file string, err error) error {
 	var known *Damage
 	var f *fault.Error
@@ -36,17 +36,17 @@ func DamageOf(file string, err error) error {
 	return &Damage{File: file, Why: why, cause: err}
 }
 
-// MissingFile is the damage of a file that is not there.
+// MissingFile returns the Damage for a missing file.
 func MissingFile(file string) error {
 	return DamageOf(file, fault.New(fault.Corrupt, "open profile", "it is gone"))
 }
 
-// IsDiskFull reports whether err says that this machine's disk has no room.
+// IsDiskFull reports whether err means that the local disk is full or over quota.
 func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// RetryWhileDiskFull calls f until the disk has room for what it writes, and returns its other errors and
+// RetryWhileDiskFull calls f with backoff while it fails with a full disk. It returns f's other errors or
 // ctx's.
 func (c *Core) RetryWhileDiskFull(ctx context.Context, f func() error) error {
 	for delay := time.Duration(0); ; {
@@ -61,7 +61,7 @@ func (c *Core) RetryWhileDiskFull(ctx context.Context, f func() error) error {
 	}
 }
 
-// noteDisk tells once that the disk is full, and once that it is not any more.
+// noteDisk emits an event when the disk becomes full and when it has space again.
 func (c *Core) noteDisk(err error) {
 	full := IsDiskFull(err)
 	if (full || err == nil) && c.full.Swap(full) != full {

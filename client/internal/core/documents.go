@@ -7,13 +7,13 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// IsTrue reports whether a field of a document is set and true. Only inside a transaction.
+// IsTrue reports whether a field of a document is set and true. It must be called in a transaction.
 func (c *Core) IsTrue(f devicesync.Field, subject string) bool {
 	b, ok := c.Docs.Get(f, subject)
 	return ok && devicesync.IsTrue(b)
 }
 
-// Millis returns a time of a document, 0 if it is not set. Only inside a transaction.
+// Millis returns a time field of a document, or 0 if it is not set. It must be called in a transaction.
 func (c *Core) Millis(f devicesync.Field, subject string) unixms.Time {
 	b, _ := c.Docs.Get(f, subject)
 	return unixms.Time(devicesync.AsUint(b))
@@ -33,8 +33,8 @@ func (c *Core) loadDocuments() error {
 	})
 }
 
-// SaveDocuments writes the rows that changed. Once the transaction is on disk, the outbox is told to share
-// them; if it fails after this, transact reads the documents anew.
+// SaveDocuments writes the changed rows. After the transaction commits, the outbox is woken to send them to
+// the other devices; if it fails, transact reloads the documents.
 func (c *Core) SaveDocuments(tx *store.Tx) error {
 	for _, row := range c.Docs.Changed() {
 		tx.SetRow(row.Key, row.Value)
@@ -43,14 +43,13 @@ func (c *Core) SaveDocuments(tx *store.Tx) error {
 	return tx.Err()
 }
 
-// ProfileName is the account's name. Only inside a transaction.
+// ProfileName returns the account's name. It must be called in a transaction.
 func (c *Core) ProfileName() string {
 	b, _ := c.Docs.Get(devicesync.ProfileName, "")
 	return naming.Clean(string(b))
 }
 
-// Setting reports whether a setting is on, as it is unless somebody switched it off. Only inside a
-// transaction.
+// Setting reports whether a setting is on, which is the default. It must be called in a transaction.
 func (c *Core) Setting(f devicesync.Field) bool {
 	b, ok := c.Docs.Get(f, "")
 	return !ok || devicesync.IsTrue(b)

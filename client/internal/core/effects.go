@@ -8,13 +8,13 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Event is something that a transaction did, or that happened beside one, in the terms of the store. Packages
-// tell events; package client makes events of them.
+// Event describes a change or an occurrence in terms of the store. Internal packages emit Events; package
+// client converts them to its public events.
 type Event struct {
-	Seq          int64 // in the log of events; 0: it is not there
+	Seq          int64 // position in the event log; 0: not logged
 	Kind         EventKind
 	At           time.Time
-	Row          *store.Message // a message as it is after the change
+	Row          *store.Message // the message after the change
 	Link         *store.Link
 	Device       *store.DeviceEvent
 	History      *Transfer
@@ -26,8 +26,7 @@ type Event struct {
 	Cause        error
 }
 
-// EventKind says what an event is about. The kinds are those of the events that package client makes of them,
-// and described there.
+// EventKind is the type of an event. The kinds match the events of package client and are documented there.
 type EventKind string
 
 const (
@@ -50,20 +49,20 @@ const (
 	EventCall         EventKind = "call"
 )
 
-// What an EventCall says in Text, besides the states of a call.
+// Values of Text in an EventCall, besides the call states.
 const (
 	CallEnded = "ended:" // followed by the reason
 	CallRoom  = "room"   // the participants of a group's call have changed
 )
 
-// What a EventUpdate says in Text; other updates say nothing.
+// Values of Text in an EventUpdate. Other updates leave it empty.
 const (
 	UpdateEdit     = "edit"     // by Contact
-	UpdateDeletion = "deletion" // of the message, or its timer ran out
-	UpdateReaction = "reaction" // of Contact, put on or taken off
+	UpdateDeletion = "deletion" // the message was deleted or has expired
+	UpdateReaction = "reaction" // added or removed by Contact
 )
 
-// Transfer is how far a history has come on its way between two devices of the account.
+// Transfer is the progress of a history transfer between two devices of the account.
 type Transfer struct {
 	Device   ident.DeviceID // the other one
 	Outgoing bool           // this device sends
@@ -72,31 +71,31 @@ type Transfer struct {
 
 	Files      int64 // bytes of files, which follow the messages
 	FilesTotal int64
-	FilesLeft  int // files that do not come along, as they would be too much
+	FilesLeft  int // files omitted because of the size limit
 
 	Done   bool
 	MadeAt time.Time
 }
 
-// FileProgress is how far a file has come on its way to the nodes or from them.
+// FileProgress is the progress of an upload or download.
 type FileProgress struct {
-	Message  ident.MessageID // that has it
-	Outgoing bool            // to the nodes
+	Message  ident.MessageID // the message that the file is attached to
+	Outgoing bool            // an upload
 	Done     int64           // bytes
 	Total    int64
 }
 
-// Effects gathers what one transaction did, for what comes after it is on disk.
+// Effects collects the events, wake-ups and callbacks of a transaction, which are released after it commits.
 type Effects struct {
 	Now    time.Time // of the transaction, on the network's clock
 	events []Event
 	kicks  []ident.PeerKey
 	after  []func()
 
-	Receipts map[ident.AccountID][]ident.MessageID // messages whose senders are told that they were delivered
+	Receipts map[ident.AccountID][]ident.MessageID // messages that need a delivery receipt, by sender
 }
 
-// Emit adds events, which are published after the transaction in this order. at is the batch's time.
+// Emit adds events, stamped with fx.Now. They are published in order after the transaction.
 func (fx *Effects) Emit(facts ...Event) {
 	for _, f := range facts {
 		f.At = fx.Now
@@ -104,7 +103,7 @@ func (fx *Effects) Emit(facts ...Event) {
 	}
 }
 
-// Emitted reports whether the batch tells that a group changed.
+// Emitted reports whether fx already holds an EventGroup for group.
 func (fx *Effects) Emitted(group ident.GroupID) bool {
 	return slices.ContainsFunc(fx.events, func(f Event) bool {
 		return f.Kind == EventGroup &&
@@ -121,7 +120,7 @@ func (fx *Effects) Kick(peers ...ident.Peer) {
 	}
 }
 
-// Delivered notes a message whose sender is told that it was delivered.
+// Delivered records that a message needs a delivery receipt.
 func (fx *Effects) Delivered(from ident.AccountID, id ident.MessageID) {
 	if fx.Receipts == nil {
 		fx.Receipts = map[ident.AccountID][]ident.MessageID{}

@@ -20,28 +20,29 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A profile that is copied, or comes back with the image of a disk, would be one device in two places, and
-// neither place would see what the other sends. So each device has a random token in the account's vault.
-// Before a process stores anything it puts a new token there, in place of the one that its profile knows: a
-// copy finds another one, and stores nothing from then on. The new token is on disk before it leaves, so
-// whoever dies in between finds its own.
+// A copied profile, or one restored from a disk image, would be one device in two places, and neither would
+// see what the other sends. Each device therefore has a random fencing token in the account's vault. Before a
+// process stores anything, it replaces the token that its profile knows with a new one. A copy finds an
+// unknown token and stores nothing from then on. The new token is written to disk before it is sent, so that
+// a process that crashes in between recognizes it.
 //
-// A copy that was made while a process ran knows that process's token. Its first store goes through; the
-// other devices are told of each new token, so the process learns of it and takes its place back, for good.
+// A copy made while a process was running knows that process's token, so its first store succeeds. Each new
+// token is announced in the account's mailbox, so the running process notices and takes the device back
+// permanently.
 
-// fence is what one process knows of its token.
+// fence is the in-memory state of a process's fencing token.
 type fence struct {
-	guarded atomic.Bool   // Run has begun: while an account is made there is nothing to keep out
-	state   atomic.Uint32 // one of the below
-	turn    chan struct{} // held by the one who renews the token
+	guarded atomic.Bool   // Run has started; account creation needs no fencing
+	state   atomic.Uint32 // fenceOpen, fenceHeld or fenceChallenged
+	turn    chan struct{} // held while the token is renewed
 	woken   chan struct{}
-	closed  chan struct{} // once another copy is the device
+	closed  chan struct{} // closed once another copy holds the device
 
 	mu       sync.Mutex
-	replaced []envelope.Seq // where the tokens lay that other processes replaced last, as far as this one heard
+	replaced []envelope.Seq // positions of the tokens that other processes recently replaced
 }
 
-// maxReplaced is more than devices and copies renew their tokens while one request is under way.
+// maxReplaced exceeds the number of token renewals by other devices and copies during one request.
 const maxReplaced = 64
 
 func (f *fence) note(replaced envelope.Seq) {
@@ -50,8 +51,8 @@ func (f *fence) note(replaced envelope.Seq) {
 	f.replaced = append(f.replaced[max(0, len(f.replaced)-maxReplaced+1):], replaced)
 }
 
-// hold notes that this process has put the token there that lies at head. It returns false if there is news:
-// the notice that the token was replaced may be here before the answer to who has put it there.
+// hold records that this process stored the token at head. It returns false if the token may already be
+// outdated: the notice of its replacement can arrive before the response to the store.
 func (f *fence) hold(before uint32, head envelope.Seq) bool {
 	if !f.state.CompareAndSwap(before, fenceHeld) {
 		return false
@@ -62,9 +63,9 @@ func (f *fence) hold(before uint32, head envelope.Seq) bool {
 }
 
 const (
-	fenceOpen       = iota // the token may have been replaced since
-	fenceHeld              // this process has put it there, and would have heard of another
-	fenceChallenged        // it was held, and a copy of the profile has replaced it
+	fenceOpen       = iota // the token may have been replaced
+	fenceHeld              // this process stored the token and would be notified of a replacement
+	fenceChallenged        // a copy of the profile replaced the held token
 )
 
 func newFence() fence {
@@ -72,46 +73,46 @@ func newFence() fence {
 }
 
 // token is 16 random bytes | 0 u64 | sequence number of the token that it replaces u64. The lowest bit of the
-// first byte is set if the token replaced that of a copy, and stays then.
+// first byte is set if the token replaced that of a copy; such a token is firm and cannot be challenged.
 type token [32]byte
 
 func (t token) firm() bool { return t[0]&1 == 1 }
 
-// follows reports whether t was stored after the token at seq. Tokens of 82236e3 are all random and do not say.
+// follows reports whether t was stored after the token at seq. It is false for fully random legacy tokens.
 func (t token) follows(seq envelope.Seq) bool {
 	return binary.BigEndian.Uint64(t[16:]) == 0 && uint64(seq) <= binary.BigEndian.Uint64(t[24:])
 }
 
-// fenceRecord is what a profile knows of its device's token. It lies in the store under store.MetaFence.
+// fenceRecord is the persistent state of a device's fencing token, stored under store.MetaFence.
 type fenceRecord struct {
 	device ident.DeviceID
 	state  uint8
 	head   envelope.Seq // of the envelope with the token
-	next   token        // one that may lie there; zero: none was sent
-	// Those that one node each has acknowledged since two showed the first of them: it may be any of them
-	// that lies there.
+	next   token        // sent, with an unknown outcome; zero: none
+	// The last token that two replicas confirmed, followed by those that only one node acknowledged. Any of
+	// them may be the stored one.
 	acked []token
 }
 
-// maxAcked is how many tokens may rest on the word of one node each: the next one two have to have.
+// maxAcked is how many tokens in a row may be acknowledged by a single node. The next needs two replicas.
 const maxAcked = 8
 
 func (p fenceRecord) knows(t token) bool { return t == p.next || slices.Contains(p.acked, t) }
 
 const (
 	fenceOurs     = 0
-	fenceLost     = 1 // another copy of the profile is the device
-	fenceTakeOver = 2 // the user says that there is no other copy any more
+	fenceLost     = 1 // another copy of the profile holds the device
+	fenceTakeOver = 2 // the user has declared that no other copy is in use
 )
 
 func fenceRecordOf(tx *store.Tx, me ident.DeviceID) fenceRecord {
 	if p := lastFenceRecord(tx); p.device == me {
 		return p
 	}
-	return fenceRecord{device: me} // the profile was another device's, or none
+	return fenceRecord{device: me} // the profile belonged to another device, or to none
 }
 
-// lastFenceRecord is also that of the device whose profile this was before it was linked anew.
+// lastFenceRecord returns the stored record, even if it belongs to the profile's device before a relink.
 func lastFenceRecord(tx *store.Tx) (p fenceRecord) {
 	s := cryptobyte.String(tx.Meta(store.MetaFence))
 	if !s.CopyBytes(p.device[:]) || !s.ReadUint8(&p.state) || !s.ReadUint64((*uint64)(&p.head)) ||
@@ -124,8 +125,8 @@ func lastFenceRecord(tx *store.Tx) (p fenceRecord) {
 	return p
 }
 
-// WasCopied reports whether the profile of a device that was just linked was a copy until then: it may have
-// messages that no other device knows.
+// WasCopied reports whether the profile of a newly linked device was a displaced copy before. It may then
+// hold messages that no other device has.
 func (c *Core) WasCopied() (was bool) {
 	c.View(func(tx *store.Tx) error {
 		was = lastFenceRecord(tx).state == fenceLost
@@ -143,7 +144,7 @@ func (p fenceRecord) save(tx *store.Tx) {
 	tx.SetMeta(store.MetaFence, b)
 }
 
-// EnableFencing has stores wait from now on until it is certain that no other copy of the profile is in use.
+// EnableFencing makes all later stores wait until no other copy of the profile can be in use.
 func (c *Core) EnableFencing() {
 	c.fence.guarded.Store(true)
 	c.View(func(tx *store.Tx) error {
@@ -154,8 +155,7 @@ func (c *Core) EnableFencing() {
 	})
 }
 
-// TakeOverDevice makes this copy of the profile the device, whichever was it before: the others store nothing
-// any more. Before Run.
+// TakeOverDevice makes this copy of the profile the device and fences off all others. Call it before Run.
 func (c *Core) TakeOverDevice() error {
 	err := c.Update(func(tx *store.Tx, _ *Effects) error {
 		p := fenceRecordOf(tx, c.Keys.Device())
@@ -169,14 +169,13 @@ func (c *Core) TakeOverDevice() error {
 	return err
 }
 
-// Displaced is closed once another copy of the profile is the device.
+// Displaced returns a channel that is closed once another copy of the profile holds the device.
 func (c *Core) Displaced() <-chan struct{} { return c.fence.closed }
 
-// InvalidateFence makes the next store look for copies of the profile first: for a while this process has not
-// heard of any.
+// InvalidateFence makes the next store renew the token, because this process may have missed a fence notice.
 func (c *Core) InvalidateFence() { c.fence.state.Store(fenceOpen) }
 
-// RunFencing answers copies of the profile that replace the token, until ctx ends.
+// RunFencing renews the token whenever a copy of the profile replaces it, until ctx ends.
 func (c *Core) RunFencing(ctx context.Context) error {
 	for {
 		select {
@@ -188,7 +187,7 @@ func (c *Core) RunFencing(ctx context.Context) error {
 		if err == nil {
 			err = c.EnsureExclusive(ctx)
 		}
-		if err != nil { // the next store tries it again
+		if err != nil { // the next store retries
 			c.Log.Debug("place not taken", "error", err)
 		}
 	}
@@ -201,11 +200,11 @@ type renewing struct{}
 // store does not wait for a new token if the operation itself has ended the subscription.
 func Fenced(ctx context.Context) context.Context { return context.WithValue(ctx, renewing{}, true) }
 
-// Exclusive reports whether EnsureExclusive would return at once.
+// Exclusive reports whether EnsureExclusive would return immediately.
 func (c *Core) Exclusive() bool { return !c.fence.guarded.Load() || c.fence.state.Load() == fenceHeld }
 
-// EnsureExclusive returns once it is certain that no other copy of this profile is the device: nothing is
-// stored before. Errors: Denied (another one is), those of Request.
+// EnsureExclusive renews the fencing token if necessary and fails if a copy of this profile holds it. It must
+// precede every store. Errors: Denied (another copy holds the device), those of Request.
 func (c *Core) EnsureExclusive(ctx context.Context) error {
 	f := &c.fence
 	if c.Exclusive() || ctx.Value(renewing{}) != nil {
@@ -221,13 +220,13 @@ func (c *Core) EnsureExclusive(ctx context.Context) error {
 	switch {
 	case c.Keys.Copied():
 		return errCopied("store")
-	case revoked, f.state.Load() == fenceHeld: // who was revoked may still contest that
+	case revoked, f.state.Load() == fenceHeld: // a revoked device may still store a contest
 		return nil
 	}
 	return c.renew(context.WithValue(ctx, renewing{}, true))
 }
 
-// renew puts a token there that no copy of the profile can know.
+// renew stores a token that no copy of the profile can know.
 func (c *Core) renew(ctx context.Context) error {
 	checked := false
 	for range 8 {
@@ -266,7 +265,7 @@ func (c *Core) renew(ctx context.Context) error {
 			if fresh && c.fence.hold(before, p.head) {
 				return nil
 			}
-			// Else a process that died has sent the token, and a copy may know it; or there is news.
+			// Renew again: a crashed process sent this token, so a copy may know it, or it was replaced.
 		case !errors.Is(err, fault.Stale):
 			return err
 		default:
@@ -279,7 +278,7 @@ func (c *Core) renew(ctx context.Context) error {
 		"answers")
 }
 
-// nextToken returns the token to send. fresh: nobody has sent it before.
+// nextToken returns the record with the token to send. fresh reports that it has never been sent.
 func (c *Core) nextToken(firm bool) (p fenceRecord, fresh bool, err error) {
 	if err := c.View(func(tx *store.Tx) error {
 		p = fenceRecordOf(tx, c.Keys.Device())
@@ -303,11 +302,11 @@ func (c *Core) saveFenceRecord(p fenceRecord) error {
 	})
 }
 
-// noticeLife is how long other copies of the profile are told of a new token, in seconds: who was offline for
-// longer looks before it stores anything.
+// noticeLife is the TTL of a fence notice in seconds. A process that was offline for longer renews its token
+// before it stores anything.
 const noticeLife = 600
 
-// storeToken replaces the token that the profile knows, and tells other copies, which have the same keys.
+// storeToken replaces the token that the profile knows and notifies other copies, which have the same keys.
 func (c *Core) storeToken(ctx context.Context, p fenceRecord) (*envelope.Response, error) {
 	return c.ownRequestVerified(ctx, func() (*envelope.Request, error) {
 		var notice []byte
@@ -323,14 +322,14 @@ func (c *Core) storeToken(ctx context.Context, p fenceRecord) (*envelope.Respons
 		}}, err
 	}, func(r *envelope.Request, _ *envelope.Response) *proof {
 		if len(p.acked) < maxAcked {
-			return nil // if it is not true, resolveTokenConflict sees it
+			return nil // resolveTokenConflict detects a false acknowledgement
 		}
 		return storedProof(r)
 	})
 }
 
-// resolveTokenConflict looks at the token that lies where another one was expected: it is one of this
-// profile's or older than they are, or another copy is the device. Errors: Denied.
+// resolveTokenConflict examines the token that is stored instead of the expected one. Unless it is one of
+// this profile's or older than those, another copy holds the device. Errors: Denied.
 func (c *Core) resolveTokenConflict(ctx context.Context, p fenceRecord, challenged bool) error {
 	e, err := c.OwnKey(ctx, envelope.Vault, account.FenceKey(p.device),
 		func(*envelope.Envelope) bool { return false })
@@ -354,7 +353,8 @@ func (c *Core) resolveTokenConflict(ctx context.Context, p fenceRecord, challeng
 	return c.markDisplaced("store")
 }
 
-// markDisplaced notes for good that another copy of the profile is the device, and returns that as an error.
+// markDisplaced permanently records that another copy of the profile holds the device, and returns that
+// error.
 func (c *Core) markDisplaced(op string) error {
 	if err := c.Update(func(tx *store.Tx, _ *Effects) error {
 		p := fenceRecordOf(tx, c.Keys.Device())
@@ -370,7 +370,7 @@ func (c *Core) markDisplaced(op string) error {
 	return c.Keys.CheckActive(op)
 }
 
-// ApplyFenceNotice applies that a process with this device's keys has renewed the token.
+// ApplyFenceNotice handles a notice that a process has renewed its fencing token.
 func (c *Core) ApplyFenceNotice(tx *store.Tx, fx *Effects, notice []byte, _ unixms.Time) error {
 	var t token
 	var replaced envelope.Seq

@@ -13,7 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// NoteDevice records what happened to the list of devices, and tells it. It returns false if that is known.
+// NoteDevice records and emits a change of the device list. It returns false if the change was already
+// recorded.
 func NoteDevice(tx *store.Tx, fx *Effects, e store.DeviceEvent) bool {
 	fresh := tx.AddDeviceEvent(e)
 	if fresh {
@@ -22,10 +23,10 @@ func NoteDevice(tx *store.Tx, fx *Effects, e store.DeviceEvent) bool {
 	return fresh
 }
 
-// CatchUpOwn reads the account's certificate log, which needs no authority, and takes part in every
-// generation that it finds. minSeq is a sequence number of the mailbox that somebody named; it need not
-// exist. If there is nothing new the next requests go to other replicas: one refused this device without a
-// reason. It fails with Denied if the account went on without this device.
+// CatchUpOwn reads the account's certificate log, which needs no authority, and adopts every new generation.
+// minSeq is an unverified hint of a sequence number that the mailbox has reached. If nothing is new, a
+// replica rejected this device without cause, so later requests go to other replicas. It fails with Denied if
+// this device was revoked.
 func (c *Core) CatchUpOwn(ctx context.Context, minSeq envelope.Seq) error {
 	news, err := c.catchUp(ctx, minSeq)
 	if err == nil && !news {
@@ -34,7 +35,7 @@ func (c *Core) CatchUpOwn(ctx context.Context, minSeq envelope.Seq) error {
 	return err
 }
 
-// catchUp is CatchUpOwn that reports whether there was anything new.
+// catchUp reads and adopts new generations as CatchUpOwn does, and reports whether there were any.
 func (c *Core) catchUp(ctx context.Context, minSeq envelope.Seq) (news bool, err error) {
 	g := c.generation()
 	select {
@@ -45,7 +46,7 @@ func (c *Core) catchUp(ctx context.Context, minSeq envelope.Seq) (news bool, err
 	}
 	var after, head envelope.Seq
 	c.Keys.Read(func(s *account.State) { after, head = s.LastCert(), s.CertsHead() })
-	// A new generation refuses several requests at once. The first of them reads it for all.
+	// A new generation makes several requests fail at once. The first caller reads it for all of them.
 	news = c.generation() != g && after >= minSeq
 	var changes []account.Event
 	if !news {
@@ -68,8 +69,9 @@ func (c *Core) catchUp(ctx context.Context, minSeq envelope.Seq) (news bool, err
 	return news || adopted, err
 }
 
-// AdoptKnown takes part in the generations whose certificates were read already. known can hold the device group
-// of one, which is used if it has a part for this device. The client must not run. Errors: those of CatchUpOwn.
+// AdoptKnown adopts the generations whose certificates were already read. known may hold the device group of
+// one of them, which is used if it has a slot for this device. The client must not be running. Errors: those
+// of CatchUpOwn.
 func (c *Core) AdoptKnown(ctx context.Context, known *account.Change) error {
 	c.making.Store(known)
 	defer c.making.Store(nil)
@@ -89,8 +91,8 @@ func (c *Core) adoptKnown(ctx context.Context, changes []account.Event) (adopted
 	return adopted, err
 }
 
-// ReadCerts returns the own certificates after a sequence number, as two replicas have them; none if there is
-// no account. minSeq is as for CatchUpOwn.
+// ReadCerts returns the account's certificates after a sequence number, confirmed by two replicas, or none if
+// the account does not exist. minSeq is as for CatchUpOwn.
 func (c *Core) ReadCerts(ctx context.Context, after, minSeq envelope.Seq) ([]envelope.Envelope, error) {
 	certs, _, err := c.ReadAll(ctx, Range{Purpose: PurposeInbox, Mailbox: c.Mailbox,
 		Namespaces: []envelope.Namespace{envelope.Certs}, After: after, MinSeq: minSeq,
@@ -101,8 +103,8 @@ func (c *Core) ReadCerts(ctx context.Context, after, minSeq envelope.Seq) ([]env
 	return certs, err
 }
 
-// adoptNext takes part in the next generation that is known, if there is one. Denied: no slot of its device
-// group is for this device.
+// adoptNext adopts the next known generation, if any. It fails with Denied if the generation's device group
+// has no slot for this device.
 func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
 	var g ident.Generation
 	var ok bool
@@ -123,10 +125,10 @@ func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
 	waiting := false
 	err = c.Keys.Change(func(s *account.State) (err error) {
 		if now, ok := s.Next(); !ok || now != g {
-			return nil // somebody else adopted it meanwhile
+			return nil // another goroutine adopted it first
 		}
 		waiting = s.G() == 0
-		if a, err = s.Adopt(rand.Reader, body); errors.Is(err, fault.Corrupt) { // as two replicas have it
+		if a, err = s.Adopt(rand.Reader, body); errors.Is(err, fault.Corrupt) { // confirmed by two replicas
 			s.PassOver(g)
 			err = fault.Wrap(fault.Denied, "adopt generation", err)
 		}
@@ -134,9 +136,9 @@ func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
 	})
 	switch denied := errors.Is(err, fault.Denied); {
 	case denied && waiting:
-		return true, nil // made without the device that asks to join: it may be in the next one
+		return true, nil // a device that is waiting to be linked may be in the next generation
 	case denied:
-		return false, errRevoked("follow account") // the same words whenever it is noticed
+		return false, errRevoked("follow account") // the same error wherever revocation is detected
 	case errors.Is(err, fault.Exists):
 		return false, c.markDisplaced("follow account")
 	}
@@ -151,10 +153,10 @@ func (c *Core) fits(g ident.Generation, body []byte) (fits bool) {
 	return fits
 }
 
-// readGroup returns the device group of a generation: one that has a part for this device, which nobody can
-// make up, or one that another replica has as well; nil if there is none.
+// readGroup returns a generation's device group, or nil if there is none. A second replica must confirm the
+// result unless it has a slot for this device, which cannot be forged.
 func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error) {
-	var last envelope.Seq // the group came in the same batch as its certificate
+	var last envelope.Seq // the group was stored in the same batch as its certificate
 	c.Keys.Read(func(s *account.State) { last = s.LastCert() })
 	r := &envelope.Request{Mailbox: c.Mailbox, MinSeq: last, Mode: envelope.Each,
 		Ops: []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Devices, Key: account.GroupKey(g)}}}
@@ -177,12 +179,12 @@ func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error
 	return resp.Results[0].Envelopes[0].Body, nil
 }
 
-// Begin stores a change that begins a generation, signed by key, and takes part in it. An acknowledgement is
-// one node's word: this device keeps to the generation before until two replicas show the change's
-// certificate, and stores the same bytes elsewhere if they do not. Dying at any point costs nothing: the
-// device finds the generation in the log.
+// Begin stores a change, signed by key, that starts a generation, and adopts that generation. One node's
+// acknowledgement is not trusted: the device stays in the previous generation until two replicas have the new
+// certificate, and resends the same bytes to another replica if they do not. A crash at any point is safe,
+// since the device finds the generation in the log.
 //
-// Errors: Stale (another change came first, which is applied), those of Request by two replicas' word.
+// Errors: Stale (another change came first and is applied), those of Request once two replicas return them.
 func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Signer) error {
 	if mailboxKey, ok := key.(*account.MailboxKey); ok {
 		c.mailboxKey.Store(mailboxKey)
@@ -220,8 +222,7 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 	}
 }
 
-// afterAdoption tells the other devices the next key, forgets requests that were granted, and shows what
-// changed.
+// afterAdoption announces the device's next key to the other devices and runs the OnAdopted callbacks.
 func (c *Core) afterAdoption(a *account.Adoption) error {
 	return c.Update(func(tx *store.Tx, fx *Effects) error {
 		if a.Announce {
@@ -237,7 +238,7 @@ func (c *Core) afterAdoption(a *account.Adoption) error {
 	})
 }
 
-// NoteOwn records recoveries of the own account: an alarm for every device that did not make it.
+// NoteOwn records the account's recoveries, which alert every other device, and this device's revocation.
 func (c *Core) NoteOwn(changes []account.Event) error {
 	return c.Update(func(tx *store.Tx, fx *Effects) error {
 		for _, e := range changes {
@@ -254,7 +255,7 @@ func (c *Core) NoteOwn(changes []account.Event) error {
 	})
 }
 
-// LastCertAt is when the newest generation was made.
+// LastCertAt returns the creation time of the newest generation.
 func (c *Core) LastCertAt() (at unixms.Time) {
 	c.Keys.Read(func(s *account.State) {
 		if chain, ok := s.Chain(); ok {

@@ -21,10 +21,10 @@ const (
 	labelSecretsKey = "starling/v1/client-secrets-key\x00"
 )
 
-// ProfileKeys are the keys that what lies in a profile's directory is encrypted with.
+// ProfileKeys are the keys that encrypt a profile's files.
 type ProfileKeys struct{ Store, Secrets private.Key }
 
-// KeysOf reads the keys of the profile in a directory, or makes them if nothing was encrypted with any.
+// KeysOf reads the keys of the profile in dir, or generates them if the profile has no encrypted files yet.
 // Errors: Locked, Damage, Internal.
 func KeysOf(dir, password string) (k ProfileKeys, err error) {
 	master, err := masterKey(dir, password)
@@ -34,11 +34,11 @@ func KeysOf(dir, password string) (k ProfileKeys, err error) {
 	return ProfileKeys{Store: derive(master, labelStoreKey), Secrets: derive(master, labelSecretsKey)}, nil
 }
 
-// keyCheckSize is how much of its SHA-256 follows the master key in its file: earlier versions wrote none.
+// keyCheckSize is the length of the truncated SHA-256 that follows the master key. Older key files lack it.
 const keyCheckSize = 8
 
-// masterKey reads the master key, or makes it. A key without a password counts before one with: the step from
-// one to the other was interrupted.
+// masterKey reads or generates the master key. If an interrupted password change left both key files, the
+// unencrypted one takes precedence.
 func masterKey(dir, password string) (key private.Key, err error) {
 	const op = "open profile"
 	b, err := os.ReadFile(filepath.Join(dir, "key"))
@@ -74,7 +74,7 @@ func masterKey(dir, password string) (key private.Key, err error) {
 	return key, writeKey(dir, key)
 }
 
-// writeKey keeps the master key without a password.
+// writeKey stores the master key without a password.
 func writeKey(dir string, key private.Key) error {
 	if err := safefile.Replace(filepath.Join(dir, "key"), encodeKey(key)); err != nil {
 		return fault.Wrap(fault.Internal, "write key", err)
@@ -112,10 +112,9 @@ func derive(master private.Key, label string) private.Key {
 	return private.KeyOf(out)
 }
 
-// SetPassword encrypts a profile's master key under a password in place of the one it has, if any; "" leaves
-// none. entry names what keeps it in the system's keyring, "" for one that people type. A process that dies
-// leaves the profile as it was or as it should be. Errors: NotFound (no account), ErrBusy, Locked, Damage,
-// Internal.
+// SetPassword encrypts a profile's master key with a new password, or removes the password if it is "". entry
+// names the password's entry in the system keyring, or is "" if the user types it. The change is atomic
+// across crashes. Errors: NotFound (no account), ErrBusy, Locked, Damage, Internal.
 func SetPassword(dir, old, password, entry string) error {
 	p, err := OpenProfile(dir, old)
 	if err != nil {

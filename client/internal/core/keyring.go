@@ -12,13 +12,13 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Keyring guards the device's secret state. It may be entered inside a transaction of the store, never the
-// other way round.
+// Keyring guards the device's secret state. It may be locked inside a store transaction, never the other way
+// around.
 type Keyring struct {
 	mu     sync.Mutex
 	state  *account.State
 	file   *secrets.File
-	copied atomic.Bool // another copy of the profile is this device now: see fence
+	copied atomic.Bool // another copy of the profile holds this device: see fence
 }
 
 // LoadKeyring reads the secrets of a device. Errors: NotFound (there are none), Damage.
@@ -34,7 +34,7 @@ func LoadKeyring(f *secrets.File) (*Keyring, error) {
 	return &Keyring{state: s, file: f}, nil
 }
 
-// inUse reports whether the keys take part in an account, or are about to.
+// inUse reports whether the keys belong to an account, or are about to.
 func (k *Keyring) inUse() (is bool) {
 	k.Read(func(s *account.State) {
 		_, pending := s.Pending()
@@ -50,8 +50,8 @@ func (k *Keyring) Read(f func(*account.State)) {
 	f(k.state)
 }
 
-// Change runs f and writes the state to disk before it returns, also when f fails: what f did in memory must
-// never be ahead of the disk. On a full disk the state is as it was.
+// Change runs f and writes the state to disk even if f fails, since memory must never be ahead of the disk.
+// If the disk is full, the state is rolled back.
 func (k *Keyring) Change(f func(*account.State) error) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -67,7 +67,7 @@ func (k *Keyring) Change(f func(*account.State) error) error {
 	return err
 }
 
-// Account returns whose device this is.
+// Account returns the ID of the device's account.
 func (k *Keyring) Account() (id ident.AccountID) {
 	k.Read(func(s *account.State) { id = s.Account() })
 	return id
@@ -79,26 +79,25 @@ func (k *Keyring) Mailbox() (id ident.MailboxID) {
 	return id
 }
 
-// Device returns which device this is.
+// Device returns the device's ID.
 func (k *Keyring) Device() (id ident.DeviceID) {
 	k.Read(func(s *account.State) { id = s.Device() })
 	return id
 }
 
-// Summary returns the device's label, the generation that it takes part in (0: none yet), and whether it
-// was revoked.
+// Summary returns the device's label, its current generation (0: none yet), and whether it was revoked.
 func (k *Keyring) Summary() (label string, g ident.Generation, revoked bool) {
 	k.Read(func(s *account.State) { label, g, revoked = s.Label(), s.G(), s.Revoked() })
 	return label, g, revoked
 }
 
-// ManyDevices reports whether the account has other devices to tell.
+// ManyDevices reports whether the account has other devices.
 func (k *Keyring) ManyDevices() (many bool) {
 	k.Read(func(s *account.State) { many = len(s.Devices()) > 1 })
 	return many
 }
 
-// Authority returns the signer of the generation that this device takes part in. Denied: this device was
+// Authority returns the signer for the device's current generation. It fails with Denied if the device was
 // revoked.
 func (k *Keyring) Authority() (a Authority, err error) {
 	k.Read(func(s *account.State) {
@@ -117,13 +116,13 @@ func (k *Keyring) Authority() (a Authority, err error) {
 	return a, err
 }
 
-// AuthorityOf returns the signer of a key that the state holds, also if the device was revoked.
+// AuthorityOf returns the signer of a key that the state holds, even if the device was revoked.
 func (k *Keyring) AuthorityOf(key account.Signer) Authority {
 	return Authority{k: k, public: key.Public()}
 }
 
-// Authority signs for one generation, under the keyring's lock: adopting the next one erases the key at any
-// moment.
+// Authority signs for one generation. It takes the keyring's lock, since adopting the next generation can
+// erase the key at any time.
 type Authority struct {
 	k      *Keyring
 	public [32]byte
@@ -132,7 +131,7 @@ type Authority struct {
 // Public returns the public key.
 func (a Authority) Public() [32]byte { return a.public }
 
-// Sign signs msg; once the generation is over the signature is zero, which every node refuses.
+// Sign signs msg. After the generation has ended it returns a zero signature, which every node rejects.
 func (a Authority) Sign(msg []byte) (sig [64]byte) {
 	a.k.Read(func(s *account.State) {
 		if key, ok := s.Authority(); ok && key.Public() == a.public {
@@ -142,8 +141,8 @@ func (a Authority) Sign(msg []byte) (sig [64]byte) {
 	return sig
 }
 
-// CheckActive returns why this device cannot do something any more, nil if it can. Errors: Denied (it was
-// revoked, or another copy of its profile is in use).
+// CheckActive returns an error for op if this device is no longer active. Errors: Denied (it was revoked, or
+// another copy of its profile is in use).
 func (k *Keyring) CheckActive(op string) error {
 	if k.copied.Load() {
 		return errCopied(op)
@@ -163,7 +162,7 @@ func errCopied(op string) error {
 		"this profile is a copy, and another copy of it is in use: one device cannot be in two places")
 }
 
-// Copied reports whether another copy of the profile is this device now.
+// Copied reports whether another copy of the profile holds this device.
 func (k *Keyring) Copied() bool { return k.copied.Load() }
 
 // SignWith returns the SignFunc of a key.
@@ -173,12 +172,12 @@ func SignWith(key account.Signer) SignFunc {
 	}
 }
 
-// Unsigned sends requests that carry no authority.
+// Unsigned is the SignFunc for requests that carry no authority.
 func Unsigned(_ ident.NodeID, _ [32]byte, at unixms.Time, _ string, b []byte) envelope.Signed {
 	return envelope.Signed{TimeMS: at, Bytes: b}
 }
 
-// SetHook calls f around each step of writing the secrets, for tests of crashes: see secrets.File.SetHook.
+// SetHook calls f around each step of writing the secrets, for crash tests: see secrets.File.SetHook.
 func (k *Keyring) SetHook(f func(step string) error) { k.file.SetHook(f) }
 
 // FindDevice returns an active device of the account.
@@ -191,7 +190,8 @@ func FindDevice(s *account.State, id ident.DeviceID) (account.Device, bool) {
 	return account.Device{}, false
 }
 
-// WasRecovered reports whether this device came to the account by a recovery: its first generation is one.
+// WasRecovered reports whether the account's newest generation is a recovery, as it is when this device has
+// just joined by one.
 func (k *Keyring) WasRecovered() (recovered bool) {
 	k.Read(func(s *account.State) {
 		if chain, ok := s.Chain(); ok {

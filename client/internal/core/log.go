@@ -6,8 +6,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// durable reports whether an event belongs into the log: those that tell of a moment, such as how far a file
-// has come, are for who listens now.
+// durable reports whether an event belongs in the event log. Transient events, such as file progress, go only
+// to current subscribers.
 func (f *Event) durable() bool {
 	switch f.Kind {
 	case EventTyping, EventHistory, EventFile, EventOnline, EventOffline, EventDisk:
@@ -15,13 +15,12 @@ func (f *Event) durable() bool {
 	case EventUpdate:
 		return f.Text != ""
 	case EventState:
-		return f.Row.State != store.StateQueued // an attempt failed, and is repeated
+		return f.Row.State != store.StateQueued // an attempt failed and will be retried
 	}
 	return true
 }
 
-// logEvents writes what a transaction did into the log of events, as part of it, and reports
-// whether there was anything.
+// logEvents appends a transaction's durable events to the event log and reports whether there were any.
 func logEvents(tx *store.Tx, fx *Effects) (logged bool) {
 	for i := range fx.events {
 		f := &fx.events[i]
@@ -50,7 +49,7 @@ func logEvents(tx *store.Tx, fx *Effects) (logged bool) {
 	return logged
 }
 
-// LoadEvent makes the Event of an event again. ok is false if what it tells of is gone.
+// LoadEvent rebuilds an Event from the event log. ok is false if its subject no longer exists.
 func LoadEvent(tx *store.Tx, e store.Event) (f Event, ok bool) {
 	f = Event{Seq: e.Seq, Kind: EventKind(e.Kind), At: e.At.Time(), Text: e.Text}
 	if e.Message != 0 {

@@ -11,26 +11,26 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// CursorKey is the sequence number up to which the own mailbox has been applied. It lies in the same
-// transaction as what it counts, and is the only truth about what was received.
+// CursorKey is the store key of the sequence number up to which the own mailbox has been applied. The cursor
+// is written in the same transaction as the envelopes, and is the only record of what was received.
 const CursorKey = "cursor"
 
-// UnconfirmedKey is what of that no other replica has confirmed yet: an Unconfirmed, in the same transaction.
+// UnconfirmedKey is the store key of the own mailbox's Unconfirmed, which is written with the cursor.
 const UnconfirmedKey = "tail"
 
-// UnconfirmedOf returns what of the own mailbox is not confirmed, and the cursor.
+// UnconfirmedOf returns the unconfirmed part of the own mailbox and its cursor.
 func UnconfirmedOf(tx *store.Tx) (Unconfirmed, envelope.Seq) {
 	cursor := envelope.Seq(tx.Number(CursorKey))
 	return DecodeUnconfirmed(tx.Meta(UnconfirmedKey), cursor), cursor
 }
 
-// SetUnconfirmed keeps what of the own mailbox is not confirmed, and the cursor.
+// SetUnconfirmed stores the unconfirmed part of the own mailbox and its cursor.
 func SetUnconfirmed(tx *store.Tx, t Unconfirmed, cursor envelope.Seq) {
 	tx.SetMeta(UnconfirmedKey, t.Encode())
 	tx.SetNumber(CursorKey, uint64(cursor))
 }
 
-// Cursor is the sequence number up to which the own mailbox has been applied.
+// Cursor returns the sequence number up to which the own mailbox has been applied.
 func (c *Core) Cursor() (n envelope.Seq) {
 	c.View(func(tx *store.Tx) error {
 		n = envelope.Seq(tx.Number(CursorKey))
@@ -39,13 +39,12 @@ func (c *Core) Cursor() (n envelope.Seq) {
 	return n
 }
 
-// Admit adds the admission that the genesis of a mailbox needs.
+// Admit adds to put the proof of work that creating a mailbox requires.
 func (c *Core) Admit(mailbox ident.MailboxID, put *envelope.Store) {
 	c.work(mailbox, put, c.leastWork())
 }
 
-// leastWork is the bits of work that the swarms want for what carries no authority, where nothing makes them
-// want more.
+// leastWork returns the minimum proof of work, in bits, that swarms require for stores without an authority.
 func (c *Core) leastWork() (bits uint8) {
 	if d := c.Net.Directory(); d != nil {
 		bits = d.Params.StampDifficulty
@@ -58,10 +57,10 @@ func (c *Core) work(mailbox ident.MailboxID, put *envelope.Store, bits uint8) {
 		c.NowMS(), bits)
 }
 
-// Mail stores puts in somebody's inbox, in their order: all of them or none. With the access key that they
-// gave us it costs no work; without one (nil), or if they have another meanwhile, it costs what their mailbox
-// wants of strangers. Nodes tell nobody how much that is, as it follows what strangers have left there, so it
-// is tried: with ever more work, up to the most that a mailbox may want.
+// Mail stores puts in another account's inbox, atomically and in order. With the recipient's current access
+// key it needs no proof of work. If access is nil or outdated, it needs the work that the mailbox requires of
+// strangers. Nodes do not reveal that amount, since it depends on the strangers' mail already stored, so Mail
+// retries with increasing work up to the maximum.
 func (c *Core) Mail(ctx context.Context, purpose string, mailbox ident.MailboxID, access account.Signer,
 	puts ...envelope.Store) (path ident.Path, err error) {
 	return c.MailAfter(ctx, purpose, mailbox, access, nil, puts...)
@@ -70,7 +69,7 @@ func (c *Core) Mail(ctx context.Context, purpose string, mailbox ident.MailboxID
 // MailAfter is Mail that fails with NotFound unless the inbox has stored the envelope after, if that is not nil.
 func (c *Core) MailAfter(ctx context.Context, purpose string, mailbox ident.MailboxID, access account.Signer,
 	after *envelope.Hash, puts ...envelope.Store) (path ident.Path, err error) {
-	const step = 2 // bits: more work than is wanted costs less than another round
+	const step = 2 // bits: excess work costs less than another round trip
 	least := c.leastWork()
 	bits, most := least, least+envelope.MaxRise
 	if access != nil {
@@ -93,8 +92,7 @@ func (c *Core) MailAfter(ctx context.Context, purpose string, mailbox ident.Mail
 	}
 }
 
-// Majority is how many replicas of the swarm that holds the mailbox of an account or a group have what it
-// acknowledged, at least.
+// Majority returns the minimum number of replicas that hold an acknowledged store in a peer's mailbox.
 func (c *Core) Majority(peer ident.PeerKey) int {
 	mailbox, err := c.MailboxOf(peer)
 	d := c.Net.Directory()
@@ -112,7 +110,7 @@ func (c *Core) Majority(peer ident.PeerKey) int {
 	return majority
 }
 
-// MailboxOf returns the mailbox of an account or a group. Errors: NotFound (none can have that ID).
+// MailboxOf returns the mailbox of an account or a group. Errors: NotFound (invalid ID).
 func (c *Core) MailboxOf(peer ident.PeerKey) (m ident.MailboxID, err error) {
 	if known, ok := c.mailboxes.Load(peer); ok {
 		return known.(ident.MailboxID), nil
@@ -128,7 +126,8 @@ func (c *Core) MailboxOf(peer ident.PeerKey) (m ident.MailboxID, err error) {
 	return m, err
 }
 
-// The user is told when the own mailbox is so full, in percent, and again only after it had more room.
+// Thresholds of the own mailbox's usage, in percent. The user is warned at NearlyFull, and again only after
+// usage has dropped to RoomAgain.
 const (
 	NearlyFull = 80
 	RoomAgain  = 70

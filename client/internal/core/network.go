@@ -23,65 +23,64 @@ import (
 // carry it.
 type SignFunc = circuit.SignFunc
 
-// Network is what the engine needs of the cluster: requests and subscriptions that reach a mailbox without
+// Network is the client's interface to the cluster: requests and subscriptions that reach a mailbox without
 // any node learning both ends.
 type Network interface {
 	// Run owns the network's goroutines and returns when they have ended.
 	Run(ctx context.Context) error
-	// Do carries one encoded request to mailbox and returns the answer and the path of the circuit that
-	// brought it. Requests are idempotent: an attempt whose outcome is unknown is repeated on another
-	// circuit. Errors are those of the whole request; the results of its operations are in the response.
+	// Do sends one encoded request to mailbox and returns the response and the path of its circuit. Requests
+	// are idempotent: an attempt with an unknown outcome is retried on another circuit. Errors apply to the
+	// whole request; the results of its operations are in the response.
 	Do(ctx context.Context, purpose string, mailbox ident.MailboxID, request []byte,
 		sign SignFunc) (*envelope.Response, ident.Path, error)
-	// Ask carries one encoded request to a replica that is none of besides, for a second opinion. Errors:
-	// NotFound (there is no other replica), Unavailable (none answered), or those of Do.
+	// Ask sends one encoded request to a replica not in besides, for a second opinion. Errors: NotFound
+	// (there is no other replica), Unavailable (none answered), or those of Do.
 	Ask(ctx context.Context, mailbox ident.MailboxID, request []byte, sign SignFunc,
 		besides ...ident.NodeID) (*envelope.Response, error)
 	// Subscribe sends what build returns and calls handle for every envelope, in order, until ctx ends, the
 	// circuit dies, the storage node ends the subscription, or handle fails.
 	Subscribe(ctx context.Context, mailbox ident.MailboxID, build func() []byte, sign SignFunc,
 		handle func(envelope.Envelope) error) error
-	// Elsewhere makes the next requests to mailbox end at other replicas than those before, as far as
-	// there are any; if some are doubted, than those.
+	// Elsewhere routes later requests to mailbox away from the doubted replicas or, if none is given, from
+	// those used so far, provided that others exist.
 	Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID)
 	// Directory returns the newest verified directory; nil before the first.
 	Directory() *directory.Directory
 	// Now is the client time.
 	Now() time.Time
-	// Times returns what the clocks of nodes show now: of count nodes that are not among besides, or, where a
-	// cluster has none, of the others, asked anew. It may return more, and fewer if the cluster has no more.
+	// Times returns the current time of count nodes not in besides or, if the cluster has no such nodes,
+	// fresh readings from the others. It may return more, or fewer if the cluster is too small.
 	Times(ctx context.Context, count int, besides map[ident.NodeID]time.Time) (map[ident.NodeID]time.Time,
 		error)
-	// Probe returns nil as soon as any node answers at all. Errors: Unavailable once all have failed to, or
-	// when ctx ends.
+	// Probe returns nil as soon as any node responds. Errors: Unavailable (all nodes failed, or ctx ended).
 	Probe(ctx context.Context) error
-	// Enroll sends a signed change of the roster of users, and tries until ctx ends. Errors: Unavailable, and
-	// the cluster's refusal.
+	// Enroll sends a signed roster change, retrying until ctx ends. Errors: Unavailable, the cluster's
+	// rejection.
 	Enroll(ctx context.Context, change []byte) error
-	// Status describes the network for people.
+	// Status returns the state of the network for display.
 	Status() circuit.Status
 }
 
 // Purposes of circuits. Two purposes never share one.
 const (
 	PurposeInbox = circuit.PurposeInbox // the account's own mailbox
-	PurposeSend  = "send"               // somebody else's mailbox
-	PurposeFetch = "fetch"              // somebody's public records
+	PurposeSend  = "send"               // another mailbox
+	PurposeFetch = "fetch"              // another account's public records
 	PurposeFile  = circuit.PurposeFile  // a file's mailbox
 )
 
-// LinkState is whether the cluster answers, for those who wait for it. A connection that is lost is made
-// again without anybody being told, unless that takes too long.
+// LinkState tracks whether the cluster is reachable, for callers that wait for it. They see no error during a
+// reconnect unless it takes too long.
 type LinkState struct {
 	mu      sync.Mutex
 	online  bool
-	cause   error              // why there is no use in waiting; nil: there is
-	unwatch context.CancelFunc // ends the watch of a silent cluster; nil: there is none
-	ended   chan struct{}      // closed when the newest watch and all before it have returned; nil: none was
+	cause   error              // why waiting is futile; nil: keep waiting
+	unwatch context.CancelFunc // stops the watch of a silent cluster; nil: there is none
+	ended   chan struct{}      // closed when all watches have returned; nil: none was started
 	Changed notify.Broadcast
 }
 
-// up records that the cluster answered, and reports whether that is news.
+// up records that the cluster responded, and reports whether the state changed.
 func (l *LinkState) up() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -102,8 +101,8 @@ func (l *LinkState) stopLocked() {
 	}
 }
 
-// down records that the connection is lost, or not made yet, and reports whether that is news. Unless the
-// cluster answers before, those who wait get what watch returns; watch ends with its context.
+// down records that the client is not connected, and reports whether the state changed. Unless the cluster
+// responds first, waiters fail with the error that watch returns. watch must return when its context ends.
 func (l *LinkState) down(watch func(context.Context) error) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +115,7 @@ func (l *LinkState) down(watch func(context.Context) error) bool {
 		go func() {
 			defer close(ended)
 			if before != nil {
-				<-before // it was told to end
+				<-before // already canceled
 			}
 			if cause := watch(ctx); cause != nil {
 				l.giveUp(ctx, cause)
@@ -126,7 +125,7 @@ func (l *LinkState) down(watch func(context.Context) error) bool {
 	return was
 }
 
-// giveUp is give for a watch that nobody has ended meanwhile.
+// giveUp is Fail for a watch that has not been canceled.
 func (l *LinkState) giveUp(watch context.Context, cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,7 +134,7 @@ func (l *LinkState) giveUp(watch context.Context, cause error) {
 	}
 }
 
-// Fail tells those who wait that there is no use in it.
+// Fail makes waiters return cause, unless the client is online.
 func (l *LinkState) Fail(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,7 +157,7 @@ func (l *LinkState) Retry() {
 	}
 }
 
-// Reset ends the watch and waits for it: nobody tries to connect any more.
+// Reset stops the watch and waits for it. Call it when the client stops connecting.
 func (l *LinkState) Reset() {
 	l.mu.Lock()
 	l.stopLocked()
@@ -170,15 +169,15 @@ func (l *LinkState) Reset() {
 	}
 }
 
-// Get returns whether the cluster answers and, if not, why there is no use in waiting; nil: there is.
+// Get returns whether the cluster is reachable and, if waiting for it is futile, the reason.
 func (l *LinkState) Get() (online bool, cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.online, l.cause
 }
 
-// WaitOnline returns once the cluster answers. It fails with Unavailable as soon as the cluster proves to be
-// out of reach, and with ctx's error. It needs Run.
+// WaitOnline waits until the cluster responds. It fails with Unavailable as soon as the cluster is known to
+// be unreachable, or with ctx's error. It needs Run.
 func (c *Core) WaitOnline(ctx context.Context) error {
 	for {
 		changed := c.Link.Changed.Watch()
@@ -197,8 +196,8 @@ func (c *Core) WaitOnline(ctx context.Context) error {
 	}
 }
 
-// Request carries r to its mailbox, signed by key (nil: unsigned), and returns the answer. An error is the
-// request's own or, for a request in mode All, that of the operation that failed.
+// Request sends r to its mailbox, signed by key (nil: unsigned), and returns the response. The error is that
+// of the whole request or, in mode All, that of the operation that failed.
 func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 	key account.Signer) (*envelope.Response, ident.Path, error) {
 	if r.Stores() {
@@ -227,7 +226,8 @@ func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 	return resp, path, err
 }
 
-// clockError makes a wrong clock Unavailable: no node refused the request, which can wait until it is set.
+// clockError maps a clock error to Unavailable: the request was not rejected and can be retried once the
+// clock is set.
 func clockError(err error) error {
 	if errors.Is(err, circuit.ErrClock) {
 		return fault.New(fault.Unavailable, "", "%v", err)
@@ -235,7 +235,7 @@ func clockError(err error) error {
 	return err
 }
 
-// signBy makes r a request of key (nil: unsigned) and returns how it is signed.
+// signBy sets r's authority to key (nil: unsigned) and returns the matching SignFunc.
 func signBy(r *envelope.Request, key account.Signer) SignFunc {
 	if key == nil {
 		return Unsigned
@@ -244,9 +244,9 @@ func signBy(r *envelope.Request, key account.Signer) SignFunc {
 	return SignWith(key)
 }
 
-// check returns the error of a request that failed as a whole, and one for an answer to something else.
+// check returns an error if a request failed as a whole or the response does not match it.
 func check(r *envelope.Request, resp *envelope.Response) (*envelope.Response, error) {
-	if r.Mode == envelope.All || len(resp.Results) != len(r.Ops) { // then the request was refused as a whole
+	if r.Mode == envelope.All || len(resp.Results) != len(r.Ops) { // the request was rejected as a whole
 		if err := resp.Err(); err != nil {
 			return resp, err
 		}
@@ -257,9 +257,9 @@ func check(r *envelope.Request, resp *envelope.Response) (*envelope.Response, er
 	return resp, nil
 }
 
-// Ask carries r to a replica that is none of besides, signed by key (nil: unsigned), for a second opinion:
-// its own word, if r holds a Digest or Has. It returns which replica answered. Errors: NotFound (there is no
-// other replica), Unavailable (none answered), and the request's own.
+// Ask sends r, signed by key (nil: unsigned), to a replica not in besides for a second opinion, and returns
+// which replica responded. The replica answers from its own state if r holds a Digest or Has. Errors:
+// NotFound (there is no other replica), Unavailable (none responded), and those of the request.
 func (c *Core) Ask(ctx context.Context, r *envelope.Request, key account.Signer,
 	besides ...ident.NodeID) (resp *envelope.Response, by ident.NodeID, err error) {
 	sign := signBy(r, key)
@@ -270,20 +270,20 @@ func (c *Core) Ask(ctx context.Context, r *envelope.Request, key account.Signer,
 	return resp, by, err
 }
 
-// noted is the key of where a context's requests note who answers them.
+// noted is the context key for NoteStorage.
 type noted struct{}
 
-// NoteStorage is ctx with which Request notes the storage node that it asked last.
+// NoteStorage returns a context with which Request records in by the last storage node that it tried.
 func NoteStorage(ctx context.Context, by *ident.NodeID) context.Context {
 	return context.WithValue(ctx, noted{}, by)
 }
 
-// Noting is sign that notes the storage node it signs for: once a request is answered, that is who answered.
+// Noting wraps sign to record the storage node that it signs for. After a response, that is the responder.
 func Noting(sign SignFunc, node *ident.NodeID) SignFunc {
 	return Observing(sign, func(to ident.NodeID) { *node = to })
 }
 
-// Observing is sign that first calls f with the storage node that it signs for.
+// Observing wraps sign to first call f with the storage node that it signs for.
 func Observing(sign SignFunc, f func(ident.NodeID)) SignFunc {
 	return func(to ident.NodeID, tag [32]byte, at unixms.Time, label string, b []byte) envelope.Signed {
 		f(to)
@@ -291,10 +291,10 @@ func Observing(sign SignFunc, f func(ident.NodeID)) SignFunc {
 	}
 }
 
-// WentOnline records that the cluster answered; if that is news, what waits is tried again at once.
+// WentOnline records that the cluster responded. If the client was offline, it runs the OnOnline callbacks.
 func (c *Core) WentOnline() {
 	if c.Keys != nil && c.Keys.Copied() {
-		return // nothing that waits would leave
+		return // a displaced copy can send nothing
 	}
 	if c.Link.up() {
 		c.Announce(Event{Kind: EventOnline})
@@ -304,10 +304,10 @@ func (c *Core) WentOnline() {
 	}
 }
 
-// refusedSkew is how far off this machine's clock may be: the network refuses to go on beyond it.
+// refusedSkew is the clock skew beyond which the network refuses to operate.
 const refusedSkew = 24 * time.Hour
 
-// WentOffline records that the connection is lost, or not made yet, and why.
+// WentOffline records that the client is not connected, and why.
 func (c *Core) WentOffline(cause error) {
 	if c.Link.down(c.watchSilence) {
 		c.Announce(Event{Kind: EventOffline, Cause: cause})
@@ -320,20 +320,19 @@ func (c *Core) WentOffline(cause error) {
 	}
 	if errors.Is(cause, fault.Denied) && c.Net.Status().Skew.Abs() > refusedSkew ||
 		errors.Is(cause, fault.ErrVersion) {
-		c.Link.Fail(cause) // waiting neither sets this machine's clock nor upgrades a program
+		c.Link.Fail(cause) // waiting fixes neither a wrong clock nor a version mismatch
 	}
 }
 
-// answerTimeout is how long the nodes have to give any answer before the cluster counts as out of reach. A
-// new connection and an answer take five times the way there and back.
+// answerTimeout is how long the nodes have to respond before the cluster counts as unreachable. A new
+// connection and a response take five round trips.
 const answerTimeout = 10 * time.Second
 
-// patienceFactor times patience more is given while nodes answer, but no circuit through them: ways around
-// those that are broken are being tried.
+// patienceFactor multiplies the patience for an extra wait when nodes respond but no circuit works, so that
+// paths around the broken nodes can be tried.
 const patienceFactor = 4
 
-// watchSilence returns why there is no use in waiting for the cluster any longer; nil if ctx ends before that
-// is known.
+// watchSilence waits for the cluster and returns the reason to give up, or nil if ctx ends first.
 func (c *Core) watchSilence(ctx context.Context) error {
 	patience := c.Tunables.Unreachable
 	if c.cfg.Patience > 0 {
@@ -353,7 +352,7 @@ func (c *Core) watchSilence(ctx context.Context) error {
 	return why
 }
 
-// Diagnose says in a person's words why nothing comes through, and whether nodes answer at all. Errors:
+// Diagnose explains to the user why requests fail, and reports whether any node responds. Errors:
 // Unavailable.
 func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
 	ctx, stop := context.WithTimeout(ctx, answerTimeout)
@@ -368,7 +367,7 @@ func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
 		"nodes of cluster %q answer, but no request gets through", c.Cluster.Name), true
 }
 
-// NetworkConfig is what a Network is made of.
+// NetworkConfig configures a Network.
 type NetworkConfig struct {
 	Cluster  *directory.ClusterFile
 	Dir      string // where guards and the directory version are kept

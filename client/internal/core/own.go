@@ -10,9 +10,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// OwnRequest carries r to the account's own mailbox, signed by the authority of the generation that this
-// device takes part in. Stale and Denied mean that the account may have gone on to another one: see
-// CatchUpOwn.
+// OwnRequest sends r to the account's own mailbox, signed by the authority of the device's current
+// generation. Stale and Denied mean that the account may have a newer generation: see CatchUpOwn.
 func (c *Core) OwnRequest(ctx context.Context, r *envelope.Request) (*envelope.Response, ident.Path, error) {
 	key, err := c.Keys.Authority()
 	if err != nil {
@@ -22,9 +21,9 @@ func (c *Core) OwnRequest(ctx context.Context, r *envelope.Request) (*envelope.R
 	return c.Request(ctx, PurposeInbox, r, key)
 }
 
-// OwnRequestRetry is OwnRequest that catches up with the account's generation when it meets a newer one, and
-// then builds the request anew. What it stores another replica than the one that acknowledged it has as well.
-// A refusal that the account's certificates do not explain counts once a second replica gives it.
+// OwnRequestRetry is like OwnRequest, but adopts a newer account generation and then rebuilds the request. A
+// second replica confirms its stores. A rejection that the account's certificates do not explain is returned
+// only after a second replica also rejects the request.
 func (c *Core) OwnRequestRetry(ctx context.Context, build func() (*envelope.Request,
 	error)) (*envelope.Response, error) {
 	return c.ownRequestVerified(ctx, func() (*envelope.Request, error) {
@@ -36,8 +35,8 @@ func (c *Core) OwnRequestRetry(ctx context.Context, build func() (*envelope.Requ
 	}, func(r *envelope.Request, _ *envelope.Response) *proof { return storedProof(r) })
 }
 
-// OwnKey returns the newest envelope under a key of the own mailbox, nil if there is none. enough says for
-// which (nil: that there is none) one replica's word is enough; any other is as two replicas have it.
+// OwnKey returns the newest envelope under a key of the own mailbox, or nil. A second replica must confirm
+// the result, which may be nil, unless enough returns true for it.
 func (c *Core) OwnKey(ctx context.Context, ns envelope.Namespace, key [envelope.KeySize]byte,
 	enough func(*envelope.Envelope) bool) (*envelope.Envelope, error) {
 	only := func(resp *envelope.Response) *envelope.Envelope {
@@ -67,8 +66,8 @@ func (c *Core) OwnKey(ctx context.Context, ns envelope.Namespace, key [envelope.
 	return only(resp), nil
 }
 
-// OwnRead is Read of namespaces of the own mailbox, from the beginning. If the account goes on to another
-// generation meanwhile it begins anew.
+// OwnRead reads namespaces of the own mailbox from the beginning, as Read does. It restarts if the account's
+// generation changes.
 func (c *Core) OwnRead(ctx context.Context, take func([]envelope.Envelope) error,
 	namespaces ...envelope.Namespace) error {
 	return c.WithNewest(ctx, func() error {
@@ -82,8 +81,8 @@ func (c *Core) OwnRead(ctx context.Context, take func([]envelope.Envelope) error
 	})
 }
 
-// WithNewest calls request, which signs with the authority of this device's generation, and again if the
-// account has gone on to another one meanwhile.
+// WithNewest calls request, which signs with the device's current authority, and retries it after catching up
+// if that authority was superseded.
 func (c *Core) WithNewest(ctx context.Context, request func() error) error {
 	for attempt := 0; ; attempt++ {
 		err := request()
@@ -96,8 +95,8 @@ func (c *Core) WithNewest(ctx context.Context, request func() error) error {
 	}
 }
 
-// ownRequestVerified carries what build makes to the own mailbox, until an answer is borne out as proofOf
-// wants.
+// ownRequestVerified sends the request from build to the own mailbox until a response is confirmed as proofOf
+// requires.
 func (c *Core) ownRequestVerified(ctx context.Context, build func() (*envelope.Request, error),
 	proofOf func(*envelope.Request, *envelope.Response) *proof) (*envelope.Response, error) {
 	var doubted []ident.NodeID
@@ -122,14 +121,14 @@ func (c *Core) ownRequestVerified(ctx context.Context, build func() (*envelope.R
 		if Superseded(err) {
 			head := HeadOf(err)
 			if r.Conditional() {
-				head = 0 // it may be that of the condition, which says nothing of certificates
+				head = 0 // the head may refer to the condition rather than to the certificates
 			}
 			news, cerr = c.catchUp(ctx, head)
 		}
 		switch {
 		case cerr != nil:
 			return nil, cerr
-		case news, err != nil && c.generation() != g: // another request of this device may have met it first
+		case news, err != nil && c.generation() != g: // another request may have adopted the generation first
 			doubted, refused = nil, nil
 		case refused != nil && errors.Is(err, errDisagree):
 			return nil, refused // there is no second replica
@@ -141,8 +140,8 @@ func (c *Core) ownRequestVerified(ctx context.Context, build func() (*envelope.R
 	}
 }
 
-// refusalIn returns the first error of a request in mode Each. That a key cannot be read is a result, unless the
-// authority is the reason.
+// refusalIn returns the first error of a request in mode Each. A failed RetrieveKey counts only if the
+// authority was rejected.
 func refusalIn(r *envelope.Request, resp *envelope.Response) error {
 	for i, res := range resp.Results {
 		if _, read := r.Ops[i].(envelope.RetrieveKey); res.Err != nil && (!read || Superseded(res.Err)) {
@@ -152,7 +151,7 @@ func refusalIn(r *envelope.Request, resp *envelope.Response) error {
 	return nil
 }
 
-// generation is the one that this device takes part in.
+// generation returns the device's current account generation.
 func (c *Core) generation() (g ident.Generation) {
 	c.Keys.Read(func(s *account.State) { g = s.G() })
 	return g

@@ -13,32 +13,32 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Range is what lives in some namespaces of a mailbox above a sequence number.
+// Range selects the envelopes after a sequence number in some namespaces of a mailbox.
 type Range struct {
 	Purpose    string
 	Mailbox    ident.MailboxID
 	Namespaces []envelope.Namespace
 	After      envelope.Seq
 	Key        account.Signer // nil: unsigned
-	// MinSeq is a number that somebody says the mailbox has reached; 0: none. Replicas that have not are
-	// given a moment.
+	// MinSeq is an unverified hint of a sequence number that the mailbox has reached; 0: none. Lagging
+	// replicas get reachTimeout to catch up.
 	MinSeq envelope.Seq
-	Extra  []envelope.Op // read with the first page, on one replica's word
-	// Peek, if set, sees each non-empty page before it is confirmed. It may be false.
+	Extra  []envelope.Op // sent with the first page; the results are not confirmed
+	// Peek, if set, sees each non-empty page before it is confirmed. The page may be forged.
 	Peek func([]envelope.Envelope)
 
-	doubtful bool // somebody said that there is more
+	doubtful bool // more envelopes are said to exist
 }
 
-// reachTimeout is how long a replica has to reach a number. Nobody ever reaches a made-up one.
+// reachTimeout is how long a replica has to reach MinSeq, which may be fabricated.
 const reachTimeout = 2 * time.Second
 
-// Read hands over the pages of a stretch in order and returns what was asked for beside the first. A page is
-// compared with what another replica has, so that one node can neither make up, withhold, swap nor number
-// anything. Only that nothing has come since After is believed at once, if that is not 0 and MinSeq is:
-// whoever misses something meets a refusal that says so.
+// Read passes the pages of a range to take in order and returns the results of s.Extra. A second replica
+// confirms each page, so that a single node cannot invent, withhold, reorder or renumber envelopes. An empty
+// result is trusted without confirmation if After is not 0 and MinSeq is 0: a caller that misses something
+// learns of it from a later rejection.
 //
-// Errors: NotFound (there is no such mailbox), Unavailable (none answers, or no two replicas agree), those of
+// Errors: NotFound (there is no such mailbox), Unavailable (no replica responds, or no two agree), those of
 // Request, and take's.
 func (c *Core) Read(ctx context.Context, s Range,
 	take func([]envelope.Envelope) error) (beside []envelope.Result, err error) {
@@ -64,7 +64,7 @@ func (c *Core) Read(ctx context.Context, s Range,
 	}
 }
 
-// page reads the next page of a stretch.
+// page reads the next page of a range.
 func (c *Core) page(ctx context.Context, s *Range) (page envelope.Result, beside []envelope.Result,
 	err error) {
 	r := &envelope.Request{Mailbox: s.Mailbox, MinSeq: s.MinSeq, Mode: envelope.Each,
@@ -101,17 +101,17 @@ func (c *Core) page(ctx context.Context, s *Range) (page envelope.Result, beside
 	return page, resp.Results[1:], nil
 }
 
-// digest asks for the digest of the whole range.
+// digest returns the operation that requests the digest of the whole range.
 func (s *Range) digest() envelope.Digest {
 	return envelope.Digest{Namespaces: s.Namespaces, After: s.After, UpTo: math.MaxUint64,
 		Lasting: minComparedLife.Milliseconds()}
 }
 
-// prove says what another replica has to have if page is right. Error: it cannot be.
+// prove returns the proof that another replica must satisfy for page, or an error if page is malformed.
 func (s *Range) prove(page *envelope.Result) (*proof, error) {
 	if page.Err != nil {
 		if page.Err.Kind != fault.NotFound && s.Key != nil {
-			return nil, nil // it is about the key, which the caller knows more of
+			return nil, nil // the error concerns the key, which the caller handles
 		}
 	} else if err := s.follows(page); err != nil || len(page.Envelopes) == 0 && s.After > 0 && !s.doubtful {
 		return nil, err
@@ -138,14 +138,14 @@ func (s *Range) prove(page *envelope.Result) (*proof, error) {
 				return page.Err != nil && r[0].Err != nil && page.Err.Kind == r[0].Err.Kind
 			case r[0].Running != digest || more && n == 0:
 				return false
-			case more && !page.More: // it came just now, or is kept back: the next page has to have it
+			case more && !page.More: // just stored, or withheld: the next page must have it
 				page.More, s.doubtful = true, true
 			}
 			return true
 		}}, nil
 }
 
-// follows checks that a page goes on where the stretch is, in order, with what was asked for.
+// follows checks that a page continues the range in order and has only the requested namespaces.
 func (s *Range) follows(page *envelope.Result) error {
 	last := s.After
 	for i := range page.Envelopes {
@@ -162,7 +162,7 @@ func (s *Range) follows(page *envelope.Result) error {
 	return nil
 }
 
-// ReadAll is Read that gathers the envelopes.
+// ReadAll is like Read but returns all envelopes.
 func (c *Core) ReadAll(ctx context.Context, s Range) (all []envelope.Envelope, beside []envelope.Result,
 	err error) {
 	beside, err = c.Read(ctx, s, func(page []envelope.Envelope) error {

@@ -13,13 +13,13 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// lockedKey is the file of a master key that a password opens. Layout: docs/formats.md, section 10.
+// lockedKey is the file name of a password-protected master key. Layout: docs/formats.md, section 10.
 const lockedKey = "key.locked"
 
-// Locked is the error of a profile that opens with a password only. It is Denied.
+// Locked is the error for a profile that needs a password. Its kind is Denied.
 type Locked struct {
-	Wrong bool   // a password was given, and it is another one
-	Entry string // the entry of the system's keyring that has it; "": people type it
+	Wrong bool   // a wrong password was given
+	Entry string // the password's entry in the system keyring; "": the user types it
 }
 
 func (e *Locked) Error() string {
@@ -29,10 +29,10 @@ func (e *Locked) Error() string {
 	return "the profile has a password"
 }
 
-// Unwrap makes it Denied.
+// Unwrap returns fault.Denied.
 func (e *Locked) Unwrap() error { return fault.Denied }
 
-// cost is what a guess costs: the second choice of RFC 9106, a tenth of a second and 64 MiB.
+// cost holds the Argon2id parameters. usualCost is the second recommendation of RFC 9106: 0.1 s and 64 MiB.
 type cost struct {
 	passes, kib uint32
 	lanes       uint8
@@ -40,7 +40,7 @@ type cost struct {
 
 var usualCost = cost{passes: 3, kib: 64 << 10, lanes: 4}
 
-// mostCost bounds what a damaged file can ask for.
+// mostCost limits the parameters that a damaged file can demand.
 var mostCost = cost{passes: 16, kib: 1 << 20, lanes: 16}
 
 const (
@@ -52,7 +52,7 @@ const (
 	lockedLabel = "starling/v1/client-locked-key\x00"
 )
 
-// lock returns the file of a master key under a password.
+// lock returns the file contents for a master key encrypted with a password.
 func lock(key private.Key, password, entry string) []byte {
 	out := binary.BigEndian.AppendUint32([]byte{lockedVersion}, usualCost.passes)
 	out = append(binary.BigEndian.AppendUint32(out, usualCost.kib), usualCost.lanes)
@@ -67,7 +67,7 @@ func lock(key private.Key, password, entry string) []byte {
 		append([]byte(lockedLabel), head...))
 }
 
-// unlock reads the file that lock made. Errors: Locked, Corrupt.
+// unlock decrypts the output of lock. Errors: Locked, Corrupt.
 func unlock(b []byte, password string) (key private.Key, err error) {
 	bad := fault.New(fault.Corrupt, "open profile", "checksum mismatch")
 	if len(b) < lockedHead || len(b) != lockedHead+int(b[lockedHead-1])+lockedTail || b[0] != lockedVersion {

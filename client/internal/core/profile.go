@@ -19,7 +19,7 @@ import (
 
 const StageNew = "new" // keys are on disk, nothing is published
 
-const StageRestore = "restore" // asks to join an account, or recovers it
+const StageRestore = "restore" // joining or recovering an account
 
 const StageReady = "ready"
 
@@ -31,11 +31,11 @@ type Profile struct {
 	Secrets *secrets.File
 }
 
-// ErrBusy is what a second process gets.
+// ErrBusy is returned when another process has the profile open.
 var ErrBusy = errors.New("store busy: another process has this profile open")
 
-// OpenProfile locks and opens the profile in dir; password counts if it has one. Errors: NotFound (it has no
-// account), Locked, Damage, those of the operating system.
+// OpenProfile locks and opens the profile in dir. password is ignored if the profile has none. Errors:
+// NotFound (it has no account), Locked, Damage, those of the operating system.
 func OpenProfile(dir, password string) (*Profile, error) {
 	held, err := holds(dir, "key", lockedKey, "secrets", "store.db", "joiner")
 	if err != nil {
@@ -47,7 +47,7 @@ func OpenProfile(dir, password string) (*Profile, error) {
 	return lockProfile(dir, password)
 }
 
-// holds reports whether a directory has any of some files.
+// holds reports whether dir contains any of the named files.
 func holds(dir string, names ...string) (bool, error) {
 	for _, name := range names {
 		_, err := os.Lstat(filepath.Join(dir, name))
@@ -61,8 +61,8 @@ func holds(dir string, names ...string) (bool, error) {
 	return false, nil
 }
 
-// MakeProfile makes the directory of a new profile and locks it. What is in it already is kept. Errors:
-// Invalid (there can be no such directory), Locked, Damage.
+// MakeProfile creates and locks the directory of a new profile, keeping any existing contents. Errors:
+// Invalid (the directory cannot be created), Locked, Damage.
 func MakeProfile(dir, password string) (*Profile, error) {
 	if dir == "" {
 		return nil, fault.New(fault.Invalid, "make profile", "no directory given")
@@ -85,7 +85,7 @@ func lockProfile(dir, password string) (*Profile, error) {
 	return p, nil
 }
 
-// InUse reports whether a process has the profile in a directory.
+// InUse reports whether a process has the profile in dir open.
 func InUse(dir string) bool {
 	lock := flock.New(filepath.Join(dir, "lock"), flock.SetFlag(os.O_RDONLY))
 	free, err := lock.TryRLock()
@@ -111,7 +111,7 @@ func (p *Profile) open(password string) error {
 		return err
 	}
 	p.Secrets = secrets.New(filepath.Join(p.Dir, "secrets"), k.Secrets)
-	// The store is made before anything else has a key: where there is one, there was a store.
+	// The store is created before any secret is written, so a secret without a store means that it was lost.
 	if info, err := os.Stat(filepath.Join(p.Dir, "store.db")); err == nil && info.Size() == 0 ||
 		errors.Is(err, fs.ErrNotExist) {
 		had, err := holds(p.Dir, "secrets", "secrets.new", "joiner", "phrase")
@@ -132,8 +132,8 @@ func (p *Profile) Close() error { return p.release(errors.Join(p.db.Close(), p.K
 // KeepUpgrade makes a migration of the store final. Errors: Internal.
 func (p *Profile) KeepUpgrade() error { return p.db.KeepUpgrade() }
 
-// Abandon releases a profile that turned out not to open, and undoes a migration of its store so that the
-// earlier release can still read it. Errors: Internal.
+// Abandon releases a profile that failed to open, and undoes a migration of its store so that the earlier
+// release can still read it. Errors: Internal.
 func (p *Profile) Abandon() error { return p.release(p.db.Abandon()) }
 
 func (p *Profile) release(err error) error {
@@ -143,15 +143,15 @@ func (p *Profile) release(err error) error {
 	return err
 }
 
-// accountFiles are what an account leaves in its profile; the key comes last, as without it the others are of
-// no use.
+// accountFiles lists an account's files in its profile. The key is last, since the others are useless without
+// it.
 var accountFiles = []string{"secrets", "secrets.new", "joiner", "joiner.new", "phrase", "phrase.new", "store.db",
 	"store.db-wal", "store.db-mark", "store.db-schema", "network", FilesDir, "key", lockedKey}
 
-// FilesDir is the directory of sealed files in a profile's.
+// FilesDir is the profile's subdirectory for encrypted files.
 const FilesDir = "files"
 
-// Wipe removes what an unfinished account left, and closes the profile: see Vacant.
+// Wipe removes the files of an unfinished account and closes the profile: see Vacant.
 func (p *Profile) Wipe() error {
 	first := errors.Join(p.db.Close(), p.KeepUpgrade())
 	for _, name := range accountFiles {
@@ -186,8 +186,8 @@ func (p *Profile) Keyring() (*Keyring, error) {
 	}))
 }
 
-// Vacant reports whether the profile holds nothing that anybody could miss: neither messages nor keys that
-// take part in an account, or may soon. An init whose phrase nobody has seen counts as nothing. Errors:
+// Vacant reports whether the profile can be wiped without loss: it has no messages and no keys that belong,
+// or may soon belong, to an account. A new account whose phrase was never shown counts as vacant. Errors:
 // Damage, Internal.
 func (p *Profile) Vacant() (bool, error) {
 	stage, err := p.Stage()
@@ -209,7 +209,7 @@ func (p *Profile) Vacant() (bool, error) {
 	return messages == 0, DamageOf("store.db", err)
 }
 
-// Account returns whose device the profile was, also if its keys are gone; zero: it does not say.
+// Account returns the profile's account ID even if its keys are gone, or zero if it is not recorded.
 func (p *Profile) Account() (id ident.AccountID) {
 	p.db.View(func(tx *store.Tx) error {
 		if b := tx.Meta(store.MetaAccount); len(b) == len(id) {
@@ -220,13 +220,13 @@ func (p *Profile) Account() (id ident.AccountID) {
 	return id
 }
 
-// Damaged is closed once the store turns out to be damaged, and is of no use any more; Damage says how.
+// Damaged returns a channel that is closed once the store is found to be damaged and unusable: see Damage.
 func (p *Profile) Damaged() <-chan struct{} { return p.db.Damaged() }
 
-// Damage returns what was found to be damaged since the profile was opened, nil if nothing was.
+// Damage returns the damage found since the profile was opened, or nil.
 func (p *Profile) Damage() error { return DamageOf("store.db", p.db.Damage()) }
 
-// SetStage writes down how far the making of an account or a device has come. Errors: Internal.
+// SetStage records the progress of creating an account or a device. Errors: Internal.
 func (p *Profile) SetStage(s string) error {
 	return p.db.Update(func(tx *store.Tx) error {
 		tx.SetMeta(store.MetaStage, []byte(s))
@@ -234,8 +234,8 @@ func (p *Profile) SetStage(s string) error {
 	})
 }
 
-// Cluster returns the pinned cluster file, brought up to date from given, or pins given. keys are the
-// device's, nil if it has none yet: they are of one cluster, too.
+// Cluster returns the pinned cluster file after updating it from given, or pins given. keys, which are nil if
+// the device has none yet, must belong to the same cluster.
 func (p *Profile) Cluster(given *directory.ClusterFile, keys *Keyring) (*directory.ClusterFile, error) {
 	var pinned []byte
 	err := p.db.View(func(tx *store.Tx) error {
@@ -280,17 +280,17 @@ func (p *Profile) Cluster(given *directory.ClusterFile, keys *Keyring) (*directo
 	})
 }
 
-// StageLink is the stage of a profile whose device shows an invitation, or is about to take part in the
-// account that answered it.
+// StageLink is the stage of a profile whose device shows an invitation or is joining the account that
+// accepted it.
 const StageLink = "link"
 
-// Joiner is the file that keeps the keys of a device that shows an invitation.
+// Joiner returns the file that holds the keys of a device that shows an invitation.
 func (p *Profile) Joiner() *secrets.File { return p.File("joiner") }
 
-// File is one more secret of the profile, under the key of the secrets.
+// File returns a further secret file of the profile, encrypted with the same key as Secrets.
 func (p *Profile) File(name string) *secrets.File {
 	return p.Secrets.Beside(filepath.Join(p.Dir, name))
 }
 
-// SetHook calls f around each step of a commit of the store, for tests of crashes: see store.DB.SetHook.
+// SetHook calls f around each step of a commit of the store, for crash tests: see store.DB.SetHook.
 func (p *Profile) SetHook(f func(point string) error) { p.db.SetHook(f) }

@@ -15,16 +15,16 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Repaired says what RepairProfile found, and what it did.
+// Repaired is the result of RepairProfile.
 type Repaired struct {
-	Damaged  []string // names of the files that were damaged or gone; none: nothing was changed
-	Aside    string   // the directory that has them now, as they were; "": there was nothing to keep
-	Keys     bool     // the device's keys are there; without them only the account's other devices or its phrase help
-	Messages int      // that are here
-	Lost     bool     // something of the store could not be read
+	Damaged  []string // names of the damaged or missing files; empty: nothing was changed
+	Aside    string   // the directory that they were moved to; "": there was nothing to move
+	Keys     bool     // the device's keys survived; otherwise another device or the phrase is needed
+	Messages int      // number of messages in the store
+	Lost     bool     // part of the store was unreadable
 }
 
-// asidePrefix begins the names of directories of damaged files.
+// asidePrefix is the name prefix of the directories that hold damaged files.
 const asidePrefix = "damaged-"
 
 // repair is one call of RepairProfile.
@@ -33,10 +33,10 @@ type repair struct {
 	Repaired
 }
 
-// RepairProfile makes a profile usable whose files are damaged or gone. The damaged ones are kept in a
-// directory of their own; of the store a new one is made with all that can be read. What the cluster still
-// has comes again with the next connection. Errors: NotFound (there is no profile), ErrBusy, Locked, those of
-// the disk.
+// RepairProfile makes a profile with damaged or missing files usable again. It moves damaged files to a
+// separate directory and rebuilds the store from all readable rows. Data that the cluster still has is
+// refetched on the next connection. Errors: NotFound (there is no profile), ErrBusy, Locked, those of the
+// disk.
 func RepairProfile(dir, password string) (Repaired, error) {
 	r := &repair{Profile: Profile{Dir: dir}}
 	if held, err := holds(dir, accountFiles...); err != nil || !held {
@@ -48,7 +48,7 @@ func RepairProfile(dir, password string) (Repaired, error) {
 	defer r.lock.Unlock()
 	k, err := KeysOf(dir, password)
 	if isDamage(err) {
-		// Nothing opens without it, now or ever.
+		// Without the master key no file can ever be decrypted.
 		return r.Repaired, r.setAside("key", accountFiles...)
 	}
 	if err == nil { // the files of a newer release would look damaged
@@ -81,7 +81,7 @@ func isDamage(err error) bool {
 	return errors.As(err, &d)
 }
 
-// setAside moves files to where damaged ones are kept, and notes that name is one.
+// setAside moves files to the directory for damaged files and records name as damaged.
 func (r *repair) setAside(name string, files ...string) error {
 	const op = "keep damaged files"
 	r.Repaired.Damaged = append(r.Repaired.Damaged, name)
@@ -138,7 +138,7 @@ func (r *repair) repairStore(k ProfileKeys, keys *Keyring) error {
 	return errors.Join(db.Update(func(tx *store.Tx) error { return scheduleRefetch(tx, keys) }), db.Close())
 }
 
-// checkStore reads all of a store.
+// checkStore verifies a whole store and returns its number of messages.
 func checkStore(path string, k ProfileKeys) (messages int, err error) {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
 		return 0, MissingFile("store.db")
@@ -156,8 +156,7 @@ func checkStore(path string, k ProfileKeys) (messages int, err error) {
 	return messages, DamageOf("store.db", errors.Join(err, db.Close()))
 }
 
-// newestStore returns the damaged store that is to be read: one that was set aside now, or by a repair that
-// was interrupted; "" if there is none.
+// newestStore returns the path of the store to salvage, which this or an interrupted repair set aside, or "".
 func (r *repair) newestStore() string {
 	found, _ := filepath.Glob(filepath.Join(r.Dir, asidePrefix+"*", "store.db"))
 	if len(found) == 0 {
@@ -166,13 +165,13 @@ func (r *repair) newestStore() string {
 	return slices.Max(found)
 }
 
-// scheduleRefetch has a store that lost rows apply anew what the cluster still has.
+// scheduleRefetch makes a store that lost rows reapply everything that the cluster still has.
 func scheduleRefetch(tx *store.Tx, keys *Keyring) error {
 	tx.DropOrphans()
 	var first envelope.Seq
 	if keys != nil {
 		keys.Read(func(s *account.State) { first = s.FirstSeq() })
-		// what was read may be older than the cluster
+		// The salvaged fencing token may be outdated.
 		if p := fenceRecordOf(tx, keys.Device()); p.state != fenceLost {
 			p.state = fenceTakeOver
 			p.save(tx)

@@ -38,7 +38,7 @@ type restoreCheck struct {
 	woken chan struct{}
 }
 
-// A witness is encoded as namespace u16 | hash 32 | u64 until when nodes remember the hash.
+// A witness is encoded as namespace u16 | hash 32 | u64 time until which nodes remember the hash.
 const witnessSize = 2 + 32 + 8
 
 // NoteWitness records that the own mailbox holds e. key is store.MetaWitnessRead or store.MetaWitnessToken.
@@ -57,8 +57,8 @@ func (c *Core) NoteWitness(tx *store.Tx, key string, e *envelope.Envelope) bool 
 	return true
 }
 
-// ScheduleRestoreCheck makes a check due. Call it before every new connection: it sets the witnesses aside,
-// so that mail which arrives before the check does not replace them.
+// ScheduleRestoreCheck makes a check due. Call it before every new connection: it saves a copy of the
+// witnesses, so that mail which arrives before the check does not replace them.
 func (c *Core) ScheduleRestoreCheck() {
 	if err := c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 		w := slices.Concat(tx.Meta(store.MetaWitnessRead), tx.Meta(store.MetaWitnessToken))
@@ -186,19 +186,19 @@ func (c *Core) RecentlyRestored() bool {
 	return c.NowMS().Sub(unixms.Time(c.Number(store.MetaRestoredAt))) < RestoreWindow
 }
 
-// loss is what a replica lacks, in rising order of severity.
+// loss classifies the data that a replica lacks, in increasing order of severity.
 type loss int
 
 const (
 	lostNothing loss = iota
 	// lostToken is no proof of a restore: one node may have acknowledged the token without storing it. The
-	// device recovers all the same, but does not alarm the user.
+	// device recovers anyway, but does not alarm the user.
 	lostToken
 	lostMail
 	lostKeys // the mailbox does not exist, or does not know this device's authority
 )
 
-// findLoss returns the least loss that any replica reports. The first question is a plain read, so an intact
+// findLoss returns the least loss that any replica reports. The first query is a plain read, so an intact
 // mailbox costs no Raft entry.
 func (c *Core) findLoss(ctx context.Context) (loss, error) {
 	key, err := c.Keys.Authority()
@@ -255,7 +255,8 @@ func lossOf(r *envelope.Request, resp *envelope.Response, confirmed envelope.Seq
 	} else if info == nil {
 		return lostNothing
 	}
-	// Only the current authority learns NextSeq. The delete tells a superseded key from an unknown one.
+	// Only the current authority learns NextSeq. The delete distinguishes a superseded key from an unknown
+	// one.
 	last := resp.Results[len(resp.Results)-1].Err
 	switch {
 	case info.NextSeq == 0 && (last == nil || last.Kind != fault.Stale):

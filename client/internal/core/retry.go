@@ -15,7 +15,7 @@ import (
 // MaxBatch bounds how many envelopes one transaction applies.
 const MaxBatch = 128
 
-// Drain hands on what comes through queue until it is closed, all that waits at once.
+// Drain passes envelopes from queue to take until queue is closed, batching those that are ready.
 func Drain(queue <-chan envelope.Envelope, take func([]envelope.Envelope) error) error {
 	for first := range queue {
 		batch := []envelope.Envelope{first}
@@ -38,8 +38,8 @@ func Drain(queue <-chan envelope.Envelope, take func([]envelope.Envelope) error)
 	return nil
 }
 
-// InSegments hands over a batch in its order: each envelope of the namespace last alone, and what lies
-// between two together.
+// InSegments splits a batch at the envelopes of namespace last. In order, it passes each of those to alone
+// and each run between them to stretch.
 func InSegments(ctx context.Context, batch []envelope.Envelope, last envelope.Namespace,
 	stretch func(context.Context, []envelope.Envelope) error, alone func(context.Context,
 		envelope.Envelope) error) error {
@@ -59,10 +59,9 @@ func InSegments(ctx context.Context, batch []envelope.Envelope, last envelope.Na
 	return stretch(ctx, batch[start:])
 }
 
-const DeliveryTimeout = 20 * time.Second // of one attempt
+const DeliveryTimeout = 20 * time.Second // per attempt
 
-// HeadOf returns the sequence number that a Stale error met, which a replica must have reached to know
-// better; 0: any.
+// HeadOf returns the head reported by a Stale error, or 0. A replica must have reached it to be up to date.
 func HeadOf(err error) envelope.Seq {
 	var f *fault.Error
 	if errors.As(err, &f) && f.Kind == fault.Stale {
@@ -77,14 +76,14 @@ func Superseded(err error) bool {
 		errors.Is(err, fault.Unauthenticated)
 }
 
-// Short is an account ID for errors and tables.
+// Short abbreviates an account ID for errors and tables.
 func Short(id ident.AccountID) string { return id.String()[:10] }
 
-// IsGone reports whether an account or a mailbox does not exist: asking again does not help.
+// IsGone reports whether err means that an account or a mailbox does not exist, so that retrying is useless.
 func IsGone(err error) bool { return fault.KindOf(err) == fault.NotFound }
 
-// SealExpired reports whether the bytes of a delivery may be sealed to the key of a day that is over: nobody
-// could open them any more. They are sealed again then, under the same message ID.
+// SealExpired reports whether a delivery may be encrypted to an expired day key, which the recipient could no
+// longer use. It must then be encrypted again under the same message ID.
 func SealExpired(leg store.Delivery, now time.Time) bool {
 	return leg.Sealed != nil && account.Day(now) > leg.SentAt.Day()
 }

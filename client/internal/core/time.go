@@ -11,16 +11,16 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// clockKey is the latest instant that this device took for past.
+// clockKey is the store key of the latest time that this device has accepted as past.
 const clockKey = "clock"
 
-// maxStep is how far time may move on between two looks at it before further nodes are asked.
+// maxStep is the largest jump between two time checks that needs no confirmation by further nodes.
 const maxStep = 24 * time.Hour
 
 // askClocks is how many nodes' clocks must agree with this machine's.
 const askClocks = 2
 
-// EstimatedTime is the lesser of this machine's time and the network's; nobody is asked.
+// EstimatedTime returns the earlier of the local time and the network's time, without contacting any node.
 func (c *Core) EstimatedTime() time.Time {
 	local := time.Now()
 	switch {
@@ -32,16 +32,16 @@ func (c *Core) EstimatedTime() time.Time {
 	return earlier(local, c.Net.Now())
 }
 
-// NoteTime raises the high-water mark while time moves on as it should.
+// NoteTime raises the clock's high-water mark to t, unless that is a jump of more than maxStep.
 func (c *Core) NoteTime(tx *store.Tx, t time.Time) {
 	if mark := unixms.Time(tx.Number(clockKey)); mark == 0 || t.Sub(mark.Time()) <= maxStep {
 		tx.Advance(clockKey, uint64(t.UnixMilli()))
 	}
 }
 
-// VerifiedTime returns an instant that has passed by this machine's clock, the network's and those of two
-// nodes; after a leap, of two further nodes as well. What cannot be undone (erasing keys, leaving devices
-// out) goes by it: a clock that runs ahead must not do harm.
+// VerifiedTime returns a time that has passed according to the local clock, the network's and those of two
+// nodes, and after a jump those of two more. Irreversible actions (erasing keys, excluding devices) use it,
+// so that a fast clock does no harm.
 func (c *Core) VerifiedTime(ctx context.Context) (time.Time, error) {
 	t := c.EstimatedTime()
 	asked, at, err := c.askTime(ctx, nil)

@@ -15,30 +15,30 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// Unconfirmed is the end of a mailbox as one replica gave it, which no other replica has confirmed yet. What
-// a storage node pushes is applied at once, but a node that lies could leave something out, invent a number,
-// or date an envelope. So an Unconfirmed travels in the transactions that take envelopes in, Compare holds it
-// against another replica, and where the two differ the reader goes back to From and reads again elsewhere:
-// nothing that one node says counts for good.
+// Unconfirmed is the tail of a mailbox that one replica sent and no other has confirmed yet. Pushed envelopes
+// are applied immediately, but a dishonest node could omit one or falsify its sequence number or time. The
+// Unconfirmed is therefore updated in the transactions that apply envelopes, and Compare checks it against
+// another replica. On a mismatch the reader rewinds to From and reads from another replica, so that no single
+// node is trusted permanently.
 type Unconfirmed struct {
-	From envelope.Seq   // up to here another replica has confirmed what was applied
-	sum  [32]byte       // of what came since
-	by   []ident.NodeID // who gave it
+	From envelope.Seq   // another replica has confirmed everything up to here
+	sum  [32]byte       // digest of the envelopes after From
+	by   []ident.NodeID // the replicas that sent them
 
-	// The same after the place up to which a comparison is under way.
+	// The same for the envelopes after mark, the end of the comparison in progress.
 	mark    envelope.Seq
 	after   [32]byte
 	afterBy []ident.NodeID
 }
 
-// minComparedLife is the life below which an envelope is not compared: it may be gone from one replica and
-// not yet from another.
+// minComparedLife is the lifetime below which an envelope is not compared: it may have expired on one replica
+// but not yet on another.
 const minComparedLife = 15 * time.Minute
 
-// maxSources bounds whom an Unconfirmed remembers.
+// maxSources limits the replicas that an Unconfirmed records.
 const maxSources = 16
 
-// DecodeUnconfirmed reads what Encode wrote. Without any, the tail begins at the cursor.
+// DecodeUnconfirmed decodes the output of Encode. If p is empty or malformed, the tail starts at cursor.
 func DecodeUnconfirmed(p []byte, cursor envelope.Seq) Unconfirmed {
 	s := cryptobyte.String(p)
 	t := Unconfirmed{}
@@ -65,7 +65,7 @@ func readNodes(s *cryptobyte.String, out *[]ident.NodeID) bool {
 	return true
 }
 
-// Encode returns the bytes that are kept beside the cursor.
+// Encode returns the encoding that is stored with the cursor.
 func (t *Unconfirmed) Encode() []byte {
 	var b cryptobyte.Builder
 	add := func(seq envelope.Seq, sum [32]byte, by []ident.NodeID) {
@@ -81,7 +81,7 @@ func (t *Unconfirmed) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// Add adds what a replica gave.
+// Add adds an envelope received from replica by.
 func (t *Unconfirmed) Add(m ident.MailboxID, by ident.NodeID, e envelope.Envelope) {
 	if e.Lasts(minComparedLife.Milliseconds()) {
 		t.sum, t.after = envelope.Fold(t.sum, m, &e), envelope.Fold(t.after, m, &e)
@@ -96,8 +96,8 @@ func (t *Unconfirmed) Add(m ident.MailboxID, by ident.NodeID, e envelope.Envelop
 // Mark begins a comparison of everything up to cursor.
 func (t *Unconfirmed) Mark(cursor envelope.Seq) { t.mark, t.after, t.afterBy = cursor, [32]byte{}, nil }
 
-// Confirm ends a comparison in which another replica had the same up to seq. It returns false if another one
-// has begun meanwhile.
+// Confirm completes a comparison in which another replica agreed up to seq. It returns false if a newer
+// comparison has started.
 func (t *Unconfirmed) Confirm(seq envelope.Seq) bool {
 	if t.mark != seq {
 		return false
@@ -107,14 +107,14 @@ func (t *Unconfirmed) Confirm(seq envelope.Seq) bool {
 	return true
 }
 
-// Verdict is what other replicas say of an Unconfirmed.
+// Verdict is the result of comparing an Unconfirmed with other replicas.
 type Verdict uint8
 
 const (
-	Differs Verdict = iota // none of those that answered has the same
-	Agrees                 // another replica has the same, and nothing beyond
-	Beyond                 // another replica has the same, and more
-	Ahead                  // nothing came, and all others answered that they have not come as far
+	Differs Verdict = iota // no responding replica agrees
+	Agrees                 // another replica agrees and has nothing newer
+	Beyond                 // another replica agrees and has newer envelopes
+	Ahead                  // nothing was received, and no other replica has reached the cursor
 )
 
 // Reader names a mailbox's namespaces and the key that may read them.
@@ -124,17 +124,17 @@ type Reader struct {
 	Key        account.Signer
 }
 
-// A replica gets some five seconds to apply what another one has given out already, which it may do only once
-// there is a new leader. It is asked lagTries times, with pauses that grow from lagPause to maxLagPause.
+// A replica gets about five seconds to apply what another one has already served, which may require a leader
+// election. It is polled lagTries times, with pauses that grow from lagPause to maxLagPause.
 const (
 	lagPause    = 10 * time.Millisecond
 	maxLagPause = time.Second
 	lagTries    = 11
 )
 
-// Compare asks other replicas than those that gave the tail, and giver, whether they have the same up to
-// cursor; one that has is enough. Errors: Unavailable (none could be asked), Stale, Denied and
-// Unauthenticated (all that were refused the key), ctx's.
+// Compare checks t, up to cursor, against replicas other than its sources and giver. One that agrees is
+// enough. Errors: Unavailable (none could be asked), Stale, Denied and Unauthenticated (all that were asked
+// rejected the key), ctx's.
 func (c *Core) Compare(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq,
 	giver ident.NodeID) (Verdict, error) {
 	asked := slices.Clone(t.by)
@@ -146,7 +146,7 @@ func (c *Core) Compare(ctx context.Context, r Reader, t Unconfirmed, cursor enve
 		res, by, err := c.digest(ctx, r, t, cursor, asked)
 		switch {
 		case errors.Is(err, errNoOtherReplica) && refused != nil:
-			return Differs, refused // the key may be of the past
+			return Differs, refused // the key may be outdated
 		case errors.Is(err, errNoOtherReplica) && odd && t.From == cursor:
 			return Ahead, nil
 		case err != nil && odd:
@@ -154,7 +154,7 @@ func (c *Core) Compare(ctx context.Context, r Reader, t Unconfirmed, cursor enve
 		case errors.Is(err, errNoOtherReplica) && len(asked) == 1:
 			return Agrees, nil // the swarm has one replica
 		case errors.Is(err, errNoOtherReplica) && len(asked) == givers:
-			return c.compareParts(ctx, r, t, cursor) // each gave a part of it
+			return c.compareParts(ctx, r, t, cursor) // every replica sent a part
 		case errors.Is(err, errNoOtherReplica):
 			return Differs, nil
 		case err != nil:
@@ -172,8 +172,7 @@ func (c *Core) Compare(ctx context.Context, r Reader, t Unconfirmed, cursor enve
 	}
 }
 
-// compareParts is Compare for a tail of which every replica gave a part: two that have all of it bear each
-// other's part out.
+// compareParts is Compare for a tail of which every replica sent a part. Two replicas must confirm all of it.
 func (c *Core) compareParts(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq) (Verdict,
 	error) {
 	verdict := Agrees
@@ -196,14 +195,14 @@ func (c *Core) compareParts(ctx context.Context, r Reader, t Unconfirmed, cursor
 	return verdict, nil
 }
 
-// waitForLag pauses after a replica was asked so many times before.
+// waitForLag sleeps with exponential backoff before a lagging replica is polled again.
 func (c *Core) waitForLag(ctx context.Context, tries int) {
 	retry.Sleep(ctx, min(lagPause<<tries, maxLagPause))
 }
 
 var errNoOtherReplica = fault.New(fault.NotFound, "ask another replica", "there is none")
 
-// digest returns what a replica that is not among asked has after t.From up to cursor.
+// digest returns the digest of the range from t.From to cursor from a replica not in asked.
 func (c *Core) digest(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq,
 	asked []ident.NodeID) (res envelope.Result, by ident.NodeID, err error) {
 	op := envelope.Digest{Namespaces: r.Namespaces, After: t.From, UpTo: cursor,
@@ -219,7 +218,7 @@ func (c *Core) digest(ctx context.Context, r Reader, t Unconfirmed, cursor envel
 		}
 		res = resp.Results[0]
 		switch {
-		case res.Err == nil && res.More && res.Seq < cursor && res.Seq > op.After: // it has more to look at
+		case res.Err == nil && res.More && res.Seq < cursor && res.Seq > op.After: // partial digest: continue
 			op.After, op.Sum = res.Seq, res.Running
 		case res.Err == nil && res.Seq < cursor && tries < lagTries: // it lags
 			c.waitForLag(ctx, tries)

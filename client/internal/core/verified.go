@@ -13,22 +13,21 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// proof is what another replica is asked about an answer, and which results bear the answer out.
+// proof is a query to a second replica and the predicate that its results must satisfy to confirm a response.
 type proof struct {
 	ask   envelope.Request
 	agree func([]envelope.Result) bool
-	early *SecondOpinion // asked before the answer was known; nil: none
+	early *SecondOpinion // sent before the response was known; may be nil
 }
 
 // errDisagree is the cause of an Unavailable error: every replica is doubted.
 var errDisagree = errors.New("no two replicas agree")
 
-// requestVerified carries r to its mailbox and returns the answer once another replica bears it out: what one
-// storage node says alone does no lasting harm then. proofOf says what to ask about an answer; nil: nothing,
-// it can do none. An answer that cannot be right, or that nobody bears out, is as none: r goes to another
-// replica.
+// requestVerified sends r and returns the response once a second replica confirms it, so that a single
+// storage node can do no lasting harm. proofOf returns the proof for a response, or nil if it needs none. If
+// a response is malformed or unconfirmed, r is sent to another replica.
 //
-// Errors: those of Request, by whom they are; Unavailable (nobody bears out what any replica says).
+// Errors: those of Request, with the node that returned them; Unavailable (no response was confirmed).
 func (c *Core) requestVerified(ctx context.Context, purpose string, r *envelope.Request, key account.Signer,
 	doubted []ident.NodeID, proofOf func(*envelope.Response) (*proof, error)) (*envelope.Response,
 	ident.NodeID, error) {
@@ -57,14 +56,13 @@ func (c *Core) requestVerified(ctx context.Context, purpose string, r *envelope.
 	}
 }
 
-// refuses reports whether err is a storage node's refusal, which may be its alone.
+// refuses reports whether err is a rejection by a storage node, which other replicas may not share.
 func refuses(err error) bool {
 	var f *fault.Error
 	return errors.As(err, &f) && f.Kind != fault.Unavailable
 }
 
-// requestExcluding is Request that goes to none of the doubted replicas, if there are any, and says who
-// answered.
+// requestExcluding is like Request but avoids the doubted replicas and returns the node that responded.
 func (c *Core) requestExcluding(ctx context.Context, purpose string, r *envelope.Request, key account.Signer,
 	doubted []ident.NodeID) (resp *envelope.Response, by ident.NodeID, err error) {
 	if len(doubted) == 0 {
@@ -83,9 +81,9 @@ func noOtherReplica(by ident.NodeID, err error) bool {
 	return by == ident.NodeID{} && errors.Is(err, fault.NotFound)
 }
 
-// confirmedByReplica reports whether another replica than by agrees. Where there is none, by has the only
-// word. What was stored just now the others apply a moment later, so the first is asked again before the next
-// is. If none answers it asks until one does, as Request would. Errors: ctx's, Unavailable.
+// confirmedByReplica reports whether a replica other than by satisfies p. It is true if by is the only
+// replica. Followers apply a recent store slightly later, so the first one is polled twice before the next is
+// tried. If none responds it keeps retrying, as Request would. Errors: ctx's, Unavailable.
 func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Signer, by ident.NodeID) (bool,
 	error) {
 	if p.early != nil {
@@ -93,7 +91,7 @@ func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Sig
 			return true, nil
 		}
 	}
-	p.ask.Mode = envelope.Each // a refusal is a result then
+	p.ask.Mode = envelope.Each // so that a rejection is a result
 	asked := []ident.NodeID{by}
 	for tries := 0; tries < lagTries; {
 		resp, other, err := c.Ask(ctx, &p.ask, key, asked...)
@@ -117,8 +115,8 @@ func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Sig
 	return false, nil
 }
 
-// OthersHave reports whether another replica than by, which said so, has stored the envelopes with these
-// hashes, at most envelope.MaxOps. Errors: as for confirmedByReplica.
+// OthersHave reports whether a replica other than by, which acknowledged them, has stored the envelopes with
+// these hashes, at most envelope.MaxOps. Errors: as for confirmedByReplica.
 func (c *Core) OthersHave(ctx context.Context, mailbox ident.MailboxID, ns envelope.Namespace,
 	hashes []envelope.Hash, by ident.NodeID) (bool, error) {
 	p := &proof{ask: envelope.Request{Mailbox: mailbox}, agree: haveAll}
@@ -128,7 +126,7 @@ func (c *Core) OthersHave(ctx context.Context, mailbox ident.MailboxID, ns envel
 	return c.confirmedByReplica(ctx, p, nil, by)
 }
 
-// Have reports, as two replicas agree, which of at most envelope.MaxOps envelopes a mailbox has stored.
+// Have reports which of at most envelope.MaxOps envelopes a mailbox has stored, confirmed by two replicas.
 // Errors: Unavailable.
 func (c *Core) Have(ctx context.Context, purpose string, mailbox ident.MailboxID, ns envelope.Namespace,
 	hashes ...envelope.Hash) ([]bool, error) {
@@ -148,7 +146,7 @@ func (c *Core) Have(ctx context.Context, purpose string, mailbox ident.MailboxID
 	return have, nil
 }
 
-// storedProof asks whether a replica has all that r stores.
+// storedProof returns a proof that a replica has every envelope that r stores, or nil if r stores none.
 func storedProof(r *envelope.Request) *proof {
 	p := &proof{ask: envelope.Request{Mailbox: r.Mailbox}, agree: haveAll}
 	for _, op := range r.Ops {
@@ -167,7 +165,7 @@ func haveAll(results []envelope.Result) bool {
 	return !slices.ContainsFunc(results, func(r envelope.Result) bool { return r.Err != nil || !r.Existed })
 }
 
-// sameAnswer asks for the same and wants the same envelopes and kinds of errors.
+// sameAnswer returns a proof that repeats r and requires the same envelopes and error kinds as resp.
 func sameAnswer(r *envelope.Request, resp *envelope.Response) *proof {
 	return &proof{ask: *r, agree: func(results []envelope.Result) bool {
 		return slices.EqualFunc(results, resp.Results, func(a, b envelope.Result) bool {
