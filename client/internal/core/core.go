@@ -113,7 +113,7 @@ type Core struct {
 	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for
 	// the journal
 	mailboxKey atomic.Pointer[account.MailboxKey]
-	making     atomic.Pointer[account.Change] // set during Begin and AdoptKnown, to avoid fetching its device group
+	making     atomic.Pointer[account.Change] // set during Begin and AdoptKnown; saves a device group read
 	hooks      hooks
 	identity   atomic.Pointer[Identity] // see Identity
 	// cache of mailbox IDs by ident.PeerKey; computing one takes 0.2 ms

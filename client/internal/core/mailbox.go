@@ -127,7 +127,7 @@ func (c *Core) MailboxOf(peer ident.PeerKey) (m ident.MailboxID, err error) {
 }
 
 // Thresholds of the own mailbox's usage, in percent. The user is warned at NearlyFull, and again only after
-// usage has dropped to RoomAgain.
+// usage has dropped below RoomAgain.
 const (
 	NearlyFull = 80
 	RoomAgain  = 70

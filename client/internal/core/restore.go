@@ -38,7 +38,8 @@ type restoreCheck struct {
 	woken chan struct{}
 }
 
-// A witness is encoded as namespace u16 | hash 32 | u64 time until which nodes remember the hash.
+// witnessSize is the size of an encoded witness: namespace u16 | hash 32 | u64 time until which nodes
+// remember the hash.
 const witnessSize = 2 + 32 + 8
 
 // NoteWitness records that the own mailbox holds e. key is store.MetaWitnessRead or store.MetaWitnessToken.
