@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// applySentCopy applies a message that another own device sent. Whether its recipient is approved, the
-// contacts document says: its delta leaves before the copy.
+// applySentCopy applies a message that another device of the account sent. The recipient's approval comes
+// from the contacts document, whose delta is sent before the copy.
 func (c *Client) applySentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	cp, err := account.DecodeSentCopy(b)
 	if err == nil && cp.To[0] == ident.GroupType {
@@ -23,7 +23,7 @@ func (c *Client) applySentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedA
 	peer := ident.AccountID(cp.To)
 	p, err := c.people.Get(tx, peer)
 	if err != nil {
-		return nil // no account can have that ID
+		return nil // invalid account ID
 	}
 	if p.Certs == nil {
 		p.Certs = cp.Certs

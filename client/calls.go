@@ -12,8 +12,8 @@ import (
 // EchoDelay is the delay with which a test call returns audio.
 const EchoDelay = calls.EchoDelay
 
-// A Call is this device's part in a voice or video call. A device is in at most one call; further callers
-// are told that it is busy. Calls need Run, and their methods are safe for concurrent use.
+// A Call is this device's part in a voice or video call. A device is in at most one call; further callers get
+// a busy signal. Calls need Run, and their methods are safe for concurrent use.
 //
 // Unless call.Options names other media, a Call reads and writes Opus packets and VP8 frames. Package callio
 // connects those to files.
@@ -112,7 +112,7 @@ func (c *Call) ended() error { return fault.New(fault.NotFound, "", "%s", c.Info
 // SetSending tells the participants whether this device is muted and what its video shows.
 func (c *Call) SetSending(s call.Sending) { c.inner.SetSending(s) }
 
-// silence is 20 ms of it, as an Opus packet.
+// silence is an Opus packet with 20 ms of silence.
 var silence = []byte{0xf8, 0xff, 0xfe}
 
 // WriteAudio sends an Opus packet to the connected participants without blocking. The caller paces the

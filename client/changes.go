@@ -22,9 +22,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Reactions, edits, deletions: bodies that change a message. Each is kept under the message's author and ID
-// and applied when both are there, so it does not matter which comes first. docs/formats.md, section 10.3,
-// has the rules.
+// Reactions, edits and deletions are bodies that change a message. Each is stored under the message's author
+// and ID and applied once both have arrived, in either order. The rules are in docs/formats.md, section 10.3.
 
 // Ref identifies a message. A message ID is unique only for its author.
 type Ref struct {
@@ -148,7 +147,7 @@ func (h MessageHandle) MarkPlayed(ctx context.Context) (Message, error) {
 	})
 }
 
-// change makes a change of the message, here and in the outbox, and returns the message after it.
+// change applies a change to the message, queues its delivery, and returns the changed message.
 func (h MessageHandle) change(ctx context.Context, op string,
 	make func(*conv.Origin, store.Message) (*bodyv1.Body, error)) (out Message, err error) {
 	c, ref := h.c, h.ref
@@ -205,8 +204,9 @@ func (h MessageHandle) change(ctx context.Context, op string,
 	return out, nil
 }
 
-// queueChange writes the deliveries of a body that is no row of a conversation, and returns its bytes. A
-// removal stays among own devices. Errors: Denied (somebody blocked or contested, or a group without us).
+// queueChange queues the deliveries of a body that has no conversation row, and returns its encoding. A
+// removal goes only to the account's devices. Errors: Denied (the peer is blocked or contested, or the
+// account is not a member of the group).
 func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store.Stamp,
 	body *bodyv1.Body) ([]byte, error) {
 	if id, ok := to.(ident.GroupID); ok {
@@ -249,7 +249,8 @@ func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store
 	return raw, nil
 }
 
-// queueQuiet writes a delivery to a peer that own devices need no copy of: what it says is in the documents.
+// queueQuiet queues a delivery to a peer without a copy for the other devices, which learn from the
+// documents.
 func (c *Client) queueQuiet(tx *store.Tx, peer ident.AccountID, body *bodyv1.Body, due time.Time) error {
 	raw, err := proto.Marshal(body)
 	if err != nil {

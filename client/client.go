@@ -83,11 +83,11 @@ type Config struct {
 	// few seconds.
 	Patience time.Duration
 
-	// network and wall replace the onion network and the clock in tests; pace shortens delays and thresholds
-	// there.
+	// In tests, network and wall replace the onion network and the clock, and tunables shortens delays and
+	// thresholds.
 	network  func(core.NetworkConfig) (core.Network, error)
 	tunables *core.Tunables
-	wall     func() time.Time // Clock, but not the network's idea of it
+	wall     func() time.Time // like Clock, but does not affect the network's time
 }
 
 // Account describes the account and device of a profile.
@@ -108,23 +108,23 @@ type Account struct {
 
 // Client is one open profile. Its methods may be called concurrently.
 type Client struct {
-	core      *core.Core          // the door to the store, the keys, the documents, the line to the cluster
-	people    *people.People      // what is known of other accounts
-	convs     *conv.Conversations // of conversations
-	in        *inbox.Inbox        // what comes
-	out       *outbox.Outbox      // what leaves
+	core      *core.Core          // the store, keys, documents and network
+	people    *people.People      // state of other accounts
+	convs     *conv.Conversations // conversations and their messages
+	in        *inbox.Inbox        // incoming messages
+	out       *outbox.Outbox      // outgoing messages
 	groups    *groupchat.Groups   // closed groups
 	docs      *docsync.Syncer     // documents shared between devices
 	devices   *devices.Manager    // devices and their keys
 	names     *usernames.Names
-	unindexed notify.Broadcast     // messages that the index of texts does not have
-	mail      atomic.Int64         // how many came since upkeep was last woken for them
-	histories *histories.Histories // messages for a device that joins
+	unindexed notify.Broadcast     // fires when messages await the search index
+	mail      atomic.Int64         // messages since upkeep was last woken for a quota check
+	histories *histories.Histories // history transfers to new devices
 	files     *attachments.Attachments
 	calls     *calls.Calls
-	upkeep    upkeep           // what time brings
-	bus       bus              // who listens
-	scheduled notify.Broadcast // what is to leave later has changed
+	upkeep    upkeep           // periodic maintenance
+	bus       bus              // event subscribers
+	scheduled notify.Broadcast // the scheduled messages changed
 
 	ran     atomic.Bool
 	invited bool // Create has used an invitation
@@ -140,7 +140,7 @@ func Open(cfg Config) (*Client, error) {
 	c, err := assemble(cfg, p)
 	if err != nil {
 		if damage := p.Damage(); damage != nil {
-			err = damage // whatever was read when it was found
+			err = damage // the root cause, whichever read found it
 		}
 		p.Abandon()
 		return nil, err
@@ -172,8 +172,8 @@ func assemble(cfg Config, p *core.Profile) (*Client, error) {
 	return makeClient(cfg, p, keys.Account(), keys)
 }
 
-// makeClient puts other packages together. keys is nil for a device that has none yet: enough to
-// send unsigned requests. id is zero for one that does not know its account: see core.Core.Become.
+// makeClient wires up the client's parts. keys is nil for a device that has none yet, which can still send
+// unsigned requests. id is zero if the account is not known yet: see core.Core.SetAccount.
 func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyring) (*Client, error) {
 	cluster, err := p.Cluster(cfg.Cluster, keys)
 	if err != nil {
@@ -255,7 +255,7 @@ func (c *Client) Run(ctx context.Context) error {
 			return err
 		}
 		return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			if tx.Meta(store.MetaAccount) == nil { // made by an earlier version
+			if tx.Meta(store.MetaAccount) == nil { // the profile was created by an earlier version
 				tx.SetMeta(store.MetaAccount, c.core.Me[:])
 			}
 			c.devices.RecordChanges(tx, fx, nil)
@@ -297,7 +297,7 @@ func (c *Client) Run(ctx context.Context) error {
 	return runEnded(err)
 }
 
-// runEnded is what Run returns: that its context ended is no error.
+// runEnded returns Run's result for err: nil if the context ended.
 func runEnded(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return nil

@@ -57,7 +57,7 @@ func (c *Client) Contacts(ctx context.Context) (out []Contact, err error) {
 				continue
 			}
 			p := c.contact(tx, ident.AccountID([]byte(subject)))
-			if p.chosen() || p.Blocked { // what is left of somebody who was blocked once is no contact
+			if p.chosen() || p.Blocked { // skip the leftover entry of a formerly blocked account
 				out, labels[p.ID] = append(out, p), p.label()
 			}
 		}
@@ -78,7 +78,7 @@ func (c Contact) label() string {
 	return c.ID.String()
 }
 
-// contact joins what the contacts document and this device know of an account.
+// contact builds a Contact from the contacts document and the local store.
 func (c *Client) contact(tx *store.Tx, id ident.AccountID) Contact {
 	subject := string(id[:])
 	text := func(f devicesync.Field) string {
@@ -151,7 +151,7 @@ func (c *Client) AddContact(ctx context.Context, id ident.AccountID, nick string
 	return out, nil
 }
 
-// checkNick returns a petname for an account as it is kept.
+// checkNick validates a nickname for an account and returns it normalized.
 func (c *Client) checkNick(ctx context.Context, id ident.AccountID, nick string) (string, error) {
 	const op = "name contact"
 	if err := account.CheckID(id); err != nil {

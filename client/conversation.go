@@ -140,7 +140,7 @@ func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 		}
 		id, direct := peer.(ident.AccountID)
 		if !direct {
-			return nil // nobody is told who reads what in a group
+			return nil // groups have no read receipts
 		}
 		p, err := c.people.Get(tx, id)
 		if err != nil || !p.Approved || c.people.Blocked(id) || c.people.Contested(&p.Peer) ||
@@ -162,7 +162,7 @@ func (h ConversationHandle) Clear(ctx context.Context) error {
 	c.tryConfirm(ctx, peer)
 	return c.changeDocuments(ctx, "clear conversation", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
-		fx.Kick(peer) // what waits ends
+		fx.Kick(peer) // cancel the queued messages
 		return c.clear(tx, peer, now)
 	})
 }

@@ -96,7 +96,7 @@ func (c *Client) ListConversations(ctx context.Context, f ConversationFilter) ([
 	return out, err
 }
 
-// place is where a conversation stands in the list.
+// place is the sort key of a conversation in the list.
 type place struct {
 	id     string
 	pinned bool
@@ -118,7 +118,7 @@ func inListOrder(a, b place) int {
 	return 1
 }
 
-// atBest returns, in their order, the best places that conversations may have. It reads no message.
+// atBest returns an upper bound on each conversation's place, in list order. It reads no messages.
 func (c *Client) atBest(tx *store.Tx) (all []place) {
 	times := tx.ConversationTimes()
 	// A device that was linked or restored knows conversations whose messages it does not have.
@@ -140,7 +140,7 @@ func (c *Client) atBest(tx *store.Tx) (all []place) {
 	return all
 }
 
-// lastAt is when something last happened in a conversation.
+// lastAt returns the time of the conversation's latest activity.
 func (v *Conversation) lastAt() time.Time {
 	if v.LastAt.IsZero() {
 		return v.StartedAt
@@ -148,7 +148,7 @@ func (v *Conversation) lastAt() time.Time {
 	return v.LastAt
 }
 
-// conversationOf is one row of the list of conversations; false: it is not in the list.
+// conversationOf returns the list row for peer, or false if it is not listed.
 func (c *Client) conversationOf(tx *store.Tx, peer ident.Peer) (Conversation, bool) {
 	id := peer.String()
 	row, ok := tx.Conversation(id, c.convs.ReadUpTo(tx, id))
@@ -191,7 +191,7 @@ func (c *Client) conversation(tx *store.Tx, r store.ConversationRow) Conversatio
 	return out
 }
 
-// inGroup fills in what a conversation in a group has of its group.
+// inGroup fills in the fields of v that come from its group.
 func (c *Client) inGroup(tx *store.Tx, v *Conversation) {
 	v.Type = "group"
 	id, err := ident.ParseGroupID(v.ID)
@@ -209,7 +209,8 @@ func (c *Client) inGroup(tx *store.Tx, v *Conversation) {
 	}
 }
 
-// changeDocuments makes a change of the documents that concerns an account or a group, and lets it leave.
+// changeDocuments runs f to change a peer's entries in the documents, and queues the changes for other
+// devices.
 func (c *Client) changeDocuments(ctx context.Context, op string, peer ident.Peer,
 	f func(tx *store.Tx, fx *core.Effects, now unixms.Time) error) error {
 	if err := ctx.Err(); err != nil {
@@ -231,7 +232,7 @@ func (c *Client) changeDocuments(ctx context.Context, op string, peer ident.Peer
 	})
 }
 
-// checkPeer says whether an account or a group can have that ID. Errors: NotFound.
+// checkPeer validates an account or group ID. Errors: NotFound.
 func (c *Client) checkPeer(peer ident.Peer) error {
 	switch peer := peer.(type) {
 	case ident.AccountID:
@@ -243,7 +244,7 @@ func (c *Client) checkPeer(peer ident.Peer) error {
 	return fault.New(fault.Invalid, "find peer", "the peer is neither an account nor a group")
 }
 
-// checkWrite says whether this device may write to an account.
+// checkWrite returns an error unless this device may send to peer.
 func (c *Client) checkWrite(op string, peer ident.Peer) error {
 	if err := c.core.Keys.CheckActive(op); err != nil {
 		return err
@@ -254,7 +255,7 @@ func (c *Client) checkWrite(op string, peer ident.Peer) error {
 	return c.core.View(func(*store.Tx) error { return c.mayWrite(op, peer) })
 }
 
-// mayWrite says whether the user lets anything leave to a peer. Only inside a transaction.
+// mayWrite returns an error if peer is blocked. It must be called in a transaction.
 func (c *Client) mayWrite(op string, peer ident.Peer) error {
 	if id, ok := peer.(ident.AccountID); ok && c.people.Blocked(id) {
 		return people.ErrBlocked(op, id)
@@ -262,10 +263,10 @@ func (c *Client) mayWrite(op string, peer ident.Peer) error {
 	return nil
 }
 
-// tryConfirm has a second replica confirm what came in a conversation just now, if one answers soon. It comes
-// before changes that put a number of the mailbox into documents (cursorOf).
+// tryConfirm has a second replica confirm a conversation's latest envelopes, if one responds quickly. Call it
+// before changes that write a sequence number from cursorOf into the documents.
 func (c *Client) tryConfirm(ctx context.Context, peer ident.Peer) {
-	ctx, stop := context.WithTimeout(ctx, time.Second) // somebody waits
+	ctx, stop := context.WithTimeout(ctx, time.Second) // the user is waiting
 	defer stop()
 	if id, ok := peer.(ident.GroupID); ok {
 		c.groups.TryConfirm(ctx, id)
@@ -274,30 +275,29 @@ func (c *Client) tryConfirm(ctx context.Context, peer ident.Peer) {
 	c.in.TryConfirm(ctx)
 }
 
-// unproven is how many numbers beyond what a second replica has confirmed are taken for true where none could
-// be asked: what is read or cleared then is so at once, and a made-up number does little harm.
+// unproven is how far beyond the confirmed position a sequence number is trusted if no second replica could
+// be asked. Marking as read or clearing then works immediately, and a fabricated number does little harm.
 const unproven = 1 << 10
 
-// cursorOf is how far a conversation has come in the mailbox that brings its messages, the group's or the own
-// one.
+// cursorOf returns a conversation's position in the mailbox that carries it: the group's or the account's.
 func (c *Client) cursorOf(tx *store.Tx, peer ident.Peer) envelope.Seq {
 	t, cursor := core.UnconfirmedOf(tx)
-	most := max(t.From, envelope.Seq(c.core.NowMS())) // what is public has the time for its number
+	most := max(t.From, envelope.Seq(c.core.NowMS())) // public envelopes are numbered by time
 	if id, ok := peer.(ident.GroupID); ok {
 		g, _ := tx.Group(id)
-		// 1: an invitation came before anything
+		// At least 1, for an invitation that precedes all envelopes.
 		t, cursor = core.DecodeUnconfirmed(g.Tail, g.Cursor), max(g.Cursor, 1)
 		most = t.From
 	}
-	newest, _ := tx.NewestOf(peer.String()) // it may be read again just now, from further back
+	newest, _ := tx.NewestOf(peer.String()) // the cursor may have been rewound for a reread
 	if n := max(cursor, newest); n <= most+unproven {
 		return n
 	}
 	return max(t.From, 1)
 }
 
-// clear removes what a conversation holds. What is counted is the place in the mailbox, not a time: a message
-// that was sent before but comes later is not lost.
+// clear removes a conversation's messages. The cutoff is a mailbox position rather than a time, so that a
+// message that was sent earlier but arrives later is kept.
 func (c *Client) clear(tx *store.Tx, peer ident.Peer, now unixms.Time) error {
 	subject := conv.SubjectOfPeer(peer)
 	_, sentAt := tx.NewestOf(peer.String())
@@ -313,7 +313,7 @@ func (c *Client) clear(tx *store.Tx, peer ident.Peer, now unixms.Time) error {
 	return tx.Err()
 }
 
-// sendAccepted lets somebody whose request was accepted know our profile.
+// sendAccepted queues the acceptance of a request, with this account's profile.
 func (c *Client) sendAccepted(tx *store.Tx, p *people.Person, now unixms.Time) error {
 	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{
 		RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}

@@ -81,7 +81,7 @@ type Event struct {
 	Conversation string
 }
 
-// render makes events of events. publish hands them to the subscribers.
+// render converts internal events to Events. publish sends them to the subscribers.
 func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 	events, came := make([]Event, len(facts)), 0
 	for i, f := range facts {
@@ -130,10 +130,10 @@ func (c *Client) event(tx *store.Tx, f core.Event) Event {
 	return e
 }
 
-// maxBehind is how many events wait for a subscriber before it is told that it missed some.
+// maxBehind is how many events are queued for a subscriber before further ones are dropped.
 const maxBehind = 65_536
 
-// bus hands events to subscribers. Publishing never blocks.
+// bus delivers events to subscribers. Publishing never blocks.
 type bus struct {
 	mu     sync.Mutex
 	subs   map[*Subscription]struct{}
@@ -208,13 +208,13 @@ func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	}
 }
 
-// nextOf returns at the next event that is news, or when changed is closed.
+// nextOf waits for an event for which isNews is true, or until changed is closed.
 func (s *Subscription) nextOf(ctx context.Context, isNews func(Event) bool, changed <-chan struct{}) error {
 	for {
 		e, ok, err := s.dequeue()
 		switch {
 		case errors.Is(err, fault.Limited):
-			return nil // events were dropped: the store is read anew
+			return nil // events were dropped: the caller rereads the store
 		case err != nil:
 			return err
 		case ok && isNews(e):

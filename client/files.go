@@ -108,7 +108,7 @@ func (c *Client) checkFiles(m *Outgoing) error {
 var mediaTypes = map[string]string{".webm": "video/webm", ".mov": "video/quicktime", ".heic": "image/heic",
 	".m4a": "audio/mp4"}
 
-// sealFiles seals the files of a message into the profile.
+// sealFiles encrypts a message's files and stores them in the profile.
 func (c *Client) sealFiles(ctx context.Context, m *Outgoing) (taken []attachments.SealedFile, err error) {
 	for _, f := range m.Files {
 		extension := strings.ToLower(filepath.Ext(f.Name))

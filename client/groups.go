@@ -99,9 +99,9 @@ type GroupLink struct {
 
 // GroupPending is a change or request that has not completed.
 type GroupPending struct {
-	// Kind is "add", "remove", "role", "info", "rekey", "invite" or "disband" for a change by this device;
-	// "request" or "return" for another account's request; or "join" while this account joins a public group,
-	// which needs no admin unless Held is set.
+	// Kind is "add", "remove", "role", "info", "rekey", "invite", "disband" or "leave" for a change by this
+	// device; "request" or "return" for another account's request; or "join" while this account joins a
+	// public group, which needs no admin unless Held is set.
 	Kind    string
 	Account ident.AccountID
 	Since   time.Time
@@ -131,7 +131,7 @@ func (i GroupInfo) room() groupchat.Info {
 		Timer: (*conv.Timer)(i.Timer)}
 }
 
-// groupOf is a group in this package's words.
+// groupOf converts a groupchat.View to a Group.
 func groupOf(v groupchat.View) Group {
 	g := Group{ID: v.ID, Status: GroupStatus(v.Status), Form: GroupForm(v.Form), Name: v.Name, Known: v.Known,
 		Description: v.Description, Picture: v.Picture,

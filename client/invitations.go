@@ -88,8 +88,8 @@ type ClusterInvitation struct {
 	Until time.Time
 }
 
-// Invite creates an invitation to the cluster. Whoever accepts it and this account become contacts. The
-// operator learns which user made it, but not this account's ID. It needs Run.
+// Invite creates an invitation to the cluster. Each user who accepts it becomes a contact of this account.
+// The operator learns which user made it, but not this account's ID. It needs Run.
 //
 // Errors: Denied (the operator does not let users invite), Limited (too many are unused), Invalid,
 // Unavailable.
@@ -139,8 +139,7 @@ func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
 	return c.greetInviter(l)
 }
 
-// greetInviter makes the author of a user's invitation a contact, and queues the token that does the same
-// there.
+// greetInviter adds the inviting user as a contact, and queues the token that makes them add this account.
 func (c *Client) greetInviter(l *admission.Link) error {
 	if l.Token == nil || l.Inviter == c.core.Me || account.CheckID(l.Inviter) != nil {
 		return nil
@@ -165,13 +164,13 @@ func (c *Client) greetInviter(l *admission.Link) error {
 	})
 }
 
-// metaInvited begins the meta key under which a device counts the contacts that a token has made.
+// metaInvited is the prefix of the meta key that counts the contacts made with a token.
 const metaInvited = "invited_"
 
 // greetingDelay is how long after an invitation's expiry its token is honored: the new user may be offline.
 const greetingDelay = 7 * 24 * time.Hour
 
-// handleInvited accepts somebody who presents the token of this account's invitation.
+// handleInvited approves a sender who presents the token of this account's invitation.
 func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	token := m.Body.GetInvited().GetToken()
 	until, uses, ok := admission.OpenToken(c.core.Identity().Key, token)

@@ -51,8 +51,8 @@ func Restore(ctx context.Context, cfg Config, words string,
 		recovered, err = c.devices.Restore(ctx, root, devices.RestoreOptions(o), invitation)
 	}
 	if err != nil {
-		// A request that lies in the inbox can still be granted: what it needs stays. Without keys nothing
-		// began.
+		// With keys, a stored link request can still be granted, so keep the profile. Without, nothing
+		// started.
 		if c == nil || c.core.Keys == nil {
 			return nil, false, errors.Join(err, devices.Abandon(p))
 		}
@@ -107,7 +107,7 @@ func (c *Client) LinkDevice(ctx context.Context, invite string) (Device, error) 
 	return c.deviceNow(id), nil
 }
 
-// deviceNow is a device of the account as this one knows it now.
+// deviceNow returns the current local state of one of the account's devices.
 func (c *Client) deviceNow(id ident.DeviceID) Device {
 	var d account.Device
 	c.core.Keys.Read(func(s *account.State) { d, _ = core.FindDevice(s, id) })

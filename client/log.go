@@ -61,7 +61,7 @@ func (r Consumer) Read(ctx context.Context, p Page) (events []Event, err error) 
 			return nil, err
 		}
 		grown := r.c.core.Logged.Watch()
-		// What is given out is on disk first, so that a power cut does not give its number to another event.
+		// Sync events to disk before returning them, so that a power loss cannot reuse their numbers.
 		err := r.c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			at, ok := tx.Consumer(r.name)
 			if !ok {
@@ -83,7 +83,7 @@ func (r Consumer) Read(ctx context.Context, p Page) (events []Event, err error) 
 	}
 }
 
-// logged returns up to most events of the log.
+// logged returns up to most events from the log.
 func (r Consumer) logged(tx *store.Tx, after int64, most int) (out []Event) {
 	for len(out) == 0 {
 		rows := tx.Events(after, most)
@@ -132,7 +132,7 @@ func (r Consumer) Ack(ctx context.Context, seq int64) error {
 func (r Consumer) Seek(ctx context.Context, seq int64) error {
 	return r.move(ctx, "seek event", seq, func(tx *store.Tx, now unixms.Time) error {
 		if first := tx.Events(0, 1); len(first) > 0 {
-			seq = max(seq, first[0].Seq-1) // nothing is missed by who asks for what there is
+			seq = max(seq, first[0].Seq-1) // report no gap for events dropped before the seek
 		}
 		tx.SetConsumer(store.Consumer{Name: r.name, Seq: seq, AckedAt: now})
 		return nil

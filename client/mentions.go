@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// checkMentions checks whom a message names, and leaves each once.
+// checkMentions validates and deduplicates a message's mentions.
 func checkMentions(m *Outgoing) error {
 	var once []ident.AccountID
 	for _, id := range m.Mentions {

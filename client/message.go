@@ -181,7 +181,7 @@ func (h MessageHandle) MarkHandedOut(ctx context.Context) error {
 	})
 }
 
-// message joins a row with what else is known of it.
+// message builds a Message from a row and its related data.
 func (c *Client) message(tx *store.Tx, r store.Message) Message {
 	m := Message{Seq: r.Seq, ID: r.ID, Conversation: r.Conversation, From: r.Sender,
 		FromName: c.people.Name(tx, r.Sender), Mine: r.Mine,

@@ -11,9 +11,9 @@ import (
 type (
 	AccountID = ident.AccountID // 33 bytes; as text 05 and 64 hexadecimal digits
 	GroupID   = ident.GroupID   // 33 bytes; as text 03 and 64 hexadecimal digits
-	Peer      = ident.Peer      // whom a conversation is with: an AccountID or a GroupID
+	Peer      = ident.Peer      // the other party of a conversation: an AccountID or a GroupID
 	DeviceID  = ident.DeviceID  // 16 bytes
-	MessageID = ident.MessageID // 16 bytes; counts for its author only
+	MessageID = ident.MessageID // 16 bytes; unique only per author
 	NodeID    = ident.NodeID    // 32 bytes
 	ClusterID = ident.ClusterID // 32 bytes
 	Path      = ident.Path      // guard, middle and exit of a circuit

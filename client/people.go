@@ -100,7 +100,7 @@ func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 				return err
 			}
 		}
-		fx.Kick(h.id) // what waits for them ends
+		fx.Kick(h.id) // cancel the queued messages
 		return h.c.people.SetBlocked(tx, h.id, on, now)
 	})
 }
@@ -114,7 +114,7 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 	}
 	c.tryConfirm(ctx, id)
 	return h.change(ctx, "remove contact", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
-		fx.Kick(id) // what waits for them ends
+		fx.Kick(id) // cancel the queued messages
 		block := c.people.Block(id)
 		if err := c.clear(tx, id, now); err != nil {
 			return err
@@ -146,7 +146,7 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 	})
 }
 
-// change is changeDocuments that tells that the contact changed.
+// change is changeDocuments that also emits an EventContact if the documents changed.
 func (h ContactHandle) change(ctx context.Context, op string, f func(tx *store.Tx, fx *core.Effects,
 	now unixms.Time) error) error {
 	return h.c.changeDocuments(ctx, op, h.id, func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
@@ -182,7 +182,7 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 		for _, r := range tx.UnverifiedRows() {
 			if id := r.Last.Sender; !c.people.Blocked(id) {
 				claimed := c.contact(tx, id)
-				claimed.Username = "" // the sender may be somebody else
+				claimed.Username = "" // the sender is not verified
 				out = append(out, Request{Contact: claimed, Messages: r.Count, Claimed: true,
 					Last: Message{From: id, FromName: c.people.Name(tx, id), Request: true, Unverified: true,
 						Text: r.Last.Text, SentAt: r.Last.SentAt.Time(), ReceivedAt: r.Last.ReceivedAt.Time()}})
@@ -244,7 +244,7 @@ func (h ContactHandle) DeclineAndBlock(ctx context.Context) error {
 func (c *Client) decline(tx *store.Tx, id ident.AccountID, now unixms.Time) error {
 	p, err := c.people.Get(tx, id)
 	if err == nil && p.Approved && tx.HideUnverified(id) {
-		return nil // the conversation with a contact stays
+		return nil // keep the conversation with a contact
 	}
 	if _, err := c.requester(tx, id); err != nil {
 		return err
@@ -252,7 +252,7 @@ func (c *Client) decline(tx *store.Tx, id ident.AccountID, now unixms.Time) erro
 	return c.clear(tx, id, now)
 }
 
-// requester returns the person who has a request open, or in whose name one is.
+// requester returns the person with an open request, which may be unverified.
 func (c *Client) requester(tx *store.Tx, id ident.AccountID) (people.Person, error) {
 	p, err := c.people.Get(tx, id)
 	if err != nil {

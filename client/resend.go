@@ -61,7 +61,7 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 		c.files.Attach(tx, fx, m.ID, taken, again.files)
 		tx.RemoveMessage(&m)
 		sent, err = c.queue(tx, fx, peer, again)
-		if again.ReplyTo != nil && errors.Is(err, fault.NotFound) { // what it answers is gone
+		if again.ReplyTo != nil && errors.Is(err, fault.NotFound) { // the quoted message is gone
 			again.ReplyTo = nil
 			sent, err = c.queue(tx, fx, peer, again)
 		}
@@ -70,7 +70,7 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 	return sent, err
 }
 
-// resealFiles prepares the files of an expired message for a new upload: theirs have expired with it.
+// resealFiles prepares the files of an expired message for a new upload, since they expired with it.
 func (c *Client) resealFiles(ctx context.Context, op string, ref Ref) (taken []attachments.SealedFile,
 	err error) {
 	var out Outgoing
@@ -114,7 +114,7 @@ func (h MessageHandle) Cancel(ctx context.Context) (Message, error) {
 	})
 }
 
-// unsent returns a message of ours that the nodes do not have, and whom it is for.
+// unsent returns an own message that the nodes have not stored, and its recipient.
 func (c *Client) unsent(tx *store.Tx, op string, ref Ref) (m store.Message, peer ident.Peer, err error) {
 	m, ok := tx.MessageOf(ref.Author, ref.ID)
 	if !ok {
@@ -139,7 +139,7 @@ func checkUnsent(op string, m *store.Message) error {
 	return nil
 }
 
-// outgoingOf is what Send was given when it queued m, with the text as it was edited since.
+// outgoingOf reconstructs the Outgoing from which m was queued, with the current text if it was edited.
 func outgoingOf(m *store.Message) (out Outgoing, err error) {
 	body, _ := content.DecodeBody(m.Body)
 	out = Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo, ReplyToAuthor: content.ReplyToAuthor(body)}

@@ -33,7 +33,7 @@ func (e *UnclearError) Error() string {
 	return fmt.Sprintf("%q is ambiguous, with %d matches: %s", e.Typed, len(fits), strings.Join(fits, ", "))
 }
 
-// pick returns the one of all that s names. what describes them for an error.
+// pick returns the peer in all that s names. what describes the candidates in errors.
 func pick(s string, all []NamedPeer, what string) (ident.Peer, error) {
 	called := make([]naming.Called, len(all))
 	for i := range all {
@@ -53,7 +53,7 @@ func pick(s string, all []NamedPeer, what string) (ident.Peer, error) {
 	return nil, fault.Wrap(fault.Invalid, "find peer", unclear)
 }
 
-// pickOrPinned is pick, which falls back to the pinned username of one of all.
+// pickOrPinned is like pick but falls back to a username that is pinned to one of the peers.
 func (c *Client) pickOrPinned(ctx context.Context, s string, all []NamedPeer, what string) (ident.Peer, error) {
 	p, err := pick(s, all, what)
 	id, _ := c.Username(s).Pinned()
@@ -63,7 +63,7 @@ func (c *Client) pickOrPinned(ctx context.Context, s string, all []NamedPeer, wh
 	return p, err
 }
 
-// chosen reports whether the user has anything to do with somebody by their own choice.
+// chosen reports whether the user has approved the contact or given it a nickname.
 func (c *Contact) chosen() bool { return c.Approved || c.Nick != "" }
 
 // People returns the contacts that can be addressed by name. That excludes accounts that only sent a request
@@ -88,7 +88,7 @@ func (c *Client) Peers(ctx context.Context) ([]NamedPeer, error) {
 	return append(out, all...), err
 }
 
-// pastGroups are groups that this account was in.
+// pastGroups returns the groups of which this account is a former member.
 func (c *Client) pastGroups(ctx context.Context) ([]NamedPeer, error) {
 	return c.groupsThatAre(ctx, GroupLeft, GroupRemoved, GroupDisbanded)
 }
@@ -108,7 +108,7 @@ func (c *Client) groupsThatAre(ctx context.Context, status ...GroupStatus) (out 
 func (c *Client) Strangers(ctx context.Context) (out []NamedPeer, err error) {
 	seen := map[ident.Peer]bool{}
 	add := func(id ident.Peer, nick, name string) {
-		called := naming.Called{Nick: nick, Name: name, Known: name} // it is what the user sees there
+		called := naming.Called{Nick: nick, Name: name, Known: name} // the name that the user sees in that list
 		if !seen[id] {
 			seen[id], out = true, append(out, NamedPeer{id, called})
 		}
@@ -207,8 +207,8 @@ func (c *Client) resolve(ctx context.Context, s string, among func(context.Conte
 	return c.pickOrPinned(ctx, s, all, what)
 }
 
-// parsePeer reads an account ID or a share link, also as it is copied out of a text. What looks like an ID
-// but cannot be one is NotFound: no account has it.
+// parsePeer parses an account ID or a share link, tolerating artifacts of copying from a text. It returns
+// NotFound for a well-formed ID that no account can have.
 func parsePeer(s string) (id ident.AccountID, ok bool, err error) {
 	digits, link := ident.PastedLink(s, linkPrefix)
 	if !link {

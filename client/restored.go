@@ -23,7 +23,7 @@ const (
 var errGroupsWait = fault.New(fault.Unavailable, "store group changes again",
 	"other members have to store earlier changes first")
 
-// onRestored forgets what this device believed the mailbox to hold.
+// onRestored discards this device's record of what the mailbox holds.
 func (c *Client) onRestored(tx *store.Tx, fx *core.Effects) error {
 	tx.SetNumber(store.MetaRestore, restoreAll)
 	tx.SetNumber(store.MetaRecordsUntil, 0)

@@ -23,18 +23,18 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Messages that leave later lie in a document that the account's devices share. The device that wrote one
-// sends it; once that is late by othersAfter, any other does. Two that do so at once send one message: it has
-// one ID.
+// Scheduled messages are stored in a document that the account's devices share. The device that created a
+// message sends it; once it is overdue by othersAfter, any other device does. Concurrent sends are
+// deduplicated by the message ID.
 
-// Files wait in a note to self, which all devices get, and so does whoever listens there: the nodes have them
-// by then, and the message passes them on. The note goes with it.
+// The files of a scheduled message are attached to a note to self, which uploads them and reaches all devices
+// and their event subscribers. The message forwards the files, and the note is then deleted.
 
-// filesWithin is how far off a message with files may leave: they lie on the nodes for 14 days, and its
-// readers are to have time for them.
+// filesWithin is how far ahead a message with files can be scheduled. Nodes keep files for 14 days, and the
+// recipients need time to download them.
 const filesWithin = 7 * 24 * time.Hour
 
-// othersAfter is how long the other devices leave a message to the one that it was written on.
+// othersAfter is how long other devices wait for the creating device to send a message.
 const othersAfter = time.Minute
 
 // Scheduled is a message to be sent later.
@@ -46,8 +46,8 @@ type Scheduled struct {
 	// Files are sent with the message. Until then they are stored in a note to self.
 	Files []Attachment
 
-	device ident.DeviceID  // that it was written on
-	note   ident.MessageID // that has the files; zero: none does
+	device ident.DeviceID  // the device that created it
+	note   ident.MessageID // the note to self with the files; zero: none
 	lost   bool            // this device does not have the note
 	out    Outgoing
 }
@@ -74,7 +74,7 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	}
 	s := Scheduled{ID: m.ID, Peer: peer, At: at, Text: m.Text, device: c.core.Keys.Device(), out: m}
 	b, err := s.encode()
-	if err == nil && len(b) > devicesync.MaxValue && m.Link != nil { // it leaves without the preview
+	if err == nil && len(b) > devicesync.MaxValue && m.Link != nil { // drop the preview
 		s.out.Link = nil
 		b, err = s.encode()
 	}
@@ -129,7 +129,7 @@ func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
 	})
 	if err == nil && s.note != (ident.MessageID{}) {
 		note := c.Message(Ref{c.core.Me, s.note})
-		if _, err = note.DeleteForEveryone(ctx); err == nil { // the nodes drop the files, too
+		if _, err = note.DeleteForEveryone(ctx); err == nil { // also deletes the files from the nodes
 			_, err = note.Delete(ctx)
 		}
 		if errors.Is(err, fault.NotFound) {
@@ -153,7 +153,7 @@ func (c *Client) noteFiles(ctx context.Context, s *Scheduled) error {
 	})
 }
 
-// findFiles looks the files of a message up.
+// findFiles loads a scheduled message's files from its note to self.
 func (c *Client) findFiles(tx *store.Tx, s *Scheduled) {
 	if s.note == (ident.MessageID{}) {
 		return
@@ -166,8 +166,8 @@ func (c *Client) findFiles(tx *store.Tx, s *Scheduled) {
 	s.lost = len(s.Files) == 0
 }
 
-// encode returns at u64 | device 16 | peer 33 | ID of the note with the files 16 | Body, in which the picture
-// of a link is left out: it is a field of its own.
+// encode returns at u64 | device 16 | peer 33 | ID of the note with the files 16 | Body, without the link
+// preview's picture, which is stored in a separate field.
 func (s *Scheduled) encode() ([]byte, error) {
 	text := &bodyv1.Text{Text: s.out.Text, Mentions: content.MentionBytes(s.out.Mentions),
 		Automatic: s.out.Automatic}
@@ -235,18 +235,18 @@ func (c *Client) allScheduled(tx *store.Tx) (out []Scheduled) {
 	return out
 }
 
-// dueAt is when this device sends a message.
+// dueAt returns when this device should send s.
 func (c *Client) dueAt(s *Scheduled) time.Time {
 	if s.device == c.core.Keys.Device() {
 		return s.At
 	}
-	if s.lost { // it may come yet
+	if s.lost { // the note may still arrive
 		return c.core.Net.Now().Add(time.Hour)
 	}
 	return s.At.Add(othersAfter)
 }
 
-// countDue is how many messages are to leave now. Only inside a transaction.
+// countDue returns the number of scheduled messages that are due. It must be called in a transaction.
 func (c *Client) countDue(tx *store.Tx) (n int) {
 	for _, s := range c.allScheduled(tx) {
 		if !c.dueAt(&s).After(c.core.Net.Now()) {
@@ -256,7 +256,7 @@ func (c *Client) countDue(tx *store.Tx) (n int) {
 	return n
 }
 
-// scheduleLoop sends messages when their time has come.
+// scheduleLoop sends scheduled messages when they are due.
 func (c *Client) scheduleLoop(ctx context.Context) error {
 	delay := time.Duration(0)
 	for ctx.Err() == nil {
@@ -265,7 +265,7 @@ func (c *Client) scheduleLoop(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		wait := time.Hour // the clock may be set
+		wait := time.Hour // the clock may be changed
 		for _, s := range all {
 			wait = min(wait, c.dueAt(&s).Sub(c.core.Net.Now()), time.Minute) // timers stop while the machine sleeps
 		}
@@ -289,7 +289,7 @@ func (c *Client) scheduleLoop(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// sendDue queues what is due, once it is known that no other device did so or took it back.
+// sendDue queues the due messages, after syncing in case another device has sent or canceled them.
 func (c *Client) sendDue(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
@@ -307,8 +307,8 @@ func (c *Client) sendDue(ctx context.Context) error {
 	return err
 }
 
-// sendScheduled queues a message and forgets that it was scheduled, both or neither. One that cannot leave
-// any more is dropped, and the user is told.
+// sendScheduled atomically queues a message and removes it from the schedule. A message that can no longer be
+// sent is dropped with a notice to the user.
 func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 	refused := c.checkOutgoing(s.Peer, &s.out)
 	if s.lost {
@@ -344,7 +344,7 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 	}
 }
 
-// isRefusal reports whether trying again would meet the same.
+// isRefusal reports whether err is permanent, so that a retry would fail too.
 func isRefusal(err error) bool {
 	return errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Invalid)
 }

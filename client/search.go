@@ -94,22 +94,22 @@ func has(m *store.Message, kind Content) bool {
 	})
 }
 
-// Texts wait for the index until nothing has come for a moment, or until many wait. A program that ends
-// sooner leaves them to a later one.
+// Messages are indexed after a pause in traffic, or when many are pending. Those left at exit are indexed by
+// the next run.
 const (
 	indexAfter = 2 * time.Second
 	indexMany  = 2_000
-	indexBatch = 32 // messages of one transaction: some ten milliseconds, in which others wait
+	indexBatch = 32 // messages per transaction, which blocks others for about 10 ms
 )
 
-// indexLoop puts texts into the index that Search asks.
+// indexLoop adds messages to the search index.
 func (c *Client) indexLoop(ctx context.Context) error {
 	for least := indexMany; ctx.Err() == nil; {
 		came := c.unindexed.Watch()
 		if err := c.index(ctx, least); err != nil {
 			return err
 		}
-		if least == 1 { // none is left
+		if least == 1 { // all are indexed
 			select {
 			case <-came:
 				came = c.unindexed.Watch()
@@ -127,7 +127,7 @@ func (c *Client) indexLoop(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// index puts all texts that wait into the index if there are so many at least.
+// index indexes all pending messages if there are at least least of them.
 func (c *Client) index(ctx context.Context, least int) error {
 	for ctx.Err() == nil {
 		left := 0

@@ -48,7 +48,7 @@ type Outgoing struct {
 	// Automatic marks a reply written by a program. Bots do not reply to such messages by default.
 	Automatic bool
 
-	files []*bodyv1.Attachment // as the body names them
+	files []*bodyv1.Attachment // as encoded in the body
 }
 
 // Sent identifies a message that Send has stored in the outbox.
@@ -143,7 +143,7 @@ func (c *Client) checkOutgoing(peer ident.Peer, m *Outgoing) error {
 	return nil
 }
 
-// queue writes a message and its deliveries.
+// queue stores a message and queues its deliveries.
 func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing) (sent Sent, err error) {
 	if id, ok := to.(ident.GroupID); ok {
 		s, err := c.groups.Queue(tx, fx, id, conv.Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo,
@@ -168,7 +168,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 		SentAt: ms, ReceivedAt: ms, ReplyTo: m.ReplyTo, HandedOut: true, State: store.StateQueued}
 	self := peer == c.core.Me
 	if self && !c.core.Keys.ManyDevices() && !tx.FilesWait(m.ID) {
-		row.State, row.StoredAt = store.StateStored, ms // nobody else to tell: on this disk is all there is
+		row.State, row.StoredAt = store.StateStored, ms // no other devices, so storing it locally is enough
 	}
 	sent = Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}
 	c.convs.SetExpiry(&row, c.convs.ExpireOf(peer, (*conv.Timer)(m.Expire)), ms)
@@ -201,8 +201,8 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 	return sent, tx.Err()
 }
 
-// queueMail adds the delivery to the recipient, sealed at once if everything needed is at hand: then the
-// message leaves with the one commit that makes it durable.
+// queueMail queues the delivery to the recipient. If the keys are available it is encrypted right away, so
+// that sending needs no second transaction.
 func (c *Client) queueMail(tx *store.Tx, p *people.Person, leg store.Delivery, now time.Time) error {
 	if p.Sealable(now) && leg.Due != store.Held {
 		blob, err := c.people.SealFor(p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
@@ -218,7 +218,7 @@ func (c *Client) queueMail(tx *store.Tx, p *people.Person, leg store.Delivery, n
 	return nil
 }
 
-// composeText encodes a text message, with what the recipient does not know of our profile yet.
+// composeText encodes a text message, with this account's profile if the recipient lacks its latest version.
 func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte, error) {
 	text := &bodyv1.Text{Text: m.Text, Mentions: content.MentionBytes(m.Mentions), Attachments: m.files,
 		LinkPreview: m.Link.body(), Automatic: m.Automatic}
@@ -267,7 +267,7 @@ func (c *Client) receiptOf(tx *store.Tx, m store.Message) Receipt {
 	return r
 }
 
-// causeOf is why a message of ours failed, or still waits; nil: no attempt has met anything.
+// causeOf returns why an own message failed or is still queued, or nil if no attempt has failed.
 func causeOf(m *store.Message) error {
 	kind, text, ok := strings.Cut(m.Cause, "\x00")
 	if !ok || m.State != store.StateQueued && m.State != store.StateFailed {

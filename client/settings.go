@@ -85,10 +85,10 @@ func (c *Client) Rename(ctx context.Context, name string) error {
 	})
 }
 
-// typingFor is how long it counts that somebody types.
+// typingFor is how long a typing indicator is valid.
 const typingFor = time.Minute
 
-// handleTyping applies that a contact types, or not any more.
+// handleTyping emits an event when a contact starts or stops typing.
 func (c *Client) handleTyping(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	id, text := m.Sender, ""
 	if m.Body.GetTyping().GetStopped() {

@@ -52,7 +52,7 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 		for _, d := range all {
 			s := DeviceStatus{ID: d.ID, This: d.ID == me}
 			if s.This {
-				s.Known = true // what it has not applied it does not know of
+				s.Known = true // it cannot know of changes that it has not applied
 			} else if at := unixms.Time(tx.Number(devices.FetchedKey(d.ID))); at > 0 {
 				s.Known, s.Behind = true, tx.CountDeltasSince(at)
 			}

@@ -41,7 +41,7 @@ func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 		s := conv.Origin{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: c.core.NowMS()}}
 		if last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer,
 			string(peer[:]))); unixms.Time(last.SetAt)*1000 >= s.Stamp.At-999 {
-			s.Stamp.At = (unixms.Time(last.SetAt) + 1) * 1000 // later than the one in force
+			s.Stamp.At = (unixms.Time(last.SetAt) + 1) * 1000 // later than the current timer
 		}
 		rand.Read(s.Stamp.Change[:])
 		fx.Kick(peer, c.core.Me)

@@ -15,12 +15,13 @@ import (
 
 const (
 	upkeepEvery = time.Hour
-	// seenFor is how long (sender, message ID) is remembered, and what nothing proves to be its sender's.
+	// seenFor is how long (sender, message ID) pairs, changes without a message and unverified messages are
+	// kept.
 	seenFor = 60 * 24 * time.Hour
 )
 
-// upkeep is what a device does besides messages: it keeps day records published, moves the day keys on and
-// erases what is over, makes the weekly generation, and writes snapshots.
+// upkeep is the device's periodic maintenance: it publishes day records, advances and erases day keys, starts
+// the weekly generation, and writes snapshots.
 type upkeep struct {
 	round   chan struct{} // held during a round; not a mutex, because a round waits for the network
 	restore chan struct{} // held by storeLostData
@@ -71,7 +72,7 @@ func (c *Client) upkeepLoop(ctx context.Context) error {
 	}
 }
 
-// awaitChange waits until the cluster comes or goes.
+// awaitChange waits until the client is online or the link state changes. It returns false if ctx ends.
 func (c *Client) awaitChange(ctx context.Context) bool {
 	changed := c.core.Link.Changed.Watch()
 	if online, _ := c.core.Link.Get(); online {
@@ -95,8 +96,8 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	if c.core.Keys.CheckActive("") != nil {
 		return nil
 	}
-	c.groups.WakeScheduler() // time may have moved on more than its timers did
-	// One task that fails does not keep the others from theirs.
+	c.groups.WakeScheduler() // its timers may lag behind the wall clock
+	// A failing task does not stop the others.
 	var failed error
 	for _, task := range []func(context.Context) error{
 		c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
@@ -126,7 +127,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	}))
 }
 
-// noteMail has upkeep look at the mailbox when many messages came.
+// noteMail counts messages and wakes upkeep for a quota check after many of them.
 func (c *Client) noteMail(n int) {
 	if c.mail.Add(int64(n)) >= devices.QuotaCheckMessages {
 		c.mail.Store(0)

@@ -146,7 +146,7 @@ func (h UsernameHandle) Pinned() (id ident.AccountID, ok bool) {
 	return id, id != ident.AccountID{}
 }
 
-// Pin pins the name to holder, which accepts a change of hands. Errors: NotFound; Denied if holder does not
+// Pin pins the name to holder, which accepts a change of holder. Errors: NotFound; Denied if holder does not
 // hold the name.
 func (h UsernameHandle) Pin(ctx context.Context, holder ident.AccountID) error {
 	if h.err != nil {

@@ -35,7 +35,7 @@ func (h ContactHandle) Safety(ctx context.Context) (Safety, error) {
 		return Safety{}, err
 	}
 	if err := c.people.Fetch(ctx, id, 0); err != nil {
-		// What is pinned serves as well.
+		// Fall back to the pinned certificates.
 		if p, lerr := c.people.Lookup(id); lerr != nil || p.Certs == nil {
 			return Safety{}, err
 		}
@@ -61,8 +61,8 @@ func (h ContactHandle) Safety(ctx context.Context) (Safety, error) {
 	return out, err
 }
 
-// ownHead is the certificate of the generation that this device takes part in: a device that a recovery left
-// out stands for the chain before it.
+// ownHead returns the certificate of this device's generation. A device that a recovery excluded thus
+// represents the chain before the recovery.
 func ownHead(s *account.State, chain *account.Chain) *account.Cert {
 	if cert, ok := s.Cert(); ok {
 		return cert
@@ -106,7 +106,7 @@ func (h ContactHandle) setVerified(ctx context.Context, at unixms.Time) (out Con
 				return err
 			}
 			c.people.Save(tx, p)
-			at = max(at, p.ContestedAt+1) // whatever the clocks say, this came after what it answers
+			at = max(at, p.ContestedAt+1) // order it after the contest, regardless of clock skew
 		}
 		if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.ContactVerified, string(id[:]),
 			devicesync.Uint(uint64(at))); err != nil {
@@ -114,7 +114,7 @@ func (h ContactHandle) setVerified(ctx context.Context, at unixms.Time) (out Con
 		}
 		out = c.contact(tx, id)
 		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "verified"})
-		fx.Kick(c.core.Me, id) // what waited for this may go now
+		fx.Kick(c.core.Me, id) // send the messages that were waiting for this
 		return c.core.SaveDocuments(tx)
 	})
 	return out, err
