@@ -29,7 +29,7 @@ func (s *State) Needs(b []byte) (at Locator, must bool, err error) {
 	return at, false, nil
 }
 
-// raises reports whether c, upon the head, raises the own role.
+// raises reports whether c, applied to the head, promotes this account.
 func (s *State) raises(c *commit) bool {
 	p, err := s.open(c, &s.grant.all)
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *State) Apply(now time.Time, b, slot []byte) error {
 	if me == nil {
 		return fault.New(fault.Denied, "apply commit", "commit %d excludes this account", c.Index)
 	}
-	if o == nil && me.Role > g.role && slot != nil { // a bad slot gives no keys, and harms nobody
+	if o == nil && me.Role > g.role && slot != nil { // a bad slot only withholds the new keys
 		if raised, err := s.openSlot(c, s.locatorOf(c), slot, ownLeaves(s.leaves)); err == nil &&
 			raised.of(t) && raised.role > g.role && raised.all.b == g.all.b {
 			o, g = raised, raised.grant
@@ -94,7 +94,7 @@ func (s *State) Apply(now time.Time, b, slot []byte) error {
 	return nil
 }
 
-// locatorOf returns where the own slot beside c lies.
+// locatorOf returns the locator of this account's slot for c.
 func (s *State) locatorOf(c *commit) Locator {
 	switch {
 	case s.grant == nil:
@@ -105,7 +105,7 @@ func (s *State) locatorOf(c *commit) Locator {
 	return locate(&s.grant.next, c.Generation, c.Index)
 }
 
-// checkHeader sees what nodes see: a commit that fails it never was in the log.
+// checkHeader repeats the nodes' checks. A commit that fails them was never in the log.
 func (s *State) checkHeader(c *commit) error {
 	signer := s.pks.admin
 	if c.Index == 1 {
@@ -114,7 +114,7 @@ func (s *State) checkHeader(c *commit) error {
 	return s.checkSigned(c, signer, s.core.gen, s.core.form, &s.pks)
 }
 
-// checkSigned checks a commit's signature, and its form and keys against those before it.
+// checkSigned verifies a commit's signature, and checks its form and keys against the previous ones.
 func (at *place) checkSigned(c *commit, signer [32]byte, gen ident.GroupGeneration, form Form,
 	before *publics) error {
 	if c.Kind == KindJoin {
@@ -142,7 +142,7 @@ func (at *place) checkSigned(c *commit, signer [32]byte, gen ident.GroupGenerati
 	return nil
 }
 
-// adopt puts in force what a commit led to. o is the slot that gave g, nil if g was there before.
+// adopt installs the result of a commit. o is the slot that provided g, or nil if g is unchanged.
 func (s *State) adopt(now time.Time, c *commit, t *taken, g *grant, o *opened) {
 	if t.core.gen != s.core.gen {
 		last := Day(now)

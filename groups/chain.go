@@ -10,8 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// maxAhead bounds how far a chain is run for one message: further than any client that is still a member
-// lags.
+// maxAhead limits how many days a chain is advanced for one message. No current member lags that far.
 const maxAhead = 400
 
 // maxDay is the last day that a slot may name.
@@ -26,8 +25,7 @@ func near(day uint32, at unixms.Time) bool {
 	return -maxAhead <= d && d <= maxAhead
 }
 
-// chain opens the messages of one generation: by its chain key, or by the day keys that were left when it was
-// superseded.
+// chain holds the message keys of one generation: its chain key or, once superseded, its remaining day keys.
 type chain struct {
 	private.Redacted
 	g    ident.GroupGeneration
@@ -64,8 +62,8 @@ func (c *chain) key(day uint32) (secret, error) {
 	return derive(ck.b[:], nil, labelDay), nil
 }
 
-// retire keeps the days through the one after day and erases the chain key: who takes a state afterwards
-// cannot open what is sealed later under this generation.
+// retire derives the day keys through day+1 and erases the chain key, so that a state stolen afterwards
+// cannot decrypt later messages of this generation.
 func (c *chain) retire(day uint32) {
 	if !c.live {
 		return
@@ -80,8 +78,8 @@ func (c *chain) retire(day uint32) {
 	c.live = false
 }
 
-// begin moves the first day of a live chain, where ck is its key on another day: the one leads to the other,
-// within maxAhead days, or else the chain stays as it is.
+// begin moves the start of a live chain to day, whose chain key is ck. It does nothing unless one of the two
+// keys derives from the other within maxAhead days.
 func (c *chain) begin(day uint32, ck *secret) {
 	o := chain{g: c.g, day: day, live: true, ck: *ck}
 	early, late := c, &o
@@ -93,7 +91,7 @@ func (c *chain) begin(day uint32, ck *secret) {
 	}
 }
 
-// erase forgets the days before day.
+// erase deletes the keys of the days before day.
 func (c *chain) erase(day uint32) {
 	if c.live {
 		for ; c.day < day; c.day++ {

@@ -57,8 +57,8 @@ type Addition struct {
 	ShareDays uint16  // days of history before today, as far as the admin has their keys
 
 	slot  secret // locates the first slot; not in the commit
-	door  bool   // it lets itself in
-	proof []byte // by a bound invitation: signed by the key that it came with
+	door  bool   // a self-join
+	proof []byte // for a bound invitation: signature by the guest's key
 }
 
 // Change is an intended change of a group. After a lost race, propose the same Change again on the new head.
@@ -116,7 +116,7 @@ func DecodeChange(b []byte) (Change, error) {
 	return c, nil
 }
 
-// encode returns what a commit holds of c.
+// encode returns the part of c that a commit contains.
 func (c *Change) encode() []byte {
 	var b cryptobyte.Builder
 	switch c.Kind {
@@ -280,7 +280,7 @@ func decodeChange(kind Kind, b []byte) (*Change, error) {
 	return c, nil
 }
 
-// check refuses what could not be encoded, or read again.
+// check rejects a change that could not be encoded and decoded again.
 func (c *Change) check() error {
 	bad := func(why string) error { return fault.New(fault.Invalid, "change group", "%s", why) }
 	switch {

@@ -11,10 +11,10 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// maxPlain is the plaintext of the largest body.
+// maxPlain is the plaintext size of the largest commit body.
 const maxPlain = envelope.MaxCommitBody - 40
 
-// nextSmaller is that of the next smaller one.
+// nextSmaller is the next smaller padded size.
 const nextSmaller = 65_536
 
 // commit is one entry of the log.
@@ -31,8 +31,7 @@ func decodeCommit(b []byte) (*commit, error) {
 	return &commit{c, envelope.CommitHash(b)}, nil
 }
 
-// place is where a commit stands: everything that the body, the author's signature and the slots are bound
-// to.
+// place identifies the group and mailbox to which a commit's body, author signature and slots are bound.
 type place struct {
 	group   ident.GroupID
 	mailbox ident.MailboxID
@@ -48,7 +47,7 @@ type content struct {
 	at      unixms.Time
 	change  []byte
 	state   [32]byte
-	earlier []secret // what the members held in the generations right before the header's, newest last
+	earlier []secret // member secrets of the generations just before the header's, newest last
 	sig     []byte
 
 	unsigned []byte
@@ -99,7 +98,7 @@ func zeros(b []byte) bool {
 	return true
 }
 
-// pad adds zeros up to the next size of a body.
+// pad appends zeros up to the next body size.
 func pad(b []byte) ([]byte, error) {
 	n := 256
 	for n < len(b) && n < nextSmaller {
@@ -114,7 +113,8 @@ func pad(b []byte) ([]byte, error) {
 	return append(b, make([]byte, n-len(b))...), nil
 }
 
-// sealCommit finishes a commit: the author's signature inside, that of the key that nodes ask for outside.
+// sealCommit signs the content with the author's key, encrypts it, and adds the outer signature for the
+// nodes.
 func (at *place) sealCommit(rng io.Reader, h envelope.CommitHeader, p *content, all, author *secret,
 	outer func([]byte) [64]byte) (*envelope.Commit, error) {
 	bound := at.bound(&h)
@@ -133,7 +133,7 @@ func (at *place) sealCommit(rng io.Reader, h envelope.CommitHeader, p *content, 
 	return c, nil
 }
 
-// open opens a commit's body with what the members of its generation hold.
+// open decrypts a commit's body with its generation's member secret.
 func (at *place) open(c *commit, all *secret) (*content, error) {
 	key := memberKey(all, labelBody, at.group, c.Generation)
 	plain, err := key.open("open commit", concat(labelCommitBody, at.bound(&c.CommitHeader)), c.Body)
@@ -143,18 +143,18 @@ func (at *place) open(c *commit, all *secret) (*content, error) {
 	return decodeContent(plain)
 }
 
-// taken is what a commit leads to. It is the same for all who hold the log.
+// taken is the result of applying a commit. It is the same for all members.
 type taken struct {
 	core   *core
-	at     unixms.Time // of the author's clock; 0: void
+	at     unixms.Time // by the author's clock; 0: void
 	signer [32]byte    // the author's key, which signed the slots; zero: void
-	past   []secret    // what members held in the generations before core.gen, newest last, at most maxGaps
-	why    error       // void: why
+	past   []secret    // member secrets of the generations before core.gen, newest last, at most maxGaps
+	why    error       // why the commit is void
 }
 
-// take returns the state after a commit whose place in the log and admin signature are known to be good. all
-// is what the members of its generation hold, past what they held in those before. A commit whose content is
-// malformed or breaks the policy is void: it moves head and generation and changes nothing else. An error:
+// take returns the state after a commit whose position in the log and admin signature are already verified.
+// all is the member secret of its generation, and past holds the earlier ones. A commit whose content is
+// malformed or violates the policy is void: it advances only the head and the generation. take fails only if
 // the first commit is void.
 func (at *place) take(c0 *core, c *commit, all *secret, past []secret) (*taken, error) {
 	if c.Index == 1 {
@@ -210,8 +210,8 @@ func (at *place) tryTake(c0 *core, c *commit, all *secret, past []secret) (*take
 	return &taken{core: next, at: p.at, signer: m.Sign}, nil
 }
 
-// owed returns the keys of earlier generations that the next commit carries, so that a newcomer can read the
-// log: of those that no commit carries yet, and of the one that it ends.
+// owed returns the member secrets that the next commit must carry so that new members can read the log: those
+// that no commit carries yet, and that of the generation that it ends.
 func (c *core) owed(fresh bool, past []secret) []secret {
 	n := int(c.gaps)
 	if fresh && c.gen > 0 {
@@ -232,7 +232,7 @@ func samePast(a, b []secret) bool {
 	return true
 }
 
-// after returns the past of the generation that follows the one whose members hold all.
+// after returns past extended by all, the member secret of the generation that ends.
 func after(past []secret, all *secret) []secret {
 	past = past[max(0, len(past)-maxGaps):]
 	return append(past[:len(past):len(past)], secret{b: all.b})

@@ -20,7 +20,7 @@ const (
 	MaxInvites    = 128
 	MaxDoors      = 8  // open links of a public group
 	MaxAdds       = 48 // members that one commit adds
-	maxOwnAdds    = 16 // the same where each has a key at the nodes
+	maxOwnAdds    = 16 // the same in forms where each member has its own write key
 	MaxLeaves     = 64 // leaf keys that one commit replaces
 	MaxBanned     = 1024
 	MaxCredential = 256
@@ -69,7 +69,7 @@ func (i *Info) read(s *cryptobyte.String) bool {
 	return i.check() == nil
 }
 
-// gone remembers a member that was removed: for its older messages and against late invitations.
+// gone records a removed member, to verify its older messages and to reject outdated invitations.
 type gone struct {
 	account    ident.AccountID
 	sign       [32]byte
@@ -78,8 +78,8 @@ type gone struct {
 	removedGen ident.GroupGeneration
 }
 
-// core is the state that all members share; docs/formats.md, section 11.2. What its slices point to is never
-// changed in place, so that states can share it.
+// core is the state that all members share; see docs/formats.md, section 11.2. The contents of its slices are
+// immutable, so that states can share them.
 type core struct {
 	group   ident.GroupID
 	form    Form
@@ -87,7 +87,7 @@ type core struct {
 	gen     ident.GroupGeneration
 	over    bool
 	void    bool   // the newest commit changed nothing
-	gaps    uint16 // generations right before this one whose keys no commit that counts holds
+	gaps    uint16 // preceding generations whose keys no valid commit carries
 	info    Info
 	members []*Member // by account
 	gone    []gone    // oldest first
@@ -115,7 +115,7 @@ func (c *core) member(id ident.AccountID) *Member {
 	return nil
 }
 
-// maxAdds is how many members one commit adds.
+// maxAdds returns the maximum number of members that one commit can add.
 func (c *core) maxAdds() int {
 	if c.form == FormShared {
 		return MaxAdds
@@ -138,7 +138,7 @@ func (c *core) knows(sign [32]byte) bool {
 		slices.ContainsFunc(c.gone, func(t gone) bool { return t.sign == sign })
 }
 
-// revoked takes the keys of members that are removed from the nodes.
+// revoked returns the operation that revokes the removed members' keys at the nodes.
 func (c *core) revoked(targets []Target) (op envelope.RevokeKeys) {
 	for _, t := range targets {
 		op.Keys = append(op.Keys, c.member(t.Account).Sign)
@@ -146,7 +146,7 @@ func (c *core) revoked(targets []Target) (op envelope.RevokeKeys) {
 	return op
 }
 
-// lastStay returns the newest stay of an account that has ended, or nil.
+// lastStay returns an account's most recent ended membership, or nil.
 func (c *core) lastStay(id ident.AccountID) *gone {
 	for i := len(c.gone) - 1; i >= 0; i-- {
 		if c.gone[i].account == id {
@@ -218,7 +218,7 @@ func (c *core) addRest(b *cryptobyte.Builder) {
 	}
 }
 
-// read reads what add wrote. It is the own disk's: keys are not checked again.
+// read decodes the output of add. The input comes from the local disk, so keys are not validated again.
 func (c *core) read(s *cryptobyte.String) bool {
 	var n uint16
 	if !s.CopyBytes(c.group[:]) || c.group[0] != ident.GroupType || !s.ReadUint8((*uint8)(&c.form)) ||
@@ -299,7 +299,7 @@ func readAccounts(s *cryptobyte.String, most int) (out []ident.AccountID, ok boo
 	return out, true
 }
 
-// rising reports whether accounts are sorted and none is there twice.
+// rising reports whether accounts are sorted and distinct.
 func rising(all []ident.AccountID) bool {
 	for i := 1; i < len(all); i++ {
 		if slices.Compare(all[i-1][:], all[i][:]) >= 0 {
@@ -309,7 +309,7 @@ func rising(all []ident.AccountID) bool {
 	return true
 }
 
-// sorted returns accounts in order, each once.
+// sorted returns the accounts sorted and without duplicates.
 func sorted(all []ident.AccountID) []ident.AccountID {
 	out := slices.Clone(all)
 	slices.SortFunc(out, func(a, b ident.AccountID) int { return slices.Compare(a[:], b[:]) })

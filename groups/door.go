@@ -14,14 +14,14 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// doorLeaf is the number of a door's key among leaf keys.
+// doorLeaf is the leaf key number reserved for the key of a self-join invitation.
 const doorLeaf = 0
 
-// door reports whether an invitation lets everybody in at once who has it.
+// door reports whether an invitation lets anyone who holds it self-join.
 func (c *core) door(in *Invite) bool { return c.form == FormPublic && !in.bound() }
 
-// lets reports whether an invitation lets somebody in who asks no admin: whoever has that of a door, and each
-// guest of a bound one who proves to have its own.
+// lets reports whether an invitation permits a self-join: by any holder of a public link, or by a guest of a
+// bound invitation who proves possession of its key.
 func (c *core) lets(in *Invite, a *Addition) bool {
 	if g := in.guest(a.Member.Account); g != nil && !in.legacy() {
 		return verify(g.Sign, a.proof, labelEntry, entryBytes(c.group, in.Serial, a.Member))
@@ -29,7 +29,7 @@ func (c *core) lets(in *Invite, a *Addition) bool {
 	return c.door(in) && len(a.proof) == 0
 }
 
-// comeIn adds the author of a join.
+// comeIn adds the author of a self-join commit.
 func (c *core) comeIn(ch *Change, author ident.AccountID, at unixms.Time) error {
 	if len(ch.Adds) != 1 || ch.Adds[0].Member.Account != author {
 		return denied("the author of a join must be the new member")
@@ -50,17 +50,18 @@ func (c *core) comeIn(ch *Change, author ident.AccountID, at unixms.Time) error 
 	return err
 }
 
-// doorSlots returns the secret that locates a door's slots, of the intake seed of its invitation.
+// doorSlots derives the secret that locates a public link's slots from its invitation's intake seed.
 func doorSlots(intake secret) secret { return derive(intake.b[:], nil, labelDoorSlot) }
 
-// entrance is where an invitation lets somebody in at once: whom its slots are sealed to, and where they lie.
+// entrance is a self-join recipient: the key that its slots are encrypted to and the secret that locates
+// them.
 type entrance struct {
 	leaf []byte
 	slot secret
 	days uint16 // of history
 }
 
-// entrances returns those of an invitation: one of a door, and one for each guest.
+// entrances returns an invitation's entrances: one for a public link, or one for each guest.
 func (c *core) entrances(in *Invite) (out []entrance) {
 	if c.door(in) {
 		key := in.intake()
@@ -73,10 +74,10 @@ func (c *core) entrances(in *Invite) (out []entrance) {
 	return out
 }
 
-// guestSlots returns the secret that locates a guest's slots: every member can tell them, no node.
+// guestSlots returns the secret that locates a guest's slots. Members can compute it; nodes cannot.
 func guestSlots(leaf []byte) secret { return derive(leaf, nil, labelDoorSlot) }
 
-// openEntrances returns those that a new generation has slots for.
+// openEntrances returns the entrances of unexpired invitations, which get slots in a new generation.
 func (c *core) openEntrances(at unixms.Time) (out []entrance) {
 	for i := range c.invites {
 		if in := &c.invites[i]; at <= in.NotAfter {
@@ -101,19 +102,19 @@ func (i *Invitation) DoorTicket(self ident.AccountID, k *Keys) *Ticket {
 	return t
 }
 
-// InvitedSlot returns where the slot lies that came with the invitation of a DoorTicket, and false for other
-// tickets. It can be fetched before the log is known; a newer generation has replaced it if Locator says so.
+// InvitedSlot returns the locator of the slot that was created with a DoorTicket's invitation, or false for
+// other tickets. The slot can be fetched before the log; Locator reveals whether a newer one replaces it.
 func (t *Ticket) InvitedSlot() (at Locator, ok bool) {
 	return locate(&t.slot, t.from, t.opened), t.byDoor()
 }
 
-// byDoor reports whether a ticket opens a door's slot.
+// byDoor reports whether t is a self-join ticket.
 func (t *Ticket) byDoor() bool { return byDoor(t.leaves) }
 
-// byDoor reports whether a door's key is among leaf keys: the grant is the door's.
+// byDoor reports whether leaves includes a self-join invitation's key, and so the grant came from its slot.
 func byDoor(leaves []leafKey) bool { return len(leaves) > 0 && leaves[0].number == doorLeaf }
 
-// ownLeaves returns leaf keys without a door's.
+// ownLeaves returns leaves without a self-join invitation's key.
 func ownLeaves(leaves []leafKey) []leafKey {
 	if byDoor(leaves) {
 		return leaves[1:]
@@ -182,7 +183,7 @@ func (sh *Shared) join(rng io.Reader, now time.Time, cluster ident.ClusterID, t 
 	return p, o.write(), err
 }
 
-// letIn makes the join of the own account upon a head.
+// letIn builds this account's self-join commit on head.
 func (s *State) letIn(rng io.Reader, now time.Time, head *commit, c *core, g *grant, in *Invitation,
 	leaf leafKey, credential []byte) (*Proposal, error) {
 	m := &Member{Account: s.self, Sign: s.sign.public(), Leaf: leaf.key.box().PublicKey().Bytes(),
@@ -214,7 +215,7 @@ func (s *State) letIn(rng io.Reader, now time.Time, head *commit, c *core, g *gr
 	return out, nil
 }
 
-// ownKey lets a member store with its signing key, after the commit that led to c.
+// ownKey returns the delegation that lets a member store with its signing key after the commit that led to c.
 func ownKey(sign [32]byte, c *core, place int) envelope.Delegate {
 	return envelope.Delegate{
 		Serial: envelope.Serial(c.index, uint8(place)), Key: sign, Rights: envelope.MayWrite,

@@ -20,21 +20,21 @@ type Ticket struct {
 	sign   secret
 	leaves []leafKey
 
-	slot secret // of somebody who was added: locates the first slot; of a door: its slots
+	slot secret // locates an added member's first slot, or a self-join invitation's slots
 
-	// of a door
+	// for a self-join
 	from   ident.GroupGeneration // the generation of its invitation
 	opened uint64                // the commit that opened it, or a later one
 
-	// of a handover
-	at    Locator // where the newest slot lies, and which commit it is of
+	// for a handover
+	at    Locator // locator and commit index of the newest slot
 	index uint64
 	read  secret
-	head  uint64 // the log as the other device knew it
+	head  uint64 // the other device's head of the log
 	sum   [32]byte
-	first uint32 // the chain of the generation in force, from the first day that the other device opens
+	first uint32 // first day of the current generation that the other device can decrypt
 	ck    secret
-	days  []pastDay // of generations that are over
+	days  []pastDay // keys of past generations
 }
 
 // Ticket returns the ticket of a member that an admin added with the keys k.
@@ -210,8 +210,7 @@ func (sh *Shared) Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *I
 	return s, nil
 }
 
-// readLog checks what can be checked of a log without its keys: that it is one chain of signatures from the
-// mailbox's key on.
+// readLog verifies, without any keys, that a log is one signature chain that starts at the mailbox's key.
 func (at *place) readLog(log [][]byte) ([]*commit, error) {
 	out := make([]*commit, 0, len(log))
 	var prev [32]byte
@@ -237,7 +236,7 @@ func (at *place) readLog(log [][]byte) ([]*commit, error) {
 	return out, nil
 }
 
-// checkHeads compares the log with what others knew of it.
+// checkHeads checks the log against the heads in the invitation and the ticket.
 func (t *Ticket) checkHeads(in *Invitation, log []*commit) error {
 	check := func(index uint64, sum [32]byte) error {
 		switch {
@@ -260,7 +259,7 @@ func (t *Ticket) checkHeads(in *Invitation, log []*commit) error {
 	return check(t.head, t.sum)
 }
 
-// find opens the slot and returns the place of its commit in the log.
+// find decrypts the slot and returns the position of its commit in the log.
 func (t *Ticket) find(at *place, log []*commit, slot []byte) (*opened, int, error) {
 	leaves := t.leaves
 	if t.byDoor() {
@@ -280,7 +279,7 @@ func (t *Ticket) find(at *place, log []*commit, slot []byte) (*opened, int, erro
 		"the slot belongs to no commit in the log, or to other keys")
 }
 
-// replay takes in a log whose last commit gave the slot o.
+// replay applies a log whose last commit carried the slot o.
 func (s *State) replay(log []*commit, o *opened) (*taken, error) {
 	r, err := s.replayTo(log, len(log)-1, o, func(*core, int) bool { return true })
 	if err != nil {
@@ -289,15 +288,15 @@ func (s *State) replay(log []*commit, o *opened) (*taken, error) {
 	return r.last, nil
 }
 
-// replayed is what a log led to.
+// replayed is the result of replaying a log.
 type replayed struct {
-	slot   *taken // by the commit that gave the slot
-	before *core  // ahead of the last commit, if that is another one
+	slot   *taken // after the commit that carried the slot
+	before *core  // before the last commit, if that is a different one
 	last   *taken
-	end    int // which commit is the last
+	end    int // position of the last commit
 }
 
-// checkSlot sees that the author of its commit made the slot; nobody is known to have made what is void.
+// checkSlot verifies that the commit's author signed the slot. A void commit has no known author.
 func (r *replayed) checkSlot(o *opened) error {
 	if r.slot.why == nil && !r.slot.core.void && !o.of(r.slot) {
 		return fault.New(fault.Corrupt, "enter group",
@@ -306,8 +305,8 @@ func (r *replayed) checkSlot(o *opened) error {
 	return nil
 }
 
-// replayTo takes in a log whose commit at gave the slot o, as far as the first commit from there on that done
-// accepts. None of a later generation can be.
+// replayTo applies log, whose commit at carried the slot o. It stops at the first commit from there on that
+// done accepts, and fails if o's generation has none.
 func (s *State) replayTo(log []*commit, at int, o *opened,
 	done func(c *core, i int) bool) (*replayed, error) {
 	for i := at; i < len(log); i++ {
@@ -351,8 +350,8 @@ func (s *State) replayTo(log []*commit, at int, o *opened,
 		"no member with these keys joined in generation %d", o.g)
 }
 
-// forgetBefore forgets the days before a join that its invitation does not share. A guest keeps those since
-// it was invited.
+// forgetBefore erases days that the self-join's invitation does not share, except those since a guest was
+// invited.
 func (s *State) forgetBefore(now time.Time, join *commit, r *replayed) {
 	p, err := s.open(join, &s.grant.all)
 	if err != nil {
@@ -374,8 +373,7 @@ func (s *State) forgetBefore(now time.Time, join *commit, r *replayed) {
 // and 0 for other ways of joining.
 func (s *State) Given() int { return int(s.given) }
 
-// walkBack collects what members held in each generation: commits carry what was held before them. Each is
-// known to be right by the read key that the log has for it.
+// walkBack recovers past member secrets from later commits, verifying each against its read key in the log.
 func (s *State) walkBack(log []*commit, all *secret) map[ident.GroupGeneration]*secret {
 	reads := map[ident.GroupGeneration][32]byte{}
 	for _, c := range log {

@@ -6,23 +6,24 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// grant holds the keys of a generation as one member has them.
+// grant holds one member's keys for a generation.
 type grant struct {
 	private.Redacted
 	group ident.GroupID
 	g     ident.GroupGeneration
-	index uint64 // the commit that gave it
+	index uint64 // the commit that granted it
 	role  Role
 	day   uint32 // of ck
 
 	ck   secret
-	all  secret // what every member holds: gives the read, write, body and word keys
+	all  secret // the member secret; derives the read, write, body and note keys
 	next secret // locates the member's next slot
-	// of an admin the secret that gives mod and admin keys, of a moderator the mod key, else zero
+	// for an admin, the secret that derives the mod and admin keys; for a moderator, the mod key; otherwise
+	// zero
 	power secret
 }
 
-// expand makes the keys of a generation from its secret; what it returns is what an admin holds.
+// expand derives an admin's grant from a generation's secret.
 func expand(gs *secret, group ident.GroupID, g ident.GroupGeneration, day uint32) *grant {
 	c := context(group, g)
 	k := func(label string) secret { return derive(gs.b[:], nil, label, c...) }
@@ -37,7 +38,7 @@ func memberKey(all *secret, label string, group ident.GroupID, g ident.GroupGene
 func (k *grant) read() secret  { return memberKey(&k.all, labelRead, k.group, k.g) }
 func (k *grant) write() secret { return memberKey(&k.all, labelWrite, k.group, k.g) }
 
-// mod returns the key of moderators, zero without the role.
+// mod returns the moderator key, or zero if k lacks the role.
 func (k *grant) mod() secret {
 	switch {
 	case k.role >= Admin:
@@ -48,7 +49,7 @@ func (k *grant) mod() secret {
 	return secret{}
 }
 
-// admin returns the key of admins, zero without the role.
+// admin returns the admin key, or zero if k lacks the role.
 func (k *grant) admin() secret {
 	if k.role < Admin {
 		return secret{}
@@ -61,12 +62,12 @@ func (k *grant) slotSecret(account ident.AccountID) secret {
 	return derive(k.power.b[:], nil, labelSlotSecret, account[:]...)
 }
 
-// doorSecret is slotSecret for a member that let itself in with this generation: only members can compute it.
+// doorSecret is slotSecret for a member that self-joined in this generation. Only members can compute it.
 func (k *grant) doorSecret(account ident.AccountID) secret {
 	return derive(k.all.b[:], nil, labelDoorSecret, account[:]...)
 }
 
-// nextSecret locates the slot of m that follows the one that gave it k.
+// nextSecret returns the secret that locates m's next slot after this generation's.
 func (k *grant) nextSecret(m *Member) secret {
 	if m.Door && m.JoinedGen == k.g {
 		return k.doorSecret(m.Account)
@@ -82,7 +83,7 @@ func (k *grant) forMember(m *Member, index uint64) *grant {
 	return &out
 }
 
-// forDoor returns the part of an admin's k that whoever comes through a door gets.
+// forDoor returns the part of an admin's k that the holder of a self-join invitation gets.
 func (k *grant) forDoor(index uint64) *grant {
 	out := *k
 	out.index, out.next = index, secret{}
@@ -90,7 +91,7 @@ func (k *grant) forDoor(index uint64) *grant {
 	return &out
 }
 
-// lower drops what a role does not hold.
+// lower erases the keys that role is not entitled to.
 func (k *grant) lower(role Role) {
 	if role >= k.role {
 		return
@@ -102,7 +103,7 @@ func (k *grant) lower(role Role) {
 	}
 }
 
-// publics are the public halves that a commit installs at the node.
+// publics are the public keys that a commit installs at the nodes.
 type publics struct{ read, write, mod, admin [32]byte }
 
 func publicsOf(h *envelope.CommitHeader) publics { return publics{h.Read, h.Write, h.Mod, h.Admin} }
@@ -111,7 +112,7 @@ func (p *publics) into(h *envelope.CommitHeader) {
 	h.Read, h.Write, h.Mod, h.Admin = p.read, p.write, p.mod, p.admin
 }
 
-// publics returns the public halves of what k holds, zero for the rest.
+// publics returns the public keys for the keys that k holds, and zero for the rest.
 func (k *grant) publics() (p publics) {
 	read, write := k.read(), k.write()
 	p.read, p.write = read.public(), write.public()
@@ -126,14 +127,14 @@ func (k *grant) publics() (p publics) {
 	return p
 }
 
-// fit reports whether a member's keys are those of q; keys that the member does not hold are zero.
+// fit reports whether p matches q, ignoring the zero keys that the member does not hold.
 func (p publics) fit(q *publics) bool {
 	none := [32]byte{}
 	return p.read == q.read && p.write == q.write && (p.mod == none || p.mod == q.mod) && (p.admin == none ||
 		p.admin == q.admin)
 }
 
-// opens reports whether all is what the members of generation g hold, if read is its read key.
+// opens reports whether all is the member secret of generation g, given its public read key.
 func opens(all *secret, group ident.GroupID, g ident.GroupGeneration, read [32]byte) bool {
 	k := memberKey(all, labelRead, group, g)
 	return k.public() == read

@@ -33,7 +33,7 @@ func guestOf(id ident.AccountID, seed private.Key) Guest {
 	return Guest{Account: id, Sign: sign.public(), Leaf: leaf.box().PublicKey().Bytes()}
 }
 
-// guestLeaf is the private form of the key that a guest's slots are sealed to.
+// guestLeaf derives the private key that decrypts a guest's slots.
 func guestLeaf(seed secret) secret { return derive(seed.b[:], nil, labelGuestLeaf) }
 
 // guest returns the guest with an account, or nil.
@@ -72,7 +72,7 @@ func readGuests(s *cryptobyte.String) (out []Guest, ok bool) {
 			!s.ReadBytes(&g.Leaf, leafSize) {
 			return nil, false
 		}
-		g.Leaf = slices.Clone(g.Leaf) // callers wipe what they decode from
+		g.Leaf = slices.Clone(g.Leaf) // callers wipe the input
 		out = append(out, g)
 	}
 	return out, true
@@ -83,13 +83,12 @@ func guestsRise(all []Guest) bool {
 	return rising(in.Accounts())
 }
 
-// entryBytes is what the holder of a bound invitation signs to come in with a signing key.
+// entryBytes returns the statement that a guest signs to join with m's signing key.
 func entryBytes(group ident.GroupID, serial uint64, m *Member) []byte {
 	return concat("", serialContext(group, serial), m.Account[:], m.Sign[:])
 }
 
-// awaited counts the accounts that may come in by invitations bound to them, besides one. A place is kept for
-// each.
+// awaited counts the guests of open bound invitations other than besides. Each has a reserved seat.
 func (c *core) awaited(besides ident.AccountID, at unixms.Time) (n int) {
 	for i := range c.invites {
 		in := &c.invites[i]
@@ -103,7 +102,7 @@ func (c *core) awaited(besides ident.AccountID, at unixms.Time) (n int) {
 	return n
 }
 
-// uninvited takes from the nodes what was delegated to guests who are none after a change.
+// uninvited returns the operations that revoke the keys of guests who are no longer invited in next.
 func (c *core) uninvited(next *core) []envelope.Op {
 	var op envelope.RevokeKeys
 	for i := range c.invites {

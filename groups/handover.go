@@ -6,12 +6,11 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// maxHandover is the largest handover, in bytes: what a copy among own devices holds.
+// maxHandover is the maximum size of a handover in bytes, which must fit in a copy to the other devices.
 const maxHandover = 4096
 
-// openAsHanded lets s, which has just entered, open the days that the device opens which made the handover:
-// of the generation in force the slot may open fewer, as that of a role that rose, or more, and of those
-// before it none.
+// openAsHanded gives the newly entered s the same days as the handover's author. The slot alone may grant
+// more or fewer days of the current generation (fewer after a promotion), and grants none of earlier ones.
 func (s *State) openAsHanded(t *Ticket) error {
 	s.chains[0].begin(t.first, &t.ck)
 	past, err := extend(nil, t.days)
@@ -51,8 +50,8 @@ func (s *State) TakeHandover(b []byte) error {
 	return nil
 }
 
-// addLeaf puts a leaf key in its place. Of too many the oldest that never was in force is of no use to
-// anybody. Two devices may have drawn keys of one number; the log has one of them.
+// addLeaf inserts a leaf key in order. At the limit it drops the oldest key that never took effect. Two
+// devices may generate keys with the same number; only one of them gets into the log.
 func (s *State) addLeaf(l leafKey) {
 	if len(s.leaves) >= maxOwnLeaves {
 		oldest := len(s.leaves) - len(ownLeaves(s.leaves))

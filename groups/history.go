@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	maxHistory  = 3  // slots with days of earlier generations beside that of an addition
-	historyKeys = 20 // of one such slot
+	maxHistory  = 3  // history slots per addition
+	historyKeys = 20 // day keys per history slot
 	dayKeySize  = 4 + 4 + 32
 	historySize = 1 + historyKeys*dayKeySize + 64
 )
 
-// pastDay opens the messages of one day in a generation that is over.
+// pastDay is the key of one day in a past generation.
 type pastDay struct {
 	private.Redacted
 	g   ident.GroupGeneration
@@ -27,11 +27,11 @@ type pastDay struct {
 	key secret
 }
 
-// before reports whether d stands before o: the newest days come first, of one day the newest generation.
+// before reports whether d sorts before o: newest day first, and within a day the newest generation.
 func (d *pastDay) before(o *pastDay) bool { return d.day > o.day || d.day == o.day && d.g > o.g }
 
-// pastDays returns the keys of the days since a day in generations that are over, in their order, as many as
-// an addition brings.
+// pastDays returns the day keys of past generations from day since on, sorted, up to the limit of an
+// addition.
 func (s *State) pastDays(since uint32) (out []pastDay) {
 	for i := range s.chains {
 		c := &s.chains[i]
@@ -50,12 +50,12 @@ func (s *State) pastDays(since uint32) (out []pastDay) {
 	return out[:min(len(out), maxHistory*historyKeys)]
 }
 
-// locateHistory returns where a newcomer finds days of earlier generations.
+// locateHistory returns the locator of a new member's kth history slot.
 func locateHistory(slot *secret, g ident.GroupGeneration, k int) Locator {
 	return locateBy(labelHistory, slot, g, uint64(k))
 }
 
-// history makes the slots with the days that somebody gets besides those of the generation g.
+// history builds the slots that carry day keys of generations before g.
 func (s *sealer) history(leaf []byte, at *secret, g ident.GroupGeneration,
 	days []pastDay) (out []envelope.Slot, err error) {
 	for k := 0; len(days) > 0; k++ {
@@ -92,7 +92,7 @@ func addDays(b *cryptobyte.Builder, days []pastDay) {
 	}
 }
 
-// readDays reads what addDays wrote, in its order.
+// readDays decodes the output of addDays and checks its order.
 func readDays(s *cryptobyte.String, most uint8) (out []pastDay, ok bool) {
 	var n uint8
 	if !s.ReadUint8(&n) || n > most {
@@ -121,8 +121,8 @@ func decodeDays(b []byte) ([]pastDay, error) {
 // SlotIndex returns the index of the commit that carried this account's newest key slot.
 func (s *State) SlotIndex() uint64 { return s.grant.index }
 
-// givenBy reads the commit that brought the first slot of somebody who was added, or came in by an
-// invitation, and how many days of history that gives; nil if it is another commit.
+// givenBy decodes the commit that carried a new member's first slot and returns the days of history that it
+// grants. c is nil for any other commit.
 func (s *State) givenBy(t *Ticket, b []byte) (c *commit, p *content, days uint16) {
 	c, err := decodeCommit(b)
 	if err != nil || t.slot.zero() || c.Index != s.grant.index || c.Generation != s.core.gen {
@@ -185,7 +185,7 @@ func (s *State) TakeHistory(t *Ticket, commit []byte, slots [][]byte) error {
 	chains, last := []chain(nil), (*pastDay)(nil)
 	for k, body := range slots[:min(len(slots), maxHistory)] {
 		if len(body) < 32 || [32]byte(body[:32]) != c.SlotsRoot {
-			break // another admin, whose commit came too late, may have staged there
+			break // an admin who lost the race may have staged a slot there
 		}
 		days, err := s.openHistory(c, p, locateHistory(&t.slot, c.Generation, k), body[32:])
 		if err == nil && last != nil && !last.before(&days[0]) {
@@ -204,7 +204,7 @@ func (s *State) TakeHistory(t *Ticket, commit []byte, slots [][]byte) error {
 	return nil
 }
 
-// openHistory opens the slot at a place beside the commit c.
+// openHistory decrypts and verifies a history slot of commit c.
 func (s *State) openHistory(c *commit, p *content, at Locator, sealed []byte) ([]pastDay, error) {
 	info := s.slotContext(c.Generation, c.Index, c.PrevHash)
 	var plain []byte
@@ -238,8 +238,8 @@ func (s *State) openHistory(c *commit, p *content, at Locator, sealed []byte) ([
 	return days, nil
 }
 
-// extend returns chains that are over, by generation, with earlier days: those of one generation follow each
-// other.
+// extend returns the retired chains, sorted by generation, with earlier days added. The days of a generation
+// must be consecutive.
 func extend(chains []chain, days []pastDay) ([]chain, error) {
 	out := slices.Clone(chains)
 	for i := range days {

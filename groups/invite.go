@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Sizes that the namespaces of requests and of words to the admins take.
+// Size limits of the namespaces for join requests and for notes to the admins.
 const (
 	maxRequest = 4096
 	maxSmall   = 2048
@@ -31,15 +31,15 @@ type Invite struct {
 	ShareDays uint16  // days of history that a joiner gets
 	For       []Guest // the accounts that may use it; empty: anyone who has it
 
-	// filled in
-	Commit uint64                // that opened it
-	Gen    ident.GroupGeneration // that it was opened in
-	By     ident.AccountID       // who opened it, if it is bound
+	// set by the commit
+	Commit uint64                // the commit that opened it
+	Gen    ident.GroupGeneration // the generation that it was opened in
+	By     ident.AccountID       // the admin who opened it, if it is bound
 }
 
 func (i *Invite) bound() bool { return len(i.For) > 0 }
 
-// intake is the private form of the key that requests are sealed to.
+// intake returns the private key that decrypts join requests.
 func (i *Invite) intake() secret {
 	k := secretOf(i.Intake)
 	return derive(k.b[:], nil, labelIntake)
@@ -54,7 +54,7 @@ func (i *Invite) add(b *cryptobyte.Builder) {
 	b.AddUint64(i.Serial)
 	public := i.Public
 	if len(i.keyedGuests()) > 0 {
-		public = [32]byte{} // whatever the caller left there: see legacy
+		public = [32]byte{} // ignore the caller's value: see legacy
 	}
 	b.AddBytes(public[:])
 	intake := i.Intake.Reveal()
@@ -105,8 +105,9 @@ func readInvites(s *cryptobyte.String) (out []Invite, ok bool) {
 	return out, true
 }
 
-// delegates lets the invite key store requests, or the key of each guest a request or its own join. It is the
-// same whoever makes it, right after the commit that opens the invitation, and outlives generations.
+// delegates returns the delegations that let the invite key store requests, or each guest's key a request or
+// its self-join. They are deterministic, follow the commit that opens the invitation, and outlive
+// generations.
 func (i *Invite) delegates() (out []envelope.Op) {
 	d := envelope.Delegate{
 		Serial: envelope.Serial(i.Commit, 0), Key: i.Public, Rights: envelope.MayWrite,
@@ -238,7 +239,7 @@ func (i *Invitation) ReadKey() private.Key { return i.read.key() }
 // RequestSigner returns the seed of the key that stores a join request and, for a bound invitation, the join.
 func (i *Invitation) RequestSigner() private.Key { return derive(i.seed.b[:], nil, labelInvite).key() }
 
-// how is 0 for an invitation to ask with, 1 for one of an account, 2 for a door of whoever has it.
+// how encodes the invitation's type: 0 needs a join request, 1 is bound to an account, 2 is a public link.
 func (i *Invitation) how() uint8 {
 	if i.Bound {
 		return 1

@@ -30,10 +30,10 @@ type secret struct {
 	b [32]byte
 }
 
-// secretOf takes in what key returned.
+// secretOf is the inverse of secret.key.
 func secretOf(k private.Key) secret { return secret{b: k.Reveal()} }
 
-// key is s as other packages get it.
+// key converts s to the type that other packages use.
 func (s secret) key() private.Key { return private.KeyOf(s.b) }
 
 func (s *secret) wipe()                { clear(s.b[:]) }
@@ -58,7 +58,7 @@ func derive(key, salt []byte, label string, context ...byte) (out secret) {
 	return out
 }
 
-// context is the group's ID and a generation.
+// context encodes a group ID and a generation for key derivation.
 func context(group ident.GroupID, g ident.GroupGeneration) []byte {
 	return binary.BigEndian.AppendUint32(append([]byte(nil), group[:]...), uint32(g))
 }
@@ -87,7 +87,7 @@ func verify(key [32]byte, sig []byte, label string, parts ...[]byte) bool {
 	return len(sig) == ed25519.SignatureSize && ed25519.Verify(key[:], concat(label, parts...), sig)
 }
 
-// seal is a random nonce and XChaCha20-Poly1305.
+// seal encrypts with XChaCha20-Poly1305 and prepends the random nonce.
 func (s *secret) seal(rng io.Reader, aad, plaintext []byte) ([]byte, error) {
 	nonce := make([]byte, 24, 24+len(plaintext)+16)
 	if _, err := io.ReadFull(rng, nonce); err != nil {
@@ -115,7 +115,7 @@ func (s *secret) open(op string, aad, b []byte) ([]byte, error) {
 	return out, nil
 }
 
-// box returns the X-Wing key of a private form.
+// box returns the X-Wing private key with seed s.
 func (s *secret) box() hpke.PrivateKey {
 	k, err := hpke.MLKEM768X25519().NewPrivateKey(s.b[:])
 	if err != nil {

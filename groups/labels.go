@@ -1,6 +1,6 @@
 package groups
 
-// Every label of this package; none is used elsewhere, none begins another.
+// The labels of this package. None is used elsewhere, and none is a prefix of another.
 const (
 	labelChain      = "starling/v1/group-chain\x00"
 	labelMembers    = "starling/v1/group-members\x00"

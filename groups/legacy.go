@@ -9,8 +9,8 @@ import (
 
 // The first release bound an invitation to a plain list of accounts. They share one invite key, and ask an
 // admin to add them. A group's log is permanent and each commit holds a digest of the state, so such
-// invitations keep their encoding and their rules. They are told from today's by the invite key, which is
-// zero where every guest has a key of its own.
+// invitations keep their encoding and their rules. They are distinguished from current ones by the invite
+// key, which is zero where every guest has a key of its own.
 
 // legacy reports whether i is a bound invitation of the first release. Its guests have no keys.
 func (i *Invite) legacy() bool {
@@ -25,7 +25,8 @@ func (i *Invite) keyedGuests() []Guest {
 	return i.For
 }
 
-// SeedFor returns the seed of the invitation that an account is sent, given the seed that i was drawn with.
+// SeedFor returns the seed of the invitation that an account is sent, given the seed that i was generated
+// with.
 func (i *Invite) SeedFor(seed private.Key, id ident.AccountID) private.Key {
 	if i.legacy() {
 		return seed

@@ -71,7 +71,7 @@ func readLeafKeys(s *cryptobyte.String) (out []leafKey, ok bool) {
 		l.until = unixms.Time(until)
 		out = append(out, l)
 	}
-	own := ownLeaves(out) // only the first may be a door's
+	own := ownLeaves(out) // only the first may be a self-join invitation's key
 	return out, len(own) > 0 && own[0].number != doorLeaf
 }
 
@@ -135,7 +135,7 @@ func unmarshal(b []byte, sh *Shared) (*State, error) {
 	return st, nil
 }
 
-// readCore reads what all members share, or takes it from those who have it.
+// readCore decodes the shared state, or reuses it from sh.
 func (s *State) readCore(in *cryptobyte.String, sh *Shared) error {
 	var sum [32]byte
 	if len(s.heads) > 0 {
@@ -192,7 +192,7 @@ func (s *State) readGrant(in *cryptobyte.String) bool {
 	return true
 }
 
-// whole reports whether the parts of a state fit each other, so that no operation meets what cannot be.
+// whole reports whether a state is internally consistent, as all operations assume.
 func (s *State) whole() bool {
 	c := s.core
 	if s.grant == nil {

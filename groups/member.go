@@ -48,7 +48,7 @@ func (m *Member) add(b *cryptobyte.Builder) {
 	b.AddUint8(bit(m.Door))
 }
 
-// addKeys writes what a newcomer brings.
+// addKeys encodes the fields that a new member supplies.
 func (m *Member) addKeys(b *cryptobyte.Builder) {
 	b.AddBytes(m.Account[:])
 	b.AddBytes(m.Sign[:])
@@ -56,7 +56,7 @@ func (m *Member) addKeys(b *cryptobyte.Builder) {
 	b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(m.Credential) })
 }
 
-// seal computes what the state hash covers of m.
+// seal computes m's contribution to the state hash.
 func (m *Member) seal() *Member {
 	var b cryptobyte.Builder
 	m.add(&b)
@@ -70,21 +70,21 @@ func (m *Member) read(s *cryptobyte.String) bool {
 		readFlag(s, &m.Door) && m.Role >= Plain && m.Role <= Admin && m.LeafNumber > 0
 }
 
-// readKeys reads what addKeys wrote. Whether the keys are good ones is for goodKeys.
+// readKeys decodes the output of addKeys. goodKeys validates the keys.
 func (m *Member) readKeys(s *cryptobyte.String) bool {
 	var credential cryptobyte.String
 	if !s.CopyBytes(m.Account[:]) || !s.CopyBytes(m.Sign[:]) || !s.ReadBytes(&m.Leaf, leafSize) ||
 		!s.ReadUint16LengthPrefixed(&credential) || len(credential) > MaxCredential {
 		return false
 	}
-	// callers wipe what they decode from
+	// callers wipe the input
 	m.Leaf, m.Credential = slices.Clone(m.Leaf), slices.Clone([]byte(credential))
 	return m.Account[0] == ident.AccountType
 }
 
 func (m *Member) goodKeys() bool { return goodSign(m.Sign) && goodLeaf(m.Leaf) }
 
-// goodSign refuses keys that are not canonical, of small order or with torsion.
+// goodSign reports whether key is canonical, not of small order and free of torsion.
 func goodSign(key [32]byte) bool {
 	p, err := new(edwards25519.Point).SetBytes(key[:])
 	if err != nil || string(p.Bytes()) != string(key[:]) {

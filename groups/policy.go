@@ -16,8 +16,8 @@ func nothing(format string, args ...any) error {
 	return fault.New(fault.Exists, "change group", format, args...)
 }
 
-// next returns the state after a change by author at a time, and whether the change begins a generation. It
-// is the whole policy: fault.Denied if the author may not, fault.Exists if nothing would change.
+// next returns the state after a change by author, and whether it starts a generation. It implements the
+// whole policy: fault.Denied if the author lacks the right, fault.Exists if nothing would change.
 func (c *core) next(ch *Change, author ident.AccountID, at unixms.Time) (out *core, fresh bool, err error) {
 	if (ch.Kind == KindCreate) != (c.index == 0) {
 		return nil, false, denied("only the first commit may create the group")
@@ -107,7 +107,7 @@ func (c *core) change(ch *Change, author ident.AccountID, at unixms.Time) (fresh
 	return false, nil
 }
 
-// join adds a member, if its invitation or its return counts.
+// join adds a member if its invitation or rejoin is valid.
 func (c *core) join(a *Addition, at unixms.Time) error {
 	i, found := c.find(a.Member.Account)
 	switch stay := c.lastStay(a.Member.Account); {
@@ -141,7 +141,7 @@ func (c *core) join(a *Addition, at unixms.Time) error {
 	return nil
 }
 
-// use counts a request with an invitation.
+// use validates an addition against its invitation and consumes one use.
 func (c *core) use(a *Addition, stay *gone, at unixms.Time) error {
 	k := slices.IndexFunc(c.invites, func(i Invite) bool { return i.Serial == a.Serial })
 	if k < 0 || at > c.invites[k].NotAfter {
@@ -156,7 +156,7 @@ func (c *core) use(a *Addition, stay *gone, at unixms.Time) error {
 	case a.ShareDays != in.ShareDays:
 		return denied("the invitation shares %d days of history", in.ShareDays)
 	case in.bound():
-		return nil // release takes the account out
+		return nil // release removes the guest
 	}
 	if in.Uses--; in.Uses == 0 {
 		c.invites = slices.Delete(c.invites, k, k+1)
@@ -164,8 +164,7 @@ func (c *core) use(a *Addition, stay *gone, at unixms.Time) error {
 	return nil
 }
 
-// release takes accounts out of the bound invitation with a serial, 0 for all of them, and reports whether
-// any was there. An invitation that is bound to nobody any more ends.
+// release removes guests from invitation serial (0: all), closes emptied ones, and reports if it removed any.
 func (c *core) release(out func(ident.AccountID) bool, serial uint64) (any bool) {
 	for i := range c.invites {
 		in := &c.invites[i]
@@ -204,7 +203,7 @@ func (c *core) remove(ch *Change, author ident.AccountID) error {
 	return nil
 }
 
-// ban keeps an account out. Of too many the oldest is forgotten.
+// ban bans an account, dropping the oldest ban beyond MaxBanned.
 func (c *core) ban(id ident.AccountID) bool {
 	if slices.Contains(c.banned, id) {
 		return false
@@ -235,11 +234,10 @@ func (c *core) setRole(ch *Change, author ident.AccountID) (fresh bool, err erro
 	return fresh, nil
 }
 
-// invite opens an invitation. Those that are over make room, and so does what the same accounts were invited
-// with before.
+// invite opens an invitation, after dropping expired ones and earlier invitations of the same guests.
 func (c *core) invite(in Invite, by ident.AccountID, at unixms.Time) error {
 	c.invites = slices.DeleteFunc(c.invites, func(i Invite) bool { return at > i.NotAfter })
-	places := 0 // that members take of those that guests may have
+	places := 0 // seats that members take, which guests cannot reserve
 	if len(in.keyedGuests()) > 0 {
 		places = len(c.members)
 		c.release(func(id ident.AccountID) bool { return in.guest(id) != nil }, 0)
@@ -327,8 +325,7 @@ func (c *core) takeLeaves(all []LeafUpdate) error {
 	return nil
 }
 
-// prune drops what no longer applies of a change that was made upon an older head. If nothing of an addition
-// applies, the error says why the first of them does not.
+// prune drops the obsolete parts of ch. If no addition remains, it returns the first one's error.
 func (c *core) prune(ch Change, at unixms.Time) (*Change, error) {
 	seen := map[ident.AccountID]bool{}
 	ch.Targets = slices.DeleteFunc(slices.Clone(ch.Targets), func(t Target) bool {
@@ -365,8 +362,7 @@ func (c *core) prune(ch Change, at unixms.Time) (*Change, error) {
 	return &ch, first
 }
 
-// pruneLeaves keeps the newest update of each member that stays, if it is newer than what the state has, as
-// many as there is room for.
+// pruneLeaves keeps each remaining member's newest update if it is valid and unapplied, up to leafRoom.
 func (c *core) pruneLeaves(ch *Change) []LeafUpdate {
 	newest := map[ident.AccountID]uint32{}
 	for _, u := range ch.Leaves {
@@ -387,15 +383,14 @@ func (c *core) pruneLeaves(ch *Change) []LeafUpdate {
 }
 
 const (
-	contentOverhead = 1 + 33 + 8 + 3 + 32 + 2 + 64 // of a commit's plaintext, beside change and values
+	contentOverhead = 1 + 33 + 8 + 3 + 32 + 2 + 64 // bytes besides the change and the earlier keys
 	leafUpdateSize  = 33 + 4 + leafSize + 64
 	targetSize      = 33 + 8
-	maxBeside       = 512 // targets whose keys are revoked in one request with a commit of the largest size
+	maxBeside       = 512 // most targets whose revocation fits in one request with the largest commit
 )
 
-// leafRoom returns how many leaf updates go with so many targets: a removal always has to fit into a commit
-// and, where it revokes the keys of those that it removes, into a request. Updates that are left out wait for
-// the next generation.
+// leafRoom returns how many leaf updates fit beside so many targets. A removal must always fit in a commit
+// and, if it revokes keys, in one request. Omitted updates wait for the next generation.
 func (c *core) leafRoom(targets int) int {
 	room := maxPlain
 	if c.form != FormShared && targets > maxBeside {

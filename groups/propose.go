@@ -163,7 +163,7 @@ func (s *State) propose(rng io.Reader, now time.Time, ch Change,
 	return out, nil
 }
 
-// ops returns what the nodes must know besides the commit.
+// ops returns the delegations and revocations that accompany a commit.
 func (s *State) ops(c *Change, next *core) (out []envelope.Op) {
 	switch c.Kind {
 	case KindCreate, KindAdd:
@@ -191,7 +191,7 @@ func (s *State) ops(c *Change, next *core) (out []envelope.Op) {
 	return out
 }
 
-// maxOps leaves room in a commit's request. What is not revoked at the nodes is refused by admins.
+// maxOps limits the operations in a commit's request. Admins reject invitations that the nodes still accept.
 const maxOps = 16
 
 // sealAll makes the slots of a new generation: one for each member of next and each entrance, and decoys.
@@ -227,7 +227,7 @@ func (s *State) sealAll(rng io.Reader, now time.Time, seal *sealer, next *core, 
 	return seal.fill(rng, out)
 }
 
-// daysThrough returns the keys of the last days, those of the generation that is about to end among them.
+// daysThrough returns the keys of the last days, including those of the generation that is about to end.
 func (s *State) daysThrough(now time.Time, days uint16) []pastDay {
 	over := s.Clone()
 	for i := range over.chains {
@@ -236,8 +236,8 @@ func (s *State) daysThrough(now time.Time, days uint16) []pastDay {
 	return over.pastDays(Day(now) - min(uint32(days), Day(now)))
 }
 
-// sealSome makes the slots of additions, of a role that rises or of a door; other changes within a generation
-// have none.
+// sealSome builds the slots for additions, promotions and self-join invitations. Other changes within a
+// generation have none.
 func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (out []Slot, err error) {
 	chain := &s.chains[len(s.chains)-1]
 	today := max(Day(now), chain.day)
@@ -256,7 +256,7 @@ func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (ou
 	case KindAdd:
 		for i := range c.Adds {
 			a := &c.Adds[i]
-			days := min(uint32(a.ShareDays), maxAhead-1, today) // what a slot may name, and clocks differ
+			days := min(uint32(a.ShareDays), maxAhead-1, today) // a slot's limit, less a day for skew
 			if err := one(a.Member.Account, locate(&a.slot, next.gen, 0),
 				today-min(days, today-chain.day)); err != nil {
 				return nil, err

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// newcomer is what somebody brings who asks to be added: account | keys | credential | slot secret.
+// newcomer encodes the contents of a join request: account | keys | credential | slot secret.
 func (k *Keys) newcomer(self ident.AccountID, credential []byte) []byte {
 	var b cryptobyte.Builder
 	m := Member{Account: self, Sign: k.sign.public(), Leaf: k.leaf.box().PublicKey().Bytes(),

@@ -1,6 +1,6 @@
 package groups
 
-// keptTaken is how many commits a Shared remembers.
+// keptTaken is how many commit results a Shared caches.
 const keptTaken = 64
 
 // Shared lets the states of many accounts in one process share the data that all members have in common, and
@@ -50,8 +50,8 @@ func (sh *Shared) keep(sum [32]byte, t *taken) {
 	sh.known[sum], sh.order = t, append(sh.order, sum)
 }
 
-// take is place.take, done once for each commit. The caller has checked that c follows the log of c0 and that
-// all is what the members of its generation hold.
+// take is place.take with a cache. The caller must have checked that c follows the log of c0 and that all is
+// the member secret of its generation.
 func (sh *Shared) take(at *place, c0 *core, c *commit, all *secret, past []secret) (*taken, error) {
 	if t := sh.find(c.hash); t != nil {
 		return t, nil

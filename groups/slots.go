@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Slots of a generation: a power of two from minSlots to MaxSlots.
+// A generation has a power of two of slots, from minSlots to MaxSlots.
 const (
 	minSlots    = 16
 	MaxSlots    = 1024
@@ -28,8 +28,8 @@ const (
 // Locator is the key of a slot in the mailbox's namespace of slots.
 type Locator = [envelope.KeySize]byte
 
-// locate returns where the slot lies that secret locates: the one with which a generation begins or an
-// account joins (index 0), or the one of the commit that raises the account's role.
+// locate returns the locator of a slot: with index 0 the one that starts a generation or admits an account,
+// otherwise the one of the commit that promotes the account.
 func locate(slot *secret, g ident.GroupGeneration, index uint64) Locator {
 	return locateBy(labelLocator, slot, g, index)
 }
@@ -79,7 +79,7 @@ func (k *grant) readFrom(s *cryptobyte.String) bool {
 type sealer struct {
 	private.Redacted
 	info   []byte
-	author ed25519.PrivateKey // from its seed once: a thousand slots are signed with it
+	author ed25519.PrivateKey // expanded once, since it may sign a thousand slots
 }
 
 func (at *place) sealer(g ident.GroupGeneration, index uint64, prev [32]byte, author *secret) *sealer {
@@ -96,9 +96,9 @@ func (s *sealer) slot(leaf []byte, at Locator, k *grant) (envelope.Slot, error) 
 	return envelope.Slot{Locator: at, Sealed: box}, err
 }
 
-// fill adds decoys up to the bucket and puts all in the order of their locators, which is a random one. The
-// decoys of a commit share a key that nobody keeps: a seal does not show its recipient, and random bytes need
-// not be a valid one.
+// fill pads slots with decoys to the bucket size and sorts them by locator, which is a random order. The
+// decoys are encrypted to one throwaway key: a ciphertext does not reveal its recipient, while random bytes
+// might not be a valid ciphertext.
 func (s *sealer) fill(rng io.Reader, slots []envelope.Slot) ([]envelope.Slot, error) {
 	nobody, err := newSecret(rng)
 	if err != nil {
@@ -124,28 +124,28 @@ func sortSlots(slots []envelope.Slot) []envelope.Slot {
 	return slots
 }
 
-// opened is a slot whose author is not known yet.
+// opened is a decrypted slot whose signature is not verified yet.
 type opened struct {
 	*grant
-	door    bool // it is that of a door
+	door    bool // it belongs to a self-join invitation
 	at      Locator
 	signed  []byte
 	sig     []byte
 	context []byte
 }
 
-// of reports whether the slot is by the author of the commit that led to t, and its day about that of the
-// commit.
+// of reports whether the author of the commit that led to t signed the slot, and its day is near the
+// commit's.
 func (o *opened) of(t *taken) bool {
 	return near(o.day, t.at) && verify(t.signer, o.sig, labelSlotSign, o.context, o.at[:], o.signed)
 }
 
-// openSlot opens the slot at a place, of a commit, with any of the leaf keys. body is what is stored: root 32
-// | sealed. What is sealed to a door gives what a plain member holds and no more, and leads to no slot; every
-// other slot leads to the next.
+// openSlot decrypts c's slot at a locator with any of the leaf keys. body is the stored form: root 32 |
+// sealed. A self-join invitation's slot grants only a plain member's keys and locates no further slot; every
+// other slot locates the next.
 //
-// Errors: Corrupt (it is of another commit, or its keys are not the commit's), Denied (not sealed to the keys
-// at hand).
+// Errors: Corrupt (it belongs to another commit), Denied (not encrypted to these keys, malformed, or its keys
+// are not the commit's).
 func (at *place) openSlot(c *commit, where Locator, body []byte, leaves []leafKey) (*opened, error) {
 	if len(body) < 32 || [32]byte(body[:32]) != c.SlotsRoot {
 		return nil, fault.New(fault.Corrupt, "open slot", "the slot does not belong to commit %d", c.Index)

@@ -97,7 +97,7 @@ func (p *Spare) Comeback(rng io.Reader, now time.Time, cluster ident.ClusterID,
 		return nil, fault.New(fault.Denied, "rejoin group",
 			"this account is not the only admin, or the group is disbanded")
 	}
-	unknown, err := newSecret(rng) // stands for the leaf key in the log, which is lost
+	unknown, err := newSecret(rng) // placeholder for the lost leaf key in the log
 	if err != nil {
 		return nil, err
 	}
@@ -120,14 +120,13 @@ func (p *Spare) Comeback(rng io.Reader, now time.Time, cluster ident.ClusterID,
 	if err := s.Apply(now, out.Proposal.Commit, out.Proposal.Find(at)); err != nil {
 		return nil, err
 	}
-	s.chains = s.chains[len(s.chains)-1:] // spare keys have no chain of the generation that is over
+	s.chains = s.chains[len(s.chains)-1:] // spare keys have no chain for the ended generation
 	out.Handover = s.Handover()
 	out.Index, _ = s.Head()
 	return out, nil
 }
 
-// state is what the log leads to, with the keys that p has: good for a commit that begins a generation, and
-// nothing else.
+// state replays the log with p's keys. The result can only make a commit that starts a generation.
 func (p *Spare) state(now time.Time, cluster ident.ClusterID, log [][]byte) (*State, error) {
 	mailbox, err := account.GroupMailboxOf(p.group, cluster)
 	if err != nil {

@@ -16,8 +16,7 @@ const (
 	leafLife  = 16 * 24 * time.Hour // of a superseded leaf key
 )
 
-// leafKey is one of the own leaf keys; until is when a superseded one goes, Unix milliseconds, 0 for not
-// superseded.
+// leafKey is one of the account's leaf keys. until is when a superseded key is erased, or 0 if it is current.
 type leafKey struct {
 	private.Redacted
 	number uint32
@@ -34,18 +33,18 @@ type State struct {
 	sign   secret
 	leaves []leafKey // newest last
 	first  secret    // locates the first slot, before there is a grant
-	at     Locator   // where the slot of the grant lies
+	at     Locator   // locator of the grant's slot
 	core   *core     // shared; never changed
 	pks    publics
 	heads  [][32]byte // hashes of the newest commits; the last is the head's
 	grant  *grant     // without its chain key
-	past   []secret   // what members held in the generations before; never changed in place
+	past   []secret   // member secrets of earlier generations; never changed in place
 	chains []chain    // newest last
 	shared *Shared
-	given  uint16 // right after Enter: days that the invitation shares through whose door the account came
+	given  uint16 // right after Enter: days of history that the self-join invitation shares
 }
 
-// newState is an account before its first commit.
+// newState returns an account's state before its first commit.
 func newState(at place, self ident.AccountID, sign secret, leaves []leafKey) *State {
 	return &State{place: at, self: self, sign: sign, leaves: leaves, core: &core{group: at.group}}
 }
@@ -168,7 +167,7 @@ func (s *State) headAt(index uint64) (sum [32]byte, ok bool) {
 	return s.heads[uint64(len(s.heads))-1-back], true
 }
 
-// keysOf returns what the members held in a generation, if it is one of the last wordGenerations.
+// keysOf returns the member secret of the current generation or one of the last wordGenerations.
 func (s *State) keysOf(g ident.GroupGeneration) (*secret, bool) {
 	if s.grant == nil || g > s.grant.g {
 		return nil, false
@@ -207,7 +206,7 @@ func (s *State) LeafUpdate() *LeafUpdate {
 // NewestLeaf returns the number of the account's newest leaf key, which the log may not have yet.
 func (s *State) NewestLeaf() uint32 { return s.leaves[len(s.leaves)-1].number }
 
-// follows reports whether c was taken in already; an error if it is not the next.
+// follows reports whether c was already applied, and fails if it is neither applied nor the next commit.
 func (s *State) follows(c *commit) (done bool, err error) {
 	index, sum := s.Head()
 	switch {

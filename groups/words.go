@@ -10,14 +10,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Kinds of words to the admins.
+// Kinds of notes to the admins.
 const (
 	wordLeaf   = 1
 	wordLeave  = 2
 	wordUrgent = 3 // a leaf update like that of wordLeaf
 
-	wordSize        = 1344 // plaintext, of every kind: nodes cannot tell who leaves
-	wordGenerations = 32   // that a word may lag
+	wordSize        = 1344 // plaintext size of every kind, so that nodes cannot tell who leaves
+	wordGenerations = 32   // how many generations old a note may be
 )
 
 // Word is a member's note to the admins.
