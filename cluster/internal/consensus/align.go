@@ -6,26 +6,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Where a log meets a snapshot, hashicorp/raft can loop for ever: it forgets the term of a snapshot's last
-// entry when the log behind it is not empty. A follower that has stored the first entries after a snapshot,
-// and whose acknowledgement was lost, is asked whether it has the entry before them. It looks in its log,
-// does not find it, and says no; the leader sends the snapshot, and asks again. The same happens to a
-// follower whose log diverges from the leader's beyond the snapshot. Two rules end it:
+// At the boundary between log and snapshot, hashicorp/raft can loop forever: it forgets the term of a
+// snapshot's last entry once the log after it is not empty. A follower that stored the first entries after a
+// snapshot, but whose acknowledgement was lost, is asked for the preceding entry. It does not find that in
+// its log and rejects the append, so the leader resends the snapshot and asks again. The same happens to a
+// follower whose log diverges from the leader's after the snapshot. Two rules prevent this:
 //
-//   - the log answers for the last entry of a snapshot, with its true term, although the entry itself is
-//     gone;
-//   - after a snapshot is installed, the log holds nothing that contradicts it.
+//  - the log reports the true term of a snapshot's last entry, although the entry itself is gone;
+//  - after a snapshot is installed, the log holds nothing that contradicts it.
 
-// pointOnly is the type of the answer for an entry of which only index and term are known. Raft asks for no
-// more; if it ever applied such an entry, it would stop at the unknown type.
+// pointOnly is the type of a placeholder entry that has only an index and a term. Raft needs no more; if it
+// ever applied such an entry, it would stop at the unknown type.
 const pointOnly raft.LogType = 255
 
-// maxPoints bounds the snapshots that the log answers for: those that are kept, and one that was just reaped.
+// maxPoints limits the placeholders: one for each retained snapshot, and one for a snapshot just reaped.
 const maxPoints = retainedSnapshots + 1
 
-// addPoint makes the log answer for the last entry of a snapshot. The first entry of all is left out: a
-// leader that sends the log from its beginning does not ask for the entry before, and must find that it has
-// no first entry.
+// addPoint adds a placeholder for a snapshot's last entry. Index 1 is skipped: a leader that sends the log
+// from its beginning does not check the preceding entry, and must find that its first entry is missing.
 func (s *logStore) addPoint(index, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,11 +41,12 @@ func (s *logStore) addPoint(index, term uint64) {
 	}
 }
 
-// align fits the log to a snapshot whose last entry has the given index and term. Entries up to that index
-// go, unless the log has that very entry: then, by Raft's log matching, all before it are right as well.
+// align makes the log consistent with a snapshot whose last entry has the given index and term. It deletes
+// the entries up to that index unless the log has that exact entry, in which case Raft's log matching
+// property makes all earlier ones correct too.
 //
-// If the log ends in another entry at just this index, a running Raft would compare with that one, from
-// memory, for ever; then the replica stops, and finds everything in order when it is opened again.
+// If the log ends with a different entry at exactly this index, a running Raft would keep comparing with its
+// cached copy of that entry. The replica then stops, and is consistent when it is reopened.
 func (s *logStore) align(index, term uint64) error {
 	first, err := s.FirstIndex()
 	if err != nil {

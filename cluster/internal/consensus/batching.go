@@ -10,7 +10,7 @@ const (
 	// previous entry, unless Config.InFlight entries are in flight.
 	maxDelay  = 30 * time.Millisecond
 	maxBehind = 12 * time.Millisecond
-	// minConcurrency is the number of concurrent commands from which on later ones wait for each other.
+	// minConcurrency is the number of concurrent commands at which later ones wait for each other.
 	minConcurrency = 3
 	// enoughBytes is the queue size at which commands cost more than their entry, and no longer wait.
 	enoughBytes = 128 << 10
@@ -23,7 +23,7 @@ type batching struct {
 	inFlight int // entries in flight
 
 	concurrency int       // commands pending when the last entry was applied, including its own
-	until       time.Time // the number of commands to wait for
+	until       time.Time // deadline for collecting that many commands
 }
 
 // delay returns how much longer the non-empty queue should wait, or 0.
@@ -59,7 +59,7 @@ func (b *batching) nextBatch() []*proposal {
 }
 
 // entryDone records that an entry has finished. The longer it took, the busier the CPUs and disks are, and
-// the more is gained by waiting.
+// the more waiting gains.
 func (b *batching) entryDone(commands int, began, now time.Time) {
 	b.inFlight--
 	b.concurrency, b.until = commands+len(b.queue), now.Add(6*now.Sub(began))

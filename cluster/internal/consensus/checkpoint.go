@@ -46,11 +46,11 @@ const unconfirmed = "the snapshot is not confirmed by other replicas"
 // TakeSnapshot makes every replica take a snapshot and compact its log, and waits until this one has. This
 // replica must lead.
 func (g *Group) TakeSnapshot(ctx context.Context) error {
-	f := g.raft.AddVoter(g.id(), raft.ServerAddress(g.id()), 0, timeoutOf(ctx)) // which it is already
+	f := g.raft.AddVoter(g.id(), raft.ServerAddress(g.id()), 0, timeoutOf(ctx)) // it is already a voter
 	if err := g.await(ctx, "snapshot", f); err != nil {
 		return err
 	}
-	taken, ok := f.(raft.ApplyFuture).Response().(chan error) // Raft hands on what the adapter returned
+	taken, ok := f.(raft.ApplyFuture).Response().(chan error) // Raft passes on the adapter's result
 	if !ok {
 		return fault.New(fault.Internal, g.op("snapshot"), "the state was not captured")
 	}

@@ -123,7 +123,7 @@ const (
 	MaxEntry = 512 << 10
 	// MaxCommands is the number of commands in the largest entry.
 	MaxCommands = 512
-	// MaxCommand is the size in bytes of the largest command: alone in an entry, it fits.
+	// MaxCommand is the size in bytes of the largest command that fits in an entry by itself.
 	MaxCommand = MaxEntry - entryOverhead - commandOverhead
 )
 
@@ -163,13 +163,13 @@ type Config struct {
 	QueueBytes      int // bytes of queued commands; beyond it Propose returns Limited (32 MiB)
 	WALSegmentBytes int // preallocated size of a log segment (32 MiB; 4 MiB suits tests)
 	CacheBytes      int // newest log entries kept in memory for followers (4 MiB)
-	// log kept behind a snapshot for lagging followers (32 MiB)
+	// log kept after compaction for lagging followers (32 MiB)
 	RetainBytes   int64
 	SnapshotBytes int64         // log growth that triggers a snapshot (64 MiB); see onLogGrowth
 	SnapshotAge   time.Duration // snapshot age at which any growth triggers one (1 h)
 	CheckInterval time.Duration // between two consistency checks (1 min)
 
-	unclamped bool     // tests only: leave the hazard of clamp.go open
+	unclamped bool     // tests only: disable the fix in clamp.go
 	hooks     logHooks // tests only: stall or fail the log
 }
 

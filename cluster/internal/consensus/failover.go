@@ -128,7 +128,7 @@ type termWatch struct {
 	since time.Time // zero if it has not changed
 }
 
-// stable reports whether no election is under way.
+// stable reports whether no election is in progress.
 func (t *termWatch) stable(now uint64) bool {
 	if now != t.now {
 		t.now, t.since = now, time.Now()

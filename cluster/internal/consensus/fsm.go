@@ -91,12 +91,12 @@ func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 // Apply applies one entry.
 func (a *adapter) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0] }
 
-// snapshotPrefix is the length of what stands in front of the FSM's state in a snapshot: index and term of
-// the last batch that the FSM has applied, and index and term of the snapshot itself, which are higher if the
-// log held entries that the FSM never sees.
+// snapshotPrefix is the size of the prefix before the FSM's state in a snapshot: the index and term of the
+// last applied batch, then those of the snapshot, which are higher if the log had entries that the FSM never
+// sees.
 const snapshotPrefix = 32
 
-// Snapshot returns what was captured at the last checkpoint.
+// Snapshot returns the state captured at the last checkpoint.
 func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -231,10 +231,10 @@ func (g *Group) sendEarly(entries []*raft.Log, own *writing) {
 	}
 }
 
-// restored fits the log to a snapshot that was just installed.
+// restored aligns the log with a snapshot that was just installed.
 func (g *Group) restored(index, term uint64) error { return g.log.align(index, term) }
 
-// skipUndecodable notes a committed entry that does not decode.
+// skipUndecodable records a committed entry that does not decode.
 func (g *Group) skipUndecodable(index uint64, err error) {
 	g.cfg.Logger.Error("committed entry has no effect", "index", index, "err", err)
 	g.mu.Lock()
@@ -361,7 +361,7 @@ func (g *Group) watch() {
 		case <-age.C:
 		}
 		if g.log.grown() == 0 || !g.IsLeader() {
-			continue // the leader decides when
+			continue // only the leader starts snapshots
 		}
 		g.spawn(g.snapshot)
 	}

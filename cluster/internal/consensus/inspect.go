@@ -18,26 +18,26 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// raft-wal looks at the last write of a log only, and takes the first thing that it cannot read for its end:
-// damage in the middle would delete what was acknowledged. So all segments are read before it opens them.
-// A segment is a header and frames; each write ends in a frame with a CRC over all of it:
+// raft-wal checks only the last write of a log and treats the first unreadable frame as its end, so damage in
+// the middle would discard acknowledged entries. All segments are therefore verified before it opens them. A
+// segment is a header followed by frames; each write ends with a frame that holds the write's CRC:
 //
 //	frame = type u8 (1 entry, 2 index, 3 end of a write) | 0 0 0 | length or CRC-32C u32, little endian
-//	        | bytes, filled up with zeros to a multiple of 8
+//	        | bytes, padded with zeros to a multiple of 8
 //
-// The one thing that may be incomplete is the last write to the newest segment: a crash can tear it, and then
-// nobody has counted on it.
+// Only the last write to the newest segment may be incomplete: a crash can tear it, but then it was never
+// acknowledged.
 
 const (
 	segmentHeader = 32
 	frameHeader   = 8
-	sectorSize    = 512 // what a disk writes as a whole
+	sectorSize    = 512 // the unit that a disk writes atomically
 
 	frameEntry, frameIndex, frameEnd = 1, 2, 3
 )
 
-// inspect checks all segments of a log. With mend it removes the remains of a torn last write, otherwise it
-// changes nothing. read is called with the bytes of each segment. Errors: Corrupt, and those of read.
+// inspect verifies all segments of a log. With repair it erases a torn last write; otherwise it changes
+// nothing. read is called with the size of each segment. Errors: Corrupt, and those of read.
 func inspect(dir string, t *walMeta, repair bool, read func(bytes int) error) error {
 	state, err := t.Load(dir)
 	if err != nil {
@@ -65,7 +65,7 @@ func inspectSegment(dir string, info types.SegmentInfo, made uint64, repair bool
 	open := info.SealTime.IsZero()
 	path := filepath.Join(dir, name)
 	if open && info.ID >= made {
-		// The crash came before anything was written to it; raft-wal makes the file anew.
+		// The crash happened before the first write; raft-wal recreates the file.
 		if !repair {
 			return nil
 		}
@@ -119,14 +119,14 @@ func inspectSegment(dir string, info types.SegmentInfo, made uint64, repair bool
 	return f.Sync()
 }
 
-// writes is what a segment holds in whole writes, from its beginning.
+// writes summarizes the complete writes at the start of a segment.
 type writes struct {
 	entries uint64
-	end     int64 // behind the last of them
-	index   int64 // where the table of offsets begins that seals the segment; 0: not sealed
+	end     int64 // offset after the last of them
+	index   int64 // offset of the index that seals the segment; 0: not sealed
 }
 
-// readWrites reads until a write is not whole or the segment is sealed.
+// readWrites reads up to the first incomplete write or the segment's seal.
 func readWrites(f io.ReaderAt, size int64) (done writes, err error) {
 	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 256<<10)
 	sum := crc32.New(castagnoli)
@@ -177,7 +177,7 @@ func ignoreEnd(err error) error {
 	return err
 }
 
-// readRest returns what follows an offset without the zeros at its end.
+// readRest returns the bytes from an offset on, without trailing zeros, padded to a multiple of 8.
 func readRest(f io.ReaderAt, from, size int64) (rest []byte, err error) {
 	buf := make([]byte, 256<<10)
 	var zeros int
@@ -198,9 +198,9 @@ func readRest(f io.ReaderAt, from, size int64) (rest []byte, err error) {
 	return append(rest, make([]byte, -len(rest)&7)...), nil
 }
 
-// notTorn looks at what follows the last whole write, from an offset in the file on, and returns why it
-// cannot be the remains of one torn write; "": it can. next is the entry that the write begins with. A torn
-// write lacks sectors, which are zero then.
+// notTorn returns why rest, the bytes at offset after the last complete write, cannot be a single torn write,
+// or "" if they can. next is the index of the write's first entry. The missing sectors of a torn write are
+// zero.
 func notTorn(rest []byte, offset int64, next uint64) string {
 	if laterWrite(rest, next) {
 		return "it is damaged, and later ones follow"
@@ -233,7 +233,7 @@ func notTorn(rest []byte, offset int64, next uint64) string {
 	return ""
 }
 
-// laterWrite reports whether there is an entry that was written after the one that begins with next.
+// laterWrite reports whether rest has an entry from a later write than the one that starts with entry next.
 func laterWrite(rest []byte, next uint64) bool {
 	for at := 0; at+frameHeader < len(rest); at += frameHeader {
 		if l, _ := entryAt(rest[at:]); l != nil {
@@ -245,7 +245,7 @@ func laterWrite(rest []byte, next uint64) bool {
 	return false
 }
 
-// entryAt returns the entry whose frame begins b, and the size of that; nil if there is no whole one.
+// entryAt returns the entry in the frame at the start of b and the frame's size, or nil if it is not intact.
 func entryAt(b []byte) (l *raft.Log, size int) {
 	length := int64(binary.LittleEndian.Uint32(b[4:]))
 	if b[0] != frameEntry || b[1]|b[2]|b[3] != 0 || length == 0 || length > int64(len(b)-frameHeader) {
@@ -262,13 +262,13 @@ func entryAt(b []byte) (l *raft.Log, size int) {
 	return l, frameHeader + int(length+7)&^7
 }
 
-// decodeLog reads an entry as raft-wal wrote it, which panics on some damaged ones.
+// decodeLog decodes an entry with raft-wal's codec, which panics on some damaged input.
 func decodeLog(b []byte, l *raft.Log) (err error) {
 	defer recoverCorruption(&err)
 	return new(wal.BinaryCodec).Decode(b, l)
 }
 
-// recoverCorruption makes a panic of raft-wal, which is how it may meet damage, an error.
+// recoverCorruption converts a panic of raft-wal on damaged data into a Corrupt error.
 func recoverCorruption(err *error) {
 	if p := recover(); p != nil {
 		*err = fault.New(fault.Corrupt, "read log", "%v", p)

@@ -11,12 +11,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// repeatAfter is how long the same line of raft is not logged again: a dead peer fails a call every few
+// repeatAfter is how long repeats of a Raft log message are suppressed: calls to a dead peer fail every few
 // hundred milliseconds in every group.
 const repeatAfter = 30 * time.Second
 
-// logger passes raft's warnings and errors to slog. Raft calls much of what is part of any node's death an
-// error, so nothing of it is logged above warning.
+// logger passes Raft's warnings and errors to slog. Raft reports many normal effects of a node's failure as
+// errors, so everything is logged as a warning.
 type logger struct {
 	to   *slog.Logger
 	name string
@@ -43,7 +43,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	last, ok := l.seen.last[msg]
 	repeat := ok && now.Sub(last) < repeatAfter
 	if !repeat {
-		l.seen.last[msg] = now // messages are constants of raft: few
+		l.seen.last[msg] = now // bounded: Raft's messages are constants
 	}
 	l.seen.mu.Unlock()
 	if repeat {

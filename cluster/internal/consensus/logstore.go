@@ -14,21 +14,21 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// durable is what a log must offer: entries, and the votes that must be as durable as they are. Anything that
-// keeps raft's contract may stand here; today it is a raft-wal per group.
+// durable stores a replica's entries and, just as durably, its votes. Any implementation of Raft's contract
+// will do; each group uses a raft-wal.
 type durable interface {
 	raft.LogStore
 	raft.StableStore
 	Close() error
 }
 
-// errStopped is what a log answers after a failed write or a crash.
+// errStopped is returned for writes after a failed write or a crash.
 var errStopped = errors.New("the log accepts no more writes")
 
 // logHooks let tests stall or fail the log.
 type logHooks struct {
-	store func(logs []*raft.Log) error // before a write of entries; an error stands for a failed fsync
-	vote  func() error                 // before a write of term or vote
+	store func(logs []*raft.Log) error // called before entries are written; an error simulates a failed fsync
+	vote  func() error                 // called before a term or vote is written
 }
 
 // logStore wraps a durable log. It caches the newest entries, tracks sizes for snapshots and retention, and
@@ -38,14 +38,14 @@ type logHooks struct {
 // report success for lost data. The first failure therefore stops the replica, and the process exits.
 type logStore struct {
 	disk          durable
-	watched       *disk.Disk // what the files lie on
-	retain        int64      // bytes that stay behind a snapshot
-	segment       int64      // bytes that stay if the disk fills up
+	watched       *disk.Disk // the disk that holds the files
+	retain        int64      // bytes of log kept after compaction
+	segment       int64      // bytes kept if the disk is nearly full
 	hooks         logHooks
 	onFatal       func(error)                 // called once, before the failed write returns
 	early         func([]*raft.Log, *writing) // called before entries are written
 	onSnapshotDue func()                      // called when the log has grown enough for a snapshot
-	onWrite       func() error                // called after the first write; nil: it was
+	onWrite       func() error                // called after the first write, then set to nil
 
 	mu      sync.Mutex
 	stopped bool
@@ -53,7 +53,7 @@ type logStore struct {
 	cache   logCache
 	ledger  ledger
 	reading bool              // Raft is starting and reads the log once, in order
-	lists   []memberList      // from the entries that hold one, with rising indexes
+	lists   []memberList      // from configuration entries, in index order
 	points  map[uint64]uint64 // index and term of the last entry in each snapshot
 	covered uint64            // the last entry in any snapshot
 }
@@ -73,7 +73,7 @@ func openLog(cfg Config, log hclog.Logger, onFatal func(error), crowded func()) 
 	}, nil
 }
 
-// wrote reports the first write, before it counts. Raft writes one thing at a time.
+// wrote calls onWrite after the first write, before that is acknowledged. Raft serializes its writes.
 func (s *logStore) wrote() error {
 	if s.onWrite == nil {
 		return nil
@@ -118,14 +118,15 @@ func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	return err
 }
 
-// isDamaged reports whether an entry could not be read, and Raft has an empty one instead.
+// isDamaged reports whether an entry could not be read, so that Raft got an empty one instead.
 func (s *logStore) isDamaged() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.damaged
 }
 
-// read reads an entry from disk. raft-wal still finds deleted entries that lie in its newest segment.
+// read reads an entry from disk. It checks the first index because raft-wal still returns deleted entries
+// that are in its newest segment.
 func (s *logStore) read(index uint64, out *raft.Log) error {
 	first, err := s.disk.FirstIndex()
 	if err != nil {
@@ -137,7 +138,7 @@ func (s *logStore) read(index uint64, out *raft.Log) error {
 	return s.disk.GetLog(index, out)
 }
 
-// started ends the phase in which reads are accounted for as if they had been written now.
+// started ends the startup phase, in which reads are accounted for like writes.
 func (s *logStore) started() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,7 +174,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// account takes note of an entry; s.mu is held.
+// account records an entry's size and configuration. s.mu must be held.
 func (s *logStore) account(l *raft.Log) {
 	s.ledger.add(l.Index, len(l.Data))
 	if l.Type == raft.LogConfiguration {
@@ -188,7 +189,7 @@ type memberList struct {
 	conf  raft.Configuration
 }
 
-// maxLists is how many lists are remembered: the one in force, and those that may be undone.
+// maxLists is how many member lists are kept: the current one, and those that may be rolled back.
 const maxLists = 16
 
 // indexOf returns the index of the newest entry that holds the list conf, or 0.
@@ -203,14 +204,14 @@ func (s *logStore) indexOf(conf raft.Configuration) uint64 {
 	return 0
 }
 
-// grown returns the bytes that came since the last snapshot began.
+// grown returns the bytes appended since the last snapshot started.
 func (s *logStore) grown() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ledger.grown
 }
 
-// snapshotBegins starts counting anew. A snapshot that fails is tried again only when as much has come again.
+// snapshotBegins resets the growth counter. A failed snapshot is retried only after as much growth again.
 func (s *logStore) snapshotBegins() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -229,9 +230,9 @@ func (s *logStore) write(logs []*raft.Log) error {
 	return s.wrote()
 }
 
-// DeleteRange deletes a prefix or a suffix of the log. When Raft compacts the prefix behind a snapshot, the
-// newest bytes are kept for lagging followers. All other deletions are part of the protocol and are carried
-// out exactly.
+// DeleteRange deletes a prefix or a suffix of the log. When Raft compacts the prefix that a snapshot covers,
+// the newest bytes are kept for lagging followers. All other deletions are part of the protocol and are
+// carried out exactly.
 func (s *logStore) DeleteRange(first, last uint64) error {
 	if s.isStopped() {
 		return errStopped
@@ -245,7 +246,7 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 		if s.ledger.retain = s.retain; s.watched.Room().Level >= disk.Low {
 			s.ledger.retain = min(s.retain, s.segment)
 		}
-		last = min(last, s.ledger.deletable(), s.covered) // Raft thinks that its snapshots end later
+		last = min(last, s.ledger.deletable(), s.covered) // Raft assumes that snapshots end later
 		s.cache.dropThrough(last)
 	} else {
 		s.cache.dropFrom(first)
@@ -261,7 +262,7 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 	return s.truncate(first, last)
 }
 
-// trim deletes what the newest snapshot has, for a disk that is full: until then more stays than is needed.
+// trim compacts the log up to the newest snapshot when the disk is full, with the reduced retention.
 func (s *logStore) trim() error {
 	first, err := s.disk.FirstIndex()
 	s.mu.Lock()
@@ -294,9 +295,9 @@ func (s *logStore) SetUint64(key []byte, value uint64) error {
 	return s.vote(func() error { return s.disk.SetUint64(key, value) })
 }
 
-// vote writes a term or a vote. Raft panics when a term cannot be stored. After a failure the replica is
-// silent, so that nobody can act on a vote that is not on disk, and its log takes no entries: reporting
-// success then only keeps the panic away from the other replicas of the process, until OnFatal ends this one.
+// vote writes a term or a vote. It never returns an error, because Raft would panic and take the process's
+// other replicas down before OnFatal handles this one. That is safe: after a failure the replica is
+// disconnected and its log rejects entries, so no peer can act on a vote that is not on disk.
 func (s *logStore) vote(write func() error) error {
 	if s.isStopped() {
 		return nil
@@ -318,14 +319,14 @@ func (s *logStore) vote(write func() error) error {
 	return nil
 }
 
-// fail stops all writes for good and tells the group, once.
+// fail permanently stops all writes and notifies the group once.
 func (s *logStore) fail(err error) {
 	if s.stop() {
 		s.onFatal(err)
 	}
 }
 
-// stop refuses all writes from here on; false if it did already.
+// stop rejects all further writes. It returns false if the log was already stopped.
 func (s *logStore) stop() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

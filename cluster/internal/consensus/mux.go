@@ -82,7 +82,7 @@ func (m *Mux) Run(ctx context.Context) error {
 	}
 }
 
-// stopped lets no more goroutines start.
+// stopped prevents new goroutines from starting.
 func (m *Mux) stopped() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -109,8 +109,8 @@ func (m *Mux) route(ctx context.Context, c net.Conn) {
 	}
 }
 
-// streamFor returns the replica that a peer calls; nil if it is not here, or not any more, or not for that
-// peer.
+// streamFor returns the stream of the replica that a peer calls, or nil if there is no such replica or the
+// peer is not admitted.
 func (m *Mux) streamFor(c net.Conn, group ident.SwarmID, incarnation uint32) *stream {
 	if m.cfg.Admit != nil {
 		if err := m.cfg.Admit(c, group); err != nil {
@@ -126,7 +126,7 @@ func (m *Mux) streamFor(c net.Conn, group ident.SwarmID, incarnation uint32) *st
 	return nil
 }
 
-// peerOf returns the node at the other end of an accepted connection; zero if it names none.
+// peerOf returns the node at the other end of an accepted connection, or zero if it is unknown.
 func peerOf(c net.Conn) (id ident.NodeID) {
 	if p, ok := c.(interface{ Peer() ident.NodeID }); ok {
 		id = p.Peer()
@@ -163,12 +163,12 @@ type stream struct {
 
 	mu    sync.Mutex
 	conns map[*tracked]struct{}
-	quiet bool // for good
-	// nobody hears the group for now
+	quiet bool // permanently disconnected
+	// temporarily disconnected
 	paused bool
 }
 
-// offer hands an accepted connection to the group; false if the group takes no more.
+// offer passes an accepted connection to the group. It returns false if the group is disconnected or closed.
 func (s *stream) offer(c net.Conn) bool {
 	t, ok := s.track(c)
 	if !ok {
@@ -221,7 +221,7 @@ func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 // Addr is the replica's own ServerID: addresses are looked up by the dialer.
 func (s *stream) Addr() net.Addr { return serverAddr(s.self.String()) }
 
-// Close withdraws the group from the Mux and closes its connections.
+// Close unregisters the group from the Mux and closes its connections.
 func (s *stream) Close() error {
 	s.mux.mu.Lock()
 	if s.mux.groups[s.group] == s {
@@ -233,8 +233,7 @@ func (s *stream) Close() error {
 	return nil
 }
 
-// silence closes every connection and lets no new one through: whatever the replica believes from here on,
-// nobody hears it.
+// silence permanently disconnects the replica, so that its state can no longer affect any peer.
 func (s *stream) silence() {
 	s.mu.Lock()
 	s.quiet = true
@@ -242,7 +241,7 @@ func (s *stream) silence() {
 	s.pause(true)
 }
 
-// pause closes every connection and lets no new one through, until it is called with false.
+// pause closes every connection and rejects new ones until it is called with false.
 func (s *stream) pause(on bool) {
 	s.mu.Lock()
 	s.paused = on
@@ -254,7 +253,7 @@ func (s *stream) pause(on bool) {
 	}
 }
 
-// connected reports whether the group hears others, and is heard.
+// connected reports whether the group can exchange messages with its peers.
 func (s *stream) connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -295,8 +294,8 @@ type serverAddr string
 func (serverAddr) Network() string  { return "starling-raft" }
 func (a serverAddr) String() string { return string(a) }
 
-// writePreamble names the replica that a connection is for. Raft's calls do not: without this, a replica that
-// was made anew would answer, and vote, for the one that it replaces.
+// writePreamble names the replica that a connection is for. Raft's calls do not, so a rebuilt replica would
+// otherwise answer and vote in place of its predecessor.
 func writePreamble(c net.Conn, group ident.SwarmID, incarnation uint32) error {
 	_ = c.SetWriteDeadline(time.Now().Add(preambleTimeout))
 	b := binary.BigEndian.AppendUint32(nil, uint32(group))

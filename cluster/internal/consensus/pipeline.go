@@ -9,56 +9,54 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline sends messages to a follower without waiting for each answer, clamped (clamp.go). It stands before
-// raft's own because of another hazard: once a follower refuses a message, raft reads no more answers. If
-// others are under way then, the next message waits for ever for room, and the follower gets nothing more
-// from this leader. So after a refusal the answers are read here until raft gives the pipeline up.
+// pipeline sends clamped messages (clamp.go) to a follower without waiting for each response. It wraps Raft's
+// pipeline to avoid a deadlock: once a follower rejects a message, Raft stops reading responses. If others
+// are still in flight, the next message blocks forever and the follower gets nothing more from this leader.
+// After a rejection, pipeline therefore drains the responses until Raft closes it.
 //
-// Raft tells a follower what is committed with the next entries, or else every CommitTimeout, also when
-// nothing has happened for hours. Here it is told after announceAfter without entries, as clients ask two
-// replicas about what they store. What it was told on this connection it is told again once it has missed a
-// heartbeat, as it does when it restarts, or after a while. Repetitions go out until it has answered, though:
-// a leader that hands over repeats itself without a pause until the follower has all, and only messages that
-// take up room hold it back.
+// Raft sends the commit index with the next entries, or else every CommitTimeout, even after hours of
+// inactivity. pipeline sends it after announceAfter without entries, because clients confirm their stores
+// with a second replica. It suppresses repeats on a connection unless the follower has missed a heartbeat, as
+// after a restart, or some time has passed. Repeats are still sent until the follower has responded: during a
+// leadership transfer Raft resends in a tight loop until the follower has caught up, and only messages in
+// flight slow that loop down.
 type pipeline struct {
 	raft.AppendPipeline
 	follower
 	answers chan raft.AppendFuture
 	once    sync.Once
 	closed  chan struct{}
-	tasks   sync.WaitGroup // for which Close waits
-	has     atomic.Uint64  // the last entry that the follower has answered for, once raft knows
+	tasks   sync.WaitGroup // Close waits for them
+	has     atomic.Uint64  // the last entry that the follower acknowledged, as passed to Raft
 	early   atomic.Pointer[early]
 
-	sending chan struct{}             // has room for whoever sends, and has the rest
-	last    raft.AppendEntriesRequest // what was sent last, as a message without entries that comes after it
-	sent    followerState             // by it
-	at      time.Time                 // when
+	sending chan struct{}             // held while sending; guards the following fields
+	last    raft.AppendEntriesRequest // an empty message that would follow the last one sent
+	sent    followerState             // the follower's state after the last message
+	at      time.Time                 // when that was sent
 }
 
-// early is the last message that was sent while this replica wrote its entries itself.
+// early is the last message that was sent while the leader was still writing its entries.
 type early struct {
 	req *raft.AppendEntriesRequest
 	own *writing
 }
 
-// writing is a write of this replica's log.
+// writing is a write in progress to this replica's log.
 type writing struct {
-	done chan struct{} // closed when it is over
+	done chan struct{} // closed when the write has finished
 	err  error
 }
 
-// announceAfter is how long a follower waits for the next entries before it is told without any what is
-// committed.
+// announceAfter is how long the leader waits for new entries before it sends the commit index alone.
 const announceAfter = 2 * time.Millisecond
 
-// follower is what a pipeline asks and tells about the follower at its end.
+// follower holds a pipeline's options and callbacks for its follower.
 type follower struct {
 	clamp    bool
-	knows    func(since time.Time) bool                    // whether it still knows what it was told
+	knows    func(since time.Time) bool                    // whether it still has what it was sent then
 	onAnswer func(f raft.AppendFuture, took time.Duration) // called with each answer
-	// the last entry that is committed, as the leader of a term knows; false if this replica leads it no
-	// longer
+	// returns the commit index of the leader of a term, or false if this replica no longer leads that term
 	committed func(term uint64) (uint64, bool)
 	busy      func() bool            // whether further entries follow soon
 	quiesced  func() <-chan struct{} // see quiescence.go; nil: the group never quiesces
@@ -75,7 +73,7 @@ func newPipeline(under raft.AppendPipeline, f follower) *pipeline {
 	return p
 }
 
-// forwardAnswers hands answers to raft, up to the first refusal.
+// forwardAnswers passes responses to Raft, up to the first rejection.
 func (p *pipeline) forwardAnswers() {
 	announce, pause := time.NewTimer(math.MaxInt64), announceAfter
 	defer announce.Stop()
@@ -84,21 +82,21 @@ func (p *pipeline) forwardAnswers() {
 		case <-announce.C:
 			if !p.busy() {
 				p.tasks.Go(p.announceCommit)
-				pause = min(10*pause, time.Minute) // again, for it may not be committed yet
+				pause = min(10*pause, time.Minute) // retry: it may not be committed yet
 				announce.Reset(pause)
 			}
 		case f := <-p.AppendPipeline.Consumer():
 			if refused {
 				continue
 			}
-			p.onAnswer(f, time.Since(f.Start())) // at once: if this disk hangs, who has most is to lead
+			p.onAnswer(f, time.Since(f.Start())) // now, for a leadership transfer if the disk hangs
 			if e := p.early.Load(); e != nil && e.req == f.Request() {
 				select {
 				case <-e.own.done:
 				case <-p.closed:
 					return
 				}
-				if refused = e.own.err != nil; refused { // this replica leads no longer
+				if refused = e.own.err != nil; refused { // this replica has stopped leading
 					continue
 				}
 			}
@@ -123,7 +121,7 @@ func (p *pipeline) forwardAnswers() {
 	}
 }
 
-// AppendEntries sends a message; for one that is left out there is no future, which raft does not look at.
+// AppendEntries sends a message. For a suppressed message it returns a nil future, which Raft does not use.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if over := p.quiescedUntil(req); over != nil {
@@ -147,7 +145,7 @@ func (p *pipeline) quiescedUntil(req *raft.AppendEntriesRequest) <-chan struct{}
 	return p.quiesced()
 }
 
-// send leaves out what the follower was sent or told before.
+// send sends req without the entries that were already sent, and suppresses it if it has nothing new.
 func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture,
 	error) {
 	if sent := p.sent.last; req.PrevLogEntry < sent {
@@ -173,10 +171,9 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntries
 	return p.AppendPipeline.AppendEntries(req, resp)
 }
 
-// sendEarly sends entries that this replica, which leads, is writing to its own log: so followers write at
-// the same time, and not after it (D. Ongaro, "Consensus: Bridging Theory and Practice", 10.2.1). Raft hears
-// of the answer when this replica has them too, as if the follower were quick. A follower that has not
-// answered for all before gets them from Raft.
+// sendEarly sends entries while the leader is still writing them, so that followers write in parallel (D.
+// Ongaro, "Consensus: Bridging Theory and Practice", 10.2.1). Raft sees the response only after the leader's
+// own write has finished. A follower that has not acknowledged all earlier entries gets them from Raft.
 func (p *pipeline) sendEarly(entries []*raft.Log, own *writing) {
 	select {
 	case p.sending <- struct{}{}:
@@ -195,11 +192,11 @@ func (p *pipeline) sendEarly(entries []*raft.Log, own *writing) {
 		req.LeaderCommitIndex = index
 	}
 	p.early.Store(&early{&req, own})
-	_, _ = p.send(&req, new(raft.AppendEntriesResponse)) // raft's next message fails, too
+	_, _ = p.send(&req, new(raft.AppendEntriesResponse)) // Raft's next message fails too
 }
 
-// announceCommit sends a message of its own, for which raft has no use, if the follower has all and does not
-// know that it is committed. What raft sends meanwhile is answered, and then it is this one's turn again.
+// announceCommit sends the commit index to a follower that has all entries but does not know that they are
+// committed. If Raft is sending at the same time, the response to that message schedules another attempt.
 func (p *pipeline) announceCommit() {
 	select {
 	case p.sending <- struct{}{}:
@@ -213,14 +210,14 @@ func (p *pipeline) announceCommit() {
 		return
 	}
 	req.LeaderCommitIndex = index
-	_, _ = p.send(&req, new(raft.AppendEntriesResponse)) // raft's next message fails, too
+	_, _ = p.send(&req, new(raft.AppendEntriesResponse)) // Raft's next message fails too
 }
 
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
 
 func (p *pipeline) Close() error {
 	p.once.Do(func() { close(p.closed); p.onClose(p) })
-	err := p.AppendPipeline.Close() // whoever sends fails now
+	err := p.AppendPipeline.Close() // makes pending sends fail
 	p.tasks.Wait()
 	return err
 }

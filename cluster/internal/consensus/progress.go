@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// writeStep is the most that is written under one deadline.
+	// writeStep is the maximum number of bytes written under one deadline.
 	writeStep = 256 << 10
 	// Bytes that were written may still wait in socket buffers, where their progress cannot be seen. Up to
 	// maxBuffered of them get the time that they take at slowestRate, in bytes a second.
@@ -15,16 +15,16 @@ const (
 	slowestRate = 100 << 10
 )
 
-// progressConn is a connection to a peer whose deadlines move while data moves. Raft gives a call rpcTimeout
-// whatever its size, and a call may hold 64 entries: on a slow line it would be sent again for ever.
-// A deadline is never earlier than the one that was set, and none applies unless one was set.
+// progressConn is a connection to a peer that extends its deadlines while data flows. Raft gives every call
+// rpcTimeout regardless of size, and a call may hold 64 entries, so on a slow link it would be retried
+// forever. Deadlines are only ever extended, and none applies unless one was set.
 type progressConn struct {
 	net.Conn
 
 	mu              sync.Mutex
 	readBy, writeBy time.Time
-	// Bytes written since the last read, and between the two last reads: in a pipeline, an answer does not
-	// confirm the message that was sent behind its own.
+	// Bytes written since the last read, and between the last two reads: in a pipeline, a response does not
+	// confirm the message that followed its request.
 	written, writtenBefore int
 }
 

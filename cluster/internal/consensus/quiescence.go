@@ -124,7 +124,7 @@ func (g *Group) sendHeartbeat(to raft.ServerID, req *raft.AppendEntriesRequest,
 	return err
 }
 
-// onHeartbeat passes the heartbeat of a quiesced leader to Raft, and reports whether this replica's state
+// handleHeartbeat passes the heartbeat of a quiesced leader to Raft, and reports whether this replica's state
 // matches it. If not, the leader sends an ordinary heartbeat. Nothing here blocks on the disk.
 func (g *Group) handleHeartbeat(from ServerID, b heartbeat) bool {
 	select {

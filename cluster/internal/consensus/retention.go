@@ -63,9 +63,9 @@ func (c *logCache) dropFrom(index uint64) {
 
 func (c *logCache) clear() { c.logs, c.bytes = nil, 0 }
 
-// ledger accounts for the bytes of the log: how much has grown since the last snapshot, and which entries lie
-// behind the newest retain bytes. It knows the entries written or read since the group was opened; those
-// before count as old.
+// ledger tracks the size of the log: its growth since the last snapshot, and which entries are older than the
+// newest retain bytes. It knows the entries written or read since the group was opened; earlier ones count as
+// old.
 type ledger struct {
 	retain int64
 	limit  int64  // a snapshot is due when grown reaches it
@@ -74,7 +74,7 @@ type ledger struct {
 	marks  []mark // rising in both fields
 }
 
-// mark says that the entries through index add up to total bytes.
+// mark records that the entries through index add up to total bytes.
 type mark struct {
 	index uint64
 	total int64
@@ -94,8 +94,8 @@ func (l *ledger) add(index uint64, size int) {
 	}
 }
 
-// deletable returns the highest index behind which at least retain bytes remain, or the last one that is not
-// accounted for.
+// deletable returns the highest index after which at least retain bytes remain, or else the last index that
+// is not accounted for.
 func (l *ledger) deletable() uint64 {
 	if len(l.marks) == 0 {
 		return math.MaxUint64 // nothing was written since the start

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// verifySnapshot checks the digest over the first n bytes of f. read, if not nil, is called with the bytes of
-// each read; an error of it is returned.
+// verifySnapshot checks the digest of the first n bytes of f. read, if not nil, is called with the size of
+// each read, and its error is returned.
 func verifySnapshot(f *os.File, n int64, read func(bytes int) error) error {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
@@ -34,7 +34,7 @@ func verifySnapshot(f *os.File, n int64, read func(bytes int) error) error {
 	return nil
 }
 
-// encodeSnapshotHeader: magic | version u8 | bytes[u24] of { raft version u8 | index u64 | term u64 |
+// encodeSnapshotHeader returns magic | version u8 | bytes[u24] of { raft version u8 | index u64 | term u64 |
 // configuration index u64 | count u16 | count times (suffrage u8 | bytes[u8] server ID) }.
 func encodeSnapshotHeader(m *raft.SnapshotMeta) ([]byte, error) {
 	b := cryptobyte.NewBuilder(nil)

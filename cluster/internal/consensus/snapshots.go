@@ -112,7 +112,7 @@ func (s *snapshotStore) read() error {
 	return nil
 }
 
-// findIntact returns the newest intact snapshot and sets newer ones aside. The log may reach back to it.
+// findIntact sets damaged snapshots aside until it finds an intact one. The log may reach back to that one.
 func (s *snapshotStore) findIntact() error {
 	metas, err := s.List()
 	for _, m := range metas {
@@ -242,7 +242,7 @@ func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, *os.File, error) {
 	return meta, f, nil
 }
 
-// applied returns the FSM's applied index of the newest snapshot; ok is false if there is no snapshot.
+// applied returns the FSM's applied index in the newest snapshot. meta is nil if there is no snapshot.
 func (s *snapshotStore) applied() (index uint64, meta *raft.SnapshotMeta, err error) {
 	metas, err := s.List()
 	if err != nil || len(metas) == 0 {

@@ -35,7 +35,7 @@ func (g *Group) Crash() {
 	})
 }
 
-// stopAccepting lets no new work in.
+// stopAccepting rejects new work and flushes the queue.
 func (g *Group) stopAccepting() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -31,7 +31,7 @@ func (t *transport) limitAnswer(peer raft.ServerID, asked uint64, term *uint64, 
 }
 
 // Any answer with a higher term ends a leadership or a candidacy, so a peer that always gave one would keep
-// the group from working. A correct peer needs one to rejoin after it has stood in vain. Each peer therefore
+// the group from working. A correct peer needs one to rejoin after it has lost elections. Each peer therefore
 // gets termBurst of them, and one more for each termRefill; further ones count as failed calls.
 const (
 	termBurst  = 3

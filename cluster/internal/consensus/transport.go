@@ -42,25 +42,25 @@ type transport struct {
 	heartbeat func(raft.RPC)
 }
 
-// filters say what becomes of a message on its way.
+// filters are the callbacks and options that a transport applies to messages.
 type filters struct {
 	adoptTerm func(uint64) // raises this replica's term to that of a peer's answer; must not block
 
 	clamp     bool
-	quiet     time.Duration // how long a follower that is there is told nothing new; see pipeline.go
+	quiet     time.Duration // how long repeats to a responsive follower are suppressed; see pipeline.go
 	bootstrap *bootstrapCalls
-	// the last committed entry, as the leader of a term knows; false if this replica leads it no longer
+	// returns the commit index of the leader of a term, or false if this replica no longer leads that term
 	committed func(term uint64) (uint64, bool)
 	busy      func() bool // whether further entries follow soon
-	// nil, or an answer of nil: Raft answers
+	// answers a pre-vote; if it is nil or returns nil, Raft answers
 	preVote func(*raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse
-	// why a call is refused; nil: everything is taken
+	// returns why a call is rejected; nil accepts all calls
 	validate func(call any) error
-	// called after a snapshot was sent, or was not taken, if not nil
+	// called with the result of sending a snapshot, if not nil
 	sent func(to raft.ServerID, err error)
 	// called when an answer's term was lowered, if not nil; see terms.go
 	onBadAnswer func(error)
-	// why this replica may not stand with the given log, if not nil; see history.go
+	// returns why this replica may not be a candidate with the given log, if not nil; see history.go
 	checkOwnLog func(last Position) error
 	// see quiescence.go; nil: the group never quiesces
 	quiesced      func() <-chan struct{}
@@ -68,7 +68,7 @@ type filters struct {
 		alone func() error) error
 }
 
-// startTransport takes calls from the stream until Close.
+// startTransport returns a transport that serves calls from the stream until Close.
 func startTransport(s *stream, logger hclog.Logger, f filters) *transport {
 	t := &transport{
 		NetworkTransport: newNetworkTransport(dialing{s}, logger),
@@ -91,7 +91,7 @@ func newNetworkTransport(s raft.StreamLayer, logger hclog.Logger) *raft.NetworkT
 	})
 }
 
-// accept hands each connection to the caller at its other end, until the stream closes.
+// accept passes each connection to its peer's reader until the stream closes.
 func (t *transport) accept() {
 	for {
 		c, err := t.stream.Accept()
@@ -108,7 +108,7 @@ func (t *transport) accept() {
 	}
 }
 
-// readerOf returns what reads the calls of a peer.
+// readerOf returns the reader for a peer's calls, creating it if necessary.
 func (t *transport) readerOf(peer ident.NodeID) *peerReader {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -126,7 +126,7 @@ func (t *transport) readerOf(peer ident.NodeID) *peerReader {
 	return c
 }
 
-// receive passes what a peer asks through the filters.
+// receive passes a peer's calls through the filters to Raft.
 func (t *transport) receive(from *peerReader) {
 	for {
 		var rpc raft.RPC
@@ -163,7 +163,7 @@ func (t *transport) receive(from *peerReader) {
 	}
 }
 
-// reject answers a call that is not taken.
+// reject responds to an invalid call with an error, and reports whether it did.
 func (t *transport) reject(from *peerReader, rpc raft.RPC) bool {
 	err := from.checkSender(rpc.Command)
 	if err == nil && t.validate != nil {
@@ -173,13 +173,13 @@ func (t *transport) reject(from *peerReader, rpc raft.RPC) bool {
 		return false
 	}
 	if rpc.Reader != nil {
-		_, _ = io.Copy(io.Discard, rpc.Reader) // the next call comes behind it
+		_, _ = io.Copy(io.Discard, rpc.Reader) // the next call follows the snapshot data
 	}
 	rpc.Respond(nil, err)
 	return true
 }
 
-// deliverHeartbeat passes a heartbeat to Raft, beside the calls that are under way.
+// deliverHeartbeat passes a heartbeat to Raft, bypassing the queue of other calls.
 func (t *transport) deliverHeartbeat(rpc raft.RPC) {
 	t.mu.Lock()
 	heartbeat := t.heartbeat
@@ -191,7 +191,7 @@ func (t *transport) deliverHeartbeat(rpc raft.RPC) {
 	heartbeat(rpc)
 }
 
-// SetHeartbeatHandler sets what takes heartbeats.
+// SetHeartbeatHandler sets Raft's fast path for heartbeats.
 func (t *transport) SetHeartbeatHandler(handler func(raft.RPC)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -230,7 +230,7 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 	t.stats.recordContact(id, err == nil)
 	if err == nil {
 		t.stats.recordAppend(id, req, resp, time.Since(began))
-		if resp.Success && req.PrevLogEntry > 0 && t.sent != nil { // it has caught up otherwise
+		if resp.Success && req.PrevLogEntry > 0 && t.sent != nil { // it has caught up without a snapshot
 			t.sent(id, nil)
 		}
 	}
@@ -268,7 +268,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req 
 	return cmp.Or(err, t.checkAnswerTerm(id, req.Term, resp.Term, true))
 }
 
-// askForVote makes call unless this replica, whose log ends at last, may not stand.
+// askForVote calls call unless this replica, whose log ends at last, may not be a candidate.
 func (t *transport) askForVote(last Position, call func() error) error {
 	if t.checkOwnLog != nil {
 		if err := t.checkOwnLog(last); err != nil {
@@ -304,7 +304,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID,
 			return time.Since(since) < t.quiet && t.stats.steady(id, since, t.quiet/4)
 		},
 		onAnswer: func(f raft.AppendFuture, took time.Duration) {
-			// Raft gives up a pipeline on a refusal, and AppendEntries then sees the term again.
+			// Raft closes a pipeline after a rejection, and AppendEntries then sees the term again.
 			if req, resp := f.Request(), f.Response(); resp.Term > req.Term {
 				resp.Term, resp.Success = req.Term, false
 			}
@@ -325,12 +325,12 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID,
 	return out, nil
 }
 
-// sendEarly sends entries to all followers that have everything before them; own is their writing here.
+// sendEarly sends entries to all followers that have the preceding ones. own is the leader's write of them.
 func (t *transport) sendEarly(entries []*raft.Log, own *writing) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for p := range t.pipelines {
-		p.tasks.Go(func() { p.sendEarly(entries, own) }) // before gone, and so before Close waits
+		p.tasks.Go(func() { p.sendEarly(entries, own) }) // before onClose, and so before Close waits
 	}
 }
 
@@ -342,7 +342,7 @@ func (t *transport) Close() error {
 		close(t.closed)
 	}
 	err := t.NetworkTransport.Close()
-	t.tasks.Wait() // no caller comes after it
+	t.tasks.Wait() // no reader is added after this
 	for _, c := range t.readers {
 		_ = c.Close() // never fails
 	}

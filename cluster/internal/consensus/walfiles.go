@@ -20,15 +20,14 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// walFiles is a raft-wal whose entries carry a checksum of ours, which it checks at every read.
+// walFiles is a raft-wal that adds a checksum to each entry and verifies it on every read.
 type walFiles struct {
 	*wal.WAL
 	meta *walMeta
 }
 
-// openWAL opens the log in dir, which it makes if need be. vfs: where segments lie, nil for the file system;
-// d is the disk that keeps room for them, nil: none does. Errors: Corrupt (any of its files is damaged or
-// gone).
+// openWAL opens the log in dir, creating it if necessary. vfs holds the segments; nil means the file system.
+// d reserves space for them and may be nil. Errors: Corrupt (any of its files is damaged or missing).
 func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 	d *disk.Disk) (_ *walFiles, err error) {
 	defer recoverCorruption(&err)
@@ -68,8 +67,8 @@ func (w *walFiles) StoreLogs(logs []*raft.Log) error {
 		sealed[i] = addChecksum(l, logs[0].Index)
 	}
 	err := w.WAL.StoreLogs(sealed)
-	// raft-wal begins the next segment in the background. If that fails, it says only that the last one is
-	// sealed, and a full disk would pass for a broken one.
+	// raft-wal creates the next segment in the background. If that fails, it reports only that the last one
+	// is sealed, so a full disk would look like a broken one.
 	if cause := w.meta.failed.Load(); cause != nil && errors.Is(err, types.ErrSealed) {
 		return fmt.Errorf("begin the next segment: %w", *cause)
 	}
@@ -93,8 +92,8 @@ func (w *walFiles) GetLog(index uint64, l *raft.Log) (err error) {
 	return err
 }
 
-// privateFiles makes files that only their owner can read, and tells the table of them. They are made in the
-// room that the disk keeps back if there is no other: a log that cannot grow is lost.
+// privateFiles creates files that only their owner can read, and records them in the metadata. It uses the
+// disk's reserved space if necessary, because a log that cannot grow is unusable.
 type privateFiles struct {
 	types.VFS
 	meta *walMeta
@@ -108,7 +107,7 @@ func (v privateFiles) Create(dir, name string, size uint64) (f types.WritableFil
 	}
 	err = v.meta.disk.Create(func() error {
 		if f, err = v.VFS.Create(dir, name, size); errors.Is(err, syscall.ENOSPC) {
-			_ = os.Remove(filepath.Join(dir, name)) // it leaves a part
+			_ = os.Remove(filepath.Join(dir, name)) // remove the partial file
 		}
 		return err
 	})
@@ -128,11 +127,11 @@ func (v privateFiles) Create(dir, name string, size uint64) (f types.WritableFil
 	return f, nil
 }
 
-// repairTail makes a log writable again that ended, by a crash or just by being closed, between the sealing
-// of its newest segment and the table's taking note of that. raft-wal opens such a log without complaint and
-// then refuses every write, for good. It cannot be told from outside whether the seal is whole or torn. So
-// what was written goes into a new segment, which is sealed and entered into the table, with an empty one
-// after it. The old file is in no table then, and raft-wal deletes it when it opens.
+// repairTail makes a log writable again after a crash or Close between sealing its newest segment and
+// recording that in the metadata. raft-wal opens such a log without error and then rejects every write.
+// Whether the seal is intact or torn cannot be determined from outside, so the entries are copied to a new
+// segment, which is sealed and recorded with an empty one after it. The old file is then unlisted, and
+// raft-wal deletes it on opening.
 func repairTail(dir string, meta *walMeta, vfs types.VFS) error {
 	state, err := meta.Load(dir)
 	if err != nil || len(state.Segments) == 0 {
@@ -145,7 +144,7 @@ func repairTail(dir string, meta *walMeta, vfs types.VFS) error {
 	files := segment.NewFiler(dir, vfs)
 	old, err := files.RecoverTail(*tail)
 	if os.IsNotExist(err) {
-		return nil // the table comes first: raft-wal makes the file
+		return nil // the metadata is written first; raft-wal creates the file
 	}
 	if err != nil {
 		return err
@@ -185,7 +184,7 @@ func rewrite(files *segment.Filer, info types.SegmentInfo, from types.SegmentRea
 	}
 	info.MaxIndex = 0
 	if err := files.Delete(info.BaseIndex, info.ID); err != nil && !os.IsNotExist(err) {
-		// of an attempt that was cut short
+		// The file of an interrupted attempt could not be deleted.
 		return 0, err
 	}
 	to, err := files.Create(info)
