@@ -10,27 +10,27 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Stamp orders changes of one thing: the newest counts, on every device.
+// Stamp orders the changes of one item. The newest wins on every device.
 type Stamp struct {
-	At     unixms.Time // by the clock of whoever made the change
+	At     unixms.Time // by the clock of the change's author
 	Change ident.MessageID
 }
 
-// ChangeKind says what a Change does to its message.
+// ChangeKind is the type of a Change.
 type ChangeKind uint8
 
 const (
-	ChangePlayed  ChangeKind = 0 // a voice message of somebody else: the account has heard it
+	ChangePlayed  ChangeKind = 0 // the account has played a received voice message
 	ChangeEdit    ChangeKind = 1 // Body replaces the message's
 	ChangeDelete  ChangeKind = 2 // for everyone
 	ChangeRemoval ChangeKind = 3 // for this account
-	ChangePin     ChangeKind = 4 // Body is 1 if it is pinned, empty if not any more
-	// Of our own messages: a receipt that came before the message.
+	ChangePin     ChangeKind = 4 // Body is 1 if pinned, empty if unpinned
+	// Receipts for an own message that arrived before the message.
 	ChangeDelivered ChangeKind = 5
 	ChangeRead      ChangeKind = 6
 )
 
-// Change is a change of a message, which may not have come yet.
+// Change is a change to a message, which may not have arrived yet.
 type Change struct {
 	Message      ident.MessageID
 	Author       ident.AccountID // of the message
@@ -40,8 +40,8 @@ type Change struct {
 	Body []byte
 }
 
-// AddChange keeps c if none of its kind is newer, and reports whether it did. now is when it came, for
-// ForgetChanges.
+// AddChange stores c unless a newer change of its kind exists, and reports whether it did. now is its arrival
+// time, for ForgetChanges.
 func (tx *Tx) AddChange(c Change, now unixms.Time) bool {
 	if c.Body == nil {
 		c.Body = []byte{}
@@ -53,10 +53,10 @@ func (tx *Tx) AddChange(c Change, now unixms.Time) bool {
 		c.Message[:], c.Author[:], int(c.Kind), c.Conversation, c.At, c.Change[:], c.Body, now) == 1
 }
 
-// maxEarly bounds the receipts whose messages have not come.
+// maxEarly limits the receipts whose messages have not arrived.
 const maxEarly = 2_000
 
-// AddEarlyReceipt keeps a receipt until its message comes. The newest maxEarly are kept.
+// AddEarlyReceipt stores a receipt until its message arrives. The newest maxEarly are kept.
 func (tx *Tx) AddEarlyReceipt(c Change) {
 	if tx.AddChange(c, c.At) {
 		tx.Exec("DELETE FROM changes WHERE kind >= 5 AND noted < (SELECT noted FROM changes WHERE kind >= 5 "+
@@ -64,12 +64,12 @@ func (tx *Tx) AddEarlyReceipt(c Change) {
 	}
 }
 
-// DropReceipts forgets those that were kept for a message.
+// DropReceipts deletes the early receipts for a message.
 func (tx *Tx) DropReceipts(message ident.MessageID, author ident.AccountID) {
 	tx.Exec("DELETE FROM changes WHERE message = ? AND author = ? AND kind >= 5", message[:], author[:])
 }
 
-// Changes calls f for the newest change of each kind of a message, by kind.
+// Changes returns a message's newest change of each kind, ordered by kind.
 func (tx *Tx) Changes(message ident.MessageID, author ident.AccountID) (out []Change) {
 	tx.Query("SELECT kind, conversation, at, change, body FROM changes WHERE message = ? AND author = ? "+
 		"ORDER BY kind", []any{message[:], author[:]},
@@ -104,8 +104,7 @@ func (tx *Tx) Pinned(conversation string) (out []Message) {
 	return out
 }
 
-// ForgetChanges drops changes that were noted before an instant, and reactions that were made before it,
-// whose messages are not there.
+// ForgetChanges deletes the changes and reactions from before a time whose messages do not exist.
 func (tx *Tx) ForgetChanges(before unixms.Time) {
 	for _, old := range []string{"changes WHERE noted", "reactions WHERE at"} {
 		tx.Exec("DELETE FROM "+old+" < ? AND NOT EXISTS (SELECT 1 FROM messages WHERE id = message "+
@@ -124,7 +123,7 @@ type Reaction struct {
 	Removed bool
 }
 
-// React keeps r if no change of the same emoji is newer, and reports whether it did.
+// React stores r unless a newer change of the same emoji exists, and reports whether it did.
 func (tx *Tx) React(r Reaction) bool {
 	return tx.Exec("INSERT INTO reactions (message, author, sender, emoji, conversation, at, change, "+
 		"removed) VALUES (?,?,?,?,?,?,?,?) ON CONFLICT (message, author, sender, emoji) DO UPDATE "+
@@ -144,15 +143,15 @@ func (tx *Tx) Reactions(message ident.MessageID, author ident.AccountID, convers
 		})
 }
 
-// RemoveMessage deletes a row and what hangs on it but changes, which keep the message from coming back.
+// RemoveMessage deletes a message and its reactions. Its changes are kept, so that it cannot reappear.
 func (tx *Tx) RemoveMessage(m *Message) {
 	tx.Exec("DELETE FROM messages WHERE seq = ?", m.Seq)
 	tx.Exec("DELETE FROM reactions WHERE message = ? AND author = ?", m.ID[:], m.Sender[:])
 }
 
-// Reached returns the number of the newest message of others in a conversation that a device can have meant
-// when it said, at an instant, how far it had come: 0 if there is none. A number may be made up, and speak of
-// messages that nobody had written by then.
+// Reached returns the sequence number of the newest received message in a conversation that a position upTo,
+// reported at time at, can refer to, or 0. The position may be fabricated to cover messages that did not
+// exist yet.
 func (tx *Tx) Reached(conversation string, upTo envelope.Seq, at unixms.Time) (seq envelope.Seq) {
 	tx.Query("SELECT mailbox_seq FROM messages WHERE conversation = ? AND mine = 0 AND mailbox_seq <= ? "+
 		"AND stored_at <= ? ORDER BY mailbox_seq DESC LIMIT 1",
@@ -163,15 +162,15 @@ func (tx *Tx) Reached(conversation string, upTo envelope.Seq, at unixms.Time) (s
 	return seq
 }
 
-// Clear deletes the messages of a conversation: those of others up to a sequence number of the own mailbox,
-// our own up to a sent-at instant. It returns how many there were. Claims in the peer's name go, too.
+// Clear deletes a conversation's received and unverified messages up to a mailbox sequence number, and its
+// own messages up to a sending time. It returns the number of messages deleted.
 func (tx *Tx) Clear(conversation string, seq envelope.Seq, sentAt unixms.Time) int64 {
 	tx.clearUnverified(conversation, seq)
 	return tx.forget("conversation = ? AND (mine = 0 AND mailbox_seq <= ? OR mine = 1 AND sent_at <= ?)",
 		conversation, seq, sentAt)
 }
 
-// forget removes messages with what changed them.
+// forget deletes the selected messages with their changes and reactions.
 func (tx *Tx) forget(which string, args ...any) int64 {
 	for _, table := range []string{"reactions", "changes"} {
 		tx.Exec("DELETE FROM "+table+" WHERE (message, author) IN (SELECT id, sender FROM messages WHERE "+
@@ -180,8 +179,8 @@ func (tx *Tx) forget(which string, args ...any) int64 {
 	return tx.Exec("DELETE FROM messages WHERE "+which, args...)
 }
 
-// ForgetSince removes what somebody sent, to whatever conversation, that nodes stored after from and up to
-// until (0: ever since). It returns how many messages that were.
+// ForgetSince deletes a sender's messages, in all conversations, that nodes stored after from and up to until
+// (0: no limit). It returns the number deleted.
 func (tx *Tx) ForgetSince(sender ident.AccountID, from, until unixms.Time) int64 {
 	if until == 0 {
 		until = math.MaxInt64
@@ -189,8 +188,7 @@ func (tx *Tx) ForgetSince(sender ident.AccountID, from, until unixms.Time) int64
 	return tx.forget("sender = ? AND mine = 0 AND stored_at > ? AND stored_at <= ?", sender[:], from, until)
 }
 
-// NewestFrom returns when nodes stored the newest message of the conversation with an account; 0: there is
-// none.
+// NewestFrom returns when nodes stored the newest direct message from an account, or 0 if there is none.
 func (tx *Tx) NewestFrom(id ident.AccountID) (at unixms.Time) {
 	tx.Query("SELECT coalesce(max(stored_at), 0) FROM messages WHERE conversation = ? AND mine = 0",
 		[]any{id.String()}, func(s *sqlite3.Stmt) bool {
@@ -200,8 +198,8 @@ func (tx *Tx) NewestFrom(id ident.AccountID) (at unixms.Time) {
 	return at
 }
 
-// NewestOf returns the largest sequence number in the own mailbox and the latest sent-at of our own messages
-// in a conversation; 0 if there is none.
+// NewestOf returns a conversation's largest mailbox sequence number and the latest sending time of its own
+// messages. Each is 0 if there is none.
 func (tx *Tx) NewestOf(conversation string) (seq envelope.Seq, sentAt unixms.Time) {
 	tx.Query("SELECT coalesce(max(mailbox_seq), 0), coalesce(max(CASE WHEN mine = 1 THEN sent_at END), 0) "+
 		"FROM messages WHERE conversation = ?", []any{conversation},
@@ -212,8 +210,8 @@ func (tx *Tx) NewestOf(conversation string) (seq envelope.Seq, sentAt unixms.Tim
 	return seq, sentAt
 }
 
-// NewestMail returns when the own mailbox got the newest message of somebody else up to a sequence number, or
-// one of the newest: all mail that is not here came at that time or later. 0: there is none.
+// NewestMail returns when the own mailbox stored one of the newest received messages up to a sequence number,
+// or 0 if there is none. All mail that has not been fetched was stored at that time or later.
 func (tx *Tx) NewestMail(upTo envelope.Seq) (storedAt unixms.Time) {
 	tx.Query("SELECT stored_at FROM messages WHERE mine = 0 AND stored_at > 0 AND conversation >= '05' AND "+
 		"mailbox_seq <= ? ORDER BY placed DESC LIMIT 1", []any{upTo}, func(s *sqlite3.Stmt) bool {
@@ -223,8 +221,8 @@ func (tx *Tx) NewestMail(upTo envelope.Seq) (storedAt unixms.Time) {
 	return storedAt
 }
 
-// After is now, or just after the newest message of a conversation: what is written next stands below it,
-// whatever the clocks say.
+// After returns now or, if that is later, a time just after the conversation's newest message, so that the
+// next message sorts last regardless of clock skew.
 func (tx *Tx) After(conversation string, now unixms.Time) (at unixms.Time) {
 	tx.Query("SELECT max(?, 1 + coalesce(max(placed), 0)) FROM messages WHERE conversation = ?",
 		[]any{now, conversation}, func(s *sqlite3.Stmt) bool {
@@ -234,8 +232,7 @@ func (tx *Tx) After(conversation string, now unixms.Time) (at unixms.Time) {
 	return at
 }
 
-// UnreadIDs returns the messages of others after one sequence number of the own mailbox and up to another,
-// oldest first.
+// UnreadIDs returns the received messages with mailbox sequence numbers in (after, upTo], oldest first.
 func (tx *Tx) UnreadIDs(conversation string, after, upTo envelope.Seq) (out []ident.MessageID) {
 	tx.Query("SELECT id FROM messages WHERE conversation = ? AND mine = 0 AND unverified = 0 "+
 		"AND notice = 0 AND mailbox_seq > ? AND mailbox_seq <= ? ORDER BY mailbox_seq",
@@ -246,14 +243,14 @@ func (tx *Tx) UnreadIDs(conversation string, after, upTo envelope.Seq) (out []id
 	return out
 }
 
-// StartTimers lets the time of messages run that disappear after they are read.
+// StartTimers starts the timers of messages that disappear after they are read.
 func (tx *Tx) StartTimers(conversation string, readUpTo envelope.Seq, now unixms.Time) bool {
 	return tx.Exec("UPDATE messages SET expires_at = ? + 1000 * expire_after WHERE conversation = ? "+
 		"AND mailbox_seq <= ? AND "+timerWaits,
 		now, conversation, readUpTo) > 0
 }
 
-// Expired returns the messages whose time is over.
+// Expired returns the messages whose timers have expired.
 func (tx *Tx) Expired(now unixms.Time) (out []Message) {
 	tx.Query("SELECT "+messageColumns+" FROM messages WHERE expires_at > 0 AND expires_at <= ?", []any{now},
 		func(s *sqlite3.Stmt) bool {
@@ -273,7 +270,7 @@ func (tx *Tx) NextExpiry() (at unixms.Time) {
 	return at
 }
 
-// SetDraft keeps the text that is being written in a conversation if it is newer, and reports whether it did.
+// SetDraft stores a conversation's draft if it is newer than the stored one, and reports whether it did.
 func (tx *Tx) SetDraft(conversation, text string, at unixms.Time) bool {
 	return tx.Exec("INSERT INTO drafts (conversation, text, changed_at) VALUES (?,?,?) "+
 		"ON CONFLICT (conversation) DO UPDATE SET text = excluded.text, changed_at = excluded.changed_at "+
@@ -281,7 +278,7 @@ func (tx *Tx) SetDraft(conversation, text string, at unixms.Time) bool {
 		conversation, text, at) == 1
 }
 
-// Draft returns the text that is being written in a conversation.
+// Draft returns a conversation's draft.
 func (tx *Tx) Draft(conversation string) (text string, at unixms.Time) {
 	tx.Query("SELECT text, changed_at FROM drafts WHERE conversation = ?", []any{conversation},
 		func(s *sqlite3.Stmt) bool {
@@ -291,7 +288,7 @@ func (tx *Tx) Draft(conversation string) (text string, at unixms.Time) {
 	return text, at
 }
 
-// DropDraftDeliveries forgets drafts that have not left yet: a newer one follows.
+// DropDraftDeliveries deletes a conversation's queued drafts, which a newer one replaces.
 func (tx *Tx) DropDraftDeliveries(conversation ident.MessageID) {
 	tx.Exec("DELETE FROM outbox WHERE kind = ? AND message = ?", int(DeliveryDraft), conversation[:])
 }

@@ -8,20 +8,19 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// A checkpoint copies the pages of the log into the database, and waits for the disk. SQLite makes one inside
-// of the transaction that has brought the log to a length, and that may be somebody's message. So it is made
-// here, once nothing was written for a moment.
+// A checkpoint copies the write-ahead log into the database and waits for the disk. SQLite would run it in
+// the transaction that makes the log reach a threshold, which may delay a message. Checkpoints therefore run
+// here, after a short time without writes.
 
 const (
-	logEnough = 1_000                  // pages of a log that is worth a checkpoint
-	maxLog    = 4_000                  // pages, 16 MB, from which on it is not put off any more
-	pause     = 200 * time.Millisecond // without a transaction
+	logEnough = 1_000                  // log size in pages that warrants a checkpoint
+	maxLog    = 4_000                  // log size in pages (16 MB) at which it is no longer postponed
+	pause     = 200 * time.Millisecond // idle time before a checkpoint
 )
 
-// checkpointLater has SQLite tell how long the log is instead of making checkpoints.
+// checkpointLater replaces SQLite's automatic checkpoints with a hook that schedules them.
 func (db *DB) checkpointLater() {
-	// It must not fire before it is stopped, however slow the machine is: the connection is in use without
-	// the lock.
+	// The timer must not fire before Stop, even on a slow machine: the connection is in use without the lock.
 	db.rest = time.AfterFunc(math.MaxInt64, db.checkpoint)
 	db.rest.Stop()
 	db.conn.WALHook(func(_ *sqlite3.Conn, _ string, pages int) error {
@@ -34,9 +33,9 @@ func (db *DB) checkpointLater() {
 }
 
 func (db *DB) checkpoint() {
-	// The log has to be on disk first. That takes longest, and needs no lock.
+	// Sync the log first. That is the slowest step, and needs no lock.
 	if log, err := os.OpenFile(db.path+"-wal", os.O_WRONLY, 0); err == nil {
-		_, _ = log.Sync(), log.Close() // SQLite syncs again, and meets what has failed
+		_, _ = log.Sync(), log.Close() // SQLite syncs again and reports any failure
 	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -45,6 +44,6 @@ func (db *DB) checkpoint() {
 		return
 	}
 	if _, _, err := db.conn.WALCheckpoint("", sqlite3.CHECKPOINT_PASSIVE); err != nil {
-		_ = db.fail(err) // what is no damage is tried again after the next transaction
+		_ = db.fail(err) // other errors than damage are retried after the next transaction
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Damaged is closed once anything of the database turned out to be damaged; Damage says what.
+// Damaged returns a channel that is closed once the database is found to be damaged: see Damage.
 func (db *DB) Damaged() <-chan struct{} { return db.damaged }
 
-// Damage returns what of the database was found to be damaged, nil if nothing was. Errors: Corrupt.
+// Damage returns the damage found in the database, or nil. Errors: Corrupt.
 func (db *DB) Damage() error {
 	select {
 	case <-db.damaged:
@@ -29,8 +29,8 @@ func (db *DB) usable() error {
 	return db.Damage()
 }
 
-// fail classifies the error of a statement. After damage nothing more is read, which may be wrong, or
-// written, which may destroy what is left.
+// fail classifies the error of a statement. After damage it disables the database: reads could be wrong, and
+// writes could destroy the remaining data.
 func (db *DB) fail(err error) error {
 	err = classify("store", err)
 	if errors.Is(err, fault.Corrupt) && db.Damage() == nil {

@@ -25,7 +25,7 @@ func (tx *Tx) AddDeviceEvent(e DeviceEvent) bool {
 		e.Kind, e.Device[:], e.At, by) == 1
 }
 
-// DeviceEvents returns what happened to the device list, oldest first.
+// DeviceEvents returns the changes of the device list, oldest first.
 func (tx *Tx) DeviceEvents() (out []DeviceEvent) {
 	tx.Query("SELECT kind, device, at, by FROM device_events ORDER BY n", nil, func(s *sqlite3.Stmt) bool {
 		e := DeviceEvent{Kind: s.ColumnText(0), Device: ident.DeviceID(s.ColumnRawBlob(1)),
@@ -39,7 +39,7 @@ func (tx *Tx) DeviceEvents() (out []DeviceEvent) {
 	return out
 }
 
-// Link is a device that asks to be let in.
+// Link is a device's request to be linked.
 type Link struct {
 	Device  ident.DeviceID
 	Code    string
@@ -48,7 +48,7 @@ type Link struct {
 	Request []byte
 }
 
-// AddLink keeps a request; a newer one of the same device replaces it.
+// AddLink stores a request, replacing any earlier one of the same device.
 func (tx *Tx) AddLink(l Link) {
 	tx.Exec("INSERT INTO links (device, code, label, asked_at, request) VALUES (?,?,?,?,?) "+
 		"ON CONFLICT (device) DO UPDATE SET code = excluded.code, label = excluded.label, "+

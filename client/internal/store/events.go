@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Event is a row of the log of events: what happened, told by the rows that it is about. So it stays small,
-// and says no more of a message than is left of it.
+// Event is a row of the event log. It refers to other rows instead of copying them, so it stays small and
+// retains nothing of a deleted message.
 type Event struct {
 	Seq     int64 // counts up from 1; never used twice
 	At      unixms.Time
@@ -19,19 +19,19 @@ type Event struct {
 	Device  *ident.DeviceID
 	By      *ident.DeviceID
 	Text    string
-	Reader  string // the only one that gets it; "": all do
+	Reader  string // the only consumer that gets it; "": all
 }
 
-// The log keeps events for so long, and no more than so many, which are about 100 MB.
+// Retention limits of the event log. maxEvents take about 100 MB.
 const (
 	eventLife = 30 * 24 * 60 * 60 * 1000
 	maxEvents = 1_000_000
 )
 
-// cutEvery is after how many events the log is cut.
+// cutEvery is the number of events between two prunings of the log.
 const cutEvery = 256
 
-// AddEvent puts e at the end of the log and numbers it.
+// AddEvent appends e to the log and sets its Seq.
 func (tx *Tx) AddEvent(e *Event) {
 	var peer, device, by any
 	if e.Peer != nil {
@@ -44,7 +44,7 @@ func (tx *Tx) AddEvent(e *Event) {
 	if e.By != nil {
 		by = e.By[:]
 	}
-	// The newest row always stays, so its number is never given again. There is no hole between numbers.
+	// The newest row is never deleted, so numbers are not reused and have no gaps.
 	tx.Exec("INSERT INTO events (at, kind, message, state, peer, device, by, text) VALUES (?,?,?,?,?,?,?,?)",
 		e.At, e.Kind, e.Message, int(e.State), peer, device, by, e.Text)
 	if tx.err != nil {
@@ -59,10 +59,10 @@ func (tx *Tx) AddEvent(e *Event) {
 	}
 }
 
-// EventGap is the kind of a row that stands for events that are lost.
+// EventGap is the kind of a row that stands for lost events.
 const EventGap = "gap"
 
-// Events returns up to most events behind a number, in order.
+// Events returns up to most events after a sequence number, in order.
 func (tx *Tx) Events(after int64, most int) (out []Event) {
 	tx.Query("SELECT seq, at, kind, message, state, peer, device, by, text, reader FROM events WHERE seq > ? "+
 		"ORDER BY seq LIMIT ?", []any{after, most}, func(s *sqlite3.Stmt) bool {
@@ -95,7 +95,7 @@ func (tx *Tx) EventsEnd() (seq int64) {
 	return seq
 }
 
-// Consumer is how far a named reader of the log has come.
+// Consumer is the position of a named reader in the event log.
 type Consumer struct {
 	Name    string
 	Seq     int64 // the last event that it acknowledged
@@ -121,33 +121,33 @@ func (tx *Tx) Consumer(name string) (c Consumer, ok bool) {
 	return c, ok
 }
 
-// SetConsumer keeps how far a named reader has come.
+// SetConsumer stores a named reader's position.
 func (tx *Tx) SetConsumer(c Consumer) {
 	tx.Exec("INSERT INTO consumers (name, seq, acked_at) VALUES (?,?,?) ON CONFLICT (name) DO UPDATE "+
 		"SET seq = excluded.seq, acked_at = excluded.acked_at", c.Name, c.Seq, c.AckedAt)
 }
 
-// DropConsumer forgets a named reader and reports whether there was one.
+// DropConsumer deletes a named reader and reports whether there was one.
 func (tx *Tx) DropConsumer(name string) bool {
 	tx.Exec("DELETE FROM aside WHERE consumer = ?", name)
 	return tx.Exec("DELETE FROM consumers WHERE name = ?", name) == 1
 }
 
-// SkippedEvent is an event that a reader could not deal with.
+// SkippedEvent is an event that a reader could not process.
 type SkippedEvent struct {
 	Seq   int64
 	At    unixms.Time // when it was set aside
 	Cause string
 }
 
-// SetSkipped keeps a for a reader, and reports whether the log has the event.
+// SetSkipped stores a for a reader, and reports whether the log has the event.
 func (tx *Tx) SetSkipped(reader string, a SkippedEvent) bool {
 	return tx.Exec("INSERT INTO aside (consumer, seq, at, cause) SELECT ?, seq, ?, ? FROM events WHERE seq = ? "+
 		"ON CONFLICT (consumer, seq) DO UPDATE SET at = excluded.at, cause = excluded.cause",
 		reader, a.At, a.Cause, a.Seq) == 1
 }
 
-// SkippedBy returns what a reader has set aside, the oldest event first.
+// SkippedBy returns the events that a reader has set aside, oldest first.
 func (tx *Tx) SkippedBy(reader string) (out []SkippedEvent) {
 	tx.Query("SELECT seq, at, cause FROM aside WHERE consumer = ? ORDER BY seq", []any{reader},
 		func(s *sqlite3.Stmt) bool {
@@ -157,8 +157,7 @@ func (tx *Tx) SkippedBy(reader string) (out []SkippedEvent) {
 	return out
 }
 
-// Replay puts an event that a reader has set aside at the end of the log again, for that reader alone, and
-// reports whether it was set aside.
+// Replay appends a skipped event to the log again, for that reader only, and reports whether it was skipped.
 func (tx *Tx) Replay(reader string, seq int64) bool {
 	if tx.Exec("DELETE FROM aside WHERE consumer = ? AND seq = ?", reader, seq) == 0 {
 		return false

@@ -7,34 +7,34 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// FileID names a sealed file of the profile: see package attachments.
+// FileID identifies an encrypted file in the profile: see package attachments.
 type FileID [16]byte
 
-// SentFile is a file of ours that lies in one-time mailboxes, or is on its way there.
+// SentFile is a file that this device has uploaded to one-time mailboxes, or is uploading.
 type SentFile struct {
 	ID        FileID
-	Seed      [32]byte // the keys of its mailboxes come from it
+	Seed      [32]byte // derives the keys of its mailboxes
 	Mailboxes int
 	Size      uint64      // bytes
 	TTL       uint32      // seconds that nodes keep it; 0: as long as its message
-	Stored    int         // chunks that they have, from the first on
-	BegunAt   unixms.Time // when the first of them was on its way
-	StoredAt  unixms.Time // when they had all; 0: they do not
+	Stored    int         // number of leading chunks that are stored
+	BegunAt   unixms.Time // when the upload started
+	StoredAt  unixms.Time // when the upload finished; 0: not yet
 }
 
-// AddSentFile adds a file that is to leave.
+// AddSentFile adds a file to be uploaded.
 func (tx *Tx) AddSentFile(f SentFile) {
 	tx.Exec("INSERT INTO sent_files (file, seed, mailboxes, size, ttl) VALUES (?,?,?,?,?)", f.ID[:], f.Seed[:],
 		f.Mailboxes, int64(f.Size), int64(f.TTL))
 }
 
-// HasSentFile reports whether a file is of ours, and nodes have it or are to have it.
+// HasSentFile reports whether a file was uploaded by this device or is queued for upload.
 func (tx *Tx) HasSentFile(id FileID) bool {
 	_, ok := tx.SentFile(id)
 	return ok
 }
 
-// UseSentFile says that a message of ours has a file.
+// UseSentFile records that an own message refers to a file.
 func (tx *Tx) UseSentFile(id FileID, message ident.MessageID) {
 	tx.Exec("INSERT OR IGNORE INTO sent_file_uses (file, message) VALUES (?,?)", id[:], message[:])
 }
@@ -49,7 +49,7 @@ func scanSentFile(s *sqlite3.Stmt) (f SentFile) {
 	return f
 }
 
-// SentFile returns a file of ours.
+// SentFile returns the upload state of a file.
 func (tx *Tx) SentFile(id FileID) (f SentFile, ok bool) {
 	tx.Query("SELECT "+sentFileColumns+" FROM sent_files WHERE file = ?", []any{id[:]},
 		func(s *sqlite3.Stmt) bool {
@@ -59,7 +59,7 @@ func (tx *Tx) SentFile(id FileID) (f SentFile, ok bool) {
 	return f, ok
 }
 
-// SentFiles returns the files of ours that nodes have or are to have.
+// SentFiles returns all files that are uploaded or queued for upload.
 func (tx *Tx) SentFiles() (out []SentFile) {
 	tx.Query("SELECT "+sentFileColumns+" FROM sent_files", nil, func(s *sqlite3.Stmt) bool {
 		out = append(out, scanSentFile(s))
@@ -68,7 +68,7 @@ func (tx *Tx) SentFiles() (out []SentFile) {
 	return out
 }
 
-// SentFileUses returns the messages of ours that have a file.
+// SentFileUses returns the own messages that refer to a file.
 func (tx *Tx) SentFileUses(id FileID) (out []ident.MessageID) {
 	tx.Query("SELECT message FROM sent_file_uses WHERE file = ?", []any{id[:]}, func(s *sqlite3.Stmt) bool {
 		out = append(out, ident.MessageID(s.ColumnRawBlob(0)))
@@ -77,7 +77,7 @@ func (tx *Tx) SentFileUses(id FileID) (out []ident.MessageID) {
 	return out
 }
 
-// FilesWait reports whether a message of ours has a file that is not all stored.
+// FilesWait reports whether an own message has a file that is not fully uploaded.
 func (tx *Tx) FilesWait(message ident.MessageID) (waits bool) {
 	tx.Query("SELECT 1 FROM sent_file_uses JOIN sent_files USING (file) WHERE message = ? AND stored_at = 0",
 		[]any{message[:]}, func(*sqlite3.Stmt) bool {
@@ -87,13 +87,13 @@ func (tx *Tx) FilesWait(message ident.MessageID) (waits bool) {
 	return waits
 }
 
-// SaveSentFile writes how much of a file is stored.
+// SaveSentFile stores the progress of an upload.
 func (tx *Tx) SaveSentFile(f SentFile) {
 	tx.Exec("UPDATE sent_files SET ttl = ?, stored = ?, begun_at = ?, stored_at = ? WHERE file = ?", int64(f.TTL),
 		f.Stored, f.BegunAt, f.StoredAt, f.ID[:])
 }
 
-// DropSentFile forgets a file that the nodes do not have any more.
+// DropSentFile deletes the record of a file that the nodes no longer have.
 func (tx *Tx) DropSentFile(id FileID) {
 	tx.Exec("DELETE FROM sent_files WHERE file = ?", id[:])
 	tx.Exec("DELETE FROM sent_file_uses WHERE file = ?", id[:])

@@ -2,8 +2,8 @@ package store
 
 import "github.com/ncruces/go-sqlite3/vfs"
 
-// gathering is the file system below the encryption, which writes one block of 4 KiB at a time. Here the
-// blocks of a transaction become one system call again.
+// gathering is the VFS below the encryption layer, which writes one 4 KiB block at a time. It coalesces the
+// blocks of a transaction into one system call.
 type gathering struct{ vfs.VFSFilename }
 
 func (g gathering) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, error) {
@@ -14,16 +14,16 @@ func (g gathering) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.Fil
 	return f, out, err
 }
 
-// gatherer is a file that can make one write of several.
+// gatherer is a file that can coalesce consecutive writes.
 type gatherer struct {
 	vfs.File
 	on    bool
-	at    int64 // where waits belongs
+	at    int64 // file offset of waits
 	waits []byte
 }
 
-// gather runs write, and has all that it wrote in the file when it returns nil. write must not read or
-// overwrite what it has written.
+// gather runs write with buffering and flushes the result if it succeeds. write must not read or overwrite
+// the data that it has written.
 func (g *gatherer) gather(write func() error) error {
 	g.on, g.waits = true, g.waits[:0]
 	err := write()

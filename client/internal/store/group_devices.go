@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// GroupTask is something that this device has to do for a group when its time has come. Kinds are those of
-// package client; a group has one task of each kind at most.
+// GroupTask is a scheduled task for a group. Package groupchat defines the kinds; a group has at most one
+// task of each kind.
 type GroupTask struct {
 	Group ident.GroupID
 	Kind  string
@@ -16,7 +16,7 @@ type GroupTask struct {
 	Note  []byte
 }
 
-// SetGroupTask puts a task in the place of the one of its kind.
+// SetGroupTask stores a task, replacing the group's task of the same kind.
 func (tx *Tx) SetGroupTask(e GroupTask) {
 	if e.Note == nil {
 		e.Note = []byte{}
@@ -26,7 +26,7 @@ func (tx *Tx) SetGroupTask(e GroupTask) {
 		e.Group[:], e.Kind, e.Due, e.Note)
 }
 
-// GroupTasks returns all tasks, the one that is due first before the others.
+// GroupTasks returns all tasks, ordered by due time.
 func (tx *Tx) GroupTasks() (out []GroupTask) {
 	tx.Query("SELECT grp, kind, due, note FROM group_errands ORDER BY due, grp, kind", nil,
 		func(s *sqlite3.Stmt) bool {
@@ -48,7 +48,7 @@ func (tx *Tx) GroupTask(id ident.GroupID, kind string) (e GroupTask, ok bool) {
 	return e, ok
 }
 
-// DropGroupTasks forgets tasks of a group, all of them if no kind is named.
+// DropGroupTasks deletes a group's tasks of the given kinds, or all of them if no kind is given.
 func (tx *Tx) DropGroupTasks(id ident.GroupID, kinds ...string) {
 	if len(kinds) == 0 {
 		tx.Exec("DELETE FROM group_errands WHERE grp = ?", id[:])
@@ -58,20 +58,20 @@ func (tx *Tx) DropGroupTasks(id ident.GroupID, kinds ...string) {
 	}
 }
 
-// GroupHandover is what came to enter a group with, and was not used yet.
+// GroupHandover holds received keys for entering a group until they are used.
 type GroupHandover struct {
 	N       int64
 	Group   ident.GroupID
-	Welcome bool // from an admin, for a member that lost its keys; else from another own device
+	Welcome bool // an admin's answer to a rejoin request; otherwise from another own device
 	Body    []byte
 }
 
-// AddGroupHandover keeps a handover.
+// AddGroupHandover stores a handover.
 func (tx *Tx) AddGroupHandover(h GroupHandover) {
 	tx.Exec("INSERT INTO group_handovers (grp, welcome, body) VALUES (?,?,?)", h.Group[:], h.Welcome, h.Body)
 }
 
-// GroupHandovers returns the handovers that wait, the newest first.
+// GroupHandovers returns the pending handovers, newest first.
 func (tx *Tx) GroupHandovers() (out []GroupHandover) {
 	tx.Query("SELECT n, grp, welcome, body FROM group_handovers ORDER BY n DESC", nil,
 		func(s *sqlite3.Stmt) bool {
@@ -83,16 +83,15 @@ func (tx *Tx) GroupHandovers() (out []GroupHandover) {
 	return out
 }
 
-// DropGroupHandover erases a handover, DropGroupHandovers all of a group.
+// DropGroupHandover deletes a handover.
 func (tx *Tx) DropGroupHandover(n int64) { tx.Exec("DELETE FROM group_handovers WHERE n = ?", n) }
 
-// DropGroupHandovers is described at DropGroupHandover.
+// DropGroupHandovers deletes all handovers of a group.
 func (tx *Tx) DropGroupHandovers(id ident.GroupID) {
 	tx.Exec("DELETE FROM group_handovers WHERE grp = ?", id[:])
 }
 
-// GroupVouch is whether the account of a member answers for the member's key. Joined tells one stay from the
-// next.
+// GroupVouch records whether a member's account vouches for its key. Joined identifies the membership.
 type GroupVouch struct {
 	Group   ident.GroupID
 	Account ident.AccountID
@@ -100,7 +99,7 @@ type GroupVouch struct {
 	Good    bool
 }
 
-// GroupVouched returns what was found of a member; ok is false if nothing was.
+// GroupVouched returns the result of verifying a member. ok is false if there is none.
 func (tx *Tx) GroupVouched(id ident.GroupID, account ident.AccountID, joined uint64) (good, ok bool) {
 	tx.Query("SELECT good FROM group_vouches WHERE grp = ? AND account = ? AND joined = ?",
 		[]any{id[:], account[:], joined}, func(s *sqlite3.Stmt) bool {
@@ -110,7 +109,7 @@ func (tx *Tx) GroupVouched(id ident.GroupID, account ident.AccountID, joined uin
 	return good, ok
 }
 
-// SaveGroupVouch keeps what was found of a member, in the place of what was found of its earlier stays.
+// SaveGroupVouch stores the result of verifying a member, replacing those of its earlier memberships.
 func (tx *Tx) SaveGroupVouch(v GroupVouch) {
 	tx.Exec("DELETE FROM group_vouches WHERE grp = ? AND account = ? AND joined < ?", v.Group[:],
 		v.Account[:], v.Joined)
@@ -119,7 +118,7 @@ func (tx *Tx) SaveGroupVouch(v GroupVouch) {
 		v.Group[:], v.Account[:], v.Joined, v.Good)
 }
 
-// UnverifiedGroupSenders returns who has messages in a group that are marked so.
+// UnverifiedGroupSenders returns the senders of a group's unverified messages.
 func (tx *Tx) UnverifiedGroupSenders(conversation string) (out []ident.AccountID) {
 	tx.Query("SELECT DISTINCT sender FROM messages WHERE conversation = ? AND unverified = 1",
 		[]any{conversation}, func(s *sqlite3.Stmt) bool {

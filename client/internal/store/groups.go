@@ -9,29 +9,29 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Group is one closed group that this account has, or had, to do with.
+// Group is a closed group that this account knows as a member, former member or invitee.
 type Group struct {
 	ID     ident.GroupID
 	Status string
-	Since  unixms.Time // when it came to this device
+	Since  unixms.Time // when this device learned of it
 	Name   string      // as last known
 
 	// sequence number in the group's mailbox up to which log, messages and notices were applied
 	Cursor      envelope.Seq
-	Tail        []byte       // what of that no second replica has confirmed: core.Unconfirmed
+	Tail        []byte       // the part that no second replica has confirmed: core.Unconfirmed
 	HeadSeq     envelope.Seq // sequence number of the newest commit that was applied; 0: not known
-	AdminCursor envelope.Seq // as Cursor, for leaves and requests
+	AdminCursor envelope.Seq // like Cursor, for notes and requests to the admins
 
-	Invitation []byte // groups.Invitation that waits, or by which the account asks to join
-	Keys       []byte // groups.Keys of a join under way
-	Request    []byte // the request to join, as it is stored; nil: none
-	Asked      bool   // it was acknowledged
-	Cause      string // why the account is not in at once, or cannot come in
+	Invitation []byte // the groups.Invitation that is pending or in use for a join
+	Keys       []byte // groups.Keys of a join in progress
+	Request    []byte // the encrypted join request; nil: none
+	Asked      bool   // the nodes have acknowledged the request
+	Cause      string // why the join is delayed or has failed
 
-	// the generation that left the account out, or by which it left; older invitations are void
+	// the first generation without the account; older invitations are void
 	Past    ident.GroupGeneration
-	Leaving bool   // left, and no admin has finished it yet
-	Warning string // what is wrong with the log or the mailbox; "": nothing
+	Leaving bool   // left, but no admin has committed the removal yet
+	Warning string // a problem with the log or the mailbox; "": none
 }
 
 const groupColumns = "id, status, since, name, cursor, head_seq, admin_cursor, invitation, keys, request, " +
@@ -99,7 +99,7 @@ func (tx *Tx) SaveGroup(g *Group) {
 		g.Warning, g.Cause, null(g.Tail))
 }
 
-// DropGroup forgets a group that the account was only invited to.
+// DropGroup deletes a group that the account was only invited to.
 func (tx *Tx) DropGroup(id ident.GroupID) {
 	tx.Exec("DELETE FROM closed_groups WHERE id = ?", id[:])
 	tx.DropGroupTasks(id)
@@ -124,14 +124,14 @@ func (tx *Tx) SaveGroupState(id ident.GroupID, state []byte) {
 		"SET state = excluded.state", id[:], state)
 }
 
-// GroupChange is something that this device wants to change of a group.
+// GroupChange is a pending change that this device requested for a group.
 type GroupChange struct {
 	N     int64
 	Group ident.GroupID
-	Want  []byte // what, as package client encodes it
+	Want  []byte // the change, as package groupchat encodes it
 	Since unixms.Time
-	Tried [32]byte // hash of the commit that may have gone out for it; zero: none
-	Cause string   // what the last attempt met
+	Tried [32]byte // hash of the commit that may have been sent for it; zero: none
+	Cause string   // why the last attempt failed
 }
 
 // AddGroupChange appends a change and sets its N.
@@ -140,7 +140,7 @@ func (tx *Tx) AddGroupChange(ch *GroupChange) {
 	ch.N = tx.db.conn.LastInsertRowID()
 }
 
-// GroupChanges returns what is wanted of a group, oldest first.
+// GroupChanges returns a group's pending changes, oldest first.
 func (tx *Tx) GroupChanges(id ident.GroupID) (out []GroupChange) {
 	tx.Query("SELECT n, grp, want, since, tried, cause FROM group_changes WHERE grp = ? ORDER BY n",
 		[]any{id[:]}, func(s *sqlite3.Stmt) bool {
@@ -153,19 +153,18 @@ func (tx *Tx) GroupChanges(id ident.GroupID) (out []GroupChange) {
 	return out
 }
 
-// SaveGroupChange writes what an attempt at a change leaves behind.
+// SaveGroupChange stores the outcome of an attempt at a change.
 func (tx *Tx) SaveGroupChange(ch *GroupChange) {
 	tx.Exec("UPDATE group_changes SET want = ?, tried = ?, cause = ? WHERE n = ?", ch.Want,
 		ch.Tried[:], ch.Cause, ch.N)
 }
 
-// DropGroupChange forgets a change and reports whether it was there.
+// DropGroupChange deletes a change and reports whether it existed.
 func (tx *Tx) DropGroupChange(n int64) bool {
 	return tx.Exec("DELETE FROM group_changes WHERE n = ?", n) > 0
 }
 
-// CountGroupChanges returns how many changes, requests to join and joins without a request wait to leave in
-// all groups.
+// CountGroupChanges returns the number of unsent changes, join requests and self-joins in all groups.
 func (tx *Tx) CountGroupChanges() (n int) {
 	tx.Query("SELECT (SELECT count(*) FROM group_changes) + (SELECT count(*) FROM closed_groups "+
 		"WHERE asked = 0 AND (request IS NOT NULL OR status = 'waiting'))", nil, func(s *sqlite3.Stmt) bool {
@@ -175,18 +174,18 @@ func (tx *Tx) CountGroupChanges() (n int) {
 	return n
 }
 
-// GroupAsk is something that somebody asks the admins of a group for. Kinds are those of package client.
+// GroupAsk is a request to a group's admins. Package groupchat defines the kinds.
 type GroupAsk struct {
 	N       int64
 	Group   ident.GroupID
 	Kind    string
-	Account ident.AccountID // who asks, as far as known
+	Account ident.AccountID // the requester, if known
 	Body    []byte
 	At      unixms.Time
-	Held    bool // it waits for an admin's word
+	Held    bool // it awaits an admin's approval
 }
 
-// AddGroupAsk keeps a request; the same one twice changes nothing.
+// AddGroupAsk stores a request and reports whether it is new.
 func (tx *Tx) AddGroupAsk(a *GroupAsk) bool {
 	n := tx.Exec("INSERT INTO group_asks (grp, kind, account, body, at, held) VALUES (?,?,?,?,?,?) "+
 		"ON CONFLICT DO NOTHING",
@@ -195,7 +194,7 @@ func (tx *Tx) AddGroupAsk(a *GroupAsk) bool {
 	return n == 1
 }
 
-// GroupAsks returns what is asked of a group, oldest first.
+// GroupAsks returns the requests to a group's admins, oldest first.
 func (tx *Tx) GroupAsks(id ident.GroupID) (out []GroupAsk) {
 	tx.Query("SELECT n, grp, kind, account, body, at, held FROM group_asks WHERE grp = ? ORDER BY n",
 		[]any{id[:]}, func(s *sqlite3.Stmt) bool {
@@ -209,16 +208,15 @@ func (tx *Tx) GroupAsks(id ident.GroupID) (out []GroupAsk) {
 	return out
 }
 
-// SaveGroupAsk writes who asks, and whether it waits for an admin's word.
+// SaveGroupAsk updates a request's Account and Held.
 func (tx *Tx) SaveGroupAsk(a *GroupAsk) {
 	tx.Exec("UPDATE group_asks SET account = ?, held = ? WHERE n = ?", a.Account[:], a.Held, a.N)
 }
 
-// DropGroupAsk forgets a request.
+// DropGroupAsk deletes a request.
 func (tx *Tx) DropGroupAsk(n int64) { tx.Exec("DELETE FROM group_asks WHERE n = ?", n) }
 
-// DropGroupWork forgets what others asked for and what this device invited with: the account is no member any
-// more.
+// DropGroupWork deletes a group's requests and link seeds when the account is no longer a member.
 func (tx *Tx) DropGroupWork(id ident.GroupID) {
 	tx.Exec("DELETE FROM group_asks WHERE grp = ?", id[:])
 	tx.Exec("DELETE FROM group_links WHERE grp = ?", id[:])
@@ -228,17 +226,17 @@ func (tx *Tx) DropGroupWork(id ident.GroupID) {
 type GroupLink struct {
 	Serial uint64
 	Seed   private.Key
-	Pin    []byte // 16 bytes of the link's text once the cluster has what it leads to; nil before
+	Pin    []byte // the link's 16-byte pin once the invitation is published; nil before
 }
 
-// AddGroupLink keeps the seed of an invitation.
+// AddGroupLink stores the seed of an invitation.
 func (tx *Tx) AddGroupLink(id ident.GroupID, l GroupLink) {
 	seed := l.Seed.Reveal()
 	tx.Exec("INSERT INTO group_links (grp, serial, seed, pin) VALUES (?,?,?,?) ON CONFLICT DO NOTHING", id[:],
 		l.Serial, seed[:], null(l.Pin))
 }
 
-// PinGroupLink keeps the pin of a link, and reports whether its invitation is still there.
+// PinGroupLink stores a link's pin and reports whether the link still exists.
 func (tx *Tx) PinGroupLink(id ident.GroupID, serial uint64, pin [16]byte) bool {
 	return tx.Exec("UPDATE group_links SET pin = ? WHERE grp = ? AND serial = ?", pin[:], id[:], serial) > 0
 }
@@ -256,7 +254,7 @@ func (tx *Tx) GroupLinks(id ident.GroupID) (out []GroupLink) {
 	return out
 }
 
-// DropGroupLink forgets the seed of an invitation that ended.
+// DropGroupLink deletes the seed of an invitation that ended.
 func (tx *Tx) DropGroupLink(id ident.GroupID, serial uint64) {
 	tx.Exec("DELETE FROM group_links WHERE grp = ? AND serial = ?", id[:], serial)
 }

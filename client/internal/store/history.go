@@ -12,20 +12,20 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A history on its way to another device is planned once: each chunk is a list of refs to rows, so that a
-// sender that was interrupted goes on with the same chunks, whatever changed meanwhile.
+// An outgoing history is planned once. Each chunk is a list of references to rows, so that an interrupted
+// sender resumes with the same chunks even if the store has changed.
 
-// RefKind says what a Ref names.
+// RefKind is the type of a Ref.
 type RefKind uint8
 
 const (
 	RefMessage RefKind = 1 // Seq
 	RefPeer    RefKind = 2 // Account
-	RefChanges RefKind = 3 // what was done to the message ID of Account
+	RefChanges RefKind = 3 // the changes and reactions of message ID by Account
 	RefFile    RefKind = 4 // Size bytes of the sealed File, from At on
 )
 
-// Ref names what of the store goes into a history.
+// Ref identifies an item of the store to include in a history.
 type Ref struct {
 	Kind    RefKind
 	Seq     int64
@@ -33,11 +33,11 @@ type Ref struct {
 	ID      ident.MessageID
 	File    FileID
 	At      int64
-	Size    int // bytes; but of a file about, and only in a plan
+	Size    int // bytes; except for a file, an estimate that is not stored
 }
 
-// encodeRefs and decodeRefs are the column refs: kind u8, then seq u64; account 33; message ID 16 and account
-// 33; or file 16, at u64 and size u32.
+// encodeRefs encodes the refs column: kind u8, then seq u64; account 33; message ID 16 and account 33; or
+// file 16, at u64 and size u32.
 func encodeRefs(refs []Ref) (out []byte) {
 	for _, r := range refs {
 		out = append(out, byte(r.Kind))
@@ -82,17 +82,17 @@ func decodeRefs(b []byte) (out []Ref, err error) {
 	return out, nil
 }
 
-// recentOfEach is how many messages of every conversation come before the rest of any.
+// recentOfEach is how many messages of each conversation are sent before any older ones.
 const recentOfEach = 20
 
-// PlanHistory returns everything that a device that joined lacks, in the order in which it should come: the
-// newest message of every conversation, the newest few of each, people, and then the rest, newest first.
-// conversations is how many there are, top the largest seq.
+// PlanHistory returns everything that a new device lacks, in sending order: the newest message of each
+// conversation, the next few of each, the peers, and then the rest, newest first. conversations is their
+// number, and top is the largest seq.
 func (tx *Tx) PlanHistory() (refs []Ref, messages, conversations int, top int64) {
 	changed, peers := tx.changedMessages(), tx.planPeers()
 	var newest, older []Ref
-	var recent [][]Ref         // of each conversation, behind its newest
-	places := map[string]int{} // in recent
+	var recent [][]Ref         // per conversation, without its newest message
+	places := map[string]int{} // index in recent
 	tx.Query("SELECT seq, id, sender, length(body), conversation FROM messages ORDER BY seq DESC", nil,
 		func(s *sqlite3.Stmt) bool {
 			r := Ref{Kind: RefMessage, Seq: s.ColumnInt64(0), Size: s.ColumnInt(3) + 200}
@@ -120,7 +120,7 @@ func (tx *Tx) PlanHistory() (refs []Ref, messages, conversations int, top int64)
 			}
 		}
 	}
-	for key, size := range changed { // their messages are gone, or have not come
+	for key, size := range changed { // their messages are deleted or have not arrived
 		refs = append(refs, Ref{Kind: RefChanges, ID: key.id, Account: key.author, Size: size})
 	}
 	return refs, messages, len(newest), top
@@ -131,7 +131,7 @@ type changedKey struct {
 	author ident.AccountID
 }
 
-// changedMessages returns what has changes or reactions, with their size.
+// changedMessages returns the messages that have changes or reactions, with the estimated size of those.
 func (tx *Tx) changedMessages() map[changedKey]int {
 	out := map[changedKey]int{}
 	for _, sql := range []string{
@@ -160,19 +160,19 @@ func (tx *Tx) planPeers() (refs []Ref) {
 	return refs
 }
 
-// HistoryOut is a history on its way to another device.
+// HistoryOut is an outgoing history transfer.
 type HistoryOut struct {
 	Device   ident.DeviceID
 	Manifest []byte
 	Stage    int   // counts up; HistoryDone: everything is stored
-	Messages int   // that are stored
-	Files    int64 // bytes of files that are stored
+	Messages int   // number of messages stored so far
+	Files    int64 // bytes of files stored so far
 }
 
 // HistoryDone is the last stage of a history, in both directions.
 const HistoryDone = 100
 
-// AddHistoryOut keeps a plan; one for the same device is replaced.
+// AddHistoryOut stores a plan, replacing any earlier one for the same device.
 func (tx *Tx) AddHistoryOut(device ident.DeviceID, manifest []byte, chunks [][]Ref) {
 	tx.DropHistoryOut(device)
 	tx.Exec("INSERT INTO history_out (device, manifest, stage) VALUES (?,?,0)", device[:], manifest)
@@ -212,7 +212,7 @@ func (tx *Tx) SpillChunk(device ident.DeviceID, n int, keep, rest []Ref) {
 	tx.setChunk(device, next, rest)
 }
 
-// HistoriesOut returns the histories on their way, and those that are done.
+// HistoriesOut returns all outgoing transfers, including completed ones.
 func (tx *Tx) HistoriesOut() (out []HistoryOut) {
 	tx.Query("SELECT o.device, manifest, stage, coalesce(sum(messages), 0), coalesce(sum(files), 0) "+
 		"FROM history_out o LEFT JOIN history_chunks c ON c.device = o.device AND sent = 1 "+
@@ -227,7 +227,7 @@ func (tx *Tx) HistoriesOut() (out []HistoryOut) {
 	return out
 }
 
-// SetHistoryOut moves a history on. When it is done its plan goes, but for the number of messages.
+// SetHistoryOut sets a transfer's stage. At HistoryDone it deletes the plan but keeps the counts.
 func (tx *Tx) SetHistoryOut(device ident.DeviceID, stage int) {
 	tx.Exec("UPDATE history_out SET stage = ? WHERE device = ?", stage, device[:])
 	if stage == HistoryDone {
@@ -235,7 +235,7 @@ func (tx *Tx) SetHistoryOut(device ident.DeviceID, stage int) {
 	}
 }
 
-// DropHistoryOut forgets a history.
+// DropHistoryOut deletes an outgoing transfer.
 func (tx *Tx) DropHistoryOut(device ident.DeviceID) {
 	tx.Exec("DELETE FROM history_out WHERE device = ?", device[:])
 	tx.Exec("DELETE FROM history_chunks WHERE device = ?", device[:])
@@ -254,7 +254,7 @@ func (tx *Tx) UnsentChunks(device ident.DeviceID) (unsent []int, all int) {
 	return unsent, all
 }
 
-// Chunk returns what a chunk takes.
+// Chunk returns the refs of a chunk.
 func (tx *Tx) Chunk(device ident.DeviceID, n int) (refs []Ref, err error) {
 	tx.Query("SELECT refs FROM history_chunks WHERE device = ? AND n = ?", []any{device[:], n},
 		func(s *sqlite3.Stmt) bool {
@@ -269,26 +269,26 @@ func (tx *Tx) ChunkSent(device ident.DeviceID, n int) {
 	tx.Exec("UPDATE history_chunks SET sent = 1 WHERE device = ? AND n = ?", device[:], n)
 }
 
-// HistoryIn is a history on its way from another device.
+// HistoryIn is an incoming history transfer.
 type HistoryIn struct {
 	Transfer [16]byte
 	Manifest []byte
 	Stage    int
 	Cursor   envelope.Seq // sequence number in the one-time mailbox up to which chunks are applied
-	Floor    int64        // the seq that the sender's largest becomes; 0: not begun
-	Messages int          // that came
-	Have     []byte       // one bit for each chunk, the lowest of a byte first
-	Chunks   int          // how many there are; 0: not known yet
-	Files    int64        // bytes of files that came
+	Floor    int64        // the local seq for the sender's largest; 0: not started
+	Messages int          // received so far
+	Have     []byte       // one bit per chunk, least significant first
+	Chunks   int          // total number; 0: not known yet
+	Files    int64        // bytes of files received so far
 }
 
-// AddHistoryIn keeps a manifest, once.
+// AddHistoryIn stores a manifest and reports whether it is new.
 func (tx *Tx) AddHistoryIn(transfer [16]byte, manifest []byte, at unixms.Time) bool {
 	return tx.Exec("INSERT INTO history_in (transfer, manifest, told_at) VALUES (?,?,?) "+
 		"ON CONFLICT DO NOTHING", transfer[:], manifest, at) == 1
 }
 
-// HistoriesIn returns the histories on their way, and those that are done, the oldest first.
+// HistoriesIn returns all incoming transfers, including completed ones, oldest first.
 func (tx *Tx) HistoriesIn() (out []HistoryIn) {
 	tx.Query("SELECT transfer, manifest, stage, cursor, floor, messages, have, chunks, files "+
 		"FROM history_in ORDER BY told_at, transfer", nil, func(s *sqlite3.Stmt) bool {
@@ -303,7 +303,7 @@ func (tx *Tx) HistoriesIn() (out []HistoryIn) {
 	return out
 }
 
-// SaveHistoryIn writes back what of a history can change.
+// SaveHistoryIn updates the mutable fields of a transfer.
 func (tx *Tx) SaveHistoryIn(h *HistoryIn) {
 	have := h.Have
 	if have == nil {
@@ -314,7 +314,7 @@ func (tx *Tx) SaveHistoryIn(h *HistoryIn) {
 		h.Stage, h.Cursor, h.Floor, h.Messages, have, h.Chunks, h.Files, h.Transfer[:])
 }
 
-// HistoryFloor is a seq below every message here and every one that will come.
+// HistoryFloor returns a seq below that of every existing and future message.
 func (tx *Tx) HistoryFloor() (floor int64) {
 	tx.Query("SELECT coalesce((SELECT min(seq) - 1 FROM messages), (SELECT seq FROM sqlite_sequence "+
 		"WHERE name = 'messages'))", nil, func(s *sqlite3.Stmt) bool {
@@ -324,8 +324,7 @@ func (tx *Tx) HistoryFloor() (floor int64) {
 	return floor
 }
 
-// InsertHistory inserts m under the seq in it. It returns false, and changes nothing, if sender and ID are
-// known.
+// InsertHistory inserts m with its Seq. It returns false, and changes nothing, if sender and ID are known.
 func (tx *Tx) InsertHistory(m *Message) bool {
 	if m.Seq <= 0 {
 		tx.fail(fault.New(fault.Corrupt, "insert history", "order of message %s is out of range",
@@ -358,7 +357,7 @@ func (tx *Tx) MessageAt(seq int64) (m Message, ok bool) {
 	return m, ok
 }
 
-// AllReactions returns the newest change of every emoji on a message, those that were taken back too.
+// AllReactions returns the newest change of every emoji on a message, including removed ones.
 func (tx *Tx) AllReactions(message ident.MessageID, author ident.AccountID) (out []Reaction) {
 	tx.Query("SELECT sender, emoji, conversation, at, change, removed FROM reactions WHERE message = ? "+
 		"AND author = ?", []any{message[:], author[:]},

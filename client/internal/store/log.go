@@ -12,35 +12,35 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs"
 )
 
-// The log is a row of frames: a short head, then a page. Heads that say how large the database is now end a
-// transaction. Layout: https://sqlite.org/fileformat.html#walformat
+// The write-ahead log is a sequence of frames, each a short header and a page. A header with a non-zero
+// database size ends a transaction. Layout: https://sqlite.org/fileformat.html#walformat
 const (
 	logHeadSize   = 32
 	frameHeadSize = 24
 	frameSize     = frameHeadSize + pageSize
-	sizeAt        = 4 // in the head of a frame: pages of the database after a transaction; 0: it goes on
+	sizeAt        = 4 // offset in a frame header of the database size; 0 within a transaction
 )
 
-// logFile is the log as SQLite sees it. It differs from the file below in two ways.
+// logFile wraps the write-ahead log's file for two purposes.
 //
-// It gives back the pages that were written to it, or that SQLite verified when it opened it; otherwise a
-// checkpoint would put a damaged page into the database as a good one.
+// It verifies that each page read equals what was written, or what SQLite verified when it opened the log.
+// Otherwise a checkpoint would copy a damaged page into the database as a valid one.
 //
-// And it writes a transaction at once. SQLite writes head after page after head, none of which begins where a
-// block of the encrypted file does, so that each of them would have one or two blocks read, decrypted,
-// encrypted and written. What ends a transaction is in the file when WriteAt returns.
+// It also writes each transaction at once. SQLite writes headers and pages separately, unaligned with the
+// blocks of the encrypted file, so each write would read, decrypt, encrypt and write one or two blocks. The
+// frame that ends a transaction is in the file when WriteAt returns.
 type logFile struct {
 	vfs.File
 	raw  *gatherer // below the encryption
 	seed maphash.Seed
-	sums map[int64]uint64 // by the page's place
+	sums map[int64]uint64 // by page offset
 
-	end   int64  // of what was written since the log began anew
-	last  []byte // what lies before end: the part of a block that is in the file already, and what waits
-	waits int    // bytes at the end of last that are not in the file
+	end   int64  // end of the data written since the log was restarted
+	last  []byte // the bytes before end: the flushed part of the last block, then the buffer
+	waits int    // unflushed bytes at the end of last
 }
 
-// maxWaits bounds what waits of a large transaction.
+// maxWaits limits the buffered bytes of a large transaction.
 const maxWaits = 64 * frameSize
 
 func newLogFile(f vfs.File) *logFile {
@@ -48,8 +48,7 @@ func newLogFile(f vfs.File) *logFile {
 	return &logFile{File: f, raw: raw, seed: maphash.MakeSeed(), sums: map[int64]uint64{}}
 }
 
-// pageIn returns the page that b, read or written at off, holds as a whole, and the place of the page that
-// begins or goes on there.
+// pageIn returns the complete page, if any, in the bytes b at off, and the offset of that frame's page.
 func pageIn(b []byte, off int64) (page []byte, at int64) {
 	frame := (off - logHeadSize) / frameSize
 	at = logHeadSize + frame*frameSize + frameHeadSize
@@ -68,7 +67,7 @@ func (f *logFile) ReadAt(b []byte, off int64) (int, error) {
 	}
 	n, err := f.File.ReadAt(b, off)
 	if n < len(b) && errors.Is(err, io.EOF) {
-		clear(b[n:]) // a log that ends within a block ends with the frame before: see mark.go
+		clear(b[n:]) // a log truncated within a block ends at the previous frame: see mark.go
 		n, err = len(b), nil
 	}
 	if page, at := pageIn(b, off); page != nil && err == nil {
@@ -84,7 +83,7 @@ func (f *logFile) ReadAt(b []byte, off int64) (int, error) {
 func (f *logFile) WriteAt(b []byte, off int64) (int, error) {
 	page, at := pageIn(b, off)
 	if off+int64(len(b)) > at {
-		delete(f.sums, at) // also if the write fails
+		delete(f.sums, at) // even if the write fails
 	}
 	if err := f.write(b, off); err != nil {
 		return 0, err
@@ -102,7 +101,7 @@ func (f *logFile) write(b []byte, off int64) error {
 		}
 		f.last = f.last[:0]
 	}
-	if off < f.end { // the log begins anew, or a transaction writes a page again
+	if off < f.end { // the log restarts, or a transaction rewrites a page
 		if off == 0 {
 			f.end = int64(len(b))
 		}
@@ -116,8 +115,8 @@ func (f *logFile) write(b []byte, off int64) error {
 	return nil
 }
 
-// endsTransaction reports whether SQLite may take a transaction for written now: a frame that ends one is
-// whole. SQLite repeats that frame up to where a sector of the disk ends, and writes it in two parts there.
+// endsTransaction reports whether a commit frame is complete, so that SQLite may consider its transaction
+// written. SQLite repeats that frame up to a sector boundary, and splits the write there.
 func (f *logFile) endsTransaction() bool {
 	if (f.end-logHeadSize)%frameSize != 0 {
 		return false
@@ -125,8 +124,8 @@ func (f *logFile) endsTransaction() bool {
 	return len(f.last) < frameSize || binary.BigEndian.Uint32(f.last[len(f.last)-frameSize+sizeAt:]) != 0
 }
 
-// flush writes what waits. Zeros fill the last block, so that nothing of it has to be read: behind the end of
-// the log is nothing that counts.
+// flush writes the buffer. It pads the last block with zeros so that the block need not be read first; data
+// after the end of the log is ignored.
 func (f *logFile) flush() error {
 	if f.waits == 0 {
 		return nil

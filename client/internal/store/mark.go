@@ -13,11 +13,11 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// A log that is cut, damaged or gone looks to SQLite like one that ends earlier: it would show what was there
-// some transactions ago. So every transaction that writes is counted in the database, and the count is kept
-// beside it, in the mark. A database that counts less than its mark has lost something.
+// To SQLite, a truncated, damaged or missing log looks like a shorter one, so the database would silently
+// roll back. Every writing transaction is therefore counted in the database, and the count is also stored in
+// a separate file, the mark. A database with a lower count than its mark has lost data.
 //
-// The mark is written after the transaction and never synced, so it is behind the truth at worst.
+// The mark is written after the transaction and never synced, so at worst it lags.
 
 const (
 	markEnding = "-mark"
@@ -26,14 +26,14 @@ const (
 	bootSize   = 16
 )
 
-// mark is what a database must have, at least.
+// mark is a lower bound on a database's transaction count.
 type mark struct {
 	commits uint64         // transactions
-	durable uint64         // of them, those that survive a power cut
-	boot    [bootSize]byte // of the machine when commits was written: without a power cut since, all are there
+	durable uint64         // those that survive a power loss
+	boot    [bootSize]byte // boot ID when commits was written: within one boot, none may be missing
 }
 
-// thisBoot tells one start of the machine from another; zero where that is not known.
+// thisBoot returns an ID of the machine's current boot, or zero if it is unavailable.
 func thisBoot() (boot [bootSize]byte) {
 	if id, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil {
 		sum := sha256.Sum256(id)
@@ -42,7 +42,7 @@ func thisBoot() (boot [bootSize]byte) {
 	return boot
 }
 
-// least returns how many transactions a database with this mark has counted, at least.
+// least returns the minimum transaction count of a database with this mark.
 func (m mark) least(boot [bootSize]byte) uint64 {
 	if m.boot == boot && boot != [bootSize]byte{} {
 		return max(m.commits, m.durable)
@@ -50,14 +50,14 @@ func (m mark) least(boot [bootSize]byte) uint64 {
 	return m.durable
 }
 
-// encode returns commits u64 | durable u64 | boot 16, sealed.
+// encode returns commits u64 | durable u64 | boot 16, encrypted.
 func (m mark) encode(key private.Key) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, markSize), m.commits)
 	b = binary.BigEndian.AppendUint64(b, m.durable)
 	return seal(key, markLabel, append(b, m.boot[:]...))
 }
 
-// decodeMark reads a mark. ok is false for anything else: a mark that is damaged demands nothing.
+// decodeMark decodes a mark. ok is false for invalid input: a damaged mark imposes no bound.
 func decodeMark(key private.Key, b []byte) (m mark, ok bool) {
 	b = unseal(key, markLabel, b)
 	if len(b) != markSize {
@@ -68,7 +68,7 @@ func decodeMark(key private.Key, b []byte) (m mark, ok bool) {
 	return m, true
 }
 
-// besideVersion begins the files that lie beside a database.
+// besideVersion is the first byte of the database's sidecar files.
 const besideVersion = 1
 
 // seal returns version u8 | nonce 24 | XChaCha20-Poly1305(b), with the version and a label as additional
@@ -85,7 +85,7 @@ func seal(key private.Key, label string, b []byte) []byte {
 	return aead.Seal(out, out[1:], b, append([]byte(label), besideVersion))
 }
 
-// unseal returns what was sealed, nil for anything else.
+// unseal decrypts the output of seal. It returns nil for invalid input.
 func unseal(key private.Key, label string, b []byte) []byte {
 	k := key.Reveal()
 	aead, err := chacha20poly1305.NewX(k[:])
@@ -100,7 +100,7 @@ func unseal(key private.Key, label string, b []byte) []byte {
 	return out
 }
 
-// markFile is the file that a mark lies in.
+// markFile is the file that stores a mark.
 type markFile struct {
 	path string
 	key  private.Key
@@ -116,7 +116,7 @@ func (m *markFile) load() (mark, error) {
 	return found, err
 }
 
-// save keeps a mark. Where it cannot be kept the one before stays, which demands less.
+// save writes a mark. On failure the previous one remains, which is a weaker bound.
 func (m *markFile) save(now mark) {
 	b := now.encode(m.key)
 	if m.f == nil {

@@ -11,12 +11,12 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// State is how far a message of ours has come. The numbers are on disk.
+// State is the delivery state of a message. The values are stored on disk.
 type State uint8
 
 // The states of messages.
 const (
-	StateReceived  State = 0 // a message of somebody else
+	StateReceived  State = 0 // another account's message
 	StateQueued    State = 1
 	StateStored    State = 2
 	StateDelivered State = 3
@@ -24,7 +24,7 @@ const (
 	StateFailed    State = 5
 )
 
-// Message is one row of the messages. A time of 0 is not yet.
+// Message is a row of the messages table. A time of 0 means not yet.
 type Message struct {
 	Seq          int64
 	ID           ident.MessageID
@@ -43,21 +43,21 @@ type Message struct {
 	HandedOut    bool
 	State        State
 	Cause        string
-	StoredAt     unixms.Time // of messages of others: in the mailbox from which they came
+	StoredAt     unixms.Time // for a received message: when its mailbox stored it
 	DeliveredAt  unixms.Time
 	ReadAt       unixms.Time
 	Path         ident.Path
 	Replicas     int
-	MailboxSeq   envelope.Seq // of messages of others; 0 for our own
+	MailboxSeq   envelope.Seq // 0 for own messages, except in a group's mailbox
 	ExpiresAt    unixms.Time
-	ExpireAfter  uint32 // seconds, from when it is read; of our own: from when the nodes have it
+	ExpireAfter  uint32 // seconds after it is read; for own messages, after it is stored
 	Envelope     []byte // hash of the envelope in a group's mailbox; nil: not known
-	Notice       bool   // made on this device of a group's log
-	Mentioned    bool   // the text names this account
-	// Placed orders messages, on all devices alike; Store never writes it. A message of ours stands where it
-	// was sent; one of somebody else where it reached the mailbox, so that nobody can put words before ours.
-	// Its own time counts up to 5 s beyond that: clocks of clients differ as much, and an answer follows its
-	// question.
+	Notice       bool   // generated on this device from a group's log
+	Mentioned    bool   // the text mentions this account
+	// Placed orders messages identically on all devices; it is a generated column. An own message is placed
+	// at its sending time and a received one at its arrival in the mailbox, so that a sender cannot backdate
+	// it. Its sending time counts if it is up to 5 s later: clients' clocks differ by that much, and a reply
+	// must follow its question.
 	Placed unixms.Time
 }
 
@@ -136,7 +136,7 @@ func (tx *Tx) MessageOf(sender ident.AccountID, id ident.MessageID) (m Message, 
 	return m, ok
 }
 
-// SaveMessage writes back what of a message can change.
+// SaveMessage updates the mutable fields of a message.
 func (tx *Tx) SaveMessage(m *Message) {
 	tx.Exec("UPDATE messages SET request = ?, unverified = ?, edited = ?, deleted = ?, handed_out = ?, "+
 		"state = ?, cause = ?, stored_at = ?, delivered_at = ?, read_at = ?, path = ?, replicas = ?, "+
@@ -153,20 +153,19 @@ func (tx *Tx) SetText(seq int64, text string, body []byte) {
 	tx.Exec("UPDATE messages SET text = ?, body = ? WHERE seq = ?", text, body, seq)
 }
 
-// SetMentioned says whether the text of a message names this account.
+// SetMentioned sets whether a message mentions this account.
 func (tx *Tx) SetMentioned(seq int64, on bool) {
 	tx.Exec("UPDATE messages SET mentioned = ? WHERE seq = ?", on, seq)
 }
 
-// SetMailboxPosition says where a message lies in the group's mailbox, and what hash its envelope has.
+// SetMailboxPosition stores a message's position in the group's mailbox, its envelope hash and its expiry.
 func (tx *Tx) SetMailboxPosition(m *Message) {
 	tx.Exec("UPDATE messages SET mailbox_seq = ?, envelope = ?, expires_at = ? WHERE seq = ?", m.MailboxSeq,
 		null(m.Envelope), m.ExpiresAt, m.Seq)
 }
 
-// CorrectPosition applies where and when a message was stored that came before, and when it was sent: a
-// storage node may have said otherwise. The first place and the latest time count, in whatever order they
-// come.
+// CorrectPosition updates the mailbox position and times of a message that was received again, since a
+// storage node may have misreported them. The lowest position and the latest sending time win, in any order.
 func (tx *Tx) CorrectPosition(sender ident.AccountID, id ident.MessageID, mailboxSeq envelope.Seq,
 	storedAt, sentAt unixms.Time) {
 	tx.Exec("UPDATE messages SET mailbox_seq = min(mailbox_seq, ?1), sent_at = max(sent_at, ?3), "+
@@ -175,8 +174,8 @@ func (tx *Tx) CorrectPosition(sender ident.AccountID, id ident.MessageID, mailbo
 		mailboxSeq, storedAt, sentAt, id[:], sender[:])
 }
 
-// VerifySender takes the unverified mark off what somebody sent in a conversation, and reports whether there
-// was any.
+// VerifySender clears the unverified flag of a sender's messages in a conversation, and reports whether there
+// were any.
 func (tx *Tx) VerifySender(conversation string, sender ident.AccountID) bool {
 	return tx.Exec("UPDATE messages SET unverified = 0 WHERE unverified = 1 AND conversation = ? "+
 		"AND sender = ?", conversation, sender[:]) > 0
@@ -189,18 +188,18 @@ type Query struct {
 	Since        unixms.Time // placed
 	Limit        int
 	Newest       bool // the newest Limit instead of the oldest
-	NotHandedOut bool // of others, not handed out
+	NotHandedOut bool // only received messages that were not handed out
 	Calls        bool
 	IDPrefix     string
 	Sender       *ident.AccountID
-	UpTo, Beyond int64 // seq of a message: what stands up to it, or behind it, in the order of the result
+	UpTo, Beyond int64 // seq of a message: only those up to it, or after it, in result order
 }
 
-// groupPrefix is how the ID of a group's conversation begins.
+// groupPrefix is the prefix of a group conversation's ID.
 const groupPrefix = "03"
 
-// Messages returns what q selects, oldest first: in a group's conversation by the order of the group's
-// mailbox, elsewhere by Placed; after a seq, and what was not handed out, by the order of arrival.
+// Messages returns the messages that q selects, oldest first: in mailbox order for a group, otherwise by
+// Placed. With After or NotHandedOut they are in order of arrival.
 func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	var where []string
 	var args []any
@@ -238,8 +237,8 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	case q.After > 0 || q.NotHandedOut:
 		order = []string{"seq"}
 	case strings.HasPrefix(q.Conversation, groupPrefix):
-		// The order of the group's mailbox, which all members share; what is still to be sent comes last.
-		add("conversation >= '03' AND conversation < '04'") // so that the index counts
+		// The order of the group's mailbox, which all members share; unsent messages come last.
+		add("conversation >= '03' AND conversation < '04'") // selects the partial index
 		order = []string{"mailbox_seq = 0", "mailbox_seq", "seq"}
 	}
 	for op, seq := range map[string]int64{"<=": q.UpTo, ">": q.Beyond} {
@@ -294,7 +293,7 @@ func prefixRange(p string) (lo, hi []byte, err error) {
 	return l[:], h[:], nil
 }
 
-// SetRequests says whether what an account wrote to this one is a request: it is approved, or not any more.
+// SetRequests sets or clears the request flag of an account's direct messages when its approval changes.
 func (tx *Tx) SetRequests(a ident.AccountID, on bool) {
 	tx.Exec("UPDATE messages SET request = ? WHERE request <> ? AND conversation = ? AND sender = ?", on, on,
 		a.String(), a[:])
@@ -326,18 +325,18 @@ func (tx *Tx) Seen(sender ident.AccountID, id ident.MessageID, at unixms.Time) (
 		sender[:], id[:], at) == 1
 }
 
-// ForgetSeen drops what was received before an instant.
+// ForgetSeen deletes the records of Seen from before a time.
 func (tx *Tx) ForgetSeen(before unixms.Time) { tx.Exec("DELETE FROM seen WHERE at < ?", before) }
 
-// ConversationRow is what the messages say about one conversation.
+// ConversationRow summarizes the messages of one conversation.
 type ConversationRow struct {
 	ID       string
 	Unread   int
-	Mentions int // unread messages that name this account
+	Mentions int // unread messages that mention this account
 	Last     Message
 }
 
-// Conversation is the row of one conversation; false: it has no messages.
+// Conversation returns the summary of a conversation, or false if it has no messages.
 func (tx *Tx) Conversation(id string, readUpTo envelope.Seq) (out ConversationRow, ok bool) {
 	last, err := tx.Messages(Query{Conversation: id, Newest: true, Limit: 1})
 	if err != nil || len(last) == 0 {

@@ -6,16 +6,16 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// Keys of the table meta that have a fixed name, by who owns them. Keys on disk never change.
+// Fixed keys of the meta table, grouped by owner. Keys on disk never change.
 const (
 	metaCommits = "commits" // transactions that wrote; see mark.go
 
 	// package core
-	MetaStage   = "stage"   // how far the profile is made
+	MetaStage   = "stage"   // progress of creating the profile
 	MetaCluster = "cluster" // the pinned cluster file
-	MetaMend    = "mend"    // 1: rows were lost; what other devices share is to be read anew
-	MetaFence   = "fence"   // what keeps copies of this profile from being the same device
-	MetaAccount = "account" // whose device this is, for the day on which its keys are gone
+	MetaMend    = "mend"    // 1: rows were lost; the shared documents must be refetched
+	MetaFence   = "fence"   // the fencing record, which detects copies of the profile
+	MetaAccount = "account" // the account ID, in case the keys are lost
 
 	MetaWitnessRead  = "witness/read"      // the last envelope read from the own mailbox
 	MetaWitnessToken = "witness/token"     // the last fencing token stored there
@@ -27,26 +27,26 @@ const (
 	MetaRestore        = "restore"         // what remains to be stored again after a restore
 	MetaNames          = "names"           // fingerprint of the own usernames when they were last reconciled
 	MetaNamesDue       = "names_due"       // when to check them next
-	MetaProfileChanged = "profile_changed" // when the account got its name or picture; people reads it
-	MetaSnapshot       = "snapshot"        // the newest snapshot of the documents that is known
-	MetaSnapshotGen    = "snapshot_gen"    // the oldest generation whose data key opens it
-	MetaSweep          = "sweep"           // 1: a device was removed that may have left junk in the mailbox
-	MetaUnshared       = "unshared"        // 1: recovered, and what the account's devices share is not read yet
-	MetaUnreadable     = "unreadable"      // mail that came too early for this device, until it is told
-	MetaAccess         = "access"          // public half of the access key that the own mailbox was seen to know
+	MetaProfileChanged = "profile_changed" // when the name or picture changed; read by package people
+	MetaSnapshot       = "snapshot"        // the newest known snapshot of the documents
+	MetaSnapshotGen    = "snapshot_gen"    // the oldest generation whose data key decrypts it
+	MetaSweep          = "sweep"           // 1: a removed device may have left junk in the mailbox
+	MetaUnshared       = "unshared"        // 1: recovered, and the shared documents are not read yet
+	MetaUnreadable     = "unreadable"      // mail that predates this device, until the user is notified
+	MetaAccess         = "access"          // the public access key that the own mailbox is known to have
 	MetaRecordsUntil   = "records_until"   // generation and day up to which day records are published
-	MetaRoomAt         = "room_at"         // when the own mailbox was last asked how full it is
-	MetaRoomSeq        = "room_seq"        // how far it had come then
-	MetaSpent          = "spent"           // up to when the own inbox was emptied
-	MetaRoomTold       = "room_told"       // 1: the user was told that it is nearly full
+	MetaRoomAt         = "room_at"         // when the own mailbox's usage was last checked
+	MetaRoomSeq        = "room_seq"        // the cursor at that time
+	MetaSpent          = "spent"           // the time up to which the own inbox was emptied
+	MetaRoomTold       = "room_told"       // 1: the user was warned that the mailbox is nearly full
 
-	MetaPreference = "preference." // and its name: what programs keep in the profile
+	MetaPreference = "preference." // prefix of the preferences that programs store
 
 	// package inbox
-	MetaUnopened = "unopened" // mail that could not be opened
+	MetaUnopened = "unopened" // mail that could not be decrypted
 
 	// package histories
-	MetaTellRecovered = "tell_recovered" // 1: the user is to be told that the account was recovered
+	MetaTellRecovered = "tell_recovered" // 1: the user must be notified of the account's recovery
 )
 
 // Meta returns the value under key, or nil.
@@ -58,7 +58,7 @@ func (tx *Tx) Meta(key string) (value []byte) {
 	return value
 }
 
-// SetMeta keeps value under key.
+// SetMeta stores value under key.
 func (tx *Tx) SetMeta(key string, value []byte) {
 	if value == nil {
 		value = []byte{}
@@ -75,7 +75,7 @@ func (tx *Tx) Number(key string) uint64 {
 	return 0
 }
 
-// SetNumber keeps a number under key.
+// SetNumber stores a number under key.
 func (tx *Tx) SetNumber(key string, n uint64) {
 	tx.SetMeta(key, binary.BigEndian.AppendUint64(nil, n))
 }

@@ -17,11 +17,11 @@ import (
 )
 
 // Open opens or creates the database at path under key. Its files are readable by their owner only. Errors:
-// Corrupt (a wrong key; the database or its log is damaged, cut or gone), Invalid (a newer format), Limited
-// (the disk is full), Internal.
+// Corrupt (a wrong key; the database or its log is damaged, truncated or missing), Invalid (a newer format),
+// Limited (the disk is full), Internal.
 func Open(path string, key private.Key) (*DB, error) { return openAs(path, key, schemaVersion) }
 
-// openAs is Open for the tables of a version at least.
+// openAs is like Open but migrates the schema only up to version.
 func openAs(path string, key private.Key, version int) (*DB, error) {
 	db := &DB{path: path, stmts: map[string]*sqlite3.Stmt{}, survives: powerCut, damaged: make(chan struct{}),
 		mark: markFile{path: path + markEnding, key: key}}
@@ -54,7 +54,7 @@ func openAs(path string, key private.Key, version int) (*DB, error) {
 		db.behind = true
 	}
 	if err := db.setup(version); err != nil {
-		_ = tidy(db.conn, false) // the log may be what is damaged
+		_ = tidy(db.conn, false) // the log may be the damaged file
 		db.bare = false
 		return nil, errors.Join(err, db.Close())
 	}
@@ -69,13 +69,13 @@ func ownersOnly(path string) error {
 	return errors.Join(f.Chmod(0o600), f.Close())
 }
 
-// connect opens the file at path; pages that are damaged are read from spare, which may be nil. Closing the
-// connection leaves the log as it is, until tidy.
+// connect opens the file at path. Damaged pages are read from spare, which may be nil. Closing the connection
+// does not checkpoint the log unless tidy enables that.
 func connect(path string, key private.Key, spare spare) (*sqlite3.Conn, error) {
 	register()
-	// What SQLite makes beside the database gets the database's mode.
+	// The files that SQLite creates next to the database get the database's mode.
 	conn, err := sqlite3.Open("file:" + (&url.URL{Path: filepath.ToSlash(path)}).EscapedPath() + "?vfs=" +
-		vfsName + "&modeof=" + strings.ReplaceAll(url.QueryEscape(path), "+", "%20")) // a plus is a plus
+		vfsName + "&modeof=" + strings.ReplaceAll(url.QueryEscape(path), "+", "%20")) // + is literal in a URI
 	if err != nil {
 		return nil, classify("open store", err)
 	}
@@ -103,14 +103,13 @@ func connect(path string, key private.Key, spare spare) (*sqlite3.Conn, error) {
 	return conn, nil
 }
 
-// tidy says whether the last thing that happens to a connection is to put its log into the database.
+// tidy sets whether closing the connection checkpoints the log into the database.
 func tidy(conn *sqlite3.Conn, atEnd bool) error {
 	_, err := conn.Config(sqlite3.DBCONFIG_NO_CKPT_ON_CLOSE, !atEnd)
 	return err
 }
 
-// renew copies a database of an earlier version, whose pages do not show damage, into one of this, and closes
-// its connection.
+// renew converts a database of an earlier format, whose pages have no integrity check, and closes conn.
 func renew(conn *sqlite3.Conn, path string, key private.Key) error {
 	_, _, err := conn.WALCheckpoint("", sqlite3.CHECKPOINT_TRUNCATE)
 	if err = errors.Join(err, conn.Close()); err != nil {
@@ -127,9 +126,9 @@ func renew(conn *sqlite3.Conn, path string, key private.Key) error {
 	return ReplaceWith(fresh, path)
 }
 
-// ReplaceWith gives the database at from, which is closed, the place of the one at to.
+// ReplaceWith replaces the database at to with the closed one at from.
 func ReplaceWith(from, to string) error {
-	// A log belongs to its database alone, and the mark would miss what is in none.
+	// The old log is valid only for the old database, and the old mark would report lost transactions.
 	for _, ending := range []string{"-wal", markEnding, spareEnding} {
 		if err := os.Remove(to + ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return classify("replace store", err)
@@ -158,7 +157,7 @@ func (db *DB) setup(want int) error {
 		"PRAGMA journal_mode=wal",
 		"PRAGMA synchronous=" + string(powerCut),
 		"PRAGMA foreign_keys=on",
-		"PRAGMA secure_delete=fast", // zeroes what it writes anyway: the pages that stay are encrypted
+		"PRAGMA secure_delete=fast", // zeroes only pages that are written anyway; the others are encrypted
 	} {
 		if err := db.conn.Exec(pragma); err != nil {
 			return classify("open store", err)
@@ -182,7 +181,7 @@ func (db *DB) setup(want int) error {
 	return classify("open store", tidy(db.conn, true))
 }
 
-// complete compares the database with its mark as it was: see mark.go.
+// complete checks the database against the mark found on opening: see mark.go.
 func (db *DB) complete(was mark) error {
 	var has uint64
 	if err := db.View(func(tx *Tx) error {

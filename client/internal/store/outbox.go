@@ -7,21 +7,21 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// DeliveryKind says what a delivery carries and where it goes.
+// DeliveryKind determines the contents and destination of a delivery.
 type DeliveryKind uint8
 
-// The kinds; their numbers are on disk. 5 and 7 stand for nothing.
+// The kinds of deliveries. The values are stored on disk; 5 and 7 are unused.
 const (
 	DeliveryMessage  DeliveryKind = 1 // Body is a message to the peer's inbox
 	DeliveryCopy     DeliveryKind = 2 // Body is a copy of a sent message for own devices
 	DeliveryReceipt  DeliveryKind = 3 // Body is a receipt to the peer's inbox
-	DeliveryAnnounce DeliveryKind = 4 // the device's next key for own devices; Sealed is all of it
+	DeliveryAnnounce DeliveryKind = 4 // the device's next key for own devices, only in Sealed
 	DeliveryFetched  DeliveryKind = 6 // how far the device has fetched (SentAt), for own devices
-	// Body is a draft for own devices; Message begins with what it belongs to
+	// Body is a draft for own devices; Message is derived from its conversation
 	DeliveryDraft DeliveryKind = 8
 	// Body is a message to the peer, a group; Certs is the generation that Sealed was made for
 	DeliveryGroup     DeliveryKind = 9
-	DeliveryGroupCopy DeliveryKind = 11 // Body tells own devices of a group's keys
+	DeliveryGroupCopy DeliveryKind = 11 // Body is a handover or a key request for own devices
 	// Body is the hash of the message's envelope, which the group's nodes are to delete
 	DeliveryErase DeliveryKind = 10
 	// no body: resend the undelivered messages that the peer's mailbox lacks
@@ -33,12 +33,12 @@ const (
 // Held is the due time of a delivery that waits for another one.
 const Held unixms.Time = 1 << 62
 
-// acked is the due time of deliveries that a storage node acknowledged, with the instant of that added. They
-// stay until another one has what they carry, and are passed over by everything else here.
+// acked plus the time of the acknowledgement is the due time of a delivery that one storage node has
+// acknowledged. It is kept until a second replica confirms it, and all other queries skip it.
 const acked = Held + 1
 
-// unacked holds for deliveries that no storage node has acknowledged: due is at most Held. SQLite uses an
-// index of some rows only for a query that has the index's own words.
+// unacked selects the deliveries that no storage node has acknowledged: due is at most Held. SQLite uses a
+// partial index only if the query repeats the index's condition literally.
 const unacked = "due <= 4611686018427387904"
 
 // Delivery is one row of the outbox.
@@ -49,7 +49,7 @@ type Delivery struct {
 	Message  ident.MessageID
 	SentAt   unixms.Time
 	Body     []byte
-	Sealed   []byte // nil: to be sealed
+	Sealed   []byte // nil: not encrypted yet
 	Certs    uint64 // head of the certificate log that Sealed was made for
 	Due      unixms.Time
 	Attempts int
@@ -105,8 +105,7 @@ func (tx *Tx) NextDelivery(peer ident.PeerKey, now unixms.Time) (l Delivery, ok 
 	return l, false, at
 }
 
-// DeliveriesAfter returns the deliveries behind l to the same mailbox that are due at now, oldest first, at
-// most n.
+// DeliveriesAfter returns up to n deliveries after l to the same peer that are due at now, oldest first.
 func (tx *Tx) DeliveriesAfter(l Delivery, now unixms.Time, n int) (out []Delivery) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND leg > ? AND "+unacked+" AND due <= ? "+
 		"ORDER BY leg LIMIT ?", []any{l.Peer[:], l.ID, now, n}, func(s *sqlite3.Stmt) bool {
@@ -125,7 +124,7 @@ func (tx *Tx) DeliveryPeers() (out []ident.PeerKey) {
 	return out
 }
 
-// HasDelivery reports whether delivery id still waits.
+// HasDelivery reports whether delivery id is still unacknowledged.
 func (tx *Tx) HasDelivery(id int64) (ok bool) {
 	tx.Query("SELECT 1 FROM outbox WHERE leg = ? AND "+unacked, []any{id}, func(*sqlite3.Stmt) bool {
 		ok = true
@@ -144,7 +143,7 @@ func (tx *Tx) DeliveryPending(peer ident.PeerKey, message ident.MessageID) (wait
 	return waits
 }
 
-// SealDelivery keeps the bytes that every retry of a delivery sends. nil: seal it anew.
+// SealDelivery stores the ciphertext that every retry of a delivery sends. nil makes it be encrypted again.
 func (tx *Tx) SealDelivery(id int64, sealed []byte, certs uint64) {
 	var b any
 	if sealed != nil {
@@ -158,7 +157,7 @@ func (tx *Tx) DelayDelivery(id int64, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ?, attempts = attempts + 1 WHERE leg = ?", due, id)
 }
 
-// HurryDeliveries makes the deliveries that a message waits for due at an instant, if they wait for longer.
+// HurryDeliveries brings a message's scheduled deliveries forward to due.
 func (tx *Tx) HurryDeliveries(message ident.MessageID, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ? WHERE message = ? AND due > ? AND due < ?", due, message[:], due, Held)
 }
@@ -174,7 +173,7 @@ func (tx *Tx) DropHeld(message ident.MessageID) bool {
 	return tx.Exec("DELETE FROM outbox WHERE message = ? AND due = ?", message[:], Held) > 0
 }
 
-// DeliveriesTo returns the deliveries of a kind to peer that wait, oldest first.
+// DeliveriesTo returns the pending deliveries of a kind to peer, oldest first.
 func (tx *Tx) DeliveriesTo(peer ident.PeerKey, kind DeliveryKind) (out []Delivery) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND kind = ? AND "+unacked+" AND due < ? "+
 		"ORDER BY leg", []any{peer[:], int(kind), Held}, func(s *sqlite3.Stmt) bool {
@@ -196,12 +195,12 @@ func (tx *Tx) OpenDeliveries(peer ident.PeerKey, kind DeliveryKind, now unixms.T
 	return out
 }
 
-// SetDeliveryBody changes what an open delivery carries.
+// SetDeliveryBody replaces the body of an open delivery.
 func (tx *Tx) SetDeliveryBody(id int64, body []byte) {
 	tx.Exec("UPDATE outbox SET body = ? WHERE leg = ?", body, id)
 }
 
-// DeliveryBody returns what a delivery carries; nil: it is gone.
+// DeliveryBody returns the body of a delivery, or nil if it no longer exists.
 func (tx *Tx) DeliveryBody(id int64) (body []byte) {
 	tx.Query("SELECT body FROM outbox WHERE leg = ?", []any{id}, func(s *sqlite3.Stmt) bool {
 		body = s.ColumnBlob(0, nil)
@@ -219,13 +218,13 @@ func (tx *Tx) DeliverySealed(id int64) (sealed []byte) {
 	return sealed
 }
 
-// AckDelivery keeps a delivery that the storage node by acknowledged at an instant.
+// AckDelivery records that storage node by acknowledged a delivery at a time.
 func (tx *Tx) AckDelivery(id int64, by ident.NodeID, at unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ?, acked_by = ? WHERE leg = ?", acked+at, by[:], id)
 }
 
-// AckedDeliveries returns the oldest deliveries that were acknowledged up to an instant, at most n. at is
-// when the first of those was that remain; 0: none do.
+// AckedDeliveries returns up to n of the oldest deliveries acknowledged by time upTo. at is the
+// acknowledgement time of the first remaining one, or 0 if there is none.
 func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (legs []Delivery, at unixms.Time) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE due >= ? ORDER BY due LIMIT ?",
 		[]any{acked, n + 1},
@@ -241,7 +240,7 @@ func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (legs []Delivery, at unix
 	return legs, at
 }
 
-// ResendDelivery makes an acknowledged delivery due again. It keeps who acknowledged it.
+// ResendDelivery makes an acknowledged delivery due again. It keeps AckedBy.
 func (tx *Tx) ResendDelivery(id int64, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ? WHERE leg = ?", due, id)
 }

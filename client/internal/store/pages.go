@@ -13,14 +13,14 @@ import (
 	"github.com/ncruces/go-sqlite3/vfs/adiantum"
 )
 
-// What is read of the database is what was written. Adiantum encrypts a page as one block: whoever changes a
-// bit of it makes noise of the whole page. So every page ends with zeros, which SQLite leaves alone, and a
-// page that does not is damaged; noise passes once in 2^128. What this cannot see is an old version of a page
-// in its place.
+// Pages are checked for integrity on every read. Adiantum encrypts a page as one block, so changing any bit
+// randomizes the whole page. Every page therefore ends with zeros that SQLite does not use, and a page
+// without them is damaged; random data passes with probability 2^-128. This cannot detect an old version of a
+// page at the same offset.
 
 const vfsName = "starling"
 
-// TestVFS is the name under which tests register a file system that fails, in place of the machine's.
+// TestVFS is the name under which tests register a failing VFS to replace the default one.
 const TestVFS = "starling-test"
 
 // register is called before a database is opened.
@@ -36,10 +36,10 @@ const tailSize = 16
 const (
 	pageSize   = 4096
 	magic      = "SQLite format 3\x00"
-	reservedAt = 20 // in the first page: how many bytes of each page are left alone
+	reservedAt = 20 // offset in the first page of the number of reserved bytes per page
 )
 
-// pages is the file system that databases lie on: adiantum, and above it what finds damage.
+// pages is the databases' VFS: Adiantum encryption with damage detection on top.
 type pages struct{ vfs.VFSFilename }
 
 func (p pages) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File, vfs.OpenFlag, error) {
@@ -58,7 +58,7 @@ func (p pages) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File, v
 type pageFile struct {
 	vfs.File
 	judged bool
-	plain  bool  // it is of an earlier version, whose pages hold data up to their end
+	plain  bool  // an earlier format, whose pages have no trailing zeros
 	spare  spare // not nil: the file is being salvaged
 }
 
@@ -75,7 +75,7 @@ func (f *pageFile) Size() (int64, error) {
 
 func isPage(b []byte, off int64) bool { return len(b) == pageSize && off%pageSize == 0 }
 
-// isPlain reports whether the file is of an earlier version. Noise is not.
+// isPlain reports whether the file has the earlier format. A damaged first page does not count as that.
 func (f *pageFile) isPlain() bool {
 	if !f.judged {
 		var first [pageSize]byte
@@ -109,12 +109,12 @@ func (f *pageFile) WriteAt(b []byte, off int64) (int, error) {
 	return f.File.WriteAt(b, off)
 }
 
-// DeviceCharacteristics has SQLite read whole pages only.
+// DeviceCharacteristics makes SQLite read only whole pages.
 func (f *pageFile) DeviceCharacteristics() vfs.DeviceCharacteristic {
 	return f.File.DeviceCharacteristics() &^ vfs.IOCAP_SUBPAGE_READ
 }
 
-// Pragma hands on the one that brings the key.
+// Pragma forwards pragmas, including the one that sets the key, to the encryption layer.
 func (f *pageFile) Pragma(name, value string) (string, error) {
 	return vfsutil.WrapPragma(f.File, name, value)
 }

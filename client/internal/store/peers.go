@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Peer is what is known of another account.
+// Peer is the stored state of another account.
 type Peer struct {
 	Account   ident.AccountID
 	Approved  bool
@@ -27,7 +27,7 @@ type Peer struct {
 	Before      []byte
 	ContestedAt unixms.Time
 
-	Access      private.Key // seed of the access key that they gave us; zero: none
+	Access      private.Key // seed of the access key that they issued; zero: none
 	AccessSince unixms.Time
 }
 
@@ -50,7 +50,7 @@ func scanPeer(s *sqlite3.Stmt) (p Peer) {
 	return p
 }
 
-// Peer returns what is known of an account; a zero Peer with its ID if nothing is.
+// Peer returns the stored state of an account, or a zero Peer with its ID if there is none.
 func (tx *Tx) Peer(a ident.AccountID) (p Peer) {
 	p.Account = a
 	tx.Query("SELECT "+peerColumns+" FROM peers WHERE account = ?", []any{a[:]}, func(s *sqlite3.Stmt) bool {
@@ -60,7 +60,7 @@ func (tx *Tx) Peer(a ident.AccountID) (p Peer) {
 	return p
 }
 
-// Peers returns everything known of other accounts.
+// Peers returns all stored peers.
 func (tx *Tx) Peers() (out []Peer) {
 	tx.Query("SELECT "+peerColumns+" FROM peers ORDER BY account", nil, func(s *sqlite3.Stmt) bool {
 		out = append(out, scanPeer(s))
@@ -95,7 +95,7 @@ func (tx *Tx) SavePeer(p *Peer) {
 		access, p.AccessSince)
 }
 
-// Picture returns the picture that an account gave itself, nil if it has none.
+// Picture returns an account's profile picture, or nil if it has none.
 func (tx *Tx) Picture(a ident.AccountID) (picture []byte) {
 	tx.Query("SELECT picture FROM pictures WHERE account = ?", []any{a[:]}, func(s *sqlite3.Stmt) bool {
 		picture = s.ColumnBlob(0, nil)
@@ -104,8 +104,8 @@ func (tx *Tx) Picture(a ident.AccountID) (picture []byte) {
 	return picture
 }
 
-// SetPicture keeps the picture that an account had at some time, empty if none, and reports whether that is
-// news.
+// SetPicture stores an account's picture as of a time, empty if it has none, and reports whether it was
+// newer.
 func (tx *Tx) SetPicture(a ident.AccountID, picture []byte, at unixms.Time) bool {
 	if len(picture) == 0 {
 		return tx.Exec("UPDATE pictures SET picture = x'', at = ? WHERE account = ? AND at < ?", at, a[:], at) == 1
@@ -114,7 +114,7 @@ func (tx *Tx) SetPicture(a ident.AccountID, picture []byte, at unixms.Time) bool
 		"SET picture = excluded.picture, at = excluded.at WHERE at < excluded.at", a[:], picture, at) == 1
 }
 
-// PeerEvent is something that happened to an account.
+// PeerEvent is a security-relevant change of an account.
 type PeerEvent struct {
 	Kind string
 	G    ident.Generation
@@ -127,7 +127,7 @@ func (tx *Tx) AddPeerEvent(a ident.AccountID, e PeerEvent) bool {
 		a[:], e.Kind, e.G, e.At) == 1
 }
 
-// PeerEvents returns what happened to an account, oldest first.
+// PeerEvents returns an account's events, oldest first.
 func (tx *Tx) PeerEvents(a ident.AccountID) (out []PeerEvent) {
 	tx.Query("SELECT kind, g, at FROM peer_events WHERE account = ? ORDER BY g", []any{a[:]},
 		func(s *sqlite3.Stmt) bool {
@@ -138,15 +138,15 @@ func (tx *Tx) PeerEvents(a ident.AccountID) (out []PeerEvent) {
 	return out
 }
 
-// CertRefresh is an account whose certificates are to be read again, and the contest that came for a recovery
-// which was not known then (nil: none).
+// CertRefresh is an account whose certificates must be refetched, with any contest received for a recovery
+// that was not yet known.
 type CertRefresh struct {
 	Account  ident.AccountID
 	Contest  []byte
 	StoredAt unixms.Time
 }
 
-// AddCertRefresh keeps l; a contest is not replaced by none.
+// AddCertRefresh stores l. A nil contest does not replace a stored one.
 func (tx *Tx) AddCertRefresh(l CertRefresh) {
 	var contest any
 	if l.Contest != nil {
@@ -158,7 +158,7 @@ func (tx *Tx) AddCertRefresh(l CertRefresh) {
 		l.Account[:], contest, l.StoredAt)
 }
 
-// CertRefreshes returns what AddCertRefresh kept.
+// CertRefreshes returns all pending certificate refreshes.
 func (tx *Tx) CertRefreshes() (out []CertRefresh) {
 	tx.Query("SELECT account, contest, stored_at FROM looks ORDER BY account", nil,
 		func(s *sqlite3.Stmt) bool {
@@ -173,12 +173,12 @@ func (tx *Tx) CertRefreshes() (out []CertRefresh) {
 	return out
 }
 
-// DropCertRefresh removes what AddCertRefresh kept of an account.
+// DropCertRefresh deletes an account's pending certificate refresh.
 func (tx *Tx) DropCertRefresh(a ident.AccountID) {
 	tx.Exec("DELETE FROM looks WHERE account = ?", a[:])
 }
 
-// LastMessageAt is when the newest message of a conversation came or was written; 0: there is none.
+// LastMessageAt returns when a conversation's newest message was received or written, or 0 if there is none.
 func (tx *Tx) LastMessageAt(conversation string) (at unixms.Time) {
 	tx.Query("SELECT coalesce(max(received_at), 0) FROM messages WHERE conversation = ?", []any{conversation},
 		func(s *sqlite3.Stmt) bool {

@@ -6,9 +6,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// messageTimes keeps for each conversation a time that none of its messages is placed after. It is rounded up
-// by about a minute, so that few messages have to write it, and it goes with the messages: those that have
-// disappeared leave no time behind. Triggers keep it, as they do messageCounts.
+// messageTimes holds, for each conversation, an upper bound on its messages' Placed. It is rounded up by
+// about a minute, so that few messages update it, and recomputed on deletion, so that expired messages leave
+// no trace. Triggers maintain it, as they do messageCounts.
 const messageTimes = `
 CREATE TABLE message_times (conversation TEXT PRIMARY KEY, newest INTEGER NOT NULL) WITHOUT ROWID;
 INSERT INTO message_times SELECT conversation, max(placed) | 65535 FROM messages GROUP BY 1;
@@ -27,8 +27,8 @@ const raiseTime = `
     ON CONFLICT DO UPDATE SET newest = excluded.newest WHERE newest < excluded.newest;
 `
 
-// ConversationTimes returns, for each conversation that has messages, a time that none of them is placed
-// after. It reads no message.
+// ConversationTimes returns an upper bound on Placed for each conversation with messages. It reads no
+// messages.
 func (tx *Tx) ConversationTimes() map[string]unixms.Time {
 	times := map[string]unixms.Time{}
 	tx.Query("SELECT conversation, newest FROM message_times", nil, func(s *sqlite3.Stmt) bool {

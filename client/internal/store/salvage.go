@@ -16,16 +16,15 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Salvaged says what Salvage could read.
+// Salvaged is the result of Salvage.
 type Salvaged struct {
 	Rows     int      // of all tables
 	Messages int      // of them, messages
-	Gaps     []string // tables of which something could not be read, and log: the last changes
+	Gaps     []string // tables with unreadable rows, and "log" if recent transactions are lost
 }
 
-// Salvage makes a new database at to of every row that can be read in the one at from, which stays as it is.
-// Errors: Corrupt (not even the list of its tables can be read: from has no row for to), Limited (the disk is
-// full), Internal.
+// Salvage creates a database at to from all readable rows of the one at from, which it does not modify.
+// Errors: Corrupt (even the list of tables is unreadable), Limited (the disk is full), Internal.
 func Salvage(from, to string, key private.Key) (s Salvaged, err error) {
 	for _, ending := range []string{"", "-wal", markEnding, spareEnding} {
 		if err := os.Remove(to + ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -34,7 +33,7 @@ func Salvage(from, to string, key private.Key) (s Salvaged, err error) {
 	}
 	copied := loadSpare(from+spareEnding, key)
 	if copied == nil {
-		copied = spare{} // not nil: the file may be cut short
+		copied = spare{} // not nil: the file may be truncated
 	}
 	old, err := connect(from, key, copied)
 	if err != nil {
@@ -80,9 +79,8 @@ func Salvage(from, to string, key private.Key) (s Salvaged, err error) {
 	return s, errors.Join(err, db.Close())
 }
 
-// DropOrphans drops what stands in the way once other rows are lost: keys of groups that are not known, and
-// that messages which are not here have been received. Numbers of events that readers may know are not given
-// again.
+// DropOrphans deletes rows that are harmful once others are lost: the keys of unknown groups, and the seen
+// records of missing messages. It also ensures that event numbers known to readers are not reused.
 func (tx *Tx) DropOrphans() {
 	tx.Exec("DELETE FROM seen WHERE NOT EXISTS (SELECT 1 FROM messages AS m " +
 		"WHERE m.id = seen.id AND m.sender = seen.sender)")
@@ -114,8 +112,8 @@ func (tx *Tx) CountMessages() (n int) {
 	return n
 }
 
-// contentsOf returns the version of a database and the tables whose rows make it: indices, counts and the
-// words to search are made of them.
+// contentsOf returns a database's schema version and its base tables. Indexes, counts and the text index are
+// derived from those.
 func contentsOf(c *sqlite3.Conn) (version int, names []string, err error) {
 	if err := registerSearch(c); err != nil {
 		return 0, nil, err
@@ -133,21 +131,21 @@ func contentsOf(c *sqlite3.Conn) (version int, names []string, err error) {
 	return version, names, s.Err()
 }
 
-// copier copies the rows of one table by their key, in stretches: what lies behind a damaged page is reached
-// from its other side, or by a key between.
+// copier copies one table's rows in key ranges. Rows beyond a damaged page are reached by scanning from the
+// other end, or by bisecting the range.
 type copier struct {
 	old    *sqlite3.Conn
 	tx     *Tx
 	table  string
 	key    []string // its columns, or rowid
-	first  []any    // what is before all keys
+	first  []any    // the smallest possible key
 	cols   []string
 	insert string
-	reads  map[string]*sqlite3.Stmt // of old: a damaged table is read in some hundred stretches
+	reads  map[string]*sqlite3.Stmt // statements on old; a damaged table takes hundreds of scans
 	rows   int
 }
 
-// maxStretches bounds how often a table is tried, which a damaged page takes some tens of.
+// maxStretches limits the ranges scanned per table. One damaged page takes some tens.
 const maxStretches = 2_000
 
 func newCopier(old *sqlite3.Conn, tx *Tx, table string) (*copier, error) {
@@ -191,7 +189,7 @@ func newCopier(old *sqlite3.Conn, tx *Tx, table string) (*copier, error) {
 // stretch is a range of keys, both ends included; nil: no end.
 type stretch struct{ low, high []any }
 
-// run copies what can be read and reports whether that was everything.
+// run copies the readable rows and reports whether all were readable.
 func (t *copier) run() (whole bool) {
 	defer func() {
 		for _, s := range t.reads {
@@ -230,8 +228,8 @@ func (t *copier) run() (whole bool) {
 	return whole
 }
 
-// ends returns the first and the last rowid as an index has them: where these rows are damaged, nothing else
-// says where between 0 and 2^63 the others are.
+// ends returns the first and last rowid according to an index. If those rows are damaged, nothing else bounds
+// the rowids within 0 to 2^63.
 func (t *copier) ends() (all stretch) {
 	if t.key[0] != "rowid" {
 		return all
@@ -257,8 +255,7 @@ func (t *copier) ends() (all stretch) {
 	return all
 }
 
-// scan copies the rows of a stretch from one of its ends until one cannot be read, and returns the key of the
-// last that could, nil if none.
+// scan copies the rows of a range from one end until a read fails, and returns the last key read, or nil.
 func (t *copier) scan(in stretch, down bool) (last []any, err error) {
 	sql := "SELECT " + strings.Join(append(slices.Clone(t.key), t.cols...), ", ") + " FROM " + t.table +
 		" WHERE 1"
@@ -314,7 +311,7 @@ func valueOf(s *sqlite3.Stmt, i int) any {
 	return nil
 }
 
-// between returns a key halfway between two, nil if there is none that is worth a try.
+// between returns a key halfway between low and high, or nil if the range is too small to split.
 func (t *copier) between(low, high []any) (mid []any) {
 	for i, a := range t.first {
 		if i < len(low) {
@@ -360,7 +357,8 @@ func halfway(a, b any) any {
 	return nil
 }
 
-// middle returns bytes between two strings of bytes: what they share, and half of the next eight.
+// middle returns a byte string between low and high: their common prefix and the midpoint of the next 8
+// bytes.
 func middle(low, high []byte, open bool) []byte {
 	n := 0
 	for !open && n < min(len(low), len(high)) && low[n] == high[n] {

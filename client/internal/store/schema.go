@@ -11,13 +11,12 @@ import (
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
 const schemaVersion = 23
 
-// schema makes the tables of a new profile at once, and says what they are for. Whoever changes it adds a
-// migration that does the same for older ones.
+// schema creates and documents the tables of a new profile. Every change to it needs an equivalent migration.
 //
 //go:embed schema.sql
 var schema string
 
-// migrations[v] leads from version v to v+1.
+// migrations[v] upgrades version v to v+1.
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
 	schema19, messageCounts, messageTimes, schema22, schema23}
@@ -160,7 +159,7 @@ CREATE TABLE group_vouches (grp BLOB NOT NULL, account BLOB NOT NULL, joined INT
 CREATE TABLE group_links (grp BLOB NOT NULL, serial INTEGER NOT NULL, seed BLOB NOT NULL, PRIMARY KEY (grp, serial)) WITHOUT ROWID;
 `
 
-// schema3 adds what conversations in groups need.
+// schema3 adds the columns and index for group conversations.
 const schema3 = `
 ALTER TABLE messages ADD COLUMN envelope BLOB;
 ALTER TABLE messages ADD COLUMN notice INTEGER NOT NULL DEFAULT 0;
@@ -168,13 +167,13 @@ ALTER TABLE messages ADD COLUMN mentioned INTEGER NOT NULL DEFAULT 0;
 CREATE INDEX messages_in_groups ON messages (conversation, mailbox_seq = 0, mailbox_seq, seq) WHERE conversation >= '03' AND conversation < '04';
 `
 
-// schema4 adds what the text of a group's link is made of besides the seed, once what it leads to is stored.
+// schema4 adds the pin of a published group link.
 const schema4 = `ALTER TABLE group_links ADD COLUMN pin BLOB;`
 
-// schema5 adds what an attempt to come into a group met.
+// schema5 adds the reason why a join failed.
 const schema5 = `ALTER TABLE closed_groups ADD COLUMN cause TEXT NOT NULL DEFAULT '';`
 
-// schema6 adds which storage node acknowledged what left.
+// schema6 adds the storage node that acknowledged a delivery.
 const schema6 = `ALTER TABLE outbox ADD COLUMN acked_by BLOB;`
 
 // schema7 adds the access keys that others gave this account.
@@ -182,11 +181,10 @@ const schema7 = `
 ALTER TABLE peers ADD COLUMN access BLOB;
 ALTER TABLE peers ADD COLUMN access_since INTEGER NOT NULL DEFAULT 0;`
 
-// schema8 adds what of a group's mailbox one storage node alone has said.
+// schema8 adds the unconfirmed tail of a group's mailbox.
 const schema8 = `ALTER TABLE closed_groups ADD COLUMN tail BLOB;`
 
-// schema9 takes what nobody has proven to have written out of the conversations with accounts, whose IDs
-// begin with 05.
+// schema9 moves unverified messages out of direct conversations, whose IDs begin with 05.
 const schema9 = `
 CREATE TABLE claims (
   seq         INTEGER PRIMARY KEY,  -- in the own mailbox
@@ -213,7 +211,7 @@ CREATE INDEX messages_placed_in ON messages (conversation, placed, mailbox_seq, 
 CREATE INDEX changes_early ON changes (noted) WHERE kind >= 5;
 `
 
-// schema11 finds messages by parts of words: see words.go.
+// schema11 adds substring search: see words.go.
 const schema11 = `
 DROP TABLE messages_text;
 CREATE VIRTUAL TABLE messages_text USING fts5 (text, content = 'messages', content_rowid = 'seq',
@@ -226,8 +224,7 @@ CREATE INDEX messages_with_files ON messages (placed, mailbox_seq, id) WHERE ` +
 // text, and for some others.
 const mayHaveFiles = "octet_length(body) > octet_length(text) + 64"
 
-// schema12 adds the files that messages of ours have: what of them the nodes hold, and what opens, or
-// empties, their mailboxes.
+// schema12 adds the files of own messages: their upload progress and the seeds of their mailboxes.
 const schema12 = `
 CREATE TABLE sent_files (
   file BLOB PRIMARY KEY, seed BLOB NOT NULL, mailboxes INTEGER NOT NULL,
@@ -237,8 +234,8 @@ CREATE TABLE sent_files (
 CREATE TABLE sent_file_uses (file BLOB NOT NULL, message BLOB NOT NULL, PRIMARY KEY (file, message)) WITHOUT ROWID;
 `
 
-// schema13 lets messages be there before the index has their texts: see IndexTexts. Damaged databases are
-// copied without what begins with the index's name.
+// schema13 lets the text index lag behind the messages: see IndexTexts. Salvage skips the tables whose names
+// begin with the index's name.
 const schema13 = `
 CREATE TABLE messages_text_upto (seq INTEGER NOT NULL);
 INSERT INTO messages_text_upto SELECT coalesce(max(seq), 0) FROM messages;
@@ -265,10 +262,10 @@ CREATE TABLE events (
 CREATE TABLE consumers (name TEXT PRIMARY KEY, seq INTEGER NOT NULL, acked_at INTEGER NOT NULL) WITHOUT ROWID;
 `
 
-// schema15 adds the pictures that accounts give themselves.
+// schema15 adds profile pictures.
 const schema15 = `CREATE TABLE pictures (account BLOB PRIMARY KEY, picture BLOB NOT NULL, at INTEGER NOT NULL);`
 
-// schema16 adds events that one reader has set aside, and those that are repeated for one alone.
+// schema16 adds skipped events, and events that are replayed for a single reader.
 const schema16 = `
 ALTER TABLE events ADD COLUMN reader TEXT; -- NULL: for all
 CREATE TABLE aside (
@@ -277,21 +274,21 @@ CREATE TABLE aside (
 ) WITHOUT ROWID;
 `
 
-// schema17 lets histories take files along: how many bytes of them a chunk leads to, and how many came.
+// schema17 adds files to history transfers: the bytes per chunk, and the bytes received.
 const schema17 = `
 ALTER TABLE history_chunks ADD COLUMN files INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE history_in ADD COLUMN files INTEGER NOT NULL DEFAULT 0;
 `
 
-// schema18 finds deliveries without reading all of them: they are as large as messages, and those that were
-// acknowledged stay for a while.
+// schema18 indexes the outbox, whose rows are as large as messages and remain for a while after their
+// acknowledgement.
 const schema18 = `
 CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE ` + unacked + `;
 CREATE INDEX outbox_of_message ON outbox (message);
 `
 
-// schema19 counts unread messages without reading them, and finds those whose time begins when they are read
-// without looking at all others.
+// schema19 adds indexes for counting unread messages and for finding those whose timers start when they are
+// read.
 const schema19 = `
 DROP INDEX messages_by_mailbox;
 CREATE INDEX messages_by_mailbox ON messages (conversation, mailbox_seq, deleted, notice, mentioned)
@@ -300,7 +297,7 @@ CREATE INDEX messages_with_timer ON messages (conversation, mailbox_seq)
   WHERE ` + timerWaits + `;
 `
 
-// schema22 indexes all texts anew: Fold leaves out the marks beyond maxMarks.
+// schema22 rebuilds the text index, because Fold drops the combining marks beyond maxMarks.
 const schema22 = `
 INSERT INTO messages_text (messages_text) VALUES ('rebuild');
 UPDATE messages_text_upto SET seq = (SELECT coalesce(max(seq), 0) FROM messages);
@@ -327,7 +324,7 @@ INSERT INTO messages_text (messages_text) VALUES ('delete-all');
 UPDATE messages_text_upto SET seq = 0;
 `
 
-// timerWaits selects the messages that disappear some time after they are read, and were not.
+// timerWaits selects the unread messages whose timers start when they are read.
 const timerWaits = "mine = 0 AND expire_after > 0 AND expires_at = 0"
 
 // version returns the version of a database's tables, 0 if it has none.
@@ -342,16 +339,16 @@ func (db *DB) version() (version int, err error) {
 	return version, err
 }
 
-// migrate leads from a version of the tables to a later one.
+// migrate upgrades the schema from version to want.
 func (db *DB) migrate(version, want int) error {
 	if version >= want {
 		return nil
 	}
 	script := strings.Join(migrations[version:want], "")
 	if version == 0 && want == schemaVersion {
-		script = schema + messageCounts + messageTimes // SQLite reads all tables again after most migrations
+		script = schema + messageCounts + messageTimes // faster: most migrations reload the schema
 	}
-	// One transaction for all: a new profile waits for the disk once.
+	// Use a single transaction, so that a new profile syncs only once.
 	if err := db.conn.Exec(fmt.Sprintf("BEGIN IMMEDIATE;%sPRAGMA user_version=%d;COMMIT;", script,
 		want)); err != nil {
 		db.conn.Exec("ROLLBACK")

@@ -14,11 +14,11 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Search selects messages by what they say. Zero fields do not restrict.
+// Search selects messages by their contents. Zero fields do not restrict.
 type Search struct {
 	Text         string // all of its words, anywhere in the text
-	Exact        bool   // Text as it is: its case, accents and spaces count
-	Part         string // what the text must have besides
+	Exact        bool   // match Text literally, including case, accents and spaces
+	Part         string // additional text that must occur
 	Conversation string
 	Sender       *ident.AccountID
 	Since        unixms.Time         // placed
@@ -52,9 +52,9 @@ func (tx *Tx) Search(s Search) []Message {
 	return out[:min(len(out), cmp.Or(s.Limit, len(out)))]
 }
 
-// searchIndex has the index give messages one by one, by when they came here, so that no more are read than
-// are wanted, however many have the words. Those that came earlier and are newer all the same are few,
-// and messages_placed tells which without reading any other.
+// searchIndex reads the index's hits lazily, in reverse order of arrival, so that it reads no more messages
+// than the limit however many match. The few that arrived earlier but are placed later are found through
+// messages_placed without reading any others.
 func (tx *Tx) searchIndex(s *Search, words []string, match string) []Message {
 	out := tx.read(s, words, source{from: "messages", order: "seq DESC",
 		where: "seq > (SELECT seq FROM messages_text_upto)"})
@@ -81,8 +81,7 @@ func (tx *Tx) searchIndex(s *Search, words []string, match string) []Message {
 	return out
 }
 
-// among keeps the index to messages that other indexes name, too: to read a row costs more than all of its
-// entries.
+// among restricts the hits using other indexes, since reading a row costs more than all its index entries.
 func (f *source) among(s *Search) (where string) {
 	if s.Conversation != "" {
 		where += " AND +rowid IN (SELECT seq FROM messages WHERE conversation = ?)"
@@ -98,13 +97,13 @@ func (f *source) among(s *Search) (where string) {
 	return where
 }
 
-// byPlace is the order in which all devices show messages.
+// byPlace compares messages in the order in which all devices show them.
 func byPlace(a, b Message) int {
 	return cmp.Or(cmp.Compare(a.Placed, b.Placed), cmp.Compare(a.MailboxSeq, b.MailboxSeq),
 		bytes.Compare(a.ID[:], b.ID[:]))
 }
 
-// source is where messages are read from, and in which order.
+// source is the FROM, WHERE and ORDER BY of a search query.
 type source struct {
 	from, where, order string
 	args               []any
@@ -147,8 +146,8 @@ func (tx *Tx) read(s *Search, words []string, f source) (out []Message) {
 	return out
 }
 
-// Unindexed returns how many messages the index does not have yet, and counts no more than most. They are
-// found all the same, by reading them.
+// Unindexed returns the number of messages that are not indexed yet, up to most. Search finds them by
+// scanning.
 func (tx *Tx) Unindexed(most int) (n int) {
 	tx.Query("SELECT count(*) FROM (SELECT 1 FROM messages WHERE seq > (SELECT seq FROM messages_text_upto) LIMIT ?)",
 		[]any{most},
@@ -159,8 +158,8 @@ func (tx *Tx) Unindexed(most int) (n int) {
 	return n
 }
 
-// IndexTexts puts the texts of the oldest messages that the index does not have into it, at most so many.
-// That takes longer than to store a message, and nobody waits for it.
+// IndexTexts indexes up to most of the oldest unindexed messages. Indexing is slower than storing a message,
+// so it runs in the background.
 func (tx *Tx) IndexTexts(most int) {
 	var last int64
 	tx.Query("SELECT coalesce(max(seq), 0) FROM (SELECT seq FROM messages WHERE seq > "+
@@ -176,7 +175,7 @@ func (tx *Tx) IndexTexts(most int) {
 	tx.Exec("UPDATE messages_text_upto SET seq = ?", last)
 }
 
-// says reports whether a text has what is searched for.
+// says reports whether a text matches the search.
 func (s *Search) says(text string, words []string) bool {
 	if s.Exact && !strings.Contains(text, s.Text) {
 		return false

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// Without the few pages that say where its tables begin nothing of a database can be read. They change only
-// when its tables do, so a copy lies beside it, for Salvage.
+// A database is unreadable without the few schema pages that locate its tables. They change only with the
+// schema, so a copy is kept in a sidecar file for Salvage.
 
 const (
 	spareEnding   = "-schema"
@@ -22,10 +22,10 @@ const (
 	interiorPage  = 5 // type of a page that points to others
 )
 
-// spare is the copy: pages by their place, as SQLite sees them.
+// spare holds the copied pages, decrypted, by file offset.
 type spare map[int64][]byte
 
-// encode returns the pages, each behind its place u64, sealed.
+// encode returns the encrypted sequence of offset u64 | page.
 func (s spare) encode(key private.Key) []byte {
 	var b []byte
 	for at, page := range s {
@@ -34,7 +34,7 @@ func (s spare) encode(key private.Key) []byte {
 	return seal(key, spareLabel, b)
 }
 
-// decodeSpare reads a copy; nil for anything else.
+// decodeSpare decodes the output of encode. It returns nil for invalid input.
 func decodeSpare(key private.Key, b []byte) spare {
 	b = unseal(key, spareLabel, b)
 	if len(b)%spareEach != 0 || len(b) > maxSparePages*spareEach {
@@ -47,8 +47,8 @@ func decodeSpare(key private.Key, b []byte) spare {
 	return s
 }
 
-// page returns the page at a place of a file of a size; nil if it is not in the copy. The first page counts
-// those of the file: it may have grown since, and a list of free pages is of no use to who only reads.
+// page returns the copy of the page at an offset, or nil. In the first page it updates the page count to
+// size, since the file may have grown, and clears the free list, which a reader does not need.
 func (s spare) page(at, size int64) []byte {
 	page := s[at]
 	if at != 0 || page == nil {
@@ -60,13 +60,13 @@ func (s spare) page(at, size int64) []byte {
 	return page
 }
 
-// pagesOf returns the file that a connection's database lies in.
+// pagesOf returns the database file of a connection.
 func pagesOf(c *sqlite3.Conn) *pageFile {
 	f, _ := vfsutil.UnwrapFile[*pageFile](c.Filename("").DatabaseFile())
 	return f
 }
 
-// keepSpare copies the pages that hold the list of tables, once everything is in the database itself.
+// keepSpare checkpoints the log and copies the schema pages to path.
 func keepSpare(c *sqlite3.Conn, path string, key private.Key) error {
 	if _, _, err := c.WALCheckpoint("", sqlite3.CHECKPOINT_TRUNCATE); err != nil {
 		return err
@@ -86,7 +86,7 @@ func keepSpare(c *sqlite3.Conn, path string, key private.Key) error {
 		if head[0] != interiorPage {
 			continue
 		}
-		todo = append(todo, pageOffset(head[8:])) // of the last; the others are in cells
+		todo = append(todo, pageOffset(head[8:])) // the rightmost child; the others are in cells
 		for i := range int(binary.BigEndian.Uint16(head[3:])) {
 			if cell := int(binary.BigEndian.Uint16(head[12+2*i:])); cell <= pageSize-4 {
 				todo = append(todo, pageOffset(page[cell:]))
@@ -96,7 +96,7 @@ func keepSpare(c *sqlite3.Conn, path string, key private.Key) error {
 	return safefile.Replace(path, s.encode(key))
 }
 
-// pageOffset reads the number of a page, which are counted from 1.
+// pageOffset converts an encoded page number, counted from 1, to a file offset.
 func pageOffset(b []byte) int64 { return (int64(binary.BigEndian.Uint32(b)) - 1) * pageSize }
 
 func loadSpare(path string, key private.Key) spare {

@@ -29,20 +29,20 @@ type DB struct {
 	mu       sync.Mutex
 	conn     *sqlite3.Conn
 	stmts    map[string]*sqlite3.Stmt
-	survives durability // in force now
-	behind   bool       // there may be transactions that a power cut would take
+	survives durability // the current setting
+	behind   bool       // some transactions may not be synced yet
 	mark     markFile
-	least    mark // what mark says
+	least    mark // the contents of mark
 	hook     func(point string) error
 	closed   bool
 	path     string
 	migrated bool // by this Open: see upgrade.go
-	bare     bool // there is no copy of the list of its tables yet: see spare.go
+	bare     bool // the schema pages have no copy yet: see spare.go
 
-	rest    *time.Timer // makes a checkpoint; nil until the database is open
-	resting bool        // it runs
+	rest    *time.Timer // runs checkpoint; nil until the database is open
+	resting bool        // rest is armed
 
-	damage  error // what was found to be damaged; nil: nothing yet
+	damage  error // the damage found; nil: none
 	damaged chan struct{}
 }
 
@@ -64,7 +64,7 @@ func (db *DB) Close() error {
 		s.Close()
 	}
 	if db.bare && db.Damage() == nil {
-		_ = keepSpare(db.conn, db.path+spareEnding, db.mark.key) // or the next time
+		_ = keepSpare(db.conn, db.path+spareEnding, db.mark.key) // retried at the next Close
 	}
 	if err := db.conn.Close(); err != nil {
 		return classify("close store", err)
@@ -72,28 +72,27 @@ func (db *DB) Close() error {
 	return nil
 }
 
-// SetHook installs f, which is asked at named points of a transaction ("commit", "committed") and whose error
-// aborts it: tests use it to end a process at the worst moment. "committed" cannot undo anything any more;
-// its error is returned all the same.
+// SetHook installs f for crash tests. It is called at the points "commit" and "committed" of a transaction,
+// and its error aborts the transaction. At "committed" the error is returned, but nothing is rolled back.
 func (db *DB) SetHook(f func(point string) error) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.hook = f
 }
 
-// Tx is a transaction. Its methods report the first error they met through Err; Update and View return it, so
-// a sequence of statements needs one check.
+// Tx is a transaction. It records the first error of its statements, which Err, Update and View return, so a
+// sequence of statements needs only one check.
 type Tx struct {
 	db  *DB
 	err error
 }
 
-// Update runs f in a transaction that is on disk when Update returns nil, with all that were before it; so
-// are those if f writes nothing.
+// Update runs f in a transaction. When it returns nil, that transaction and all earlier ones are on disk,
+// even if f wrote nothing.
 func (db *DB) Update(f func(*Tx) error) error { return db.update(powerCut, f) }
 
-// UpdateLazy runs f in a transaction that survives the death of the process, and a power cut once a later
-// Update has returned. Order is kept: a power cut never keeps a later transaction without an earlier one.
+// UpdateLazy runs f in a transaction that survives a process crash, and a power loss once a later Update has
+// returned. A power loss never keeps a later transaction without an earlier one.
 func (db *DB) UpdateLazy(f func(*Tx) error) error { return db.update(processDeath, f) }
 
 // durability is what a transaction survives, as a value of SQLite's pragma synchronous.
@@ -122,7 +121,7 @@ func (db *DB) update(survives durability, f func(*Tx) error) (err error) {
 		return tx.err
 	}
 	done := false
-	defer func() { // also when f panics
+	defer func() { // even if f panics
 		if !done {
 			db.conn.Exec("ROLLBACK")
 		}
@@ -178,7 +177,7 @@ func (db *DB) View(f func(*Tx) error) error {
 		return err
 	}
 	tx := &Tx{db: db}
-	if tx.Exec("BEGIN"); tx.err != nil { // a statement alone would begin and end one of its own
+	if tx.Exec("BEGIN"); tx.err != nil { // otherwise each statement would run in its own transaction
 		return tx.err
 	}
 	defer (&Tx{db: db}).Exec("ROLLBACK")
@@ -188,7 +187,7 @@ func (db *DB) View(f func(*Tx) error) error {
 	return tx.err
 }
 
-// Err returns the first error that a statement of this transaction met.
+// Err returns the first error of this transaction's statements.
 func (tx *Tx) Err() error { return tx.err }
 
 func (tx *Tx) prepare(sql string, args []any) *sqlite3.Stmt {
@@ -261,7 +260,7 @@ func bind(s *sqlite3.Stmt, i int, a any) error {
 	case []byte:
 		return s.BindBlob(i, a)
 	}
-	switch v := reflect.ValueOf(a); { // numbers with a type of their own
+	switch v := reflect.ValueOf(a); { // named integer types
 	case v.CanUint():
 		return s.BindInt64(i, int64(v.Uint()))
 	case v.CanInt():

@@ -25,7 +25,7 @@ func (tx *Tx) Rows(f func(key, value []byte)) {
 	})
 }
 
-// Delta is a delta that lies in the account's mailbox.
+// Delta is a document delta that is stored in the account's mailbox.
 type Delta struct {
 	Seq      envelope.Seq
 	Hash     envelope.Hash
@@ -33,7 +33,7 @@ type Delta struct {
 	StoredAt unixms.Time // by the node's clock
 }
 
-// AddDelta remembers a delta in the mailbox.
+// AddDelta records a delta in the mailbox.
 func (tx *Tx) AddDelta(d Delta) {
 	tx.Exec("INSERT INTO deltas (seq, hash, size, stored_at) VALUES (?,?,?,?) ON CONFLICT DO NOTHING", d.Seq,
 		d.Hash[:], d.Size, d.StoredAt)
@@ -51,10 +51,10 @@ func (tx *Tx) Deltas(upTo envelope.Seq) (out []Delta) {
 	return out
 }
 
-// DropDeltas forgets deltas up to a sequence number: a snapshot contains them.
+// DropDeltas deletes the deltas up to a sequence number, which a snapshot contains.
 func (tx *Tx) DropDeltas(upTo envelope.Seq) { tx.Exec("DELETE FROM deltas WHERE seq <= ?", upTo) }
 
-// DropDelta forgets one delta.
+// DropDelta deletes one delta.
 func (tx *Tx) DropDelta(seq envelope.Seq) { tx.Exec("DELETE FROM deltas WHERE seq = ?", seq) }
 
 // CountDeltas returns how many deltas there are, and their bytes.

@@ -6,9 +6,9 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-// messageCounts keeps how many messages of others a conversation has in each block of 4,096 numbers of its
-// mailbox. How far it was read is in the documents and changes on any device, so the counts do not depend on
-// it. Triggers keep them, whoever writes messages; a damaged database is copied without them.
+// messageCounts holds a conversation's number of received messages per block of 4,096 mailbox sequence
+// numbers. The read position is in the documents and can change on any device, so the counts do not depend on
+// it. Triggers maintain them on every write; Salvage does not copy them.
 const messageCounts = `
 CREATE TABLE message_counts (
   conversation TEXT NOT NULL, block INTEGER NOT NULL, messages INTEGER NOT NULL, mentions INTEGER NOT NULL,
@@ -37,8 +37,7 @@ const uncountOld = `
     AND messages = 0;
 `
 
-// countUnread counts the rest of the block in which a conversation was read last, and adds the blocks behind
-// it.
+// countUnread counts the messages after readUpTo in its block, and adds the counts of all later blocks.
 func (tx *Tx) countUnread(r *ConversationRow, readUpTo envelope.Seq) {
 	tx.Query("SELECT count(*), sum(mentioned) FROM messages WHERE conversation = ?1 AND mine = 0 "+
 		"AND mailbox_seq > ?2 AND mailbox_seq <= (?2 | 4095) AND deleted = 0 AND notice = 0 UNION ALL "+

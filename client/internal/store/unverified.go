@@ -10,24 +10,24 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// UnverifiedMessage is mail that says who sent it and cannot be proven yet. It is in no conversation.
+// UnverifiedMessage is mail whose claimed sender cannot be verified yet. It belongs to no conversation.
 type UnverifiedMessage struct {
 	Seq        envelope.Seq // in the own mailbox
 	Sender     ident.AccountID
-	Text       string // "": it says nothing that could be shown
+	Text       string // "": it has no text to show
 	SentAt     unixms.Time
 	ReceivedAt unixms.Time
-	Envelope   []byte // to be opened again; nil: its key is erased, so nothing can prove it any more
+	Envelope   []byte // kept for verification; nil: its key is erased, so it can never be verified
 }
 
-// How many claims are kept in one account's name, and in all. Past that the oldest go, those in the name of
-// strangers first. A device that was away may get more than a hundred from a friend at once.
+// Limits on unverified messages, per claimed sender and in total. The oldest are evicted, strangers' first. A
+// device that was offline may get more than a hundred from one contact at once.
 const (
 	maxUnverifiedPerSender = 1000
 	maxUnverified          = 2000
 )
 
-// AddUnverified keeps a claim, in place of another with its number: a storage node may have made that one up.
+// AddUnverified stores c, replacing any message with its sequence number, which a node may have fabricated.
 func (tx *Tx) AddUnverified(c UnverifiedMessage) {
 	tx.Exec("INSERT OR REPLACE INTO claims (seq, sender, text, sent_at, received_at, envelope) "+
 		"VALUES (?,?,?,?,?,?)", c.Seq, c.Sender[:], c.Text, c.SentAt, c.ReceivedAt, null(c.Envelope))
@@ -44,7 +44,7 @@ func (tx *Tx) AddUnverified(c UnverifiedMessage) {
 	}
 }
 
-// UnverifiedFrom returns what is kept in an account's name and can still be opened, oldest first.
+// UnverifiedFrom returns a claimed sender's messages that can still be verified, oldest first.
 func (tx *Tx) UnverifiedFrom(sender ident.AccountID) (out []UnverifiedMessage) {
 	tx.Query("SELECT seq, text, sent_at, received_at, envelope FROM claims WHERE sender = ? "+
 		"AND envelope IS NOT NULL ORDER BY seq", []any{sender[:]}, func(s *sqlite3.Stmt) bool {
@@ -56,8 +56,7 @@ func (tx *Tx) UnverifiedFrom(sender ident.AccountID) (out []UnverifiedMessage) {
 	return out
 }
 
-// UnverifiedSenders returns the approved or named accounts in whose name something is kept that can still be
-// opened.
+// UnverifiedSenders returns the approved or named accounts with messages that can still be verified.
 func (tx *Tx) UnverifiedSenders() (out []ident.AccountID) {
 	tx.Query("SELECT DISTINCT sender FROM claims JOIN peers ON account = sender WHERE envelope IS NOT NULL "+
 		"AND (approved = 1 OR named = 1)", nil, func(s *sqlite3.Stmt) bool {
@@ -67,7 +66,7 @@ func (tx *Tx) UnverifiedSenders() (out []ident.AccountID) {
 	return out
 }
 
-// HasUnverified reports whether a text is kept in an account's name.
+// HasUnverified reports whether a claimed sender has an unverified message with a text.
 func (tx *Tx) HasUnverified(sender ident.AccountID) (has bool) {
 	tx.Query("SELECT 1 FROM claims WHERE sender = ? AND text <> '' LIMIT 1", []any{sender[:]},
 		func(*sqlite3.Stmt) bool {
@@ -77,15 +76,15 @@ func (tx *Tx) HasUnverified(sender ident.AccountID) (has bool) {
 	return has
 }
 
-// UnverifiedRow is what claims say in one account's name.
+// UnverifiedRow summarizes the unverified messages of one claimed sender.
 type UnverifiedRow struct {
 	Count int
 	Last  UnverifiedMessage // without its envelope
 }
 
-// UnverifiedRows returns a row for every account in whose name a text is kept.
+// UnverifiedRows returns a row for each claimed sender that has an unverified message with a text.
 func (tx *Tx) UnverifiedRows() (out []UnverifiedRow) {
-	// The columns beside max() are those of its row.
+	// SQLite takes the other columns from the row that max() selects.
 	tx.Query("SELECT count(*), max(seq), sender, text, sent_at, received_at FROM claims WHERE text <> '' "+
 		"GROUP BY sender", nil, func(s *sqlite3.Stmt) bool {
 		out = append(out, UnverifiedRow{Count: s.ColumnInt(0),
@@ -97,30 +96,29 @@ func (tx *Tx) UnverifiedRows() (out []UnverifiedRow) {
 	return out
 }
 
-// DropUnverified forgets a claim.
+// DropUnverified deletes an unverified message.
 func (tx *Tx) DropUnverified(seq envelope.Seq) { tx.Exec("DELETE FROM claims WHERE seq = ?", seq) }
 
-// ForgetUnverified drops the claims that came before an instant.
+// ForgetUnverified deletes the unverified messages received before a time.
 func (tx *Tx) ForgetUnverified(before unixms.Time) {
 	tx.Exec("DELETE FROM claims WHERE received_at < ?", before)
 }
 
-// DropUnverifiedEnvelope keeps of a claim only what it says: it cannot be opened again.
+// DropUnverifiedEnvelope keeps only the text of an unverified message that can no longer be decrypted.
 func (tx *Tx) DropUnverifiedEnvelope(seq envelope.Seq) {
 	tx.Exec("DELETE FROM claims WHERE seq = ? AND text = ''", seq)
 	tx.Exec("UPDATE claims SET envelope = NULL WHERE seq = ?", seq)
 }
 
-// HideUnverified takes what is kept in an account's name out of sight, and reports whether there was a text.
-// What is proven later is there all the same, as on other devices.
+// HideUnverified hides a claimed sender's unverified messages and reports whether any had a text. Those that
+// are verified later still appear, as on other devices.
 func (tx *Tx) HideUnverified(sender ident.AccountID) bool {
 	shown := tx.Exec("UPDATE claims SET text = '' WHERE sender = ? AND text <> ''", sender[:]) > 0
 	tx.Exec("DELETE FROM claims WHERE sender = ? AND envelope IS NULL", sender[:])
 	return shown
 }
 
-// clearUnverified forgets what is kept in the name of the account that a conversation is with, up to a
-// sequence number.
+// clearUnverified deletes the unverified messages from a conversation's peer up to a sequence number.
 func (tx *Tx) clearUnverified(conversation string, seq envelope.Seq) {
 	if sender, err := hex.DecodeString(conversation); err == nil {
 		tx.Exec("DELETE FROM claims WHERE sender = ? AND seq <= ?", sender, seq)

@@ -13,9 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// backupEnding follows the name of the copy of a store from before its migration. The migration is one
-// transaction, but the profile may still fail to open afterwards, and the earlier release refuses a migrated
-// store.
+// backupEnding is the file name suffix of a store's pre-migration copy. The migration is one transaction, but
+// the profile may still fail to open afterwards, and the earlier release refuses a migrated store.
 const backupEnding = ".before-upgrade"
 
 // CheckFormat refuses the store at path if a newer release wrote it. It changes nothing, and leaves damage

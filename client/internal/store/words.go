@@ -12,10 +12,10 @@ import (
 	"github.com/ncruces/go-sqlite3/ext/fts5"
 )
 
-// What is searched for may begin and end anywhere in a word, and languages without spaces have no words to
-// begin with. So the index holds pieces: every character with the two that follow it in its word. A piece is
-// cut short at the end of a word, and what is shorter than a piece is found as the beginning of one. The
-// index says which messages have the pieces; whether they make the word is read in the text.
+// A search term may begin and end anywhere in a word, and some languages have no spaces. The index therefore
+// holds trigrams, called pieces: each character with the next two in its word. Pieces are truncated at the
+// end of a word, and a shorter term matches as a prefix of a piece. The index yields candidates, which are
+// then checked against their text.
 
 // pieceSize is the length of a piece in characters.
 const pieceSize = 3
@@ -25,7 +25,7 @@ func wordsOf(text string) []string {
 	return strings.FieldsFunc(naming.Fold(text), func(r rune) bool { return r == 0 || unicode.IsSpace(r) })
 }
 
-// pieces returns the pieces of a text, each once: the index does not count them.
+// pieces returns the distinct pieces of a text; the index stores no counts.
 func pieces(text string) (out []string) {
 	for _, word := range wordsOf(text) {
 		for i := range word {
@@ -59,8 +59,8 @@ func matchOf(words []string) string {
 
 func quoted(s string) string { return `"` + strings.ReplaceAll(s, `"`, `""`) + `"` }
 
-// tokenizer is what FTS5 asks for the pieces of texts; those of queries come from matchOf. The texts that are
-// in an index must always give the same pieces: whoever changes them adds a migration that rebuilds it.
+// tokenizer is the FTS5 tokenizer that splits texts into pieces; matchOf splits queries. Indexed texts must
+// always give the same pieces, so any change needs a migration that rebuilds the index.
 type tokenizer struct{}
 
 func (tokenizer) Tokenize(flags fts5.TokenizeFlag, text, _ string, emit fts5.TokenCallback) error {
@@ -75,7 +75,7 @@ func (tokenizer) Tokenize(flags fts5.TokenizeFlag, text, _ string, emit fts5.Tok
 	return nil
 }
 
-// registerSearch lets a connection use the index of texts.
+// registerSearch registers the tokenizer that the text index needs on a connection.
 func registerSearch(c *sqlite3.Conn) error {
 	return fts5.RegisterCustom(c, func(api *fts5.API) error {
 		return api.CreateTokenizer("pieces", func([]string) (fts5.Tokenizer, error) { return tokenizer{}, nil })
