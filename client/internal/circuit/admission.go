@@ -19,23 +19,23 @@ import (
 // Identity is what a client presents to the guards of a cluster that requires invitations.
 type Identity struct {
 	Key private.SigningKey // zero: none
-	// Lasting is set for the key of an account that exists or is being created. An open cluster is told it
-	// once, so that the operator can require invitations later without locking the account out.
+	// Lasting is set for the key of an account that exists or is being created. It is registered once with an
+	// open cluster, so that the operator can require invitations later without locking the account out.
 	Lasting bool
 	// Returning is set if the account may date from the time when the cluster was open.
 	Returning bool
 }
 
 const (
-	// refusalsNeeded is how many nodes must refuse a client before it believes them.
+	// refusalsNeeded is how many nodes must refuse a client before it treats the refusal as genuine.
 	refusalsNeeded = 2
-	// refusalLife is how long a guard that refused is passed over.
+	// refusalLife is how long a guard that refused is skipped.
 	refusalLife     = time.Minute
 	registerTimeout = 2 * time.Second
 	enrollTimeout   = 5 * time.Second
 )
 
-// admissionState is what a Network has learned about its admission.
+// admissionState is the state of a Network's admission to the cluster.
 type admissionState struct {
 	register    sync.Once
 	registering sync.WaitGroup
@@ -53,8 +53,8 @@ type guardRefusal struct {
 
 func (r *guardRefusal) Error() string { return "the guard refused: " + r.why.Detail }
 
-// refusalOf returns the refusal that err is, or nil. In an open cluster a guard has no right to refuse, and
-// counts as failing.
+// refusalOf converts err to a guardRefusal, or returns nil. In an open cluster a refusal counts as a failure
+// of the guard.
 func refusalOf(p *plan, err error) *guardRefusal {
 	e, ok := errors.AsType[*fault.Error](err)
 	if !ok || e.Kind != fault.Denied && e.Kind != fault.Unauthenticated || e.Detail == "" ||
@@ -83,8 +83,8 @@ func (n *Network) withPass(ctx context.Context, p *plan) context.Context {
 	return ctx
 }
 
-// buildAdmitted is build that asks another guard if one refuses. Errors: those of build; Unavailable with
-// fault.ErrNotAdmitted. That kind keeps messages queued, so that a refusal destroys nothing.
+// buildAdmitted is like build but tries another guard if one refuses. Errors: those of build; Unavailable
+// with fault.ErrNotAdmitted. That kind keeps messages queued, so that a refusal loses nothing.
 func (n *Network) buildAdmitted(ctx context.Context, k key) (c *openCircuit, err error) {
 	for range refusalsNeeded + 1 {
 		c, err = n.build(ctx, k)
@@ -124,8 +124,8 @@ func (n *Network) register(ctx context.Context, conn *rpc.Conn, key private.Sign
 		Cluster: n.cfg.Cluster.ID}.Sign(key))
 }
 
-// registerOnce tells an open cluster the account's key, through the guard of c and in the background. After a
-// failure the profile's next run tries again.
+// registerOnce registers the account's key with an open cluster in the background, through the guard of c.
+// After a failure the profile's next run retries.
 func (n *Network) registerOnce(c *openCircuit) {
 	if d := n.Directory(); d.Params.InviteOnly() || d.Protocol() < 3 {
 		return
@@ -137,7 +137,7 @@ func (n *Network) registerOnce(c *openCircuit) {
 		}
 		n.admission.registering.Go(func() {
 			if n.register(context.WithoutCancel(n.ctx), c.via.conn, id.Key) == nil {
-				_ = n.state.update(func(k *savedState) bool { // if it is not saved, it is only repeated
+				_ = n.state.update(func(k *savedState) bool { // if this is not saved, it is merely repeated
 					k.Registered = true
 					return true
 				})
@@ -152,7 +152,7 @@ func (n *Network) awaitRegistration() {
 	n.admission.registering.Wait()
 }
 
-// noteRefusal reports whether enough guards have refused. The next circuit then begins with the first again.
+// noteRefusal reports whether enough guards have refused. The next circuit then starts with the first guard.
 func (n *Network) noteRefusal(guard ident.NodeID) (enough bool) {
 	need := n.votesNeeded()
 	n.mu.Lock()

@@ -12,12 +12,12 @@ import (
 // PurposeCheck is the purpose of circuits for second opinions.
 const PurposeCheck = "check"
 
-// Ask carries one encoded request to a replica of mailbox's swarm that is none of besides, on a circuit that
-// nothing else uses, and returns the answer: a second opinion. Replicas are tried once, in random order but
-// for those with a circuit, which come first; sign is called for each that is tried.
+// Ask sends one encoded request, on a dedicated circuit, to a replica of mailbox's swarm that is not in
+// besides, and returns its response as a second opinion. Each replica is tried once, those with a circuit
+// first and the rest in random order; sign is called for each attempt.
 //
-// Errors: NotFound (the swarm has no other replica), Unavailable (none answered before ctx ended), or those
-// that Do returns.
+// Errors: NotFound (the swarm has no other replica), Unavailable (none responded before ctx ended), or those
+// of Do.
 func (n *Network) Ask(ctx context.Context, mailbox ident.MailboxID, request []byte, sign SignFunc,
 	besides ...ident.NodeID) (*envelope.Response, error) {
 	v, err := n.current(ctx)

@@ -12,18 +12,18 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/paths"
 )
 
-// For how long new paths do without a node.
+// How long new paths avoid a node.
 const (
-	avoidFailed  = 30 * time.Second // it did not do its part of a circuit
-	avoidSilent  = 5 * time.Second  // it was on a path whose guard gave no answer
+	avoidFailed  = 30 * time.Second // it failed its part of a circuit
+	avoidSilent  = 5 * time.Second  // it was on a path whose guard did not respond
 	avoidStorage = 3 * time.Second  // a replica that did not serve a request
-	avoidAsked   = 30 * time.Second // a replica whose answer is to be compared with others
-	avoidDoubted = 5 * time.Minute  // a replica that said something that others may not, or do not, say
-	avoidMax     = 10 * time.Minute // a relay with which all circuits are lost
+	avoidAsked   = 30 * time.Second // a replica whose response is to be compared with others
+	avoidDoubted = 5 * time.Minute  // a replica whose response others may not, or do not, confirm
+	avoidMax     = 10 * time.Minute // upper bound for a relay that keeps losing circuits
 )
 
-// nodeRole is a node in one of its two parts behind the guard: as a relay (RoleRelay) or as a storage node
-// (RoleStorage). How it does as the one says nothing about the other.
+// nodeRole is a node in one of its two roles after the guard: relay (RoleRelay) or storage node
+// (RoleStorage). Failures in one role do not count against the other.
 type nodeRole struct {
 	node ident.NodeID
 	role directory.Role
@@ -32,38 +32,38 @@ type nodeRole struct {
 func asRelay(id ident.NodeID) nodeRole   { return nodeRole{id, directory.RoleRelay} }
 func asStorage(id ident.NodeID) nodeRole { return nodeRole{id, directory.RoleStorage} }
 
-// rolesAfterGuard returns the posts of a path behind its guard.
+// rolesAfterGuard returns the hops of a path after its guard, with their roles.
 func rolesAfterGuard(p paths.Path) []nodeRole {
 	return []nodeRole{asRelay(p.Middle), asRelay(p.Exit), asStorage(p.Storage)}
 }
 
-// createFailed is the only place where a circuit that did not come to stand decides which nodes the next ones
-// use; began is when its create packet was sent. With blame, for circuits that stand, it is all that moves a
-// client from its guard or keeps a node off its paths:
+// createFailed assigns blame for a circuit that could not be built; began is when its create packet was sent.
+// Together with blame and lost, for established circuits, it decides when a client leaves its guard or avoids
+// a node:
 //
-//	what the client meets                             what it costs
-//	------------------------------------------------  -----------------------------------------------------
-//	no connection to the guard, nor to other nodes    nothing: it is the client's line (connect.go)
-//	no connection to the guard, but to another node   the guard is passed over
-//	no answer, or none that the guard has sealed      a strike for the guard
+//	failure                                           consequence
+//	------------------------------------------------  ----------------------------------------------------
+//	no connection to the guard or to any other node   none: the client's line is down (connect.go)
+//	no connection to the guard, but to another node   the guard is penalized
+//	no response, or none authenticated by the guard   a strike for the guard
 //	the guard did not reach the middle, or the        a strike for the guard, and
-//	middle's answer is not its own, or it refuses     the middle is no relay for avoidFailed
-//	the same of the middle and the exit               the exit is no relay for avoidFailed; nor is a middle
-//	                                                  that says so of a second one meanwhile
-//	the same of the exit and the storage node, and    the storage node is no destination for a while: never
-//	all that the storage node says or leaves unsaid   more, since whoever stores could steer paths with it
-//	silence or noise on a circuit that stands, from   the same, but the guard is believed of one middle at
-//	the middle or the exit on                         a time; from the middle on it is a loss for the guard
+//	middle's response is forged or a refusal          the middle is avoided as a relay for avoidFailed
+//	the same between middle and exit                  the exit is avoided for avoidFailed, as is a middle
+//	                                                  that reports a second exit in that time
+//	the same between exit and storage node, or any    it is avoided as a destination for a while, and no
+//	bad or missing response from the storage node     more, since storage nodes could then steer paths
+//	silence or garbage on an established circuit,     the same, but the guard can blame only one middle at
+//	from the middle or the exit on                    a time; from the middle on, a loss for the guard
 //
-// A guard is passed over after guardStrikes in a row with different middles, and a strike does not count if a
-// circuit through the guard came to stand since the one that failed began. So one node that lies, wherever it
-// is behind the guard, moves nobody from the guard: it is always the same middle. Losses are counted for each
-// purpose, until a circuit of that purpose has served a request: a guard that builds every circuit and then
-// spoils those of one kind is passed over as well.
+// A guard is penalized after guardStrikes in a row with different middles. A strike does not count if a
+// circuit through the guard was built after the failed one began. A single dishonest node after the guard
+// thus cannot move a client off its guard, because it is always the same middle. Losses are counted per
+// purpose until a circuit of that purpose serves a request, so a guard that builds every circuit and then
+// disrupts those of one kind is penalized too.
 //
-// A relay may also keep back what comes, and have the next node blamed each time. So a relay with which
-// circuits are lost before two different neighbours, and none served a request between, is avoided too, twice
-// as long with each further loss. One neighbour alone cannot bring that about: no storage node for one.
+// A relay could also drop traffic and have the next node blamed each time. A relay is therefore avoided,
+// twice as long with each further loss, once it has lost circuits next to two different neighbours without
+// serving a request in between. A single neighbour, such as a storage node, cannot cause that.
 func (n *Network) createFailed(p *plan, began time.Time, err error) {
 	missing := 1
 	var e *onion.ExtendError
@@ -71,11 +71,10 @@ func (n *Network) createFailed(p *plan, began time.Time, err error) {
 		missing = e.Missing()
 	}
 	if missing == 1 {
-		// That is also how a node refuses keys of a directory that is out of date, or another time than its
-		// own.
+		// A node also stays silent if the keys are from an outdated directory or the client's time is wrong.
 		n.clock.circuitFailed()
 		n.refetch()
-		// Other nodes on the next path show whether it was the guard.
+		// Use other nodes on the next path, to find out whether the guard is at fault.
 		n.avoid(asRelay(p.path.Middle), avoidSilent)
 		n.avoid(asRelay(p.path.Exit), avoidSilent)
 	}
@@ -89,9 +88,8 @@ func (n *Network) createFailed(p *plan, began time.Time, err error) {
 	}
 }
 
-// reportedUnreachable keeps an exit off new paths that a middle did not reach, by its own word. So is a
-// middle that says so of a second one meanwhile: it would have all nodes avoided but itself, and be on every
-// path that is left.
+// reportedUnreachable avoids an exit that a middle reports as unreachable. A middle that reports a second
+// exit in that time is avoided too: otherwise it could have all other nodes avoided and be on every path.
 func (n *Network) reportedUnreachable(exit, by ident.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -104,8 +102,8 @@ func (n *Network) reportedUnreachable(exit, by ident.NodeID) {
 	n.avoidLocked(asRelay(exit), avoidFailed, by)
 }
 
-// lost keeps a hop off new paths from which nothing came any more that opens, or that the one before it says
-// is gone. That one may lie, and must not choose the path with it.
+// lost avoids a hop of an established circuit that sent no more valid cells, or that the previous hop reports
+// as gone. The previous hop may lie, and must not be able to steer paths that way.
 func (n *Network) lost(purpose string, p paths.Path, hop int) {
 	switch hop {
 	case 2:
@@ -129,7 +127,7 @@ func (n *Network) lost(purpose string, p paths.Path, hop int) {
 	}
 }
 
-// losses is what was lost with a relay since a circuit with it served a request.
+// losses counts a relay's lost circuits since one of its circuits last served a request.
 type losses struct {
 	circuits int
 	beside   map[ident.NodeID]bool // the neighbours that may be to blame instead
@@ -151,15 +149,14 @@ func (n *Network) suspect(relay, neighbour ident.NodeID) {
 	}
 }
 
-// blame keeps hop 2, 3 or 4 of a path off new ones in the part that it had there. The guard's is in
-// createFailed.
+// blame avoids hop 2, 3 or 4 of a path for d, in the role that it had there. createFailed handles the guard.
 func (n *Network) blame(p paths.Path, hop int, d time.Duration) {
 	if hop >= 2 && hop <= onion.Hops {
 		n.avoid(rolesAfterGuard(p)[hop-2], d)
 	}
 }
 
-// avoid keeps a node off new paths for a while. Guards are not chosen by it.
+// avoid keeps a node off new paths for d. It does not affect the choice of guards.
 func (n *Network) avoid(p nodeRole, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -171,11 +168,11 @@ func (n *Network) avoidLocked(p nodeRole, d time.Duration, by ident.NodeID) {
 	n.avoided[p] = avoidance{from: now, until: later(n.avoided[p].until, now.Add(d)), by: by}
 }
 
-// avoidance is how long a post is kept off new paths.
+// avoidance records how long a node is avoided in one role.
 type avoidance struct {
-	from  time.Time // when it was blamed last
+	from  time.Time // when it was last blamed
 	until time.Time
-	by    ident.NodeID // the relay by whose word it is; zero: by none
+	by    ident.NodeID // the relay that reported it; zero: none
 }
 
 func later(a, b time.Time) time.Time {
@@ -185,7 +182,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// avoidedNow returns what is kept off new paths, that first which was blamed longest ago.
+// avoidedNow returns the currently avoided nodes, least recently blamed first.
 func (n *Network) avoidedNow() []nodeRole {
 	now := time.Now()
 	maps.DeleteFunc(n.avoided, func(_ nodeRole, s avoidance) bool { return now.After(s.until) })

@@ -19,11 +19,11 @@ import (
 
 const (
 	createTimeout = 2 * time.Second
-	createMax     = 16 * time.Second // on a link that is as slow
+	createMax     = 16 * time.Second // upper bound for slow links
 	lifetime      = 24 * time.Hour
 )
 
-// plan is what a circuit will be.
+// plan describes a circuit that is to be built.
 type plan struct {
 	view  *view
 	guard *guard
@@ -32,11 +32,11 @@ type plan struct {
 	path  paths.Path
 
 	arrived chan struct{} // closed once the guard is known to have the create packet
-	took    time.Duration // until its answer came
+	took    time.Duration // time until the response to the create packet
 	queued  atomic.Int64  // the part of took that it spent waiting for the line, a time.Duration
 }
 
-// follow makes the circuit that is planned.
+// follow builds the circuit that p describes.
 func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, error) {
 	var hops [onion.Hops]onion.HopKey
 	var err error
@@ -63,8 +63,8 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, err
 	return c, nil
 }
 
-// plan waits for a directory and a guard, and chooses a path, without the guard and the posts to
-// skip as far as there are others.
+// plan waits for a directory and a guard, and chooses a path. It avoids guard and skip if there are
+// alternatives.
 func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...nodeRole) (*plan, error) {
 	p, err := n.connectGuard(ctx, append([]ident.NodeID{guard, k.storage}, n.refusers()...)...)
 	if err != nil {
@@ -97,10 +97,9 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...n
 	return p, nil
 }
 
-// choose chooses a path without the nodes that failed lately and those to skip. Where there is none, better a
-// node that failed than no path: those are given a chance first that failed longest ago, since in a small
-// cluster one of them may have been blamed for a neighbour's death, while the one that is dead fails again
-// and again.
+// choose chooses a path that avoids skip and the nodes that failed recently. If there is none, it readmits
+// them, least recently failed first: in a small cluster a node may have been blamed for a dead neighbour,
+// while the dead one keeps failing.
 func (n *Network) choose(q paths.Query, skip []nodeRole) (path paths.Path, err error) {
 	avoided := append(n.avoidedNow(), skip...)
 	for {
@@ -134,7 +133,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		copy(*f, packet)
 		err = stream.Send(f)
 	}
-	n.spawn(func() { // the time that the packet spends on the client's line is no node's fault
+	n.spawn(func() { // time that the packet spends on the client's line counts against no node
 		if n.responds(waiting, p.guard, p.conn) {
 			n.mu.Lock()
 			p.queued.Store(int64(n.line.noteCreate(time.Since(sent), n.making)))
@@ -145,12 +144,12 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 			}
 		}
 	})
-	if stream != nil { // also after a failed Send: what came back says more
+	if stream != nil { // even after a failed Send: Recv gives the more specific error
 		created, err = stream.Recv()
 	}
 	answered()
 	if timely := life.Err() == nil; !stop() || !timely || err != nil {
-		defer cancel() // only then: it closes a connection of the circuit's own
+		defer cancel() // last, since it closes a dedicated connection
 		cellstream.Put(created)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -165,7 +164,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		if p.conn.Alive() || !timely && p.main.Alive() {
 			n.createFailed(p, began, err)
 		}
-		if !retryable(err) { // callers must not take a guard's word for the mailbox's
+		if !retryable(err) { // callers must not mistake a guard's error for the mailbox's
 			err = errors.New(err.Error())
 		}
 		return nil, err
@@ -187,7 +186,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	return n.newOpenCircuit(life, cancel, k, p, stream, circ)
 }
 
-// slowness is how many times as long as before an answer may take until it counts as none.
+// slowness is the multiple of an earlier response time after which a response times out.
 const slowness = 3
 
 // patience returns how long the answer to a create packet may take.
@@ -197,15 +196,15 @@ func (n *Network) patience() time.Duration {
 
 func (n *Network) setPatience(d time.Duration) { n.createLimit.Store(int64(min(d, createMax))) }
 
-// slowCreate gives the next circuits twice as long as one that got no answer: the link may be slow, and not
-// the nodes. Those that were made at the same time count once.
+// slowCreate doubles the create timeout after it has expired, since the link rather than the nodes may be
+// slow. Concurrent timeouts count once.
 func (n *Network) slowCreate(limit time.Duration) {
 	if n.patience() == limit {
 		n.setPatience(2 * limit)
 	}
 }
 
-// checkDigests asks for a directory when a hop goes by another one.
+// checkDigests refetches the directory if a hop uses a different one.
 func (n *Network) checkDigests(v *view, answers []onion.Answer) {
 	for _, a := range answers {
 		if a.Digest != v.digest && a.Digest != [32]byte{} {

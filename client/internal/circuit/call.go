@@ -13,8 +13,8 @@ const PurposeCall = "call"
 
 // CallRelays returns the nodes that can relay calls, in order of preference: the guards after the first,
 // which begin with those outside the account's swarm, and then the guard itself. The order lasts as long as
-// the guards do. With a new relay for each call, a contact who runs a node would sooner or later see this
-// device's address.
+// the guards do. With a new relay for each call, a contact who runs a node would eventually see this device's
+// address.
 func (n *Network) CallRelays() []ident.NodeID {
 	d := n.Directory()
 	if d == nil {

@@ -24,23 +24,22 @@ const (
 	maxStream   = 1<<16 - 2*onion.MaxStreams
 )
 
-// openCircuit is a circuit that stands. Its reader goroutine opens cells and never blocks on anything but the
-// stream; its keeper goroutine sends what the reader owes (credit) and keeps the circuit alive. Requests send
-// from their callers' goroutines.
+// openCircuit is an established circuit. Its read goroutine decrypts cells and blocks only on the stream;
+// runKeepalive sends flow-control credit and keepalives. Requests send from their callers' goroutines.
 type openCircuit struct {
 	n       *Network
 	purpose string
 	path    paths.Path
-	via     *plan // what it was made from
+	via     *plan // the plan that it was built from
 	born    time.Time
-	life    time.Duration // how long it takes new streams
+	life    time.Duration // how long it accepts new streams
 	stream  cellstream.Stream
 	cancel  context.CancelFunc
 	circ    *onion.Circuit
 	slots   chan struct{} // one for each stream that may be open
 	done    chan struct{} // closed when the circuit has ended
 
-	send cellstream.Lock // the order of sealing is the order on the link
+	send cellstream.Lock // cells must be sent in the order of encryption
 	last uint16          // highest stream number so far; under send
 
 	mu      sync.Mutex
@@ -49,12 +48,12 @@ type openCircuit struct {
 	cause   error // why it ended
 
 	credit  atomic.Int32  // RESP cells to give back
-	owed    chan struct{} // wakes the scheduler
-	heard   atomic.Int64  // cells of the storage node that came in
-	relays  atomic.Uint32 // a bit for each hop before it that was heard of
-	pingAt  atomic.Int64  // when the newest PING went out, nanoseconds since born
+	owed    chan struct{} // wakes runKeepalive to send credit
+	heard   atomic.Int64  // cells received from the storage node
+	relays  atomic.Uint32 // a bit for each earlier hop that has responded
+	pingAt  atomic.Int64  // when the newest PING was sent, nanoseconds since born
 	rtt     atomic.Int64  // of the newest PING, or of the create packet
-	best    time.Duration // of all PINGs; see measured
+	best    time.Duration // lowest round trip; see measured
 	slow    int           // PINGs in a row that were slow
 	exhaust atomic.Bool   // stream numbers are used up
 	turn    int           // of its last transfer; under line.mu
@@ -63,7 +62,7 @@ type openCircuit struct {
 
 // call is one stream: a request or a subscription.
 type call struct {
-	gone   atomic.Bool          // nobody waits any more
+	gone   atomic.Bool          // the caller has given up
 	came   atomic.Int64         // bytes of the answer's cells so far
 	body   []byte               // of the answer so far
 	result chan result          // gets the one result of a request or the end of a subscription
@@ -76,8 +75,8 @@ type result struct {
 	err  error
 }
 
-// answer returns the result of a request. The errors of its operations are in the answer: with one in its
-// place the storage node says that it has none.
+// answer returns the result of a request. Errors of its operations are in the response; an error in r means
+// that the storage node has no response.
 func (r result) answer() ([]byte, error) {
 	if r.err != nil {
 		return nil, fault.Wrap(fault.Unavailable, "use circuit", r.err)
@@ -116,7 +115,7 @@ func (c *openCircuit) info(purpose string) Info {
 	}
 }
 
-// usable reports whether the circuit takes new streams.
+// usable reports whether the circuit accepts new streams.
 func (c *openCircuit) usable() bool {
 	select {
 	case <-c.done:
@@ -155,7 +154,7 @@ func (c *openCircuit) idle() bool {
 	return len(c.calls) == 0
 }
 
-// retire ends the circuit once its streams have ended; it takes no new ones from now on.
+// retire stops accepting new streams and ends the circuit once the open ones have ended.
 func (c *openCircuit) retire() {
 	c.mu.Lock()
 	c.retired = true
@@ -216,7 +215,8 @@ func (c *openCircuit) open(cmd onion.Command, body []byte, cl *call) (stream uin
 	for m.Left() > 0 {
 		c.send.Lock()
 		if first {
-			// Number and first cell belong together: the storage node wants rising numbers.
+			// Assign the number and send the first cell under one lock: the storage node requires increasing
+			// stream numbers.
 			if stream, err = c.register(cl); err != nil {
 				c.send.Unlock()
 				return 0, err
@@ -235,7 +235,7 @@ func (c *openCircuit) open(cmd onion.Command, body []byte, cl *call) (stream uin
 	return stream, nil
 }
 
-// register gives the call a stream number. send is locked.
+// register assigns a stream number to cl. c.send must be held.
 func (c *openCircuit) register(cl *call) (uint16, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -254,7 +254,7 @@ func (c *openCircuit) register(cl *call) (uint16, error) {
 	return stream, nil
 }
 
-// acquireStream waits for one of the streams that may be open.
+// acquireStream waits for a free stream slot.
 func (c *openCircuit) acquireStream(ctx context.Context) error {
 	select {
 	case c.slots <- struct{}{}:
@@ -266,7 +266,7 @@ func (c *openCircuit) acquireStream(ctx context.Context) error {
 	}
 }
 
-// finish gives a stream its result and frees its slot. Streams that were given up are not known any more.
+// finish delivers a stream's result and frees its slot. It ignores unknown streams.
 func (c *openCircuit) finish(stream uint16, r result) {
 	c.mu.Lock()
 	cl, ok := c.calls[stream]
@@ -276,7 +276,7 @@ func (c *openCircuit) finish(stream uint16, r result) {
 	if !ok {
 		return
 	}
-	cl.result <- r // holds one; a stream has one result
+	cl.result <- r // buffered; a stream has one result
 	<-c.slots
 	if over {
 		c.end(nil)

@@ -16,39 +16,39 @@ import (
 
 // Limits of how far this machine's clock may be from the cluster's.
 const (
-	skewIgnored = 2 * time.Second // within network delay and rounding: the client's time does not jump for it
+	skewIgnored = 2 * time.Second // within network delay and rounding; not corrected
 	skewWarning = 2 * time.Minute
 	skewRefused = 24 * time.Hour
 )
 
-// ErrClock is in the chain of the error that a client with a clock that is too far off gets.
+// ErrClock is wrapped by the error for a local clock that is too far off.
 var ErrClock = errors.New("set it")
 
-// clock is the client time: this machine's clock with an offset that nodes give. The client time follows the
-// monotonic clock and the machine's sleep (sleep.go), so setting the machine's clock only changes the offset.
+// clock is the client time: the local clock plus an offset learned from the nodes. It follows the monotonic
+// clock and the machine's sleep (sleep.go), so setting the local clock changes only the offset.
 type clock struct {
 	wall func() time.Time // this machine's clock
-	// slept returns how long the machine has been suspended in all; nil: that is not known.
+	// slept returns the total time that the machine has been suspended; nil: unknown.
 	slept func() time.Duration
 
 	mu     sync.Mutex
-	start  time.Time     // what it showed
-	began  time.Time     // when that was, with its monotonic reading
+	start  time.Time     // the local clock's reading at began
+	began  time.Time     // has a monotonic reading
 	asleep time.Duration // what slept returned then
 	jumped bool          // the machine slept or its clock was set since takeJump
 	offset time.Duration
 	set    bool
-	failed time.Time // since when no circuit has come to stand; zero: the last one did
-	// how many nodes may yet say whether the offset is right; 0: nobody doubts it
+	failed time.Time // since when circuits have been failing; zero: the last one was built
+	// how many more nodes may be asked to verify the offset; 0: it is not in doubt
 	doubts int
-	said   map[ident.NodeID]clockSample // what time they gave
+	said   map[ident.NodeID]clockSample // the times that they reported
 }
 
-// noAnswers is for how long no circuit may come to stand until the time is doubted: one silent relay can be
-// in all that are made at once.
+// noAnswers is how long circuits must fail before the time is doubted: a single silent relay can be on all
+// circuits that are built at once.
 const noAnswers = 10 * time.Second
 
-// askedInDoubt is how many answers of nodes are looked at when the time may be wrong.
+// askedInDoubt is how many nodes' responses are considered when the time is in doubt.
 const askedInDoubt = 10
 
 func newClock(now func() time.Time) *clock {
@@ -87,15 +87,15 @@ func (c *clock) skew() time.Duration {
 	return c.offset
 }
 
-// known reports whether any node has given its time yet.
+// known reports whether any node has reported its time yet.
 func (c *clock) known() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.set
 }
 
-// fromNode takes the time of the node that answered with directory d, if it is a time at which d holds. It
-// only counts until circuits give better ones, and in doubt if another node says the same.
+// fromNode applies the time of the node that returned directory d, if d is valid at that time. It is used
+// only until circuits provide a better one or, while the time is in doubt, if a second node agrees.
 func (c *clock) fromNode(id ident.NodeID, t time.Time, d *directory.Directory) {
 	if t.Before(d.IssuedAt.Time().Add(-directory.Grace)) || t.After(d.ValidUntil.Time().Add(directory.Grace)) {
 		return
@@ -105,8 +105,8 @@ func (c *clock) fromNode(id ident.NodeID, t time.Time, d *directory.Directory) {
 	}
 }
 
-// doubt has nodes asked for the time: no circuit comes to stand, which is how they refuse another one, or it
-// is too far from this machine's.
+// doubt starts verifying the time with the nodes. It is called when circuits fail, which is how nodes reject
+// a wrong time, or when the offset is too large.
 func (c *clock) doubt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +116,7 @@ func (c *clock) doubt() {
 	}
 }
 
-// circuitFailed notes that a guard gave no answer to a create packet.
+// circuitFailed records that a guard did not respond to a create packet.
 func (c *clock) circuitFailed() {
 	c.mu.Lock()
 	if c.failed.IsZero() {
@@ -135,7 +135,7 @@ func (c *clock) inDoubt() bool {
 	return c.doubts > 0
 }
 
-// confirmed reports whether it was in doubt what time it is, and the second node says that it is t.
+// confirmed reports whether the time is in doubt and a second node agrees with t.
 func (c *clock) confirmed(id ident.NodeID, t time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,8 +153,8 @@ func (c *clock) confirmed(id ident.NodeID, t time.Time) bool {
 	return two
 }
 
-// fromHops takes the median of the times that the four hops of a circuit sealed for this client: two of them
-// would have to lie together to move it.
+// fromHops applies the median of the authenticated times from a circuit's four hops. Two of them would have
+// to collude to shift it.
 func (c *clock) fromHops(answers []onion.Answer) {
 	if len(answers) != onion.Hops {
 		return
@@ -165,7 +165,7 @@ func (c *clock) fromHops(answers []onion.Answer) {
 	}
 	slices.Sort(ms)
 	lo, hi := ms[onion.Hops/2-1], ms[onion.Hops/2]
-	if lo <= 0 || hi > 1<<52 { // no instant at all
+	if lo <= 0 || hi > 1<<52 { // not a valid time
 		return
 	}
 	c.apply((lo + (hi-lo)/2).Time())
@@ -181,8 +181,8 @@ func (c *clock) apply(t time.Time) {
 	c.set, c.failed = true, time.Time{}
 }
 
-// check refuses to go on with a clock that is a day off: keys of days would be chosen by it. It has nodes
-// asked again: their clocks may have been corrected meanwhile.
+// check fails if the local clock is more than a day off, since day keys are chosen by it. It also asks the
+// nodes again, whose clocks may have been corrected.
 func (c *clock) check() error {
 	if c.skew().Abs() <= skewRefused {
 		return nil
@@ -195,7 +195,7 @@ func (c *clock) check() error {
 	return nil
 }
 
-// warning says for people how far the clock is off; empty if that does not matter.
+// warning describes the clock skew for the user, or returns "" if it is negligible.
 func (c *clock) warning() string {
 	if s := c.skew(); s.Abs() > skewWarning {
 		return fmt.Sprintf("this machine's clock is %s from the cluster's", s.Round(time.Second))

@@ -11,16 +11,17 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// Silence alone says nothing about a guard: the client's own line may be down or slow. So nothing is held
-// against any node unless the guard responds on the connection, and a guard that cannot be reached is left only
-// if another node answers both before and after an attempt at it.
+// Silence alone proves nothing about a guard: the client's own line may be down or slow. No node is therefore
+// blamed unless the guard responds on the connection, and an unreachable guard is abandoned only if another
+// node responds both before and after an attempt to reach it.
 
 const (
-	// lineTrips is how many round trips of the line an answer of the guard may take.
+	// lineTrips is how many round trips of the line the guard may take to respond.
 	lineTrips = 4
-	// answerMin is the least time for such an answer; TCP needs most of it to repeat a lost segment.
+	// answerMin is the minimum of that timeout; TCP needs most of it to retransmit a lost segment.
 	answerMin = time.Second
-	// suspectTrips times that time is how long a silent connection is kept while there is no other.
+	// suspectTrips is the multiple of that timeout for which a silent connection is kept if there is no
+	// other.
 	suspectTrips = 4
 
 	// The pause between two dials grows with the outage, so that the delay after it stays a small share of it.
@@ -28,15 +29,15 @@ const (
 	redialMax   = 10 * time.Second
 	redialShare = 60
 
-	// A guard is passed over once guardDrops connections in a row ended within shortLife and served no request.
+	// A guard is penalized once guardDrops connections in a row ended within shortLife and served no request.
 	guardDrops = 3
 	shortLife  = 30 * time.Second
 )
 
-// errReplan is returned when a guard is not the one to wait for any more.
+// errReplan means that the caller must pick a guard again.
 var errReplan = errors.New("choose the guard again")
 
-// dial is Config.Dial that measures the round trip of the line.
+// dial calls Config.Dial and measures the round trip of the line.
 func (n *Network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	dial := n.cfg.Dial
 	if dial == nil {
@@ -78,8 +79,8 @@ func (n *Network) reach(ctx context.Context, g *guard) (*rpc.Conn, error) {
 	return g.conn, nil
 }
 
-// reconnect looks for a connection to g in place of old, which is nil, has ended or is silent. The channel is
-// closed once there is one, old was heard again, or g is passed over.
+// reconnect starts a search for a connection to g to replace old, which is nil, closed or silent. The
+// returned channel is closed once there is a new connection, old responds again, or g is penalized.
 func (n *Network) reconnect(g *guard, old *rpc.Conn) <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -102,7 +103,7 @@ func (n *Network) reconnect(g *guard, old *rpc.Conn) <-chan struct{} {
 	return done
 }
 
-// adopt applies the result of a search, and reports whether g is passed over for it.
+// adopt applies the result of a search and reports whether g was penalized.
 func (n *Network) adopt(g *guard, conn *rpc.Conn, dead bool) (penalized bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -132,8 +133,8 @@ func (n *Network) adopt(g *guard, conn *rpc.Conn, dead bool) (penalized bool) {
 	return dead
 }
 
-// search dials g until it answers. It returns no connection if old was heard first, if g was dropped, or if g
-// is dead while the line works.
+// search dials g until it responds. It returns no connection if old responds first, g is dropped, or g is
+// dead while the line works.
 func (n *Network) search(g *guard, old *rpc.Conn) (conn *rpc.Conn, dead bool) {
 	ctx, cancel := context.WithCancel(g.ctx)
 	var tasks sync.WaitGroup
@@ -193,14 +194,14 @@ func (n *Network) search(g *guard, old *rpc.Conn) (conn *rpc.Conn, dead bool) {
 	return nil, false
 }
 
-// redialPause is the time between two dials during an outage that began then.
+// redialPause returns the time between two dials during an outage that started at began.
 func (n *Network) redialPause(began time.Time) time.Duration {
 	return min(max(redialMin, lineTrips*n.line.trip(), time.Since(began)/redialShare), redialMax)
 }
 
 // provesDead returns true once try has failed between two answers of other nodes, and false when ctx ends.
 func (n *Network) provesDead(ctx context.Context, g *guard, began time.Time, try func(context.Context)) bool {
-	defer n.refetch() // the directory may know what became of it
+	defer n.refetch() // the directory may have its new address or state
 	for ctx.Err() == nil {
 		asked := time.Now()
 		if n.probe(ctx, g.id) == nil {
@@ -236,10 +237,10 @@ func (n *Network) responds(ctx context.Context, g *guard, conn *rpc.Conn) bool {
 		case <-time.After(wait):
 		}
 		if min(time.Since(conn.Heard()), time.Since(began)) > (suspectTrips+1)*wait {
-			_ = conn.Close() // no search does so for a circuit's own connection
+			_ = conn.Close() // no search closes a dedicated connection
 		} else if time.Since(conn.Heard()) >= wait {
 			n.reconnect(g, conn)
-		} else if time.Since(began) > createMax { // it sends other things, and withholds the answer
+		} else if time.Since(began) > createMax { // it sends other data but withholds the response
 			return true
 		}
 	}

@@ -11,18 +11,17 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// How long a guard that failed is passed over: it doubles with every failure in a row.
+// Bounds of a failed guard's penalty, which doubles with each consecutive failure.
 const (
 	guardRetryMin = 10 * time.Second
 	guardRetryMax = 10 * time.Minute
-	guardIdle     = time.Minute // a connection without circuits to another than the first guard stays so long
-	// guardStrikes is how many circuits in a row, over different middles, must fail at a guard that accepts
-	// connections before it is passed over. What one other node says or does never moves a client from its
-	// guard.
+	guardIdle     = time.Minute // how long an unused connection to a secondary guard stays open
+	// guardStrikes is how many circuits in a row, over different middles, must fail at a reachable guard
+	// before it is penalized. A single other node can thus never move a client off its guard.
 	guardStrikes = 2
 )
 
-// guard is a node that this client connects to. Its fields belong to Network.mu.
+// guard is a node that this client connects to. Network.mu guards its fields.
 type guard struct {
 	id    ident.NodeID
 	addrs []string
@@ -31,33 +30,32 @@ type guard struct {
 	used  time.Time          // when it was last picked
 
 	conn    *rpc.Conn     // nil: none yet
-	search  chan struct{} // see reconnect; nil: none is under way
+	search  chan struct{} // see reconnect; nil: none in progress
 	trouble error         // of the last dial that failed
 	drops   int           // see guardDrops
 
-	// known is when a circuit through it last came to stand, or when it was last passed over. A circuit that
-	// began before and fails says nothing new of it.
+	// known is when a circuit through it was last built, or when it was last penalized. Failures of circuits
+	// that began earlier are ignored.
 	known time.Time
 
 	strikes map[ident.NodeID]bool // middles over which circuits failed, in a row
 
-	// lost has, for each purpose, the middles over which circuits that stood were lost since one served a
-	// request.
+	// lost holds, per purpose, the middles of established circuits that were lost since one served a request.
 	lost map[string]map[ident.NodeID]bool
 }
 
-// guardPenalty is how long a guard that failed is passed over, whether it is connected to or not.
+// guardPenalty is how long a failed guard is skipped, whether or not it is connected.
 type guardPenalty struct {
 	until    time.Time
-	failures int    // in a row; decides how long
-	lost     string // the purpose whose circuits it built and then lost; none: it built none
+	failures int    // consecutive; determines the duration
+	lost     string // the purpose whose circuits it built and then lost; "": it built none
 }
 
-// up reports whether the connection stands.
+// up reports whether the connection is alive.
 func (g *guard) up() bool { return g.conn.Alive() }
 
-// pickGuard returns the first guard in the profile's order that is not passed over nor one to skip; if all
-// are, the one whose time ends first.
+// pickGuard returns the first guard in the profile's order that is neither penalized nor in skip. If all are
+// penalized, it returns the one whose penalty ends first.
 func (n *Network) pickGuard(v *view, own []ident.NodeID, period uint32,
 	skip ...ident.NodeID) (*guard, error) {
 	var order []ident.NodeID
@@ -106,7 +104,7 @@ func (n *Network) connectGuard(ctx context.Context, skip ...ident.NodeID) (*plan
 		}
 		g, err := n.pickGuard(v, n.ownSwarm(v.dir), directory.Period(n.Now()), skip...)
 		if err != nil {
-			n.clock.doubt() // it may have no keys for now: then it was another time when it was made, or is
+			n.clock.doubt() // a directory without current keys may mean a wrong clock
 			n.refetch()
 			return nil, err
 		}
@@ -125,7 +123,7 @@ func (n *Network) ownSwarm(d *directory.Directory) []ident.NodeID {
 	return nil
 }
 
-// guardLocked returns the guard's entry, which it makes if there is none yet.
+// guardLocked returns the guard's entry, creating it if necessary.
 func (n *Network) guardLocked(v *view, id ident.NodeID) (*guard, error) {
 	if n.closed || n.ctx.Err() != nil {
 		return nil, errClosed
@@ -136,7 +134,7 @@ func (n *Network) guardLocked(v *view, id ident.NodeID) (*guard, error) {
 			g.used = time.Now()
 			return g, nil
 		}
-		g.drop() // it moved
+		g.drop() // its addresses changed
 	}
 	g := &guard{id: id, addrs: node.ClientAddrs, used: time.Now(),
 		strikes: map[ident.NodeID]bool{}, lost: map[string]map[ident.NodeID]bool{}}
@@ -145,9 +143,9 @@ func (n *Network) guardLocked(v *view, id ident.NodeID) (*guard, error) {
 	return g, nil
 }
 
-// strike records that a circuit that began then could not be built through the guard and middle. The guard is
-// kept off the middle and the exit of other guards' paths as well: a node that reaches nobody fails there in the
-// same way, and its neighbours are blamed for it.
+// strike records that a circuit started at began could not be built through g and middle. g is also avoided
+// as a relay on other guards' paths: a node that reaches no others fails there too, and its neighbours would
+// be blamed.
 func (n *Network) strike(g *guard, middle ident.NodeID, began time.Time) {
 	n.mu.Lock()
 	if g.known.After(began) {
@@ -167,7 +165,7 @@ func (n *Network) strike(g *guard, middle ident.NodeID, began time.Time) {
 	}
 }
 
-// penalizeGuard keeps new circuits off a guard for a while, and returns how long. lost is as in passed. The
+// penalizeGuard keeps new circuits off a guard and returns for how long. lost is as in guardPenalty. The
 // caller holds mu.
 func (n *Network) penalizeGuard(g *guard, lost string) time.Duration {
 	clear(g.strikes)
@@ -179,8 +177,8 @@ func (n *Network) penalizeGuard(g *guard, lost string) time.Duration {
 	return d
 }
 
-// guardLost records that nothing came any more on a circuit that stood, from the middle on. The guard may be
-// the one that keeps it back or spoils it.
+// guardLost records that an established circuit went silent from the middle on. The guard may be dropping or
+// corrupting its cells.
 func (n *Network) guardLost(purpose string, id, middle ident.NodeID) {
 	n.mu.Lock()
 	over := false
@@ -190,7 +188,7 @@ func (n *Network) guardLost(purpose string, id, middle ident.NodeID) {
 		}
 		g.lost[purpose][middle] = true
 		if over = len(g.lost[purpose]) >= guardStrikes; over {
-			clear(n.losses) // they were its doing
+			clear(n.losses) // the guard caused them
 			n.avoidLocked(asRelay(id), n.penalizeGuard(g, purpose), ident.NodeID{})
 		}
 	}
@@ -200,7 +198,7 @@ func (n *Network) guardLost(purpose string, id, middle ident.NodeID) {
 	}
 }
 
-// served records an answer to a request on a circuit.
+// served clears the failures of a circuit's nodes after it has served a request.
 func (n *Network) served(c *openCircuit) {
 	n.mu.Lock()
 	p, failed := n.penalties[c.path.Guard]
@@ -219,7 +217,7 @@ func (n *Network) served(c *openCircuit) {
 	}
 }
 
-// guardWorked records a circuit.
+// guardWorked records that a circuit was built through g.
 func (n *Network) guardWorked(g *guard) {
 	n.mu.Lock()
 	clear(g.strikes)

@@ -10,17 +10,16 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
-// A circuit that takes much longer than a path of healthy nodes gets another one begun beside it, and then a
-// third. The second goes through the same guard over other nodes, since one that is silent behind it must not
-// bring a client to another guard. Only the third goes through the second guard, and only if an earlier circuit
-// has shown what is normal. Each wait begins when the guard has the create packet, so a line that is slow or
-// down causes neither.
+// A circuit that takes much longer to build than a healthy path is hedged with a second, and then a third.
+// The second uses the same guard with other nodes, since a silent node after the guard must not move a client
+// to another guard. Only the third uses the second guard, and only if an earlier circuit has provided a
+// baseline. Each wait starts when the guard has the create packet, so a slow or dead line triggers no hedge.
 const (
 	hedgeMin   = 400 * time.Millisecond
 	hedgeFirst = time.Second // before any circuit has measured the links between nodes
 )
 
-// hedgeAfter returns that wait.
+// hedgeAfter returns how long to wait before hedging.
 func (n *Network) hedgeAfter() time.Duration {
 	expected := time.Duration(n.built.Load())
 	if expected == 0 { // assume that the other links are like the client's
@@ -34,9 +33,9 @@ type attempt struct {
 	err error
 }
 
-// build makes one circuit to the mailbox's swarm. If it is slow, others are begun, and the first that stands
-// is taken; the rest are watched to their ends, so that their guards get what they deserve. Errors but those
-// of the disk and of the clock are Unavailable.
+// build builds one circuit to the mailbox's swarm, hedging if it is slow, and returns the first that
+// succeeds. The others run to completion, so that their guards are credited or blamed. All errors except
+// those of the disk and the clock are Unavailable.
 func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 	first, err := n.plan(ctx, k, ident.NodeID{})
 	if err != nil {
@@ -82,7 +81,7 @@ func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 				return a.c, nil
 			}
 			if err = a.err; errors.As(err, new(*guardRefusal)) {
-				return nil, err // the others would only repeat it
+				return nil, err // the other attempts would be refused too
 			}
 		case <-arrived:
 			arrived, slow = nil, time.After(n.hedgeAfter())
@@ -103,7 +102,8 @@ func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 	return nil, err
 }
 
-// planHedge chooses a path beside first, or returns nil if there is none or the line has failed meanwhile.
+// planHedge chooses an alternative to the path of first. It returns nil if there is none or the line has
+// failed.
 func (n *Network) planHedge(ctx context.Context, k key, first *plan, sameGuard bool) *plan {
 	var guard ident.NodeID
 	skip := rolesAfterGuard(first.path)

@@ -19,7 +19,7 @@ const (
 	slowArrival = 250 * time.Millisecond
 	// largeBytes is the size from which a request or an answer delays others noticeably.
 	largeBytes = 16_000
-	// chunkBytes is what a chunk of a file takes on the line, and the flow-control window of a circuit.
+	// chunkBytes is the size of a file chunk on the line, and the flow-control window of a circuit.
 	chunkBytes = 4 * onion.BulkSize
 	// overtaking is how much later than a request a transfer may begin and still get in front of it.
 	overtaking = time.Second
@@ -28,17 +28,17 @@ const (
 )
 
 // line estimates the client's connection to the network, which all circuits share. It has two uses. Chunks of
-// files wait until the line can carry them soon, so that its queue stays short (window.go). And the time that
-// the client's own transfers need is not held against a node: every timeout is longer by delay.
+// files wait until the line can carry them soon, so that its queue stays short (window.go). Also, the time
+// that the client's own transfers need is not held against a node: every timeout is longer by delay.
 type line struct {
 	mu       sync.Mutex
 	up, down direction
-	arriving time.Time                        // when a cell of a slowly arriving answer or push last came
+	arriving time.Time                        // when a cell of a slow response or push last arrived
 	finished struct{ began, ended time.Time } // the transfer that was answered last
 	rtt      time.Duration                    // of the newest dial or a quicker ping; 0: none yet
 	burst    time.Duration                    // see noteCreate; 0: unknown
 	path     time.Duration                    // round trip of the circuit of the newest transfer
-	wrote    time.Time                        // when a message last left beside an upload
+	wrote    time.Time                        // when a message was last sent during an upload
 	queue    lineQueue
 	turns    int // transfers admitted so far
 }
@@ -50,7 +50,7 @@ type direction struct {
 	rate      float64       // bytes a second
 	measured  time.Time     // zero: the rate is unknown
 	grown     int           // the window until the line is found full
-	beyond    time.Duration // what transfers take lately, without their wait for the line
+	beyond    time.Duration // recent duration of transfers, without their wait for the line
 	peak      float64       // the highest recent sample of the rate
 	peaked    time.Time     // when that was
 	started   time.Time     // when the newest transfer began
@@ -72,8 +72,9 @@ type transfer struct {
 
 func (d *direction) known() bool { return !d.measured.IsZero() && time.Since(d.measured) < rateExpiry }
 
-// delay is how long the backlog takes at half the measured rate, or at minRate if there is none. A single
-// message first tries without a delay, so that a silent node is found as quickly as with a short one.
+// delay returns how long the backlog takes at half the measured rate, or at minRate if there is none. A
+// single message first tries without a delay, so that a silent node is detected as quickly as with a short
+// one.
 func (d *direction) delay() time.Duration {
 	rate := float64(minRate)
 	if d.known() {
@@ -97,7 +98,7 @@ func (l *line) noteTrip(d time.Duration) {
 	l.rtt = d
 }
 
-// atMinRate is how long n bytes take on the slowest line.
+// atMinRate returns how long n bytes take on the slowest line.
 func atMinRate(n int) time.Duration { return time.Duration(n) * (time.Second / minRate) }
 
 // delay returns how long a cell may queue behind the client's own transfers now.
@@ -118,9 +119,9 @@ func (l *line) receiving() bool {
 	return time.Since(l.arriving) < atMinRate(largeBytes)
 }
 
-// delaySince is delay for a request that began at a time, counted from then. It starts again whenever a transfer
-// from before the request finishes, because the line is then still working off the queue in front of it.
-// A chunk always gets its time on the slowest line: the rate can drop at any moment, and repeating is costly.
+// delaySince is like delay for a request that started at began, counted from then. It restarts whenever an
+// earlier transfer finishes, because the line is then still draining the queue ahead of the request. A chunk
+// always gets its time at minRate: the rate can drop at any moment, and retrying is costly.
 func (l *line) delaySince(began time.Time, purpose string) time.Duration {
 	d := l.delay()
 	if purpose == PurposeFile {
@@ -134,7 +135,7 @@ func (l *line) delaySince(began time.Time, purpose string) time.Duration {
 	return d
 }
 
-// noteArrival records that an answer or push is arriving slowly, whose size nobody knew beforehand.
+// noteArrival records that a response or push of unknown size is arriving slowly.
 func (l *line) noteArrival() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -181,7 +182,7 @@ func (l *line) begin(ctx context.Context, c *openCircuit, size int) (*transfer, 
 	return nil, err
 }
 
-// noteSmall records a request that is no transfer.
+// noteSmall records a request that is too small to be a transfer.
 func (l *line) noteSmall(purpose string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -229,8 +230,8 @@ func (l *line) startLocked(t *transfer) {
 	close(t.admitted)
 }
 
-// end finishes a transfer, which may be nil. If it was answered, with so many bytes, it gives a sample of the
-// rate: the bytes of all transfers that finished during its lifetime.
+// end finishes a transfer, which may be nil. If it was answered, with answer bytes, it provides a sample of
+// the rate: the bytes of all transfers that finished during its lifetime.
 func (l *line) end(t *transfer, answer int, answered bool) {
 	if t == nil {
 		return
@@ -247,7 +248,7 @@ func (l *line) end(t *transfer, answer int, answered bool) {
 	took := max(time.Since(t.began), time.Millisecond)
 	switch {
 	case !answered && min(took, time.Since(d.measured)) > probeAfter:
-		d.measured, d.cautious = time.Time{}, true // nothing came through: the line may have become slower
+		d.measured, d.cautious = time.Time{}, true // nothing arrived: the line may have become slower
 	case answered && (d == &l.up || answer >= largeBytes):
 		if d == &l.up {
 			answer = t.size
@@ -257,14 +258,14 @@ func (l *line) end(t *transfer, answer int, answered bool) {
 		if !d.known() {
 			d.rate, d.peak, d.beyond, d.full = sample, 0, 0, false
 		}
-		d.rate = min((d.rate+sample)/2, 2*sample) // a line that became much slower counts at once
+		d.rate = min((d.rate+sample)/2, 2*sample) // follow a sharp drop immediately
 		l.growLocked(t, took, d.delivered-t.before)
 		d.measured, d.cautious = time.Now(), false
 		l.finished.began, l.finished.ended = t.began, d.measured
 	}
 }
 
-// timeoutExtension extends the timeouts of a context for the time that a wait is the line's fault.
+// timeoutExtension extends the timeouts of a context by the time spent waiting for the line.
 type timeoutExtension struct {
 	ctx     context.Context
 	since   time.Time
@@ -277,5 +278,5 @@ func (e *timeoutExtension) set(d time.Duration) {
 	e.granted = d
 }
 
-// end takes back the part of the extension that was not used.
+// end revokes the unused part of the extension.
 func (e *timeoutExtension) end() { e.set(min(e.granted, time.Since(e.since))) }

@@ -43,13 +43,14 @@ type SignFunc = func(node ident.NodeID, tag [32]byte, at unixms.Time, label stri
 // which lives for hours. Circuits of every other purpose take new requests for ten minutes.
 const PurposeInbox = "inbox"
 
-// PurposeFile is the purpose of circuits to the mailboxes of files: messages never wait for a file on theirs.
+// PurposeFile is the purpose of circuits to the mailboxes of files, so that messages never queue behind a
+// file.
 const PurposeFile = "file"
 
 // purposeSend is the purpose of circuits to other accounts' mailboxes.
 const purposeSend = "send"
 
-// Config is what a Network is made of.
+// Config configures a Network.
 type Config struct {
 	Cluster *directory.ClusterFile
 	Dir     string          // where guards and the newest directory are kept, in the file "network"
@@ -68,19 +69,19 @@ type Config struct {
 	Clock func() time.Time // this machine's clock; nil: time.Now
 }
 
-// Status is a view of the network for people.
+// Status is the state of the network for display.
 type Status struct {
 	Nodes, Swarms int
 	Version       uint64        // of the directory; 0: none yet
 	Circuits      []Info        // live circuits, the oldest first
 	Skew          time.Duration // client time minus this machine's clock
-	Loopback      bool          // every node is on a loopback address: path rules say nothing
-	Notes         []string      // relaxed path rules, clock and validity warnings, what the last attempt met
+	Loopback      bool          // every node is on a loopback address: path rules do not apply
+	Notes         []string      // relaxed path rules, clock and validity warnings, the last error
 	Caveats       []string      // what the cluster is too small to provide
-	Connected     bool          // the connection to a guard stands
+	Connected     bool          // the connection to a guard is up
 	Receiving     bool          // an answer or a push is arriving slowly
 
-	// Bytes of large requests, and of large answers, that should be in flight at most.
+	// Maximum bytes in flight for large requests and for large responses.
 	SendWindow, ReceiveWindow int
 }
 
@@ -115,26 +116,26 @@ type Network struct {
 	closed bool
 	rng    *rand.Rand
 	view   *view         // nil before the first directory
-	fresh  chan struct{} // closed and replaced with every new view and every failed fetch
-	missed error         // of the newest fetch; nil: it worked
-	// the current directory, if it is over and holds on
+	fresh  chan struct{} // closed and replaced on each new view and each failed fetch
+	missed error         // error of the newest fetch, or nil
+	// the current directory, if it has expired and was extended
 	witnessed    witnessed
 	wake         chan struct{} // asks the directory loop to fetch now
 	unbuilt      atomic.Uint32 // circuits that failed since one was built
 	guards       map[ident.NodeID]*guard
 	penalties    map[ident.NodeID]guardPenalty // guards that failed
-	avoided      map[nodeRole]avoidance        // what is kept off new paths
+	avoided      map[nodeRole]avoidance        // nodes kept off new paths
 	losses       map[ident.NodeID]*losses      // of relays
 	clockSamples map[ident.NodeID]clockSample  // the nodes' clocks
 	admission    admissionState
 	pool         map[key]*slot
 	early        []func(context.Context) // see warm
-	making       int                     // circuits that do not stand yet
+	making       int                     // circuits being built
 	recent       []key                   // destinations of the last sending circuits, newest first
-	trouble      error                   // what the last attempt met; nil after a success
+	trouble      error                   // error of the last attempt; nil after a success
 }
 
-// New loads the profile's state. It starts nothing. Errors: Denied (the state is of another cluster),
+// New loads the profile's state. It starts nothing. Errors: Denied (the state belongs to another cluster),
 // Internal.
 func New(cfg Config) (*Network, error) {
 	if cfg.Cluster == nil || cfg.Dir == "" {
@@ -170,8 +171,8 @@ func New(cfg Config) (*Network, error) {
 	return n, nil
 }
 
-// Run fetches directories, keeps circuits ready and ends everything when ctx ends. It returns nil then. It is
-// called once.
+// Run fetches directories and maintains circuits until ctx ends, and then closes everything and returns nil.
+// It must be called only once.
 func (n *Network) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -199,7 +200,7 @@ func (n *Network) Directory() *directory.Directory {
 	return n.view.dir
 }
 
-// Now returns the client time: this machine's monotonic clock, set by what the nodes say.
+// Now returns the client time: this machine's monotonic clock, synchronized with the nodes.
 func (n *Network) Now() time.Time { return n.clock.now() }
 
 // Prepare builds a circuit for the purpose to the mailbox, unless there is one, so that the next Do finds it.
@@ -213,17 +214,17 @@ func (n *Network) Prepare(ctx context.Context, purpose string, mailbox ident.Mai
 	}
 }
 
-// Times of one attempt of a request.
+// Timeouts and backoff of request attempts.
 const (
 	attemptTimeout = 8 * time.Second
 	retryMin       = 50 * time.Millisecond
 	retryMax       = time.Second
 )
 
-// Do carries one encoded request to mailbox and returns the answer and the path of the circuit that brought
-// it. An attempt whose outcome is unknown is repeated on another circuit, and so is one that the swarm could
-// not serve, until ctx ends; then the error is Unavailable around what the last attempt met. Results of
-// operations, with their errors, are in the response.
+// Do sends one encoded request to mailbox and returns the response and the path of its circuit. An attempt
+// with an unknown outcome, or one that the swarm could not serve, is retried on another circuit until ctx
+// ends; the error is then Unavailable and wraps the last attempt's. Results of operations, including their
+// errors, are in the response.
 func (n *Network) Do(ctx context.Context, purpose string, mailbox ident.MailboxID, request []byte,
 	sign SignFunc) (*envelope.Response, ident.Path, error) {
 	k := n.keyFor(purpose, mailbox)
@@ -245,9 +246,9 @@ func (n *Network) Do(ctx context.Context, purpose string, mailbox ident.MailboxI
 	}
 }
 
-// Elsewhere makes the next requests to mailbox end at other replicas than those before, as far as there
-// are any: for a caller who wants a second opinion. A caller who names the replicas whose word it doubts
-// leaves only those, and for longer. Subscriptions go on where they are.
+// Elsewhere routes later requests to mailbox away from the replicas used so far, if there are others, to get
+// a second opinion. If doubted replicas are given, only those are avoided, and for longer. Existing
+// subscriptions are not moved.
 func (n *Network) Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID) {
 	n.mu.Lock()
 	var asked []*openCircuit
@@ -298,7 +299,7 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 		return nil, nil, err
 	}
 	resp, err := envelope.DecodeResponse(b)
-	if err != nil { // no answer at all: another replica has one
+	if err != nil { // malformed: retry at another replica
 		n.leave(c)
 		return nil, nil, fault.Wrap(fault.Unavailable, "reach mailbox", err)
 	}
@@ -306,13 +307,13 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 	return resp, c, nil
 }
 
-// leave makes new requests end at another replica than the circuit's, which did not serve one.
+// leave routes new requests away from the circuit's replica, which failed to serve one.
 func (n *Network) leave(c *openCircuit) {
 	n.blame(c.path, onion.Hops, avoidStorage)
 	c.retire()
 }
 
-// answered looks for the errors of a response that concern the way and not the operations: they are returned.
+// answered returns any error in a response that concerns routing rather than an operation.
 func (n *Network) answered(c *openCircuit, resp *envelope.Response) error {
 	for i := range resp.Results {
 		e := resp.Results[i].Err
@@ -335,7 +336,8 @@ func (n *Network) answered(c *openCircuit, resp *envelope.Response) error {
 
 var errClosed = fault.New(fault.Unavailable, "reach cluster", "the network was shut down")
 
-// retryable tells the errors of the way from those of the caller. ctx errors come wrapped as Unavailable.
+// retryable reports whether err is a transport or routing error. Context errors arrive wrapped as
+// Unavailable.
 func retryable(err error) bool {
 	if errors.Is(err, errClosed) || errors.Is(err, fault.ErrNotAdmitted) {
 		return false
@@ -347,7 +349,7 @@ func retryable(err error) bool {
 	return false
 }
 
-// note remembers what the last attempt met, for Status.
+// note records the result of the last attempt for Status.
 func (n *Network) note(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

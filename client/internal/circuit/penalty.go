@@ -9,23 +9,22 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// maxRecent bounds how long a guard is passed over for what another run of the profile met: a program
-// that runs for a second must not try the guard that the one before it found dead, but an outage that is over
-// is forgotten soon.
+// maxRecent limits a guard penalty inherited from an earlier run. A short-lived program must not retry the
+// guard that its predecessor found dead, but a past outage should be forgotten soon.
 const maxRecent = time.Minute
 
-// savedPenalty is passed on disk.
+// savedPenalty is the stored form of a guardPenalty.
 type savedPenalty struct {
 	Node     ident.NodeID `json:"node"`
 	Until    unixms.Time  `json:"until"` // by this machine's clock
 	Failures int          `json:"failures"`
 }
 
-// loadPenalties takes over what is left of the time for which an earlier run passed guards over.
+// loadPenalties restores the guard penalties that remain from an earlier run.
 func loadPenalties(kept []savedPenalty, now time.Time) map[ident.NodeID]guardPenalty {
 	out := map[ident.NodeID]guardPenalty{}
 	for _, k := range kept {
-		// What claims to last longer than a guard is ever passed over was written by another clock.
+		// A penalty beyond the maximum was written with a different clock setting.
 		left := k.Until.Time().Sub(now)
 		if left > 0 && left <= guardRetryMax {
 			out[k.Node] = guardPenalty{until: time.Now().Add(min(left, maxRecent)),
@@ -35,7 +34,7 @@ func loadPenalties(kept []savedPenalty, now time.Time) map[ident.NodeID]guardPen
 	return out
 }
 
-// savePenalties writes which guards are passed over. That it fails costs the next run a try.
+// savePenalties stores the guard penalties. A failure only costs the next run an extra attempt.
 func (n *Network) savePenalties() {
 	err := n.state.update(func(k *savedState) bool {
 		n.mu.Lock()

@@ -14,23 +14,23 @@ import (
 )
 
 const (
-	sendLife      = 10 * time.Minute // a sending circuit takes new requests for so long
-	inboxMin      = 6 * time.Hour    // an inbox circuit at random between these; a subscription on it goes on
+	sendLife      = 10 * time.Minute // how long a sending circuit accepts new requests
+	inboxMin      = 6 * time.Hour    // the same for an inbox circuit, at random; subscriptions outlast it
 	inboxMax      = 18 * time.Hour
-	keepReady     = 2                // destinations whose circuits are rebuilt before they are asked for
+	keepReady     = 2                // destinations whose circuits are rebuilt in advance
 	readyFor      = 30 * time.Minute // how long after the last request
 	maxPool       = 48               // circuits at once, below what a guard allows
 	maintainEvery = 5 * time.Second
 	warmBudget    = 5 * time.Second
 )
 
-// key says what circuits may be shared: the same purpose and the same destination.
+// key identifies the requests that may share a circuit: those with the same purpose and destination.
 type key struct {
 	purpose  string
 	mailbox  ident.MailboxID
 	storage  ident.NodeID // the replica to end at; zero: any
 	bulk     bool         // it has large cells
-	parallel int          // above 0: one of the further circuits of spread
+	parallel int          // above 0: one of spread's additional circuits
 }
 
 // keyFor returns the key of the circuit that Do uses. Large cells save processor time, which is the limit only
@@ -40,7 +40,7 @@ func (n *Network) keyFor(purpose string, mailbox ident.MailboxID) key {
 	return key{purpose: purpose, mailbox: mailbox, bulk: purpose == PurposeFile && n.line.trip() < localTrip}
 }
 
-// class is the kind of cells of its circuits.
+// class returns the cell class of k's circuits.
 func (k key) class() onion.Class {
 	if k.bulk {
 		return onion.Bulk
@@ -48,17 +48,17 @@ func (k key) class() onion.Class {
 	return onion.MSG
 }
 
-// slot is the place of one circuit in the pool. Whoever holds lock builds it; others wait.
+// slot holds one circuit of the pool. The goroutine that holds lock builds it; others wait.
 type slot struct {
 	lock chan struct{}
-	c    *openCircuit // Network.mu
+	c    *openCircuit // guarded by Network.mu
 	used time.Time
-	load int // transfers that spread has given to it and that are not over
+	load int // unfinished transfers that spread has assigned to it
 
 	heading ident.NodeID // the replica of the circuit that is being built; zero: its path is not chosen yet
 }
 
-// current returns the circuit if it takes new requests.
+// current returns the circuit if it accepts new requests.
 func (s *slot) current() *openCircuit {
 	if s.c != nil && s.c.usable() {
 		return s.c
@@ -139,7 +139,7 @@ func (n *Network) remember(k key) {
 	n.recent = n.recent[:min(len(n.recent), keepReady)]
 }
 
-// maintainPool closes circuits that are not needed any more and keeps those ready that will be.
+// maintainPool closes unneeded circuits and rebuilds those for recent destinations.
 func (n *Network) maintainPool(ctx context.Context) error {
 	for sleep(ctx, maintainEvery) {
 		n.recoverFromJump()
@@ -187,7 +187,7 @@ func (n *Network) maintainPool(ctx context.Context) error {
 	return nil
 }
 
-// makeRoom retires circuits so that there is room for one more, which is being made from now on.
+// makeRoom reserves room in the pool for a circuit that is about to be built, retiring others if necessary.
 func (n *Network) makeRoom() {
 	n.mu.Lock()
 	n.making++
@@ -198,15 +198,15 @@ func (n *Network) makeRoom() {
 	}
 }
 
-// made says that a circuit stands or failed for which there was made room.
+// made releases the reservation of makeRoom once the circuit is built or has failed.
 func (n *Network) made() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.making--
 }
 
-// surplus takes the idle circuits that were unused for longest out of the pool, once there are too many with
-// those that are being made. A guard that has to refuse one looks as if it had failed.
+// surplus removes the least recently used idle circuits from the pool when it exceeds maxPool, counting those
+// being built. A guard that had to refuse a circuit would look as if it had failed.
 func (n *Network) surplus() (out []*openCircuit) {
 	var idle []*slot
 	all := n.making
@@ -250,7 +250,7 @@ func (n *Network) closeAll() {
 	clear(n.pool)
 }
 
-// Status describes the network for people.
+// Status returns the state of the network for display.
 func (n *Network) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()

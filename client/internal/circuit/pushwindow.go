@@ -7,10 +7,10 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
-// pushGrowth is how many times the cells that a subscriber handles in a round trip may be under way to it.
+// pushGrowth is the window as a multiple of the cells that a subscriber handles in a round trip.
 const pushGrowth = 6
 
-// pushMeter sizes a subscription's window from the pace at which its pushes are handled.
+// pushMeter sizes a subscription's window from the rate at which its pushes are handled.
 type pushMeter struct {
 	window int // cells, as last announced
 	recent int // cells since began

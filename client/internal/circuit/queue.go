@@ -6,14 +6,14 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// A transfer can be slow because the client's line is full, or because of what lies behind the guard: Raft, and
-// TCP connections between nodes that start slowly. Only the first is a reason to send less. Pings to the guard
-// tell the two apart.
+// A transfer can be slow because the client's line is saturated, or because of delays after the guard: Raft,
+// and TCP slow start between nodes. Only the first is a reason to send less. Pings to the guard distinguish
+// the two.
 
 // queueSamples is how many answers are kept; they cover more than a transfer's lifetime.
 const queueSamples = 32
 
-// lineQueue holds the delays that pings have met on the line. line.mu guards it.
+// lineQueue holds the delays that pings have measured on the line. line.mu guards it.
 type lineQueue struct {
 	probing bool
 	asked   time.Time // of the ping that is unanswered; zero: none
@@ -26,7 +26,7 @@ type queueSample struct {
 }
 
 // passingQueue returns the longest delay on the line since a time. ok is false unless the line was also seen
-// empty: a queue that stands may be longer than pings show, since they overtake what waits in this process.
+// empty: a standing queue may be longer than pings show, since they overtake data buffered in this process.
 func (l *line) passingQueue(since time.Time) (longest time.Duration, ok bool) {
 	if !l.queue.asked.IsZero() {
 		longest = max(time.Since(l.queue.asked)-l.rtt, 0)

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
-// read handles every cell that comes back, until the circuit ends.
+// read handles incoming cells until the circuit ends.
 func (c *openCircuit) read() {
 	defer c.cancel()
 	asm := onion.Reassembler{Class: c.circ.Class}
@@ -38,13 +38,13 @@ func (c *openCircuit) handle(cell []byte, asm *onion.Reassembler) error {
 	} else {
 		err = c.handleControl(hop, b, asm)
 	}
-	if err != nil && hop == onion.Hops { // a storage node that does not keep to the protocol
+	if err != nil && hop == onion.Hops { // the storage node violated the protocol
 		c.n.blame(c.path, hop, avoidFailed)
 	}
 	return err
 }
 
-// handleControl does what a hop says.
+// handleControl handles a decrypted payload from a hop.
 func (c *openCircuit) handleControl(hop int, b []byte, asm *onion.Reassembler) error {
 	p, err := onion.DecodePayload(b)
 	if err != nil {
@@ -78,15 +78,15 @@ func (c *openCircuit) handleControl(hop int, b []byte, asm *onion.Reassembler) e
 	return fault.New(fault.Invalid, "read circuit", "%v from hop %d", p.Command, hop)
 }
 
-// A circuit is given up for a better one once slowPings in a row took slowMin, and slower times as long as
-// its best one: a relay on it has become slow, and an inbox circuit would bear that for hours.
+// A circuit is replaced once slowPings pings in a row took at least slowMin and slower times its best round
+// trip. One of its relays has become slow, which would otherwise affect an inbox circuit for hours.
 const (
 	slowPings = 2
 	slowMin   = 1500 * time.Millisecond
 	slower    = 4
 )
 
-// measured notes how long a PING took. Only read calls it.
+// measured records how long a PING took. Only read calls it.
 func (c *openCircuit) measured(rtt time.Duration) {
 	c.rtt.Store(int64(rtt))
 	if c.best == 0 || rtt < c.best {
@@ -97,14 +97,14 @@ func (c *openCircuit) measured(rtt time.Duration) {
 	}
 	switch {
 	case c.slow < slowPings:
-	case c.purpose == PurposeInbox: // its subscription would go on for hours
+	case c.purpose == PurposeInbox: // retiring would leave its subscription open for hours
 		c.end(fault.New(fault.Unavailable, "use circuit", "the circuit has become slow"))
 	default:
 		c.retire()
 	}
 }
 
-// stored handles what the storage node says on a stream.
+// stored handles a stream cell from the storage node.
 func (c *openCircuit) stored(p onion.Payload, asm *onion.Reassembler) error {
 	if p.Command == onion.End {
 		c.finish(p.Stream, result{err: endOf(p.Data)})
@@ -125,7 +125,7 @@ func (c *openCircuit) stored(p onion.Payload, asm *onion.Reassembler) error {
 		return nil
 	}
 	switch {
-	case cl == nil || m.Command == onion.Push && cl.gone.Load(): // crossed our END
+	case cl == nil || m.Command == onion.Push && cl.gone.Load(): // sent before our END arrived
 	case m.Command == onion.Push && cl.pushes != nil:
 		if cl.queued.Add(int64(c.circ.Class.Cells(len(m.Body)))) > onion.MaxPushCells &&
 			len(cl.pushes) >= pushWindow {
@@ -182,8 +182,8 @@ func endOf(data []byte) error {
 	return e
 }
 
-// A circuit with a subscription is pinged now and then, at random times. Others carry nothing while they are
-// idle: a request finds out soon enough that one is dead.
+// A circuit with a subscription is pinged at random intervals. Other idle circuits carry no traffic: a
+// request detects a dead one soon enough.
 const (
 	pingMin   = 2 * time.Minute
 	pingMax   = 6 * time.Minute
@@ -191,8 +191,8 @@ const (
 	missedMax = 2
 )
 
-// runKeepalive sends credit when it is due and a PING now and then. Two in a row without any cell coming back
-// end the circuit.
+// runKeepalive sends credit when it is due, and periodic PINGs. It ends the circuit after missedMax PINGs
+// without any incoming cell.
 func (c *openCircuit) runKeepalive(ctx context.Context) {
 	unanswered, heard := 0, int64(0)
 	timer := time.NewTimer(pingMin + rand.N(pingMax-pingMin))

@@ -8,13 +8,13 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
-// Times of a request that waits.
+// Timeouts of a pending request.
 const (
-	probeAfter = time.Second             // at least, without a cell from the circuit: PING
-	probeWait  = 1500 * time.Millisecond // and then: the circuit is dead. On a slow link it is longer
+	probeAfter = time.Second             // minimum silence before a PING is sent
+	probeWait  = 1500 * time.Millisecond // further silence until the circuit is dead; longer on a slow link
 )
 
-// do carries one request and returns its answer. When ctx ends the request is withdrawn; its outcome is
+// do sends one request and returns its response. When ctx ends the request is canceled, and its outcome is
 // unknown. The time that the line needs for it and for the client's other transfers extends the timeouts of
 // ctx (package stall).
 func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
@@ -45,7 +45,7 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 			return r.answer()
 		case <-c.done:
 			select {
-			case r := <-cl.result: // came before the end
+			case r := <-cl.result: // arrived before the circuit ended
 				return r.answer()
 			default:
 				return nil, c.ended()
@@ -54,19 +54,19 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 			c.giveUp(stream, cl)
 			return nil, fault.Wrap(fault.Unavailable, "use circuit", ctx.Err())
 		case <-probe.C:
-			// Time that was excused and has passed stays excused.
+			// Never revoke an extension that was already used.
 			delay = max(c.n.line.delaySince(queued.since, c.purpose), min(delay, time.Since(queued.since)))
 			queued.set(delay + atMinRate(int(min(cl.came.Load(), maxAnswer))))
 			switch now := c.heard.Load(); {
 			case now != heard:
 				heard, probed = now, time.Time{}
 			case probed.IsZero() && time.Since(queued.since) < delay:
-				// It may not have left yet, and PINGs would only lengthen the queue.
+				// The request may still be queued, and PINGs would only lengthen the queue.
 			case probed.IsZero():
 				probed = time.Now()
 				c.ping()
 				c.pingRelays()
-				c.n.spawn(func() { c.guardResponds(ctx) }) // finds a dead connection meanwhile
+				c.n.spawn(func() { c.guardResponds(ctx) }) // detects a dead connection meanwhile
 			case time.Since(probed) >= c.pongWait()+delay:
 				c.fellSilent(ctx)
 			}
@@ -101,7 +101,7 @@ func (c *openCircuit) ping() {
 	}
 }
 
-// pingRelays has the relays show that they still carry cells.
+// pingRelays pings the middle and the exit to find out how far cells get.
 func (c *openCircuit) pingRelays() {
 	c.relays.Store(0)
 	for hop := 2; hop < onion.Hops; hop++ {
@@ -111,11 +111,11 @@ func (c *openCircuit) pingRelays() {
 	}
 }
 
-// fellSilent ends the circuit; what lies behind the last relay that answered is to blame.
+// fellSilent ends a silent circuit and blames the hop after the last relay that responded.
 func (c *openCircuit) fellSilent(ctx context.Context) {
 	cells := c.heard.Load()
 	if c.relays.Load() == 0 && !c.guardResponds(ctx) || c.heard.Load() != cells {
-		return // it was the line; if that is dead, the circuit ends with the connection
+		return // the line is at fault; if it is dead, the circuit ends with the connection
 	}
 	switch heard := c.relays.Load(); {
 	case heard&(1<<3) != 0:

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// A cluster that is restored from a backup goes on from an old directory version, with new onion keys.
+// A cluster that is restored from a backup continues from an old directory version, with new onion keys.
 
 // suspectAfter is how many circuits have to fail in a row before a client looks for such a directory.
 const suspectAfter = 3

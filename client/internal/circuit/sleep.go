@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// longestSleep is the largest step of the machine's clock that can pass for sleep without proof.
+// longestSleep is the largest clock step that is assumed to be sleep if the system cannot confirm it.
 const longestSleep = 60 * 24 * time.Hour
 
 // noticeJumpLocked handles a difference between the machine's clock and the monotonic clock, which stops while
@@ -40,7 +40,7 @@ func (c *clock) takeJump() bool {
 }
 
 // recoverFromJump ends all circuits after a jump of the clock. Those from before a sleep are dead, and their
-// successors bring the nodes' time.
+// successors provide the nodes' time.
 func (n *Network) recoverFromJump() {
 	if !n.clock.takeJump() {
 		return

@@ -13,7 +13,7 @@ type source struct {
 	addrs []string
 }
 
-// sources lists whom to ask: guards that are connected already, then all others in random order.
+// sources returns the nodes to ask: connected guards first, then all others in random order.
 func (n *Network) sources() (out []source) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -42,7 +42,7 @@ func (n *Network) sources() (out []source) {
 }
 
 func (n *Network) sourceRank(s source) int {
-	if g := n.guards[s.id]; g != nil && g.up() && !n.clock.inDoubt() { // then several have to say the time
+	if g := n.guards[s.id]; g != nil && g.up() && !n.clock.inDoubt() { // a doubted time needs several nodes
 		return 0
 	}
 	return 1

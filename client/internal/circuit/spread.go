@@ -15,8 +15,8 @@ const (
 	spreadTrip  = 20 * time.Millisecond
 )
 
-// spread returns the circuit for a large transfer: first, which is that of k, or a less busy one beside it. The
-// caller calls done when the transfer is over.
+// spread returns the circuit for a large transfer: first, which is that of k, or a less busy parallel one.
+// The caller calls done when the transfer is over.
 func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *openCircuit, done func()) {
 	most := maxParallel
 	if n.line.slow() { // each circuit costs the line as much as a fifth of a chunk
@@ -56,7 +56,7 @@ func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *ope
 	}
 }
 
-// circuitsLocked counts the circuits that stand or are being made.
+// circuitsLocked counts the circuits that are established or being built.
 func (n *Network) circuitsLocked() int {
 	count := n.making
 	for _, s := range n.pool {

@@ -32,11 +32,11 @@ type savedState struct {
 	Version    uint64         `json:"version"`
 	Directory  []byte         `json:"directory"`            // that directory, signed
 	Sample     paths.Sample   `json:"sample"`               // guards and middles
-	Passed     []savedPenalty `json:"passed,omitempty"`     // guards that failed lately
+	Passed     []savedPenalty `json:"passed,omitempty"`     // guards that failed recently
 	Registered bool           `json:"registered,omitempty"` // see Identity.Lasting
 }
 
-// stateFile is what a profile keeps of the network.
+// stateFile is a profile's persistent network state.
 type stateFile struct {
 	path string
 
@@ -59,7 +59,7 @@ func openState(dir string, cluster ident.ClusterID) (*stateFile, error) {
 	}
 	k, ok := decodeState(b)
 	if !ok {
-		return s, nil // it is damaged: the network is learned anew
+		return s, nil // damaged: start from an empty state
 	}
 	if k.Cluster != cluster {
 		return nil, fault.New(fault.Denied, op, "directory is of cluster %s, want %s", k.Cluster, cluster)
@@ -68,7 +68,7 @@ func openState(dir string, cluster ident.ClusterID) (*stateFile, error) {
 	return s, nil
 }
 
-// sumSize is how many digits of its SHA-256 follow the JSON text and a line's end. Earlier versions wrote
+// sumSize is the number of SHA-256 hex digits that follow the JSON text and a newline. Older files have
 // neither.
 const sumSize = 16
 
@@ -128,7 +128,7 @@ func (s *stateFile) middles() []ident.NodeID {
 	return s.k.Sample.Pinned()
 }
 
-// update changes the state and, if change says so, writes it before it returns.
+// update applies change and, if that returns true, writes the state to disk before returning.
 func (s *stateFile) update(change func(*savedState) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

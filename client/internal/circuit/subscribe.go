@@ -12,10 +12,10 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
-// Subscribe sends what build returns (an encoded subscription) to mailbox and calls handle for every
-// envelope, in order. Envelopes are acknowledged, some at a time, once handle has returned. It blocks until
-// ctx ends, the circuit dies, the storage node ends the subscription, or handle fails, and returns why; the
-// caller subscribes again from the cursor it has on disk.
+// Subscribe sends the encoded subscription that build returns to mailbox and calls handle for every envelope,
+// in order. Envelopes are acknowledged in batches after handle has returned. It blocks until ctx ends, the
+// circuit dies, the storage node ends the subscription, or handle fails, and returns the cause. The caller
+// then resubscribes from its stored cursor.
 func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build func() []byte, sign SignFunc,
 	handle func(envelope.Envelope) error) error {
 	c, err := n.circuit(ctx, key{purpose: PurposeInbox, mailbox: mailbox})
@@ -47,12 +47,11 @@ func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build 
 	return err
 }
 
-// ackEvery is how many pushes one ACK covers. An ACK only gives credit back, and its cell costs every hop as
-// much as the push itself: with one for each push a message to a large group would cost the relays twice as
-// much.
+// ackEvery is how many pushes one ACK covers. An ACK only returns credit, and its cell costs every hop as
+// much as a push, so acknowledging each push would double the relays' load for a message to a large group.
 const ackEvery = pushWindow / 4
 
-// consume hands pushes on until the subscription is over.
+// consume passes pushes to handle until the subscription ends.
 func (c *openCircuit) consume(ctx context.Context, stream uint16, cl *call,
 	handle func(envelope.Envelope) error) error {
 	owed := 0 // pushes without an ACK
@@ -90,7 +89,7 @@ func (c *openCircuit) consume(ctx context.Context, stream uint16, cl *call,
 				return err
 			}
 		case r := <-cl.result:
-			for len(cl.pushes) > 0 { // what came before the end
+			for len(cl.pushes) > 0 { // pushes that arrived before the end
 				if err := take(<-cl.pushes); err != nil {
 					return err
 				}
@@ -122,9 +121,8 @@ func push(m onion.Received, handle func(envelope.Envelope) error) (seq envelope.
 	return seq, handle(e)
 }
 
-// giveUp tells the storage node that nobody listens on the stream any more, unless it is over anyway. What
-// still comes is dropped; the slot comes free when the storage node confirms, or with the answer that crossed
-// this.
+// giveUp cancels a stream at the storage node if it is still open. Later data is dropped. The slot is freed
+// by the node's confirmation or by a response that was already in flight.
 func (c *openCircuit) giveUp(stream uint16, cl *call) {
 	cl.gone.Store(true)
 	c.mu.Lock()

@@ -10,19 +10,19 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/paths"
 )
 
-// clockSampleLife is how long what a node said about its clock is good for.
+// clockSampleLife is how long a node's reported time remains usable.
 const clockSampleLife = time.Hour
 
-// clockSample is what a node's clock showed.
+// clockSample is a reading of a node's clock.
 type clockSample struct {
 	time time.Time
-	at   time.Time // when that was, with its monotonic reading
+	at   time.Time // when it was taken, with a monotonic reading
 }
 
-// now returns what it shows by now.
+// now extrapolates the sample to the present.
 func (h clockSample) now() time.Time { return h.time.Add(time.Since(h.at)) }
 
-// recordClocks keeps the times that the hops of a new circuit sealed for this client.
+// recordClocks stores the authenticated times from the hops of a new circuit.
 func (n *Network) recordClocks(p paths.Path, answers []onion.Answer) {
 	now := time.Now()
 	n.mu.Lock()
@@ -39,12 +39,12 @@ func (n *Network) recordClocks(p paths.Path, answers []onion.Answer) {
 	}
 }
 
-// Times returns what the clocks of nodes show now, by what each of them sealed for this client within the
-// last hour. It builds circuits until it has count nodes that are not among besides; where a cluster has no
-// such nodes, the others, asked anew, have to do.
+// Times returns the nodes' current times, extrapolated from authenticated samples of the last hour. It builds
+// circuits until it has count nodes that are not in besides. If the cluster has too few of those, it returns
+// fresh samples of the others as well.
 func (n *Network) Times(ctx context.Context, count int,
 	besides map[ident.NodeID]time.Time) (map[ident.NodeID]time.Time, error) {
-	var since time.Time // what was heard before does not count; zero: what is good still does
+	var since time.Time // earlier samples are ignored; zero: any valid sample counts
 	if len(besides) > 0 {
 		since = time.Now()
 	}
@@ -52,7 +52,7 @@ func (n *Network) Times(ctx context.Context, count int,
 		if others := n.times(since, besides); len(others) >= count {
 			return others, nil
 		}
-		// A purpose of its own for each: circuits are only shared within one.
+		// Use a new purpose for each attempt, to force a new circuit.
 		if err := n.ask(ctx, key{purpose: fmt.Sprint("clock-", try), mailbox: n.cfg.Mailbox}); err != nil {
 			return nil, err
 		}
@@ -63,7 +63,7 @@ func (n *Network) Times(ctx context.Context, count int,
 	return n.times(since, nil), nil
 }
 
-// ask builds a new circuit and lets it go.
+// ask builds a new circuit, which samples its hops' clocks, and retires it.
 func (n *Network) ask(ctx context.Context, k key) error {
 	c, err := n.circuit(ctx, k)
 	if err == nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
-// view is one verified directory, with the onion keys parsed that were used.
+// view is one verified directory with a cache of its parsed onion keys.
 type view struct {
 	dir    *directory.Directory
 	digest [32]byte
@@ -75,8 +75,8 @@ func (v *view) hopKey(id ident.NodeID, period uint32) (onion.HopKey, error) {
 	return onion.HopKey{Node: id, Period: k.Period, Key: pub}, nil
 }
 
-// accept makes a verified directory the current one, unless a newer one came meanwhile, and keeps it on disk
-// first: a profile that was restarted must not fall back behind it.
+// accept installs a verified directory unless a newer one has arrived. It writes it to disk first, so that a
+// restart cannot fall back to an older one.
 func (n *Network) accept(v *view) error {
 	restored := n.restored(v.dir)
 	err := n.state.update(func(k *savedState) bool {
@@ -98,27 +98,26 @@ func (n *Network) accept(v *view) error {
 	return nil
 }
 
-// announce wakes who waits for a directory. mu is held.
+// announce wakes the goroutines that wait for a directory. The caller holds mu.
 func (n *Network) announce(err error) {
 	n.missed = err
 	close(n.fresh)
 	n.fresh = make(chan struct{})
 }
 
-// Times of the directory loop.
+// Timeouts and intervals of the directory loop.
 const (
-	fetchTimeout  = 5 * time.Second // while it fails it grows up to fetchMax: the link may be slow
+	fetchTimeout  = 5 * time.Second // grows to fetchMax after failures: the link may be slow
 	fetchMax      = 30 * time.Second
 	fetchStagger  = 300 * time.Millisecond // between two nodes asked in one fetch
 	fetchRetryMin = 100 * time.Millisecond
 	fetchRetryMax = 5 * time.Second
 	fetchEvery    = 10 * time.Minute
-	fetchGap      = 200 * time.Millisecond // least time between two fetches; after failures up to fetchGapMax
+	fetchGap      = 200 * time.Millisecond // minimum time between fetches; up to fetchGapMax after failures
 	fetchGapMax   = time.Second
 )
 
-// followDirectory fetches the directory at the start, now and then, and when somebody finds the current one
-// wanting.
+// followDirectory fetches the directory at startup, periodically, and whenever refetch is called.
 func (n *Network) followDirectory(ctx context.Context) error {
 	retry, within := fetchRetryMin, fetchTimeout
 	for {
@@ -128,7 +127,7 @@ func (n *Network) followDirectory(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			if fault.KindOf(err) == fault.Internal { // the disk
+			if fault.KindOf(err) == fault.Internal { // a disk error
 				return err
 			}
 			n.note(err)
@@ -169,7 +168,7 @@ func (n *Network) refetch() {
 	notify.Wake(n.wake)
 }
 
-// wantVersion asks for a directory of at least the version, which a node named.
+// wantVersion triggers a fetch if the directory is older than the version that a node reported.
 func (n *Network) wantVersion(version uint64) {
 	if d := n.Directory(); d == nil || d.Version < version || version == 0 {
 		n.refetch()
@@ -186,9 +185,9 @@ func (n *Network) fetch(ctx context.Context, within time.Duration) error {
 	return n.confirm(ctx)
 }
 
-// Probe returns nil as soon as any node answers on its client listener. It asks one after the other, not
-// waiting for the slow ones. Errors: Unavailable once every node that is known has failed, or when ctx ends;
-// fault.ErrVersion if the nodes that answer run a release that this one cannot work with.
+// Probe returns nil as soon as any node responds on its client listener. It asks them in turn without waiting
+// for slow ones. Errors: Unavailable once every known node has failed, or when ctx ends; fault.ErrVersion if
+// the responding nodes run an incompatible release.
 func (n *Network) Probe(ctx context.Context) error {
 	select {
 	case <-n.started:
@@ -198,10 +197,10 @@ func (n *Network) Probe(ctx context.Context) error {
 	return n.probe(ctx, ident.NodeID{})
 }
 
-// probe is Probe of all nodes but one.
+// probe is like Probe but skips one node.
 func (n *Network) probe(ctx context.Context, except ident.NodeID) error {
 	others := slices.DeleteFunc(n.sources(), func(s source) bool { return s.id == except })
-	have := uint64(math.MaxUint64) // there is none so new: only the answer counts
+	have := uint64(math.MaxUint64) // no directory is that new, so none is sent
 	n.mu.Lock()
 	if n.view == nil || errors.Is(n.missed, fault.ErrVersion) {
 		have = 0 // only a directory shows the node's version
@@ -223,23 +222,23 @@ func (n *Network) probe(ctx context.Context, except ident.NodeID) error {
 	})
 }
 
-// fetchFromAny puts a question to nodes, one more whenever one failed or is slow, until one has answered it.
+// fetchFromAny calls ask for one node after another, moving on when one fails or is slow, until one succeeds.
 func (n *Network) fetchFromAny(ctx context.Context, op string, todo []source,
 	ask func(context.Context, source) error) error {
-	ctx, cancel := context.WithCancel(ctx) // the slow ones end with the first answer
+	ctx, cancel := context.WithCancel(ctx) // the first success cancels the others
 	defer cancel()
 	if len(todo) == 0 {
 		return fault.New(fault.Unavailable, op, "no node is known")
 	}
 	results := make(chan error, len(todo))
 	var errs []error
-	var last time.Time // when a node was asked that may still answer
+	var last time.Time // when the last pending node was asked
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for asked := 0; ; {
 		select {
 		case <-next.C:
-			if wait := lineTrips*n.line.trip() - time.Since(last); wait > 0 { // a slow line is no slow node
+			if wait := lineTrips*n.line.trip() - time.Since(last); wait > 0 { // allow for a slow line
 				next.Reset(wait)
 			} else if asked < len(todo) {
 				s := todo[asked]
@@ -264,7 +263,7 @@ func (n *Network) fetchFromAny(ctx context.Context, op string, todo []source,
 	}
 }
 
-// joinErrors returns the error of a question that no node answered. A version mismatch explains it alone.
+// joinErrors combines the errors of all nodes that were asked. A version mismatch is returned alone.
 func joinErrors(op string, kind fault.Kind, errs []error) error {
 	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, fault.ErrVersion) }); i >= 0 {
 		return errs[i]
@@ -272,7 +271,7 @@ func joinErrors(op string, kind fault.Kind, errs []error) error {
 	return fault.Wrap(kind, op, errors.Join(errs...))
 }
 
-// fetchFrom asks one node and accepts what it has.
+// fetchFrom fetches and accepts one node's directory.
 func (n *Network) fetchFrom(ctx context.Context, s source) error {
 	conn, done, err := n.borrow(s)
 	if err != nil {
@@ -309,8 +308,8 @@ func (n *Network) fetchFrom(ctx context.Context, s source) error {
 	return n.accept(v)
 }
 
-// stillCurrent takes the time of a node that knows of no newer directory. A client that comes back with a
-// directory from its disk has no other way to learn that its clock is what makes it look invalid.
+// stillCurrent applies the time of a node that has no newer directory. A client with a cached directory has
+// no other way to learn that its own clock makes that directory look invalid.
 func (n *Network) stillCurrent(id ident.NodeID, nodeTime time.Time) {
 	n.clock.fromNode(id, nodeTime, n.Directory())
 	n.mu.Lock()
@@ -333,8 +332,8 @@ func (n *Network) borrow(s source) (conn grpc.ClientConnInterface, done func(), 
 	return c, func() { _ = c.Close() }, nil
 }
 
-// current returns a directory that can be used now. Without one it waits for the fetch under way, and fails
-// with Unavailable if that brings none: whether the cluster is out of reach is the caller's to judge.
+// current returns a directory that is usable now. If there is none, it waits for the next fetch and fails
+// with Unavailable if that yields none. The caller decides whether the cluster is unreachable.
 func (n *Network) current(ctx context.Context) (*view, error) {
 	waited := false
 	for {

@@ -7,9 +7,9 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Warm starts to build the circuit that Do will use for a purpose and a mailbox, and returns at once. With
-// check it also builds one for Ask, to another replica that is not among besides; if there is none, to all
-// others. A failure is left for the request to report.
+// Warm starts building the circuit that Do will use for a purpose and a mailbox, and returns immediately.
+// With check it also builds one for Ask, to another replica that is not among besides; if there is none, to
+// all others. A failure is left for the request to report.
 func (n *Network) Warm(purpose string, mailbox ident.MailboxID, check bool, besides ...ident.NodeID) {
 	k := n.keyFor(purpose, mailbox)
 	n.mu.Lock()
@@ -53,7 +53,7 @@ func (n *Network) warmEarly() {
 	}
 }
 
-// warmCheck builds the circuits for Ask beside that of k, as soon as the path of k is chosen.
+// warmCheck builds the circuits for Ask in addition to that of k, as soon as the path of k is chosen.
 func (n *Network) warmCheck(ctx context.Context, k key, besides []ident.NodeID) {
 	for {
 		planned := n.planned.Watch()

@@ -16,7 +16,7 @@ const (
 	routeMax   = 2 * time.Second
 )
 
-// watch looks for another connection to g when conn misses a keepalive, or when this machine's address has
+// watch starts a search for a new connection to g when conn misses a keepalive or the local address has
 // changed. It returns when conn has ended.
 func (n *Network) watch(g *guard, conn *rpc.Conn) {
 	defer conn.Close()

@@ -17,7 +17,7 @@ const (
 	firstMin  = 2 * chunkBytes
 	firstUp   = 8 * chunkBytes
 	firstDown = 24 * chunkBytes
-	// maxWindow is the most bytes in flight in one direction.
+	// maxWindow is the maximum number of bytes in flight in one direction.
 	maxWindow = 96 * chunkBytes
 	// The window grows by a factor for each round trip, the higher the less transfers are delayed. Below
 	// gainMin the line counts as full.
@@ -31,9 +31,9 @@ const (
 	slowRate = 10_000_000 / 8
 	// localTrip is the round trip of the line below which the nodes are on this machine or next to it.
 	localTrip = 5 * time.Millisecond
-	// minPathTrip stands in for shorter round trips, where processors and disks cause most of the delay. Such a
-	// path needs no more than nearWindow. Its uploads go one by one for yieldFor after a message, since the next
-	// message would wait for them at the nodes.
+	// minPathTrip replaces shorter round trips, where processors and disks cause most of the delay. Such a
+	// path needs no more than nearWindow. Its uploads are sent one at a time for yieldFor after a message,
+	// since the next message would wait for them at the nodes.
 	minPathTrip = 50 * time.Millisecond
 	nearWindow  = 16 * chunkBytes
 	yieldFor    = 3 * time.Second
@@ -62,7 +62,7 @@ func (l *line) windowLocked(d *direction, trip time.Duration) int {
 	return min(window, nearWindow)
 }
 
-// measuredWindow returns the window without its upper bounds, for transfers with an idleTime of so many seconds.
+// measuredWindow returns the window without its upper bounds, for transfers with an idleTime of idle seconds.
 func (l *line) measuredWindow(d *direction, idle float64) int {
 	if d.known() && d.full {
 		// The transfer's own bytes count towards the queue.
@@ -80,7 +80,7 @@ func (l *line) measuredWindow(d *direction, idle float64) int {
 	return int(first)
 }
 
-// growLocked applies a transfer during which so many bytes were delivered.
+// growLocked updates the window after a transfer during which delivered bytes were transferred in total.
 func (l *line) growLocked(t *transfer, took time.Duration, delivered int) {
 	d := t.dir
 	idle := l.idleTime(d, t.circuit.trip())
@@ -122,7 +122,7 @@ func (l *line) roomIn(t *transfer) (wait time.Duration, ok bool) {
 	}
 	onLine := func(n int) time.Duration { return time.Duration(float64(n) / d.peak * float64(time.Second)) }
 	if wait = onLine(over) - time.Since(d.measured); d.peak < slowRate {
-		// Chunks that leave together arrive together, and the line would then idle for a round trip.
+		// Chunks that are sent together arrive together, and the line would then idle for a round trip.
 		wait = max(wait, onLine(t.size)*3/4-time.Since(d.started))
 	}
 	return max(wait, 0), true
@@ -135,16 +135,16 @@ func (l *line) windows() (up, down int) {
 	return l.windowLocked(&l.up, l.path), l.windowLocked(&l.down, l.path)
 }
 
-// forget discards what create packets have shown: a new connection may be on another line.
+// forget discards the rate measured with create packets: a new connection may be on another line.
 func (l *line) forget() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.burst = 0
 }
 
-// noteCreate records how long the guard took to answer a ping behind a create packet, and returns the part of it
-// that was not the round trip. Its minimum is the time that the line needs for the packet, unless the line has
-// become slower than so many packets at once and TCP's slow start explain.
+// noteCreate records how long the guard took to answer a ping behind a create packet, and returns the part of
+// it that was not the round trip. Its minimum is the time that the line needs for the packet, unless the line
+// has become slower than the concurrent packets and TCP's slow start explain.
 func (l *line) noteCreate(took time.Duration, packets int) (queued time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,23 +10,23 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// A cluster that lost too many signers cannot renew its directory, though its nodes go on working. Clients
-// must not stop for that; but neither may one node, or somebody between, keep a client with an old directory
-// while there is a newer one. So a directory that is over holds for another hour whenever more than half of
-// its nodes say that they know of none that is newer.
+// A cluster that has lost too many signers cannot renew its directory, although its nodes keep working.
+// Clients must not stop for that, but neither may a single node or an on-path attacker hold a client on an
+// old directory while a newer one exists. An expired directory is therefore extended by an hour whenever more
+// than half of its nodes report that they have no newer one.
 
 const (
 	witnessedFor = time.Hour
-	maxWitnesses = 16 // enough of them, in a large cluster
+	maxWitnesses = 16 // sufficient even in a large cluster
 )
 
-// witnessed is a directory that is over, and until when it holds all the same.
+// witnessed records until when an expired directory is extended.
 type witnessed struct {
 	version uint64
 	until   time.Time
 }
 
-// usable returns why a directory cannot be used now; nil: it can.
+// usable returns an error if a directory cannot be used now.
 func (n *Network) usable(v *view) error {
 	stale, err := v.dir.CheckTime(n.Now())
 	if err == nil || !stale {
@@ -40,8 +40,8 @@ func (n *Network) usable(v *view) error {
 	return err
 }
 
-// confirm looks for a newer directory at all nodes if the current one is over, and lets that hold on if there
-// is none. Errors: Unavailable (too few nodes answered).
+// confirm asks all nodes for a newer directory if the current one has expired, and extends the current one if
+// there is none. Errors: Unavailable (too few nodes responded).
 func (n *Network) confirm(ctx context.Context) error {
 	n.mu.Lock()
 	v, held := n.view, n.witnessed
@@ -49,7 +49,7 @@ func (n *Network) confirm(ctx context.Context) error {
 	stale, err := v.dir.CheckTime(n.Now())
 	if err == nil || !stale ||
 		held.version == v.dir.Version && held.until.Sub(n.Now()) > witnessedFor/2 {
-		return nil // what is not over needs no witness, and what is ahead of its time is for others to judge
+		return nil // not expired, or not yet valid, which is checked elsewhere
 	}
 	need := min(len(v.dir.Nodes)/2+1, maxWitnesses)
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
@@ -76,7 +76,7 @@ func (n *Network) confirm(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.view != v {
-		return nil // a newer one came
+		return nil // a newer one arrived
 	}
 	if len(agree) < need {
 		return fault.New(fault.Unavailable, "check directory",
@@ -87,7 +87,7 @@ func (n *Network) confirm(ctx context.Context) error {
 	return nil
 }
 
-// asksNewer asks one node for a newer directory than v, and takes it over.
+// asksNewer asks one node for a directory newer than v, and accepts it if there is one.
 func (n *Network) asksNewer(ctx context.Context, s source, v *view) (newer bool, err error) {
 	conn, done, err := n.borrow(s)
 	if err != nil {
