@@ -299,10 +299,10 @@ func (c *Client) sendDue(ctx context.Context) error {
 	}
 	all, err := c.Scheduled(ctx)
 	for _, s := range all {
-		if err != nil || c.dueAt(&s).After(c.core.Net.Now()) {
-			break
+		// Messages of other devices are due later, so one that is not due may precede one that is.
+		if err == nil && !c.dueAt(&s).After(c.core.Net.Now()) {
+			err = c.sendScheduled(ctx, &s)
 		}
-		err = c.sendScheduled(ctx, &s)
 	}
 	return err
 }

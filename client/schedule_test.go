@@ -106,3 +106,25 @@ func TestScheduledFilesLeaveFromAnyDevice(t *testing.T) {
 		}
 	})
 }
+
+// A device gives another a minute to send its own message. That must not hold up the device's messages.
+func TestScheduledMessageDoesNotWaitForThatOfAnotherDevice(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, words := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		second := link(t, m, alice, words, "second")
+		at := time.Now().Add(time.Hour)
+		_, err := alice.Schedule(patient(t), bob.id(), client.Outgoing{Text: "other"}, at)
+		must(t, err)
+		_, err = second.Schedule(patient(t), bob.id(), client.Outgoing{Text: "own"}, at.Add(time.Second))
+		must(t, err)
+		time.Sleep(time.Minute)
+		alice.stop()
+		time.Sleep(time.Until(at))
+		if late := bob.message(t, "own").SentAt.Sub(at); late > 10*time.Second {
+			t.Errorf("the device's own message was sent %v late", late)
+		}
+		time.Sleep(time.Minute)
+		bob.message(t, "other")
+	})
+}
