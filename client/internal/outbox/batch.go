@@ -14,18 +14,17 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Messages that wait for one mailbox, as after an hour without a network, leave in one request: the nodes
-// store all of them, in their order, or none. What stands out is left to deliver, which knows what to do.
+// Messages queued for one mailbox, for example after an hour offline, are sent in one request: the nodes store
+// all of them in order, or none. Special cases are left to deliver.
 
-// batchable reports whether a delivery can leave with others: it is mail, sealed, and nothing went wrong with
-// it yet.
+// batchable reports whether a delivery can be sent in a batch: it is sealed direct mail with no failed attempt.
 func batchable(leg store.Delivery, now time.Time) bool {
 	return (leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt) && leg.Sealed != nil &&
 		leg.Attempts == 0 && !core.SealExpired(leg, now)
 }
 
-// fitBatch returns the first of deliveries that can leave together: no more bytes than one message may have,
-// which any link has to carry in time.
+// fitBatch returns the longest prefix of legs that can be sent together. A batch is no larger than the largest
+// message, which any link must be able to carry before the timeout.
 func fitBatch(legs []store.Delivery, now time.Time) []store.Delivery {
 	size := 0
 	for i, leg := range legs {
@@ -36,13 +35,13 @@ func fitBatch(legs []store.Delivery, now time.Time) []store.Delivery {
 	return legs
 }
 
-// batchAfter returns the deliveries that can leave together behind those in flight, which reach from first to
-// last, and whether no more would fit.
+// batchAfter returns the next batch after the deliveries in flight, which range from first to last, and whether
+// that batch is full.
 func (o *Outbox) batchAfter(first, last store.Delivery) (legs []store.Delivery, full bool, err error) {
-	const most = envelope.MaxOps - 1 // one operation names the batch before
+	const most = envelope.MaxOps - 1 // one operation refers to the previous batch
 	now := o.core.Net.Now()
 	err = o.core.View(func(tx *store.Tx) error {
-		// An older delivery that has become due, as a message whose files are stored, goes first.
+		// An older delivery that has become due, such as a message whose upload has finished, goes first.
 		if oldest, _, _ := tx.NextDelivery(last.Peer, unixms.Of(now)); oldest.ID == first.ID {
 			legs = tx.DeliveriesAfter(last, unixms.Of(now), most)
 		}
@@ -55,13 +54,13 @@ func (o *Outbox) batchAfter(first, last store.Delivery) (legs []store.Delivery, 
 	return fit, len(fit) == most || len(fit) < len(legs), nil
 }
 
-// launch sends the deliveries that may leave in one request, to be stored only after the envelope after, if that
-// is not nil. If it sends nothing, alone is how many deliveries are to be tried one by one.
+// launch sends the sendable deliveries in one request. If after is not nil, they are stored only if that
+// envelope is. If launch sends nothing, alone is the number of deliveries to try individually.
 func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []store.Delivery,
 	after *envelope.Hash) (f *flight, alone int, err error) {
 	p, err := o.people.Lookup(ident.AccountID(legs[0].Peer))
-	if err != nil || p.AccessKey() == nil { // each message of a stranger costs work of its own
-		return nil, len(legs), nil //nolint:nilerr // the attempt at the first says what is wrong
+	if err != nil || p.AccessKey() == nil { // without an access key, each message needs a proof of work
+		return nil, len(legs), nil //nolint:nilerr // X
 	}
 	o.core.Warm(core.PurposeSend, p.Mailbox())
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
@@ -69,7 +68,7 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 	var mail []envelope.Store
 	for _, leg := range legs {
 		var ok bool
-		if ok, err = o.checkSendable(ctx, leg); !ok { // what is behind it may have gone with it
+		if ok, err = o.checkSendable(ctx, leg); !ok { // withdrawing it may have dropped later ones too
 			break
 		}
 		f.legs, f.size, mail = append(f.legs, leg), f.size+len(leg.Sealed), append(mail, mailOf(leg))

@@ -14,11 +14,11 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// confirmBatch is how many acknowledged deliveries one pass looks at.
+// confirmBatch is the maximum number of acknowledged deliveries checked in one pass.
 const confirmBatch = 256
 
-// runConfirmer asks another replica for what one storage node acknowledged, until ctx ends. What left
-// together is asked for together.
+// runConfirmer confirms acknowledged deliveries with a second replica until ctx ends. Deliveries that were sent
+// together are checked together.
 func (o *Outbox) runConfirmer(ctx context.Context) {
 	for ctx.Err() == nil {
 		gone := o.Removed.Watch()
@@ -26,7 +26,7 @@ func (o *Outbox) runConfirmer(ctx context.Context) {
 		var at unixms.Time
 		now := o.core.NowMS()
 		if err := o.core.View(func(tx *store.Tx) error {
-			// The oldest says when it is time, and younger ones come along.
+			// The oldest delivery sets the deadline, and newer ones are checked with it.
 			legs, at = tx.AckedDeliveries(now.Add(-o.core.Tunables.Confirm/2), confirmBatch)
 			if len(legs) > 0 && legs[0].Due > now.Add(-o.core.Tunables.Confirm) {
 				legs, at = nil, legs[0].Due
@@ -43,7 +43,7 @@ func (o *Outbox) runConfirmer(ctx context.Context) {
 		for len(legs) > 0 && ctx.Err() == nil {
 			var batch []store.Delivery
 			batch, legs = sameRoute(legs)
-			err = errors.Join(err, o.confirm(ctx, batch)) // one swarm that does not answer holds up no other
+			err = errors.Join(err, o.confirm(ctx, batch)) // an unresponsive swarm must not block others
 		}
 		var broken *core.StoreError
 		switch {
@@ -64,8 +64,8 @@ func (o *Outbox) runConfirmer(ctx context.Context) {
 	}
 }
 
-// sameRoute takes out of deliveries those that went to the mailbox of the first and were acknowledged by the
-// same node, as many as fit one request.
+// sameRoute splits off the deliveries that share the mailbox and the acknowledging node of the first, up to the
+// limit of one request.
 func sameRoute(legs []store.Delivery) (batch, rest []store.Delivery) {
 	first := legs[0]
 	for _, l := range legs {
@@ -78,7 +78,7 @@ func sameRoute(legs []store.Delivery) (batch, rest []store.Delivery) {
 	return batch, rest
 }
 
-// confirm lets go of the deliveries that another replica has. What no other has is sent again, elsewhere.
+// confirm drops the deliveries that a second replica has, and resends the rest through another node.
 func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	mailbox, err := o.core.MailboxOf(legs[0].Peer)
 	if err != nil {
@@ -86,7 +86,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	}
 	var there, missing []store.Delivery
 	for _, l := range legs {
-		// With half of its life over it goes unasked: nodes may have forgotten it soon.
+		// Skip the check after half of the TTL: the envelope may be about to expire.
 		if half := time.Duration(life(l)) * time.Second / 2; o.core.Net.Now().Sub(l.Due.Time()) < half {
 			missing = append(missing, l)
 		} else {
@@ -127,7 +127,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 		missing = left
 	}
 	if len(missing) > 0 {
-		if !silent { // who did not answer may have it, while whoever answered lags
+		if !silent { // the silent replica may have it while the others lag
 			o.core.Log.Warn("a storage node acknowledged what no other has; sending it again elsewhere",
 				"node", legs[0].AckedBy.Short(), "count", len(missing))
 		}
@@ -147,7 +147,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	})
 }
 
-// markUnstored takes back that a message is stored.
+// markUnstored moves a stored message back to the queued state.
 func (o *Outbox) markUnstored(tx *store.Tx, fx *core.Effects, l store.Delivery, why string) {
 	m, ok := tx.MessageOf(o.core.Me, l.Message)
 	if !ok || m.State != store.StateStored || l.Kind != store.DeliveryMessage &&

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// deliver makes one attempt at a delivery and records how it went.
+// deliver makes one attempt at a delivery and records the outcome.
 func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
@@ -44,7 +44,7 @@ func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 		return o.markDelayed(leg, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
 			"the cluster has lost the recipient's mailbox; the message stays queued until they come online"))
 	case d.refused(err):
-		// The attempt may have brought news of the peer: who is contested may be written to again.
+		// The attempt may have found that the peer is contested, which is not a permanent failure.
 		if ok, perr := o.checkSendable(ctx, leg); perr != nil || !ok {
 			return perr
 		}
@@ -59,14 +59,14 @@ func (o *Outbox) awaitsRestore(ctx context.Context, peer ident.PeerKey) bool {
 	return err == nil && p.Certs != nil && (o.core.CheckRestore(ctx) != nil || o.core.RecentlyRestored())
 }
 
-// refused reports whether a delivery can never be delivered.
+// refused reports whether err is a permanent failure.
 func (d Deliverer) refused(err error) bool {
 	return errors.Is(err, fault.Invalid) || errors.Is(err, fault.NotFound) ||
 		d.DeniedForGood && errors.Is(err, fault.Denied)
 }
 
-// retryAtOtherReplica has another replica say what the storage node by refused: one node's refusal is not
-// final.
+// retryAtOtherReplica repeats at another replica a delivery that the storage node by refused: one node's refusal
+// is not final.
 func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store.Delivery, by *ident.NodeID,
 	refusal error) (path ident.Path, err error) {
 	mailbox, err := o.core.MailboxOf(leg.Peer)
@@ -85,8 +85,8 @@ func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store
 	return path, err
 }
 
-// deliverInbox stores a message in somebody's inbox. A store that meets a newer certificate than it was
-// sealed for is sealed again under the same message ID.
+// deliverInbox stores a message in the recipient's inbox. If the mailbox has a newer certificate than the one
+// the message was sealed for, it is sealed again under the same message ID.
 func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	minSeq := envelope.Seq(0)
 	if core.SealExpired(leg, o.core.Net.Now()) {
@@ -116,14 +116,14 @@ func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ide
 		"the recipient's keys keep changing")
 }
 
-// mailOf is what a sealed delivery stores in somebody's inbox.
+// mailOf returns the operation that stores a sealed delivery in the recipient's inbox.
 func mailOf(leg store.Delivery) envelope.Store {
 	return envelope.Store{Namespace: envelope.Inbox, TTL: life(leg), IfCerts: (*envelope.Seq)(&leg.Certs),
 		Body: leg.Sealed}
 }
 
-// sealMail seals a delivery with the recipient's newest day key, which it fetches if need be, and keeps the
-// bytes for retries. With no valid day key the delivery stays as it is.
+// sealMail seals a delivery with the recipient's newest day key, fetching it if necessary, and saves the bytes
+// for retries. Without a valid day key the delivery is unchanged.
 func (o *Outbox) sealMail(ctx context.Context, leg *store.Delivery, minSeq envelope.Seq) error {
 	for fetched := false; ; fetched = true {
 		now := o.core.Net.Now()
@@ -143,8 +143,7 @@ func (o *Outbox) sealMail(ctx context.Context, leg *store.Delivery, minSeq envel
 	}
 }
 
-// trySeal seals and keeps the bytes. done is false, without an error, if newer records should be fetched
-// first; a second failure is for good.
+// trySeal seals a delivery with the cached keys and saves the bytes. done reports whether it succeeded.
 func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err error) {
 	err = o.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := o.people.Get(tx, ident.AccountID(leg.Peer))
@@ -158,7 +157,7 @@ func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err err
 			return errNoDayKey(ident.AccountID(leg.Peer))
 		}
 		if body := tx.DeliveryBody(leg.ID); body != nil {
-			leg.Body = body // it was open until now
+			leg.Body = body // the body can change until it is sealed
 		}
 		blob, err := o.people.SealFor(&p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
 			Body: leg.Body}, now)
@@ -198,7 +197,7 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 		if !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Denied) {
 			return path, err
 		}
-		// The account went on to another generation: its other devices may not read what was sealed under
+		// The account has a new generation, and its other devices may be unable to open envelopes sealed under
 		// this one.
 		if err := o.core.CatchUpOwn(ctx, core.HeadOf(err)); err != nil {
 			return path, err
@@ -208,7 +207,7 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 	return path, err
 }
 
-// life is how long nodes keep what a delivery stores, in seconds.
+// life returns the TTL of a delivery's envelope, in seconds.
 func life(leg store.Delivery) uint32 {
 	switch leg.Kind {
 	case store.DeliveryMessage, store.DeliveryReceipt:
@@ -225,7 +224,7 @@ var copyKinds = map[store.DeliveryKind]account.CopyKind{store.DeliveryCopy: acco
 	store.DeliveryDraft: account.CopyDraft, store.DeliveryGroupCopy: account.CopyGroup,
 	store.DeliveryJournal: account.CopyJournal, store.DeliveryCall: account.CopyCall}
 
-// sealOwn seals a delivery for own devices and keeps the bytes for retries.
+// sealOwn seals a delivery for the account's own devices and saves the bytes for retries.
 func (o *Outbox) sealOwn(leg *store.Delivery) error {
 	now := o.core.Net.Now()
 	var err error

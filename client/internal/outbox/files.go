@@ -7,15 +7,15 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A message with files is queued with all its deliveries held: it leaves once the nodes have the files, and
-// keeps nothing waiting that was written after it.
+// A message with files is queued with all its deliveries held. It is sent once the files are uploaded, and does
+// not block later messages.
 
-// Release lets a message go unless some of its files are still on their way.
+// Release makes a message's held deliveries due, unless some of its files are still uploading.
 func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
 	if tx.FilesWait(id) {
 		return
 	}
-	fx.Then(func() { _ = o.kickWaiting() }) // the store's errors end the workers, too
+	fx.Then(func() { _ = o.kickWaiting() }) // a store error also stops the workers
 	now := unixms.Of(fx.Now)
 	if tx.ReleaseDeliveries(id, store.DeliveryMessage, now) ||
 		tx.ReleaseDeliveries(id, store.DeliveryGroup, now) {
@@ -31,12 +31,12 @@ func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
 	}
 }
 
-// NoteWait says why a message still waits for its files.
+// NoteWait records why a message is still waiting for its files.
 func (o *Outbox) NoteWait(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause error) {
 	o.noteAttempt(tx, fx, store.Delivery{Message: id}, store.StateQueued, cause)
 }
 
-// Fail gives up on a message whose files can never leave.
+// Fail marks a message as failed because its files cannot be uploaded.
 func (o *Outbox) Fail(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause error) {
 	tx.DropHeld(id)
 	o.noteAttempt(tx, fx, store.Delivery{Message: id}, store.StateFailed, cause)

@@ -30,19 +30,18 @@ import (
 const (
 	copyTTL = 30 * 24 * 3600
 
-	// A copy that waits for its message leaves anyway when the message has been failing for this long:
-	// neither delivery may get lost behind the other.
+	// copyPatience is how long a message may keep failing before its held copy is sent anyway, so that neither
+	// delivery blocks the other indefinitely.
 	copyPatience = 30 * time.Second
 )
 
-// Outbox runs one worker for every mailbox that deliveries go to. A worker ends when nothing is left for its
-// mailbox.
+// Outbox runs one worker per destination mailbox. A worker exits when its queue is empty.
 type Outbox struct {
 	core   *core.Core
 	people *people.People
 	convs  *conv.Conversations
 	in     *inbox.Inbox
-	// stores a delta of the documents; false: nothing waits to be shared
+	// push stores a delta of the documents, and returns false if there was nothing to share.
 	push       func(context.Context) (bool, error)
 	deliverers map[store.DeliveryKind]Deliverer
 
@@ -51,19 +50,18 @@ type Outbox struct {
 	workers map[ident.PeerKey]chan struct{} // by account or group
 	wg      sync.WaitGroup
 
-	synced   chan struct{} // held by whoever catches up, and for syncedAt
-	syncedAt time.Time     // when this device last knew what the others did
+	synced   chan struct{} // semaphore for catchUp; guards syncedAt
+	syncedAt time.Time     // last sync with the other devices
 
 	lost func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error
 
-	lockstep atomic.Int64 // until when batches leave one at a time, in Unix nanoseconds
+	lockstep atomic.Int64 // pipelining is off until this time, in Unix nanoseconds
 
-	Removed notify.Broadcast // a delivery went
+	Removed notify.Broadcast // fires when a delivery leaves the queue
 	failed  chan error       // a failure of the local store, which ends Run
 }
 
-// New makes an Outbox. push stores what waits to be shared of the documents, which leave from the account's
-// own worker.
+// New returns an Outbox. The worker of the account's own mailbox calls push to store pending document changes.
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	push func(context.Context) (bool, error)) *Outbox {
 	o := &Outbox{core: c, people: p, convs: r, in: in, push: push, workers: map[ident.PeerKey]chan struct{}{},
@@ -85,28 +83,28 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	return o
 }
 
-// Deliverer makes attempts at the deliveries of a kind.
+// A Deliverer sends the deliveries of one kind.
 type Deliverer struct {
-	// one attempt; it returns the path of the acknowledged store
+	// Try makes one attempt and returns the path of the acknowledged store.
 	Try func(context.Context, store.Delivery) (ident.Path, error)
-	// in the transaction that drops an acknowledged delivery; nil: nothing
+	// Done, if not nil, runs in the transaction that records the acknowledgement.
 	Done func(*store.Tx, store.Delivery)
-	// Denied does not change: the delivery has failed
+	// DeniedForGood makes Denied a permanent failure.
 	DeniedForGood bool
-	// where the delivery's sealed bytes lie once they are stored: another replica is asked whether it has
-	// them; 0: one node's word is enough
+	// Namespace is where the sealed bytes are stored, for confirmation by a second replica. If it is 0, one
+	// node's acknowledgement is enough.
 	Namespace envelope.Namespace
 }
 
-// Register says how the deliveries of a kind are delivered, before run.
+// Register sets the Deliverer of a kind. Call it before Run.
 func (o *Outbox) Register(kind store.DeliveryKind, d Deliverer) { o.deliverers[kind] = d }
 
-// OnLost calls f for a message that no conversation shows and that can never be delivered. Before run.
+// OnLost registers f for permanent failures of messages that no conversation shows. Call it before Run.
 func (o *Outbox) OnLost(f func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error) {
 	o.lost = f
 }
 
-// Run starts workers for what waits, and returns when ctx has ended and they have.
+// Run starts workers for the queued deliveries. It returns once ctx has ended and they have exited.
 func (o *Outbox) Run(ctx context.Context) error {
 	o.mu.Lock()
 	o.ctx = ctx
@@ -141,7 +139,7 @@ func (o *Outbox) kickWaiting() error {
 	return err
 }
 
-// Kick makes the worker of a mailbox look for deliveries now.
+// Kick wakes the worker of a mailbox, starting it if necessary.
 func (o *Outbox) Kick(peer ident.PeerKey) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -159,7 +157,7 @@ func (o *Outbox) Kick(peer ident.PeerKey) {
 	notify.Wake(wake)
 }
 
-// KickAll makes every worker try again at once: the network is back.
+// KickAll makes every worker retry immediately, for example after a reconnect.
 func (o *Outbox) KickAll() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -168,7 +166,7 @@ func (o *Outbox) KickAll() {
 	}
 }
 
-// retire ends a worker unless it was kicked since it last looked.
+// retire unregisters a worker, unless it has a pending kick, and reports whether it did.
 func (o *Outbox) retire(peer ident.PeerKey, wake chan struct{}) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -191,8 +189,8 @@ func (o *Outbox) fail(err error) {
 // work sends the deliveries of one mailbox until none is left.
 func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{}) {
 	delay := time.Duration(0)
-	var full *mailboxFull // what the mailbox refused since the last pause; nil: nothing
-	alone := 0            // deliveries that are tried one by one, since together they did not leave
+	var full *mailboxFull // smallest refusal since the last pause, or nil
+	alone := 0            // deliveries to try individually because their batch failed
 	for ctx.Err() == nil {
 		legs, at, err := o.next(peer, full == nil && alone == 0)
 		if err != nil {
@@ -216,7 +214,7 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 		switch {
 		case errors.As(err, &refused):
 			if full == nil || refused.size < full.size {
-				full = refused // what is shorter passes
+				full = refused // smaller messages are still tried
 			}
 		case err != nil && ctx.Err() == nil:
 			if errors.Is(err, fault.Internal) || errors.Is(err, fault.Corrupt) {
@@ -238,8 +236,8 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 	}
 }
 
-// next returns the oldest delivery that is due and, if wanted, those behind it that can leave with it. If
-// there is none, at is when the next one will be.
+// next returns the oldest due delivery and, if more is set, those that can be batched with it. If none is due,
+// at is the next due time.
 func (o *Outbox) next(peer ident.PeerKey, more bool) (legs []store.Delivery, at unixms.Time, err error) {
 	now := o.core.Net.Now()
 	err = o.core.View(func(tx *store.Tx) error {
@@ -255,7 +253,7 @@ func (o *Outbox) next(peer ident.PeerKey, more bool) (legs []store.Delivery, at 
 	return legs, at, err
 }
 
-// pause waits for d, a kick or the end.
+// pause waits until d has passed, the worker is kicked or ctx ends.
 func (o *Outbox) pause(ctx context.Context, wake chan struct{}, d time.Duration) {
 	if d <= 0 {
 		return

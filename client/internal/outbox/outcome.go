@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// markAllStored is for deliveries to one mailbox that the storage node by acknowledged. Losing this in a
-// power cut repeats the same bytes, which changes nothing.
+// markAllStored records that the storage node by acknowledged deliveries to one mailbox. The write is lazy:
+// after a power loss the same bytes are sent again, which is idempotent.
 func (o *Outbox) markAllStored(path ident.Path, by ident.NodeID, legs ...store.Delivery) error {
 	replicas := o.core.Majority(legs[0].Peer)
 	return o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
@@ -30,7 +30,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 	by ident.NodeID,
 	replicas int) error {
 	m, ok := tx.MessageOf(o.core.Me, leg.Message)
-	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.DeliveryMessage // the receipt was faster
+	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.DeliveryMessage // the receipt arrived first
 	if !delivered {
 		o.track(tx, leg, fx.Now)
 	}
@@ -53,7 +53,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 	}
 	note := leg.Kind == store.DeliveryCopy && ok && m.Conversation == o.core.Me.String()
 	if ok && (leg.Kind != store.DeliveryCopy || note) && m.Replicas == 0 {
-		// The recipient's receipt may have overtaken this.
+		// The recipient's receipt may have arrived before the acknowledgement.
 		if m.Replicas = replicas; m.State < store.StateStored {
 			m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
 		}
@@ -69,7 +69,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 	return nil
 }
 
-// markFailed gives up on a delivery that can never be delivered.
+// markFailed drops a delivery that has failed permanently.
 func (o *Outbox) markFailed(leg store.Delivery, cause error) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DropDelivery(leg.ID)
@@ -83,7 +83,7 @@ func (o *Outbox) markFailed(leg store.Delivery, cause error) error {
 			if _, isText := tx.MessageOf(o.core.Me, leg.Message); isText {
 				tx.DropHeld(leg.Message)
 			} else {
-				// What changed a message did so here: other devices follow.
+				// The change is already applied locally, so the other devices must apply it too.
 				tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, unixms.Of(fx.Now))
 			}
 		}
@@ -91,7 +91,7 @@ func (o *Outbox) markFailed(leg store.Delivery, cause error) error {
 	})
 }
 
-// mailboxFull is the refusal of a mailbox that is full: what is shorter may still find room.
+// mailboxFull is the error of a full mailbox. A smaller message may still fit.
 type mailboxFull struct {
 	cause *fault.Error
 	size  int // of the body that was refused
@@ -101,8 +101,7 @@ func (e *mailboxFull) Error() string { return e.cause.Error() }
 
 func (e *mailboxFull) Unwrap() error { return e.cause }
 
-// asMailboxFull returns the refusal of a full mailbox in err. A node that is busy says Limited, too, but not
-// when to come again.
+// asMailboxFull converts err to a mailboxFull. A busy node also returns Limited, but without a retry-after.
 func asMailboxFull(err error, leg store.Delivery) (*mailboxFull, bool) {
 	f, ok := errors.AsType[*fault.Error](err)
 	if !ok || f.Kind != fault.Limited || f.RetryAfter == 0 {
@@ -111,8 +110,8 @@ func asMailboxFull(err error, leg store.Delivery) (*mailboxFull, bool) {
 	return &mailboxFull{f, len(leg.Body)}, true
 }
 
-// markDelayed records why an attempt failed and returns the cause, for the worker's back-off. What finds no
-// room waits by itself, and the cause is a mailboxFull.
+// markDelayed records why an attempt failed and returns the cause, for the worker's backoff. If the mailbox is
+// full, only this delivery is postponed and the cause is a mailboxFull.
 func (o *Outbox) markDelayed(leg store.Delivery, cause error) error {
 	due := leg.Due
 	full, isFull := asMailboxFull(cause, leg)
@@ -147,7 +146,7 @@ func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery,
 	}
 	m.State, m.Cause = state, causeText(cause)
 	if state == store.StateFailed && m.MailboxSeq != 0 {
-		// it came back from the group's mailbox: only the acknowledgement was lost
+		// The message was read back from the group's mailbox: only the acknowledgement was lost.
 		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
 	}
 	o.convs.SaveState(tx, fx, &m)

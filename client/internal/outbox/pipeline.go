@@ -13,33 +13,33 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// A backlog leaves as several batches in flight, as many as the line carries in a round trip. Each is stored
-// only if the last message of the one before it is, so no failure or delay can change the order.
+// A backlog is sent as several batches in flight, up to the send window. Each batch is stored only if the last
+// message of the previous one is, so no failure or delay can change the order.
 
 const (
 	// maxFlights is how many batches may be in flight to one mailbox.
 	maxFlights = 32
-	// fillWait is how long a batch that is not full waits for more while others are in flight.
+	// fillWait is how long a partial batch waits for more deliveries while other batches are in flight.
 	fillWait = 20 * time.Millisecond
-	// lockstepFor is how long batches leave one at a time after one has overtaken another, as they do at a
-	// leader of an earlier release.
+	// lockstepFor is how long pipelining is off after one batch has overtaken another, which happens when the
+	// leader runs an earlier release.
 	lockstepFor = time.Minute
 )
 
 // A flight is one request with a batch of deliveries.
 type flight struct {
 	legs []store.Delivery
-	size int            // of their sealed bytes
-	last *envelope.Hash // of the last one; nil: no batch may follow
+	size int            // total sealed bytes
+	last *envelope.Hash // hash of the last envelope; nil if no batch may follow
 
-	done chan struct{} // closed when those below are set
+	done chan struct{} // closed when the fields below are set
 	path ident.Path
 	by   ident.NodeID
 	err  error
 }
 
 // deliverBatches makes one attempt at a batch and at those that follow it, until one fails or none is left. If
-// some deliveries may stand in the way of others it returns how many are to be tried alone.
+// one delivery may be blocking the others, it returns how many to try individually.
 func (o *Outbox) deliverBatches(ctx context.Context, legs []store.Delivery,
 	wake <-chan struct{}) (alone int, err error) {
 	var requests sync.WaitGroup
@@ -59,7 +59,7 @@ func (o *Outbox) deliverBatches(ctx context.Context, legs []store.Delivery,
 				return 0, err
 			}
 			if len(legs) > 0 && (full || filled) {
-				// An error belongs to a later delivery, which meets it again when it is the first.
+				// Ignore the error: it recurs when that delivery reaches the head of the queue.
 				if next, _, _ := o.launch(ctx, &requests, legs, newest.last); next != nil {
 					flights, size = append(flights, next), size+next.size
 				} else {
@@ -89,13 +89,13 @@ func (o *Outbox) deliverBatches(ctx context.Context, legs []store.Delivery,
 	return 0, nil
 }
 
-// mayFollow reports whether another batch may leave behind newest, with so many batches and bytes in flight.
+// mayFollow reports whether another batch may follow newest, given count batches and size bytes in flight.
 func (o *Outbox) mayFollow(newest *flight, count, size int) bool {
 	return newest.last != nil && count < maxFlights && time.Now().UnixNano() >= o.lockstep.Load() &&
 		size < o.core.Net.Status().SendWindow
 }
 
-// flightFailed records the failure of a batch. One that followed another is simply the first of the next attempt.
+// flightFailed records the failure of a batch. A batch other than the first just starts the next attempt.
 func (o *Outbox) flightFailed(f *flight, first bool) (alone int, err error) {
 	switch {
 	case errors.Is(f.err, fault.Unavailable):

@@ -18,19 +18,19 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Every attempt at a delivery to somebody else passes this door. What the user has done since the delivery
-// was queued, on this device or another, may be why it must not leave: blocked the peer, deleted the message,
-// cleared the conversation. Whoever is contested is not written to until they are verified.
+// Every attempt at a delivery to another mailbox is checked first. Since it was queued, the user may have
+// blocked the peer, deleted the message or cleared the conversation, on this device or another. Nothing is sent
+// to a contested account until it is verified.
 
 const (
-	// longWait is how old a delivery is before the other devices are asked what happened since.
+	// longWait is the age from which a delivery requires a sync with the account's other devices.
 	longWait = 10 * time.Second
-	// syncTries is how often a delivery waits for that: if the own mailbox stays out of reach, those of
-	// others may not be.
+	// syncTries is how many attempts wait for that sync. The recipient's mailbox may be reachable even if the
+	// account's own is not.
 	syncTries = 5
 )
 
-// checkSendable reports whether a delivery may leave. If not it has dealt with it.
+// checkSendable reports whether a delivery may be sent. If not, it has delayed, failed or withdrawn it.
 func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, error) {
 	if err := o.core.EnsureExclusive(ctx); err != nil {
 		return false, o.markDelayed(leg, err)
@@ -44,7 +44,7 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	blocked, contested, gone := false, false, false
 	err := o.core.View(func(tx *store.Tx) error {
 		if leg.Peer[0] == ident.AccountType {
-			p, _ := o.people.Get(tx, ident.AccountID(leg.Peer)) // what is wrong with it the attempt says
+			p, _ := o.people.Get(tx, ident.AccountID(leg.Peer)) // the attempt reports any error
 			blocked, contested = o.people.Blocked(p.Account), o.people.Contested(&p.Peer)
 		}
 		if isUnsent(leg) {
@@ -67,8 +67,8 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	return true, nil
 }
 
-// catchUp applies what the account's other devices did while a delivery has waited long, as behind a network
-// that was away.
+// catchUp applies the changes of the account's other devices if a delivery has been queued for long, for example
+// while offline.
 func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 	now := o.core.Net.Now()
 	if now.Sub(leg.SentAt.Time()) < longWait || !o.core.Keys.ManyDevices() {
@@ -94,8 +94,8 @@ func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 	return nil
 }
 
-// isUnsent reports whether a delivery carries a row of a conversation, not what changes one or is in none,
-// that no node has acknowledged yet. Once one did, the row may be gone because its time is over.
+// isUnsent reports whether a delivery carries a text that no node has acknowledged yet. After an
+// acknowledgement, the text's row may be missing just because it has expired.
 func isUnsent(leg store.Delivery) bool {
 	if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryGroup ||
 		leg.AckedBy != (ident.NodeID{}) {
@@ -105,8 +105,8 @@ func isUnsent(leg store.Delivery) bool {
 	return body.GetText() != nil
 }
 
-// withdraw drops the delivery of a message that was deleted before it was stored, with what is queued about
-// it. If it may have been stored all the same, the readers are told to delete it.
+// withdraw drops the delivery of a message that was deleted before it was stored, and the queued changes to it.
+// If an earlier attempt may have stored it, the recipients are sent a deletion.
 func (o *Outbox) withdraw(leg store.Delivery) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tried := leg.Attempts > 0
@@ -119,7 +119,7 @@ func (o *Outbox) withdraw(leg store.Delivery) error {
 				tx.DropHeld(l.Message)
 			}
 		}
-		// Own devices know it only if the copy has left.
+		// The other devices know of the message only if its copy was sent.
 		alone := tx.DropHeld(leg.Message) || leg.Kind == store.DeliveryGroup || !o.core.Keys.ManyDevices()
 		m, marked := tx.MessageOf(o.core.Me, leg.Message)
 		switch {
@@ -142,7 +142,7 @@ func about(body *bodyv1.Body, id ident.MessageID) bool {
 	return slices.ContainsFunc(ids, func(b []byte) bool { return string(b) == string(id[:]) })
 }
 
-// retract has the readers delete a message that was deleted here when it may already have left.
+// retract queues a deletion for a message that was deleted locally but may already have been sent.
 func (o *Outbox) retract(tx *store.Tx, fx *core.Effects, leg store.Delivery) error {
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Deletion{
 		Deletion: &bodyv1.Deletion{MessageIds: [][]byte{leg.Message[:]}}}})

@@ -10,8 +10,8 @@ import (
 )
 
 // prepare starts the steps of a delivery that store nothing, so that they overlap with the renewal of the
-// fencing token: it builds the circuit, and fetches the recipient's keys if they are missing. The function that it
-// returns waits for the keys, or gives up on them. The attempt itself repeats what failed here.
+// fencing token: it builds the circuit, and fetches the recipient's keys if they are missing. finish waits for
+// the fetch or cancels it. The attempt itself repeats any step that failed here.
 func (o *Outbox) prepare(ctx context.Context, leg store.Delivery) (finish func(wait bool)) {
 	finish = func(bool) {}
 	mailbox, err := o.core.MailboxOf(leg.Peer)

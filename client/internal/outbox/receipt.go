@@ -25,7 +25,7 @@ func (o *Outbox) deliverReceipt(ctx context.Context, receipt store.Delivery, wak
 	for {
 		var next []store.Delivery
 		now := o.core.NowMS()
-		o.core.View(func(tx *store.Tx) error { // the worker meets an error again
+		o.core.View(func(tx *store.Tx) error { // the worker will see any error again
 			if oldest, _, _ := tx.NextDelivery(receipt.Peer, now); oldest.ID == receipt.ID {
 				next = tx.DeliveriesAfter(receipt, now, 1)
 			}
