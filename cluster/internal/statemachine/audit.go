@@ -24,7 +24,7 @@ func Audit(r Reader) error {
 
 type audit struct {
 	v     *View
-	boxes map[owner]*mailbox // with what is still unaccounted for in their counts
+	boxes map[owner]*mailbox // the counters hold the amounts not yet matched to rows
 	slots map[ident.Slot]*SlotState
 }
 
@@ -106,8 +106,8 @@ func (a *audit) mails() error {
 	})
 }
 
-// slotLife wants slots without an expiry in the generation in force only, and there for all that a commit
-// took in.
+// slotLife reports whether a key slot's expiry is valid: exactly the committed slots of the current generation
+// have none.
 func (a *audit) slotLife(o owner, e *mail) bool {
 	g, ok := decodeGroup(a.v.r.Get(TableGroup, o.key()))
 	generation, taken := e.committedIn()
@@ -159,8 +159,8 @@ func (a *audit) keys() error {
 	})
 }
 
-// groups wants a row for each mailbox with a log, its keys in the table of keys, and as many delegates as it
-// counts.
+// groups checks that each mailbox with a log has a group row, that its keys are in TableGroupKey, and that its
+// count of delegates is right.
 func (a *audit) groups() error {
 	groups := make(map[owner]*group)
 	err := a.walk(TableGroup, func(k, v []byte) bool {
@@ -200,7 +200,7 @@ func (a *audit) groups() error {
 	})
 }
 
-// sums wants nothing left unaccounted for.
+// sums checks that the counters of mailboxes and slots match the rows that were read.
 func (a *audit) sums() error {
 	err := a.walk(TableOwn, func(_, v []byte) bool {
 		box := a.boxes[ownerOf(v)] // the row begins with the owner

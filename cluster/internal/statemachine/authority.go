@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// setAuthority makes, rotates or recovers the mailbox's authority. A repeated change answers existed; one
-// that was overtaken answers Stale, so that the retry of an old recover never brings an old key back.
+// setAuthority creates, rotates or recovers the mailbox's authority. A repeated change returns Existed. A
+// superseded one fails with Stale, so that retrying an old recover never restores an old key.
 func (x *run) setAuthority(op envelope.SetAuthority) (envelope.Result, *fault.Error) {
 	refuse := func(kind fault.Kind, format string, args ...any) (envelope.Result, *fault.Error) {
 		return envelope.Result{}, fault.New(kind, "change authority", format, args...)
@@ -52,7 +52,7 @@ func (x *run) setAuthority(op envelope.SetAuthority) (envelope.Result, *fault.Er
 	return envelope.Result{}, nil
 }
 
-// create makes the mailbox; setAuthority gives it its authority in the same request.
+// create creates the mailbox. setAuthority sets its authority later in the same request.
 func (x *run) create(genesis *envelope.SetAuthority) {
 	x.box = &mailbox{id: x.id, owner: x.m.newOwner(), next: 1, signedAt: x.begin(),
 		idleAt: x.begin() + idleFor}
@@ -65,8 +65,8 @@ func (x *run) create(genesis *envelope.SetAuthority) {
 	x.m.addSlot(x.id, func(s *SlotState) { s.Mailboxes++ })
 }
 
-// admitGenesis wants the stamp of one of the request's stores, where the swarm wants stamps: a genesis costs
-// its sender as much as an unsolicited message does.
+// admitGenesis requires a valid admission stamp on one of the request's stores, if the swarm requires stamps,
+// so that a genesis costs as much as an unsolicited message.
 func (x *run) admitGenesis(r *envelope.Request) *fault.Error {
 	if record, ok := r.Claim(); ok {
 		return x.admitClaim(record)
@@ -81,8 +81,8 @@ func (x *run) admitGenesis(r *envelope.Request) *fault.Error {
 	return err
 }
 
-// validKey reports whether key is the canonical encoding of a point outside of the small subgroup. An
-// authority that is not would let anybody sign.
+// validKey reports whether key is the canonical encoding of a point outside the small subgroup. Anyone could
+// forge signatures for a key inside it.
 func validKey(key [32]byte) bool {
 	p, err := new(edwards25519.Point).SetBytes(key[:])
 	if err != nil || [32]byte(p.Bytes()) != key {

@@ -8,13 +8,13 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// maxCapabilities bounds the delegates of one mailbox that are remembered.
+// maxCapabilities limits the number of delegates stored for one mailbox.
 const maxCapabilities = 4096
 
 // isRevoked reports whether c was revoked.
 func (c *capability) isRevoked(g *group) bool { return c.revoked || uint64(c.generation) < g.floor }
 
-// expired reports whether the end of c lies before now.
+// expired reports whether c expired before now.
 func (c *capability) expired(now unixms.Time) bool { return c.notAfter != 0 && c.notAfter < now }
 
 // grants reports whether c gives a right in ns.
@@ -22,7 +22,7 @@ func (c *capability) grants(right envelope.Rights, ns envelope.Namespace) bool {
 	return c.rights&right != 0 && slices.Contains(c.namespaces, ns)
 }
 
-// mayDelegate answers nil if the request may change any capability.
+// mayDelegate returns nil if the request may change any capability.
 func (x *run) mayDelegate() *fault.Error {
 	if x.box.group == nil {
 		return fault.New(fault.Denied, "change capabilities", "the mailbox belongs to no group")
@@ -30,24 +30,24 @@ func (x *run) mayDelegate() *fault.Error {
 	return may(x.party, envelope.AdminKey, x.box)
 }
 
-// mayAdmit reports whether the party may delegate to the author of the commit that it has just stored: a
-// creator with the mailbox key, a joiner with the write key or that of an invitation. In a group whose
-// members share a key there is nothing to delegate.
+// mayAdmit reports whether the signer may delegate to the author of the commit that it has just stored. A
+// creator signs with the mailbox key, a joiner with the write key or an invitation key. A group whose members
+// share a key has nothing to delegate.
 func (x *run) mayAdmit(before appended) bool {
 	return (x.who == mailboxKey || x.who == writer || x.who == delegate) && before != nothing && x.whole &&
 		x.box.group != nil && x.box.group.form != envelope.FormShared
 }
 
-// admits reports whether op is what a creator or a joiner delegates: the right of a member to write.
+// admits reports whether op grants exactly a member's write right, all that a creator or joiner may delegate.
 func (g *group) admits(op envelope.Delegate) bool {
 	return op.Serial == envelope.Serial(g.index, 0) && op.Rights == envelope.MayWrite && op.NotAfter == 0 &&
 		op.Generation == g.generation &&
 		slices.Equal(op.Namespaces, []envelope.Namespace{envelope.GroupMail, envelope.GroupLeaves})
 }
 
-// delegate gives a key rights. Serials only rise, so that the repetition of an old request brings nothing
-// back; they hold the index of the newest commit, so that they never run out. before is what the operation
-// before did to the log.
+// delegate grants rights to a key. Serials only increase, so that replaying an old request restores nothing.
+// They include the index of the newest commit, so that they never run out. before is the previous operation's
+// effect on the log.
 func (x *run) delegate(op envelope.Delegate, before appended) (envelope.Result, *fault.Error) {
 	admit := x.mayAdmit(before)
 	if !admit {
@@ -67,7 +67,7 @@ func (x *run) delegate(op envelope.Delegate, before appended) (envelope.Result, 
 		return envelope.Result{}, err
 	}
 	switch {
-	case admit && before == repeated: // who repeats somebody else's join gets nothing by it
+	case admit && before == repeated: // replaying another member's join grants nothing
 		return envelope.Result{}, stale(x.box.certsHead(), "the commit already exists")
 	case admit && !g.admits(op):
 		return refuse(fault.Invalid, "such a commit delegates a member's right to write, nothing else")
@@ -100,7 +100,7 @@ func (x *run) delegate(op envelope.Delegate, before appended) (envelope.Result, 
 	return envelope.Result{}, nil
 }
 
-// spend ends the capability of a delegate that has stored its join.
+// spend revokes the capability of a delegate that has stored its join.
 func (x *run) spend() {
 	if x.who != delegate {
 		return
@@ -116,7 +116,7 @@ func (c *capability) equal(o *capability) bool {
 		slices.Equal(c.namespaces, o.namespaces)
 }
 
-// revoke ends capabilities, and wakes the subscriptions that rest on them.
+// revoke revokes capabilities and wakes the subscriptions that depend on them.
 func (x *run) revoke(op envelope.Revoke) (envelope.Result, *fault.Error) {
 	if err := x.mayDelegate(); err != nil {
 		return envelope.Result{}, err
@@ -150,7 +150,7 @@ func (x *run) revoke(op envelope.Revoke) (envelope.Result, *fault.Error) {
 	return res, err
 }
 
-// revokeKeys ends the capabilities of keys, as far as they have one.
+// revokeKeys revokes the capabilities of the given keys, skipping keys that have none.
 func (x *run) revokeKeys(op envelope.RevokeKeys) (envelope.Result, *fault.Error) {
 	if err := x.mayDelegate(); err != nil {
 		return envelope.Result{}, err
@@ -175,7 +175,7 @@ func (x *run) revoked() {
 	x.events = append(x.events, Event{Kind: AuthorityChanged, Mailbox: x.id, Authority: x.box.authority})
 }
 
-// forgetCapabilities makes room: what was revoked or is over gives nobody anything.
+// forgetCapabilities deletes revoked and expired capabilities to make room for new ones.
 func (x *run) forgetCapabilities() {
 	x.eachCapability(func(key []byte, c capability) bool {
 		if c.isRevoked(x.box.group) || c.expired(x.now) {

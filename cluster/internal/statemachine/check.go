@@ -12,8 +12,8 @@ const (
 	// MaxSkew is how far, in milliseconds, a stamp may be ahead of the appending replica's clock. Older
 	// stamps are legitimate for a replica that is catching up.
 	MaxSkew = 60_000
-	// maxStep is how far a stamp may lie before the one that came before it: two leaders may be off by
-	// MaxSkew each, and by what honest clocks differ.
+	// maxStep is how far a stamp may be behind the previous one: two leaders may each be off by MaxSkew, plus
+	// the normal difference between honest clocks.
 	maxStep = 2*MaxSkew + 60_000
 )
 
@@ -98,7 +98,7 @@ func errSignature() *fault.Error {
 	return fault.New(fault.Unauthenticated, "authenticate request", "the signature does not verify")
 }
 
-// needsNoKey reports whether anybody may ask for op.
+// needsNoKey reports whether op is allowed without a signature.
 func needsNoKey(op envelope.Op) bool {
 	switch op := op.(type) {
 	case envelope.Store:

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// commandVersion opens every encoded command. A reader rejects any other.
+// commandVersion is the first byte of every encoded command. DecodeCommand rejects any other.
 const commandVersion = 2
 
 type commandKind uint8
@@ -31,8 +31,8 @@ const (
 // while neither expires mail early nor causes rejections once it is corrected. Mail expires by Clock, which
 // never goes back and pauses when it is ahead. Everything else uses Time.
 type Stamp struct {
-	Time  unixms.Time // when it did so: requests are judged by it, and envelopes dated
-	Clock unixms.Time // what the swarm's clock becomes, unless it is past that; not after Time
+	Time  unixms.Time // time of the proposal; used to validate requests and to date envelopes
+	Clock unixms.Time // new value of the swarm's clock, unless that is already later; not after Time
 }
 
 // Command is one of Request, Expire, Config, Import, Tidy and Floor.
@@ -44,12 +44,12 @@ type Command interface {
 
 // Ingress is a client's request or subscription together with its point of entry, which its signature covers.
 type Ingress struct {
-	Node   ident.NodeID // the replica that the client spoke to
-	Tag    [32]byte     // of the circuit
+	Node   ident.NodeID // the replica that received the request
+	Tag    [32]byte     // the circuit's tag
 	Signed envelope.Signed
 	Replay bool // a node salvaged the request from a lost log; see shortenForReplay
 
-	verified bool // the signature was, under the key that the request names
+	verified bool // the signature was verified under the key that the request names
 }
 
 // Request replicates a client's request.
@@ -72,22 +72,22 @@ type Config struct {
 	Number           uint64
 	DirectoryVersion uint64 // named in WrongSwarm and Info
 	QuotaBytes       uint64 // per mailbox; 0: DefaultQuota
-	StampDifficulty  uint8  // leading zero bits of an admission stamp; 0: none wanted
+	StampDifficulty  uint8  // leading zero bits of an admission stamp; 0: none required
 	Replicas         uint8
 	Slots            SlotSet
-	Move             Move // zero: no slots come or go
+	Move             Move // zero: no move in progress
 	// Names turns usernames on. It needs protocol 3 on all nodes.
 	Names         bool
 	NameStampBits uint8 // 0 unless Names is set
 }
 
-// DefaultQuota is the bytes that a mailbox may hold where Config names none: 32 MiB.
+// DefaultQuota is the mailbox quota in bytes if Config sets none: 32 MiB.
 const DefaultQuota = 32 << 20
 
 // SlotSet is a set of slots, one bit each; slot 0 is the highest bit of the first byte.
 type SlotSet [ident.SlotCount / 8]byte
 
-// AllSlots holds every slot.
+// AllSlots returns the set of all slots.
 func AllSlots() (s SlotSet) {
 	for i := range s {
 		s[i] = 0xff
@@ -162,7 +162,7 @@ func EncodeCommand(c Command) []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeCommand reads what EncodeCommand wrote. A request's bytes alias p. Errors: Invalid.
+// DecodeCommand decodes the output of EncodeCommand. A request's bytes alias p. Errors: Invalid.
 func DecodeCommand(p []byte) (Command, error) {
 	bad := func(format string, args ...any) (Command, error) {
 		return nil, fault.New(fault.Invalid, "decode command", format, args...)

@@ -10,8 +10,8 @@ func undeletable(ns envelope.Namespace) bool {
 	return ns == envelope.Certs || ns == envelope.Contest || ns == envelope.GroupLog
 }
 
-// mayDelete answers nil if the party may delete from ns: the authority everywhere, moderators messages,
-// delegates where they have the right.
+// mayDelete returns nil if the signer may delete from ns. The authority may delete anywhere, a moderator may
+// delete group messages, and a delegate where its capability allows.
 func (x *run) mayDelete(ns envelope.Namespace) *fault.Error {
 	if x.who == moderator && ns == envelope.GroupMail ||
 		x.who == delegate && x.cap.grants(envelope.MayDelete, ns) {
@@ -50,7 +50,7 @@ func (x *run) delete(op envelope.Delete) (envelope.Result, *fault.Error) {
 	}
 	var res envelope.Result
 	for _, d := range found {
-		// A hash that was named twice is gone by its second turn.
+		// A hash that is listed twice has already been removed the second time.
 		if e, ok := x.mail(x.box.owner, d.ns, d.seq); ok {
 			x.m.remove(x.box, d.ns, d.seq, &e)
 			res.Deleted++
@@ -60,7 +60,7 @@ func (x *run) delete(op envelope.Delete) (envelope.Result, *fault.Error) {
 	return res, nil
 }
 
-// deleteBefore removes what was stored before an instant. What has expired is left to Expire.
+// deleteBefore removes the envelopes stored before op.Before. Expired ones are left to Expire.
 func (x *run) deleteBefore(op envelope.DeleteBefore) (envelope.Result, *fault.Error) {
 	if err := may(x.party, envelope.Authority, x.box); err != nil {
 		return envelope.Result{}, err

@@ -8,17 +8,17 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// idleFor is how long a mailbox whose authority signs no write is kept.
+// idleFor is how long a mailbox is kept after the last write that its authority signed.
 const idleFor = 400 * dayMS
 
-// expire takes the rows that are due up to an instant, the earliest first: at most limit of them (0: one).
+// expire removes up to limit rows (at least one) that are due by upTo, earliest first.
 func (m *Machine) expire(upTo unixms.Time, limit int) Result {
 	limit = max(limit, 1)
 	var res Result
 	if m.config.frozen() {
-		return res // the other swarm has to have the same rows
+		return res // both swarms must keep identical rows
 	}
-	var box *mailbox // the rows of one mailbox often come together
+	var box *mailbox // cached: consecutive rows often belong to one mailbox
 	flush := func() {
 		if box == nil {
 			return
@@ -50,7 +50,7 @@ func (m *Machine) expire(upTo unixms.Time, limit int) Result {
 		}
 		switch {
 		case box == nil:
-			m.tx.Delete(TableDue, append([]byte(nil), k...)) // Fail was called: nothing of this stays
+			m.tx.Delete(TableDue, append([]byte(nil), k...)) // Fail was called, so this is discarded
 		case seq == 0:
 			if at = box.signedAt + idleFor; at > upTo {
 				m.tx.Delete(TableDue, append([]byte(nil), k...))
@@ -108,13 +108,13 @@ func (m *Machine) empty(box *mailbox, limit int) (n int, done bool) {
 	}
 }
 
-// spent reports whether box is a one-time mailbox whose last envelope went: it held chunks of files, and no
-// certificate says that it belongs to an account.
+// spent reports whether box is empty and can be dropped: it is a username's mailbox, or a one-time mailbox,
+// which held file chunks and has no account certificate.
 func (m *Machine) spent(box *mailbox) bool {
 	return box.count == 0 && (box.isName() || box.head(envelope.Blobs).seq != 0 && box.certsHead() == 0)
 }
 
-// drop removes what is left of a mailbox without envelopes.
+// drop removes the remaining rows of a mailbox that has no envelopes.
 func (m *Machine) drop(box *mailbox) Event {
 	for {
 		k, p := m.r.Next(TableDup, box.owner.key())

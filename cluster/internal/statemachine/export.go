@@ -13,13 +13,13 @@ import (
 // Portion is a batch of the rows of a move.
 type Portion struct {
 	Rows   []byte
-	Cursor []byte // where the next one begins
-	Last   bool   // there is nothing more now
-	Frozen uint64 // nor will there be, in this step of the move; 0: there may be
+	Cursor []byte // start of the next portion
+	Last   bool   // no more rows at present
+	Frozen uint64 // the step of the move in which no more rows can follow; 0: more may follow
 }
 
 const (
-	portionBytes = 192 << 10 // of a portion's rows, but for the last one
+	portionBytes = 192 << 10 // size limit of a portion, excluding its last row
 	portionRows  = 1000
 )
 
@@ -89,7 +89,7 @@ func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
 		}
 		if o == 0 { // the portion begins within a mailbox
 			value := v.r.Get(TableOwn, own)
-			// If it is gone, that was noted. A cursor may also name a mailbox that does not move.
+			// If the mailbox was deleted, TableChange records that. A cursor may also name one that does not move.
 			if value == nil || !v.config.Move.Has(ident.Slot(binary.BigEndian.Uint16(own))) {
 				own, table, key = append(own, 0), 0, nil
 				continue
@@ -111,7 +111,8 @@ func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
 	}
 }
 
-// changes returns what the rows that changed after a number are now, each mailbox with its own row first.
+// changes returns the current values of the rows changed after the given change number. Each mailbox's TableOwn row
+// precedes its other rows.
 func (v *View) changes(after uint64) (p Portion) {
 	seen := make(map[string]bool)
 	for count := 0; ; count++ {
@@ -126,7 +127,7 @@ func (v *View) changes(after uint64) (p Portion) {
 		after = binary.BigEndian.Uint64(k)
 		r := movedRow{box: ident.MailboxID(change[:32]), table: Table(change[32]),
 			key: slices.Clone(change[33:])}
-		if seen[string(change)] || !v.config.Move.Has(r.box.Slot()) { // or of an earlier move
+		if seen[string(change)] || !v.config.Move.Has(r.box.Slot()) { // or left from an earlier move
 			continue
 		}
 		seen[string(change)] = true
@@ -151,13 +152,13 @@ func (v *View) changes(after uint64) (p Portion) {
 
 // changeTracker records changes to outgoing slots.
 type changeTracker struct {
-	owner owner // whose row changed last
+	owner owner // owner of the last changed row
 	box   ident.MailboxID
-	in    bool   // its slot leaves
+	in    bool   // box is in an outgoing slot
 	last  uint64 // number of the last change
 }
 
-// watchLeaving notes changes from now on if slots leave.
+// watchLeaving starts recording changes if there is an outgoing move, and stops otherwise.
 func (m *Machine) watchLeaving() {
 	m.tx.note, m.leaver = nil, changeTracker{}
 	if !m.config.Move.Out {

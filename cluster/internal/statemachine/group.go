@@ -11,30 +11,30 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A slot that a commit took in lives retiredFor after its generation; it has takenIn and the generation where
-// the row of one that is staged has its ttl, seconds.
+// A key slot included in a commit is kept for retiredFor after its generation ends. Its ttl field holds takenIn
+// and the generation; that of a staged slot holds the TTL in seconds.
 const (
 	takenIn    = 1 << 31
 	retiredFor = 60 * dayMS
 )
 
-// keptGenerations is how many generations, the newest, have all their slots, however full the mailbox is: a
-// member that was away longer may have to be let in again.
+// keptGenerations is the number of newest generations that keep all their slots, however full the mailbox is. A
+// member that was offline for longer may have to be added again.
 const keptGenerations = 4
 
-// maxJoins bounds the joins of one generation, so that who has a public group's link cannot fill its log.
+// maxJoins limits the joins per generation, so that holders of a public group's link cannot fill its log.
 const maxJoins = 1024
 
-// group is what a mailbox with no_recover has beside the rest: a row in TableGroup.
+// group is the additional state of a mailbox created with no_recover: a row in TableGroup.
 type group struct {
-	index            uint64 // of the last commit; 0 only while genesis is under way
+	index            uint64 // of the last commit; 0 only during genesis
 	generation       ident.GroupGeneration
 	last             [32]byte // hash of the last commit
 	read, write, mod [32]byte
 	running          [32]byte
 	serial           uint64 // highest serial ever delegated
-	floor            uint64 // capabilities of generations below are revoked
-	caps             uint32 // rows of delegates
+	floor            uint64 // capabilities of lower generations are revoked
+	caps             uint32 // number of delegate rows
 	ended            bool   // disbanded
 	form             envelope.GroupForm
 	joins            uint32 // commits of kind join in this generation
@@ -75,7 +75,7 @@ func decodeGroup(p []byte) (*group, bool) {
 	return g, ok
 }
 
-// keyUse says what a group's key is for. The numbers are part of the row.
+// keyUse is the role of a group key. The values are stored in the row.
 type keyUse uint8
 
 const (
@@ -91,7 +91,7 @@ type groupKey struct {
 	cap capability // useDelegate
 }
 
-// capability is what a delegate may do.
+// capability holds the rights of a delegate.
 type capability struct {
 	serial     uint64
 	rights     envelope.Rights
@@ -169,8 +169,7 @@ func (v *View) groupKey(o owner, key [32]byte) (groupKey, bool) {
 	return k, ok
 }
 
-// checkCommit reports why a commit that found its head may not be appended, and finds the slots that it takes
-// in.
+// checkCommit validates a commit whose conditions hold, and returns it with the staged slots that it includes.
 func (x *run) checkCommit(op envelope.Store) (*envelope.Commit, []staged, *fault.Error) {
 	refuse := func(kind fault.Kind, format string, args ...any) (*envelope.Commit, []staged, *fault.Error) {
 		return nil, nil, fault.New(kind, "append commit", format, args...)
@@ -221,7 +220,7 @@ func (x *run) checkCommit(op envelope.Store) (*envelope.Commit, []staged, *fault
 	return c, slots, nil
 }
 
-// checkKeys says what is wrong with the keys of c; "": nothing.
+// checkKeys returns the reason why the keys of c are invalid, or "" if they are valid.
 func (x *run) checkKeys(c *envelope.Commit) string {
 	g := x.box.group
 	rises := c.Generation == g.generation+1
@@ -252,14 +251,14 @@ func (x *run) checkKeys(c *envelope.Commit) string {
 	return ""
 }
 
-// unused reports whether key never was one of the mailbox.
+// unused reports whether the mailbox has never used key.
 func (x *run) unused(key [32]byte) bool {
 	_, known := x.groupKey(x.box.owner, key)
 	return !known && key != x.id && key != x.box.authority &&
 		x.r.Get(TablePast, pastKey(x.box.owner, key)) == nil
 }
 
-// install puts the keys of a commit that was just appended in force, and takes its slots in.
+// install activates the keys of a commit that was just appended and marks its slots as committed.
 func (x *run) install(c *envelope.Commit, slots []staged, body []byte) {
 	g, box := x.box.group, x.box
 	if c.Admin != box.authority && !x.born {
@@ -292,7 +291,7 @@ func (x *run) install(c *envelope.Commit, slots []staged, body []byte) {
 	g.ended = c.Kind == envelope.CommitDisband
 }
 
-// checkSlot refuses a slot in the place of one that a commit took in.
+// checkSlot refuses to overwrite a slot that a commit has included.
 func (x *run) checkSlot(op envelope.Store) *fault.Error {
 	seq := x.keyed(x.box.owner, op.Namespace, op.Key)
 	if e, ok := x.mail(x.box.owner, op.Namespace, seq); ok && !x.expired(e.expiry) {
@@ -303,7 +302,7 @@ func (x *run) checkSlot(op envelope.Store) *fault.Error {
 	return nil
 }
 
-// checkNotDisbanded refuses what changes a disbanded group.
+// checkNotDisbanded returns Denied if the group is disbanded.
 func (x *run) checkNotDisbanded() *fault.Error {
 	if x.box.group != nil && x.box.group.ended {
 		return fault.New(fault.Denied, "change group", "the group is disbanded")

@@ -22,8 +22,8 @@ var (
 // View is a read-only view of the state, valid for one transaction.
 type View struct {
 	r      Reader
-	clock  unixms.Time // mail ends by it; it never goes back
-	now    unixms.Time // when the last command was proposed; all else goes by it
+	clock  unixms.Time // used for expiry; never decreases
+	now    unixms.Time // when the last command was proposed; used for everything else
 	config Config
 	legacy bool // a command of version 1 is being applied: see legacy.go
 }
@@ -52,17 +52,17 @@ func NewView(r Reader) *View {
 // Clock returns the state's clock; 0 before the first command.
 func (v *View) Clock() unixms.Time { return v.clock }
 
-// begin is when a life begins that is given now: on the later clock, so that none ends early, whichever of
-// the two is behind.
+// begin returns the start time for a new lifetime. It is the later of the two clocks, so that nothing expires
+// early if one of them is behind.
 func (v *View) begin() unixms.Time { return max(v.clock, v.now) }
 
 // Config returns the last configuration applied.
 func (v *View) Config() Config { return v.config }
 
-// expired reports whether what has this expiry (0: permanent) is gone.
+// expired reports whether expiry has passed. Zero means permanent.
 func (v *View) expired(expiry unixms.Time) bool { return expiry != 0 && expiry <= v.clock }
 
-// owns answers WrongSwarm for a mailbox whose slot the swarm does not own.
+// owns returns WrongSwarm if the swarm does not own the slot of m.
 func (v *View) owns(m ident.MailboxID) *fault.Error {
 	if slot := m.Slot(); !v.config.Slots.Has(slot) {
 		e := fault.New(fault.WrongSwarm, "route request", "slot %d lives in another swarm", slot)
@@ -149,7 +149,7 @@ func (v *View) Slot(s ident.Slot) SlotState {
 	return st
 }
 
-// Mailbox returns what the state knows of m.
+// Mailbox returns a summary of m and reports whether it exists.
 func (v *View) Mailbox(m ident.MailboxID) (Mailbox, bool) {
 	box := v.mailbox(m)
 	if box == nil {
@@ -172,7 +172,7 @@ type Machine struct {
 	View
 	tx     journal
 	leaver changeTracker
-	row    []byte // of the last envelope, kept for its room
+	row    []byte // reusable buffer for encoding envelope rows
 }
 
 // New returns a Machine over tx.
@@ -212,7 +212,7 @@ func (m *Machine) execute(c Command, verified bool) Result {
 	case *Floor:
 		m.raiseFloor(c)
 	case *Config:
-		// An older directory would take back a slot that another swarm has by now.
+		// An older directory version could reclaim a slot that now belongs to another swarm.
 		if c.Number > m.config.Number && (c.DirectoryVersion >= m.config.DirectoryVersion || m.legacy) {
 			stored := *c
 			stored.Stamp = Stamp{}
@@ -238,7 +238,7 @@ func (m *Machine) advance(s Stamp) {
 	m.tx.Put(TableState, keyClock, binary.BigEndian.AppendUint64(row, uint64(m.now)))
 }
 
-// newOwner gives out the next owner number; numbers are never reused.
+// newOwner allocates the next owner number. Numbers are never reused.
 func (m *Machine) newOwner() owner {
 	o := owner(1)
 	if p := m.tx.Get(TableState, keyOwner); len(p) == ownerSize {
@@ -266,7 +266,7 @@ func (m *Machine) addSlot(id ident.MailboxID, change func(*SlotState)) {
 	m.tx.Put(TableSlot, slotKey(slot), s.encode())
 }
 
-// insert puts an envelope's rows; the caller saves box.
+// insert writes an envelope's rows. The caller saves box.
 func (m *Machine) insert(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *mail) {
 	m.row = e.append(m.row[:0])
 	m.tx.Insert(TableMail, mailKey(box.owner, ns, seq), m.row)
@@ -280,7 +280,7 @@ func (m *Machine) insert(box *mailbox, ns envelope.Namespace, seq envelope.Seq, 
 	m.account(box, ns, seq, e, 1)
 }
 
-// setExpiry gives a living envelope another expiry.
+// setExpiry changes the expiry of a stored envelope.
 func (m *Machine) setExpiry(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e mail,
 	expiry unixms.Time) {
 	old := e.digest(box.id, ns, seq)
@@ -305,7 +305,7 @@ const dupKeep = 60 * dayMS
 
 const dayMS = 24 * 3_600_000
 
-// remove takes an envelope away; its dup row stays until the original expiry. The caller saves box.
+// remove deletes an envelope. Its dup row stays until the original expiry. The caller saves box.
 func (m *Machine) remove(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *mail) {
 	m.tx.Delete(TableMail, mailKey(box.owner, ns, seq))
 	if r, _ := envelope.RulesOf(ns); r.Keyed && m.keyed(box.owner, ns, e.key) == seq {
@@ -322,8 +322,7 @@ func (m *Machine) remove(box *mailbox, ns envelope.Namespace, seq envelope.Seq, 
 	m.account(box, ns, seq, e, -1)
 }
 
-// forget takes away a dup row that is due, its due row and the envelope, if that is still there. The caller
-// saves box.
+// forget deletes a dup row, its due row and, if it still exists, the envelope. The caller saves box.
 func (m *Machine) forget(box *mailbox, h shortHash, d dup) {
 	if e, ok := m.mail(box.owner, d.ns, d.seq); ok {
 		m.remove(box, d.ns, d.seq, &e)

@@ -12,22 +12,22 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Slots move from one swarm to another, as the directory says in the configurations of both. What a slot is
-// follows from the configuration alone:
+// Slots move between swarms as directed by the configurations of both. The configuration alone determines the
+// state of a slot:
 //
-//	in Slots, in Move      it leaves: requests go on, and every row that changes is noted (TableChange)
-//	not in Slots, in Move  it rests: nothing changes its rows but Import, until the directory has decided
-//	not in Slots or Move   what is left of it is of no use, and Tidy removes it
+//	in Slots, in Move      outgoing: requests are served, and changed rows are recorded in TableChange
+//	not in Slots, in Move  frozen: only Import changes its rows, until the directory has decided
+//	not in Slots or Move   not owned: Tidy removes its remaining rows
 //
-// The swarm that gets the slots asks the other one for Portions: first all rows in order, then those that
-// changed meanwhile. Rows travel without the number that their mailbox has as an owner.
+// The destination fetches Portions from the source: first all rows in order, then those that changed in the
+// meantime. Rows are sent without the owner number of their mailbox.
 
 // Move describes the slots that are entering or leaving the swarm.
 type Move struct {
 	ID          uint64 // of the move; 0: none
-	Number      uint64 // rises with each of its steps
+	Number      uint64 // increases with each step of the move
 	First, Last ident.Slot
-	Out         bool // they leave
+	Out         bool // this swarm is the source
 }
 
 // Has reports whether a slot moves.
@@ -60,10 +60,10 @@ func (c *Config) frozen() bool { return c.Move.ID != 0 && !c.Slots.Has(c.Move.Fi
 // Import stores rows of a move in the destination swarm.
 type Import struct {
 	Stamp
-	Move   uint64 // its ID
-	Source uint64 // position in the other swarm's log that the rows are of
+	Move   uint64 // ID of the move
+	Source uint64 // index in the source swarm's log at which the rows were read
 	Done   uint64 // the move's Number, if these are the last rows; else 0
-	Cursor []byte // where the next portion begins
+	Cursor []byte // start of the next portion
 	Rows   []byte
 }
 
@@ -112,10 +112,10 @@ func (v *View) Imported() (i Imported) {
 	return i
 }
 
-// movedTables hold what belongs to a mailbox, in the order in which it travels. The rest follows from it.
+// movedTables lists the tables that a move copies, in transfer order. The others are derived from them.
 var movedTables = [...]Table{TableOwn, TableGroup, TableGroupKey, TablePast, TableKey, TableDup, TableMail}
 
-// movedRow is a row on its way.
+// movedRow is a row in transfer between swarms.
 type movedRow struct {
 	box   ident.MailboxID
 	table Table
@@ -145,7 +145,7 @@ func (r *movedRow) read(s *cryptobyte.String) bool {
 	}
 	r.key, r.value = key, nil
 	if there == 1 {
-		r.value = append([]byte{}, value...) // a storage may use what lies behind its slices
+		r.value = append([]byte{}, value...) // copy: the storage may use a slice's spare capacity
 	}
 	return true
 }
@@ -177,7 +177,7 @@ func (m *Machine) applyImport(c *Import) Result {
 	return Result{Moved: c.Done != 0}
 }
 
-// put writes a row that came from another swarm, or removes it, with the rows that follow from it.
+// put writes or deletes an imported row and updates the rows derived from it.
 func (m *Machine) put(r *movedRow) bool {
 	own := m.r.Get(TableOwn, OwnKey(r.box))
 	if r.table == TableOwn {
@@ -199,15 +199,15 @@ func (m *Machine) put(r *movedRow) bool {
 	if r.value == nil {
 		m.tx.Delete(r.table, key)
 	} else {
-		m.tx.Put(r.table, key, slices.Clip(r.value)) // other rows follow in its array
+		m.tx.Put(r.table, key, slices.Clip(r.value)) // other rows share its backing array
 	}
 	return ok
 }
 
-// putOwn makes, changes or removes a mailbox.
+// putOwn creates, updates or removes a mailbox.
 func (m *Machine) putOwn(r *movedRow, own []byte) bool {
 	if own != nil && r.value == nil {
-		box, err := decodeMailbox(r.box, own) // its other rows may be on their way
+		box, err := decodeMailbox(r.box, own) // its other rows may not have arrived yet
 		if err != nil {
 			return false
 		}
@@ -240,7 +240,7 @@ func (m *Machine) putOwn(r *movedRow, own []byte) bool {
 	return true
 }
 
-// due adds or takes away the due row that goes with a dup row; nil: there is none.
+// due adds or deletes the due row that belongs to a dup row. A nil row is ignored.
 func (m *Machine) due(o owner, hash, row []byte, add bool) bool {
 	if row == nil {
 		return true
@@ -259,7 +259,7 @@ func (m *Machine) due(o owner, hash, row []byte, add bool) bool {
 	return true
 }
 
-// count adds an envelope to what its slot adds up to, or takes it away; nil: there is none.
+// count adds an envelope to its slot's digest and counters, or subtracts it. A nil row is ignored.
 func (m *Machine) count(box ident.MailboxID, key, row []byte, sign int) bool {
 	if row == nil {
 		return true
@@ -274,7 +274,7 @@ func (m *Machine) count(box ident.MailboxID, key, row []byte, sign int) bool {
 	return true
 }
 
-// purge removes at most limit rows of a mailbox, the mailbox itself last, and returns how many went.
+// purge removes at most limit rows of a mailbox, the mailbox row last, and returns the number removed.
 func (m *Machine) purge(box *mailbox, limit int) (n int) {
 	for _, t := range movedTables[1:] {
 		for ; ; n++ {

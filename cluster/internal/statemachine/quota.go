@@ -7,14 +7,15 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// What strangers may have in an inbox. Past it their oldest message goes for the newest.
+// Limits on strangers' messages in an inbox. Beyond them, a new message evicts the oldest.
 const (
 	maxStrangers     = 200
 	maxStrangerBytes = 1 << 20
 )
 
-// room checks what the mailbox may hold. What e replaces does not count; what has expired does until Expire
-// took it. In a group's mailbox retired slots make room, in an inbox strangers' messages do.
+// room checks that e fits within the mailbox's limits. The envelope that e replaces does not count; expired ones
+// count until Expire removes them. Retired slots are evicted to make room in a group's mailbox, and strangers'
+// messages in an inbox.
 func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.Error {
 	limited := func(format string, args ...any) *fault.Error {
 		err := fault.New(fault.Limited, "check quota", format, args...)
@@ -56,15 +57,14 @@ func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.
 		return limited("%s holds %d envelopes, want at most %d", rules.Name, h.count, rules.MaxEntries)
 	}
 	if ns == envelope.Inbox {
-		return limited("the inbox is full") // a stranger is not told how full
+		return limited("the inbox is full") // do not reveal usage to the sender
 	}
 	return limited("the mailbox holds %d bytes of %d", held, quota)
 }
 
-// share returns how much of the quota ns may use together with others, and what these hold, bytes. Of an
-// account's mailbox mail has one half and its owner the other: neither is ever refused because of the other.
-// What is not about keys leaves a quarter to what is, so that no message keeps a device or a member from
-// being removed.
+// share returns the bytes in use and the quota of the pool that ns belongs to. In an account's mailbox the
+// inbox has one half and the owner the other, so that neither can block the other. A quarter is reserved for
+// key material, so that messages cannot prevent the removal of a device or member.
 func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
 	if x.legacy {
 		return x.legacyShare(ns)
@@ -73,14 +73,14 @@ func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
 	inbox := x.box.head(envelope.Inbox).bytes
 	switch {
 	case ns == envelope.Inbox:
-		return inbox - x.box.strangers.bytes, quota / 2 // strangers' messages make room
+		return inbox - x.box.strangers.bytes, quota / 2 // strangers' messages can be evicted
 	case !ns.IsGroup() && ns != envelope.Blobs: // a one-time mailbox holds blobs and nothing else
 		held -= inbox
 		quota -= quota / 2
 		switch {
 		case x.changesKeys():
 			return held, quota + x.keyChangeAllowance(quota)
-		case ns >= envelope.Application: // no device of the account knows what to delete there
+		case ns >= envelope.Application: // the account's devices cannot tell what to delete there
 			return held, quota / 2
 		}
 	}
@@ -92,12 +92,12 @@ func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
 	return held, quota - quota/4
 }
 
-// changesKeys reports whether the request changes the authority of an account's mailbox, or nothing.
+// changesKeys reports whether the request is atomic and changes the authority of an account's mailbox.
 func (x *run) changesKeys() bool { return x.change != 0 && x.whole }
 
-// keyChangeAllowance returns how much more than its half of the quota a change of the keys may fill: a device
-// that has filled the half does not keep others from removing it. One that changes the keys again and again
-// fills an eighth more; as much is left to the phrase, which outranks it.
+// keyChangeAllowance returns how far a key change may exceed the owner's half of the quota, so that a device
+// that has filled the half cannot block its own removal. Repeated rotations can fill another eighth; one more
+// eighth is reserved for recovery with the phrase, which takes precedence.
 func (x *run) keyChangeAllowance(half uint64) uint64 {
 	if x.change == envelope.Recover {
 		return half / 4
@@ -105,8 +105,8 @@ func (x *run) keyChangeAllowance(half uint64) uint64 {
 	return half / 8
 }
 
-// dropCerts removes the n oldest certificates. A recovery begins a chain: nobody needs what lies before it,
-// and a device that has filled the log would keep the account from changing its keys ever again.
+// dropCerts removes the n oldest certificates. A recovery starts a new chain, so earlier ones are not needed.
+// Otherwise a device that has filled the log could block all further key changes.
 func (x *run) dropCerts(n int) {
 	for ; n > 0; n-- {
 		k, _ := x.r.Next(TableMail, mailKey(x.box.owner, envelope.Certs, 0))
@@ -135,11 +135,11 @@ func (x *run) percentFull() (percent uint8) {
 	return percent
 }
 
-// unsolicited reports whether what the party stores in the inbox is a stranger's: it shows no access key.
+// unsolicited reports whether the signer counts as a stranger in the inbox because it has no access key.
 func (x *run) unsolicited() bool { return x.who != authority && x.who != contact }
 
-// evictStrangers drops strangers' messages, the oldest first, until e has room in the inbox. room has checked
-// that it can have it. They are forgotten whole: what cost its sender little leaves nothing behind.
+// evictStrangers drops strangers' messages, oldest first, until e fits in the inbox. room has checked that it
+// can fit. Their dup rows are deleted too, so that cheap messages leave no state behind.
 func (x *run) evictStrangers(e *mail) {
 	most := usage{maxStrangers, maxStrangerBytes}
 	for {
@@ -192,8 +192,8 @@ func (m *Machine) unmarkStranger(box *mailbox, seq envelope.Seq, e *mail) {
 	box.strangers.bytes -= e.size()
 }
 
-// difficulty returns the bits of work that a stranger's message to box costs: those of the swarm while at
-// most a quarter of what strangers may have there is full, then one more for each further eighth.
+// difficulty returns the proof-of-work bits required of a stranger's message to box: the swarm's setting while
+// strangers use at most a quarter of their limit, then one more for each further eighth.
 func (v *View) difficulty(box *mailbox) uint8 {
 	bits := v.config.StampDifficulty
 	if bits == 0 || box == nil {

@@ -8,19 +8,18 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// What a mailbox's numbers tell: an account's mailbox has one counter for all namespaces, so whoever reads it
-// now and then learns how much mail there was meanwhile. Only insiders do. Others learn of the namespaces
-// that they ask for, which anyone may read, and nothing of the rest; what is stored there is numbered so that
-// it tells nothing either (see number).
+// An account's mailbox has one sequence counter for all namespaces, so polling it reveals how much mail
+// arrives. Only insiders may see it. Others see only the numbers of the public namespaces that they ask for,
+// and these are assigned so that they reveal nothing either (see number).
 
-// insider reports whether p may learn how much the mailbox gets: of an account its authority, of a group
-// whoever has a key of it.
+// insider reports whether p may learn the mailbox's traffic volume: p is an account's authority or holds any
+// key of a group.
 func (p party) insider(box *mailbox) bool {
 	return p.who == authority || box.group != nil && p.who != nobody
 }
 
-// reached is how far the mailbox has come, as far as p may know. For others than insiders that is the newest
-// number of the namespaces, which they may read.
+// reached returns the highest sequence number that p may see. For non-insiders that is the newest number in the
+// given namespaces, which they may read.
 func (p party) reached(box *mailbox, namespaces []envelope.Namespace) (seq envelope.Seq) {
 	if p.insider(box) {
 		return box.next - 1
@@ -39,7 +38,7 @@ func (v *View) Read(in *Ingress, r *envelope.Request) (resp *envelope.Response, 
 	}
 	box := v.mailbox(r.Mailbox)
 	p, err := v.authenticate(r.Mailbox, box, in, envelope.LabelRequest, r.Authority, ordinary)
-	// It may lag behind the key, too.
+	// Check for lag before err: the replica may not have applied a key change yet.
 	if r.MinSeq > 0 && (box == nil || p.reached(box, box.public()) < r.MinSeq) {
 		return v.refuse(box, fault.New(fault.Unavailable, "read mailbox",
 			"this replica lags behind sequence number %d", r.MinSeq)).Response, true
@@ -76,8 +75,8 @@ func (v *View) VerifySubscribe(in *Ingress, s *envelope.Subscribe) *fault.Error 
 	return nil
 }
 
-// StillAllowed reports why a subscription that VerifySubscribe passed must end: its key lost its rights, or
-// the mailbox is in another swarm now.
+// StillAllowed returns an error if a subscription that passed VerifySubscribe must end, because its key lost
+// its rights or the mailbox moved to another swarm.
 func (v *View) StillAllowed(s *envelope.Subscribe) *fault.Error {
 	if err := v.owns(s.Mailbox); err != nil {
 		return err
@@ -122,8 +121,8 @@ func limit(n, most int) int {
 	return n
 }
 
-// page merges the namespaces in the order of sequence numbers: up to maxCount envelopes of maxBytes together,
-// but at least one if it has at most room bytes, so that a reader with a small maxBytes gets on.
+// page merges the namespaces in sequence order and returns up to maxCount envelopes totalling maxBytes. The
+// first may exceed maxBytes, up to room, so that a reader with a small maxBytes makes progress.
 func (v *View) page(box *mailbox, namespaces []envelope.Namespace, after envelope.Seq, maxCount, maxBytes,
 	room int) Page {
 	page := Page{Seq: max(after, box.next-1)}
@@ -143,8 +142,7 @@ func (v *View) page(box *mailbox, namespaces []envelope.Namespace, after envelop
 	return page
 }
 
-// liveEnvelopes gives the live envelopes of the namespaces above after, in the order of their sequence
-// numbers.
+// liveEnvelopes yields the unexpired envelopes of the namespaces above after, in sequence order.
 func (v *View) liveEnvelopes(o owner, namespaces []envelope.Namespace,
 	after envelope.Seq) iter.Seq[envelope.Envelope] {
 	return func(yield func(envelope.Envelope) bool) {
@@ -188,7 +186,7 @@ func (v *View) nextLive(o owner, ns envelope.Namespace, after envelope.Seq) enve
 	}
 }
 
-// mayRead answers nil if the party may read ns.
+// mayRead returns nil if p may read ns.
 func mayRead(p party, ns envelope.Namespace, box *mailbox) *fault.Error {
 	rules, _ := envelope.RulesOf(ns)
 	if rules.Read&envelope.Anyone != 0 && box.group == nil {
@@ -262,8 +260,8 @@ func (x *run) digest(op envelope.Digest) (envelope.Result, *fault.Error) {
 	return res, nil
 }
 
-// has answers who knows an envelope's hash, for as long as a late retry of its store would be recognized. It
-// tells nothing else: the number would say how much the mailbox gets.
+// has reports whether an envelope with the given hash was stored, for as long as its dup row lasts. It omits
+// the sequence number, which would reveal the mailbox's traffic volume.
 func (x *run) has(op envelope.Has) (envelope.Result, *fault.Error) {
 	d, ok := x.dup(x.box.owner, short(op.Hash))
 	if !ok || x.expired(d.until) || d.ns != op.Namespace {
@@ -273,8 +271,8 @@ func (x *run) has(op envelope.Has) (envelope.Result, *fault.Error) {
 	return envelope.Result{Existed: true}, nil
 }
 
-// info answers for a mailbox that does not exist too: the limits are the replica's. Only insiders learn what
-// the mailbox holds. Bytes and Count hold what has expired until Expire took it.
+// info returns the swarm's limits, even if the mailbox does not exist, and for insiders the mailbox's usage.
+// Bytes and Count include expired envelopes until Expire removes them.
 func (x *run) info() envelope.Result {
 	i := &envelope.MailboxInfo{
 		Exists: x.box != nil, QuotaBytes: x.config.QuotaBytes, StampDifficulty: x.config.StampDifficulty,

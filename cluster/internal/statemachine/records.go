@@ -23,8 +23,7 @@ const EntryOverhead = 64
 // maxHeads bounds the namespaces that one mailbox has ever stored to.
 const maxHeads = 64
 
-// maxApplications is how many of them applications may choose: no device takes the place of what keeps it
-// out.
+// maxApplications limits application namespaces, so that a device cannot use up those needed to remove it.
 const maxApplications = maxHeads - 24
 
 // shortHash is the part of an envelope's hash that the index keeps.
@@ -39,12 +38,12 @@ type mailbox struct {
 	next      envelope.Seq // the next sequence number; the first is 1
 	bytes     uint64
 	count     uint64
-	authority [32]byte    // zero only while genesis is under way
-	replaced  [32]byte    // what the last recover replaced and may still contest it; zero: none
+	authority [32]byte    // zero only during genesis
+	replaced  [32]byte    // the key that the last recover replaced, which may still contest it; zero: none
 	signedAt  unixms.Time // clock when the authority or the mailbox key last signed a write
-	idleAt    unixms.Time // when Expire next asks whether the mailbox is idle: its row in TableDue
+	idleAt    unixms.Time // when Expire next checks whether the mailbox is idle; its time in TableDue
 	heads     []head      // by namespace
-	strangers usage       // of the inbox: what came without an access key
+	strangers usage       // inbox messages stored without an access key
 	group     *group      // nil: an account's or a one-time mailbox
 }
 
@@ -54,10 +53,10 @@ type usage struct {
 	bytes uint64
 }
 
-// head is what a mailbox knows of one of its namespaces.
+// head is the state of one namespace of a mailbox.
 type head struct {
 	ns    envelope.Namespace
-	seq   envelope.Seq // last sequence number stored there, whatever became of it
+	seq   envelope.Seq // last sequence number stored there, even if since deleted
 	count uint32
 	bytes uint64
 }
@@ -89,7 +88,7 @@ func (m *mailbox) public() (out []envelope.Namespace) {
 	return out
 }
 
-// certsHead is the head that a change of keys moves on: that of the certificates, of a group that of its log.
+// certsHead returns the head that a key change advances: that of the certificates, or of a group's log.
 func (m *mailbox) certsHead() envelope.Seq {
 	if m.group != nil {
 		return m.head(envelope.GroupLog).seq
@@ -173,7 +172,7 @@ type mail struct {
 	key      [envelope.KeySize]byte
 	storedAt unixms.Time
 	expiry   unixms.Time // 0: permanent
-	ttl      uint32      // as asked for, seconds
+	ttl      uint32      // as requested, in seconds
 	body     []byte
 }
 
@@ -187,7 +186,7 @@ func (e *mail) append(b []byte) []byte {
 	return append(b, e.body...)
 }
 
-// decodeMail reads what append wrote; body aliases p.
+// decodeMail decodes the output of mail.append. The body aliases p.
 func decodeMail(p []byte) (e mail, ok bool) {
 	if len(p) < mailHeader || len(p) > mailHeader+envelope.MaxBody {
 		return e, false
@@ -201,17 +200,17 @@ func decodeMail(p []byte) (e mail, ok bool) {
 	return e, true
 }
 
-// LifeOf returns how long the envelope in a row of TableMail lives from when it was stored; ends is false if
-// it is permanent.
+// LifeOf returns the lifetime of the envelope in a row of TableMail, counted from when it was stored. ends is
+// false if it is permanent.
 func LifeOf(row []byte) (life time.Duration, ends bool) {
 	e, _ := decodeMail(row)
 	return time.Duration(e.expiry-e.storedAt) * time.Millisecond, e.expiry != 0
 }
 
-// size is what the envelope counts for in quotas.
+// size returns the bytes that the envelope counts against quotas.
 func (e *mail) size() uint64 { return uint64(len(e.body)) + EntryOverhead }
 
-// digest is the envelope's part of its slot's digest.
+// digest returns the envelope's contribution to its slot's digest.
 func (e *mail) digest(m ident.MailboxID, ns envelope.Namespace, seq envelope.Seq) [32]byte {
 	var b [len(LabelDigest) + 32 + 2 + 8 + 16 + 8 + 8]byte
 	p := append(b[:0], LabelDigest...)
@@ -229,11 +228,11 @@ func (e *mail) envelope(ns envelope.Namespace, seq envelope.Seq) envelope.Envelo
 		Expiry: e.expiry, Body: e.body}
 }
 
-// dup remembers that an envelope was stored, for as long as a late retry must not store it again.
+// dup records that an envelope was stored, so that a late retry does not store it again.
 type dup struct {
 	seq   envelope.Seq
 	ns    envelope.Namespace
-	until unixms.Time // 0: the envelope lives and has no expiry
+	until unixms.Time // 0: the envelope exists and is permanent
 }
 
 func (d dup) encode() []byte {

@@ -11,25 +11,25 @@ import (
 // timestamp, which followers have checked, and not to the swarm's clock, which may have run ahead.
 const SignedFor = 10 * 60_000
 
-// signer says whose signature a request carries.
+// signer is the role of the key that signed a request.
 type signer uint8
 
 const (
 	nobody     signer = iota // unsigned
-	authority                // the key that the mailbox obeys now
+	authority                // the mailbox's current authority
 	mailboxKey               // the blinded root key, in a request with genesis or recover
 	replaced                 // superseded by the last recover, which it may contest
-	superseded               // an authority, or another key of a group, of the past
+	superseded               // a former authority or former group key
 	reader                   // a group's current read key
 	oldReader                // a group's read key of an earlier generation
 	writer                   // a group's current write key
 	moderator                // a group's current mod key
 	delegate                 // a key with a capability
-	contact                  // one that has an access key
-	stranger                 // one whose key an account's mailbox does not know
+	contact                  // an access key of an account's mailbox
+	stranger                 // a key that an account's mailbox does not know
 )
 
-// party is who signed a request, and for a delegate its key and what it may do.
+// party is the signer of a request. key and cap are set for a delegate.
 type party struct {
 	who signer
 	key [32]byte
@@ -41,7 +41,7 @@ type purpose uint8
 
 const (
 	ordinary         purpose = iota
-	genesisOrRecover         // all that the mailbox key signs
+	genesisOrRecover         // the only uses of the mailbox key
 	claim                    // of a username; see envelope.Request.Claim
 )
 
@@ -56,7 +56,7 @@ func purposeOf(r *envelope.Request, change *envelope.SetAuthority) purpose {
 	return ordinary
 }
 
-// authenticate tells who signed.
+// authenticate verifies the signature and returns the signer.
 func (v *View) authenticate(id ident.MailboxID, box *mailbox, in *Ingress, label string, key [32]byte,
 	use purpose) (party, *fault.Error) {
 	if key == [32]byte{} {
@@ -72,7 +72,7 @@ func (v *View) authenticate(id ident.MailboxID, box *mailbox, in *Ingress, label
 	return p, nil
 }
 
-// identify tells whose key is, without any proof.
+// identify returns the role of key in the mailbox. It verifies no signature.
 func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purpose) (party, *fault.Error) {
 	refuse := func(format string, args ...any) (party, *fault.Error) {
 		return party{}, fault.New(fault.Denied, "authenticate request", format, args...)
@@ -95,7 +95,7 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 	case box.group == nil && v.isAccessKey(box, key):
 		return party{who: contact}, nil
 	case box.group == nil:
-		return party{who: stranger}, nil // perhaps an access key of the past: as good as none
+		return party{who: stranger}, nil // possibly a former access key, which grants nothing
 	}
 	k, ok := v.groupKey(box.owner, key)
 	switch g := box.group; {
@@ -131,7 +131,7 @@ func noMailbox() *fault.Error {
 	return fault.New(fault.NotFound, "open mailbox", "there is no such mailbox")
 }
 
-// may answers nil if the party is in the set allowed. What a delegate may do is for its capability to say.
+// may returns nil if p is in the set allowed. It does not consult a delegate's capability; see mayIn.
 func may(p party, allowed envelope.Who, box *mailbox) *fault.Error {
 	ok := false
 	switch p.who {
@@ -161,8 +161,8 @@ func may(p party, allowed envelope.Who, box *mailbox) *fault.Error {
 	return fault.New(fault.Denied, "authorize operation", "this key may not do that here")
 }
 
-// mayIn answers nil if the party is in the set allowed for ns, or has a capability for it. A mailbox of
-// another kind has no such namespace.
+// mayIn returns nil if p is in the set allowed for ns or has a capability for it. It returns Denied if this
+// kind of mailbox has no such namespace.
 func mayIn(p party, ns envelope.Namespace, allowed envelope.Who, right envelope.Rights,
 	box *mailbox) *fault.Error {
 	if !box.serves(ns) {
@@ -181,35 +181,35 @@ func stale[N ~uint64](head N, format string, args ...any) *fault.Error {
 	return e
 }
 
-// run is one request under way.
+// run is the state of one request during its execution.
 type run struct {
 	*View
 	m          *Machine // nil: a read outside of the log
 	id         ident.MailboxID
 	box        *mailbox                 // nil: no such mailbox
-	party                               // who signed
+	party                               // the signer
 	fresh      bool                     // box was made by this request, and has no authority yet
 	born       bool                     // box was made by this request
 	genesisKey [32]byte                 // born: the authority that the genesis names
 	certsSeen  bool                     // the request's certificate is in the log already: this is a retry
 	whole      bool                     // mode all
-	change     envelope.AuthorityChange // that the request makes in an account's mailbox; 0: none
-	appended   appended                 // what the operation before this one did to the log
+	change     envelope.AuthorityChange // the request's change to an account's authority; 0: none
+	appended   appended                 // the previous operation's effect on the log
 	dirty      bool                     // box changed
-	space      int                      // bytes of envelopes that the answer may still hold
+	space      int                      // bytes left for envelopes in the response
 	events     []Event
 }
 
-// appended tells what a store did to a group's log.
+// appended is the effect of a store on a group's log.
 type appended uint8
 
 const (
 	nothing  appended = iota
-	repeated          // the commit was there
+	repeated          // the commit already existed
 	added
 )
 
-// request applies a client's request: as a whole for mode all, each operation by itself for mode each.
+// request applies a client's request: atomically in mode all, operation by operation in mode each.
 func (m *Machine) request(c *Request) Result {
 	r, err := envelope.DecodeRequest(c.Signed.Bytes)
 	if err != nil {
@@ -254,7 +254,7 @@ func (m *Machine) request(c *Request) Result {
 	return Result{Response: m.finish(resp, x.box, p), Events: x.events}
 }
 
-// prepare makes the mailbox that a genesis asks for, and learns whether a change of authority is a retry.
+// prepare creates the mailbox for a genesis and detects whether a change of authority is a retry.
 func (x *run) prepare(r *envelope.Request, change *envelope.SetAuthority) *fault.Error {
 	if change == nil {
 		return nil
@@ -293,7 +293,7 @@ func (x *run) prepare(r *envelope.Request, change *envelope.SetAuthority) *fault
 	return nil
 }
 
-// perform runs the operations; false: nothing of them may stay.
+// perform runs the operations. If it returns false, the caller must roll them all back.
 func (x *run) perform(r *envelope.Request) (*envelope.Response, bool) {
 	x.whole = r.Mode == envelope.All
 	resp := &envelope.Response{Failed: -1}
@@ -364,7 +364,7 @@ func (x *run) op(op envelope.Op) (envelope.Result, *fault.Error) {
 	return envelope.Result{}, fault.New(fault.Internal, "apply operation", "%T has no code", op)
 }
 
-// end writes the mailbox row back, and drops a one-time mailbox whose last envelope went.
+// end saves the mailbox row and drops the mailbox if it is spent.
 func (x *run) end() {
 	if !x.dirty {
 		return

@@ -8,11 +8,11 @@ import (
 
 // Result is the outcome of one command.
 type Result struct {
-	Response *envelope.Response // Request: the answer; never nil for one
-	Events   []Event            // what subscribers learn, in order
-	Expired  int                // Expire, Tidy: how many rows went
-	More     bool               // Expire, Tidy: Max stopped it, more is due
-	Moved    bool               // which slots the swarm has, or how far a move of slots is, may have changed
+	Response *envelope.Response // Request: the response, never nil
+	Events   []Event            // notifications for subscribers, in order
+	Expired  int                // Expire, Tidy: number of rows removed
+	More     bool               // Expire, Tidy: stopped at Max with rows remaining
+	Moved    bool               // the swarm's slots or the progress of a move may have changed
 	Err      *fault.Error       // the command is malformed, or this replica's storage is broken (Corrupt)
 }
 
@@ -20,12 +20,12 @@ type Result struct {
 type EventKind uint8
 
 const (
-	Stored           EventKind = 1 // Envelope came in
+	Stored           EventKind = 1 // Envelope was stored
 	AuthorityChanged EventKind = 2 // subscriptions made under another key end with END(authority)
 	Dropped          EventKind = 3 // the mailbox is gone
 )
 
-// Event is a change that subscribers of a mailbox learn of.
+// Event is a change that is reported to the subscribers of a mailbox.
 type Event struct {
 	Kind      EventKind
 	Mailbox   ident.MailboxID
@@ -43,6 +43,6 @@ type Page struct {
 // Mailbox summarizes a mailbox on one replica.
 type Mailbox struct {
 	Authority [32]byte
-	Head      envelope.Seq // last sequence number given
+	Head      envelope.Seq // last sequence number assigned
 	CertsHead envelope.Seq // sequence number of the newest certificate; 0: none
 }

@@ -13,7 +13,7 @@ func (e *mail) committedIn() (generation ident.GroupGeneration, ok bool) {
 	return ident.GroupGeneration(e.ttl &^ takenIn), e.ttl&takenIn != 0
 }
 
-// staged is a slot that waits for its commit, or waited for it.
+// staged is a group key slot, either staged or committed.
 type staged struct {
 	seq envelope.Seq
 	e   mail
@@ -38,8 +38,8 @@ func (x *run) stagedSlots(root [32]byte) (out []staged) {
 	}
 }
 
-// eachSlot calls fn with the slots, staged or taken in, in the order in which they were stored, until it
-// returns false. fn may change the slot that it is given.
+// eachSlot calls fn for each staged or committed slot, in storage order, until fn returns false. fn may modify
+// the slot that it is given.
 func (x *run) eachSlot(fn func(staged) bool) {
 	prefix := mailKey(x.box.owner, envelope.GroupSlots, 0)[:ownerSize+2]
 	for from := prefix; ; {
@@ -60,7 +60,7 @@ func (x *run) eachSlot(fn func(staged) bool) {
 	}
 }
 
-// retireSlots gives the slots that earlier generations' commits took in their last 60 days.
+// retireSlots sets the committed slots of earlier generations to expire after retiredFor.
 func (x *run) retireSlots() {
 	x.eachSlot(func(s staged) bool {
 		if s.e.expiry == 0 {
@@ -70,10 +70,10 @@ func (x *run) retireSlots() {
 	})
 }
 
-// dropRetired drops slots of generations before the newest ones, those stored first before the others, until
-// there are at least count and they have at least bytes; false: there are not as many, and nothing is
-// dropped. Slots are staged for the commit after the last, so those of an older generation come first, and
-// the first of a kept one ends the search. The slot under replaced is left: it goes anyway.
+// dropRetired drops slots older than the kept generations, oldest first, until at least count slots and bytes
+// bytes are freed. If there are not enough, it drops nothing and returns false. Slots are staged for the next
+// commit, so older generations come first and the first kept slot ends the search. The slot under replaced is
+// skipped because it is about to be overwritten.
 func (x *run) dropRetired(count int, bytes uint64, replaced [envelope.KeySize]byte) bool {
 	var found []staged
 	var size uint64

@@ -25,9 +25,9 @@ const (
 	TableSlot Table = 9 // slot u16 -> digest 32 | count u64 | bytes u64 | mailboxes u64
 
 	TableGroup    Table = 10 // owner -> group row
-	TableGroupKey Table = 11 // owner | key 32 -> what a group's key is or was for
+	TableGroupKey Table = 11 // owner | key 32 -> role of a current or former group key
 
-	// number u64 -> mailbox 32 | table u8 | key without its owner: a row that changed while its slot leaves
+	// number u64 -> mailbox 32 | table u8 | key without its owner: a changed row of an outgoing slot
 	TableChange Table = 12
 
 	// TableCount is one more than the highest table.
@@ -115,12 +115,12 @@ func slotKey(s ident.Slot) []byte { return binary.BigEndian.AppendUint16(nil, ui
 
 func hasPrefix(k []byte, o owner) bool { return len(k) >= ownerSize && ownerOf(k) == o }
 
-// journal remembers what a request overwrites, so that one that fails half-way leaves nothing.
+// journal records the rows that a request overwrites, so that a failed request can be rolled back.
 type journal struct {
 	Tx
-	keep bool // false: nothing is remembered, the caller never rolls back
+	keep bool // false: record nothing, the caller will not roll back
 	undo []row
-	note func(t Table, key []byte) // gets what is about to change; nil: nobody wants to know
+	note func(t Table, key []byte) // called before a row changes; may be nil
 }
 
 type row struct {
@@ -166,7 +166,7 @@ func (j *journal) Delete(t Table, key []byte) {
 	j.Tx.Delete(t, key)
 }
 
-// rollback undoes what came after mark.
+// rollback undoes the writes after mark.
 func (j *journal) rollback(mark int) {
 	for i := len(j.undo) - 1; i >= mark; i-- {
 		if u := j.undo[i]; u.value == nil {

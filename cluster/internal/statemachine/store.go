@@ -10,14 +10,14 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// limitedFor is when a sender whose mailbox is full should try again.
+// limitedFor is the retry-after delay for a full mailbox.
 const limitedFor = 10 * time.Minute
 
-// devicesTTL is the life of a device group after a newer one took its place, where the store named none.
+// devicesTTL is the default lifetime, in seconds, of a device group after a newer one supersedes it.
 const devicesTTL = 60 * 24 * 3600
 
-// store puts one envelope. The check for a repeated store comes before every condition, so that an answer
-// that got lost is given again.
+// store stores one envelope. Duplicates are detected before any condition is checked, so that a retry after a
+// lost response gets the same result.
 func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	rules, _ := envelope.RulesOf(op.Namespace)
 	right := x.mayStore(op, rules)
@@ -99,9 +99,9 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	return x.storeResult(envelope.Result{Seq: seq, Expiry: e.expiry}, op.Namespace), nil
 }
 
-// number returns the number of a new envelope: the next one. What anyone may read in an account's mailbox is
-// numbered by the time, which has run ahead of the count by then: the number says when it was stored, as the
-// envelope does anyway, and not how much mail came before. No number is below the swarm's floor.
+// number returns the sequence number for a new envelope, normally the next one. Public envelopes in an
+// account's mailbox are numbered by the time, which is always ahead of the counter. That reveals when they were
+// stored, as the envelope does anyway, but not how much mail preceded them. No number is below the floor.
 func (x *run) number(rules envelope.Rules) envelope.Seq {
 	next := max(x.box.next, x.floor())
 	if x.box.group == nil && rules.Read&envelope.Anyone != 0 && !x.legacy {
@@ -110,7 +110,7 @@ func (x *run) number(rules envelope.Rules) envelope.Seq {
 	return next
 }
 
-// storeResult is the answer to a store. A stranger or contact does not learn its number in the inbox.
+// storeResult returns res, without the inbox sequence number if the sender is a stranger or contact.
 func (x *run) storeResult(res envelope.Result, ns envelope.Namespace) envelope.Result {
 	if ns == envelope.Inbox && !x.insider(x.box) {
 		res.Seq = 0
@@ -118,7 +118,7 @@ func (x *run) storeResult(res envelope.Result, ns envelope.Namespace) envelope.R
 	return res
 }
 
-// mayStore answers nil if the party may store op. The mailbox key of a group may repeat its genesis, no more.
+// mayStore returns nil if the signer may store op. A group's mailbox key may only repeat its genesis.
 func (x *run) mayStore(op envelope.Store, rules envelope.Rules) *fault.Error {
 	if x.who == mailboxKey && x.box.group != nil && !x.born {
 		return stale(x.box.certsHead(), "the group has begun")
@@ -140,15 +140,15 @@ func (x *run) mayStore(op envelope.Store, rules envelope.Rules) *fault.Error {
 	return nil
 }
 
-// isJoin reports whether op stores a commit by which somebody lets itself in.
+// isJoin reports whether op stores a commit by which its author joins the group.
 func isJoin(op envelope.Store) bool {
 	c, err := envelope.DecodeCommit(op.Body)
 	return err == nil && c.Kind == envelope.CommitJoin
 }
 
-// namesGeneration reports whether a delegate's store says of which generation it is. A word to the admins,
-// who read it with the keys of earlier generations too, begins with it: a key that outlives the generation's
-// says nothing in the past.
+// namesGeneration reports whether a delegate's store states its generation. A GroupLeaves body must also begin
+// with it: admins decrypt those with earlier generations' keys too, so a key that outlives a generation could
+// otherwise backdate one.
 func namesGeneration(op envelope.Store) bool {
 	switch op.Namespace {
 	case envelope.GroupMail:
@@ -160,8 +160,8 @@ func namesGeneration(op envelope.Store) bool {
 	return true
 }
 
-// allowedWriters returns who may store op beside delegates. The write key stores joins to the log of a public
-// group; what members write it stores only where they share it.
+// allowedWriters returns the roles, other than delegates, that may store op. The write key may store joins in
+// the log of a public group, and member content only in a group whose members share that key.
 func (x *run) allowedWriters(op envelope.Store, rules envelope.Rules) envelope.Who {
 	if x.box.group == nil {
 		return rules.Store
@@ -182,7 +182,7 @@ func (x *run) allowedWriters(op envelope.Store, rules envelope.Rules) envelope.W
 	return rules.Store
 }
 
-// checkGroup checks what the namespaces of a group want beside conditions.
+// checkGroup runs the additional checks of the GroupLog and GroupSlots namespaces.
 func (x *run) checkGroup(op envelope.Store) (*envelope.Commit, []staged, *fault.Error) {
 	switch op.Namespace {
 	case envelope.GroupLog:
@@ -193,7 +193,7 @@ func (x *run) checkGroup(op envelope.Store) (*envelope.Commit, []staged, *fault.
 	return nil, nil, nil
 }
 
-// expiry returns when a new envelope ends: never for the newest device group, which supersedeDevices ends.
+// expiry returns the expiry of a new envelope. A device group has none until supersedeDevices sets it.
 func (x *run) expiry(op envelope.Store) unixms.Time {
 	if op.TTL == 0 || op.Namespace == envelope.Devices {
 		return 0
@@ -201,7 +201,7 @@ func (x *run) expiry(op envelope.Store) unixms.Time {
 	return x.after(op.TTL)
 }
 
-// after returns the end of a life that begins now, in seconds.
+// after returns the time ttl seconds from now.
 func (x *run) after(ttl uint32) unixms.Time { return x.begin() + unixms.Time(ttl)*1000 }
 
 // duplicateResult returns the result of a repeated store.
@@ -209,7 +209,7 @@ func duplicateResult(seen dup) envelope.Result {
 	return envelope.Result{Seq: seen.seq, Expiry: seen.until, Existed: true}
 }
 
-// extend is again for who may store the envelope: if it lives, its expiry may move.
+// extend handles a repeated store by an authorized writer. It may extend the expiry of the stored envelope.
 func (x *run) extend(op envelope.Store, seen dup) envelope.Result {
 	res := duplicateResult(seen)
 	e, ok := x.mail(x.box.owner, seen.ns, seen.seq)
@@ -268,8 +268,7 @@ func (x *run) ifHead(op envelope.Store) *fault.Error {
 	return nil
 }
 
-// supersedeDevices gives the newest device group, which had none, an expiry: it is about to be the second
-// newest.
+// supersedeDevices sets an expiry on the newest device group, which is about to be superseded.
 func (x *run) supersedeDevices() {
 	newest := x.box.head(envelope.Devices).seq
 	if newest == 0 {
