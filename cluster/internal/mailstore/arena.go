@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// arena holds the changes of a memtable one after the other, in chunks that the next memtable uses again. So
-// the garbage collector has nothing to follow in a memtable, and nothing to collect after a flush.
+// arena stores the changes of a memtable back to back, in chunks that later memtables reuse. The garbage
+// collector thus has no pointers to follow in a memtable and nothing to collect after a flush.
 //
 //	change = key length u8 | below u8 | row length u32, 0 if it was deleted | key | row with its checksum
 type arena struct {
 	chunks [][]byte
-	open   int // the chunk that takes small changes
+	open   int // index of the chunk that receives small changes
 }
 
 const (
@@ -21,10 +21,10 @@ const (
 
 var spareChunks = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
-// ref is where a change lies: the number of its chunk u16 | the offset in that u16.
+// ref is the location of a change: chunk number u16 | offset in the chunk u16.
 type ref uint32
 
-// add makes room for a change with a row of size bytes, which the caller fills in.
+// add allocates a change with a row of size bytes, which the caller fills in.
 func (a *arena) add(key []byte, size int, below bool) ref {
 	n, i := changeHeader+len(key)+size, a.open
 	switch {
@@ -55,7 +55,7 @@ func (a *arena) at(r ref) change {
 	return c
 }
 
-// release gives the chunks to other arenas. Nobody may hold a change any more.
+// release returns the chunks to the pool. No change of this arena may be used afterwards.
 func (a *arena) release() {
 	for _, c := range a.chunks {
 		if cap(c) == chunkSize {

@@ -16,13 +16,13 @@ type Budget struct {
 	stores atomic.Int64
 }
 
-// Bytes of a store's share.
+// Limits on a store's share of the budget, in bytes.
 const (
 	minShare = 1 << 20 // however many stores there are
-	lowShare = 4 << 20 // at most, on a disk that fills up: the flush has to fit
+	lowShare = 4 << 20 // upper limit when disk space is low, so that the flush fits
 )
 
-// share returns how many bytes of changes may come together before they are written.
+// share returns how many bytes of changes the store may buffer before it flushes.
 func (s *Store) share() int {
 	b := s.budget
 	share := max(b.Bytes/int(max(b.stores.Load(), 1)), min(b.Bytes, minShare))

@@ -24,24 +24,23 @@ import (
 const (
 	fileName = "mailboxes.db"
 
-	// schema is the version of the rows. A store with a higher one is refused. One from oldestSchema on is
-	// read as it is: it has all envelopes in the tree. An older one counts as damaged, and is made again from
-	// a snapshot and the log.
+	// schema is the version of the row format. A store with a higher version is refused. Versions from
+	// oldestSchema on are read unchanged; schema 3 has all envelopes in the tree. An older store counts as
+	// damaged and is rebuilt from a snapshot and the log.
 	schema       = 4
 	oldestSchema = 3
 
-	// mapSize is the address space that a store maps at first. Growing a mapping waits for every reader,
-	// snapshots among them, so it should be rare; address space costs nothing: 4 GiB, and 64 MiB where there
-	// are only 32 bits of it.
+	// mapSize is the initial size of the memory mapping: 4 GiB, or 64 MiB on 32-bit systems. Growing a mapping
+	// waits for all readers, including snapshots, so it should be rare, and address space is free.
 	mapSize = min(4<<30, math.MaxInt>>5)
 
-	// growBy is the step of the file's size; the file is sparse until its pages are written.
+	// growBy is the increment of the file size. The file is sparse until its pages are written.
 	growBy = 1 << 20
 
 	lockWait = 200 * time.Millisecond
 )
 
-// Rows of the bucket that belongs to this package.
+// The metadata bucket and its keys.
 var (
 	bucketMeta = []byte("meta")
 	keySchema  = []byte("schema")  // u16
@@ -51,7 +50,7 @@ var (
 // metaTable is the number under which rows of bucketMeta are checksummed.
 const metaTable = statemachine.Table(0)
 
-// makeFile makes an empty store under another name and renames it: there is a whole file or none.
+// makeFile creates an empty store atomically, by writing it under a temporary name and renaming it.
 func makeFile(path string) error {
 	next := path + ".new"
 	if err := removeIfThere(next); err != nil {
@@ -71,13 +70,13 @@ func makeFile(path string) error {
 type database struct {
 	*bbolt.DB
 	file *os.File
-	page int // bytes of a page
+	page int // page size in bytes
 
-	segments *segments // what its pointers lead to
+	segments *segments // the segments that the tree points into
 }
 
-// begin starts a transaction. bbolt reads the first two pages then, with locks taken that a fault would leave
-// taken for good.
+// begin starts a transaction. It checks the file size first, because bbolt reads the first two pages while
+// holding locks that a memory fault would never release.
 func (d *database) begin(writable bool) (*bbolt.Tx, error) {
 	if st, err := d.file.Stat(); err == nil && st.Size() < int64(2*d.page) {
 		return nil, fault.New(fault.Corrupt, "read mailbox store", "%s was truncated to %d bytes",
@@ -92,11 +91,11 @@ func (d *database) view(fn func(*bbolt.Tx) error) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }() // a read transaction has nothing to lose
+	defer func() { _ = tx.Rollback() }() // rolling back a read transaction loses nothing
 	return fn(tx)
 }
 
-// openFile opens a file whose rows and pages are as they were written: see pages.
+// openFile verifies all rows and pages of a file (see pages) and opens it for writing.
 func openFile(path string, in *segments) (*database, error) {
 	if err := checkFile(path, func(int) error { return nil }); err != nil {
 		return nil, err
@@ -104,8 +103,8 @@ func openFile(path string, in *segments) (*database, error) {
 	return openBolt(path, os.O_RDWR, in)
 }
 
-// openBolt opens the file with os.O_RDWR or os.O_RDONLY. Only the latter is safe with a file that nobody has
-// checked: bbolt then reads no more than the first two pages.
+// openBolt opens the file with os.O_RDWR or os.O_RDONLY. Only the latter is safe for an unverified file,
+// because bbolt then reads only the first two pages.
 func openBolt(path string, access int, in *segments) (*database, error) {
 	d := &database{segments: in}
 	err := guard("open mailbox store", func() (err error) {
@@ -141,8 +140,8 @@ func CheckFile(dir string, read func(bytes int) error) error {
 	return checkFile(filepath.Join(dir, fileName), read)
 }
 
-// checkFile reads all of a file that no process has open for writing. read is called with the bytes of each
-// read; an error of it ends the check. Errors: Corrupt, Unavailable (in use), and those of read.
+// checkFile verifies a file that no process has open for writing. It calls read with the size of each read; an
+// error from read ends the check. Errors: Corrupt, Unavailable (in use), and those of read.
 func checkFile(path string, read func(bytes int) error) error {
 	if size := fileSize(path); size < uint64(2*os.Getpagesize()) {
 		return fault.New(fault.Corrupt, "open mailbox store", "%s has %d bytes", path, size)
@@ -157,8 +156,8 @@ func checkFile(path string, read func(bytes int) error) error {
 	return errors.Join(guard("open mailbox store", func() error { return d.check(read) }), d.Close())
 }
 
-// check reads all pages and segments of the newest committed state, with every row's checksum, and compares
-// the sum of all rows with what was written beside them.
+// check reads all pages and segments of the newest committed state, verifies each row's checksum, and compares
+// the sum of all rows with the stored sum.
 func (d *database) check(read func(bytes int) error) error {
 	defer d.segments.pin()()
 	var table segmentTable
@@ -218,7 +217,7 @@ func checkRows(p *pages, root uint64) (segmentTable, error) {
 	return table, err
 }
 
-// initialise makes the buckets of a new file in one transaction.
+// initialise creates the buckets of a new file in one transaction.
 func initialise(db *bbolt.DB) error {
 	return classified("create mailbox store", db.Update(func(tx *bbolt.Tx) error {
 		for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
@@ -248,8 +247,8 @@ func checkSchema(tx *bbolt.Tx) error {
 	return nil
 }
 
-// reload takes the cached figures from the file, and removes segments that it does not know; the
-// caller keeps Restore away.
+// reload loads the cached state from the file and removes the segments that it does not list. The caller must
+// exclude a concurrent Restore.
 func (s *Store) reload() error {
 	return guard("open mailbox store", func() error {
 		return s.db.view(func(tx *bbolt.Tx) error {
@@ -274,7 +273,7 @@ func (s *Store) reload() error {
 	})
 }
 
-// position says which entry was applied last, and what all rows add up to after it.
+// position identifies the last applied entry and holds the sum of all rows after it.
 type position struct{ index, term, sum uint64 }
 
 const positionSize = 3 * 8
@@ -292,7 +291,7 @@ func readApplied(tx *bbolt.Tx) (position, error) {
 	return decodePosition(p), nil
 }
 
-// metaRow returns a row of this package's own, which has a fixed size.
+// metaRow returns a row of bucketMeta, which must have the given size.
 func metaRow(tx *bbolt.Tx, key []byte, size int) ([]byte, error) {
 	b := tx.Bucket(bucketMeta)
 	if b == nil {
@@ -315,7 +314,7 @@ func writeMeta(tx *bbolt.Tx, p position) error {
 	return b.Put(keyApplied, appendChecksum(metaTable, keyApplied, value))
 }
 
-// guard turns a panic of bbolt, which is how it meets a damaged page, into Corrupt.
+// guard calls fn and converts a panic, which is how bbolt reacts to a damaged page, into Corrupt.
 func guard(op string, fn func() error) (err error) {
 	old := debug.SetPanicOnFault(true) // a damaged page may point outside of the mapping
 	defer debug.SetPanicOnFault(old)
@@ -327,7 +326,7 @@ func guard(op string, fn func() error) (err error) {
 	return fn()
 }
 
-// classified classifies what has no kind as Internal; nil stays nil.
+// classified wraps an error that has no kind as Internal. It returns nil for nil.
 func classified(op string, err error) error {
 	var f *fault.Error
 	if err == nil || errors.As(err, &f) {

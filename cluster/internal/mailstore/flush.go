@@ -6,9 +6,8 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 )
 
-// flushIfDue begins to write what was applied when enough has come together, or enough was deleted. On a full
-// disk it can wait longer: it is in the log, and a write that fails would end the store. The caller holds
-// pending.mu.
+// flushIfDue starts a flush once enough bytes were changed or freed. On a full disk it defers the flush: the
+// changes are in the log, and a failed write would fail the store. The caller holds pending.mu.
 func (s *Store) flushIfDue() {
 	p := &s.pending
 	due := float64(p.fresh.bytes+p.fresh.freed) >= p.dueAt*float64(s.share()) || p.sparse
@@ -17,8 +16,8 @@ func (s *Store) flushIfDue() {
 	}
 }
 
-// beginFlush writes the fresh memtable to the file, beside the entries that come. It calls then before
-// any later one is written. The caller holds pending.mu, and nothing is being written.
+// beginFlush writes the fresh memtable to the file in the background while further entries are applied. It
+// calls then before the next flush can start. The caller holds pending.mu, and no flush is in progress.
 func (s *Store) beginFlush(then func(error)) {
 	p := &s.pending
 	db, m, written := s.db, p.fresh, make(chan struct{})
@@ -43,7 +42,7 @@ func (s *Store) beginFlush(then func(error)) {
 			p.mu.Unlock()
 			return
 		}
-		p.mu.Unlock() // whoever read the tree before has ended, or has pinned its segments
+		p.mu.Unlock() // readers of the old tree have finished or have pinned its segments
 		s.segments.remove(out.dead)
 		then(nil)
 		p.mu.Lock()
@@ -54,7 +53,7 @@ func (s *Store) beginFlush(then func(error)) {
 	}()
 }
 
-// flush returns when all that was applied before is on disk.
+// flush returns once all entries applied before the call are on disk.
 func (s *Store) flush() error {
 	p := &s.pending
 	for index := s.index.Load(); s.onDisk.Load() < index; p.await() {
@@ -71,22 +70,22 @@ func (s *Store) flush() error {
 	return nil
 }
 
-// flushed is what a flush leaves to do.
+// flushed is the work that remains after a flush.
 type flushed struct {
 	dead   []uint32 // segments to delete
-	sparse bool     // there are more to compact
+	sparse bool     // more segments need compaction
 }
 
-// A segment is compacted when less than this share of it lives: copying writes, and waiting takes room.
+// A segment is compacted when its live fraction drops below these values, which trade writes for space.
 const (
 	sparseShare      = 0.3
-	sparseShareTight = 0.8 // on a disk that fills up
+	sparseShareTight = 0.8 // when disk space is tight
 )
 
-// maxCopied bounds the bytes that one flush copies to empty segments.
+// maxCopied limits the bytes that one flush copies for compaction.
 const maxCopied = 8 << 20
 
-// write brings a memtable to the disk, in one synced transaction.
+// write writes a memtable to disk in one synced transaction.
 func (s *Store) write(w *writer, m *memtable) (out flushed, err error) {
 	for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
 		b, err := w.table(t)

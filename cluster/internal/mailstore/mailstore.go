@@ -37,7 +37,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// ErrNewer is in the chain of the error for a store or a snapshot that a newer program made.
+// ErrNewer is wrapped by the error for a store or snapshot that a newer release wrote.
 var ErrNewer = fault.ErrNewer
 
 // Batch is one committed Raft entry.
@@ -59,7 +59,7 @@ type Options struct {
 	SegmentBytes uint32
 	// Signatures, if not nil, caches the requests that were verified before they entered the log.
 	Signatures *Signatures
-	Disk       *disk.Disk // what the store lies on; nil: nobody watches it
+	Disk       *disk.Disk // monitor of the store's disk; may be nil
 }
 
 // Store is one replica's mailboxes. All methods may be called concurrently, but ApplyBatch and Restore only
@@ -68,7 +68,7 @@ type Store struct {
 	dir, path  string
 	onFatal    func(error)
 	budget     *Budget
-	counted    atomic.Bool // among those that share it
+	counted    atomic.Bool // included in budget.stores
 	signatures *Signatures
 
 	mu sync.RWMutex // guards db against Restore and Close; taken before pending.mu
@@ -77,10 +77,10 @@ type Store struct {
 	pending  pending
 	segments segments
 
-	leaving     atomic.Bool                 // Restore or Close wants the file: a Check gives up
-	flushing    atomic.Pointer[time.Time]   // when the flush began that is at work
+	leaving     atomic.Bool                 // Restore or Close needs the file, so Check must abort
+	flushing    atomic.Pointer[time.Time]   // start of the running flush; nil: none
 	onDisk      atomic.Uint64               // the last entry in the file
-	failed      atomic.Pointer[fault.Error] // what callers are told; nil: the store is sound
+	failed      atomic.Pointer[fault.Error] // the error returned to callers; nil: the store is healthy
 	clock       atomic.Int64
 	config      atomic.Pointer[statemachine.Config]
 	index, term atomic.Uint64
@@ -117,9 +117,9 @@ func Open(dir string, o Options) (*Store, error) {
 }
 
 // ApplyBatch applies entries in order and returns each command's statemachine.Result. Readers see the effects
-// at once; they are on disk after the next flush. Entries at or below Applied are skipped and give a nil
-// slice. When it fails nothing since the last flush reaches the disk, every command's Result has the error,
-// and the store has failed: the caller stops the replica.
+// at once; they are on disk after the next flush. Entries at or below Applied are skipped and give a nil slice.
+// On failure, nothing since the last flush reaches the disk, every Result has the error, and the store has
+// failed: the caller must stop the replica.
 func (s *Store) ApplyBatch(entries []Batch) [][]any {
 	results := make([][]any, len(entries))
 	if err := s.apply(entries, results); err != nil {
@@ -171,7 +171,7 @@ func (s *Store) apply(entries []Batch, results [][]any) error {
 	})
 }
 
-// detach copies the bodies of an answer out of the transaction.
+// detach copies the envelope bodies of a response out of the transaction's memory.
 func detach(resp *envelope.Response) {
 	if resp == nil {
 		return
@@ -206,8 +206,8 @@ func (s *Store) note(clock unixms.Time, config statemachine.Config, index, term 
 	s.index.Store(index)
 }
 
-// A store cannot grow its mapping while somebody reads for long, a Check among them: a Check that keeps a
-// flush waiting for giveWay starts again, up to checkTries times.
+// A long reader such as Check prevents the mapping from growing. A Check that has blocked a flush for giveWay
+// restarts, up to checkTries times.
 const (
 	giveWay    = 500 * time.Millisecond
 	checkTries = 10
@@ -275,8 +275,7 @@ func (s *Store) view(fn func(*statemachine.View)) *fault.Error {
 	return nil
 }
 
-// fail takes the store out of use because of err, reports it, the first time, and returns what callers are
-// told.
+// fail marks the store as failed, reports the first failure to onFatal, and returns the error for callers.
 func (s *Store) fail(err error) *fault.Error {
 	if errors.Is(err, berrors.ErrDatabaseNotOpen) {
 		return fault.New(fault.Unavailable, "use mailbox store", "the store is closed")
@@ -313,6 +312,6 @@ func (s *Store) close(flush bool) (err error) {
 		err = s.flush()
 	}
 	s.pending.await()
-	s.segments.pin() // for good: a Check that ends late must not delete what the next store has made
+	s.segments.pin() // never unpinned: a late Check must not delete the next store's segments
 	return classified("close mailbox store", errors.Join(err, s.db.Close()))
 }

@@ -18,28 +18,28 @@ import (
 type change struct {
 	key    []byte
 	stored []byte // with its checksum; nil: the row was deleted
-	below  bool   // an older one lies in the file, or in the memtable before
+	below  bool   // an older version exists in the file or in the previous memtable
 }
 
-// void reports whether the row came and went within one memtable: the file need not hear of it.
+// void reports whether the row was created and deleted within one memtable, so that the flush can skip it.
 func (c change) void() bool { return c.stored == nil && !c.below }
 
-// memtable holds what entries changed until it is in the file. A nil memtable has no changes.
+// memtable holds changed rows until they are flushed. A nil memtable is empty.
 type memtable struct {
 	arena
 	tables [statemachine.TableCount]index
-	bytes  int      // of all changes made, those that others have replaced included
-	freed  int      // bytes in segments that the changes give up
+	bytes  int      // size of all changes, including overwritten ones
+	freed  int      // segment bytes that the changes free
 	at     position // after the last entry
 }
 
-// index finds the changes of one table. Most are never looked for by their order before they are written, so
-// they are sorted when somebody asks.
+// index locates the changes of one table. Most are never read in key order before the flush, so they are sorted
+// on demand.
 type index struct {
 	slots []slot // a hash table with linear probing, at most half full
 	used  int
 
-	mu       sync.Mutex // readers sort, too; who changes rows is alone
+	mu       sync.Mutex // serializes readers, which sort; a writer has exclusive access anyway
 	unsorted []ref
 	sorted   *btree.BTreeG[[]byte] // keys of the changes that are not void
 }
@@ -49,7 +49,7 @@ type slot struct {
 	ref  ref
 }
 
-// seed keeps strangers from choosing keys that collide.
+// seed prevents clients from choosing keys that collide.
 var seed = maphash.MakeSeed()
 
 // find returns the slot of a key, or the free one where it belongs, and the key's hash.
@@ -117,9 +117,9 @@ func (m *memtable) sortedKeys(t statemachine.Table) *btree.BTreeG[[]byte] {
 	return x.sorted
 }
 
-// put changes a row, and returns it with its checksum; value nil deletes it. had says that there was one.
+// put sets a row and returns it with its checksum. A nil value deletes it. had is set if the row existed.
 func (m *memtable) put(t statemachine.Table, key, value []byte, had bool) (stored []byte) {
-	const overhead = changeHeader + 32 // what a change takes beside its key and row
+	const overhead = changeHeader + 32 // bytes per change in addition to its key and row
 	if value == nil && !had {
 		return nil
 	}
@@ -154,9 +154,9 @@ func (m *memtable) put(t statemachine.Table, key, value []byte, had bool) (store
 	return c.stored
 }
 
-// inOrder yields the changes of a table that are not void, by their keys.
+// inOrder yields the non-void changes of a table in key order.
 func (m *memtable) inOrder(t statemachine.Table) iter.Seq[change] {
-	// With the beginning of its key beside each, few comparisons have to look into the arena.
+	// Sort with a copy of each key's prefix, so that few comparisons have to read the arena.
 	type sortable struct {
 		high, low uint64
 		ref       ref

@@ -8,14 +8,13 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// bbolt trusts the pages that it reads: one damaged number and it panics, also in goroutines of its own,
-// walks in circles, or answers from a page that was given up long ago. So the code here, which trusts
-// nothing, reads a file before bbolt opens it.
+// bbolt trusts the pages that it reads. One damaged number can make it panic, even in its own goroutines, loop
+// forever, or return data from a freed page. This file validates every page before bbolt opens the database.
 //
-// A page is id u64 | flags u16 | count u16 | overflow u32 | count elements of 16 bytes | their keys and
-// values, without a gap. Integers are the machine's. An element is, on a branch, position u32 | key size u32
-// | page u64, and on a leaf flags u32 | position u32 | key size u32 | value size u32, where the position
-// counts from the element's own start.
+// A page is id u64 | flags u16 | count u16 | overflow u32 | count elements of 16 bytes | their keys and values,
+// without a gap. Integers are in native byte order. An element is, on a branch, position u32 | key size u32 |
+// page u64, and on a leaf flags u32 | position u32 | key size u32 | value size u32, where the position counts
+// from the element's own start.
 const (
 	pageHeader  = 16
 	elementSize = 16
@@ -26,20 +25,19 @@ const (
 
 	// maxDepth is far more than the trees of a file need.
 	maxDepth = 32
-	// maxPage is more than what overflows one page: few rows are as large as the largest, and they share
-	// none.
+	// maxPage bounds the size of a page including its overflow pages. It is well above the largest row.
 	maxPage = 8 * maxValue
 )
 
 // pages reads the trees of one bbolt file.
 type pages struct {
 	file   io.ReaderAt
-	before func(bytes int) error // called before each read; an error of it ends the walk
+	before func(bytes int) error // called before each read; its error ends the walk
 	size   int                   // of a page
 	end    uint64                // the first page that does not belong to the file
-	seen   []bool                // by page: it belongs to a tree
+	seen   []bool                // by page number: already visited
 	depth  int
-	levels [maxDepth]struct { // what is used again at each depth
+	levels [maxDepth]struct { // reusable buffers for each depth
 		page     []byte
 		elements []element
 	}
@@ -70,7 +68,7 @@ func (p *pages) buckets(root uint64, row func(bucket, key, value []byte) error) 
 		if top := binary.NativeEndian.Uint64(b.value); top != 0 {
 			return p.tree(top, nil, nil, inBucket)
 		}
-		return p.page(0, b.value[bucketHead:], nil, nil, inBucket) // a small bucket lies in its row
+		return p.page(0, b.value[bucketHead:], nil, nil, inBucket) // a small bucket is stored inline
 	})
 }
 
@@ -111,7 +109,7 @@ func (p *pages) page(id uint64, page, from, to []byte, row func(element) error) 
 	return nil
 }
 
-// elements takes a page apart. The result stays until the next page of the same depth.
+// elements parses a page. The result is valid until the next page of the same depth is read.
 func (p *pages) elements(id uint64, page []byte) (out []element, leaf bool, err error) {
 	if len(page) < pageHeader || binary.NativeEndian.Uint64(page) != id {
 		return nil, false, damagedPage(id, "has the wrong page number in its header")
@@ -149,7 +147,7 @@ func (p *pages) elements(id uint64, page []byte) (out []element, leaf bool, err 
 	return out, leaf, nil
 }
 
-// read reads a page that belongs to a tree, with what overflows it.
+// read reads a tree page, including its overflow pages.
 func (p *pages) read(id uint64) ([]byte, error) {
 	if id < 2 || id >= p.end || p.seen[id] {
 		return nil, damagedPage(id, "is used twice, or outside of the file's %d pages", p.end)

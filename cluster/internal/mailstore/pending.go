@@ -8,22 +8,22 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 )
 
-// pending is what was applied and is not known to be in the file. Entries change fresh, while a goroutine
-// writes leaving to the file: nobody waits for the disk but who is far ahead of it.
+// pending holds the applied changes that may not be in the file yet. Entries modify fresh while a goroutine
+// writes leaving to the file. ApplyBatch blocks on the disk only when it is far ahead of it.
 type pending struct {
 	disk *disk.Disk
 
-	mu      sync.RWMutex // ApplyBatch holds it alone, readers share it
+	mu      sync.RWMutex // held exclusively by ApplyBatch, shared by readers
 	fresh   *memtable
-	dueAt   float64       // the part of the store's share of the budget at which fresh is written
-	leaving *memtable     // nil: nothing is being written
-	written chan struct{} // closed when leaving is on disk, or lost
-	lost    error         // why leaving could not be written: it stays, for its rows are nowhere else
+	dueAt   float64       // fraction of the store's budget share at which fresh is flushed
+	leaving *memtable     // the memtable being flushed; nil: none
+	written chan struct{} // closed when the flush of leaving has succeeded or failed
+	lost    error         // why the flush failed; leaving is kept because it has the only copy of its rows
 	sparse  bool          // the last flush has left segments to compact
 	gone    [statemachine.TableCount]*spans
 }
 
-// start empties pending for a file that is at an entry.
+// start resets pending for a file at the given position.
 func (p *pending) start(at position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -33,14 +33,14 @@ func (p *pending) start(at position) {
 
 // renew begins a new memtable. The caller holds mu.
 func (p *pending) renew(at position) {
-	// Replicas apply the same entries. They should not all write at the same moment.
+	// Replicas apply the same entries. Add jitter so that they do not all flush at once.
 	p.fresh, p.dueAt = &memtable{at: at}, 0.7+0.3*rand.Float64()
 	for t := range p.gone {
 		p.gone[t] = newSpans()
 	}
 }
 
-// await returns when nothing is being written.
+// await waits for the running flush, if any.
 func (p *pending) await() {
 	p.mu.RLock()
 	written := p.written
@@ -50,7 +50,7 @@ func (p *pending) await() {
 	}
 }
 
-// makeRoom lets entries wait that are further ahead of the disk than two memtables of limit bytes.
+// makeRoom waits for the running flush if the fresh memtable has reached twice limit bytes.
 func (p *pending) makeRoom(limit int) {
 	p.mu.RLock()
 	ahead := p.leaving != nil && p.fresh.bytes >= 2*limit

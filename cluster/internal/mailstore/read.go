@@ -45,8 +45,8 @@ func (s *Store) Authenticate(in statemachine.Ingress, r *envelope.Request) error
 	return orNil(refused)
 }
 
-// StillAllowed reports why a subscription that VerifySubscribe passed must end: its key lost its rights,
-// or the mailbox is in another swarm now. Errors: Stale, Denied, NotFound, WrongSwarm, Corrupt.
+// StillAllowed returns an error if a subscription that passed VerifySubscribe must end, because its key lost
+// its rights or the mailbox moved to another swarm. Errors: Stale, Denied, NotFound, WrongSwarm, Corrupt.
 func (s *Store) StillAllowed(sub *envelope.Subscribe) error {
 	var refused *fault.Error
 	if err := s.view(func(v *statemachine.View) { refused = v.StillAllowed(sub) }); err != nil {
@@ -71,7 +71,7 @@ func (s *Store) ReadAfter(m ident.MailboxID, namespaces []envelope.Namespace, af
 	return page, orNil(refused)
 }
 
-// Mailbox returns what this replica knows of m. Errors: NotFound, Corrupt.
+// Mailbox returns a summary of m on this replica. Errors: NotFound, Corrupt.
 func (s *Store) Mailbox(m ident.MailboxID) (statemachine.Mailbox, error) {
 	var box statemachine.Mailbox
 	var ok bool

@@ -16,12 +16,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // bucketOf names a table's bucket: one byte, its number.
 func bucketOf(t statemachine.Table) []byte { return []byte{byte(t)} }
 
-// checksum covers a row with its place, so that a row under a damaged key is found out too.
+// checksum covers a row's table, key and value, so that a damaged key is detected too.
 func checksum(t statemachine.Table, key, value []byte) uint32 {
 	return crc32.Update(crc32.Update(tableSums[t], castagnoli, key), castagnoli, value)
 }
 
-// tableSums are the checksums of the numbers of tables, also of those that a damaged file may name.
+// tableSums holds the checksum of every table number, including those that only a damaged file has.
 var tableSums = func() (sums [256]uint32) {
 	for t := range sums {
 		sums[t] = crc32.Checksum([]byte{byte(t)}, castagnoli)
@@ -46,8 +46,8 @@ func verifyChecksum(t statemachine.Table, key, stored []byte) ([]byte, error) {
 	return stored[:n:n], nil
 }
 
-// weight is what a stored row adds to the sum of all: its checksum, mixed (by the last steps of splitmix64)
-// so that no two rows make up for two others.
+// weight returns a stored row's contribution to the sum of all rows: its checksum, mixed with the splitmix64
+// finalizer so that changes to several rows do not cancel out.
 func weight(stored []byte) uint64 {
 	if len(stored) < 4 {
 		return 0
@@ -58,20 +58,20 @@ func weight(stored []byte) uint64 {
 	return x ^ x>>31
 }
 
-// rows gives the state machine the tables to read: the file's, under what is pending. The first error sticks.
+// rows implements statemachine.Reader over the file, overlaid by the memtables. The first error is sticky.
 type rows struct {
 	tx      *bbolt.Tx
 	pending *pending
 	files   resolver
 	cursors [statemachine.TableCount]*bbolt.Cursor
-	seen    [statemachine.TableCount]row // what was looked at last: most changes come after a look
-	from    []byte                       // where next looks on, kept for its room
+	seen    [statemachine.TableCount]row // the last row looked up; most writes follow a lookup
+	from    []byte                       // reusable buffer for the search key of next
 	err     error
 }
 
 var _ statemachine.Reader = (*rows)(nil)
 
-// withRows runs fn on the newest state, and returns what it met. The caller holds pending.mu.
+// withRows runs fn on the newest state and returns the first read error. The caller holds pending.mu.
 func (s *Store) withRows(fn func(*rows)) error {
 	return s.db.view(func(tx *bbolt.Tx) error {
 		r := &rows{tx: tx, pending: &s.pending, files: resolver{segments: &s.segments}}
@@ -89,10 +89,10 @@ func (r *rows) Fail(err error) {
 
 func (r *rows) Get(t statemachine.Table, key []byte) []byte { return r.value(t, r.find(t, key)) }
 
-// row is the newest that there is under a key.
+// row is the newest version of the row under a key.
 type row struct {
 	key    []byte
-	stored []byte // with its checksum; nil: nothing
+	stored []byte // with its checksum; nil: absent
 	inFile bool   // then stored may be a pointer
 }
 
@@ -159,7 +159,7 @@ func (r *rows) NextIn(t statemachine.Table, prefix, from []byte) (key, value []b
 	return key, value
 }
 
-// next is NextIn, and reports whether rows were passed that had been deleted.
+// next is like NextIn and also reports whether it skipped deleted rows.
 func (r *rows) next(t statemachine.Table, prefix, from []byte) (key, value []byte, passed bool) {
 	for from = r.pending.gone[t].skip(from); ; passed = true {
 		c := r.first(t, from)
@@ -178,8 +178,7 @@ func (r *rows) next(t statemachine.Table, prefix, from []byte) (key, value []byt
 	}
 }
 
-// first returns the newest change of the first row whose key is not below from, one that was deleted
-// included.
+// first returns the newest version of the first row whose key is not below from, even if it is deleted.
 func (r *rows) first(t statemachine.Table, from []byte) row {
 	first := r.seek(t, from)
 	for _, m := range [...]*memtable{r.pending.leaving, r.pending.fresh} {
@@ -190,7 +189,7 @@ func (r *rows) first(t statemachine.Table, from []byte) row {
 	return first
 }
 
-// edits are rows that can be changed: the changes go into the fresh memtable.
+// edits adds writes to rows. The changes go into the fresh memtable.
 type edits struct {
 	*rows
 	sum uint64 // what was added to the sum of all rows
@@ -215,7 +214,7 @@ func (e *edits) Put(t statemachine.Table, key, value []byte) {
 }
 
 func (e *edits) Insert(t statemachine.Table, key, value []byte) {
-	e.saw(t, row{key: key}) // spares the search
+	e.saw(t, row{key: key}) // skips the lookup
 	e.Put(t, key, value)
 }
 

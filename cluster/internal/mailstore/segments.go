@@ -19,10 +19,10 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// A B-tree writes a row again whenever a neighbour changes, and its file never shrinks. So envelopes lie in
-// segments, files that are only appended to and are deleted as a whole, and the tree has a pointer to each
-// (Lu and others, "WiscKey: Separating Keys from Values in SSD-conscious Storage", FAST 2016). The tree alone
-// says what counts: which segments there are, and how long. Layouts: docs/formats.md, section 8.6.
+// A B-tree rewrites a row whenever a neighbour changes, and its file never shrinks. So envelopes are stored in
+// segments, append-only files that are deleted as a whole, and the tree has a pointer to each (Lu and others,
+// "WiscKey: Separating Keys from Values in SSD-conscious Storage", FAST 2016). The tree is authoritative for
+// which segments exist and how long they are. Layouts: docs/formats.md, section 8.6.
 const (
 	segmentsDir   = "segments"
 	segmentFormat = "%010d.seg"
@@ -35,20 +35,20 @@ const (
 	segmentSize  = 1 + 2*4
 )
 
-// bucketSegments holds a segment under its number.
+// bucketSegments maps segment numbers to their metadata.
 var bucketSegments = []byte("segments")
 
-// segment is what the tree knows of a file.
+// segment is the metadata that the tree stores for a segment file.
 type segment struct {
 	class uint8  // of expiry, see classOf
-	size  uint32 // bytes that count; a crash may leave more
+	size  uint32 // valid bytes; the file may be longer after a crash
 	live  uint32 // bytes of the records that are pointed to
 }
 
 // segmentTable holds segments by number.
 type segmentTable map[uint32]segment
 
-// add takes a row of bucketSegments.
+// add decodes a row of bucketSegments into t.
 func (t segmentTable) add(key, stored []byte) error {
 	b, err := verifyChecksum(metaTable, key, stored)
 	if err != nil || len(key) != 4 || len(b) != segmentSize {
@@ -68,15 +68,15 @@ func appendU32(b []byte, numbers ...uint32) []byte {
 	return b
 }
 
-// pointer says where the record of a row is.
+// pointer is the location of a row's record in a segment.
 type pointer struct{ segment, offset, length uint32 }
 
-// isPointer reports whether what the tree has of a row is a pointer. No row of this size stays in the tree.
+// isPointer reports whether a value in the tree is a pointer. Rows of that size are never stored inline.
 func isPointer(t statemachine.Table, stored []byte) bool {
 	return t == statemachine.TableMail && len(stored) == pointerSize
 }
 
-// encode ends in the checksum of the row, as the row does: both have the same weight.
+// encode returns the stored form of p. It ends in the row's checksum, so that both have the same weight.
 func (p pointer) encode(key, stored []byte) []byte {
 	b := appendU32(make([]byte, 0, pointerSize), p.segment, p.offset, p.length)
 	return append(appendChecksum(metaTable, key, b), stored[len(stored)-4:]...)
@@ -97,11 +97,11 @@ func decodePointer(key, stored []byte) (p pointer, err error) {
 // segments is the directory of a store's segments.
 type segments struct {
 	dir  string
-	full uint32        // bytes from which on a segment takes no more
+	full uint32        // size in bytes at which a segment is full
 	last atomic.Uint32 // the highest number so far
 
 	mu   sync.Mutex
-	pins int      // snapshots and checks at work: they may read a tree that has the dead ones
+	pins int      // running snapshots and checks, whose trees may point to dead segments
 	dead []uint32 // segments that the newest tree does not have
 }
 
@@ -109,8 +109,7 @@ func (s *segments) path(id uint32) string {
 	return filepath.Join(s.dir, fmt.Sprintf(segmentFormat, id))
 }
 
-// open opens a segment. A process without a free descriptor waits some seconds for one, before its store
-// fails.
+// open opens a segment. If the process is out of file descriptors, it retries for several seconds.
 func (s *segments) open(id uint32, flags int) (*os.File, error) {
 	for pause := time.Millisecond; ; pause *= 2 {
 		f, err := os.OpenFile(s.path(id), flags, 0o600)
@@ -121,7 +120,7 @@ func (s *segments) open(id uint32, flags int) (*os.File, error) {
 	}
 }
 
-// pin keeps all files until unpin.
+// pin prevents the deletion of segments until unpin is called.
 func (s *segments) pin() (unpin func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,12 +141,12 @@ func (s *segments) remove(ids []uint32) {
 		return
 	}
 	for _, id := range s.dead {
-		_ = os.Remove(s.path(id)) // or the next sweep does
+		_ = os.Remove(s.path(id)) // on failure, the next sweep removes it
 	}
 	s.dead = nil
 }
 
-// sweep removes what a crash or a restore has left beside the segments of a table. Nobody writes meanwhile.
+// sweep removes the segments that are not in keep, left by a crash or restore. No write may be in progress.
 func (s *segments) sweep(keep segmentTable) error {
 	files, err := os.ReadDir(s.dir)
 	for _, f := range files {
@@ -163,7 +162,7 @@ func (s *segments) sweep(keep segmentTable) error {
 	return err
 }
 
-// unreadable classifies what a segment's file answered: lack of descriptors or of memory is no damage.
+// unreadable classifies an error from a segment file. Running out of descriptors or memory is not damage.
 func unreadable(id uint32, err error) error {
 	kind := fault.Internal
 	for _, damage := range []error{fs.ErrNotExist, io.EOF, io.ErrUnexpectedEOF, syscall.EIO, fault.Corrupt} {
@@ -174,7 +173,7 @@ func unreadable(id uint32, err error) error {
 	return fault.Wrap(kind, fmt.Sprintf("read segment %d of the mailbox store", id), err)
 }
 
-// scan calls record for each one in a segment, which it has checked. Errors: Corrupt, Internal, and those of
+// scan verifies each record of a segment and passes it to record. Errors: Corrupt, Internal, and those of
 // record.
 func (s *segments) scan(id, size uint32, record func(at pointer, key, stored []byte) error) error {
 	f, err := s.open(id, os.O_RDONLY)
@@ -202,7 +201,7 @@ type records struct {
 	buf  []byte
 }
 
-// next returns a record whose checksum is right. It stays until the next call.
+// next returns the next record after verifying its checksum. The result is valid until the next call.
 func (r *records) next() (key, stored []byte, err error) {
 	var head [recordHeader]byte
 	if _, err := io.ReadFull(r.from, head[:]); err != nil {
@@ -224,15 +223,15 @@ func (r *records) next() (key, stored []byte, err error) {
 // maxOpen is how many files one transaction keeps open.
 const maxOpen = 16
 
-// resolver follows the pointers that one transaction meets. It must be closed.
+// resolver follows the segment pointers of one transaction. It must be closed.
 type resolver struct {
 	segments *segments
 	open     map[uint32]*os.File
-	last     []byte  // what was read last; values lie in it, so it is never written again
-	lastAt   pointer // from where
+	last     []byte  // the last read; returned values alias it, so it is never reused
+	lastAt   pointer // location of last
 }
 
-// value returns the value of a row of which the tree has stored. Errors: Corrupt, Internal.
+// value returns a row's verified value, following stored if it is a pointer. Errors: Corrupt, Internal.
 func (r *resolver) value(t statemachine.Table, key, stored []byte) ([]byte, error) {
 	if !isPointer(t, stored) {
 		return verifyChecksum(t, key, stored)
@@ -256,8 +255,8 @@ func (r *resolver) value(t statemachine.Table, key, stored []byte) ([]byte, erro
 // readAhead bounds the bytes that are read beyond a record.
 const readAhead = 32 << 10
 
-// read returns a record. A flush writes the envelopes of a mailbox one after the other, and so they are read:
-// the longer that goes on, the more is read at a time.
+// read returns a record. A flush writes a mailbox's envelopes consecutively and they are usually read in that
+// order, so the read-ahead grows while reads stay sequential.
 func (r *resolver) read(p pointer) ([]byte, error) {
 	size := int(p.length)
 	if from := int64(p.offset) - int64(r.lastAt.offset); p.segment == r.lastAt.segment && from >= 0 &&
@@ -297,6 +296,6 @@ func (r *resolver) file(id uint32) (*os.File, error) {
 
 func (r *resolver) close() {
 	for _, f := range r.open {
-		_ = f.Close() // it was only read
+		_ = f.Close() // opened read-only
 	}
 }

@@ -11,13 +11,13 @@ import (
 // that a replica verifies each signature once. The zero value is ready, and safe for concurrent use.
 type Signatures struct {
 	mu sync.Mutex
-	// Commands without their stamps, cut by apart. When the younger ones have grown to signaturesKept the
-	// older ones are forgotten: what was never applied must not stay for ever.
+	// Unstamped commands, split by cacheKey. When younger exceeds signaturesKept it replaces older, so that
+	// commands that are never applied are eventually dropped.
 	younger, older map[string][]byte
 	size           int
 }
 
-// signaturesKept is in bytes of commands.
+// signaturesKept is the size of one cache generation, in bytes of commands.
 const signaturesKept = 8 << 20
 
 // Check decodes a command and verifies it as statemachine.Check does. The caller must not change command

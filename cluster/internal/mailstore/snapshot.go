@@ -38,7 +38,7 @@ type Snapshot struct {
 	store       *Store
 	index, term uint64
 
-	ready chan struct{} // closed when the file has that state, or cannot get it; then the rest is set
+	ready chan struct{} // closed when the flush of that state has ended; the fields below are then set
 	tx    *bbolt.Tx
 	unpin func()
 	err   error
@@ -90,7 +90,7 @@ func (s *Snapshot) Applied() (index, term uint64) { return s.index, s.term }
 // Release frees the snapshot.
 func (s *Snapshot) Release() {
 	if <-s.ready; s.tx != nil {
-		_ = s.tx.Rollback() // a read transaction has nothing to lose; a second release is harmless
+		_ = s.tx.Rollback() // loses nothing for a read transaction; a second release is harmless
 	}
 	s.unpin()
 }
@@ -185,12 +185,12 @@ func (s *Store) Restore(r io.Reader) error {
 	if err != nil {
 		return s.fail(err)
 	}
-	s.failed.Store(nil) // what was damaged is gone
-	_ = old.Close()     // its file has no name any more
+	s.failed.Store(nil) // the damaged state was replaced
+	_ = old.Close()     // its file is already unlinked
 	return nil
 }
 
-// swap gives the file next the store's name and opens it.
+// swap renames the file next to the store's path and opens it.
 func (s *Store) swap(next string) (*database, error) {
 	if err := safefile.Rename(next, s.path); err != nil {
 		return nil, err
@@ -233,7 +233,7 @@ func (s *Store) writeRestored(path string, r io.Reader) (err error) {
 	return nil
 }
 
-// copyTo writes the next rows, and adds them to the sum in at. done: they were the last.
+// copyTo writes the next chunk of rows and adds them to at.sum. done is set at the end of the stream.
 func (i *snapshotReader) copyTo(w *writer, at *position) (done bool, err error) {
 	for size := 0; size < restoreChunk; {
 		t, k, v, err := i.row()
@@ -293,7 +293,7 @@ func (i *snapshotReader) header() (index, term uint64, err error) {
 	return binary.BigEndian.Uint64(p), binary.BigEndian.Uint64(p[8:]), nil
 }
 
-// row returns the next row; table 0: the end, and its checksum is right.
+// row returns the next row, or table 0 at the end of the stream after verifying its checksum.
 func (i *snapshotReader) row() (t statemachine.Table, key, value []byte, err error) {
 	p, err := i.read(1)
 	if err != nil {

@@ -6,9 +6,8 @@ import (
 	"github.com/google/btree"
 )
 
-// spans are parts of a table without rows, from a key up to another. Who deletes rows looks for the next one
-// from the same key again and again: without spans it would pass all the deleted ones in a memtable each
-// time.
+// spans records key ranges of a table that have no rows. A deletion loop repeatedly seeks from the same key,
+// and would otherwise rescan all deleted rows in the memtable each time.
 type spans struct{ inOrder *btree.BTreeG[span] }
 
 type span struct{ from, to []byte }
@@ -32,7 +31,7 @@ func (s *spans) around(key []byte) (found span, ok bool) {
 	return found, ok
 }
 
-// skip returns from where on there may be rows at or after key.
+// skip returns the lowest key, at or after key, at which there may be a row.
 func (s *spans) skip(key []byte) []byte {
 	if gone, ok := s.around(key); ok {
 		return gone.to
@@ -40,7 +39,7 @@ func (s *spans) skip(key []byte) []byte {
 	return key
 }
 
-// add takes note that there are no rows from a key up to another; to nil: up to the end.
+// add records that there are no rows in [from, to). A nil to means the end of the table.
 func (s *spans) add(from, to []byte) {
 	gone := span{bytes.Clone(from), bytes.Clone(to)}
 	if to == nil {
@@ -60,7 +59,7 @@ func (s *spans) add(from, to []byte) {
 	s.inOrder.ReplaceOrInsert(gone)
 }
 
-// cut takes note of a new row.
+// cut shortens the span that contains the key of a new row.
 func (s *spans) cut(key []byte) {
 	if gone, ok := s.around(key); ok && !bytes.Equal(key, gone.to) {
 		s.inOrder.ReplaceOrInsert(span{gone.from, bytes.Clone(key)})

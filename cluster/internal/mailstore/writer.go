@@ -17,9 +17,9 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// lives are the longest lives of the classes of expiry; one more class has what is permanent. What came at
-// about the same time and lives about as long shares a segment, which then goes without any copying. Each
-// class costs a flush one sync, so there are few.
+// lives holds the longest lifetime of each expiry class; one more class holds permanent envelopes. Envelopes
+// with similar arrival times and lifetimes share a segment, which can then be deleted without copying. Each
+// class costs one sync per flush, so there are few.
 var lives = []time.Duration{time.Hour, 2 * 24 * time.Hour, 14 * 24 * time.Hour, 90 * 24 * time.Hour}
 
 func classOf(stored []byte) uint8 {
@@ -31,8 +31,8 @@ func classOf(stored []byte) uint8 {
 	return uint8(class)
 }
 
-// writer is one transaction on the tree and its segments. Records are on disk before the tree points to them,
-// and a segment is deleted only when a tree without it is: a crash leaves the state before or after.
+// writer is one transaction on the tree and its segments. Records are synced before the tree points to them,
+// and a segment is deleted only after a tree without it is synced, so a crash leaves the old or the new state.
 type writer struct {
 	tx       *bbolt.Tx
 	segments *segments
@@ -55,7 +55,7 @@ func (d *database) update(fn func(*writer) error) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }() // gives back bbolt's lock when a damaged page makes Commit panic
+	defer func() { _ = tx.Rollback() }() // releases bbolt's lock if a damaged page makes Commit panic
 	w := &writer{tx: tx, segments: d.segments, tails: make(map[uint8]*tail)}
 	if w.before, err = readSegments(tx); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (d *database) update(fn func(*writer) error) error {
 	w.after = maps.Clone(w.before)
 	defer func() {
 		for _, t := range w.opened {
-			_ = t.file.Close() // what counts was synced
+			_ = t.file.Close() // committed data was synced
 		}
 	}()
 	return fn(w)
@@ -84,12 +84,12 @@ func (w *writer) table(t statemachine.Table) (*bbolt.Bucket, error) {
 		return nil, fault.New(fault.Corrupt, "write mailbox store", "table %d is missing", t)
 	}
 	if t != statemachine.TableDup { // whose keys are hashes
-		b.FillPercent = 0.9 // most rows come behind others, and not between them
+		b.FillPercent = 0.9 // most rows are appended, not inserted between others
 	}
 	return b, nil
 }
 
-// put makes a change in the bucket b of table t.
+// put applies a change to the bucket b of table t.
 func (w *writer) put(b *bbolt.Bucket, t statemachine.Table, c change) error {
 	if t == statemachine.TableMail && c.below {
 		if old := b.Get(c.key); isPointer(t, old) {
@@ -111,7 +111,7 @@ func (w *writer) put(b *bbolt.Bucket, t statemachine.Table, c change) error {
 	return b.Put(c.key, p.encode(c.key, c.stored))
 }
 
-// release notes that nothing points to a record any more.
+// release subtracts a record that is no longer referenced from its segment's live bytes.
 func (w *writer) release(key, stored []byte) error {
 	p, err := decodePointer(key, stored)
 	if err != nil {
@@ -127,8 +127,8 @@ func (w *writer) release(key, stored []byte) error {
 	return nil
 }
 
-// syncStep is how many bytes of a segment go to the disk at a time. Writes of the logs, for which clients
-// wait, pass between two steps.
+// syncStep is the number of segment bytes per sync. Log writes, for which clients wait, can proceed between two
+// syncs.
 const syncStep = 1 << 20
 
 // append adds a record to the newest segment of its class.
@@ -145,7 +145,7 @@ func (w *writer) append(key, stored []byte) (pointer, error) {
 	p := pointer{t.id, s.size, uint32(recordHeader + len(key) + len(stored))}
 	w.after[t.id] = segment{class, s.size + p.length, s.live + p.length}
 	head := appendU32(t.out.AvailableBuffer(), uint32(len(key))<<24|uint32(len(stored)))
-	_, _ = t.out.Write(append(head, key...)) // an error stays
+	_, _ = t.out.Write(append(head, key...)) // bufio errors are sticky
 	_, err := t.out.Write(stored)
 	if err == nil && s.size/syncStep != (s.size+p.length)/syncStep {
 		err = t.file.Sync()
@@ -166,7 +166,7 @@ func (w *writer) newest(class uint8) (newest uint32) {
 	return newest
 }
 
-// open makes a segment the tail of its class; 0: a new one.
+// open opens segment id as the tail of its class. If id is 0, it creates a new segment.
 func (w *writer) open(class uint8, id uint32) (*tail, error) {
 	flags := os.O_WRONLY
 	if id == 0 {
@@ -184,8 +184,8 @@ func (w *writer) open(class uint8, id uint32) (*tail, error) {
 	return t, nil
 }
 
-// compact empties the segments of which less than a share lives, by copying that, up to budget bytes. more
-// says that the budget was too small for all.
+// compact copies the live records out of segments whose live fraction is below share, up to budget bytes. more
+// reports that the budget ran out.
 func (w *writer) compact(share float64, budget int) (more bool, err error) {
 	b, err := w.table(statemachine.TableMail)
 	if err != nil {
@@ -219,7 +219,7 @@ func (w *writer) compact(share float64, budget int) (more bool, err error) {
 	return false, nil
 }
 
-// commit makes all of it durable, as the state after an entry. It returns the segments that are empty now.
+// commit makes the transaction durable as the state at the given position. It returns the emptied segments.
 func (w *writer) commit(at position) (dead []uint32, err error) {
 	for _, t := range w.opened {
 		if err := errors.Join(t.out.Flush(), t.file.Sync()); err != nil {
