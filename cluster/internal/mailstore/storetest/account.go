@@ -22,7 +22,7 @@ func NewAccount(seed string) *Account {
 	return &Account{seed: seed, mailbox: keyOf(seed + "/mailbox")}
 }
 
-// keys are those that keyOf has made: a suite asks for few of them, thousands of times.
+// keys caches the results of keyOf. A suite requests a few keys thousands of times.
 var keys sync.Map
 
 func keyOf(seed string) ed25519.PrivateKey {

@@ -43,7 +43,7 @@ func rotateSupersedesTheAuthority(u *user) {
 		u.acc.Request(old, envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Inbox}}), old),
 		now)
 	u.ok(u.acc.Request(old, envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Certs}}), old)
-	// The answer to the rotation may have got lost: its retry is told that it is done.
+	// The response to the rotation may be lost, so a retry must succeed with Existed.
 	for i, r := range u.ok(change, old).Results {
 		if !r.Existed {
 			u.Errorf("operation %d: got %+v for a repeated rotation, want existed", i, r)
@@ -93,7 +93,7 @@ func oldRecoverDoesNotReturn(u *user) {
 	now := u.ok(u.acc.Change(envelope.Rotate, 3, certs), u.auth()).CertsHead
 	u.generation = 3
 	u.head(u.refused(fault.Stale, recovery, u.acc.MailboxKey()), now)
-	// A certificate that is in the log already brings no new key either.
+	// A certificate that is already in the log cannot install a new key either.
 	again := u.acc.Change(envelope.Recover, 3, certs)
 	again.Ops[1] = envelope.SetAuthority{Change: envelope.Recover, Key: public(u.acc.Authority(4))}
 	u.head(u.refused(fault.Stale, again, u.acc.MailboxKey()), now)

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// foundAs makes a group of a form, whose members have keys of their own.
+// foundAs creates a group of the given form.
 func foundAs(u *user, form envelope.GroupForm) *team {
 	t := &team{user: u, g: NewGroupOf(u.acc.seed, form)}
 	genesis := t.g.Genesis()
@@ -21,25 +21,25 @@ func foundAs(u *user, form envelope.GroupForm) *team {
 	return t
 }
 
-// sealed is a message of the generation that t is in.
+// sealed returns a store of a group message for the current generation.
 func (t *team) sealed(body string) envelope.Store {
 	st := groupMessage(body)
 	st.IfGeneration = new(t.g.Generation())
 	return st
 }
 
-// word is a word to the admins of the generation that t is in.
+// word returns a store of a message to the admins (GroupLeaves) for the current generation.
 func (t *team) word(body string) envelope.Store {
 	return envelope.Store{Namespace: envelope.GroupLeaves, TTL: day, IfGeneration: new(t.g.Generation()),
 		Body: wordOf(t.g.Generation(), body)}
 }
 
-// wordOf names a generation where nodes look for it.
+// wordOf returns a GroupLeaves body with the generation in the position that nodes check.
 func wordOf(generation ident.GroupGeneration, body string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{1}, uint32(generation)), body...)
 }
 
-// change sends a commit with what follows it, as an admin does.
+// change sends a commit followed by ops, signed by the admin key.
 func (t *team) change(kind envelope.CommitKind, body string, ops ...envelope.Op) {
 	t.Helper()
 	st := t.g.Sign(t.g.Next(kind, body), t.head)
@@ -47,7 +47,7 @@ func (t *team) change(kind envelope.CommitKind, body string, ops ...envelope.Op)
 	t.g.Accept(st)
 }
 
-// join lets a member in without an admin.
+// join adds member n with a self-join commit.
 func (t *team) join(n uint32) {
 	t.Helper()
 	key := t.g.Write(t.g.Generation())
@@ -99,7 +99,7 @@ func membersWriteWithTheirOwnKeys(u *user) {
 	}
 	t.not(fault.Denied, t.g.Member(3), envelope.RevokeKeys{Keys: [][32]byte{public(t.g.Member(1))}})
 
-	// Nobody lets itself in, and no form changes.
+	// Self-joins and changes of form are refused.
 	for name, form := range map[string]envelope.GroupForm{"shared": envelope.FormShared,
 		"public": envelope.FormPublic} {
 		c := t.g.Next(envelope.CommitInfo, name)
@@ -111,15 +111,15 @@ func membersWriteWithTheirOwnKeys(u *user) {
 	t.not(fault.Denied, t.admin(), t.g.Sign(c, t.head))
 }
 
-// guest is the capability of somebody who is invited, right after the newest commit.
+// guest returns the delegation for invitation n, to follow the newest commit.
 func (t *team) guest(n uint32) envelope.Delegate {
 	return envelope.Delegate{Serial: envelope.Serial(t.g.Index(), uint8(n)), Key: public(t.g.Invite(n)),
 		Rights: envelope.MayWrite, Namespaces: []envelope.Namespace{envelope.GroupLog, envelope.GroupAsk},
 		Generation: t.g.Generation()}
 }
 
-// guestsLetThemselvesInOnce: in every form, who has a capability for the log appends one join with it, and
-// nothing else.
+// guestsLetThemselvesInOnce checks that, in every form, a capability for the log allows one join and nothing
+// else.
 func guestsLetThemselvesInOnce(u *user) {
 	for i, form := range []envelope.GroupForm{envelope.FormShared, envelope.FormOwn, envelope.FormPublic} {
 		one := *u
@@ -158,8 +158,8 @@ func guestsLetThemselvesInOnce(u *user) {
 	}
 }
 
-// joinersLetThemselvesIn: in form 2 who holds the write key appends a join and gets a key of its own, and
-// nothing else.
+// joinersLetThemselvesIn checks that in form 2 the write key can append a join and delegate to the joiner's own
+// key, and nothing else.
 func joinersLetThemselvesIn(u *user) {
 	t := foundAs(u, envelope.FormPublic)
 	write := t.g.Write(1)
@@ -238,7 +238,7 @@ func joinersLetThemselvesIn(u *user) {
 		t.Errorf("in mode each: got %v, want denied", resp.Results[1].Err)
 	}
 
-	// A join is done once, and nobody gains by somebody else's.
+	// A join is applied once, and replaying another member's join grants nothing.
 	t.join(3)
 	for i, r := range u.ok(u.acc.Request(write, good...), write).Results {
 		if !r.Existed {
@@ -252,7 +252,7 @@ func joinersLetThemselvesIn(u *user) {
 	u.refused(fault.Stale, u.acc.Request(write, alone...), write)
 	t.not(fault.Denied, t.g.Member(4), t.sealed("x"))
 
-	// An admin ends a join that members do not count, and the keys of the link's generation.
+	// An admin revokes a join that members reject, then replaces the keys of the link's generation.
 	t.by(t.admin(), envelope.Revoke{Serial: envelope.Serial(3, 0)})
 	u.head(t.not(fault.Stale, t.g.Member(3), t.sealed("x")), t.head)
 	t.commit(envelope.CommitRekey, "rekey")
@@ -268,8 +268,8 @@ func edited(op envelope.Op, edit func(*envelope.Delegate)) envelope.Delegate {
 	return d
 }
 
-// serialsFollowTheLog: a capability's serial holds the index of the newest commit, so that nobody uses the
-// serials up.
+// serialsFollowTheLog checks that a capability's serial includes the index of the newest commit, so that
+// serials cannot be exhausted.
 func serialsFollowTheLog(u *user) {
 	t := found(u)
 	at := func(index uint64, place uint8, n uint32) envelope.Delegate {
@@ -301,7 +301,7 @@ func serialsFollowTheLog(u *user) {
 		Body: []byte("too late")})
 }
 
-// storesNameTheirGeneration: a condition that anybody's store may carry.
+// storesNameTheirGeneration checks the IfGeneration condition, which any store may carry.
 func storesNameTheirGeneration(u *user) {
 	t := found(u)
 	first := t.sealed("first")
@@ -317,7 +317,7 @@ func storesNameTheirGeneration(u *user) {
 	t.by(t.g.Write(2), late)
 }
 
-// revokedKeyEndsItsSubscription, whichever operation revokes it.
+// revokedKeyEndsItsSubscription checks that RevokeKeys ends the subscriptions of a revoked key.
 func revokedKeyEndsItsSubscription(u *user) {
 	u.needSubscribe()
 	t := found(u)

@@ -29,7 +29,7 @@ func groupMessage(body string) envelope.Store {
 
 func read(ns ...envelope.Namespace) envelope.Retrieve { return envelope.Retrieve{Namespaces: ns} }
 
-// found makes a group with one slot.
+// found creates a group with one slot.
 func found(u *user) *team {
 	t := &team{user: u, g: NewGroup(u.acc.seed)}
 	genesis := t.g.Genesis(slot("a1", "first"))
@@ -38,13 +38,13 @@ func found(u *user) *team {
 	return t
 }
 
-// by sends one operation that is done.
+// by sends one operation and requires success.
 func (t *team) by(key ed25519.PrivateKey, op envelope.Op) envelope.Result {
 	t.Helper()
 	return t.ok(t.acc.Request(key, op), key).Results[0]
 }
 
-// not sends one operation that is refused.
+// not sends one operation and requires an error of the given kind.
 func (t *team) not(kind fault.Kind, key ed25519.PrivateKey, op envelope.Op) *envelope.Response {
 	t.Helper()
 	return t.refused(kind, t.acc.Request(key, op), key)
@@ -52,7 +52,7 @@ func (t *team) not(kind fault.Kind, key ed25519.PrivateKey, op envelope.Op) *env
 
 func (t *team) admin() ed25519.PrivateKey { return t.g.Admin(t.g.Generation()) }
 
-// commit appends a commit and brings its slots.
+// commit appends a commit together with its slots.
 func (t *team) commit(kind envelope.CommitKind, body string, slots ...envelope.Slot) {
 	t.Helper()
 	st := t.g.Sign(t.g.Next(kind, body, slots...), t.head)
@@ -152,7 +152,7 @@ func rekeyEndsOldKeys(u *user) {
 	now := t.g.Generation()
 	t.by(t.g.Write(now), groupMessage("after"))
 	u.bodies(t.by(t.g.Read(now), read(envelope.GroupMail)).Envelopes, "before", "after")
-	// Keys of the past never come back.
+	// Former keys cannot be reused.
 	c := t.g.Next(envelope.CommitRekey, "back")
 	c.Write = public(t.g.Write(old))
 	t.not(fault.Invalid, t.admin(), t.g.Sign(c, t.head))
@@ -332,7 +332,7 @@ func disbandedGroupIsOnlyRead(u *user) {
 	u.bodies(t.by(t.g.Read(1), read(envelope.GroupMail)).Envelopes, "last words")
 }
 
-// runningHashTellsAll: a member that follows what all members read computes the node's hash.
+// runningHashTellsAll checks that a member that reads all shared namespaces computes the node's hash.
 func runningHashTellsAll(u *user) {
 	t := found(u)
 	t.by(t.g.Write(1), groupMessage("one"))
@@ -375,5 +375,5 @@ func groupSubscriptionEndsWithItsKey(u *user) {
 		t.Error("the subscription outlived its key")
 	}
 	t.commit(envelope.CommitRekey, "and again")
-	u.next(log, logEnded) // read keys of the past still read the log
+	u.next(log, logEnded) // former read keys can still read the log
 }

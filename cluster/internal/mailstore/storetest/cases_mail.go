@@ -56,7 +56,7 @@ func deletedStaysDeleted(u *user) {
 	u.bodies(u.inbox())
 }
 
-// ownWord asks one replica for what it has applied, until it has reached seq.
+// ownWord sends op to one replica, retrying until that replica has applied seq.
 func (u *user) ownWord(key ed25519.PrivateKey, seq envelope.Seq, op envelope.Op) envelope.Result {
 	u.Helper()
 	for {
@@ -105,7 +105,7 @@ func replicasTellWhatTheyHave(u *user) {
 	u.own(envelope.Delete{Hashes: []envelope.Hash{u.hash(message("first"))}})
 	for body, there := range map[string]bool{"first": true, "second": true, "third": false} {
 		has := envelope.Has{Namespace: envelope.Inbox, Hash: u.hash(message(body))}
-		u.ownWord(u.auth(), last, has) // now the replica has what a stranger asks for
+		u.ownWord(u.auth(), last, has) // ensures that the replica has caught up
 		got := u.ownWord(nil, 0, has)
 		if got.Existed != there || got.Seq != 0 || !there && !errors.Is(got.Err, fault.NotFound) {
 			u.Errorf("has %q: got %+v, want %t and nothing else", body, got, there)
@@ -124,7 +124,7 @@ func conditionsLoseWithTheHead(u *user) {
 	u.head(u.refused(fault.Stale, at(0, "rival"), u.auth()), first.Seq)
 	second := u.ok(at(first.Seq, "two"), u.auth()).Results[0]
 	u.head(u.refused(fault.Stale, at(first.Seq, "rival"), u.auth()), second.Seq)
-	// The answer to "two" may have got lost: sent again under its old condition, it has not lost the race.
+	// The response to "two" may be lost. A retry under the old condition must not fail as Stale.
 	if again := u.ok(at(first.Seq, "two"), u.auth()).Results[0]; !again.Existed || again.Seq != second.Seq {
 		u.Errorf("got %+v, want existed with seq %d", again, second.Seq)
 	}

@@ -34,7 +34,7 @@ func strangersNeverLockTheOwnerOut(u *user) {
 	u.own(syncDelta("a contact was blocked"))
 	u.own(envelope.Store{Namespace: envelope.Vault, Key: Key("0"), Body: make([]byte, 90<<10)})
 	u.own(envelope.Store{Namespace: envelope.Days, Key: Key("tomorrow"), TTL: day, Body: []byte("record")})
-	// A device is removed; the phrase recovers the account; the device that it replaced objects.
+	// A device is removed, the phrase recovers the account, and the replaced device contests that.
 	certs = u.ok(u.acc.Change(envelope.Rotate, 2, certs), u.auth()).CertsHead
 	u.ok(u.acc.Change(envelope.Recover, 3, certs), u.acc.MailboxKey())
 	u.ok(u.acc.Request(u.acc.Authority(2), envelope.Store{Namespace: envelope.Contest, Key: Key("3"),
@@ -79,7 +79,7 @@ func contactsMailNeverGoesForAStrangers(u *user) {
 		u.Error("got a message with an unknown key after a flood, want it gone like a stranger's")
 	}
 
-	// Somebody is blocked: the key goes, and what it signs is a stranger's.
+	// Blocking a contact deletes the access key, whose messages then count as a stranger's.
 	u.own(AccessEntry(u.acc.Access(2)), envelope.Delete{Namespace: envelope.Access, Required: true,
 		Hashes: []envelope.Hash{u.hash(AccessEntry(u.acc.Access(1)))}})
 	from(u.acc.Access(1), "of somebody blocked")
@@ -89,7 +89,7 @@ func contactsMailNeverGoesForAStrangers(u *user) {
 	u.bodies(got[:4], "of a friend", "to myself", "of a friend again", "of a friend with the new key")
 }
 
-// accessKeysOpenNothingElse wants of an access key that it may do what anyone may.
+// accessKeysOpenNothingElse checks that, outside the inbox, an access key allows only what anyone may do.
 func accessKeysOpenNothingElse(u *user) {
 	u.begin()
 	key := u.acc.Access(1)
@@ -109,15 +109,15 @@ func accessKeysOpenNothingElse(u *user) {
 		by(fault.Denied, key, envelope.DeleteBefore{Namespace: envelope.Inbox, Before: 1<<63 - 1})
 	}
 	by(fault.Unauthenticated, nil, envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Access}})
-	// Who only names the key is refused.
+	// Naming the key without its signature is refused.
 	u.refused(fault.Unauthenticated, u.acc.Request(key, message("forged")), u.acc.Access(2))
 	other := AccessEntry(key)
 	other.Key = Key("elsewhere")
 	by(fault.Invalid, u.auth(), other)
 }
 
-// strangersLearnNothingOfTheInbox asks all that can be asked without the account's keys, before and after
-// mail came: every answer has to be the same.
+// strangersLearnNothingOfTheInbox checks that every request possible without the account's keys gets the same
+// response before and after mail arrives.
 func strangersLearnNothingOfTheInbox(u *user) {
 	certs := u.begin()
 	u.own(AccessEntry(u.acc.Access(1)))
@@ -165,7 +165,7 @@ func strangersLearnNothingOfTheInbox(u *user) {
 		}
 	}
 
-	// What is stored for all to read afterwards does not count the mail either.
+	// The numbers of public envelopes stored later do not reveal the mail count either.
 	head := func() envelope.Seq {
 		u.own(envelope.Store{Namespace: envelope.Days, Key: Key("tomorrow"), TTL: day,
 			Body: []byte(rand.Text())})

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// subscribe starts a subscription; what it gets and why it ended come over the channels.
+// subscribe starts a subscription and returns channels for its envelopes and its final error.
 func (u *user) subscribe(ctx context.Context, key ed25519.PrivateKey, cursor envelope.Seq,
 	ns ...envelope.Namespace) (<-chan envelope.Envelope, <-chan error) {
 	sub := &envelope.Subscribe{Mailbox: u.acc.Mailbox(), Namespaces: ns, Cursor: cursor}

@@ -11,7 +11,7 @@ import (
 // Group is a group's mailbox and its keys, as an admin has them. Its account holds the genesis key.
 type Group struct {
 	*Account
-	header envelope.CommitHeader // of the last commit that Accept took
+	header envelope.CommitHeader // of the last commit passed to Accept
 	last   [32]byte
 }
 
@@ -49,7 +49,7 @@ func (g *Group) key(use string, n uint32) ed25519.PrivateKey {
 	return keyOf(fmt.Sprintf("%s/%s/%d", g.seed, use, n))
 }
 
-// Index returns that of the last accepted commit.
+// Index returns the index of the last accepted commit.
 func (g *Group) Index() uint64 { return g.header.Index }
 
 // Admit returns the delegation that lets a member write, right after the commit with an index.
@@ -61,13 +61,13 @@ func (g *Group) Admit(index uint64, n uint32) envelope.Delegate {
 	}
 }
 
-// Join returns the operations by which a member lets itself in, under the write key.
+// Join returns the operations by which member n joins, using the write key.
 func (g *Group) Join(head envelope.Seq, n uint32) []envelope.Op {
 	c := g.Next(envelope.CommitJoin, fmt.Sprint("join of ", n))
 	return []envelope.Op{g.Sign(c, head), g.Admit(c.Index, n)}
 }
 
-// Generation returns that of the last accepted commit.
+// Generation returns the generation of the last accepted commit.
 func (g *Group) Generation() ident.GroupGeneration { return g.header.Generation }
 
 // Next returns the commit that follows the last accepted one, unsigned: of the next generation for create,
@@ -84,8 +84,8 @@ func (g *Group) Next(kind envelope.CommitKind, body string, slots ...envelope.Sl
 	return c
 }
 
-// Sign signs c by the admin key in force, a create by the mailbox key, a join by the write key, and returns
-// its store after head.
+// Sign signs c and returns a store of it that is conditional on head. A create is signed by the mailbox key, a
+// join by the write key, and other commits by the current admin key.
 func (g *Group) Sign(c *envelope.Commit, head envelope.Seq) envelope.Store {
 	key := g.Admin(g.header.Generation)
 	switch c.Kind {

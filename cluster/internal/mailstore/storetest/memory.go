@@ -81,10 +81,10 @@ func (m *Memory) Delete(t statemachine.Table, key []byte) {
 	}
 }
 
-// Err returns the damage that the state machine met; nil in a sound program.
+// Err returns the first error passed to Fail, or nil.
 func (m *Memory) Err() error { return m.err }
 
-// Rows returns every row as table | key | value, in order: what two equal states agree on.
+// Rows returns every row as table | key | value, in order. Equal states have equal rows.
 func (m *Memory) Rows() [][]byte {
 	var out [][]byte
 	for t, rows := range m.tables {

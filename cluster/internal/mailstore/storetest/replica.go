@@ -76,7 +76,7 @@ func (r *Replica) Now() time.Time {
 	return r.now.Time()
 }
 
-// Events returns what subscribers would have learned since the last call.
+// Events returns the subscriber events since the last call.
 func (r *Replica) Events() []statemachine.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package storetest is the conformance suite of mailbox storage: what every way to a mailbox must do, be it a
-// state machine in memory, a store on disk, a live swarm, or a swarm behind three hops.
+// Package storetest is the conformance suite for mailbox storage. It applies to every access path: a state
+// machine in memory, a store on disk, a live swarm, or a swarm behind three hops.
 //
 // Run takes a Harness and drives it with real signed requests of fresh accounts, so that it also runs against
 // a cluster that holds other mailboxes. Memory, Disk and Replica make harnesses of one replica without a
@@ -19,22 +19,22 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Mailboxes is a way to mailboxes. Do sends an encoded request: it learns where the request goes, has it
-// signed for that place, and returns the answer. An error is one of the way, not of the request.
+// Mailboxes is an access path to mailboxes. Do routes an encoded request, signs it for its destination with
+// sign, and returns the response. Its error is a transport error; refusals are in the response.
 type Mailboxes interface {
 	Do(ctx context.Context, mailbox ident.MailboxID, request []byte, sign Sign) (*envelope.Response, error)
 }
 
-// Harness is what the suite drives.
+// Harness is the system under test.
 type Harness struct {
 	Mailboxes
-	// Subscribe sends an encoded envelope.Subscribe and calls handle for what comes, in order, until ctx ends
-	// or the subscription does; it returns why. Nil: tests of subscriptions are skipped.
+	// Subscribe sends an encoded envelope.Subscribe and calls handle for each envelope, in order, until ctx or
+	// the subscription ends. It returns the cause. If nil, tests of subscriptions are skipped.
 	Subscribe func(ctx context.Context, mailbox ident.MailboxID, subscribe []byte, sign Sign,
 		handle func(envelope.Envelope) error) error
 	// Advance moves the swarm's clock and expires what is due. Nil: tests of expiry are skipped.
 	Advance func(time.Duration)
-	// MaxRequest is the largest request that the way carries, bytes. Zero: envelope.MaxRequest.
+	// MaxRequest is the size in bytes of the largest request supported. Zero means envelope.MaxRequest.
 	MaxRequest int
 }
 
@@ -116,13 +116,13 @@ type user struct {
 // auth returns the current authority's key.
 func (u *user) auth() ed25519.PrivateKey { return u.acc.Authority(u.generation) }
 
-// begin makes the mailbox and returns its certificate head.
+// begin creates the mailbox and returns its certificate head.
 func (u *user) begin() envelope.Seq {
 	u.Helper()
 	return u.ok(u.acc.Genesis(), u.acc.MailboxKey()).CertsHead
 }
 
-// send has r signed by key (nil: nobody) and answered.
+// send signs r with key, unless that is nil, sends it and returns the response.
 func (u *user) send(r *envelope.Request, key ed25519.PrivateKey) *envelope.Response {
 	u.Helper()
 	resp, err := u.h.Do(u.ctx, u.acc.Mailbox(), r.Encode(), Signer(envelope.LabelRequest, key))
@@ -132,7 +132,7 @@ func (u *user) send(r *envelope.Request, key ed25519.PrivateKey) *envelope.Respo
 	return resp
 }
 
-// ok sends r and wants every operation done.
+// ok sends r and requires every operation to succeed.
 func (u *user) ok(r *envelope.Request, key ed25519.PrivateKey) *envelope.Response {
 	u.Helper()
 	resp := u.send(r, key)
@@ -145,7 +145,7 @@ func (u *user) ok(r *envelope.Request, key ed25519.PrivateKey) *envelope.Respons
 	return resp
 }
 
-// refused sends r and wants kind.
+// refused sends r and requires an error of the given kind.
 func (u *user) refused(kind fault.Kind, r *envelope.Request, key ed25519.PrivateKey) *envelope.Response {
 	u.Helper()
 	resp := u.send(r, key)
@@ -155,7 +155,7 @@ func (u *user) refused(kind fault.Kind, r *envelope.Request, key ed25519.Private
 	return resp
 }
 
-// own sends operations signed by the authority, one result of which is wanted.
+// own sends operations signed by the authority and returns the last result.
 func (u *user) own(ops ...envelope.Op) envelope.Result {
 	u.Helper()
 	resp := u.ok(u.acc.Request(u.auth(), ops...), u.auth())
@@ -168,7 +168,7 @@ func (u *user) mail(body string) envelope.Result {
 	return u.ok(u.acc.Request(nil, message(body)), nil).Results[0]
 }
 
-// lies returns the number of the message with this body in the inbox, which a stranger does not learn.
+// lies returns the sequence number of the inbox message with this body. A stranger's store does not return it.
 func (u *user) lies(body string) envelope.Seq {
 	u.Helper()
 	for _, e := range u.inbox() {
@@ -198,7 +198,7 @@ func (u *user) hash(st envelope.Store) envelope.Hash {
 	return envelope.HashOf(u.acc.Mailbox(), st.Namespace, st.Key, st.Body)
 }
 
-// bodies wants these bodies in this order.
+// bodies checks that got has the wanted bodies, in order.
 func (u *user) bodies(got []envelope.Envelope, want ...string) {
 	u.Helper()
 	if len(got) != len(want) {
@@ -216,7 +216,7 @@ func (u *user) bodies(got []envelope.Envelope, want ...string) {
 	}
 }
 
-// head wants a Stale refusal that names a head.
+// head checks that resp has a Stale error with the wanted head.
 func (u *user) head(resp *envelope.Response, want envelope.Seq) {
 	u.Helper()
 	for _, r := range resp.Results {
