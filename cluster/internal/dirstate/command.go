@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// commandVersion opens every command and every descriptor. A reader rejects any other.
+// commandVersion is the first byte of every command and descriptor. Decoding rejects any other.
 const commandVersion = 1
 
 const labelDescriptor = "starling/v1/node-descriptor\x00"
@@ -30,7 +30,7 @@ const (
 	kindRegister commandKind = 2
 	kindSign     commandKind = 3
 	kindReissue  commandKind = 4
-	kindOperate  commandKind = 6 // 5 was one that set parameters
+	kindOperate  commandKind = 6 // 5 is retired: it set parameters
 	kindReport   commandKind = 7
 	kindAbsent   commandKind = 8
 	kindSlots    commandKind = 9
@@ -52,19 +52,19 @@ type Command interface {
 type Found struct {
 	Now         unixms.Time // the leader's
 	Expect      uint16      // nodes that found the cluster
-	Swarms      uint16      // swarms to make then
+	Swarms      uint16      // number of initial swarms
 	Replication uint8       // replicas of each
 	Params      directory.Params
 }
 
-// Register puts a node into the directory, or changes its entry.
+// Register adds a node to the directory or updates its entry.
 type Register struct {
 	Now unixms.Time
 	// HMAC that shows knowledge of the cluster secret; needed for a node that is not listed yet
 	Proof      [32]byte
 	Descriptor []byte   // an encoded Descriptor
 	Signature  [64]byte // by the node's key, over label and Descriptor
-	// what lets in a node that did not found the cluster; nil: it has none
+	// admits a node that did not found the cluster; may be nil
 	Ticket *TicketProof
 }
 
@@ -143,7 +143,7 @@ func Encode(c Command) []byte {
 	return b.BytesOrPanic()
 }
 
-// Decode reads what Encode wrote. Byte fields alias p. Errors: Invalid.
+// Decode decodes the output of Encode. Byte fields alias p. Errors: Invalid.
 func Decode(p []byte) (Command, error) {
 	bad := func(format string, args ...any) (Command, error) {
 		return nil, fault.New(fault.Invalid, "decode directory command", format, args...)
@@ -245,7 +245,7 @@ func readTime(s *cryptobyte.String, t *unixms.Time) bool {
 type Descriptor struct {
 	Cluster ident.ClusterID
 	Serial  uint64
-	Node    directory.Node // State is Alive: the directory decides about it, not the node
+	Node    directory.Node // State is always Alive: the directory sets the real state
 }
 
 // Encode returns version u8 | cluster 32 | serial u64 | node.
@@ -258,7 +258,7 @@ func (d *Descriptor) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeDescriptor reads what Encode wrote. Errors: Invalid.
+// DecodeDescriptor decodes the output of Descriptor.Encode. Errors: Invalid.
 func DecodeDescriptor(p []byte) (*Descriptor, error) {
 	s := cryptobyte.String(p)
 	var version uint8

@@ -18,19 +18,19 @@ const labelAbsent = "starling/v1/absent-nodes\x00"
 
 // Missed lists the nodes that a signer cannot reach.
 type Missed struct {
-	Dead []ident.NodeID // for so long that their replicas shall move
-	Down []ident.NodeID // for less: they keep what they have, and others get replicas before them
+	Dead []ident.NodeID // unreachable for so long that their replicas must move
+	Down []ident.NodeID // for less time: they keep their replicas, but other nodes are preferred for new ones
 }
 
 // Absent is one signer's report of unreachable nodes. It replaces the signer's previous report.
 type Absent struct {
 	Key    [32]byte // the signer's
-	Serial uint64   // rises
+	Serial uint64   // increases with each report
 	Missed
 	Signature [64]byte // by Key, over label, cluster, serial and nodes
 }
 
-// absence is the last that one signer said.
+// absence is the latest report of one signer.
 type absence struct {
 	key    [32]byte
 	serial uint64
@@ -138,7 +138,7 @@ func (s *State) LastReport(key [32]byte) (serial uint64, nodes Missed) {
 // than may be faulty.
 func reportsNeeded(signers int) int { return min(signers, max(2, (signers-1)/3+1)) }
 
-// missing reports whether enough signers call a node dead, and whether enough call it at least down.
+// missing reports whether enough signers report a node as dead, and whether enough report it as at least down.
 func (s *State) missing(id ident.NodeID) (dead, down bool) {
 	long, short := 0, 0
 	for _, a := range s.absences {
@@ -157,7 +157,7 @@ func (s *State) missing(id ident.NodeID) (dead, down bool) {
 	return long >= need, long+short >= need
 }
 
-// stateOf returns what a node is: by the operator's word, then by the signers'.
+// stateOf derives a node's state from the operator's orders and the signers' reports.
 func (s *State) stateOf(m *member) directory.State {
 	if m.node.State == directory.Removed || m.wanted == Remove && !s.signs(m.node.Key) &&
 		!s.hasReplicas(m.node.ID) {

@@ -14,15 +14,15 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// The directory says who shall be in a swarm's group, one step at a time; the group's leader makes it so, and
-// reports when it is. Nobody reports what is not so and gains much: the leader itself adds before it removes,
-// and followers judge what it does.
+// The directory sets the membership of a swarm's Raft group, one step at a time. The group's leader carries out
+// each step and reports its completion. A false report gains little: the leader adds a replica before it
+// removes one, and followers validate its changes.
 
 const (
 	labelReport = "starling/v1/swarm-report\x00"
 
 	maxPerNode = 64 // replicas: more groups divide the batch that shares an fsync
-	maxComing  = 4  // replicas that a node gets at a time
+	maxComing  = 4  // replicas that may be joining one node at a time
 )
 
 // Report confirms that a swarm's Raft group has the members of a configuration. For a swarm without slots it
@@ -30,7 +30,7 @@ const (
 type Report struct {
 	Swarm     ident.SwarmID
 	Config    uint64
-	Key       [32]byte // of the replica that says it
+	Key       [32]byte // of the reporting replica
 	Signature [64]byte // by Key, over label, cluster, swarm and configuration
 }
 
@@ -79,7 +79,7 @@ func (s *State) report(c *Report) Result {
 		s.wantSwarms = max(s.wantSwarms, 1) - 1
 		return s.reconcile(s.clock, true)
 	case c.Config != s.swarms[i].Config || !moving(&s.swarms[i]):
-		return s.unchanged() // said already
+		return s.unchanged() // already reported
 	}
 	s.advance(&s.swarms[i])
 	return s.reconcile(s.clock, true)
@@ -87,7 +87,7 @@ func (s *State) report(c *Report) Result {
 
 func moving(w *directory.Swarm) bool { return !w.Joining.IsZero() || !w.Leaving.IsZero() }
 
-// advance makes the next step of a move whose last one is done.
+// advance starts the next step of a replica move after the previous one has completed.
 func (s *State) advance(w *directory.Swarm) {
 	w.Config++
 	if !w.Joining.IsZero() {
@@ -105,8 +105,8 @@ func promoteJoining(w *directory.Swarm) {
 	w.Replicas, w.Joining = replicas, ident.NodeID{}
 }
 
-// rename gives the next replica that a node has of a swarm another name than the one that was taken out: that
-// one's votes are gone.
+// rename increments the incarnation of a node's replica of a swarm. A later replica on that node needs a new
+// Raft identity, because the removed one's votes are lost.
 func (s *State) rename(id ident.NodeID, swarm ident.SwarmID) {
 	i, ok := s.find(id)
 	if !ok {
@@ -124,14 +124,14 @@ func (s *State) rename(id ident.NodeID, swarm ident.SwarmID) {
 
 func compareIDs(a, b ident.NodeID) int { return bytes.Compare(a[:], b[:]) }
 
-// move begins the moves of replicas that are due, and reports whether it changed anything. First come those
-// from nodes that are dead, drained or leave; when there are none, those that spread the replicas better.
+// move starts the replica moves that are due and reports whether it changed anything. Moves off dead, draining
+// or leaving nodes come first. Rebalancing starts only when there are none.
 func (s *State) move() (changed bool) {
 	l := s.layout()
 	for i := range s.swarms {
 		w := &s.swarms[i]
 		if n := l.nodes[w.Joining]; n != nil && (!n.acceptsReplicas() || n.down && l.hasOtherDestination(w)) {
-			// It will not get there: it leaves as if it had been a replica.
+			// The joining node cannot complete the move. Remove it as if it had been a replica.
 			w.Joining, w.Leaving = ident.NodeID{}, w.Joining
 			w.Config++
 			changed = true
@@ -164,11 +164,11 @@ func (s *State) move() (changed bool) {
 	return changed
 }
 
-// layout is where the replicas are, or soon will be.
+// layout is the placement of replicas once the current moves have completed.
 type layout struct {
 	replication int
 	nodes       map[ident.NodeID]*candidate
-	sorted      []*candidate // by ID: every member of the directory looks at them in the same order
+	sorted      []*candidate // by ID, so that all directory members iterate in the same order
 }
 
 func (s *State) layout() *layout {
@@ -257,7 +257,7 @@ func (l *layout) canHost(c *candidate, w *directory.Swarm) bool {
 		!slices.Contains(w.Members(), c.node.ID)
 }
 
-// without returns the replicas of a swarm but one.
+// without returns the replicas of w other than from.
 func (l *layout) without(w *directory.Swarm, from ident.NodeID) (rest []*candidate) {
 	for _, id := range w.Replicas {
 		if id != from {
@@ -267,9 +267,8 @@ func (l *layout) without(w *directory.Swarm, from ident.NodeID) (rest []*candida
 	return rest
 }
 
-// compare orders two homes for a replica beside others, the better one first: one that is reached, has not
-// more than its share, in another zone and on another host, with few replicas, and the one that ranks first
-// for the swarm.
+// compare orders two destinations for a replica, better first. It prefers, in order, a node that is reachable,
+// is below its limit, shares fewer zones and hosts with rest, has fewer replicas, and ranks higher.
 func (l *layout) compare(swarm ident.SwarmID, rest []*candidate, a, b *candidate) int {
 	full := func(c *candidate) int { return int(flag(c.load >= c.limit)) }
 	for _, d := range []int{
@@ -298,8 +297,8 @@ func sharedDomains(rest []*candidate, c *candidate) (n int) {
 	return n
 }
 
-// better returns a move that spreads the replicas better: over zones and hosts, or over nodes for a gain of
-// more than a tenth. to is nil if there is none. What moves makes the spread better each time, so it ends.
+// better returns a move that spreads the replicas over more zones or hosts, or improves the load balance by
+// more than a tenth. to is nil if there is none. Every move is an improvement, so rebalancing terminates.
 func (l *layout) better(w *directory.Swarm) (from, to *candidate) {
 	for _, id := range w.Replicas {
 		f, rest := l.nodes[id], l.without(w, id)

@@ -29,21 +29,21 @@ const (
 // Verb is the kind of an order.
 type Verb uint8
 
-// The verbs. Drain, Undrain and Remove are about a node, Admit and Revoke about a ticket, Limit about all.
+// The verbs. Drain, Undrain and Remove apply to a node, Admit and Revoke to a ticket, Limit to the cluster.
 const (
 	Drain   Verb = 1 // the node's replicas move to others; it stays a relay
-	Undrain Verb = 2 // takes back Drain, and Remove until the node has left
-	// as Drain, and once the node has no replica, and does not sign the directory, it leaves for ever
+	Undrain Verb = 2 // cancels Drain, and Remove if the node has not left yet
+	// like Drain; once the node has no replica and is not a signer, it is removed permanently
 	Remove Verb = 3
 	Admit  Verb = 4 // lets nodes join
-	Revoke Verb = 5 // takes back what is left of a ticket
+	Revoke Verb = 5 // cancels the remaining uses of a ticket
 	Limit  Verb = 6 // changes the cluster's parameters
 
-	// Verbs about slots; Transfer says which.
+	// Verbs that move slots, which Order.Slots identifies.
 	Split     Verb = 7  // half of From's slots go to a new swarm
-	Merge     Verb = 8  // all of From's slots go to To, and From ends
+	Merge     Verb = 8  // all of From's slots go to To, and From is retired
 	MoveSlots Verb = 9  // First to Last go to To
-	Halt      Verb = 10 // slots that have not moved yet stay where they are
+	Halt      Verb = 10 // cancels all pending slot transfers
 )
 
 // Ticket lets nodes join an existing cluster. It is the directory's part of a join token.
@@ -51,24 +51,24 @@ type Ticket struct {
 	// public key of the secret in a join token; zero: the cluster secret is enough
 	Key   [32]byte
 	Until unixms.Time
-	Nodes uint16 // how many more may come
+	Nodes uint16 // how many more nodes may join
 }
 
 // TicketProof proves that a node has the secret of a ticket.
 type TicketProof struct {
 	Key       [32]byte
-	Signature [64]byte // by that key, over label and descriptor: nobody else can use it
+	Signature [64]byte // by that key, over label and descriptor, so that no other node can reuse it
 }
 
 // Order is an operator's instruction to one cluster. Serials must increase, so an order cannot be replayed.
 type Order struct {
 	Cluster ident.ClusterID
-	Serial  uint64 // Unix milliseconds when it was given
+	Serial  uint64 // Unix milliseconds when it was issued
 	Verb    Verb
 	Node    ident.NodeID
 	Ticket  Ticket
-	Params  directory.Params // of Limit: all of them
-	Slots   Transfer         // of the verbs about slots
+	Params  directory.Params // for Limit: the complete parameters
+	Slots   Transfer         // for the verbs that move slots
 }
 
 // Encode returns version u8 | cluster 32 | serial u64 | verb u8 | node 32 | ticket, followed by the
@@ -165,7 +165,7 @@ func (s *State) operate(c *Operate) Result {
 		return s.refuse(fault.New(fault.Denied, op, "was signed at %s, but the time here is %s: set the "+
 			"clocks",
 			text(unixms.Time(o.Serial)), text(c.Now)))
-	case bytes.Equal(c.Order, s.followed): // it is brought again when its answer was lost
+	case bytes.Equal(c.Order, s.followed): // a retry after a lost response
 		return s.unchanged()
 	case o.Serial <= s.ordered:
 		return s.refuse(fault.New(fault.Stale, op, "another order was signed at the same time or later"))
@@ -230,7 +230,7 @@ func (s *State) setIntent(o *Order) error {
 // signs reports whether a key is that of a signer of the directory.
 func (s *State) signs(key [32]byte) bool { return slices.Contains(s.Signers().Signers, key) }
 
-// ticket adds or takes back a ticket.
+// ticket adds or revokes a ticket.
 func (s *State) ticket(o *Order, now unixms.Time) error {
 	s.dropTickets(now)
 	at := slices.IndexFunc(s.tickets, func(t Ticket) bool { return t.Key == o.Ticket.Key })
@@ -263,7 +263,7 @@ func (s *State) Tickets(now unixms.Time) []Ticket {
 	return slices.DeleteFunc(slices.Clone(s.tickets), func(t Ticket) bool { return t.Until <= now })
 }
 
-// admit uses up one place of the ticket that a new node shows, or of one that needs none. Errors:
+// admit consumes one use of the ticket that a new node presents, or of one without a key. Errors:
 // Unauthenticated.
 func (s *State) admit(op string, c *Register, now unixms.Time) error {
 	s.dropTickets(now)

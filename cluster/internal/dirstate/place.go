@@ -15,21 +15,21 @@ import (
 
 const labelPlace = "starling/v1/placement\x00"
 
-// candidate is a node with its rank for one swarm and what it has been given so far.
+// candidate is a node together with its load during placement.
 type candidate struct {
 	node   *directory.Node
-	load   int  // replicas given
+	load   int  // replicas assigned
 	limit  int  // replicas that keep it within a quarter of its fair share
-	coming int  // replicas on their way to it
-	down   bool // the signers do not reach it
+	coming int  // replicas that are joining it
+	down   bool // the signers cannot reach it
 }
 
 // limit returns how many of all replicas a node may have: five quarters of its share, rounded up.
 func limit(replicas, weight, total int) int { return (5*replicas*weight + 4*total - 1) / (4 * total) }
 
-// place returns the replicas of the swarms 1 to count: for each swarm the nodes with the best weighted
-// rendezvous rank, of distinct zones and hosts where there are enough of them, none with more than its share
-// and a quarter. Everything is integer arithmetic, because every member of the directory must get the same.
+// place returns the replicas of the swarms 1 to count. Each swarm gets the nodes with the best weighted
+// rendezvous rank, in distinct zones and hosts if possible, with no node above 5/4 of its share. It uses only
+// integer arithmetic, because all directory members must get the same result.
 func place(count, replication int, nodes []directory.Node) [][]ident.NodeID {
 	var all []*candidate
 	total := 0
@@ -52,7 +52,7 @@ func place(count, replication int, nodes []directory.Node) [][]ident.NodeID {
 
 func weight(n *directory.Node) int { return max(int(n.Weight), 1) }
 
-// choose picks the replicas of one swarm, giving up first the host, then the zone, then the fair share.
+// choose picks the replicas of one swarm. If necessary it relaxes the host, zone and share rules, in that order.
 func choose(swarm ident.SwarmID, replication int, all []*candidate) []ident.NodeID {
 	ranked := slices.Clone(all)
 	slices.SortFunc(ranked, func(a, b *candidate) int { return compareRank(swarm, a.node, b.node) })
@@ -83,8 +83,8 @@ func choose(swarm ident.SwarmID, replication int, all []*candidate) []ident.Node
 	return ids
 }
 
-// sameHost compares the hosts of the peer addresses. Loopback says nothing: a cluster in one machine has no
-// other.
+// sameHost reports whether two nodes' peer addresses have the same host. Loopback addresses are ignored,
+// because a cluster on one machine has no others.
 func sameHost(a, b *directory.Node) bool {
 	ha, hb := host(a.PeerAddr), host(b.PeerAddr)
 	if ip, err := netip.ParseAddr(ha); err == nil && ip.IsLoopback() {

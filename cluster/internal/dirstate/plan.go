@@ -28,7 +28,7 @@ func Foresee(d *directory.Directory, order Verb, node ident.NodeID) (moves, wait
 		s.nodes = append(s.nodes, member{node: n})
 	}
 	for _, w := range d.Swarms {
-		for moving(&w) { // what is on its way now is no part of the answer
+		for moving(&w) { // moves already in progress are not part of the result
 			s.advance(&w)
 		}
 		s.swarms = append(s.swarms, w)

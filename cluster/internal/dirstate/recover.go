@@ -19,7 +19,7 @@ const maxRecovery = directory.MaxSize + admission.MaxRoster + 1<<20
 // directory, from which the group continues.
 type Recover struct {
 	Now    unixms.Time // the leader's
-	Offset uint32      // of Part; 0 begins anew
+	Offset uint32      // of Part; 0 restarts the sequence
 	Total  uint32      // bytes of the whole Recovery
 	Part   []byte
 }
@@ -69,7 +69,7 @@ func Recovery(now unixms.Time, signed *directory.Signed, roster *admission.Roste
 	return out, nil
 }
 
-// recover gathers the parts and goes on from the directory in them.
+// recover collects the parts and, after the last, initializes the state from the directory in them.
 func (s *State) recover(c *Recover) Result {
 	const op = "recover directory"
 	if s.founded {
@@ -118,7 +118,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 	}
 	s.founded, s.expect, s.wantSwarms, s.params = true, uint16(len(d.Nodes)), uint16(len(d.Swarms)), d.Params
 	s.clock, s.swarms, s.slots = d.IssuedAt, d.Swarms, d.Slots
-	s.lastSwarm = d.Newest() // slots that were on their way stay where they are
+	s.lastSwarm = d.Newest() // slot moves that were in progress are abandoned
 	for i := range d.Swarms {
 		s.replication = max(s.replication, uint8(len(d.Swarms[i].Replicas)))
 	}
@@ -129,7 +129,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 		s.roster.Serial = max(s.roster.Serial, uint64(set.Number)*directory.VersionsPerSet)
 	}
 	for i := range d.Nodes {
-		// What the node said of itself until then is in the directory.
+		// The directory already reflects the node's earlier descriptors.
 		m := member{node: d.Nodes[i], serial: uint64(d.IssuedAt)}
 		in.CopyBytes(m.proof[:])
 		if m.node.State == directory.Draining {
@@ -137,7 +137,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 		}
 		s.nodes = append(s.nodes, m)
 	}
-	s.ordered = uint64(d.IssuedAt) // no earlier order counts again
+	s.ordered = uint64(d.IssuedAt) // prevents the replay of earlier orders
 	s.signers.sets = signed.Sets
 	number := d.Version
 	if signed.Legacy() {

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// signers are the sets of signers since the cluster file's, and those that are proposed.
+// signers holds the signer sets that succeeded the cluster file's, and the proposed ones.
 type signers struct {
 	file *directory.ClusterFile
 	sets []directory.SignerSet
@@ -25,7 +25,7 @@ type Appoint struct{ Set directory.SignerSet }
 func (*Appoint) kind() commandKind            { return kindAppoint }
 func (c *Appoint) body(b *cryptobyte.Builder) { c.Set.Append(b) }
 
-// of returns the set that signs a version; the founders if it is not known.
+// of returns the set that signs a version, or the founders if that is unknown.
 func (s *signers) of(version uint64) *directory.SignerSet {
 	if set := s.file.SetOf(s.sets, version); set != nil {
 		return set
@@ -56,7 +56,7 @@ func (s *State) Successor(voter uint8, keys []directory.HexKey) (directory.Signe
 	now := s.Signers()
 	next := directory.SignerSet{Number: now.Number + 1, Group: now.Group, Signers: keys,
 		T: uint8(directory.Threshold(len(keys)))}
-	voted := now.Number // the newest set of which this signer wanted another
+	voted := now.Number // the newest set number for which this signer voted for other keys
 	same := func(p directory.SignerSet) bool { return p.T == next.T && slices.Equal(p.Signers, keys) }
 	for _, p := range s.signers.proposed {
 		next.Number = max(next.Number, p.Number+1)
@@ -103,10 +103,10 @@ func (s *State) appoint(c *Appoint) Result {
 	}
 	s.signers.sets = append(slices.Clone(directory.Needed(s.signers.sets, s.signedNo)), set)
 	s.signers.proposed = nil
-	return s.reconcile(s.clock, true) // who signs no more may leave
+	return s.reconcile(s.clock, true) // a former signer may now be removed
 }
 
-// eligible wants signers that are nodes of the cluster, and a set that goes on with this log.
+// eligible checks that set may follow the current one, keeps its Raft group, and lists only cluster nodes.
 func (s *State) eligible(set *directory.SignerSet) error {
 	const op = "change signers"
 	now := s.Signers()
@@ -129,12 +129,12 @@ func hasVoted(votes []directory.Signature, signer uint8) bool {
 	return slices.ContainsFunc(votes, func(v directory.Signature) bool { return v.Signer == signer })
 }
 
-// nextVersion is the number after the current one, or the first that the newest signers sign.
+// nextVersion returns the current version plus one, or the first version of the newest signer set if higher.
 func (s *State) nextVersion() uint64 {
 	return max(s.Version()+1, uint64(s.Signers().Number)*directory.VersionsPerSet)
 }
 
-// withRole shows whether a node is a signer: the directory decides that, not the node.
+// withRole sets RoleDirectory according to the signer set, regardless of the node's descriptor.
 func (s *State) withRole(n directory.Node) directory.Node {
 	others := n.Roles &^ directory.RoleDirectory
 	if _, ok := s.Signers().Index(n.ID); ok {
@@ -154,7 +154,7 @@ func (s *State) WantedSigners() []directory.HexKey {
 	wanted := slices.Clone(now.Signers)
 	for i, id := range now.Nodes() {
 		at, listed := s.find(id)
-		if !listed || s.nodes[at].node.State == directory.Alive { // a founder may be yet to come
+		if !listed || s.nodes[at].node.State == directory.Alive { // a founder may not have registered yet
 			continue
 		}
 		if next := s.replacementSigner(wanted); next != nil {

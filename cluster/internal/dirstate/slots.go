@@ -12,16 +12,15 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Slots move from swarm to swarm in steps of a few at a time. While a step is under way the directory has a
-// SlotMove: the swarm that gets the slots copies them; its leader reports when it has nearly all, and the
-// slots are frozen; then each replica of both swarms reports the digest of what it has. When most of both
-// report the same, the slots change hands: that is the only decision, and until then they can stay where they
-// are.
+// Slots move between swarms in steps of a few at a time. During a step the directory has a SlotMove. The
+// destination copies the slots, and its leader reports when it has nearly caught up. The slots are then frozen,
+// and each replica of both swarms reports its digest. When majorities of both report the same digest, ownership
+// changes. That is the only commit point; until then the step can be abandoned.
 
 const (
 	labelSlots = "starling/v1/slot-report\x00"
 
-	// A step has as many slots as hold about stepBytes, going by the one before: they are frozen together.
+	// A step has as many slots as hold about stepBytes, estimated from the last step. They freeze together.
 	stepBytes    = 4 << 20
 	firstStep    = 32
 	maxStep      = 1024
@@ -31,7 +30,7 @@ const (
 // Transfer is a pending move of slots between swarms.
 type Transfer struct {
 	First, Last ident.Slot
-	From, To    ident.SwarmID // From 0: whichever has them
+	From, To    ident.SwarmID // From 0: any current owner
 }
 
 func (t *Transfer) append(b *cryptobyte.Builder) {
@@ -46,7 +45,7 @@ func (t *Transfer) read(s *cryptobyte.String) bool {
 		s.ReadUint32((*uint32)(&t.From)) && s.ReadUint32((*uint32)(&t.To)) && t.Last < ident.SlotCount
 }
 
-// slotVote is what a replica has of the slots that move.
+// slotVote is one replica's digest of the moving slots.
 type slotVote struct {
 	node   ident.NodeID
 	swarm  ident.SwarmID
@@ -61,7 +60,7 @@ type SlotReport struct {
 	Digest    [32]byte // of the rows; zero before the slots are frozen
 	Bytes     uint64   // of the rows
 	Key       [32]byte // of the replica's node
-	Signature [64]byte // by Key, over label, cluster and what is above
+	Signature [64]byte // by Key, over label, cluster and the fields above
 }
 
 // Thaw unfreezes slots whose replicas did not agree in time.
@@ -111,7 +110,7 @@ func (s *State) slotReport(c *SlotReport) Result {
 	node := ident.NodeIDOf(c.Key[:])
 	m := s.moving
 	if m == nil || c.Number != m.Number || c.Swarm != m.To && (c.Swarm != m.From || !m.Frozen) {
-		return s.unchanged() // overtaken
+		return s.unchanged() // the report is out of date
 	}
 	switch {
 	case !slices.Contains(s.swarm(c.Swarm).Replicas, node):
@@ -134,7 +133,7 @@ func (s *State) slotReport(c *SlotReport) Result {
 		s.assignSlots(m)
 		slots := uint64(m.Last-m.First) + 1
 		s.perStep = uint16(min(max(slots*stepBytes/max(c.Bytes, 1), 1), 4*slots, maxStep))
-	case !s.allHave(3): // earlier releases give the transfer up
+	case !s.allHave(3): // earlier releases abandon the transfer
 		s.transfers = s.transfers[1:]
 	} // otherwise the exporter may have sent false rows, and the step begins again under a new ID
 	s.moving, s.votes = nil, nil

@@ -140,7 +140,7 @@ func (s *State) Restore(p []byte) error {
 	return nil
 }
 
-// appendOrders writes what operators and signers said of nodes.
+// appendOrders writes the last order's serial, the tickets and the signers' absence reports.
 func (s *State) appendOrders(b *cryptobyte.Builder) {
 	b.AddUint64(s.ordered)
 	b.AddUint8(uint8(len(s.tickets)))

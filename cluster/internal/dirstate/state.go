@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// keepVersions is how many versions may be waiting for signatures. While nodes register one after the other a
-// version is overtaken before all have signed it; it may still be the newest that gets enough.
+// keepVersions is how many versions may await signatures. While nodes register in quick succession, a version
+// is superseded before all have signed it, but it may still be the newest to reach the threshold.
 const keepVersions = 8
 
 // State is the replicated directory. It is not safe for concurrent use.
@@ -22,7 +22,7 @@ type State struct {
 	cluster ident.ClusterID
 	signers signers
 
-	recovery []byte // what has come of a Recovery
+	recovery []byte // the parts of a Recovery received so far
 
 	founded     bool
 	expect      uint16
@@ -33,19 +33,19 @@ type State struct {
 	nodes       []member
 	swarms      []directory.Swarm
 	slots       []directory.SlotRange
-	lastSwarm   ident.SwarmID       // the highest number that a swarm has had
-	transfers   []Transfer          // of slots, in the order in which they come
-	moving      *directory.SlotMove // the step that is under way; it is replaced and not changed
+	lastSwarm   ident.SwarmID       // the highest swarm ID ever used
+	transfers   []Transfer          // pending slot transfers, in order
+	moving      *directory.SlotMove // the current step; replaced, never modified in place
 	perStep     uint16              // slots of the next step; 0: none moved yet
 	votes       []slotVote          // about that step
 	tickets     []Ticket            // that still let nodes join
 	ordered     uint64              // serial of the last order
-	// That order, if this replica saw it: no snapshot has it, only answers use it.
+	// The last order, if this replica applied it. It is not in snapshots and affects only results.
 	followed []byte
 	absences []absence         // in order of their signers
 	roster   *admission.Roster // nil: empty
 
-	recent   []version         // rising; the last is the current one
+	recent   []version         // ascending; the last is the current one
 	signed   *directory.Signed // newest with enough signatures; nil: none
 	signedNo uint64
 }
@@ -63,13 +63,13 @@ type version struct {
 	number uint64
 	body   []byte
 	digest [32]byte
-	sigs   []directory.Signature // rising signers
+	sigs   []directory.Signature // sorted by signer
 }
 
 // Result is the outcome of a command.
 type Result struct {
 	Version uint64       // the current version after it
-	Changed bool         // it made that version
+	Changed bool         // the command created that version
 	Signed  bool         // a newer version than before has enough signatures
 	Err     *fault.Error // refused: nothing changed
 }
@@ -203,7 +203,7 @@ func (s *State) bootstrap(c *Found) Result {
 	s.founded, s.expect, s.wantSwarms, s.replication, s.params = true, c.Expect, c.Swarms,
 		c.Replication, c.Params
 	s.clock = c.Now
-	return s.unchanged() // a version without a node would tell nobody anything
+	return s.unchanged() // a version without nodes would be useless
 }
 
 func (s *State) register(c *Register) Result {
@@ -250,7 +250,7 @@ func (s *State) register(c *Register) Result {
 		return s.refuse(fault.New(fault.Denied, op, "incarnation %d, have %d", d.Node.Incarnation,
 			m.node.Incarnation))
 	}
-	for _, r := range m.node.Rebuilt { // it would vote under a name that it has given up
+	for _, r := range m.node.Rebuilt { // it must not vote under a retired identity
 		if now, had := d.Node.ReplicaIncarnation(r.Group), m.node.ReplicaIncarnation(r.Group); now < had {
 			return s.refuse(fault.New(fault.Denied, op, "its replica of swarm %s has incarnation %d, had %d",
 				r.Group, now, had))
@@ -268,7 +268,7 @@ func (s *State) register(c *Register) Result {
 func (s *State) sign(c *Sign) Result {
 	i := slices.IndexFunc(s.recent, func(v version) bool { return v.number == c.Version })
 	if i < 0 {
-		return s.unchanged() // overtaken
+		return s.unchanged() // the version is too old
 	}
 	v := &s.recent[i]
 	op := "sign directory"
@@ -300,7 +300,7 @@ func (s *State) sign(c *Sign) Result {
 	return Result{Version: s.Version(), Signed: newer}
 }
 
-// makeSwarms lays out the first swarms over all nodes that store and deals the slots out in equal ranges.
+// makeSwarms places the initial swarms on the storage nodes and divides the slots into equal ranges.
 func (s *State) makeSwarms() {
 	var nodes []directory.Node
 	for _, m := range s.nodes {
@@ -316,7 +316,7 @@ func (s *State) makeSwarms() {
 		})
 	}
 	s.lastSwarm = ident.SwarmID(n)
-	for s.move() { // what would move at once is there from the beginning
+	for s.move() { // apply now the moves that would start immediately
 		for i := range s.swarms {
 			if w := &s.swarms[i]; moving(w) {
 				promoteJoining(w)
@@ -326,8 +326,8 @@ func (s *State) makeSwarms() {
 	}
 }
 
-// commit makes the next version out of the state. It may be dated before the last one: then that was made by
-// a clock that was wrong. What is newer is for the version to say.
+// commit creates the next version from the state. Its date may precede the previous one's if an earlier clock
+// was wrong; only the version number orders directories.
 func (s *State) commit(now unixms.Time) Result {
 	s.clock = now
 	d := directory.Directory{

@@ -8,14 +8,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// halt ends all transfers, and reports whether one was under way.
+// halt cancels all transfers and reports whether a step was in progress.
 func (s *State) halt() bool {
 	moved := s.moving != nil
 	s.transfers, s.moving, s.votes = nil, nil, nil
 	return moved
 }
 
-// count returns how many slots a swarm has from a slot on.
+// count returns the number of slots at or above from that a swarm owns.
 func (s *State) count(id ident.SwarmID, from ident.Slot) (n int) {
 	for _, r := range s.slots {
 		if r.Swarm == id && r.Last >= from {
@@ -25,7 +25,7 @@ func (s *State) count(id ident.SwarmID, from ident.Slot) (n int) {
 	return n
 }
 
-// transfer adds what an operator ordered to what shall move; the same order again changes nothing.
+// transfer queues the slot transfer of an order. Repeating the order changes nothing.
 func (s *State) transfer(o *Order) (t Transfer, err error) {
 	t = o.Slots
 	op := "move slots of swarm " + t.From.String()
@@ -59,7 +59,7 @@ func (s *State) transfer(o *Order) (t Transfer, err error) {
 	return t, nil
 }
 
-// split makes a new swarm that gets the upper half of another one's slots.
+// split creates a swarm and queues the transfer of the upper half of swarm id's slots to it.
 func (s *State) split(op string, id ident.SwarmID) (t Transfer, err error) {
 	half := s.count(id, 0) / 2
 	if half == 0 || len(s.swarms) == directory.MaxSwarms || len(s.transfers) == maxTransfers {
@@ -85,8 +85,8 @@ func (s *State) split(op string, id ident.SwarmID) (t Transfer, err error) {
 	return t, nil
 }
 
-// grow splits the largest swarm if nodes have come since the cluster was founded: there is one more swarm for
-// each node beyond those that founded it, and beyond three.
+// grow splits the largest swarm if nodes have joined since the cluster was founded. The target is one more
+// swarm for each node beyond the number of founders or three, whichever is larger.
 func (s *State) grow() bool {
 	homes := 0
 	for _, c := range s.layout().sorted {
@@ -109,7 +109,7 @@ func (s *State) grow() bool {
 	return err == nil
 }
 
-// nextStep begins the next step of a transfer if none is under way.
+// nextStep starts the next step of a transfer if none is in progress.
 func (s *State) nextStep() bool {
 	if s.perStep == 0 {
 		s.perStep = firstStep
