@@ -28,7 +28,7 @@ func (delegate) MergeRemoteState([]byte, bool)   {}
 // events keeps the list of members. memberlist calls it under a lock of its own: it must not call back.
 type events struct{ g *Gossip }
 
-// NotifyAlive refuses names that are not ours.
+// NotifyAlive rejects members whose names do not parse.
 func (e events) NotifyAlive(n *memberlist.Node) error {
 	_, _, err := parseName(n.Name)
 	return err
@@ -57,7 +57,7 @@ func (e events) update(n *memberlist.Node, state State) {
 		now.since = old.since
 	}
 	g.members[n.Name] = now
-	for name, m := range g.members { // earlier runs of a node are of no interest once they ended
+	for name, m := range g.members { // drop earlier instances of the node that are gone
 		if m.node == node && m.state == Gone && m != now && now.better(m) {
 			delete(g.members, name)
 		}
@@ -65,7 +65,7 @@ func (e events) update(n *memberlist.Node, state State) {
 	g.notifyLocked()
 }
 
-// repeatAfter is how long the same complaint of memberlist is not logged again.
+// repeatAfter is how long repeats of a memberlist warning are suppressed.
 const repeatAfter = 30 * time.Second
 
 // lines passes memberlist's warnings and errors to slog. Each line says "[LEVEL] memberlist: text".
@@ -85,7 +85,7 @@ func (l *lines) Write(p []byte) (int, error) {
 	if bytes.Contains(text, []byte("stream label header: EOF")) { // a test of the port, as by swarmd check
 		return len(p), nil
 	}
-	what, _, _ := bytes.Cut(text, []byte(":")) // what follows differs from time to time
+	what, _, _ := bytes.Cut(text, []byte(":")) // the rest varies between occurrences
 	now := time.Now()
 	l.mu.Lock()
 	last, ok := l.last[string(what)]

@@ -33,7 +33,7 @@ import (
 // MaxMeta is the size in bytes of the largest metadata that a node can announce.
 const MaxMeta = memberlist.MetaMaxSize
 
-// leaveTimeout bounds how long a node that stops waits for its farewell to be sent.
+// leaveTimeout bounds how long a stopping node waits for its leave message to be sent.
 const leaveTimeout = 300 * time.Millisecond
 
 // Config configures a Gossip. Zero values take the defaults in parentheses.
@@ -44,9 +44,9 @@ type Config struct {
 	// address)
 	Advertise string
 	Secret    private.Key   // the cluster secret; the gossip key is derived from it
-	Meta      []byte        // what this node announces of itself, at most MaxMeta bytes
+	Meta      []byte        // the metadata that this node announces, at most MaxMeta bytes
 	Join      []string      // host:port of other nodes; its own address among them does no harm
-	Rejoin    time.Duration // how often missing nodes are looked for (2 s)
+	Rejoin    time.Duration // interval between attempts to rejoin missing nodes (2 s)
 	Switch    *netfault.Switch
 	Logger    *slog.Logger // nil discards
 }
@@ -76,7 +76,7 @@ type Member struct {
 	Meta  []byte // as announced: the receiver verifies it
 	Addr  string // host:port of its gossip
 	State State
-	Since time.Time // when it took this state
+	Since time.Time // when it entered this state
 }
 
 // Gossip is this node's gossip endpoint. It is safe for concurrent use.
@@ -141,7 +141,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	group.Go(func() error { return g.socks.read(ctx) })
 	group.Go(func() error {
 		defer cancel()
-		defer g.socks.close() // after the farewell
+		defer g.socks.close() // after the leave message
 		for {
 			again, err := g.session(ctx)
 			if err != nil || !again {
@@ -171,7 +171,7 @@ func (g *Gossip) Crash() {
 	g.Close()
 }
 
-// SetMeta changes what this node announces.
+// SetMeta changes the metadata that this node announces.
 func (g *Gossip) SetMeta(meta []byte) error {
 	if len(meta) > MaxMeta {
 		return fault.New(fault.Invalid, "announce metadata", "has %d bytes, limit is %d", len(meta), MaxMeta)
@@ -181,7 +181,7 @@ func (g *Gossip) SetMeta(meta []byte) error {
 	list := g.list
 	g.mu.Unlock()
 	if list != nil {
-		_ = list.UpdateNode(leaveTimeout) // a timeout only says that nobody was there to hear it yet
+		_ = list.UpdateNode(leaveTimeout) // a timeout only means that no peer is connected yet
 	}
 	return nil
 }
@@ -212,13 +212,13 @@ func (g *Gossip) Changes() <-chan struct{} {
 	return g.changed
 }
 
-// notifyLocked wakes whoever waits on Changes.
+// notifyLocked wakes the waiters on Changes. g.mu is held.
 func (g *Gossip) notifyLocked() {
 	close(g.changed)
 	g.changed = make(chan struct{})
 }
 
-// better reports whether m rather than b says how their node is: who is alive, then who started later.
+// better reports whether m takes precedence over b for their node: alive first, then the later start.
 func (m *instance) better(b *instance) bool {
 	if m.state != b.state {
 		return m.state == Alive

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/netfault"
 )
 
-// The answer to a probe is no larger than the question, so it amplifies nothing.
+// The reply to a probe is no larger than the request, so it cannot be used for amplification.
 const (
 	probeQuestion = "starling/v1/gossip-probe?"
 	probeAnswer   = "starling/v1/gossip-probe!"
@@ -29,7 +29,7 @@ func AnswersUDP(ctx context.Context, sw *netfault.Switch, addr string) bool {
 	defer conn.Close()
 	for buf := make([]byte, len(probeAnswer)+1); ctx.Err() == nil; {
 		if !sw.DropPacket() {
-			_, _ = conn.WriteTo([]byte(probeQuestion), to) // an error is as good as a lost packet
+			_, _ = conn.WriteTo([]byte(probeQuestion), to) // treat an error as a lost packet
 		}
 		next := time.Now().Add(probeInterval)
 		_ = conn.SetReadDeadline(next)

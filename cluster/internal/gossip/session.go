@@ -26,11 +26,11 @@ const (
 	resolveTimeout = time.Second
 	// between attempts to find missing nodes; doubles up to Config.Rejoin
 	firstPause = 20 * time.Millisecond
-	seekGone   = 10 * time.Minute // how long a silent node is looked for where it was last seen
+	seekGone   = 10 * time.Minute // how long a silent node is retried at its last address
 )
 
-// instance is one run of one node: a restarted node is a new instance, so that its new address never
-// conflicts with the old one, which memberlist believes in until probes fail.
+// instance is one run of one node. A restarted node is a new instance, so that its new address does not
+// conflict with the old one, which memberlist keeps until probes fail.
 type instance struct {
 	node    ident.NodeID
 	started uint64 // Unix milliseconds
@@ -92,7 +92,7 @@ func (g *Gossip) session(ctx context.Context) (again bool, err error) {
 	again = g.seek(ctx, list, advertised)
 	g.attach(nil)
 	if !g.crash.Load() {
-		_ = list.Leave(leaveTimeout) // times out when nobody is there
+		_ = list.Leave(leaveTimeout) // times out if there are no peers
 	}
 	return again, list.Shutdown()
 }
@@ -125,7 +125,7 @@ func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist, advertis
 		missing := g.missing(ctx, advertised)
 		var calls sync.WaitGroup
 		for _, addr := range missing {
-			// who does not answer is missing in the next round
+			// a node that does not answer is retried in the next round
 			calls.Go(func() { _, _ = list.Join([]string{addr}) })
 		}
 		calls.Wait()
@@ -139,7 +139,7 @@ func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist, advertis
 			pause = min(2*pause, g.cfg.Rejoin)
 		case <-changes:
 			pause = firstPause
-			// Let a burst of changes settle: each would ask for another round.
+			// Debounce a burst of changes, each of which would start another round.
 			select {
 			case <-ctx.Done():
 			case <-time.After(firstPause):
@@ -150,7 +150,7 @@ func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist, advertis
 	return false
 }
 
-// missing returns the addresses at which a node should be and no living member is.
+// missing returns the addresses at which a node is expected but no live member is known.
 func (g *Gossip) missing(ctx context.Context, self netip.AddrPort) []string {
 	var wanted []string
 	here := map[string]bool{self.String(): true, g.Addr(): true}

@@ -27,7 +27,7 @@ type sockets struct {
 	sw  *netfault.Switch
 
 	mu   sync.Mutex
-	user *transport // who gets what arrives
+	user *transport // receives incoming packets and connections
 }
 
 func listen(bind string, sw *netfault.Switch) (*sockets, error) {
@@ -55,7 +55,7 @@ func (s *sockets) close() {
 	_ = s.tcp.Close()
 }
 
-// read passes on packets and connections until the sockets are closed.
+// read forwards packets and connections to the current transport until the sockets are closed.
 func (s *sockets) read(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.readPackets(ctx) })
@@ -131,7 +131,7 @@ type transport struct {
 	once    sync.Once
 }
 
-// use makes a transport the receiver of what arrives.
+// use returns a new transport and makes it the receiver of incoming traffic.
 func (s *sockets) use(ip net.IP, port int) *transport {
 	t := &transport{socks: s, ip: ip, port: port, packets: make(chan *memberlist.Packet),
 		streams: make(chan net.Conn), done: make(chan struct{})}
@@ -145,7 +145,7 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) { retur
 func (t *transport) PacketCh() <-chan *memberlist.Packet                 { return t.packets }
 func (t *transport) StreamCh() <-chan net.Conn                           { return t.streams }
 
-// WriteTo sends a packet to an address of memberlist's, which is never a name.
+// WriteTo sends a packet. memberlist always passes an IP address, never a host name.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := net.ResolveUDPAddr("udp", addr)
 	if err != nil {
