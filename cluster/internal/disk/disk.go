@@ -13,11 +13,11 @@ import (
 
 // Config configures a Disk. Zero values take the defaults in parentheses.
 type Config struct {
-	Dir         string        // what Measure looks at; "": nothing
-	Segment     int           // size in bytes of what a log needs to grow (32 MiB)
-	HangAfter   time.Duration // a write that takes longer hangs (3 s)
-	GiveUpAfter time.Duration // a write that takes longer will never end (20 s)
-	SlowFor     time.Duration // how long a disk must be slow before it is called so (30 s)
+	Dir         string        // directory that Measure checks; "": none
+	Segment     int           // bytes that a log needs in order to grow (32 MiB)
+	HangAfter   time.Duration // a write that takes longer counts as hung (3 s)
+	GiveUpAfter time.Duration // a write that takes longer is assumed never to end (20 s)
+	SlowFor     time.Duration // how long latency must stay high before Slow reports it (30 s)
 	// OnGiveUp, if not nil, is called in its own goroutine for the first such write. Files on the disk can no
 	// longer be closed, so the process must exit.
 	OnGiveUp func(error)
@@ -39,7 +39,7 @@ type Disk struct {
 	changed chan struct{} // closed and replaced when Hung or the level of Room changes
 }
 
-// write is one that is under way.
+// write is a write in progress.
 type write struct {
 	what   string
 	since  time.Time
@@ -80,7 +80,7 @@ func (d *Disk) Write(what string, f func() error) error {
 	return d.watch(what, f)
 }
 
-// watch runs f and notices when it hangs.
+// watch runs f and detects whether it hangs.
 func (d *Disk) watch(what string, f func() error) error {
 	w := &write{what: what, since: time.Now()}
 	late := time.AfterFunc(d.cfg.HangAfter, func() { d.hangs(w) })
@@ -131,7 +131,7 @@ func (d *Disk) giveUp(w *write) {
 	}
 }
 
-// change wakes those who wait; d.mu is held.
+// change wakes the waiters on Changes. d.mu is held.
 func (d *Disk) change() {
 	close(d.changed)
 	d.changed = make(chan struct{})

@@ -4,5 +4,5 @@ package disk
 
 import "errors"
 
-// freeBytes is not known here: a disk is never found full before a write fails.
+// freeBytes is unsupported on this platform, so a full disk is detected only when a write fails.
 func freeBytes(string) (free, total uint64, err error) { return 0, 0, errors.ErrUnsupported }

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// slowWrite is more than a write takes on a disk that is in order.
+// slowWrite is a latency above that of any healthy disk.
 const slowWrite = 80 * time.Millisecond
 
 // latency tracks how long writes take.
 type latency struct {
 	mu      sync.Mutex
-	average time.Duration // of the last ones, about eight
-	since   time.Time     // when the average became that of a slow disk; zero: it is not
+	average time.Duration // moving average over about eight writes
+	since   time.Time     // when the average reached slowWrite; zero: it is below
 	last    time.Time
 }
 

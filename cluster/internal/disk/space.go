@@ -14,9 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// A log that cannot grow is lost to its replica, and what would make room has to pass through it, too. So a
-// part of the disk is kept back, as a file that is deleted when the last room is needed. Long before that
-// nothing more is stored.
+// A replica whose log cannot grow is stuck, because deletions also pass through the log. So part of the disk is
+// reserved in a file that is deleted when space runs out. New data is refused well before that.
 
 // Level says how full a disk is.
 type Level int
@@ -24,9 +23,9 @@ type Level int
 // The levels, by what they still allow.
 const (
 	Roomy Level = iota
-	Low         // everything, but somebody should know
+	Low         // everything, with a warning to the operator
 	Full        // nothing that makes the disk fuller
-	Spent       // what deletes, and little else: the reserve is in use
+	Spent       // deletions and little else: the reserve has been released
 	Out         // nothing
 )
 
@@ -34,7 +33,7 @@ const (
 type Room struct {
 	Level       Level
 	Free, Total uint64 // bytes
-	Tight       bool   // what is left is for messages: no more files
+	Tight       bool   // the remaining space is for messages; files are refused
 }
 
 func (r Room) String() string {
@@ -56,8 +55,8 @@ func formatBytes(n uint64) string {
 
 const (
 	reserveFile = "reserve"
-	comeAgain   = time.Minute // who was refused for want of room
-	// lowBytes is when an operator hears of it, if the disk is not so small that a tenth of it is less.
+	comeAgain   = time.Minute // retry-after for requests refused for lack of space
+	// lowBytes is the free space below which the level is Low, or a tenth of the disk if that is less.
 	lowBytes = 5 << 30
 	// tight is how many times the reserve must be left for a disk to take more files.
 	tight = 3
@@ -105,11 +104,11 @@ func (d *Disk) Measure() {
 // Touch updates the reserve's modification time, so that an idle node notices a hung disk.
 func (d *Disk) Touch() {
 	now := time.Now()
-	_ = d.watch("reserve", func() error { return os.Chtimes(d.reservePath(), now, now) }) // it may be in use
+	_ = d.watch("reserve", func() error { return os.Chtimes(d.reservePath(), now, now) }) // the reserve may have been released
 }
 
-// level classifies what was measured. A disk that was full must have some room to spare before it is not, so
-// that it does not go back and forth. d.mu is held.
+// level classifies a measurement. Leaving Full takes some extra space, so that the level does not oscillate.
+// d.mu is held.
 func (d *Disk) level(free, total, keep uint64, held bool) Level {
 	full := keep
 	if d.room.Level >= Full {
@@ -135,7 +134,7 @@ func (d *Disk) reserved() bool {
 	return err == nil
 }
 
-// reserve makes the file that keeps room back.
+// reserve creates the reserve file.
 func (d *Disk) reserve(size int64) error {
 	next := d.reservePath() + ".new"
 	if err := os.Remove(next); err != nil && !errors.Is(err, fs.ErrNotExist) {
