@@ -60,7 +60,7 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 	after *envelope.Hash) (f *flight, alone int, err error) {
 	p, err := o.people.Lookup(ident.AccountID(legs[0].Peer))
 	if err != nil || p.AccessKey() == nil { // without an access key, each message needs a proof of work
-		return nil, len(legs), nil //nolint:nilerr // X
+		return nil, len(legs), nil //nolint:nilerr // the attempt at the first reports the error
 	}
 	o.core.Warm(core.PurposeSend, p.Mailbox())
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
