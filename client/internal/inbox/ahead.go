@@ -12,15 +12,15 @@ import (
 
 const (
 	aheadEvery   = time.Minute
-	aheadTimeout = 10 * time.Second // the mail waits
+	aheadTimeout = 10 * time.Second // mail is delayed meanwhile
 )
 
-// OnAhead registers what applies the documents as they are now, ahead of the mail that came before they
-// changed. Register before Run.
+// OnAhead registers f, which applies the current documents ahead of mail that is older than their changes. Call
+// it before Run.
 func (c *Inbox) OnAhead(f func(context.Context) error) { c.ahead = f }
 
-// lookAhead has the documents applied if something in a batch may have been read on another device and have
-// disappeared there: in the order of the mailbox it would be news until the change comes that says so.
+// lookAhead applies the current documents if a message in batch may have been read and have disappeared on
+// another device. In mailbox order it would show as new until the change that marks it read arrives.
 func (c *Inbox) lookAhead(ctx context.Context, batch []opened) {
 	now := c.core.Net.Now()
 	late := func(o opened) bool { return isLate(&o, unixms.Of(now)) }
@@ -37,7 +37,7 @@ func (c *Inbox) lookAhead(ctx context.Context, batch []opened) {
 	c.aheadAt = now
 }
 
-// isLate reports whether a message disappears so soon after it is read that it may have done so elsewhere.
+// isLate reports whether a message's after-read timer may already have run out on another device.
 func isLate(o *opened, now unixms.Time) bool {
 	if o.in == nil || now.Sub(o.env.StoredAt) < time.Second {
 		return false

@@ -12,8 +12,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// apply takes one opened envelope into the store. What cannot be opened or is malformed is dropped and
-// counted: an error of this function is one of the store.
+// apply applies one opened envelope to the store. Undecryptable and malformed envelopes are dropped, so any
+// error is a store error.
 func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 	switch {
 	case o.err != nil:
@@ -23,7 +23,7 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 		c.handlers.link(tx, fx, o.in.Link)
 		return tx.Err()
 	case o.in != nil:
-		if o.in.Verified { // what it proves to be of the same sender came before
+		if o.in.Verified { // first apply the sender's held messages, which are older
 			if _, _, err := c.applyVerified(tx, fx, o.in.Sender, o.in.Chain, 0); err != nil {
 				return err
 			}
@@ -35,11 +35,11 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 	if take := c.handlers.copies[o.kind]; take != nil {
 		return take(tx, fx, o.copy, o.env.StoredAt)
 	}
-	return nil // of another version
+	return nil // a kind from another version
 }
 
-// unopened counts what this device cannot read. Mail from before it joined is reported once; the rest is
-// noise or forgery.
+// unopened records an envelope that this device cannot decrypt. Mail for a key that it lacks is counted, and
+// reported once; anything else is noise or forgery.
 func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 	if errors.Is(o.err, fault.NotFound) && o.env.Namespace == envelope.Inbox {
 		n := tx.Number(store.MetaUnopened) + 1
@@ -53,7 +53,7 @@ func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 	c.core.Log.Debug("envelope not opened", "namespace", int(o.env.Namespace), "error", o.err)
 }
 
-// applyMail applies a message of another account (or of the own one to itself).
+// applyMail applies a message from another account, or from this account to itself.
 func (c *Inbox) applyMail(tx *store.Tx, fx *core.Effects, o *opened) error {
 	in := o.in
 	p, err := c.people.Get(tx, in.Sender)
@@ -102,7 +102,7 @@ func (c *Inbox) applyMail(tx *store.Tx, fx *core.Effects, o *opened) error {
 	return c.handlers.rest(tx, fx, m)
 }
 
-// queueReceipts acknowledges what came from approved contacts.
+// queueReceipts queues delivery receipts for messages from approved contacts.
 func (c *Inbox) queueReceipts(tx *store.Tx, fx *core.Effects) error {
 	for peer, ids := range fx.Receipts {
 		if peer == c.core.Me {

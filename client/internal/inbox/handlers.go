@@ -12,29 +12,27 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Mail is a message of another account, or of the own one to itself.
+// Mail is a message from another account, or from this account to itself.
 type Mail struct {
 	*account.Incoming
 	From     people.Person
-	Body     *bodyv1.Body // decoded and checked; Incoming.Body is its bytes
+	Body     *bodyv1.Body // decoded and validated form of Incoming.Body
 	Envelope envelope.Envelope
 }
 
-// A MailHandler applies a message. An error is one of the store.
+// A MailHandler applies a message. It returns only store errors.
 type MailHandler func(*store.Tx, *core.Effects, *Mail) error
 
-// A CopyHandler applies what another own device told the others, stored at an instant.
-// An error is one of the store.
+// A CopyHandler applies a copy from another device of the account. It returns only store errors.
 type CopyHandler func(tx *store.Tx, fx *core.Effects, copy []byte, storedAt unixms.Time) error
 
-// A DeltaHandler applies another device's change of the documents. An error is one of the store.
+// A DeltaHandler applies another device's change to the documents. It returns only store errors.
 type DeltaHandler func(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error
 
-// A LinkHandler applies a request of a device to join the account, which is proven to know the recovery
-// phrase.
+// A LinkHandler applies a join request from a device that has proved knowledge of the recovery phrase.
 type LinkHandler func(*store.Tx, *core.Effects, *account.LinkRequest)
 
-// handlers says who applies what. The rooms register themselves; a kind that nobody registered goes to rest.
+// handlers holds the handlers that other packages register. Mail of an unregistered kind goes to rest.
 type handlers struct {
 	mail       map[reflect.Type]MailHandler
 	unverified map[reflect.Type]MailHandler
@@ -47,11 +45,11 @@ type handlers struct {
 
 func kindOf(body *bodyv1.Body) reflect.Type { return reflect.TypeOf(body.GetKind()) }
 
-// OnMail registers who applies messages whose body is of the kind of an example, such as
-// (*bodyv1.Body_Receipt)(nil), from senders that are verified. Register before Run.
+// OnMail registers the handler for verified messages whose body kind has the type of example, such as
+// (*bodyv1.Body_Receipt)(nil). Call it before Run.
 func (c *Inbox) OnMail(example any, f MailHandler) { c.handlers.mail[reflect.TypeOf(example)] = f }
 
-// OnUnverifiedMail is OnMail for bodies that prove by themselves who wrote them.
+// OnUnverifiedMail is like OnMail, for bodies that authenticate their author themselves.
 func (c *Inbox) OnUnverifiedMail(example any, f MailHandler) {
 	c.handlers.unverified[reflect.TypeOf(example)] = f
 }
@@ -59,11 +57,11 @@ func (c *Inbox) OnUnverifiedMail(example any, f MailHandler) {
 // OnProfile registers a handler that also sees every verified message with a profile.
 func (c *Inbox) OnProfile(f MailHandler) { c.handlers.profile = f }
 
-// OnCopy registers who applies copies of a kind from own devices.
+// OnCopy registers the handler for one kind of copy from the account's other devices.
 func (c *Inbox) OnCopy(kind account.CopyKind, f CopyHandler) { c.handlers.copies[kind] = f }
 
-// OnDelta registers who applies changes of the documents.
+// OnDelta registers the handler for changes to the documents.
 func (c *Inbox) OnDelta(f DeltaHandler) { c.handlers.delta = f }
 
-// OnLink registers who applies requests to join the account.
+// OnLink registers the handler for requests to join the account.
 func (c *Inbox) OnLink(f LinkHandler) { c.handlers.link = f }

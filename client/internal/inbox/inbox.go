@@ -30,25 +30,25 @@ import (
 
 var ownNamespaces = []envelope.Namespace{envelope.Inbox, envelope.Sync, envelope.Certs}
 
-// Inbox applies what lies in the account's own mailbox.
+// Inbox applies the envelopes in the account's own mailbox.
 type Inbox struct {
 	core      *core.Core
 	people    *people.People
 	convs     *conv.Conversations
 	synced    func(context.Context, envelope.Result) error
 	handlers  handlers
-	confirmer *core.Confirmer // of what came
+	confirmer *core.Confirmer // confirms received envelopes
 	lookups   lookups
 	rewinds   atomic.Int32                                                       // calls of rewind
 	hidden    func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
 	accepted  func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
 
-	ahead   func(context.Context) error // see OnAhead; nil: nothing
-	aheadAt time.Time                   // when it was called last
+	ahead   func(context.Context) error // see OnAhead; may be nil
+	aheadAt time.Time                   // time of the last successful call
 }
 
-// New makes an Inbox. synced is called by Sync once the head of the mailbox was reached, with the result of
-// reading the snapshot's manifest there.
+// New returns an Inbox. When Sync reaches the head of the mailbox, it calls synced with the result of reading
+// the snapshot manifest.
 func New(c *core.Core, p *people.People, r *conv.Conversations,
 	synced func(context.Context, envelope.Result) error) *Inbox {
 	in := &Inbox{core: c, people: p, convs: r, synced: synced,
@@ -79,7 +79,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations,
 	in.OnCopy(account.CopyJournal, c.ApplyJournalCopy)
 	c.OnRestored(in.rewind)
 	in.OnCopy(account.CopyAnnounce, func(_ *store.Tx, _ *core.Effects, b []byte, _ unixms.Time) error {
-		// A forged or stale announcement changes nothing, so its error has nobody to go to.
+		// A forged or stale announcement changes nothing, so its error is ignored.
 		if err := c.Keys.Change(func(s *account.State) error { return s.ApplyAnnouncement(b) }); errors.Is(
 			err, fault.Internal) {
 			return err
@@ -89,7 +89,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations,
 	return in
 }
 
-// Run keeps a subscription to the own mailbox, from the cursor on disk, until ctx ends.
+// Run subscribes to the account's mailbox from the stored cursor, and resubscribes until ctx ends.
 func (c *Inbox) Run(ctx context.Context) error {
 	var beside sync.WaitGroup
 	defer beside.Wait()
@@ -130,7 +130,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 		c.core.WentOffline(err)
 		if errors.Is(err, fault.Stale) || errors.Is(err, fault.Denied) ||
 			errors.Is(err, fault.Unauthenticated) {
-			// The account may have gone on to another generation; if it went on without us, that is for good.
+			// The account may have a new generation. If that excludes this device, the failure is permanent.
 			if cerr := c.core.CatchUpOwn(ctx, core.HeadOf(err)); cerr != nil {
 				err = cerr
 			} else {
@@ -151,8 +151,8 @@ func (c *Inbox) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// syncAfter catches up each time that the mailbox is read again: another device may have put deltas into a
-// snapshot since, and deleted them.
+// syncAfter syncs each time the mailbox is reread: another device may have compacted deltas into a snapshot and
+// deleted them.
 func (c *Inbox) syncAfter(ctx context.Context, back <-chan struct{}) {
 	for {
 		select {
@@ -166,7 +166,7 @@ func (c *Inbox) syncAfter(ctx context.Context, back <-chan struct{}) {
 	}
 }
 
-// subscribeOnce holds one subscription until it ends. live: it got as far as subscribing.
+// subscribeOnce runs one subscription until it ends, and reports whether it got as far as subscribing.
 func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	var live atomic.Bool
 	ctx, stop := c.confirmer.Begin(ctx)
@@ -179,7 +179,7 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	done := make(chan error, 1)
 	go func() {
 		done <- c.applyQueue(ctx, queue)
-		stop(nil) // what could not be applied is asked for again, even if nothing else comes
+		stop(nil) // resubscribe after a failure, even if no further envelope arrives
 	}()
 	build := func() []byte {
 		live.Store(true)
@@ -196,7 +196,7 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 			return err
 		}
 	}
-	// The confirmer learns the replica before anybody hears that the client is online.
+	// The confirmer must learn the replica before the client is reported online.
 	sign := c.confirmer.Noting(core.Observing(core.SignWith(key), func(ident.NodeID) { c.core.WentOnline() }))
 	err = c.core.Net.Subscribe(ctx, c.core.Mailbox, build, sign, handle)
 	close(queue)
@@ -209,13 +209,13 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 	return live.Load(), err
 }
 
-// applyQueue applies envelopes until queue is closed: all that wait make one transaction.
+// applyQueue applies envelopes until queue is closed, batching those that are already waiting.
 func (c *Inbox) applyQueue(ctx context.Context, queue <-chan envelope.Envelope) error {
 	return core.Drain(queue, func(batch []envelope.Envelope) error { return c.applyBatch(ctx, batch) })
 }
 
-// applyBatch applies envelopes in order. A certificate ends a stretch: what follows it may be sealed to the
-// generation that it begins.
+// applyBatch applies envelopes in order. A certificate ends a segment, because later envelopes may be sealed to
+// the generation that it starts.
 func (c *Inbox) applyBatch(ctx context.Context, batch []envelope.Envelope) error {
 	return core.InSegments(ctx, batch, envelope.Certs, c.applySegment, c.applyCert)
 }
@@ -237,7 +237,7 @@ func (c *Inbox) applyCert(ctx context.Context, e envelope.Envelope) error {
 	})
 }
 
-// applySegment opens envelopes and applies them in one transaction, publishing what happened right after it.
+// applySegment opens envelopes, applies them in one transaction, and then publishes the events.
 func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) error {
 	if len(envs) == 0 {
 		return nil
@@ -247,7 +247,7 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 	cursor := c.core.Cursor()
 	for _, e := range envs {
 		if e.Seq <= cursor {
-			continue // a resumed subscription may repeat what was under way
+			continue // a resumed subscription may repeat envelopes that were in flight
 		}
 		all = append(all, opened{env: e})
 	}
@@ -268,7 +268,7 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 			}
 		}
 		for _, o := range slices.Backward(all) {
-			// An envelope that does not open may be a node's invention.
+			// An envelope that does not open may have been forged by a node.
 			if o.err == nil && c.core.NoteWitness(tx, store.MetaWitnessRead, &o.env) {
 				break
 			}
@@ -290,7 +290,7 @@ func (c *Inbox) rewind(tx *store.Tx, fx *core.Effects) error {
 	return tx.Err()
 }
 
-// advanceCursor moves the cursor behind envelopes that were applied.
+// advanceCursor moves the cursor past the applied envelopes.
 func (c *Inbox) advanceCursor(tx *store.Tx, envs []envelope.Envelope) {
 	t, cursor := core.UnconfirmedOf(tx)
 	for _, e := range envs {
@@ -299,12 +299,12 @@ func (c *Inbox) advanceCursor(tx *store.Tx, envs []envelope.Envelope) {
 	core.SetUnconfirmed(tx, t, cursor)
 }
 
-// Confirm returns once a second replica has what was applied, and nothing more. Errors: those of
+// Confirm returns once a second replica has exactly the envelopes that were applied. Errors: those of
 // core.Confirmer.
 func (c *Inbox) Confirm(ctx context.Context) error {
 	return c.core.WithNewest(ctx, func() error { return c.confirmer.Confirm(ctx) })
 }
 
-// TryConfirm has a second replica confirm what came just now, if one answers soon. What goes into documents
-// that all devices share names no number beyond what is confirmed.
+// TryConfirm confirms recent envelopes with a second replica, if one answers quickly. The shared documents never
+// refer to an unconfirmed sequence number.
 func (c *Inbox) TryConfirm(ctx context.Context) { c.confirmer.TryConfirm(ctx) }

@@ -11,16 +11,16 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// ignored are bodies that say nothing in a direct conversation: an answer to a request tells nothing but the
-// profile; drafts come from own devices only, and notices from the logs of groups.
+// ignored lists the body kinds that have no effect in a direct conversation. A request response carries only the
+// profile, drafts come only from the account's own devices, and notices only from group logs.
 var ignored = []any{(*bodyv1.Body_RequestResponse)(nil), (*bodyv1.Body_Draft)(nil),
 	(*bodyv1.Body_Notice)(nil)}
 
-// ignore applies a body that says nothing.
+// ignore is the handler of the ignored kinds.
 func ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
 
-// handleMessage applies what belongs in the conversation with the sender: changes of other messages, text,
-// voice, and what only a later version can show.
+// handleMessage applies a message to the conversation with its sender: a change to another message, text, voice,
+// or a kind that only a later version can show.
 func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	p, body, env := in.From, in.Body, in.Envelope
 	s := conv.Origin{By: in.Sender, Conversation: in.Sender.String(),
@@ -50,8 +50,8 @@ func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	return tx.Err()
 }
 
-// OnReceipt gives f the IDs in a receipt that no conversation shows; it returns those that it does not know
-// either. Before Run.
+// OnReceipt registers f for the IDs in a receipt that no conversation shows. f returns those that it does not
+// know either. Call it before Run.
 func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte) {
 	c.hidden = f
 }
@@ -60,8 +60,7 @@ func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Effects, ident.AccountID, [][]
 // Call it before Run.
 func (c *Inbox) OnAccepted(f func(*store.Tx, *core.Effects, ident.PeerKey)) { c.accepted = f }
 
-// handleReceipt applies that the sender got or read messages of ours. What it has need not be kept for a
-// second try.
+// handleReceipt applies a delivery or read receipt, and stops tracking its messages for resending.
 func (c *Inbox) handleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	r := m.Body.GetReceipt()
 	var shown, rest [][]byte

@@ -14,15 +14,15 @@ import (
 // opened is one envelope after decryption.
 type opened struct {
 	env  envelope.Envelope
-	in   *account.Incoming // of the inbox
-	kind account.CopyKind  // of a copy
+	in   *account.Incoming // set for inbox mail
+	kind account.CopyKind  // set for a copy
 	copy []byte
-	doc  []byte // of a delta
+	doc  []byte // set for a delta
 	err  error
 }
 
-// open decrypts envelopes: messages on all processors, and without a lock that a Send would wait for. An
-// error is one of the store.
+// open decrypts envelopes. Messages are decrypted in parallel, without holding a lock that Send needs. It
+// returns only store errors.
 func (c *Inbox) open(all []opened) error {
 	var mail []*opened
 	var trials []*account.Trial
@@ -41,8 +41,8 @@ func (c *Inbox) open(all []opened) error {
 	}
 	decrypt(trials)
 	return c.core.View(func(tx *store.Tx) error {
-		// The sender's name is inside of the envelope, so chains are looked up from within; the store's lock
-		// comes before the keyring's everywhere.
+		// The sender's ID is inside the envelope, so Finish looks up chains through a callback. The store's lock
+		// is always taken before the keyring's.
 		c.core.Keys.Read(func(s *account.State) {
 			for i, o := range mail {
 				o.in, o.err = s.Finish(trials[i], c.chains(tx, nil))
@@ -52,7 +52,7 @@ func (c *Inbox) open(all []opened) error {
 	})
 }
 
-// decrypt gives each processor a share, and takes the first itself.
+// decrypt splits the trials among the processors, and runs the first share on the calling goroutine.
 func decrypt(trials []*account.Trial) {
 	each := func(share []*account.Trial) {
 		for _, t := range share {
@@ -68,20 +68,21 @@ func decrypt(trials []*account.Trial) {
 	others.Wait()
 }
 
-// openSync decrypts what another device of the account wrote.
+// openSync decrypts a document delta or a copy from another device of the account.
 func (o *opened) openSync(s *account.State) {
 	doc, err := s.OpenDocument(o.env.Body)
 	if err == nil {
 		o.doc = doc
 		return
 	}
-	// Documents alone are permanent, but what is permanent a storage node says.
+	// Only documents are permanent, but Expiry comes from the node, so it only selects which error to report.
 	if o.kind, o.copy, o.err = s.OpenCopy(o.env.Body); o.err != nil && o.env.Expiry == 0 {
 		o.err = err
 	}
 }
 
-// chains returns what finds the certificates of a sender: known, or if that is nil what the store has.
+// chains returns a lookup function for a sender's certificates. It yields known or, if that is nil, the stored
+// chain.
 func (c *Inbox) chains(tx *store.Tx, known *account.Chain) func(ident.AccountID) *account.Chain {
 	return func(id ident.AccountID) *account.Chain {
 		if known != nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// pushTimeout is how long what a storage node has may take to come.
+// pushTimeout is how long the subscription may take to push an envelope that a node is known to have.
 const pushTimeout = 10 * time.Second
 
-// Sync is SyncToHeads for the account's own mailbox.
+// Sync returns once the account's own mailbox has been applied up to its head.
 func (c *Inbox) Sync(ctx context.Context) error {
 	// The check for a restore runs in the background, so waiting for it last costs no round trip.
 	rewinds := c.rewinds.Load()
@@ -46,11 +46,10 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 			if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 				return err
 			}
-			// it is made up, or the node that is followed keeps it back
+			// The envelope is forged, or the subscribed node is withholding it.
 			c.core.Net.Elsewhere(c.core.Mailbox)
 		}
-		// One replica's word that there is nothing more is not enough; but where no other answers, what it
-		// gave is all that can be had now.
+		// One replica's claim that there is nothing more is not enough, unless no other replica answers.
 		if !h.confirmed {
 			if err := c.Confirm(ctx); err != nil {
 				c.core.Log.Debug("mailbox not compared", "error", err)
@@ -58,17 +57,17 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 		}
 		if h.next == 0 {
 			c.awaitVerified(ctx)
-			// A snapshot may contain deltas that were deleted while this device was away.
+			// A snapshot may contain deltas that were deleted while this device was offline.
 			return c.synced(ctx, h.manifest)
 		}
 	}
 }
 
-// head is the end of the mailbox, as its leader has it.
+// head is the end of the mailbox according to its leader.
 type head struct {
-	next      envelope.Seq    // of the first envelope after the cursor; 0: there is none
-	confirmed bool            // there is none, and a second replica agrees
-	manifest  envelope.Result // of reading the snapshot's manifest
+	next      envelope.Seq    // first envelope after the cursor, or 0
+	confirmed bool            // next is 0, and a second replica agrees
+	manifest  envelope.Result // result of reading the snapshot manifest
 }
 
 // readHead asks the leader and a second replica at the same time, so that an empty mailbox costs one round trip.

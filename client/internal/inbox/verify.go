@@ -23,21 +23,21 @@ import (
 const (
 	// maxLookups is how many senders' certificates are read at once.
 	maxLookups = 4
-	// retryAfter is the least time between two looks at a sender's certificates that proved nothing.
+	// retryAfter is the minimum interval between unsuccessful lookups of a sender's certificates.
 	retryAfter = 5 * time.Second
-	// settled is how old a message is before certificates that do not bear it out prove that it is forged:
-	// replicas know a new one a moment after whoever made it.
+	// settled is the age at which a message that its sender's certificates do not verify counts as forged. A new
+	// certificate takes a moment to reach all replicas.
 	settled = 10 * time.Second
 )
 
-// lookups says at whose certificates the device looks, since mail in their name is kept.
+// lookups tracks the certificate lookups for the claimed senders of held mail.
 type lookups struct {
 	mu    sync.Mutex
-	over  map[ident.AccountID]bool // the first look is
-	moved notify.Broadcast         // something is to be looked at, or a first look is over
+	over  map[ident.AccountID]bool // whether the first lookup has finished
+	moved notify.Broadcast         // a lookup is needed, or a first lookup finished
 }
 
-// begin reports whether nobody looks at an account's certificates yet; the caller does then, until end.
+// begin claims the lookup of an account until end is called. It returns false if one is already running.
 func (l *lookups) begin(id ident.AccountID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,7 +48,7 @@ func (l *lookups) begin(id ident.AccountID) bool {
 	return true
 }
 
-// first notes that the first look at an account's certificates is over.
+// first records that the first lookup of an account has finished.
 func (l *lookups) first(id ident.AccountID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,21 +60,20 @@ func (l *lookups) end(id ident.AccountID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.over, id)
-	l.moved.Fire() // something may have come since the last look
+	l.moved.Fire() // mail may have arrived since the last lookup
 }
 
-// open reports whether the first look at an account's certificates is still to come, or under way.
+// open reports whether the first lookup of an account is pending or running.
 func (l *lookups) open(id ident.AccountID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.over[id]
 }
 
-// Verify looks again at what is kept in the name of people this account has to do with: somebody may be one
-// of them now.
+// Verify wakes the verifier, because the claimed sender of held mail may have become a contact.
 func (c *Inbox) Verify() { c.lookups.moved.Fire() }
 
-// unverifiedSenders returns the people in whose name something is kept that may yet be proven.
+// unverifiedSenders returns the claimed senders of held mail that may still be verified.
 func (c *Inbox) unverifiedSenders() (out []ident.AccountID, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		out = tx.UnverifiedSenders()
@@ -83,7 +82,7 @@ func (c *Inbox) unverifiedSenders() (out []ident.AccountID, err error) {
 	return out, err
 }
 
-// runVerifier looks at the certificates of those in whose name mail is kept, until ctx ends.
+// runVerifier looks up the certificates of the claimed senders of held mail until ctx ends.
 func (c *Inbox) runVerifier(ctx context.Context) {
 	var senders sync.WaitGroup
 	defer senders.Wait()
@@ -106,8 +105,8 @@ func (c *Inbox) runVerifier(ctx context.Context) {
 	}
 }
 
-// verify looks at one account's certificates until nothing is kept in its name, less and less often. Whoever
-// writes in its name makes it no busier: the pause outlasts what is kept.
+// verify looks up one account's certificates, with backoff, until no mail is held for it. Forged mail cannot
+// raise the lookup rate, because the pause continues even after that mail is dropped.
 func (c *Inbox) verify(ctx context.Context, id ident.AccountID, room chan struct{}) {
 	defer c.lookups.end(id)
 	for pause := time.Duration(0); ctx.Err() == nil; {
@@ -133,8 +132,7 @@ func (c *Inbox) verify(ctx context.Context, id ident.AccountID, room chan struct
 	}
 }
 
-// fetchCerts reads an account's certificates, on the word of two replicas, and settles what is kept in its
-// name.
+// fetchCerts fetches an account's certificates, confirmed by two replicas, and applies or drops its held mail.
 func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool, left int, err error) {
 	p, err := c.people.Lookup(id)
 	if err != nil {
@@ -157,9 +155,9 @@ func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool
 	return proven, left, err
 }
 
-// applyVerified applies what is kept in an account's name and proven by its certificates: those of chain, or
-// if it is nil those that are known. What these do not bear out is forged if it was stored before an instant.
-// left is how much is still open. An error is one of the store.
+// applyVerified applies the held mail of an account that chain verifies, or the stored chain if chain is nil.
+// Mail that fails verification is dropped as forged if it was stored earlier than before; left counts the
+// remainder. It returns only store errors.
 func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain *account.Chain,
 	before unixms.Time) (proven bool, left int, err error) {
 	for _, claim := range tx.UnverifiedFrom(id) {
@@ -190,13 +188,13 @@ func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID
 	return proven, left, tx.Err()
 }
 
-// holdUnverified keeps mail whose sender is not proven, apart from all conversations.
+// holdUnverified stores mail from an unverified sender outside any conversation.
 func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	env := m.Envelope
 	text := m.Body.GetText().GetText()
 	if m.Sender == c.core.Me || c.convs.IsCleared(&store.Message{Conversation: m.Sender.String(),
 		MailboxSeq: env.Seq, StoredAt: env.StoredAt}) {
-		return tx.Err() // the account's own certificates lie before it, in the same mailbox
+		return tx.Err() // the account's own certificates precede its mail in this mailbox
 	}
 	tx.AddUnverified(store.UnverifiedMessage{Seq: env.Seq, Sender: m.Sender, Text: text,
 		SentAt: content.Capped(m.SentAt, env.StoredAt), ReceivedAt: unixms.Of(fx.Now),
@@ -211,8 +209,7 @@ func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	return tx.Err()
 }
 
-// awaitVerified returns once the certificates of everybody in whose name mail is kept were looked at, or
-// that takes too long.
+// awaitVerified waits, up to a timeout, for the first lookup of every claimed sender of held mail.
 func (c *Inbox) awaitVerified(ctx context.Context) {
 	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
