@@ -11,19 +11,19 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Ref names a message: an ID counts for its author only.
+// Ref identifies a message. An ID is unique only per author.
 type Ref struct {
 	Author ident.AccountID
 	ID     ident.MessageID
 }
 
-// Origin is who changed something, where and when.
+// Origin is the author, conversation and time of a change.
 type Origin struct {
 	By           ident.AccountID
 	Conversation string
 	Stamp        store.Stamp
 	InGroup      bool // not a direct conversation
-	Moderates    bool // who says it may change what others wrote
+	Moderates    bool // By may change the messages of others
 }
 
 func (c *Conversations) reaction(tx *store.Tx, fx *core.Effects, s Origin, r *bodyv1.Reaction) {
@@ -38,7 +38,7 @@ func (c *Conversations) reaction(tx *store.Tx, fx *core.Effects, s Origin, r *bo
 	}
 }
 
-// edit applies what replaces the text of a message of the same author. raw is the whole body.
+// edit applies an edit to a message of the same author. raw is the encoded body.
 func (c *Conversations) edit(tx *store.Tx, fx *core.Effects, s Origin, e *bodyv1.Edit, raw []byte) {
 	c.change(tx, fx, s, store.ChangeEdit, Ref{s.By, ident.MessageID(e.GetMessageId())}, raw)
 }
@@ -54,7 +54,7 @@ func (c *Conversations) deletion(tx *store.Tx, fx *core.Effects, s Origin, d *bo
 	}
 }
 
-// removal applies what this account removed for itself alone.
+// removal applies a deletion that affects only this account.
 func (c *Conversations) removal(tx *store.Tx, fx *core.Effects, s Origin, r *bodyv1.Removal) {
 	for _, m := range r.GetMessages() {
 		c.change(tx, fx, s, store.ChangeRemoval, Ref{ident.AccountID(m.GetAuthor()),
@@ -62,7 +62,7 @@ func (c *Conversations) removal(tx *store.Tx, fx *core.Effects, s Origin, r *bod
 	}
 }
 
-// played applies that the account has heard voice messages. They are not heard again for the first time.
+// played marks voice messages as played by this account.
 func (c *Conversations) played(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.Played) {
 	for _, r := range p.GetMessages() {
 		ref := Ref{ident.AccountID(r.GetAuthor()), ident.MessageID(r.GetMessageId())}
@@ -85,8 +85,8 @@ func (c *Conversations) change(tx *store.Tx, fx *core.Effects, s Origin, kind st
 	}
 }
 
-// addChange keeps a change. What is said in another conversation than the message's does not count, nor take
-// the place of what does.
+// addChange stores a change and reports whether it took effect. A change made in a conversation other than the
+// message's is ignored, so that it cannot replace a valid one.
 func (c *Conversations) addChange(tx *store.Tx, fx *core.Effects, ch store.Change) bool {
 	if m, ok := tx.MessageOf(ch.Author, ch.Message); ok && m.Conversation != ch.Conversation {
 		return false
@@ -94,7 +94,7 @@ func (c *Conversations) addChange(tx *store.Tx, fx *core.Effects, ch store.Chang
 	return tx.AddChange(ch, unixms.Of(fx.Now))
 }
 
-// Reconcile brings a message that is there in step with its changes.
+// Reconcile applies a message's stored changes to its row, if the row exists.
 func (c *Conversations) Reconcile(tx *store.Tx, fx *core.Effects, ref Ref) {
 	m, ok := tx.MessageOf(ref.Author, ref.ID)
 	if !ok {
@@ -120,7 +120,7 @@ func (c *Conversations) Reconcile(tx *store.Tx, fx *core.Effects, ref Ref) {
 	fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m, Contact: &m.Sender, Text: core.UpdateEdit})
 }
 
-// ApplyStoredChanges applies to m what is known to change it. It returns false if the account removed m.
+// ApplyStoredChanges applies the stored changes of m to m. It returns false if the account removed m.
 func (c *Conversations) ApplyStoredChanges(tx *store.Tx, m *store.Message) bool {
 	for _, ch := range tx.Changes(m.ID, m.Sender) {
 		switch {
@@ -143,8 +143,8 @@ func (c *Conversations) ApplyStoredChanges(tx *store.Tx, m *store.Message) bool 
 	return true
 }
 
-// AddMessage adds a row as its changes, the conversation's clearing and its timer want it. It returns false
-// if there is nothing to add.
+// AddMessage adds a row, taking into account its stored changes, its timer and the conversation's clearing. It
+// reports whether a row was added.
 func (c *Conversations) AddMessage(tx *store.Tx, fx *core.Effects, m *store.Message,
 	expire *bodyv1.Timer) bool {
 	if c.IsCleared(m) || !c.SetExpiry(m, expire, unixms.Of(fx.Now)) || !c.ApplyStoredChanges(tx, m) ||
@@ -160,13 +160,13 @@ func (c *Conversations) AddMessage(tx *store.Tx, fx *core.Effects, m *store.Mess
 	return true
 }
 
-// Refs is a message as a body names it.
+// Refs returns r in the form used in message bodies.
 func Refs(r Ref) []*bodyv1.MessageRef {
 	return []*bodyv1.MessageRef{{MessageId: r.ID[:], Author: r.Author[:]}}
 }
 
-// StampAfter is now, or just after the newest change of a message: what is done later counts, whatever the
-// clock says.
+// StampAfter returns the current time or, if that is later, the time just after the message's newest change. A
+// later change thus wins despite clock skew.
 func (c *Conversations) StampAfter(tx *store.Tx, ref Ref) unixms.Time {
 	at := c.core.NowMS()
 	for _, ch := range tx.Changes(ref.ID, ref.Author) {
@@ -175,8 +175,7 @@ func (c *Conversations) StampAfter(tx *store.Tx, ref Ref) unixms.Time {
 	return max(at, tx.NewestReaction(ref.ID, ref.Author)+1)
 }
 
-// ApplyChange applies a body that changes something else than a conversation's rows; it reports whether body
-// is one.
+// ApplyChange applies body if it is a change to a message or a timer, and reports whether it is.
 func (c *Conversations) ApplyChange(tx *store.Tx, fx *core.Effects, s Origin, body *bodyv1.Body,
 	raw []byte) bool {
 	switch k := body.GetKind().(type) {
@@ -206,7 +205,7 @@ func (c *Conversations) ApplyChange(tx *store.Tx, fx *core.Effects, s Origin, bo
 	return true
 }
 
-// pin applies that somebody pinned a message or let it go. Strangers pin nothing.
+// pin pins or unpins a message. Pins from unapproved accounts are ignored.
 func (c *Conversations) pin(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.Pin) {
 	if s.InGroup && !s.Moderates {
 		return

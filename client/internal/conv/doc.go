@@ -12,22 +12,22 @@ import (
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
-// Conversations is the rows of an account's conversations on this device.
+// Conversations manages the account's conversations on this device.
 type Conversations struct {
 	core   *core.Core
 	people *people.People
 
-	Timed notify.Broadcast // messages that disappear may have come, or one was read
+	Timed notify.Broadcast // a disappearing message may have been added or read
 
 	onDeleted func()
 }
 
-// New makes Rows.
+// New returns a Conversations.
 func New(c *core.Core, p *people.People) *Conversations {
 	r := &Conversations{core: c, people: p}
 	p.OnApproved(r.confirmRequests)
 	return r
 }
 
-// OnDeleted calls f after messages were deleted. Before run.
+// OnDeleted registers f to be called after messages are deleted. Call it before the client runs.
 func (c *Conversations) OnDeleted(f func()) { c.onDeleted = f }

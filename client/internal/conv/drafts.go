@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// ApplyDraft applies a draft of another own device.
+// ApplyDraft applies a draft from another device of the account.
 func (c *Conversations) ApplyDraft(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	body, ok := content.DecodeBody(b)
 	d := body.GetDraft()
@@ -25,9 +25,9 @@ func (c *Conversations) ApplyDraft(tx *store.Tx, fx *core.Effects, b []byte, sto
 	return tx.Err()
 }
 
-// EndDraft forgets what was being written when something was sent.
+// EndDraft clears a conversation's draft, unless it is newer than the message sent at sentAt.
 func (c *Conversations) EndDraft(tx *store.Tx, conversation string, sentAt unixms.Time) {
 	if text, at := tx.Draft(conversation); text != "" && at <= sentAt {
-		tx.SetDraft(conversation, "", max(sentAt, at+1)) // also if both were in one millisecond
+		tx.SetDraft(conversation, "", max(sentAt, at+1)) // wins even within the same millisecond
 	}
 }

@@ -16,7 +16,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// EmitMessage tells of a new row. One that was deleted before it came is no news.
+// EmitMessage emits the event for a new row, or an update if the message was deleted before it arrived.
 func (c *Conversations) EmitMessage(tx *store.Tx, fx *core.Effects, m store.Message) {
 	kind := core.EventMessage
 	if m.Deleted {
@@ -25,7 +25,7 @@ func (c *Conversations) EmitMessage(tx *store.Tx, fx *core.Effects, m store.Mess
 	fx.Emit(core.Event{Kind: kind, Row: &m})
 }
 
-// EmitUpdate tells that a message changed.
+// EmitUpdate emits the event for a changed message.
 func (c *Conversations) EmitUpdate(tx *store.Tx, fx *core.Effects, m store.Message) {
 	f := core.Event{Kind: core.EventUpdate, Row: &m}
 	if m.Deleted {
@@ -37,7 +37,8 @@ func (c *Conversations) EmitUpdate(tx *store.Tx, fx *core.Effects, m store.Messa
 	fx.Emit(f)
 }
 
-// SaveState writes how far a message of ours has come, and tells. Its timer runs from when the nodes had it.
+// SaveState saves the delivery state of an outgoing message and emits an event. The message's timer starts when
+// the cluster has stored it.
 func (c *Conversations) SaveState(tx *store.Tx, fx *core.Effects, m *store.Message) {
 	switch {
 	case m.ExpireAfter == 0:
@@ -51,23 +52,23 @@ func (c *Conversations) SaveState(tx *store.Tx, fx *core.Effects, m *store.Messa
 	fx.Emit(core.Event{Kind: core.EventState, Row: m})
 }
 
-// ReadUpTo is the sequence number in the own mailbox up to which a conversation is read.
+// ReadUpTo returns the sequence number in the account's mailbox up to which a conversation is read.
 func (c *Conversations) ReadUpTo(tx *store.Tx, conversation string) envelope.Seq {
 	upTo, at := c.read(conversation)
 	return tx.Reached(conversation, upTo, at)
 }
 
-// read returns up to which number a conversation was read, and when that can have been at the latest.
+// read returns the sequence number up to which a conversation was read, and an upper bound of the time.
 func (c *Conversations) read(conversation string) (upTo envelope.Seq, at unixms.Time) {
 	subject := SubjectOf(conversation)
 	upTo, at = envelope.Seq(c.core.Docs.Number(devicesync.ConvReadUpTo, subject)), math.MaxInt64
-	if last := c.core.Docs.Number(devicesync.ConvReadAt, subject); last > 0 { // earlier versions did not say
+	if last := c.core.Docs.Number(devicesync.ConvReadAt, subject); last > 0 { // not set by earlier versions
 		at = latest(unixms.Time(last))
 	}
 	return upTo, at
 }
 
-// latest is what a node's clock can have shown when a device's showed at.
+// latest returns the latest time that a node's clock can have shown when a device's showed at.
 func latest(at unixms.Time) unixms.Time { return content.Capped(math.MaxInt64, at) }
 
 // SubjectOfPeer is the subject of a peer's conversation in its document.
@@ -85,21 +86,21 @@ func SubjectOf(conversation string) string {
 	return string(b)
 }
 
-// ApplyClearing removes what the document says was cleared in a conversation.
+// ApplyClearing removes the messages that the conversation's document marks as cleared.
 func (c *Conversations) ApplyClearing(tx *store.Tx, conversation string) {
 	if seq, at := c.cleared(conversation); seq > 0 || at > 0 {
 		tx.Clear(conversation, tx.Reached(conversation, seq, latest(at)), at)
 	}
 }
 
-// cleared returns up to where a conversation was cleared: what came in, and what own devices sent.
+// cleared returns how far a conversation was cleared: seq for incoming messages, sentAt for outgoing ones.
 func (c *Conversations) cleared(conversation string) (seq envelope.Seq, sentAt unixms.Time) {
 	subject := SubjectOf(conversation)
 	return envelope.Seq(c.core.Docs.Number(devicesync.ConvClearedSeq, subject)),
 		unixms.Time(c.core.Docs.Number(devicesync.ConvClearedAt, subject))
 }
 
-// IsCleared reports whether a message belongs to what was cleared in its conversation.
+// IsCleared reports whether a message is in the cleared part of its conversation.
 func (c *Conversations) IsCleared(m *store.Message) bool {
 	seq, sentAt := c.cleared(m.Conversation)
 	if m.Mine {
@@ -108,14 +109,14 @@ func (c *Conversations) IsCleared(m *store.Message) bool {
 	return m.MailboxSeq != 0 && m.MailboxSeq <= seq && m.StoredAt <= latest(sentAt)
 }
 
-// ConversationMerged brings messages in step with what another device did to their conversation.
+// ConversationMerged updates a conversation's messages after another device changed its document.
 func (c *Conversations) ConversationMerged(tx *store.Tx, fx *core.Effects, conversation string) {
 	c.ApplyClearing(tx, conversation)
 	c.startTimers(tx, fx, conversation)
 	c.ConversationChanged(fx, conversation)
 }
 
-// ConversationChanged tells that what is known of a conversation changed.
+// ConversationChanged emits the event for a change to a conversation's state.
 func (c *Conversations) ConversationChanged(fx *core.Effects, conversation string) {
 	fx.Emit(core.Event{Kind: core.EventConversation, Conversation: conversation})
 }
@@ -128,12 +129,12 @@ type Outgoing struct {
 	ReplyToAuthor *ident.AccountID
 	Expire        *Timer // nil: the conversation's timer
 	Mentions      []ident.AccountID
-	Files         []*bodyv1.Attachment // the message leaves once the nodes have them
+	Files         []*bodyv1.Attachment // the message is sent once they are uploaded
 	Link          *bodyv1.LinkPreview
 	Automatic     bool
 }
 
-// Sent is a text that was queued: durable, not yet on its way.
+// Sent describes a text that is durably queued but not yet sent.
 type Sent struct {
 	ID           ident.MessageID
 	Conversation string
@@ -141,7 +142,7 @@ type Sent struct {
 	Existed      bool // the ID was sent before; nothing was queued
 }
 
-// Due is when the first delivery of a new message of ours leaves: at once, or when its files are stored.
+// Due returns the due time of a new message's first delivery: 0, or store.Held while its files upload.
 func Due(tx *store.Tx, id ident.MessageID) unixms.Time {
 	if tx.FilesWait(id) {
 		return store.Held
@@ -149,7 +150,7 @@ func Due(tx *store.Tx, id ident.MessageID) unixms.Time {
 	return 0
 }
 
-// EmitQueued tells of a new message of ours.
+// EmitQueued emits the event for a new outgoing message.
 func (c *Conversations) EmitQueued(fx *core.Effects, row *store.Message) {
 	fx.Emit(core.Event{Kind: core.EventMessage, Row: row})
 	if row.ExpiresAt != 0 {
@@ -157,21 +158,21 @@ func (c *Conversations) EmitQueued(fx *core.Effects, row *store.Message) {
 	}
 }
 
-// SentBefore says what became of a message of ours whose ID is known.
+// SentBefore returns the result of sending a message whose ID was already used.
 func (c *Conversations) SentBefore(tx *store.Tx, id ident.MessageID) (Sent, error) {
 	old, _ := tx.MessageOf(c.core.Me, id)
 	return Sent{ID: id, Conversation: old.Conversation, QueuedAt: old.SentAt.Time(),
 		Existed: true}, tx.Err()
 }
 
-// Copy is what own devices are told of something that this one sent.
+// Copy is the copy of a sent message for the account's other devices.
 type Copy struct {
 	account.SentCopy
-	Alone bool // a note to self, or a removal: nobody else is told
+	Alone bool // a note to self or a removal: there is no other recipient
 }
 
-// QueueCopy adds the delivery of a copy. It waits for the delivery to the recipient, if there is one, so that
-// a node that hosts both mailboxes cannot pair the two by time.
+// QueueCopy queues the delivery of a copy. It is held until after the delivery to the recipient, if there is
+// one, so that a node that hosts both mailboxes cannot correlate the two by time.
 func (c *Conversations) QueueCopy(tx *store.Tx, cp Copy) {
 	due := store.Held
 	if cp.Alone && !tx.FilesWait(cp.ID) {

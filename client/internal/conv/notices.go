@@ -17,14 +17,14 @@ import (
 // NoticeKind says what happened to a group.
 type NoticeKind string
 
-// What can happen to a group.
+// The kinds of group notice.
 const (
 	NoticeCreated   NoticeKind = "created"
 	NoticeAdded     NoticeKind = "added"  // Members accepted an admin's invitation
-	NoticeJoined    NoticeKind = "joined" // Members came by a link, or this account began its stay
+	NoticeJoined    NoticeKind = "joined" // Members joined by a link, or this account joined
 	NoticeRemoved   NoticeKind = "removed"
 	NoticeLeft      NoticeKind = "left"
-	NoticeBanned    NoticeKind = "banned" // Members are kept out until they are added again
+	NoticeBanned    NoticeKind = "banned" // Members cannot rejoin until they are added again
 	NoticeRole      NoticeKind = "role"   // Notice.Text is the new GroupRole
 	NoticeRenamed   NoticeKind = "renamed"
 	NoticeDescribed NoticeKind = "described"
@@ -32,7 +32,7 @@ const (
 	NoticeTimer     NoticeKind = "timer" // Notice.Text is the time, "" for off
 	NoticeDisbanded NoticeKind = "disbanded"
 	NoticeInvited   NoticeKind = "invited"
-	// Members lost their keys and are in again with new ones, as plain members
+	// Members lost their keys and rejoined with new ones, as plain members
 	NoticeReturned NoticeKind = "returned"
 )
 
@@ -49,16 +49,16 @@ var noticeKinds = map[bodyv1.Notice_Kind]NoticeKind{
 	bodyv1.Notice_KIND_CALL: NoticeCall,
 }
 
-// Notice is what happened to a group.
+// Notice describes an event in a group.
 type Notice struct {
 	Kind    NoticeKind
-	By      ident.AccountID // who did it; zero: not known
+	By      ident.AccountID // the actor; zero if unknown
 	Members []ident.AccountID
 	Text    string       // the new name, description, role or timer
-	Call    *call.Record // of NoticeCall
+	Call    *call.Record // set for NoticeCall
 }
 
-// NoticeOf reads a notice; content.DecodeBody has checked its lengths.
+// NoticeOf converts a notice whose lengths content.DecodeBody has validated.
 func NoticeOf(n *bodyv1.Notice) *Notice {
 	out := &Notice{Kind: noticeKinds[n.GetKind()], Text: n.GetText(), Call: recordOf(n.GetCall())}
 	copy(out.By[:], n.GetBy())
@@ -68,7 +68,7 @@ func NoticeOf(n *bodyv1.Notice) *Notice {
 	return out
 }
 
-// TextOf is what a message says, with names as they are called now.
+// TextOf returns the text of a message. A notice is rendered with current names.
 func (c *Conversations) TextOf(tx *store.Tx, m *store.Message) string {
 	if !m.Notice || m.Deleted {
 		return m.Text
@@ -80,7 +80,7 @@ func (c *Conversations) TextOf(tx *store.Tx, m *store.Message) string {
 	return c.NoticeText(tx, NoticeOf(body.GetNotice()))
 }
 
-// NoticeText says a notice in words.
+// NoticeText renders a notice as a sentence.
 func (c *Conversations) NoticeText(tx *store.Tx, n *Notice) string {
 	return NoticeSentence(n, c.core.Me, func(id ident.AccountID) string {
 		if name := c.people.Name(tx, id); name != "" {
@@ -90,7 +90,7 @@ func (c *Conversations) NoticeText(tx *store.Tx, n *Notice) string {
 	})
 }
 
-// NoticeSentence says a notice in words to me.
+// NoticeSentence renders a notice as a sentence in which the account me is "you".
 func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) string) string {
 	spoken := func(id ident.AccountID) string {
 		if id == me {
@@ -111,7 +111,7 @@ func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) st
 	if len(n.Members) > 1 || len(n.Members) == 1 && n.Members[0] == me {
 		were = "were"
 	}
-	// done is "Alice added Bob", or "Bob was added" if it is not known who did.
+	// done returns "Alice added Bob", or "Bob was added" if the actor is unknown.
 	done := func(verb, after string) string {
 		if known {
 			return by + " " + verb + " " + whom + after
@@ -133,7 +133,7 @@ func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) st
 		s = done("added", "")
 	case NoticeJoined:
 		s = whom + " joined"
-		if known { // else it is the beginning of the own stay
+		if known { // otherwise this account itself joined
 			s += " by a link"
 		}
 	case NoticeReturned:

@@ -8,8 +8,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Quote returns the quote of a message in a conversation. Without an author it takes the first message that
-// came with this ID. Errors: NotFound.
+// Quote returns the quote of a message in a conversation. If author is nil, it uses the first message received
+// with this ID. Errors: NotFound.
 func Quote(tx *store.Tx, in ident.Peer, id ident.MessageID, author *ident.AccountID) (*bodyv1.Quote, error) {
 	rows, err := tx.Messages(store.Query{IDPrefix: id.String(), Sender: author})
 	if err != nil {

@@ -16,12 +16,11 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// maxReceiptBatch is how many messages of a stream one receipt names. It is written anew for each of them.
+// maxReceiptBatch limits the IDs merged into a queued receipt, which is rewritten for each addition.
 const maxReceiptBatch = 100
 
-// QueueReceipts tells somebody that messages of theirs were delivered or read, after a random delay: a node
-// that hosts both mailboxes must not pair a message and its receipt by time. What comes until then goes
-// along.
+// QueueReceipts queues delivery or read receipts with a random delay, so that a node that hosts both mailboxes
+// cannot correlate a message and its receipt by time. Receipts queued during the delay are merged.
 func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Receipt_Kind,
 	ids []ident.MessageID,
 	now unixms.Time) error {
@@ -64,9 +63,8 @@ func (c *Conversations) confirmRequests(tx *store.Tx, from ident.AccountID, now 
 	return c.QueueReceipts(tx, from, bodyv1.Receipt_KIND_DELIVERED, ids, now)
 }
 
-// ApplyReceipt applies that somebody got or read messages of ours, and returns those of them that went to
-// who says so. If another device sent a message, its copy may come later than the receipt, which waits for
-// it.
+// ApplyReceipt applies a delivery or read receipt, and returns the IDs in it of messages that were sent to from.
+// A receipt that arrives before the copy of another device's message is stored until the copy does.
 func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.AccountID,
 	r *bodyv1.Receipt) (known []ident.MessageID) {
 	now, reached := unixms.Of(fx.Now), store.ChangeDelivered
@@ -75,7 +73,7 @@ func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.
 	case bodyv1.Receipt_KIND_READ:
 		reached = store.ChangeRead
 	default:
-		return nil // of a newer version
+		return nil // a kind from a newer version
 	}
 	for _, b := range r.GetMessageIds() {
 		id := ident.MessageID(b)
@@ -95,17 +93,17 @@ func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.
 	return known
 }
 
-// advanceState moves a message of ours on. It returns false if it was as far.
+// advanceState marks an outgoing message as delivered or read, and reports whether its state changed.
 func advanceState(m *store.Message, kind store.ChangeKind, at unixms.Time) bool {
 	if m.ReadAt != 0 || kind == store.ChangeDelivered && m.DeliveredAt != 0 {
 		return false
 	}
-	m.State, m.Cause = store.StateDelivered, "" // also from failed: it had expired, or an answer was lost
+	m.State, m.Cause = store.StateDelivered, "" // even if it failed by expiry or a lost response
 	if kind == store.ChangeRead {
 		m.ReadAt, m.State = at, store.StateRead
 	}
 	for _, before := range []*unixms.Time{&m.DeliveredAt, &m.StoredAt} {
-		if *before == 0 { // another device sent it, or the acknowledgement is still under way
+		if *before == 0 { // another device sent it, or the acknowledgement is still in flight
 			*before = at
 		}
 	}

@@ -15,13 +15,13 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Timer makes messages disappear. The zero Timer does not.
+// Timer is the setting for disappearing messages. The zero Timer is off.
 type Timer struct {
 	After     time.Duration // whole seconds
-	AfterRead bool          // the time runs from when a message is read, not from when it was sent
+	AfterRead bool          // start when a message is read, not when it is sent
 }
 
-// Body is the timer as a body carries it.
+// Body returns the timer in the form used in message bodies.
 func (t Timer) Body() *bodyv1.Timer {
 	switch {
 	case t.After <= 0:
@@ -32,14 +32,14 @@ func (t Timer) Body() *bodyv1.Timer {
 	return &bodyv1.Timer{Mode: bodyv1.Timer_MODE_AFTER_SEND, Seconds: uint32(t.After / time.Second)}
 }
 
-// TimerOfBody reads what Body wrote; nil is a timer that is off.
+// TimerOfBody is the inverse of Body. A nil b yields a timer that is off.
 func TimerOfBody(b *bodyv1.Timer) *Timer {
 	t := Timer{After: time.Duration(b.GetSeconds()) * time.Second,
 		AfterRead: b.GetMode() == bodyv1.Timer_MODE_AFTER_READ}
 	return &t
 }
 
-// Check says whether a timer is within its limits. Errors: Invalid.
+// Check validates the timer's duration. Errors: Invalid.
 func (t Timer) Check() error {
 	if t.After < 0 || t.After > devicesync.MaxTimer*time.Second || t.After > 0 && t.After < time.Second {
 		return fault.New(fault.Invalid, "set timer", "%s, want a second to %d days", t.After,
@@ -55,8 +55,8 @@ func (c *Conversations) TimerOf(peer ident.AccountID) Timer {
 		AfterRead: t.Mode == devicesync.TimerAfterRead}
 }
 
-// Timer applies a timer that either side set. Every device sees the message that sets it, and the largest
-// number counts.
+// Timer applies a timer that either side set. Every device sees the message that sets it, and the largest packed
+// value wins.
 func (c *Conversations) Timer(tx *store.Tx, fx *core.Effects, s Origin, t *bodyv1.Timer) {
 	peer, err := ident.ParseAccountID(s.Conversation)
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *Conversations) Timer(tx *store.Tx, fx *core.Effects, s Origin, t *bodyv
 	}
 }
 
-// EndTimer switches the timer off for this account alone: the contact is removed.
+// EndTimer turns the timer off for this account only, when the contact is removed.
 func (c *Conversations) EndTimer(peer ident.AccountID, now unixms.Time) error {
 	last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer, string(peer[:])))
 	if last.Mode == devicesync.TimerOff {
@@ -98,7 +98,7 @@ func (c *Conversations) EndTimer(peer ident.AccountID, now unixms.Time) error {
 	return c.core.Docs.Raise(devicesync.ContactTimer, string(peer[:]), off.Pack())
 }
 
-// ExpireOf is the timer that a new message to an account carries.
+// ExpireOf returns the timer for a new message to peer: own if it is not nil, else the conversation's.
 func (c *Conversations) ExpireOf(peer ident.AccountID, own *Timer) *bodyv1.Timer {
 	t := c.TimerOf(peer)
 	if own != nil {
@@ -110,8 +110,8 @@ func (c *Conversations) ExpireOf(peer ident.AccountID, own *Timer) *bodyv1.Timer
 	return t.Body()
 }
 
-// SetExpiry says when m disappears. Its time runs from when the nodes had it, or from when it was read; while
-// a message of ours is queued it does not run. It returns false if the time is over.
+// SetExpiry sets when m disappears. The timer starts when the cluster stored m, or when m was read, and never
+// while m is queued. SetExpiry returns false if m has already expired.
 func (c *Conversations) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.Time) bool {
 	if t == nil || t.GetSeconds() == 0 || t.GetSeconds() > devicesync.MaxTimer {
 		return true
@@ -132,8 +132,7 @@ func (c *Conversations) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.
 	return m.ExpiresAt == 0 || m.ExpiresAt > now
 }
 
-// Read lets the time of messages run that disappear after they are read, and lets own devices know since
-// when.
+// Read starts the after-read timers of messages up to upTo, and shares the start time with the other devices.
 func (c *Conversations) Read(tx *store.Tx, fx *core.Effects, conversation string, upTo envelope.Seq) error {
 	now := unixms.Of(fx.Now)
 	if !tx.StartTimers(conversation, upTo, now) {
@@ -150,7 +149,7 @@ func (c *Conversations) readMarks(conversation string) []devicesync.ReadMark {
 	return devicesync.UnpackReadMarks(b)
 }
 
-// readAt is when a message was read that is; now if no device has said.
+// readAt returns when m, which is marked read, was read; or now if no device recorded the time.
 func (c *Conversations) readAt(m *store.Message, now unixms.Time) unixms.Time {
 	for _, mark := range c.readMarks(m.Conversation) {
 		if mark.UpTo >= m.MailboxSeq && m.StoredAt <= latest(mark.At) {
@@ -160,7 +159,7 @@ func (c *Conversations) readAt(m *store.Message, now unixms.Time) unixms.Time {
 	return now
 }
 
-// startTimers lets the time of messages run that another device has read.
+// startTimers starts the timers of messages that another device has read.
 func (c *Conversations) startTimers(tx *store.Tx, fx *core.Effects, conversation string) {
 	now, started := unixms.Of(fx.Now), false
 	for _, mark := range c.readMarks(conversation) {
@@ -173,7 +172,7 @@ func (c *Conversations) startTimers(tx *store.Tx, fx *core.Effects, conversation
 	}
 }
 
-// ExpireLoop removes messages when their time is over.
+// ExpireLoop removes messages as they expire.
 func (c *Conversations) ExpireLoop(ctx context.Context) error {
 	for {
 		changed := c.Timed.Watch()
@@ -206,7 +205,7 @@ func (c *Conversations) ExpireLoop(ctx context.Context) error {
 	}
 }
 
-// removeExpired removes what is over and returns when the next message disappears, 0 if none does.
+// removeExpired removes the expired messages and returns the next expiry time, or 0 if there is none.
 func (c *Conversations) removeExpired() (next unixms.Time, err error) {
 	now := c.core.NowMS()
 	due := false
@@ -230,5 +229,5 @@ func (c *Conversations) removeExpired() (next unixms.Time, err error) {
 	return next, err
 }
 
-// TimerOfSeconds is a timer that runs from when a message was sent.
+// TimerOfSeconds returns a timer of n seconds that starts when a message is sent.
 func TimerOfSeconds(n uint32) Timer { return Timer{After: time.Duration(n) * time.Second} }
