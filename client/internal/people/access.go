@@ -12,8 +12,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// OwnAccess returns the access key that contacts of this account get, and since when; false: there is none
-// yet. Only inside a transaction.
+// OwnAccess returns the access key that this account gives its contacts and when it was set; ok is false if
+// there is none yet. Call it only inside a transaction.
 func (c *People) OwnAccess() (seed private.Key, since unixms.Time, ok bool) {
 	b, ok := c.core.Docs.Get(devicesync.ProfileAccess, "")
 	if !ok || len(b) != private.Size {
@@ -22,8 +22,8 @@ func (c *People) OwnAccess() (seed private.Key, since unixms.Time, ok bool) {
 	return private.KeyOf([private.Size]byte(b)), c.core.Docs.ChangedAt(devicesync.ProfileAccess, ""), true
 }
 
-// withAccess adds our access key to an encoded body if p is accepted. Every message carries it: then each of
-// their devices has it, and a new key needs no messages of its own. Encoded messages may be joined.
+// withAccess appends this account's access key to an encoded body if p is approved. Every message carries it, so
+// each of p's devices gets it and a new key needs no extra messages. Concatenated protobuf messages merge.
 func (c *People) withAccess(p *Person, body []byte) ([]byte, error) {
 	seed, since, ok := c.OwnAccess()
 	if !ok || !p.Approved || c.Blocked(p.Account) {
@@ -37,8 +37,8 @@ func (c *People) withAccess(p *Person, body []byte) ([]byte, error) {
 	return append(body[:len(body):len(body)], more...), nil
 }
 
-// LearnAccess keeps the access key that a verified message brought, unless a newer one is known. It reports
-// whether the key is p's first.
+// LearnAccess stores the access key from a verified message, unless a newer one is known. It reports whether the
+// key is p's first.
 func (c *People) LearnAccess(tx *store.Tx, p *Person, a *bodyv1.Access) (first bool) {
 	since := unixms.Time(a.GetSince())
 	if len(a.GetSeed()) != private.Size || since <= p.AccessSince || p.Account == c.core.Me {
@@ -50,7 +50,7 @@ func (c *People) LearnAccess(tx *store.Tx, p *Person, a *bodyv1.Access) (first b
 	return first
 }
 
-// AccessKey returns what requests to p's inbox are signed with; nil: p gave us no key.
+// AccessKey returns the signer for requests to p's inbox, or nil if p has sent no access key.
 func (p *Person) AccessKey() account.Signer {
 	if p.Access.IsZero() {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// ReadContest returns the contest of a generation that an account's mailbox holds, nil if there is none.
+// ReadContest returns the contest of generation g from an account's mailbox, or nil if there is none.
 func (c *People) ReadContest(ctx context.Context, purpose string, id ident.AccountID, mailbox ident.MailboxID,
 	g ident.Generation) (*ContestFound, error) {
 	r := &envelope.Request{Mailbox: mailbox,
@@ -29,7 +29,7 @@ func (c *People) ReadContest(ctx context.Context, purpose string, id ident.Accou
 	e := resp.Results[0].Envelopes[0]
 	k, err := account.OpenContest(id, e)
 	if err != nil {
-		return nil, nil //nolint:nilerr // what is no contest contests nothing
+		return nil, nil //nolint:nilerr // an invalid contest is ignored
 	}
 	return &ContestFound{k, e.StoredAt}, nil
 }
@@ -39,7 +39,7 @@ type ContestFound struct {
 	StoredAt unixms.Time
 }
 
-// Contest marks an account as contested if k counts against it.
+// Contest marks an account as contested if k is valid against its certificates.
 func (c *People) Contest(tx *store.Tx, fx *core.Effects, p *Person, k ContestFound) {
 	var before *account.Chain
 	if len(p.Before) > 0 {
@@ -59,7 +59,7 @@ func (c *People) Contest(tx *store.Tx, fx *core.Effects, p *Person, k ContestFou
 	fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "contested"})
 }
 
-// RefreshCerts reads the certificates of accounts of which something was heard that they do not bear out yet.
+// RefreshCerts fetches the certificates of the accounts with a pending refresh, and applies pending contests.
 func (c *People) RefreshCerts(ctx context.Context) error {
 	var looks []store.CertRefresh
 	err := c.core.View(func(tx *store.Tx) error {
@@ -91,7 +91,7 @@ func (c *People) RefreshCerts(ctx context.Context) error {
 	return nil
 }
 
-// lookForContest reads whether somebody's recovery is contested, right after its certificates were read.
+// lookForContest checks whether an account's recovery is contested. Call it after fetching the certificates.
 func (c *People) lookForContest(ctx context.Context, id ident.AccountID) error {
 	p, err := c.Lookup(id)
 	if err != nil || p.Certs == nil || p.Certs.Certs()[0].Kind != account.CertRecover {

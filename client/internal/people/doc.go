@@ -15,11 +15,11 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// People keeps what is known of accounts: verifying a chain again for every message would cost more than
-// opening it.
+// People caches the state of other accounts: verifying a chain again for every message would cost more than
+// opening the message.
 type People struct {
 	core *core.Core
-	// something was heard of an account that is to be looked into
+	// wakeUpkeep signals that a certificate refresh is pending.
 	wakeUpkeep func()
 	approved   func(*store.Tx, ident.AccountID, unixms.Time) error // see OnApproved
 
@@ -27,7 +27,7 @@ type People struct {
 	known map[ident.AccountID]Person
 }
 
-// New makes People. heard is called, perhaps inside a transaction, when RefreshCerts has something to do.
+// New returns a People. heard is called, possibly inside a transaction, when RefreshCerts has work to do.
 func New(c *core.Core, heard func()) *People {
 	p := &People{core: c, wakeUpkeep: heard, known: map[ident.AccountID]Person{}}
 	c.OnRollback(p.forget)

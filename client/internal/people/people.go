@@ -15,7 +15,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// LearnSender keeps what a verified message told about its sender.
+// LearnSender stores the sender's certificates and day key from a verified message.
 func (c *People) LearnSender(tx *store.Tx, fx *core.Effects, p *Person, in *account.Incoming) {
 	changed := false
 	if in.Chain != nil && (p.Certs == nil || in.Chain.G() > p.Certs.G()) {
@@ -33,12 +33,12 @@ func (c *People) LearnSender(tx *store.Tx, fx *core.Effects, p *Person, in *acco
 	}
 }
 
-// LearnProfile applies what an account says of itself.
+// LearnProfile applies the profile that an account sent.
 func (c *People) LearnProfile(tx *store.Tx, fx *core.Effects, p *Person, pr *bodyv1.Profile) {
 	if pr == nil || p.Account == c.core.Me {
 		return
 	}
-	// A device that joined has names, but no pictures, from the one that let it in.
+	// A linked device receives names, but no pictures, from the device that linked it.
 	seen := tx.SetPicture(p.Account, pr.GetPicture().GetPreview(), unixms.Time(pr.GetChangedAt()))
 	if unixms.Time(pr.GetChangedAt()) <= p.NameAt {
 		if id := p.Account; seen {
@@ -56,32 +56,32 @@ func (c *People) LearnProfile(tx *store.Tx, fx *core.Effects, p *Person, pr *bod
 	fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 }
 
-// rememberName keeps the first name of a contact who had none when they were approved: what the user has
-// typed since must not lead to whoever takes it next.
+// rememberName stores the first name seen of a contact who had none when approved, so that a name the user has
+// been typing never resolves to another account that takes it later.
 func (c *People) rememberName(tx *store.Tx, p *Person) {
 	subject := string(p.Account[:])
 	if _, ok := c.core.Docs.Get(devicesync.ContactName, subject); ok {
 		return
 	}
 	if c.core.Docs.Set(c.core.NowMS(), devicesync.ContactName, subject, devicesync.Text(p.Name)) == nil {
-		// A failure to write shows as the transaction's.
+		// A write error also fails the transaction.
 		_ = c.core.SaveDocuments(tx)
 	}
 }
 
-// AttachProfile adds to a body what the recipient does not know of our profile yet.
+// AttachProfile adds this account's profile to a body if the recipient lacks the current version.
 func (c *People) AttachProfile(tx *store.Tx, p *Person, b *bodyv1.Body) {
 	if p.Account != c.core.Me && c.AddProfile(tx, b, p.ToldAt) {
 		p.ToldAt = unixms.Time(b.Profile.ChangedAt)
 	}
 }
 
-// maxBeside is how large a body may be, in bytes, that takes our picture along: an envelope has room for some
-// 98,000. After a larger one the next tells.
+// maxBeside is the size in bytes of the largest body that can also carry the profile picture; an envelope holds
+// about 98,000. After a larger body, the next message carries the profile.
 const maxBeside = 80_000
 
-// AddProfile adds our name and picture to a body for somebody who was told them last as they were at told,
-// and reports whether there is anything new. Only inside a transaction.
+// AddProfile adds this account's profile to a body if it changed after told, the version that the recipient has,
+// and reports whether it did. Call it only inside a transaction.
 func (c *People) AddProfile(tx *store.Tx, b *bodyv1.Body, told unixms.Time) bool {
 	name, at := c.core.ProfileName(), unixms.Time(tx.Number(store.MetaProfileChanged))
 	picture, _ := c.core.Docs.Get(devicesync.ProfilePicture, "")
@@ -130,29 +130,29 @@ func (c *People) Approve(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, 
 	return true, c.core.SaveDocuments(tx)
 }
 
-// unverify takes the verified mark off a contact.
+// unverify clears a contact's verified mark.
 func (c *People) unverify(tx *store.Tx, id ident.AccountID) {
 	subject := string(id[:])
 	if b, ok := c.core.Docs.Get(devicesync.ContactVerified, subject); !ok || devicesync.AsUint(b) == 0 {
 		return
 	}
 	if c.core.Docs.Set(c.core.NowMS(), devicesync.ContactVerified, subject, devicesync.Uint(0)) == nil {
-		// A failure to write shows as the transaction's.
+		// A write error also fails the transaction.
 		_ = c.core.SaveDocuments(tx)
 	}
 }
 
-// Blocked reports whether the user has blocked an account. Only inside a transaction.
+// Blocked reports whether the user has blocked an account. Call it only inside a transaction.
 func (c *People) Blocked(id ident.AccountID) bool { return c.Block(id).Holds() }
 
-// Block returns when an account was blocked last. Only inside a transaction.
+// Block returns an account's most recent block interval. Call it only inside a transaction.
 func (c *People) Block(id ident.AccountID) devicesync.Block {
 	b, _ := c.core.Docs.Get(devicesync.ContactBlocked, string(id[:]))
 	return devicesync.UnpackBlock(b)
 }
 
-// SetBlocked blocks an account, behind all that came of it, or takes that back. What nodes store in the very
-// millisecond comes after it.
+// SetBlocked blocks or unblocks an account. A block starts after all messages already received from it. Mail
+// that nodes store in the same millisecond counts as later than the change.
 func (c *People) SetBlocked(tx *store.Tx, id ident.AccountID, on bool, now unixms.Time) error {
 	b := c.Block(id)
 	switch {
@@ -166,7 +166,7 @@ func (c *People) SetBlocked(tx *store.Tx, id ident.AccountID, on bool, now unixm
 	return c.core.Docs.Set(now, devicesync.ContactBlocked, string(id[:]), b.Pack())
 }
 
-// ErrBlocked is the error of op towards an account that the user has blocked: Denied.
+// ErrBlocked returns the Denied error for op on an account that the user has blocked.
 func ErrBlocked(op string, id ident.AccountID) error {
 	return fault.New(fault.Denied, op, "%s is blocked: unblock them first", core.Short(id))
 }
@@ -181,14 +181,14 @@ func (c *People) Contested(p *store.Peer) bool {
 	return !ok || devicesync.AsUint(b) <= uint64(p.ContestedAt)
 }
 
-// ErrContested is the error of writing to a contested account: Denied.
+// ErrContested returns the Denied error for sending to a contested account.
 func ErrContested(id ident.AccountID) error {
 	return fault.New(fault.Denied, "send to "+core.Short(id),
 		"the account is contested: one of its devices reports that somebody else has restored it; compare "+
 			"safety numbers first (contact verify)")
 }
 
-// Name is what to call an account: our petname for it, else its own.
+// Name returns an account's display name: the user's nickname for it, or else its own name.
 func (c *People) Name(tx *store.Tx, id ident.AccountID) string {
 	if id == c.core.Me {
 		return c.core.ProfileName()

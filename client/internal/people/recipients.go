@@ -15,10 +15,10 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Person is what is known of another account: the row in the store, and what it decodes to.
+// Person is another account's stored row and its decoded fields.
 type Person struct {
 	store.Peer
-	Mailbox func() ident.MailboxID // takes 0.1 ms the first time, and most contacts are not written to
+	Mailbox func() ident.MailboxID // lazy: it takes 0.1 ms, and most contacts are not written to
 	Certs   *account.Chain         // nil: no certificate is known
 	DayKey  *account.EpochRecord   // nil: no day key is known
 }
@@ -26,7 +26,7 @@ type Person struct {
 // VerifyTimeout bounds the look-up of a sender's certificates.
 const VerifyTimeout = 5 * time.Second
 
-// CheckID is account.CheckID, which takes as long as a signature. Who has passed it is not checked again.
+// CheckID is like account.CheckID, which costs as much as a signature, but skips cached accounts.
 func (c *People) CheckID(id ident.AccountID) error {
 	c.mu.Lock()
 	_, known := c.known[id]
@@ -37,7 +37,7 @@ func (c *People) CheckID(id ident.AccountID) error {
 	return account.CheckID(id)
 }
 
-// Get returns what is known of an account.
+// Get returns the state of an account.
 func (c *People) Get(tx *store.Tx, id ident.AccountID) (Person, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,7 +67,7 @@ func (c *People) Get(tx *store.Tx, id ident.AccountID) (Person, error) {
 	return p, tx.Err()
 }
 
-// Save writes p back, if it changed. p was read in the same transaction.
+// Save writes p back if it changed. p must have been read in the same transaction.
 func (c *People) Save(tx *store.Tx, p Person) {
 	c.mu.Lock()
 	old, known := c.known[p.Account]
@@ -76,7 +76,7 @@ func (c *People) Save(tx *store.Tx, p Person) {
 		return
 	}
 	if known && old.Certs != nil && p.Certs != nil && old.Certs.G() < p.Certs.G() {
-		p.ToldAt = 0 // a device may have joined that knows no picture of ours
+		p.ToldAt = 0 // a new device may lack this account's picture
 	}
 	if p.Approved != old.Approved {
 		tx.SetRequests(p.Account, !p.Approved)
@@ -104,14 +104,14 @@ func (p *Person) same(q *Person) bool {
 		bytes.Equal(p.Before, q.Before)
 }
 
-// forget drops the decoded persons after a transaction that changed some was rolled back.
+// forget clears the cache after a transaction was rolled back.
 func (c *People) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.known)
 }
 
-// Lookup is person outside of a transaction.
+// Lookup is like Get, for use outside a transaction.
 func (c *People) Lookup(id ident.AccountID) (p Person, err error) {
 	err = c.core.View(func(tx *store.Tx) (err error) {
 		p, err = c.Get(tx, id)
@@ -120,20 +120,20 @@ func (c *People) Lookup(id ident.AccountID) (p Person, err error) {
 	return p, err
 }
 
-// Recipient returns what Seal needs.
+// Recipient returns p's keys for account.State.Seal.
 func (p *Person) Recipient() account.Recipient {
 	return account.Recipient{Chain: p.Certs, Record: p.DayKey, Floor: account.DayVersion{G: p.FloorG,
 		Day: p.FloorDay}}
 }
 
-// Sealable reports whether p can be written to at now without asking for newer records: the certificates'
-// head is known, and so is the day key of this very day.
+// Sealable reports whether a message can be sealed for p at now without fetching records: the head of the
+// certificates and the current day's key are known.
 func (p *Person) Sealable(now time.Time) bool {
 	return p.Certs != nil && p.CertsHead > 0 && p.DayKey != nil && p.DayKey.Day == account.Day(now) &&
 		p.DayKey.G == p.Certs.G()
 }
 
-// SealFor seals m for p and raises the floor of p, which the caller saves. Only inside a transaction.
+// SealFor seals m for p and raises p's floor, which the caller saves. Call it only inside a transaction.
 func (c *People) SealFor(p *Person, m account.Outgoing, now time.Time) (blob []byte, err error) {
 	m.PeerSeen = p.KnowsG
 	if m.Body, err = c.withAccess(p, m.Body); err != nil {
@@ -147,9 +147,8 @@ func (c *People) SealFor(p *Person, m account.Outgoing, now time.Time) (blob []b
 	return blob, nil
 }
 
-// Fetch brings the certificates and the day key of an account up to date. minSeq is a sequence number of the
-// mailbox that somebody named; it need not exist. Errors: NotFound (the account has no mailbox here),
-// Unavailable.
+// Fetch updates the certificates and the day key of an account. minSeq is a sequence number that a node reported
+// for the mailbox; it need not exist. Errors: NotFound (the account has no mailbox here), Unavailable.
 func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.Seq) error {
 	p, err := c.Lookup(id)
 	if err != nil {
@@ -158,7 +157,7 @@ func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.
 	after := p.CertsHead
 	public, err := c.FetchPublic(ctx, core.PurposeFetch, p.Mailbox(), after, minSeq)
 	if err == nil && after > 0 && len(public.Certs) == 0 && minSeq != 0 && minSeq != after {
-		// A store met another head than the one that is known: that one may not be true.
+		// A store reported a different head than the cached one, which may be wrong.
 		after = 0
 		public, err = c.FetchPublic(ctx, core.PurposeFetch, p.Mailbox(), after, 0)
 	}
@@ -176,13 +175,13 @@ func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.
 		return err
 	}
 	if p, err = c.Lookup(id); err == nil && !p.Sealable(public.Now) {
-		// The account was not online for weeks, or this replica keeps its day keys back.
+		// The account has been offline for weeks, or this replica is withholding its day keys.
 		c.core.Net.Elsewhere(p.Mailbox())
 	}
 	return errors.Join(err, c.lookForContest(ctx, id))
 }
 
-// public is what anyone who knows an account may read of its mailbox.
+// public holds the records of a mailbox that anyone with the account ID can read.
 type public struct {
 	Certs []envelope.Envelope
 	Head  envelope.Seq // sequence number of the newest certificate
@@ -214,7 +213,7 @@ func (c *People) FetchPublic(ctx context.Context, purpose string, mailbox ident.
 	return out, nil
 }
 
-// learnPerson applies what was read of an account.
+// learnPerson applies the fetched public records of an account.
 func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID, pub public) error {
 	p, err := c.Get(tx, id)
 	if err != nil {
@@ -236,21 +235,21 @@ func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID,
 		}
 	}
 	if len(pub.Certs) > 0 {
-		p.CertsHead = pub.Head // it may go back: the chain never does
+		p.CertsHead = pub.Head // the head may decrease, but the chain never shrinks
 	}
 	if p.Certs == nil {
 		return fault.New(fault.NotFound, "look up "+core.Short(id), "the account has no certificate")
 	}
 	if r := BestRecord(id, p.Certs, pub.Days, pub.Now); r != nil && (p.DayKey == nil ||
 		!r.Version().Less(p.DayKey.Version())) {
-		p.DayKey = r // never back: what a node shows may be older than what is known
+		p.DayKey = r // never downgrade: a node may serve an older record
 	}
 	c.noteChanges(tx, fx, &p, changes)
 	c.Save(tx, p)
 	return nil
 }
 
-// extend is Chain.Extend that keeps the old chain on failure.
+// extend is like Chain.Extend but returns the old chain on failure.
 func extend(chain *account.Chain, certs []*account.Cert) (*account.Chain, []account.Event, error) {
 	longer, events, err := chain.Extend(certs)
 	if err != nil {
@@ -259,8 +258,7 @@ func extend(chain *account.Chain, certs []*account.Cert) (*account.Chain, []acco
 	return longer, events, nil
 }
 
-// BestRecord returns the day record with the highest version that the chain vouches for and that is valid at
-// now.
+// BestRecord returns the day record with the highest version that the chain verifies and that is valid at now.
 func BestRecord(id ident.AccountID, chain *account.Chain, days []envelope.Envelope,
 	now time.Time) *account.EpochRecord {
 	var records []*account.EpochRecord
@@ -272,8 +270,8 @@ func BestRecord(id ident.AccountID, chain *account.Chain, days []envelope.Envelo
 	return account.PickRecord(chain, records, now)
 }
 
-// noteChanges records what happened to somebody's account. A recovery takes the verified mark away: whoever
-// has the phrase can recover.
+// noteChanges records the recoveries of an account. A recovery clears the verified mark, because anyone with the
+// phrase can perform one.
 func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes []account.Event) {
 	for _, e := range changes {
 		if e.Kind != account.EventRecovered ||
@@ -281,7 +279,7 @@ func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes 
 			continue
 		}
 		c.unverify(tx, p.Account)
-		p.Before = p.Chain // as it was when it was read
+		p.Before = p.Chain // the chain before this update
 		tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
 		c.wakeUpkeep()
 		id := p.Account
