@@ -38,12 +38,12 @@ type Attachments struct {
 	naming sync.Mutex // held while a file gets its final name; taken before mu
 
 	mu       sync.Mutex
-	holders  map[store.FileID]store.FileID // for a key's name, the reference whose file is known to have it
+	holders  map[store.FileID]store.FileID // key name to the reference whose file is known to have that name
 	fetching map[store.FileID]*fetching
-	moving   map[store.FileID]core.FileProgress // how far files have come that are on their way now
+	moving   map[store.FileID]core.FileProgress // progress of the active transfers
 }
 
-// New makes Attachments.
+// New returns an Attachments.
 func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1),
 		uploads:   &lane{window: func() int { return c.Net.Status().SendWindow }},
@@ -56,12 +56,12 @@ func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox) *Attachments {
 
 func (c *Attachments) dir() string { return filepath.Join(c.core.Profile.Dir, core.FilesDir) }
 
-// path is where the sealed file lies once all of it is here.
+// path returns the path of a complete sealed file.
 func (c *Attachments) path(id store.FileID) string {
 	return filepath.Join(c.dir(), hex.EncodeToString(id[:]))
 }
 
-// onDisk gives an error of the file system its kind.
+// onDisk classifies a file system error with a fault kind.
 func onDisk(op string, err error) error {
 	switch {
 	case err == nil:
@@ -79,14 +79,14 @@ func onDisk(op string, err error) error {
 	return fault.Wrap(fault.Internal, op, err)
 }
 
-// Moving returns the files that are on their way now.
+// Moving returns the progress of the active transfers.
 func (c *Attachments) Moving() []core.FileProgress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.moving))
 }
 
-// move notes how far a file has come, and tells.
+// move records a transfer's progress and emits an event.
 func (c *Attachments) move(id store.FileID, m core.FileProgress) {
 	c.mu.Lock()
 	c.moving[id] = m
@@ -94,7 +94,7 @@ func (c *Attachments) move(id store.FileID, m core.FileProgress) {
 	c.core.Announce(core.Event{Kind: core.EventFile, File: &m})
 }
 
-// stopped notes that a file is not on its way any more.
+// stopped removes a file from the active transfers.
 func (c *Attachments) stopped(id store.FileID) {
 	c.mu.Lock()
 	delete(c.moving, id)

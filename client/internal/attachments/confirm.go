@@ -12,21 +12,21 @@ import (
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
-// ack is what another replica is asked to confirm: that a node stored chunks in a mailbox.
+// ack identifies the mailbox and the node of acknowledgements that a second replica must confirm.
 type ack struct {
 	mailbox int
-	by      ident.NodeID // zero: it was in an earlier attempt
+	by      ident.NodeID // zero if acknowledged in an earlier attempt
 }
 
-// doubt notes that nobody but by has said yet that a chunk is stored, and returns all that by alone has said
-// so of. u.mu is held.
+// doubt records that only by has acknowledged chunk i, and returns all unconfirmed chunks of that node and
+// mailbox. u.mu must be held.
 func (u *uploading) doubt(i int, by ident.NodeID) (ack, []int) {
 	w := ack{sealedfile.MailboxOf(u.file.Size, i, len(u.boxes)), by}
 	u.unsure[w] = append(u.unsure[w], i)
 	return w, u.unsure[w]
 }
 
-// confirmRest confirms what is still in doubt when all chunks have left. Errors: those of confirm.
+// confirmRest confirms the remaining chunks after all have been sent. Errors: those of confirm.
 func (u *uploading) confirmRest(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(sealedfile.Stripe)
@@ -38,9 +38,9 @@ func (u *uploading) confirmRest(ctx context.Context) error {
 	return g.Wait()
 }
 
-// confirm returns once another replica than the one whose word it is has the chunks. What no other has counts
-// as not stored: it leaves again, elsewhere. Errors: Unavailable (there was such a chunk, or nobody answers),
-// ctx's, those of the disk.
+// confirm returns once a replica other than w.by has the chunks. Otherwise it marks them as not stored, to be
+// resent through another node. Errors: Unavailable (a chunk is missing, or no replica answers), ctx's, those of
+// the disk.
 func (u *uploading) confirm(ctx context.Context, w ack, chunks []int) error {
 	mailbox := u.boxes[w.mailbox].Mailbox
 	hashes := make([]envelope.Hash, len(chunks))

@@ -16,10 +16,10 @@ import (
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
-// triesWithoutNews is how many attempts in a row may bring nothing before whoever fetches is told why.
+// triesWithoutNews is how many consecutive attempts may make no progress before the download fails.
 const triesWithoutNews = 3
 
-// run fetches the file until all of it is here, or nobody reads it any more.
+// run downloads the file until it is complete or has no readers left.
 func (d *fetching) run(ctx context.Context) {
 	defer d.stop()
 	err := d.finish(ctx)
@@ -61,11 +61,10 @@ func (d *fetching) news() int {
 	return d.fresh
 }
 
-// attempt fetches the chunks that are not here yet. What lies on the disk from another time proves itself:
-// each chunk opens, or it is fetched again.
+// attempt fetches the missing chunks. A chunk left on disk by an earlier download is reused only if it decrypts.
 func (d *fetching) attempt(ctx context.Context) error {
 	buf := make([]byte, sealedfile.SealedSize)
-	for i := range d.here { // all of them first: chunks arrive out of order, and progress counts them
+	for i := range d.here { // scan first: chunks arrive out of order, and progress counts them
 		if ctx.Err() == nil && !d.has(i) && d.onDisk(i, buf) {
 			d.chunkStored(i, false)
 		}
@@ -99,7 +98,7 @@ func (d *fetching) attempt(ctx context.Context) error {
 	return nil
 }
 
-// onDisk reports whether chunk i is in the partial file. buf has room for it.
+// onDisk reports whether the partial file has a valid chunk i. buf must be large enough for a chunk.
 func (d *fetching) onDisk(i int, buf []byte) bool {
 	size, at := d.file.GetSize(), int64(i)*sealedfile.SealedSize
 	var start [16]byte // zero where nothing was written, which saves reading the rest
@@ -114,7 +113,7 @@ func (d *fetching) onDisk(i int, buf []byte) bool {
 	return err == nil
 }
 
-// chunkStored notes that chunk i is on the disk, and tells who waits for it.
+// chunkStored records that chunk i is on disk, and wakes the readers.
 func (d *fetching) chunkStored(i int, fresh bool) {
 	d.c.mu.Lock()
 	d.here[i] = true

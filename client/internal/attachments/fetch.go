@@ -14,10 +14,11 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Open returns a file of a message, which it fetches unless the profile has it: it can be read while it
-// comes, until ctx ends. Every byte is checked as it is read, and the end comes only if the whole file is
-// what was sent. Close it. It needs Run of the network. Errors, also of reading: NotFound (no node has it any
-// more), Corrupt (it is not what was sent), Limited (the disk is full), Unavailable, ctx's.
+// Open returns a reader for a message's file, downloading it unless it is cached. The file can be read during
+// the download, until ctx ends. Every byte is authenticated as it is read, and EOF is returned only if the whole
+// file matches its digest. The caller must close the reader, and the network must be running. Errors, also of
+// reading: NotFound (no node has it any more), Corrupt (it differs from the file that was sent), Limited (the
+// disk is full), Unavailable, ctx's.
 func (c *Attachments) Open(ctx context.Context, message ident.MessageID,
 	f *bodyv1.Attachment) (io.ReadCloser, error) {
 	key := keyOf(f)
@@ -45,7 +46,7 @@ func (c *Attachments) Open(ctx context.Context, message ident.MessageID,
 	return reader(&streamReader{ctx: ctx, of: d}), nil
 }
 
-// await returns once all of a file is in the profile. Errors: those of Open.
+// await returns once the whole file is in the profile. Errors: those of Open.
 func (c *Attachments) await(ctx context.Context, message ident.MessageID, f *bodyv1.Attachment) error {
 	key := keyOf(f)
 	if c.locate(ctx, f) != "" {
@@ -64,8 +65,8 @@ func (c *Attachments) await(ctx context.Context, message ident.MessageID, f *bod
 	}
 }
 
-// fetching is a file on its way from the nodes. It comes as long as somebody reads it; what came stays on the
-// disk for the next who asks.
+// fetching is a download in progress. It runs while it has readers, and its chunks stay on disk so that a later
+// download can resume.
 type fetching struct {
 	c       *Attachments
 	id      store.FileID
@@ -75,19 +76,19 @@ type fetching struct {
 	part    *os.File
 
 	stop  context.CancelFunc
-	ended chan struct{} // closed when nothing more comes
-	err   error         // after ended: why it is not all here
+	ended chan struct{} // closed when the download ends
+	err   error         // why it failed; valid once ended is closed
 	more  notify.Broadcast
 
-	// These are under Attachments.mu.
+	// The fields below are guarded by Attachments.mu.
 	readers int
-	left    bool   // by all of them
-	here    []bool // chunks that are on the disk, and open
-	count   int    // of them
-	fresh   int    // chunks that came from nodes
+	left    bool   // all readers have left
+	here    []bool // chunks that are on disk and decrypt
+	count   int    // number of those chunks
+	fresh   int    // number of chunks downloaded from nodes
 }
 
-// fetch returns a file on its way, for one more reader, who leaves it. Errors: those of the file system,
+// fetch starts or joins the download of a file. The caller must call leave. Errors: those of the file system,
 // ctx's.
 func (c *Attachments) fetch(ctx context.Context, message ident.MessageID, key private.Key,
 	f *bodyv1.Attachment) (*fetching, error) {
@@ -126,7 +127,7 @@ func (c *Attachments) fetch(ctx context.Context, message ident.MessageID, key pr
 	}
 }
 
-// leave is what a reader calls once. The last one ends the fetching.
+// leave unregisters a reader, which must call it once. The last call stops the download.
 func (d *fetching) leave() {
 	d.c.mu.Lock()
 	d.readers--
@@ -140,7 +141,7 @@ func (d *fetching) leave() {
 	}
 }
 
-// wait returns when chunk i is here. Errors: why it does not come, ctx's.
+// wait returns once chunk i is on disk. Errors: that of the download, ctx's.
 func (d *fetching) wait(ctx context.Context, i int) error {
 	for {
 		more := d.more.Watch()
@@ -166,7 +167,7 @@ func (d *fetching) has(i int) bool {
 	return d.here[i]
 }
 
-// streamReader reads the sealed chunks of a file in order, each as soon as it is here.
+// streamReader reads the sealed chunks of a file in order, as they arrive.
 type streamReader struct {
 	ctx context.Context
 	of  *fetching

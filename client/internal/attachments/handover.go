@@ -15,18 +15,18 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// goneWithin is how soon the nodes drop a file that another device of the account gets from this one: it may
-// not ask the nodes for it in time.
+// goneWithin is the remaining TTL below which a file is sent along with a history, because the other device
+// might not download it from the nodes in time.
 const goneWithin = content.MailTTL / 2 * time.Second
 
-// LocalFile is a file that lies sealed in the profile.
+// LocalFile is a sealed file in the profile.
 type LocalFile struct {
 	ID   store.FileID
 	Size int64 // bytes, sealed
 }
 
-// Expiring returns the files of messages that this device has and that the nodes do not keep for much longer,
-// or do not have any more: the smallest first, and the newest of equal ones. Errors: those of the store.
+// Expiring returns the local files of messages that have expired on the nodes or soon will: smallest first, and
+// newest first among equal sizes. Errors: those of the store.
 func (c *Attachments) Expiring() (out []LocalFile, err error) {
 	limit := c.core.NowMS().Time().Add(goneWithin - content.MailTTL*time.Second)
 	seen := map[store.FileID]bool{}
@@ -52,8 +52,7 @@ func (c *Attachments) Expiring() (out []LocalFile, err error) {
 	return out, err
 }
 
-// has reports whether all of a sealed file is here, or seems to be: one that came in pieces proves itself
-// when it is opened.
+// has reports whether a sealed file of the full size exists. A partial file is verified only when it is opened.
 func (c *Attachments) has(id store.FileID, size int64) bool {
 	for _, path := range []string{c.path(id), c.partPath(id)} {
 		if info, err := os.Stat(path); err == nil && info.Size() == size {
@@ -63,7 +62,7 @@ func (c *Attachments) has(id store.FileID, size int64) bool {
 	return false
 }
 
-// ReadSealed fills p with what lies in a sealed file from at on. Errors: those of the file system.
+// ReadSealed fills p from a sealed file, starting at offset at. Errors: those of the file system.
 func (c *Attachments) ReadSealed(id store.FileID, p []byte, at int64) error {
 	in, err := os.Open(c.path(id))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -77,9 +76,8 @@ func (c *Attachments) ReadSealed(id store.FileID, p []byte, at int64) error {
 	return onDisk("read file", err)
 }
 
-// WriteSealed applies what lies in a sealed file from at on. Whoever opens the file finds it, as if an
-// earlier attempt to fetch it had left it. It is on disk after SyncSealed. Errors: Limited (the disk is
-// full), others of the file system.
+// WriteSealed writes p to a sealed file at offset at. Open finds the data as if an earlier download had left it.
+// It is durable after SyncSealed. Errors: Limited (the disk is full), others of the file system.
 func (c *Attachments) WriteSealed(id store.FileID, p []byte, at int64) error {
 	return c.withPart(id, func(part *os.File) error {
 		_, err := part.WriteAt(p, at)
@@ -87,8 +85,7 @@ func (c *Attachments) WriteSealed(id store.FileID, p []byte, at int64) error {
 	})
 }
 
-// SyncSealed returns once everything that WriteSealed was given of a file is on disk. Errors: those of the
-// file system.
+// SyncSealed flushes to disk the data that WriteSealed wrote to a file. Errors: those of the file system.
 func (c *Attachments) SyncSealed(id store.FileID) error {
 	// A file of that name may be another one with the same key, so only an exact copy is dropped.
 	if sameContents(c.path(id), c.partPath(id)) {

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
-// lane bounds the chunks that are in memory for one direction, over all files. It admits a few more than the
-// network's window, which decides when they leave; so they also leave nearly in order.
+// lane bounds the chunks in memory for one direction, across all files. It admits a few more than the network's
+// window, which paces them, so they are also sent nearly in order.
 type lane struct {
 	window func() int // in bytes
 	mu     sync.Mutex
@@ -20,15 +20,16 @@ type lane struct {
 
 const (
 	spareChunks = 8
-	// maxChunks bounds those of one file, which the lane alone does not on a slow line: see maxChunkWait.
+	// maxChunks bounds the chunks in flight for one file, which the lane does not on a slow link: see
+	// maxChunkWait.
 	maxChunks = 104
 )
 
-// maxChunkWait is how long a chunk keeps others waiting: what takes longer is on its way to nodes that do not
-// answer, and files that lie on others must not wait for those.
+// maxChunkWait is how long a chunk holds its slot. A slower one is probably waiting for unresponsive nodes, and
+// must not block files that are stored on others.
 const maxChunkWait = 5 * time.Second
 
-// enter waits until another chunk may go. Whoever carries it calls leave once. Errors: ctx's.
+// enter waits for a free slot. The caller must call leave once. Errors: ctx's.
 func (l *lane) enter(ctx context.Context) (leave func(), err error) {
 	for {
 		freed := l.freed.Watch()

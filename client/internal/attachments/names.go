@@ -69,7 +69,7 @@ func (c *Attachments) locate(ctx context.Context, f *bodyv1.Attachment) string {
 		c.holders[id] = ref
 		c.mu.Unlock()
 		return c.path(id)
-	case matches(ctx, c.partPath(id), f): // a history brought it
+	case matches(ctx, c.partPath(id), f): // received with a history
 		if path, err := c.complete(c.partPath(id), f); err == nil {
 			return path
 		} else if exists(c.partPath(id)) {

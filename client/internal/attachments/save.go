@@ -15,13 +15,13 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Save writes a file of a message into a directory, under its name, and returns the path. The name appears
-// once all of the file is on disk and is what was sent; a file that has the name already stays, and the new
-// one gets a number. Errors: those of Open, Denied and NotFound of the directory.
+// Save writes a message's file into dir under its name, and returns the path. The name appears only once the
+// whole file is verified and on disk. An existing file is never replaced: the new name gets a number. Errors:
+// those of Open; Denied and NotFound for the directory.
 func (c *Attachments) Save(ctx context.Context, message ident.MessageID, f *bodyv1.Attachment,
 	dir string) (path string, err error) {
 	const op = "save file"
-	// All of it comes into the profile first: whoever dies meanwhile leaves nothing in the directory.
+	// Download into the profile first, so that a crash meanwhile leaves nothing in dir.
 	if err := c.await(ctx, message, f); err != nil {
 		return "", err
 	}
@@ -62,13 +62,13 @@ func (c *Attachments) Save(ctx context.Context, message ident.MessageID, f *body
 	return path, onDisk(op, err)
 }
 
-// giveName gives a file one more name unless there is a file of that name.
+// giveName links or renames from to to, unless to exists.
 func giveName(from, to string) error {
 	err := os.Link(from, to)
 	if err == nil || errors.Is(err, os.ErrExist) {
 		return err
 	}
-	// a file system without links
+	// The file system has no hard links.
 	if _, err := os.Lstat(to); !errors.Is(err, os.ErrNotExist) {
 		return errors.Join(err, os.ErrExist)
 	}

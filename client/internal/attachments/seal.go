@@ -21,32 +21,32 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// A one-time mailbox holds at most so much of a file, and never more than its quota lets it: shares of a
-// large file lie in different swarms, which take them in side by side.
+// A one-time mailbox holds at most maxShare bytes of a file, and less if the quota requires. The shares of a
+// large file are stored in different swarms, in parallel.
 const (
 	maxShare = 16 << 20
-	// worthAMailbox is how many chunks make up for the time that another mailbox and its circuit take.
+	// worthAMailbox is how many chunks justify the setup time of another mailbox and its circuit.
 	worthAMailbox = 16
 	usualQuota    = 32 << 20
 	usualMaxFile  = 100 << 20
 )
 
-// SealedFile is a file that lies sealed in the profile.
+// SealedFile is a file that Seal has encrypted into the profile.
 type SealedFile struct {
 	File *bodyv1.Attachment
 	row  store.SentFile
 }
 
-// SetLife has the nodes keep the file for d instead of as long as its message, unless that disappears.
+// SetLife sets the file's TTL on the nodes to d instead of its message's, unless that is a disappearing message.
 func (t *SealedFile) SetLife(d time.Duration) { t.row.TTL = uint32(d / time.Second) }
 
-// MostDays returns for how many days nodes keep a file at most.
+// MostDays returns the maximum number of days that nodes keep a file.
 func (c *Attachments) MostDays() int {
 	p := c.params().Full()
 	return int(p.FileDays)
 }
 
-// Limit returns how large a file may be, in bytes.
+// Limit returns the maximum file size in bytes.
 func (c *Attachments) Limit() int64 {
 	if n := c.params().MaxFileBytes; n != 0 {
 		return int64(min(n, sealedfile.MaxSize))
@@ -61,16 +61,16 @@ func (c *Attachments) params() (p directory.Params) {
 	return p
 }
 
-// TooLarge is the error of a file that has more bytes than Limit.
+// TooLarge returns the error for a file that exceeds Limit.
 func TooLarge(name string, limit int64) error {
 	return fault.New(fault.Invalid, "send file",
 		"%q is larger than %d bytes (%.4g MB), the limit of this cluster",
 		name, limit, float64(limit)/1e6)
 }
 
-// Seal seals a file into the profile, where it is on disk when Take returns. to says everything of it but
-// where it lies, its key, its digest and its size. Errors: Invalid (it is too large), Limited (the disk is
-// full), those of r, ctx's.
+// Seal encrypts a file into the profile and syncs it to disk. to describes the file; Seal fills in its
+// mailboxes, key, digest and size. Errors: Invalid (it is too large), Limited (the disk is full), those of r,
+// ctx's.
 func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachment) (t SealedFile,
 	err error) {
 	const op = "send file"
@@ -125,7 +125,7 @@ func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachme
 	return t, nil
 }
 
-// mailboxesFor is over how many mailboxes a file of size bytes is spread.
+// mailboxesFor returns how many mailboxes a file of size bytes is spread over.
 func (c *Attachments) mailboxesFor(size uint64) int {
 	share := max(int(c.Share()/sealedfile.SealedSize), 1)
 	chunks := sealedfile.Chunks(size)
@@ -141,7 +141,7 @@ func (c *Attachments) Share() uint64 {
 	return min(maxShare, quota*3/4)
 }
 
-// reader ends with its context.
+// reader is an io.Reader that fails once its context ends.
 type reader struct {
 	ctx context.Context
 	io.Reader
@@ -154,8 +154,8 @@ func (r reader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// Attach makes a message of ours wait until the nodes have its files: those that were taken for it, and
-// others that were sent before.
+// Attach holds an outgoing message until its files are uploaded: both the newly sealed ones in taken and those
+// that were sent before.
 func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.MessageID, taken []SealedFile,
 	files []*bodyv1.Attachment) {
 	for _, t := range taken {
@@ -169,17 +169,17 @@ func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.Messa
 	fx.Then(func() { notify.Wake(c.woken) })
 }
 
-// Forget removes files that no message has.
+// Forget removes sealed files that were not attached to a message.
 func (c *Attachments) Forget(files []SealedFile) {
 	for _, t := range files {
 		os.Remove(c.path(t.row.ID))
 	}
 }
 
-// partPrefix begins the names of files that are not whole.
+// partPrefix is the name prefix of incomplete files.
 const partPrefix = "part-"
 
-// partPath is where a file gathers that is being fetched.
+// partPath returns the path of a file during its download.
 func (c *Attachments) partPath(id store.FileID) string {
 	return filepath.Join(c.dir(), partPrefix+hex.EncodeToString(id[:]))
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// How often sealed files are removed that no message has any more, and how old they are at least: one that
-// was just taken gets its message in a moment. Nothing opens them, as their keys went with the messages.
+// Sealed files that no message refers to are removed every sweepEvery, once they are older than sweepAfter: a
+// newly sealed file is about to get its message. They are unreadable, as their keys went with the messages.
 const (
 	sweepEvery = 24 * time.Hour
 	sweepAfter = time.Hour
 )
 
-// sweep removes them. Errors: those of the store.
+// sweep removes the sealed files that no message refers to. Errors: those of the store.
 func (c *Attachments) sweep() error {
-	all, _ := os.ReadDir(c.dir()) // what cannot be read now may be the next time
+	all, _ := os.ReadDir(c.dir()) // after an error the next sweep retries
 	if len(all) == 0 {
 		return nil
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Run brings files to the nodes, and off them again whose messages were deleted for everyone, until ctx ends
+// Run uploads files, and deletes from the nodes those whose messages were deleted for everyone, until ctx ends
 // or the local store fails.
 func (c *Attachments) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
@@ -86,21 +86,21 @@ func (c *Attachments) Reupload(tx *store.Tx, fx *core.Effects) {
 	fx.Then(func() { notify.Wake(c.woken) })
 }
 
-// over reports whether the nodes have dropped a file by themselves.
+// over reports whether a file has expired on the nodes.
 func (c *Attachments) over(f store.SentFile) bool {
 	return f.StoredAt != 0 && c.core.NowMS() > f.StoredAt+1000*unixms.Time(f.TTL)
 }
 
-// What becomes of a file on the nodes.
+// fileStatus says whether a file is still needed on the nodes.
 type fileStatus int
 
 const (
-	wanted  fileStatus = iota // somebody may fetch it
-	unsent                    // its message was taken back before it left
+	wanted  fileStatus = iota // a recipient may fetch it
+	unsent                    // its message was withdrawn before it was sent
 	deleted                   // its message was deleted for everyone
 )
 
-// wanted looks at the messages that have a file. One that was removed here alone is still with its readers.
+// wanted derives a file's status from its messages. A message removed only locally still needs the file.
 func (c *Attachments) wanted(tx *store.Tx, f store.SentFile) fileStatus {
 	out := deleted
 	for _, id := range tx.SentFileUses(f.ID) {
@@ -120,7 +120,7 @@ func (c *Attachments) wanted(tx *store.Tx, f store.SentFile) fileStatus {
 	return out
 }
 
-// processFile does what is to be done about a file, again and again until it is done.
+// processFile uploads or deletes a file, as its status requires, and retries with backoff until it succeeds.
 func (c *Attachments) processFile(ctx context.Context, id store.FileID) error {
 	defer c.stopped(id)
 	for delay := time.Duration(0); ctx.Err() == nil; {
@@ -180,8 +180,8 @@ func (c *Attachments) attempt(ctx context.Context, id store.FileID) (before int,
 	return f.Stored, err
 }
 
-// drop forgets what the nodes had of a file. A message that still waits for it is let go, for the outbox to
-// find out what became of it.
+// drop deletes a file's upload record. Messages that still wait for the file are released, and the outbox
+// decides their fate.
 func (c *Attachments) drop(f store.SentFile) error {
 	return broken(c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		uses := tx.SentFileUses(f.ID)
@@ -193,7 +193,7 @@ func (c *Attachments) drop(f store.SentFile) error {
 	}))
 }
 
-// giveUp fails the messages that wait for a file that can never leave.
+// giveUp fails the messages that wait for a file that cannot be uploaded.
 func (c *Attachments) giveUp(f store.SentFile, cause error) error {
 	return broken(c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, id := range tx.SentFileUses(f.ID) {
@@ -204,7 +204,7 @@ func (c *Attachments) giveUp(f store.SentFile, cause error) error {
 	}))
 }
 
-// note tells the messages that wait for a file what the last attempt met.
+// note records the last attempt's error on the messages that wait for a file.
 func (c *Attachments) note(f store.SentFile, cause error) error {
 	return broken(c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		for _, id := range tx.SentFileUses(f.ID) {
@@ -243,7 +243,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 		f.TTL = life
 	}
 	if now := c.core.NowMS(); f.BegunAt == 0 || now.Sub(f.BegunAt) > time.Duration(f.TTL)*time.Second/4 {
-		f.BegunAt, f.Stored = now, 0 // what was stored so long ago is stored again, to last as long as the rest
+		f.BegunAt, f.Stored = now, 0 // upload old chunks again, so that they last as long as the rest
 	}
 	chunks := sealedfile.Chunks(f.Size)
 	up := &uploading{c: c, in: in, file: f, have: make([]bool, chunks), unsure: map[ack][]int{}}
@@ -303,7 +303,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	}))
 }
 
-// life is how long the nodes keep a file, in seconds: as long as mail, and no longer than its messages last.
+// life returns a file's TTL in seconds: that of its longest-lived message, within the cluster's limit.
 func (c *Attachments) life(f store.SentFile) (seconds uint32) {
 	c.core.View(func(tx *store.Tx) error {
 		for _, id := range tx.SentFileUses(f.ID) {

@@ -16,32 +16,32 @@ import (
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
-// saveEvery is after how many chunks it is written down how far a file has come: as many may leave again
-// after a crash, which changes nothing.
+// saveEvery is the number of chunks between saves of the upload's progress. After a crash that many may be sent
+// again, which is idempotent.
 const saveEvery = 16
 
 // uploading is one attempt to store the chunks of a file.
 type uploading struct {
 	c       *Attachments
 	in      io.ReaderAt
-	message ident.MessageID // one that has the file
+	message ident.MessageID // one of the messages with the file
 	boxes   []box
 	mu      sync.Mutex
-	file    store.SentFile // Stored is written down
+	file    store.SentFile // its Stored field is the saved progress
 	have    []bool
-	unsure  map[ack][]int // chunks that one node says it stored, and no other yet
+	unsure  map[ack][]int // chunks that only one node has acknowledged
 }
 
-// box is a mailbox that chunks go to.
+// box is a destination mailbox of an upload.
 type box struct {
 	onetime.Box
-	asked   bool          // another replica has been asked about it; under uploading.mu
-	left    int           // chunks that are not stored yet; likewise
-	opening chan struct{} // closed once the request that makes it is leaving
-	opened  chan struct{} // closed once it exists; nil: not begun
+	asked   bool          // a confirmation was requested; guarded by uploading.mu
+	left    int           // chunks not stored yet; guarded by uploading.mu
+	opening chan struct{} // closed once the request that creates it is being sent
+	opened  chan struct{} // closed once it exists; nil before openFrom
 }
 
-// openFrom begins to make a mailbox and those that are filled beside it. A failure ends g.
+// openFrom starts creating mailbox first and the others of its stripe. A failure cancels g.
 func (u *uploading) openFrom(ctx context.Context, g *errgroup.Group, first int) {
 	for i := first; i < min(first+sealedfile.Stripe, len(u.boxes)); i++ {
 		if b := &u.boxes[i]; b.opened == nil {
@@ -60,7 +60,7 @@ func (u *uploading) openFrom(ctx context.Context, g *errgroup.Group, first int) 
 	}
 }
 
-// signalingSigner reports when a request is signed, which happens once its circuit stands.
+// signalingSigner reports when a request is signed, which happens once its circuit is built.
 type signalingSigner struct {
 	account.Signer
 	signed func()
@@ -71,13 +71,13 @@ func (s signalingSigner) Sign(message []byte) [64]byte {
 	return s.Signer.Sign(message)
 }
 
-// chunk stores a chunk and returns who said that it is stored.
+// chunk stores a chunk and returns the node that acknowledged it.
 func (u *uploading) chunk(ctx context.Context, i int, to *box) (by ident.NodeID, err error) {
 	sealed := make([]byte, sealedfile.Length(u.file.Size, i))
 	if _, err := u.in.ReadAt(sealed, int64(i)*sealedfile.SealedSize); err != nil {
 		return by, onDisk("send file", err)
 	}
-	<-to.opening // at the latest when ctx has ended
+	<-to.opening // closed at the latest when ctx ends
 	select {
 	case <-to.opened:
 	default:
@@ -93,8 +93,8 @@ func (u *uploading) chunk(ctx context.Context, i int, to *box) (by ident.NodeID,
 	return to.PutUnconfirmed(ctx, u.c.core, sealedfile.ChunkKey(i), sealed)
 }
 
-// stored notes that a node says that it stored a chunk. Now and then it is written down how far the file has
-// come, and another replica is asked: so little is left to ask when the last chunk is there.
+// stored records that a node acknowledged a chunk. It periodically saves the progress and confirms chunks with a
+// second replica, so that little is left to confirm after the last chunk.
 func (u *uploading) stored(ctx context.Context, i int, by ident.NodeID) error {
 	u.mu.Lock()
 	u.have[i] = true
@@ -104,7 +104,7 @@ func (u *uploading) stored(ctx context.Context, i int, by ident.NodeID) error {
 	if b.left--; len(ask) < envelope.MaxOps && b.asked && b.left > 0 {
 		ask = nil
 	} else {
-		b.asked = true // the first question builds the circuit that the last one needs
+		b.asked = true // the first confirmation builds the circuit that the last one needs
 		delete(u.unsure, w)
 	}
 	u.mu.Unlock()
@@ -120,7 +120,7 @@ func (u *uploading) stored(ctx context.Context, i int, by ident.NodeID) error {
 	return nil
 }
 
-// prefix is how many chunks are stored from the first on.
+// prefix returns the number of leading chunks that are stored.
 func (u *uploading) prefix() int {
 	n := u.file.Stored
 	for n < len(u.have) && u.have[n] {
@@ -139,7 +139,7 @@ func (u *uploading) save() error {
 	}))
 }
 
-// tell tells how far the file has come.
+// tell reports the upload's progress.
 func (u *uploading) tell() {
 	u.mu.Lock()
 	stored := 0
