@@ -17,20 +17,20 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// Files that the nodes do not have any more, or drop soon, follow the messages, on circuits of files. They
-// are cut into bundles, each with a mailbox of its own: a chunk of the history tells of one when all of it is
-// stored. So whoever was interrupted repeats a few bundles at most.
+// Files that have expired on the nodes, or soon will, are sent after the messages, on file circuits. They are
+// split into bundles, each with its own mailbox, and a chunk of the history announces a bundle once it is fully
+// stored. An interrupted transfer therefore repeats a few bundles at most.
 const (
-	// FilesLimit is how many bytes of files go along with a history if nobody says otherwise.
+	// FilesLimit is the default limit, in bytes, of the files sent with a history.
 	FilesLimit   = 200e6
 	bundleSize   = 4 << 20
 	piecesAtOnce = 16
-	// triesForFiles is how often nodes are asked for a bundle that they do not seem to have.
+	// triesForFiles is the number of attempts to fetch a bundle that the nodes seem not to have.
 	triesForFiles = 3
 )
 
-// LimitFiles says how many bytes of files go along with histories that begin from now on, 0 for none. It
-// holds until the client is closed.
+// LimitFiles sets how many bytes of files are sent with future histories, 0 for none. The setting lasts until
+// the client is closed.
 func (c *Histories) LimitFiles(bytes int64) { c.filesLimit.Store(bytes) }
 
 func boxOfFiles(m *history.Manifest) onetime.Box {
@@ -39,7 +39,7 @@ func boxOfFiles(m *history.Manifest) onetime.Box {
 	return box
 }
 
-// filesOf returns the files that chunk n tells of, if any.
+// filesOf returns the files that chunk n announces, if any.
 func (s *sending) filesOf(n int) (refs []store.Ref, err error) {
 	err = s.c.core.View(func(tx *store.Tx) (err error) {
 		refs, err = tx.Chunk(s.m.To, n)
@@ -51,7 +51,7 @@ func (s *sending) filesOf(n int) (refs []store.Ref, err error) {
 	return refs, storeFailure(err)
 }
 
-// emptyFiles deletes all files that are stored.
+// emptyFiles deletes all uploaded bundles.
 func (s *sending) emptyFiles(ctx context.Context) error {
 	_, all, err := s.unsent()
 	for n := 0; n < all && err == nil; n++ {
@@ -63,8 +63,7 @@ func (s *sending) emptyFiles(ctx context.Context) error {
 	return err
 }
 
-// bundle stores the files that chunk n tells of, if any, and returns how many bytes they have and the record
-// that tells of them.
+// bundle uploads the files of chunk n, if any, and returns their size and the record that announces them.
 func (s *sending) bundle(ctx context.Context, n int) (size int64, record []byte, err error) {
 	refs, err := s.filesOf(n)
 	if err != nil || refs == nil {
@@ -118,9 +117,9 @@ func (s *sending) bundle(ctx context.Context, n int) (size int64, record []byte,
 	return int64(told.Size), p.Bytes(), nil
 }
 
-// filesRecordOf returns the record of a chunk that tells of files; nil: there is none.
+// filesRecordOf returns the files record of a chunk, or nil if there is none.
 func filesRecordOf(records []byte) (told *history.Files) {
-	history.Read(records, func(rec history.Record) { // what is malformed is found when the rest is applied
+	history.Read(records, func(rec history.Record) { // historyChunk detects malformed records
 		if f, ok := rec.(*history.Files); ok {
 			told = f
 		}
@@ -128,8 +127,8 @@ func filesRecordOf(records []byte) (told *history.Files) {
 	return told
 }
 
-// fetchFiles brings the files that chunk i tells of to the disk. Those that are gone from the nodes hold up
-// no others. Errors: Unavailable, those of the disk, ctx's.
+// fetchFiles downloads the bundle that chunk i announces. A bundle that is gone from the nodes is skipped.
+// Errors: Unavailable, those of the disk, ctx's.
 func (r *receiving) fetchFiles(ctx context.Context, i uint32, told *history.Files) (err error) {
 	delay := time.Duration(0)
 	for range triesForFiles {
@@ -182,7 +181,7 @@ func (r *receiving) bundle(ctx context.Context, m *history.Manifest, chunks uint
 	return nil
 }
 
-// leaveFiles empties the mailbox of files that are here for good.
+// leaveFiles saves the progress and then empties the mailbox of a downloaded bundle.
 func (r *receiving) leaveFiles(ctx context.Context, i uint32) error {
 	if err := r.save(); err != nil {
 		return err

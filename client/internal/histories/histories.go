@@ -37,12 +37,12 @@ type Histories struct {
 	files  *attachments.Attachments
 
 	added      notify.Broadcast // a history was planned or offered
-	withhold   atomic.Bool      // devices that this one lets in get no history on their own
-	filesLimit atomic.Int64     // bytes of files that go along
-	moved      notify.Broadcast // one of them moved on
+	withhold   atomic.Bool      // do not send a history to newly linked devices automatically
+	filesLimit atomic.Int64     // bytes of files sent with a history
+	moved      notify.Broadcast // a transfer made progress
 }
 
-// New makes Histories.
+// New returns a Histories.
 func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.Attachments,
 	in *inbox.Inbox) *Histories {
 	h := &Histories{core: c, people: p, convs: r, files: f}
@@ -51,26 +51,26 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.A
 	return h
 }
 
-// boxOf is the one-time mailbox of a history.
+// boxOf returns the one-time mailbox of a history.
 func boxOf(m *history.Manifest) onetime.Box {
 	return onetime.Box{Mailbox: m.Mailbox(), Key: m.MailboxKey(), Authority: m.Authority(),
 		Purpose: PurposeHistory, TTL: history.TTL}
 }
 
-// Direction says whose histories are meant.
+// Direction selects incoming or outgoing histories.
 type Direction bool
 
 // The directions.
 const (
-	Incoming Direction = false // on their way to this device
-	Outgoing Direction = true  // that this device sends
+	Incoming Direction = false // received by this device
+	Outgoing Direction = true  // sent by this device
 )
 
-// Withhold says that devices which this one lets in get no history from it on their own; SendHistory still
-// works. It holds until the client is closed.
+// Withhold sets whether devices that this one links get no history automatically; Send still works. The setting
+// lasts until the client is closed.
 func (c *Histories) Withhold(keep bool) { c.withhold.Store(keep) }
 
-// List returns the histories that are on their way from or to this device, and those that have arrived.
+// List returns this device's incoming and outgoing transfers, including finished ones.
 func (c *Histories) List(ctx context.Context) (out []core.Transfer, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -107,8 +107,8 @@ func inTransfer(m *history.Manifest, h *store.HistoryIn) core.Transfer {
 		Done: h.Stage >= stageTaken, MadeAt: m.MadeAt.Time()}
 }
 
-// Wait returns once every history that is known now, in the given direction, has arrived. It needs Run;
-// progress comes as events of kind EventHistory.
+// Wait returns once every known transfer in the given direction has finished. It requires Run. Progress is
+// reported by events of kind EventHistory.
 func (c *Histories) Wait(ctx context.Context, way Direction) error {
 	outgoing := way == Outgoing
 	for {
@@ -132,13 +132,13 @@ func (c *Histories) Wait(ctx context.Context, way Direction) error {
 	}
 }
 
-// historyMoved tells how far a history has come.
+// historyMoved reports a transfer's progress.
 func (c *Histories) historyMoved(t core.Transfer) {
 	c.core.Announce(core.Event{Kind: core.EventHistory, History: &t})
 	c.moved.Fire()
 }
 
-// overAge reports whether what m names lies in no mailbox any more.
+// overAge reports whether the mailboxes of m have expired.
 func (c *Histories) overAge(m *history.Manifest) bool {
 	return c.core.NowMS()-m.MadeAt > history.TTL*1000
 }
@@ -156,7 +156,7 @@ func (c *Histories) otherDevice(op string, id ident.DeviceID) (d account.Device,
 	return d, nil
 }
 
-// NoteLost remembers that the device came by the phrase alone, for EmitRecovered.
+// NoteLost records that the device was recovered from the phrase alone, for EmitRecovered.
 func (c *Histories) NoteLost() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetNumber(store.MetaTellRecovered, 1)
@@ -164,7 +164,7 @@ func (c *Histories) NoteLost() error {
 	})
 }
 
-// EmitRecovered says once, plainly, what a device that came by the phrase alone cannot have.
+// EmitRecovered notifies the user, once, that a device recovered from the phrase lacks the earlier messages.
 func (c *Histories) EmitRecovered() error {
 	var tell bool
 	err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {

@@ -47,7 +47,7 @@ func (c *Histories) planHistory(tx *store.Tx, to ident.DeviceID,
 	return &t, tx.Err()
 }
 
-// planFiles returns the chunks that tell of files, and notes in m how much comes along and what does not.
+// planFiles returns the chunks that announce files, and records in m how much is included and left out.
 func (c *Histories) planFiles(m *history.Manifest, files []attachments.LocalFile) (chunks [][]store.Ref) {
 	limit, share := uint64(c.filesLimit.Load()), int64(min(bundleSize, c.files.Share()))
 	room := int64(0)

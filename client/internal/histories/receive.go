@@ -19,13 +19,13 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Stages of a history that is received.
+// Stages of an incoming history.
 const (
-	stageTaken = 1 // all of it is here; its mailbox is to be emptied
+	stageTaken = 1 // fully received; its mailbox still has to be emptied
 )
 
-// A long history does not fit its mailbox at once: chunks that are here are deleted when they are many, and
-// when no more comes for a while, because then the sender may be waiting for room.
+// A long history does not fit in its mailbox at once. Received chunks are deleted in batches of deleteEvery, or
+// after deleteAfter without a new one, because the sender may then be waiting for space.
 const (
 	deleteEvery = 32
 	deleteAfter = 500 * time.Millisecond
@@ -38,7 +38,7 @@ const (
 	maxPatience   = 5 * time.Minute
 )
 
-// applyOffer applies the manifest of a history. Those for other devices are none of ours.
+// applyOffer stores the manifest of a history, unless it is for another device.
 func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, _ unixms.Time) error {
 	m, err := history.DecodeManifest(body)
 	if err != nil || m.To != c.core.Keys.Device() {
@@ -95,14 +95,14 @@ func (c *Histories) toReceive(tx *store.Tx, all jobs) error {
 	return nil
 }
 
-// receiving is one attempt to take a history in.
+// receiving is one attempt to receive a history.
 type receiving struct {
 	*worker
 	c        *Histories
 	m        *history.Manifest
 	h        store.HistoryIn
-	replaced bool            // its sender has begun a newer one, and adds nothing to this one
-	stale    []envelope.Hash // of chunks that are here and can go
+	replaced bool            // the sender has started a newer history and abandoned this one
+	stale    []envelope.Hash // received chunks that can be deleted
 }
 
 var errHistoryWhole = errors.New("the history is complete")
@@ -132,7 +132,7 @@ func (r *receiving) run(ctx context.Context, w *worker) error {
 		defer r.emitProgress()
 		return r.save()
 	}
-	// The cursor came from one replica. Starting over also brings back chunks whose deletion was dropped, and
+	// The cursor came from one replica. Starting over also redelivers chunks whose deletion was dropped, and
 	// which may fill the mailbox.
 	r.h.Cursor = 0
 	return errors.Join(r.deleteStale(ctx), r.save(), err)
@@ -176,7 +176,7 @@ func (r *receiving) follow(ctx context.Context) error {
 		case <-idle:
 			err = r.deleteStale(ctx)
 		case <-stalled.C:
-			if r.c.core.Net.Status().Receiving && time.Since(latest) < maxPatience { // a slow line
+			if r.c.core.Net.Status().Receiving && time.Since(latest) < maxPatience { // a slow link
 				stalled.Reset(firstPatience)
 				continue
 			}
@@ -194,7 +194,7 @@ func (r *receiving) follow(ctx context.Context) error {
 }
 
 // fetchMissing asks the replicas for the missing chunks, in order. Errors: errHistoryWhole, NotFound (the next
-// one is not stored yet), those of onetime.Find and take.
+// one is not stored yet), those of onetime.Find and applyChunk.
 func (r *receiving) fetchMissing(ctx context.Context) error {
 	for i := uint32(0); ; i++ {
 		if isSet(r.h.Have, int(i)) {
@@ -215,7 +215,7 @@ func (r *receiving) fetchMissing(ctx context.Context) error {
 	}
 }
 
-// giveUp ends a history that lies nowhere any more.
+// giveUp ends the transfer of a history that has expired.
 func (r *receiving) giveUp() error {
 	r.h.Stage = store.HistoryDone
 	if err := r.save(); err != nil {
@@ -237,7 +237,7 @@ func (r *receiving) save() error {
 
 func (r *receiving) emitProgress() { r.c.historyMoved(inTransfer(r.m, &r.h)) }
 
-// finish empties the mailbox of a history that is all here.
+// finish empties the mailbox of a fully received history.
 func (r *receiving) finish(ctx context.Context) error {
 	if err := boxOf(r.m).Empty(ctx, r.c.core); err != nil {
 		return err
@@ -246,8 +246,8 @@ func (r *receiving) finish(ctx context.Context) error {
 	return r.save()
 }
 
-// applyChunk applies one chunk: its records, and that it is here, in one transaction. The mailbox still has
-// the chunk, so a power cut may take the transaction back.
+// applyChunk applies a chunk's records and marks it received, in one transaction. The commit is lazy: after a
+// power loss the mailbox still has the chunk.
 func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 	i, ok := history.ChunkIndex(e.Key)
 	if !ok {
@@ -255,7 +255,7 @@ func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 	}
 	records, last, err := r.m.Open(r.c.core.Me, i, e.Body)
 	if err != nil {
-		// not from the sender, who alone can write: a node made it up
+		// Only the sender can write to the mailbox, so a node forged this chunk.
 		r.c.core.Log.Debug("chunk dropped", "error", err)
 		return nil
 	}
@@ -307,7 +307,7 @@ func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 		}
 	}
 	if h.Stage == stageTaken {
-		// Nothing in the mailbox is needed once this is on disk for good.
+		// The mailbox may be emptied only once this is durable.
 		if err := r.save(); err != nil {
 			return err
 		}
@@ -319,7 +319,7 @@ func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 	return nil
 }
 
-// deleteStale makes room in the mailbox. If it fails, the end of the history deletes everything.
+// deleteStale deletes received chunks to free space. If that fails, finish deletes them with everything else.
 func (r *receiving) deleteStale(ctx context.Context) error {
 	if len(r.stale) == 0 {
 		return nil
@@ -348,7 +348,7 @@ func mark(bits *[]byte, i int) (was bool) {
 
 func isSet(bits []byte, i int) bool { return i/8 < len(bits) && bits[i/8]&(1<<(i%8)) != 0 }
 
-// complete reports whether every chunk is here.
+// complete reports whether every chunk has been received.
 func complete(h *store.HistoryIn) bool {
 	if h.Chunks == 0 {
 		return false

@@ -15,8 +15,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// historyChunk writes the records of a chunk and returns how many messages it had. A message that is here
-// stays, and none of them is news: they are neither announced nor handed out.
+// historyChunk stores the records of a chunk and returns its number of messages. Existing messages are kept, and
+// none counts as new: they are neither announced nor handed out.
 func (c *Histories) historyChunk(tx *store.Tx, fx *core.Effects, h *store.HistoryIn, m *history.Manifest,
 	records []byte) (messages int, err error) {
 	var bad error
@@ -45,7 +45,7 @@ func (c *Histories) historyChunk(tx *store.Tx, fx *core.Effects, h *store.Histor
 		}
 	})
 	if err != nil {
-		// a sender that is newer than its records say
+		// The sender may be a newer version than its records indicate.
 		c.core.Log.Debug("rest of a chunk dropped", "error", err)
 	}
 	return messages, errors.Join(bad, tx.Err())
@@ -82,7 +82,7 @@ func (c *Histories) historyMessage(tx *store.Tx, fx *core.Effects, rec *history.
 	tx.InsertHistory(&m)
 }
 
-// shown is the text that a body says, or replaces another with; nil: none.
+// shown returns the text of a message or an edit, or nil.
 func shown(body *bodyv1.Body) *bodyv1.Text {
 	if k, ok := body.GetKind().(*bodyv1.Body_Edit); ok {
 		return k.Edit.GetText()
@@ -92,11 +92,11 @@ func shown(body *bodyv1.Body) *bodyv1.Text {
 
 func shownText(body *bodyv1.Body) string { return shown(body).GetText() }
 
-// historyPerson applies what another device knows of somebody. What this one has learned itself stays.
+// historyPerson merges another device's record of an account, keeping this device's own data.
 func (c *Histories) historyPerson(tx *store.Tx, fx *core.Effects, rec *history.Person) error {
 	p, err := c.people.Get(tx, rec.Account)
 	if err != nil {
-		return tx.Err() // no account can have that ID
+		return tx.Err() // the ID is invalid
 	}
 	if p.Certs == nil && len(rec.Chain) > 0 {
 		chain, err := account.UnmarshalChain(rec.Chain)

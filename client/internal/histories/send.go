@@ -18,18 +18,18 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// Stages of a history that is sent.
+// Stages of an outgoing history.
 const (
 	stagePlanned = 0
-	stageOffered = 1 // the mailbox is there and the new device knows of it
+	stageOffered = 1 // the mailbox exists and the offer was sent
 )
 
-// chunksAtOnce is how many chunks are under way to the mailbox together.
+// chunksAtOnce is the maximum number of chunks in flight.
 const chunksAtOnce = 4
 
-// Send hands everything that this device has to another device of the account, in the background: it needs
-// Run. A history that is on its way to that device goes on. Errors: Invalid (this device), NotFound (no such
-// device), Denied (this device was revoked).
+// Send starts transferring this device's history to another device of the account, in the background. It
+// requires Run. An unfinished transfer to that device continues instead. Errors: Invalid (this device), NotFound
+// (no such device), Denied (this device was revoked).
 func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -65,8 +65,8 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	return nil
 }
 
-// HandOver begins to send this device's history to devices that it has let in. That they are in does not
-// depend on it.
+// HandOver starts sending this device's history to devices that it has linked. A failure does not affect the
+// linking.
 func (c *Histories) HandOver(ctx context.Context, added []ident.DeviceID) {
 	if c.withhold.Load() {
 		return
@@ -78,7 +78,7 @@ func (c *Histories) HandOver(ctx context.Context, added []ident.DeviceID) {
 	}
 }
 
-// toSend adds a job for each history that is not all stored.
+// toSend adds a job for each outgoing history that is not done.
 func (c *Histories) toSend(tx *store.Tx, all jobs) error {
 	for _, h := range tx.HistoriesOut() {
 		if h.Stage == store.HistoryDone {
@@ -93,7 +93,7 @@ func (c *Histories) toSend(tx *store.Tx, all jobs) error {
 	return nil
 }
 
-// sending is one attempt to bring a history on its way.
+// sending is one attempt to send a history.
 type sending struct {
 	*worker
 	c  *Histories
@@ -153,13 +153,13 @@ func (s *sending) upload(ctx context.Context) error {
 	}
 }
 
-// obsolete reports whether nobody will read what is sent.
+// obsolete reports whether the history has expired or either device has left the account.
 func (s *sending) obsolete() bool {
 	_, err := s.c.otherDevice("send history", s.m.To)
 	return err != nil || s.c.core.Keys.CheckActive("send history") != nil || s.c.overAge(s.m)
 }
 
-// drop gives a history up; what lies in its mailbox goes.
+// drop abandons a history and empties its mailboxes.
 func (s *sending) drop(ctx context.Context) error {
 	if !s.c.overAge(s.m) {
 		if err := boxOf(s.m).Empty(ctx, s.c.core); err != nil {
@@ -207,7 +207,7 @@ func (s *sending) unsent() (unsent []int, all int, err error) {
 	return unsent, all, storeFailure(err)
 }
 
-// offer tells the new device where its history will lie.
+// offer sends the history's manifest to the new device.
 func (s *sending) offer(ctx context.Context) error {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
@@ -225,7 +225,7 @@ func (s *sending) offer(ctx context.Context) error {
 	return err
 }
 
-// chunks stores chunks of a history that has all, a few at a time.
+// chunks stores the numbered chunks, a few at a time. all is the history's total number of chunks.
 func (s *sending) chunks(ctx context.Context, numbers []int, all int) error {
 	g, first := errgroup.WithContext(ctx)
 	g.SetLimit(chunksAtOnce)
@@ -238,10 +238,10 @@ func (s *sending) chunks(ctx context.Context, numbers []int, all int) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	return ctx.Err() // it may have ended before any was begun
+	return ctx.Err() // ctx may have ended before any chunk was started
 }
 
-// chunk seals and stores chunk n of all. The wait of a full mailbox is the reader's time to empty it.
+// chunk seals and stores chunk n of all. If the mailbox is full, the backoff gives the reader time to empty it.
 func (s *sending) chunk(ctx context.Context, n, all int) error {
 	if s.obsolete() {
 		return fault.New(fault.Denied, "send history", "device %s is no longer part of the account", s.m.To)
@@ -266,7 +266,7 @@ func (s *sending) chunk(ctx context.Context, n, all int) error {
 	if err := put(ctx, s.c.core, history.ChunkKey(uint32(n)), body); err != nil {
 		return err
 	}
-	// Losing this in a power cut stores the chunk again, which changes nothing.
+	// If a power loss undoes this write, the chunk is stored again, which is idempotent.
 	err = s.c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		tx.ChunkSent(s.m.To, n)
 		return nil
@@ -284,7 +284,7 @@ func (s *sending) chunk(ctx context.Context, n, all int) error {
 	return nil
 }
 
-// pack encodes what chunk n takes, as it is now. What does not fit any more, because it grew, is moved into a
+// pack encodes the current contents of chunk n. Records that no longer fit, because they grew, are moved into a
 // new chunk.
 func (s *sending) pack(n int) (records []byte, messages int, spilled bool, err error) {
 	p := history.NewPacker(history.MaxRecords)
@@ -326,7 +326,7 @@ func (s *sending) pack(n int) (records []byte, messages int, spilled bool, err e
 	return p.Bytes(), messages, spilled, storeFailure(err)
 }
 
-// packRef adds what a ref names, and reports whether it fits. What is gone needs no room.
+// packRef adds the records that r refers to, and reports whether they fit. Deleted records are skipped.
 func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 	switch r.Kind {
 	case store.RefMessage:
