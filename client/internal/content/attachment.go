@@ -7,7 +7,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Limits of what a message says of a file, in bytes.
+// Size limits of an attachment's fields, in bytes.
 const (
 	MaxPreview   = 8 << 10
 	MaxWaveform  = 64
@@ -15,7 +15,7 @@ const (
 	maxMediaType = 128
 )
 
-// ValidAttachment checks what somebody else said of a file.
+// ValidAttachment reports whether the fields of an untrusted attachment are within their limits.
 func ValidAttachment(a *bodyv1.Attachment) bool {
 	for _, m := range a.GetMailboxes() {
 		if len(m) != len(ident.MailboxID{}) {

@@ -73,7 +73,7 @@ func DecodeBody(b []byte) (*bodyv1.Body, bool) {
 	return body, ok
 }
 
-// StaysHome reports whether a body is for the account's own devices alone, whatever conversation it is about.
+// StaysHome reports whether a body is sent only to the account's own devices, whatever its conversation.
 func StaysHome(b *bodyv1.Body) bool { return b.GetRemoval() != nil || b.GetPlayed() != nil }
 
 func validText(t *bodyv1.Text) bool {
@@ -124,13 +124,13 @@ func validIDs(ids [][]byte) bool {
 	return true
 }
 
-// maxAheadMS is how far a time that somebody else wrote may be past the node's.
+// maxAheadMS is how far a sender's timestamp may be ahead of the node's.
 const maxAheadMS = 10 * 60_000
 
-// Capped is a time that somebody else wrote, as every device takes it.
+// Capped limits a sender's timestamp by the time the node stored the message, identically on every device.
 func Capped(at, storedAt unixms.Time) unixms.Time { return min(at, storedAt+maxAheadMS) }
 
-// ValidNotice reports whether the lengths of a notice are right.
+// ValidNotice reports whether the IDs in a notice have valid lengths.
 func ValidNotice(n *bodyv1.Notice) bool {
 	for _, b := range n.GetMembers() {
 		if len(b) != len(ident.AccountID{}) {

@@ -9,11 +9,11 @@ import (
 	"github.com/starling-swarm/starling/internal/plain"
 )
 
-// maxFileName is the length of a file's name in bytes: what file systems take, with room for a number.
+// maxFileName is the maximum length of a file name in bytes: the usual limit, less room for a number.
 const maxFileName = 200
 
-// SafeName is a name that somebody else gave a file, as a file can have it on any system: no path, nothing
-// hidden, nothing that a system or a shell takes for something else.
+// SafeName turns an untrusted file name into one that is safe on any system: it has no path, is not hidden, and
+// has no special meaning to a system or a shell.
 func SafeName(name string) string {
 	for {
 		safe := safer(name)
@@ -24,8 +24,8 @@ func SafeName(name string) string {
 	}
 }
 
-// safer is one step of SafeName. What it replaces or cuts can leave a character without the neighbour that
-// made it visible, as in an emoji of several parts.
+// safer is one pass of SafeName. Passes repeat because replacing or cutting text can separate a character from
+// the neighbour that made it visible, as in a multi-part emoji.
 func safer(name string) string {
 	name = name[strings.LastIndexAny(name, `/\`)+1:]
 	name = strings.Map(func(r rune) rune {

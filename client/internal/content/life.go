@@ -8,18 +8,17 @@ import (
 
 // How long nodes keep mail, in seconds.
 const (
-	// MailTTL is the life of a message: a device that is away for longer has to be linked again.
+	// MailTTL is the TTL of a message. A device that is offline for longer has to be linked again.
 	MailTTL = 14 * 24 * 3600
-	// Who hears later that somebody types hears something that is not so any more.
+	// A typing indicator is soon out of date.
 	typingTTL = 60
-	// A message that disappears some time after it was sent is of no use to who fetches it later. The rest is
-	// for clocks that differ and for the way.
+	// A message with an after-send timer is useless once that has run out. The slack covers clock skew and
+	// transit.
 	timerSlack = 60
 )
 
-// Life returns how long nodes keep a message with this encoded body, in seconds: most, unless it is of no use
-// for as long. What disappears after it was read lives like any other: nobody knows when a recipient that is
-// away will read it.
+// Life returns the TTL in seconds of a message with this encoded body: most, unless the message becomes useless
+// sooner. An after-read timer does not shorten it, because an offline recipient may read it at any time.
 func Life(body []byte, most uint32) uint32 {
 	b := new(bodyv1.Body)
 	if proto.Unmarshal(body, b) != nil {

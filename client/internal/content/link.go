@@ -6,7 +6,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Limits of what a message says of a web page, in bytes.
+// Size limits of a link preview's fields, in bytes.
 const (
 	maxURL   = 2 << 10
 	MaxTitle = 512
@@ -18,8 +18,8 @@ func validLink(l *bodyv1.LinkPreview) bool {
 		len(l.GetImage().GetPreview()) <= MaxPreview
 }
 
-// ValidLink reports whether a preview is one of a link in a text. Any other would speak for a page that the
-// reader does not see.
+// ValidLink reports whether l is a valid preview of a URL that occurs in text. Any other preview would describe
+// a page whose address the reader cannot see.
 func ValidLink(l *bodyv1.LinkPreview, text string) bool {
 	return validLink(l) && l.GetTitle() != "" && l.GetUrl() != "" && strings.Contains(text, l.GetUrl())
 }

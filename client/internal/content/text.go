@@ -11,10 +11,10 @@ import (
 // MaxText is the largest text of a message in bytes. Larger things are attachments.
 const MaxText = 65_536
 
-// MaxMentions is how many accounts one text names at most.
+// MaxMentions is the maximum number of accounts that a text mentions.
 const MaxMentions = 100
 
-// MentionBytes is accounts as a body names them.
+// MentionBytes returns account IDs in the form used in message bodies.
 func MentionBytes(ids []ident.AccountID) (out [][]byte) {
 	for _, id := range ids {
 		out = append(out, id[:])
@@ -22,7 +22,7 @@ func MentionBytes(ids []ident.AccountID) (out [][]byte) {
 	return out
 }
 
-// validMentions checks what somebody else wrote.
+// validMentions validates an untrusted list of mentions.
 func validMentions(all [][]byte) bool {
 	for _, b := range all {
 		if len(b) != len(ident.AccountID{}) || b[0] != ident.AccountType {
@@ -32,7 +32,7 @@ func validMentions(all [][]byte) bool {
 	return len(all) <= MaxMentions
 }
 
-// Mentioned returns whom a text names.
+// Mentioned returns the accounts that a text mentions.
 func Mentioned(t *bodyv1.Text) (out []ident.AccountID) {
 	for _, b := range t.GetMentions() {
 		out = append(out, ident.AccountID(b))
@@ -40,12 +40,12 @@ func Mentioned(t *bodyv1.Text) (out []ident.AccountID) {
 	return out
 }
 
-// Mentions reports whether a text names an account.
+// Mentions reports whether a text mentions an account.
 func Mentions(t *bodyv1.Text, id ident.AccountID) bool {
 	return slices.Contains(Mentioned(t), id)
 }
 
-// MaxExcerpt is how many bytes of a quoted message travel with the answer.
+// MaxExcerpt is how many bytes of a quoted message a reply includes.
 const MaxExcerpt = 200
 
 // Excerpt cuts s at a character boundary.
