@@ -18,26 +18,26 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// Box is one mailbox.
+// Box is a one-time mailbox.
 type Box struct {
 	Mailbox   ident.MailboxID
-	Key       account.Signer // signs the genesis; its public half is the mailbox
+	Key       account.Signer // signs the genesis; its public key is the mailbox ID
 	Authority account.Signer // signs everything after it
-	Purpose   string         // of the circuits to it
-	TTL       uint32         // seconds that it and what is put into it last
+	Purpose   string         // purpose of the circuits to it
+	TTL       uint32         // lifetime of the mailbox and its blobs, in seconds
 }
 
-// Key names what lies in a Box.
+// Key identifies a blob in a Box.
 type Key = [envelope.KeySize]byte
 
-// Open makes the mailbox. Doing so again, perhaps after an attempt that died, changes nothing but the time
-// that it lasts. Errors: Limited (with retry-after), Unavailable, ctx's.
+// Open creates the mailbox. Repeating it, for example after a failed attempt, only extends the lifetime. Errors:
+// Limited (with retry-after), Unavailable, ctx's.
 func (b Box) Open(ctx context.Context, c *core.Core) error {
 	_, err := b.open(ctx, c)
 	return err
 }
 
-// marker is the body of the envelope that a mailbox is made with.
+// marker is the body of the envelope that creates a mailbox.
 const marker = "\x00"
 
 func (b Box) open(ctx context.Context, c *core.Core) (by ident.NodeID, err error) {
@@ -46,8 +46,8 @@ func (b Box) open(ctx context.Context, c *core.Core) (by ident.NodeID, err error
 	return b.write(ctx, c, b.Key, room, envelope.SetAuthority{Change: envelope.Genesis, Key: b.Authority.Public()})
 }
 
-// Put stores a blob under a key, in the place of one that is there. Errors: NotFound (the mailbox is gone),
-// Invalid (limits of envelope.Store), Limited (it is full, with retry-after), Unavailable, ctx's.
+// Put stores a blob under a key, replacing any existing one. Errors: NotFound (the mailbox is gone), Invalid
+// (limits of envelope.Store), Limited (it is full, with retry-after), Unavailable, ctx's.
 func (b Box) Put(ctx context.Context, c *core.Core, key Key, blob []byte) error {
 	_, err := b.PutUnconfirmed(ctx, c, key, blob)
 	return err
@@ -63,15 +63,15 @@ func (b Box) PutUnconfirmed(ctx context.Context, c *core.Core, key Key, blob []b
 	return by, err
 }
 
-// PutBehindOpen is PutUnconfirmed while Open is still under way. It makes one attempt, whose failure says nothing
-// about the mailbox or the replica.
+// PutBehindOpen is PutUnconfirmed for use while Open is still in flight. It makes one attempt, whose failure
+// says nothing about the mailbox or the replica.
 func (b Box) PutBehindOpen(ctx context.Context, c *core.Core, key Key, blob []byte) (by ident.NodeID, err error) {
 	_, err = b.do(core.NoteStorage(ctx, &by), c, b.Authority, b.hasMarker(),
 		envelope.Store{Namespace: envelope.Blobs, Key: key, TTL: b.TTL, Body: blob})
 	return by, err
 }
 
-// PutFirst is Put unless something lies under the key: then it fails with Stale.
+// PutFirst is like Put but fails with Stale if the key already has a blob.
 func (b Box) PutFirst(ctx context.Context, c *core.Core, key Key, blob []byte) error {
 	none := envelope.Seq(0)
 	_, err := b.do(ctx, c, b.Authority, envelope.Store{Namespace: envelope.Blobs, Key: key, TTL: b.TTL,
@@ -79,8 +79,8 @@ func (b Box) PutFirst(ctx context.Context, c *core.Core, key Key, blob []byte) e
 	return err
 }
 
-// Get reads the blob under a key, as the swarm's leader has it: another replica than the one that took it may
-// lag behind. Errors: NotFound (nothing is there), Denied, Unavailable, ctx's.
+// Get reads the blob under a key from the swarm's leader, because other replicas may lag. Errors: NotFound (no
+// such blob), Denied, Unavailable, ctx's.
 func (b Box) Get(ctx context.Context, c *core.Core, key Key) ([]byte, error) {
 	// The delete removes nothing, but as a write it goes through the leader.
 	resp, err := b.do(ctx, c, b.Authority, envelope.DeleteBefore{Namespace: envelope.Blobs},
@@ -94,8 +94,8 @@ func (b Box) Get(ctx context.Context, c *core.Core, key Key) ([]byte, error) {
 	return resp.Results[1].Envelopes[0].Body, nil
 }
 
-// Read reads the blob under a key of a mailbox as whoever knows the mailbox may, from any replica. Errors:
-// NotFound (this replica has none), Unavailable, ctx's.
+// Read reads the blob under a key from any replica. It needs only the mailbox ID. Errors: NotFound (this replica
+// has none), Unavailable, ctx's.
 func Read(ctx context.Context, c *core.Core, purpose string, mailbox ident.MailboxID, key Key) ([]byte, error) {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
@@ -110,17 +110,17 @@ func Read(ctx context.Context, c *core.Core, purpose string, mailbox ident.Mailb
 	return resp.Results[0].Envelopes[0].Body, nil
 }
 
-// readersAsked is how many replicas are asked for a blob before it counts that they do not have it.
+// readersAsked is how many replicas are asked for a blob before it counts as missing.
 const readersAsked = 3
 
-// Find is Read of the blob that open accepts. A replica that has none, has another one or refuses may lag behind
-// or lie, so others are asked before the failure counts. Errors: NotFound and those of open (no replica has it),
-// Unavailable, ctx's.
+// Find is like Read but requires a blob that open accepts. A replica that lacks it, returns another or refuses
+// may be lagging or dishonest, so others are tried first. Errors: NotFound and those of open (no replica has
+// it), Unavailable, ctx's.
 func Find(ctx context.Context, c *core.Core, purpose string, mailbox ident.MailboxID, key Key,
 	open func(blob []byte) error) error {
 	var failed error
 	asked := map[ident.NodeID]bool{}
-	// Concurrent readers leave replicas too, so the next circuit can end at the same one.
+	// Concurrent readers switch replicas too, so the next circuit can end at the same one.
 	for try := 0; try < readersAsked || len(asked) < 2 && try < 3*readersAsked; try++ {
 		var by ident.NodeID
 		blob, err := Read(core.NoteStorage(ctx, &by), c, purpose, mailbox, key)
@@ -130,7 +130,7 @@ func Find(ctx context.Context, c *core.Core, purpose string, mailbox ident.Mailb
 		if !refused(ctx, err) {
 			return err
 		}
-		if failed == nil || fault.KindOf(err) == fault.NotFound { // what honest replicas say of a missing blob
+		if failed == nil || fault.KindOf(err) == fault.NotFound { // prefer the error that honest replicas return
 			failed = err
 		}
 		asked[by] = true
@@ -178,8 +178,8 @@ func (b Box) Empty(ctx context.Context, c *core.Core) error {
 	return err
 }
 
-// Subscribe hands over what is put there, from the cursor on, until ctx ends, the subscription does, or
-// handle fails. Errors: as for core.Network.Subscribe, and handle's.
+// Subscribe calls handle for each blob after cursor, until ctx or the subscription ends or handle fails. Errors:
+// as for core.Network.Subscribe, and handle's.
 func (b Box) Subscribe(ctx context.Context, c *core.Core, cursor envelope.Seq,
 	handle func(envelope.Envelope) error) error {
 	sub := envelope.Subscribe{Mailbox: b.Mailbox, Authority: b.Authority.Public(),
@@ -205,7 +205,7 @@ func (b Box) write(ctx context.Context, c *core.Core, key account.Signer, ops ..
 	return other, again
 }
 
-// repeat sends a request through another replica than besides, and returns that replica.
+// repeat sends a request through a replica other than besides, and returns that replica.
 func (b Box) repeat(ctx context.Context, c *core.Core, key account.Signer, besides ident.NodeID,
 	ops ...envelope.Op) (ident.NodeID, error) {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
