@@ -2,8 +2,7 @@ package onionrouter
 
 import "syscall"
 
-// bootID names the run of the operating system; empty where it has no name, which counts as a new one each
-// time.
+// bootID returns the ID of the current system boot, or "" if it is unknown, which counts as a reboot.
 func bootID() string {
 	id, err := syscall.Sysctl("kern.bootsessionuuid")
 	if err != nil {

@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// bootID names the run of the operating system; empty where it has no name, which counts as a new one each
-// time.
+// bootID returns the ID of the current system boot, or "" if it is unknown, which counts as a reboot.
 func bootID() string {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

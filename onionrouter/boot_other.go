@@ -2,6 +2,6 @@
 
 package onionrouter
 
-// bootID names the run of the operating system. This one gives it no name, so that every start counts as a
-// new one: a node refuses create packets for up to five minutes after a restart.
+// bootID returns "" because this platform has no boot ID. Every start thus counts as a reboot, and the node
+// refuses create packets for up to five minutes after a restart.
 func bootID() string { return "" }

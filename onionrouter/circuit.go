@@ -14,20 +14,20 @@ import (
 )
 
 const (
-	firstFrame = 10 * time.Second      // how long a new stream may stay silent
-	failDelay  = 50 * time.Millisecond // the most that a failed create is held back, at random
+	firstFrame = 10 * time.Second      // timeout for the first frame of a new stream
+	failDelay  = 50 * time.Millisecond // upper bound of the random delay before a create is refused
 )
 
-// entry says where a circuit's stream came in.
+// entry describes the origin of a circuit's stream.
 type entry struct {
 	client   bool        // on the client listener
 	conn     string      // the client's connection, for the limits
 	admitted func() bool // see Config.Admit; may be nil
 }
 
-// circuit is one circuit at this node. Two goroutines serve it: the handler of its stream, which owns
-// everything and moves cells backward, and the reader, which moves them forward. Either ends both by
-// cancelling ctx; the reader returns once the handler has, because that ends the stream it reads from.
+// circuit is one circuit at this node. Two goroutines serve it: the stream's handler, which owns all state and
+// moves cells backward, and the reader, which moves them forward. Either stops both by cancelling ctx. The
+// reader returns after the handler, whose return closes the stream.
 type circuit struct {
 	r      *Router
 	prev   cellstream.Stream
@@ -37,10 +37,10 @@ type circuit struct {
 
 	admitted func() bool // as in entry
 
-	back cellstream.Lock // the order of sealing is the order on the link
+	back cellstream.Lock // ensures that cells are sent in the order in which they are sealed
 
-	held    atomic.Int64 // bytes of large answers that wait for the client
-	sending atomic.Int32 // what a Send towards the client is: see Router.endStalled
+	held    atomic.Int64 // bytes of large responses that the client has not read
+	sending atomic.Int32 // state of the current Send to the client; see Router.endStalled
 }
 
 var errRefused = errors.New("refused")
@@ -84,7 +84,7 @@ func (r *Router) serve(ctx context.Context, s cellstream.Stream, from entry) {
 	}
 }
 
-// begin and end keep the list of circuits; begin is false once the router has stopped.
+// begin registers a circuit, and end unregisters it. begin returns false once the router has stopped.
 func (r *Router) begin(c *circuit) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,7 +103,7 @@ func (r *Router) end(c *circuit) {
 	r.running.Done()
 }
 
-// read hands every frame to handle, which takes it over, until one of them fails.
+// read passes each frame to handle, which takes ownership of it, until Recv or handle fails.
 func (c *circuit) read(handle func(cellstream.Frame) bool) {
 	for {
 		f, err := c.prev.Recv()
@@ -113,8 +113,8 @@ func (c *circuit) read(handle func(cellstream.Frame) bool) {
 	}
 }
 
-// create serves the circuit from its create packet to its end. Whatever is wrong with the packet ends it
-// after the same random delay.
+// create serves the circuit from its create packet to its end. Every kind of invalid packet ends it after a
+// random delay from the same range.
 func (c *circuit) create(f cellstream.Frame, from entry, forward chan<- func(cellstream.Frame) bool) {
 	if from.client {
 		if !c.r.limits.enter(from.conn, c.r.params(), c.r.cfg.Now()) {
@@ -148,7 +148,7 @@ func (c *circuit) create(f cellstream.Frame, from entry, forward chan<- func(cel
 	}
 }
 
-// refuse ends a circuit that this node does not serve, not at once.
+// refuse counts a refused circuit and waits for a random delay before it ends.
 func (c *circuit) refuse() {
 	c.r.refused.Add(1)
 	select {
@@ -157,7 +157,7 @@ func (c *circuit) refuse() {
 	}
 }
 
-// open checks a create packet and opens it, once.
+// open validates and decrypts a create packet, and rejects replays.
 func (c *circuit) open(frame []byte, from entry) (*onion.Create, error) {
 	r := c.r
 	tag := onion.ReplayTag(frame)
@@ -191,7 +191,7 @@ func (c *circuit) open(frame []byte, from entry) (*onion.Create, error) {
 	return nil, errRefused
 }
 
-// created seals this hop's answer around what is in f, which it takes over, and sends it back.
+// created seals this hop's CREATED around the content of f and sends it back. It takes ownership of f.
 func (c *circuit) created(f cellstream.Frame, status onion.Status) error {
 	a := onion.Answer{Status: status, TimeMS: unixms.Of(c.r.cfg.Now())}
 	_, a.Digest = c.r.cfg.Directory.Current()

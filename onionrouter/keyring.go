@@ -39,21 +39,21 @@ type periodKey struct {
 	key    *onion.PrivateKey
 }
 
-// keyring holds the onion keys of a node and their file: version u8 | count u8 | count x (period u32 | seed
-// 32) | CRC-32C u32. A key that is not in the file any more is gone for good.
+// keyring holds the onion keys of a node and their file: version u8 | count u8 | count x (period u32 | seed 32)
+// | CRC-32C u32. A key that is removed from the file cannot be recovered.
 type keyring struct {
 	path string
 
 	mu      sync.Mutex
-	keys    []periodKey // rising periods
+	keys    []periodKey // sorted by period
 	current uint32      // the period of the last rotation
 	changed chan struct{}
 }
 
 func periodOf(t time.Time) uint32 { return uint32(t.Unix() / directory.PeriodSeconds) }
 
-// openKeyring reads the file, if there is one, and makes what is missing. fresh reports that there was none.
-// A damaged one counts as none: the directory soon has the new keys.
+// openKeyring reads the key file and generates any missing keys. fresh reports that there was no usable file. A
+// damaged file is replaced, because the new keys soon reach the directory.
 func openKeyring(dir string, now time.Time, log *slog.Logger) (k *keyring, fresh bool, err error) {
 	k = &keyring{path: filepath.Join(dir, keyFile), changed: make(chan struct{}, 1)}
 	b, err := os.ReadFile(k.path)
@@ -120,10 +120,9 @@ func decodeKeys(b []byte) ([]periodKey, error) {
 	return keys, nil
 }
 
-// rotate makes the keys of the current period and the next ones, erases what is over, and writes the file if
-// that changed anything. inUse is the newest period that clients can know of from the directory, and not
-// later than now; its key stays, so that a node that cannot publish does not shut its clients out. Zero keeps
-// every key.
+// rotate generates the keys of the current and next periods, erases expired ones, and writes the file if
+// anything changed. inUse is the newest period, not later than now, that the directory lists. Its key is kept,
+// so that clients can still reach a node that cannot publish. Zero keeps every key.
 func (k *keyring) rotate(now time.Time, inUse uint32) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -152,7 +151,7 @@ func (k *keyring) rotate(now time.Time, inUse uint32) error {
 		dirty = true
 	}
 	if !dirty {
-		if current != k.current { // back to a period that has its keys: the time was wrong
+		if current != k.current { // the clock was corrected to a period that already has keys
 			k.current = current
 			k.notifyChanged()
 		}
@@ -182,7 +181,7 @@ func (k *keyring) notifyChanged() {
 	}
 }
 
-// published returns what the directory should list: current and coming periods.
+// published returns the keys that the directory should list: those of the current and next periods.
 func (k *keyring) published(now time.Time) (out []directory.OnionKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -195,7 +194,7 @@ func (k *keyring) published(now time.Time) (out []directory.OnionKey) {
 	return out
 }
 
-// candidates returns the keys that a create packet of now may be sealed to, the likeliest first.
+// candidates returns the keys that a create packet received now may be sealed to, most likely first.
 func (k *keyring) candidates(now time.Time, inUse uint32) (out []periodKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -10,23 +10,22 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 )
 
-// Limits on what clients may ask of a guard. Opening a create packet costs 0.2 ms of a core, whether there is
-// anything in it or not, so that nobody gets more of it than these allow: one connection 1 % of a core, one
-// address 4 %, and a tenth of that with packets that do not open. Between nodes there are no such limits:
-// every circuit was admitted by its guard.
+// Rate limits for clients at a guard. Opening a create packet costs 0.2 ms of CPU whether or not it is valid.
+// The limits cap one connection at 1 % of a core and one address at 4 %, or a tenth of that for packets that
+// fail to open. Traffic between nodes is not limited, because a guard has admitted every circuit.
 //
-// How much they allow, the directory says (directory.Limits).
+// The directory sets the values (directory.Limits).
 
-const garbageCost = 10 // create packets that one counts for that does not open
+const garbageCost = 10 // tokens charged for a create packet that fails to open
 
-// allowance is what one connection, or all of one address, may ask for.
+// allowance holds the limits for one connection or one address.
 type allowance struct {
-	circuits int     // at once
-	burst    float64 // create packets at once
-	rate     float64 // and per second
+	circuits int     // concurrent circuits
+	burst    float64 // token bucket size, in create packets
+	rate     float64 // create packets per second
 }
 
-// ofHost is the allowance of the node's own machine: a load test.
+// ofHost is the allowance for loopback clients, such as a load test.
 var ofHost = allowance{circuits: 65_536, burst: 64_000, rate: 6_400}
 
 func ofConn(p directory.Params) allowance {
@@ -34,8 +33,8 @@ func ofConn(p directory.Params) allowance {
 		rate: float64(p.CreatesPerConn)}
 }
 
-// ofAddr is the allowance of an address, which may be that of a few hundred clients behind one router, who
-// all come back after an outage.
+// ofAddr returns the allowance of an address. A few hundred clients may share it behind a NAT, and all
+// reconnect together after an outage.
 func ofAddr(addr netip.Prefix, p directory.Params) allowance {
 	if addr.Addr().IsLoopback() {
 		return ofHost
@@ -44,7 +43,7 @@ func ofAddr(addr netip.Prefix, p directory.Params) allowance {
 		rate: float64(p.CreatesPerAddr)}
 }
 
-// params returns what the cluster allows, all of it.
+// params returns the cluster's parameters with defaults filled in.
 func (r *Router) params() directory.Params {
 	if d, _ := r.cfg.Directory.Current(); d != nil {
 		return d.Params.Full()
@@ -52,7 +51,7 @@ func (r *Router) params() directory.Params {
 	return directory.Params{}.Full()
 }
 
-// limits counts circuits and create packets of clients: of each connection, and of each address.
+// limits counts clients' circuits and create packets per connection and per address.
 type limits struct {
 	mu    sync.Mutex
 	conns map[string]*usage
@@ -69,7 +68,7 @@ type usage struct {
 	at       time.Time
 }
 
-// refill brings the usage up to date, and makes it if there is none.
+// refill returns the usage of k with its tokens updated to now, creating it if necessary.
 func refill[K comparable](all map[K]*usage, k K, a allowance, now time.Time) *usage {
 	u := all[k]
 	if u == nil {
@@ -83,8 +82,8 @@ func refill[K comparable](all map[K]*usage, k K, a allowance, now time.Time) *us
 	return u
 }
 
-// addrOf returns whose connection it is: an IPv4 address, or the /64 that one customer has. What is no
-// address is one client.
+// addrOf returns the rate-limiting key of a connection: its IPv4 address, or its IPv6 /64. All connections
+// without an IP address share one key.
 func addrOf(conn string) netip.Prefix {
 	ap, _ := netip.ParseAddrPort(conn)
 	a := ap.Addr().Unmap()
@@ -92,7 +91,7 @@ func addrOf(conn string) netip.Prefix {
 	return p
 }
 
-// enter admits one more circuit on the connection; leave must follow.
+// enter reports whether the connection may open another circuit. If so, the caller must call leave.
 func (l *limits) enter(conn string, p directory.Params, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +108,7 @@ func (l *limits) enter(conn string, p directory.Params, now time.Time) bool {
 	return true
 }
 
-// leave ends a circuit. It was garbage if its create packet did not open.
+// leave releases a circuit. garbage is set if its create packet failed to open.
 func (l *limits) leave(conn string, garbage bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,7 +120,7 @@ func (l *limits) leave(conn string, garbage bool) {
 	}
 }
 
-// prune forgets who has no circuit and may ask for all again.
+// prune deletes the entries that have no circuit and a full token bucket.
 func (l *limits) prune(p directory.Params, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,15 +134,14 @@ func (u *usage) idle(a allowance, now time.Time) bool {
 	return u.circuits == 0 && u.tokens+now.Sub(u.at).Seconds()*a.rate >= a.burst
 }
 
-// smallAnswer is the size in bytes up to which an answer may wait beside others for its client to take it: of
-// larger ones a circuit has one at a time, of at most maxAnswer, and a node as many as
-// directory.Bounds.UnreadBytes allow. Besides these a circuit that is not read holds some 128 KiB in the
-// windows of each of its links, and what cellstream.Backlog allows; 512 KiB more where it has a gRPC stream
-// between two nodes, for want of a link.
+// smallAnswer is the size in bytes up to which several responses may wait for a client at once. A circuit holds
+// one larger response at a time, of at most maxAnswer, and a node as many as directory.Bounds.UnreadBytes
+// allows. In addition, an unread circuit holds about 128 KiB in the windows of each link, plus what
+// cellstream.Backlog allows, and 512 KiB more where two nodes use a gRPC stream instead of a link.
 const smallAnswer = 64 << 10
 
-// hold counts a large answer for the circuit until the function that it returns is called. With too many at
-// the node the circuit that holds most ends: of several one that came before.
+// hold charges a large response to the circuit until release is called. If the node exceeds its limit, the
+// circuit that holds the most is closed. On a tie, another circuit is closed rather than c.
 func (r *Router) hold(c *circuit, n int) (release func()) {
 	size := int64(n)
 	c.held.Add(size)
@@ -164,18 +162,17 @@ func (r *Router) hold(c *circuit, n int) (release func()) {
 	}
 }
 
-// stallAfter is how long a client may take nothing of what is sent to it: up to twice that passes before its
-// circuit ends.
+// stallAfter is how long a client may block a Send. Its circuit ends after at most twice that time.
 const stallAfter = 30 * time.Second
 
 // States of a Send.
 const (
 	sendNone  = iota
-	sendBegun // since endStalled looked last
-	sendOld   // before
+	sendBegun // started after the last call of endStalled
+	sendOld   // started before it
 )
 
-// endStalled ends the circuits whose clients have taken nothing since it was called last.
+// endStalled closes the circuits whose Send has been blocked since its previous call.
 func (r *Router) endStalled() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -186,7 +183,7 @@ func (r *Router) endStalled() {
 	}
 }
 
-// credit is a number that one side draws from and the other adds to, never above its start.
+// credit is a flow control counter that never exceeds its initial value.
 type credit struct {
 	mu   sync.Mutex
 	left int
@@ -214,7 +211,7 @@ func (c *credit) acquire(ctx context.Context) error {
 	return nil
 }
 
-// add gives back n.
+// add returns n credits.
 func (c *credit) add(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,14 +13,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Circuits between two nodes share a link, which the first of them makes. One that finds none in time gets a
-// gRPC stream of its own, as circuits of clients do. So a node of an earlier version is reached too, and one
-// that is away fails as quickly as gRPC knows it.
+// Circuits between two nodes share a link, which the first circuit dials. A circuit that gets no link in time
+// uses its own gRPC stream, as clients do. That also reaches nodes of an earlier version, and fails as soon as
+// gRPC knows that a node is down.
 const (
-	linkWait  = 100 * time.Millisecond // how long circuits wait for a link that is being made
-	linkRetry = 2 * time.Second        // between two attempts at one
-	// Circuits to a node whose link fell silent fail at once, until there is a new link. gRPC needs so long to
-	// notice the silence itself.
+	linkWait  = 100 * time.Millisecond // how long circuits wait for a link that is being dialed
+	linkRetry = 2 * time.Second        // pause between two dials
+	// After a link times out, circuits to that node fail at once for this long, or until there is a new link.
+	// gRPC takes that long to notice the failure itself.
 	linkSilent = 15 * time.Second
 )
 
@@ -32,8 +32,8 @@ type links struct {
 	backlog cellstream.Backlog
 
 	mu      sync.Mutex
-	open    map[ident.NodeID][]*cellstream.Link // the newest last: both ends may have made one at a time
-	dialing map[ident.NodeID]context.Context    // ends when circuits wait no longer
+	open    map[ident.NodeID][]*cellstream.Link // newest last; both ends may have dialed at once
+	dialing map[ident.NodeID]context.Context    // done when circuits should stop waiting
 	silent  map[ident.NodeID]time.Time          // when its last link timed out
 }
 
@@ -71,7 +71,7 @@ func (l *links) isSilent(node ident.NodeID) bool {
 	return time.Since(l.silent[node]) < linkSilent
 }
 
-// TakeLink takes over an authenticated connection to another node, on which both open circuits: hops 2 to 4.
+// TakeLink takes over an authenticated connection to another node. Both ends open circuits on it, for hops 2 to 4.
 func (r *Router) TakeLink(node ident.NodeID, conn net.Conn) {
 	l, link := r.links, cellstream.NewLink(conn, &r.links.backlog)
 	l.mu.Lock()
@@ -92,7 +92,7 @@ func (r *Router) TakeLink(node ident.NodeID, conn net.Conn) {
 	}
 }
 
-// linkTo returns the link to a node, which it makes if need be; nil: there is none now.
+// linkTo returns the link to a node, dialing it if necessary. It returns nil if none is available in time.
 func (r *Router) linkTo(node ident.NodeID) *cellstream.Link {
 	l := r.links
 	if link := l.newest(node); link != nil || r.cfg.DialLink == nil {

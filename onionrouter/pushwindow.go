@@ -10,13 +10,13 @@ import (
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
-// pushWindow is how many PUSH messages a subscription may have without an ACK, whatever their size.
+// pushWindow is how many unacknowledged PUSH messages a subscription may have, regardless of their size.
 const pushWindow = 32
 
 // pushes is the flow control of one subscription. It holds no envelopes: those of a client that does not read
 // stay in the store.
 type pushes struct {
-	limit *atomic.Int32 // cells up to which the client allows more than pushWindow
+	limit *atomic.Int32 // unacknowledged cells that the client allows beyond pushWindow messages
 	room  chan struct{} // wakes acquire
 
 	mu    sync.Mutex

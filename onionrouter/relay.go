@@ -10,9 +10,9 @@ import (
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
-// extendTimeout is how long hop j waits for the CREATED of hop j + 1. It shrinks along the path, so that the
-// hop next to the silence is the one that speaks of it. rtt is that of the link to the next hop, and stands
-// for the links behind it too.
+// extendTimeout returns how long hop j waits for the CREATED of hop j + 1. It shrinks along the path, so that
+// the hop before an unresponsive node reports the failure. rtt is that of the link to the next hop, and serves
+// as an estimate for the later links.
 func extendTimeout(hop int, rtt time.Duration) time.Duration {
 	return max(1600*time.Millisecond-time.Duration(hop-1)*200*time.Millisecond,
 		2*time.Duration(onion.Hops-hop)*rtt)
@@ -21,13 +21,13 @@ func extendTimeout(hop int, rtt time.Duration) time.Duration {
 // relay serves a circuit as one of its hops 1 to 3.
 func (c *circuit) relay(cr *onion.Create, forward chan<- func(cellstream.Frame) bool) {
 	next, created, ok := c.extend(cr)
-	if !ok || c.created(created, onion.StatusOK) != nil { // what is no CREATED counts as no answer
+	if !ok || c.created(created, onion.StatusOK) != nil { // an invalid CREATED counts as no answer
 		c.r.failed.Add(1)
 		_ = c.created(cellstream.Get(onion.CellSize), onion.StatusExtendFail)
 		return
 	}
 	forward <- func(f cellstream.Frame) bool { return c.relayFromClient(f, next) }
-	// A Send that a client does not take ends with the stream, and that when this returns.
+	// A Send that the client does not read unblocks only when this returns and the stream closes.
 	c.r.running.Go(func() { c.relayToClient(next) })
 	<-c.ctx.Done()
 }
@@ -70,7 +70,7 @@ func (c *circuit) relayFromClient(f cellstream.Frame, next cellstream.Stream) bo
 	}
 	if mine == nil {
 		if next.Send(f) != nil {
-			// The other goroutine meets the same end and tells the client before it ends the circuit.
+			// relayToClient sees the same failure and notifies the client before it ends the circuit.
 			<-c.ctx.Done()
 			return false
 		}
@@ -87,7 +87,7 @@ func (c *circuit) relayFromClient(f cellstream.Frame, next cellstream.Stream) bo
 	case onion.Drop:
 		return true
 	}
-	return false // DESTROY, or what no client says to a relay
+	return false // DESTROY, or a command that is invalid at a relay
 }
 
 // extend opens the stream to the next hop and returns it with the frame that holds its CREATED.
@@ -118,7 +118,7 @@ func (c *circuit) extend(cr *onion.Create) (next cellstream.Stream, created cell
 	return next, created, true
 }
 
-// dial opens a circuit's stream to a node; to this node itself without a network in between.
+// dial opens a circuit's stream to a node. A stream to this node itself bypasses the network.
 func (r *Router) dial(ctx context.Context, node ident.NodeID) (cellstream.Stream, error) {
 	if node == r.cfg.Self {
 		return r.handover(ctx), nil
@@ -138,7 +138,7 @@ func (r *Router) dial(ctx context.Context, node ident.NodeID) (cellstream.Stream
 	return cellstream.Open(ctx, cc)
 }
 
-// handover serves the next hop of a circuit at this same node. The pipe in between ends with either side.
+// handover serves the next hop of a circuit at this node, over a pipe that closes when either side ends.
 func (r *Router) handover(ctx context.Context) cellstream.Stream {
 	ctx, cancel := context.WithCancel(ctx)
 	there, back := make(chan cellstream.Frame, pipeFrames), make(chan cellstream.Frame, pipeFrames)
@@ -149,7 +149,7 @@ func (r *Router) handover(ctx context.Context) cellstream.Stream {
 	return pipe{ctx, back, there}
 }
 
-// pipeFrames is what a pipe holds before Send blocks, as a stream's window does: 64 KiB.
+// pipeFrames is the capacity of a pipe, 64 KiB like a stream's window.
 const pipeFrames = 32
 
 // pipe is one end of a stream inside the process.
@@ -180,7 +180,7 @@ func (p pipe) Recv() (cellstream.Frame, error) {
 		return f, nil
 	case <-p.ctx.Done():
 		select {
-		case f := <-p.in: // what was sent before the end still arrives
+		case f := <-p.in: // deliver frames that were sent before the close
 			return f, nil
 		default:
 			return nil, errEnded

@@ -27,10 +27,10 @@ const (
 
 type replayTag = [tagBytes]byte
 
-// replaySet knows every create packet that the node served in the buckets it accepts. The set of a bucket is
-// exact and is dropped whole. Each tag is appended to the bucket's file before the packet goes on: a plain
-// write, which survives the process. What an operating system that crashed may have lost is covered by
-// refusing the buckets up to the one in which it came up again, which the kernel's boot ID tells.
+// replaySet records every create packet that the node served in the accepted time buckets. Each bucket's set is
+// exact and is dropped as a whole. A tag is appended to the bucket's file before the packet is forwarded, with
+// an unsynced write that survives a process crash. A system crash may lose tags, so after a reboot, detected by
+// the kernel's boot ID, the buckets up to the current one are refused.
 type replaySet struct {
 	dir string
 
@@ -44,8 +44,8 @@ type replayBucket struct {
 	file *os.File
 }
 
-// openReplay loads the files. bootID names the run of the operating system; ever tells whether the node has
-// keys that it may have served under before.
+// openReplay loads the replay files. bootID identifies the current system boot. ever is set if the node has
+// keys under which it may have served packets before.
 func openReplay(dir, bootID string, ever bool, now time.Time) (*replaySet, error) {
 	const op = "open replay set"
 	r := &replaySet{dir: filepath.Join(dir, replayDir), buckets: map[uint32]*replayBucket{}}
@@ -85,7 +85,7 @@ func (r *replaySet) path(bucket uint32) string {
 	return filepath.Join(r.dir, fmt.Sprintf("%s%d", bucketPrefix, bucket))
 }
 
-// load reads a bucket's file, or makes it. A torn tag at its end belongs to a packet that was not served.
+// load reads or creates a bucket's file. A torn tag at its end belongs to a packet that was not served.
 func (r *replaySet) load(bucket uint32) error {
 	f, err := os.OpenFile(r.path(bucket), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -107,7 +107,7 @@ func (r *replaySet) load(bucket uint32) error {
 	return nil
 }
 
-// has reports whether the tag was served in any bucket; it needs no key and so comes before all cryptography.
+// has reports whether tag is in any bucket. It needs no key, so it runs before any decryption.
 func (r *replaySet) has(tag replayTag) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -119,7 +119,7 @@ func (r *replaySet) has(tag replayTag) bool {
 	return false
 }
 
-// add takes a tag in; false if the bucket is not accepted now or the tag is known.
+// add records a tag. It returns false if the bucket is not accepted or is full, or the tag is known.
 func (r *replaySet) add(tag replayTag, bucket uint32, now time.Time) (bool, error) {
 	current := onion.BucketOf(now)
 	if bucket+1 < current || bucket > current+1 {
@@ -145,7 +145,7 @@ func (r *replaySet) add(tag replayTag, bucket uint32, now time.Time) (bool, erro
 		return false, fault.Wrap(fault.Internal, "add to replay set", err)
 	}
 	if bucket > current {
-		// A client ahead of this clock: the floor after a crash of the system would not cover its bucket.
+		// The client's clock is ahead, so the floor set after a system crash would not cover this bucket.
 		if err := b.file.Sync(); err != nil {
 			return false, fault.Wrap(fault.Internal, "add to replay set", err)
 		}
@@ -174,5 +174,5 @@ func (r *replaySet) close() {
 		b.file.Close()
 		delete(r.buckets, n)
 	}
-	r.floor = 1<<32 - 1 // nothing is served from here on
+	r.floor = 1<<32 - 1 // refuse all further packets
 }

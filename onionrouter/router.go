@@ -52,8 +52,8 @@ type Directory interface {
 // Config configures a Router.
 type Config struct {
 	Self      ident.NodeID // this node
-	Dir       string       // where onion keys and replay files live; made if absent (0700)
-	Storage   Storage      // nil: this node is no storage end
+	Dir       string       // directory of the onion keys and replay files; created if absent (0700)
+	Storage   Storage      // nil: this node does not serve as a storage end
 	Directory Directory
 
 	// DialPeer returns the connection to another node's peer listener; it is shared and never closed here.
@@ -68,7 +68,7 @@ type Config struct {
 
 	NoRelay bool // hops 1 to 3 are refused: the node is a storage end only
 
-	Now    func() time.Time // nil: time.Now; the time that buckets and periods are counted on
+	Now    func() time.Time // clock for buckets and periods; nil: time.Now
 	Logger *slog.Logger     // nil: nothing is logged
 }
 
@@ -87,19 +87,19 @@ type Router struct {
 	replay *replaySet
 	limits limits
 	links  *links
-	crypto chan struct{} // a share of the CPU: who opens create packets holds one
+	crypto chan struct{} // semaphore that limits concurrent decryption of create packets
 
 	running sync.WaitGroup // circuits and links
 	mu      sync.Mutex
 	live    map[*circuit]struct{}
 	closed  bool
 
-	held                     atomic.Int64 // bytes of large answers that wait for clients
+	held                     atomic.Int64 // bytes of large responses that clients have not read
 	created, refused, failed atomic.Uint64
 }
 
-// New loads or makes the onion keys and loads the replay set. It starts nothing. Errors: Invalid (Config),
-// Corrupt (the file of keys), Internal (the disk).
+// New loads or generates the onion keys and loads the replay set. It starts nothing. Errors: Invalid (Config),
+// Corrupt (the key file), Internal (the disk).
 func New(cfg Config) (*Router, error) {
 	const op = "make onion router"
 	if cfg.Self.IsZero() || cfg.Dir == "" || cfg.Directory == nil || cfg.DialPeer == nil {
@@ -131,10 +131,9 @@ func New(cfg Config) (*Router, error) {
 	}, nil
 }
 
-// Run rotates keys and drops old replay buckets until ctx ends; then it ends every circuit, waits for them
-// and returns nil. Circuits whose clients do not read end with their connections, so the listeners must be
-// closed at the same time. Errors: Internal (a disk failed: without its replay file a relay must not go
-// on).
+// Run rotates keys and drops old replay buckets until ctx ends. It then closes every circuit, waits for them
+// and returns nil. Circuits whose clients do not read end only with their connections, so the listeners must be
+// closed at the same time. Errors: Internal (a disk failed; a relay must not run without its replay file).
 func (r *Router) Run(ctx context.Context) error {
 	defer r.replay.close()
 	defer r.running.Wait()
@@ -149,7 +148,7 @@ func (r *Router) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			timer.Stop()
 			return nil
-		case <-stalled.C: // the time may have leapt, too: a node's clock was wrong, and now is right
+		case <-stalled.C: // also picks up a jump of the clock
 			timer.Stop()
 			r.endStalled()
 			r.Recheck() // admission can also expire
@@ -184,7 +183,7 @@ func (r *Router) Recheck() {
 	}
 }
 
-// spawn runs f until Run ends; false: it has.
+// spawn runs f in a goroutine that Run waits for. It returns false if the router has stopped.
 func (r *Router) spawn(f func()) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

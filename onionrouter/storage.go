@@ -20,7 +20,7 @@ import (
 const (
 	respWindow = 1_024                     // RESP cells without CREDIT, per circuit
 	maxAnswer  = envelope.MaxPage + 64<<10 // bytes of one answer
-	padMin     = time.Minute               // between two DROP cells on a circuit with a subscription
+	padMin     = time.Minute               // minimum interval between DROP cells on a circuit with a subscription
 	padMax     = 3 * time.Minute
 )
 
@@ -32,20 +32,20 @@ type storageEnd struct {
 
 	large chan struct{} // full while a large answer waits for the client
 
-	asm  onion.Reassembler // the reader's
-	last uint16            // highest stream number so far; the reader's
-	led  []ident.MailboxID // mailboxes that the circuit led to; under mu
+	asm  onion.Reassembler // owned by the reader
+	last uint16            // highest stream number so far; owned by the reader
+	led  []ident.MailboxID // mailboxes accessed on this circuit; guarded by mu
 	resp *credit
 
 	pushLimit atomic.Int32 // see pushes.limit
 
 	mu      sync.Mutex
 	streams map[uint16]*inbound
-	ended   bool           // no more work is begun
-	work    sync.WaitGroup // begun under mu, since the reader may outlive store
+	ended   bool           // no new work may start
+	work    sync.WaitGroup // added to under mu, since the reader may outlive store
 }
 
-// inbound is a stream with a request or a subscription at work.
+// inbound is a stream with a running request or subscription.
 type inbound struct {
 	cancel context.CancelFunc
 	window *pushes // nil for a request
@@ -58,7 +58,7 @@ func (c *circuit) store(tag [onion.TagSize]byte, forward chan<- func(cellstream.
 	}
 	e := &storageEnd{c: c, tag: tag, resp: newCredit(respWindow), streams: map[uint16]*inbound{},
 		asm: onion.Reassembler{Class: c.hop.Class()}, large: make(chan struct{}, 1)}
-	// Work that waits for a client that reads nothing ends once this has returned and the stream with it.
+	// Work blocked on a client that does not read ends only after this returns and the stream closes.
 	defer c.r.running.Go(e.end)
 	defer c.cancel()
 	forward <- e.handle
@@ -73,7 +73,7 @@ func (c *circuit) store(tag [onion.TagSize]byte, forward chan<- func(cellstream.
 		e.mu.Lock()
 		pushes := e.subscriptions() > 0
 		e.mu.Unlock()
-		if !pushes { // padding passes for a push, and for nothing else
+		if !pushes { // padding is plausible only as a push
 			continue
 		}
 		c.r.running.Go(func() { // it may wait for the client
@@ -93,7 +93,7 @@ func (e *storageEnd) end() {
 	e.work.Wait()
 }
 
-// handle takes one cell from the client; false ends the circuit.
+// handle processes one cell from the client. Returning false ends the circuit.
 func (e *storageEnd) handle(f cellstream.Frame) bool {
 	defer cellstream.Put(f)
 	mine, err := e.c.hop.Forward(*f)
@@ -126,7 +126,7 @@ func (e *storageEnd) handle(f cellstream.Frame) bool {
 	return true
 }
 
-// message takes a cell of a request or a subscription and starts work on it when it is whole.
+// message adds a cell to a request or subscription, and starts it once it is complete.
 func (e *storageEnd) message(p onion.Payload) bool {
 	if p.Flags&onion.FlagStart != 0 {
 		if p.Stream <= e.last {
@@ -168,7 +168,7 @@ func (e *storageEnd) start(m onion.Received) bool {
 	return refused != nil && e.finish(m.Stream, refused) == nil
 }
 
-// admit says why a request or a subscription is more than the circuit may have; nil if it is not. mu is held.
+// admit returns Limited if m would exceed a limit of the circuit. mu is held.
 func (e *storageEnd) admit(m onion.Received) *fault.Error {
 	if len(e.streams) >= onion.MaxStreams {
 		return fault.New(fault.Limited, "", "more than %d active streams", onion.MaxStreams)
@@ -186,7 +186,7 @@ func (e *storageEnd) admit(m onion.Received) *fault.Error {
 	return nil
 }
 
-// subscriptions counts the open ones. mu is held.
+// subscriptions returns the number of open subscriptions. mu is held.
 func (e *storageEnd) subscriptions() (n int) {
 	for _, s := range e.streams {
 		if s.window != nil {
@@ -202,13 +202,13 @@ func (e *storageEnd) forget(stream uint16) {
 	delete(e.streams, stream)
 }
 
-// answer carries out a request and sends what it gave.
+// answer executes a request and sends its response.
 func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 	b := e.c.r.cfg.Storage.Do(ctx, e.tag, m.Body)
 	if len(b) > smallAnswer {
 		select {
 		case e.large <- struct{}{}:
-		default: // the client has another to take first: asking again afterwards changes nothing
+		default: // another large response is pending: drop this one and repeat the request afterwards
 			b = nil
 			select {
 			case e.large <- struct{}{}:
@@ -252,9 +252,9 @@ func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 	}
 }
 
-// subscribe serves a subscription until it ends, and says why.
+// subscribe serves a subscription until it ends, and sends the reason to the client.
 func (e *storageEnd) subscribe(ctx context.Context, s *inbound, m onion.Received) {
-	var lost error // of our own link: not the storage's
+	var lost error // error of the link to the client, as opposed to the storage
 	err := e.c.r.cfg.Storage.Subscribe(ctx, e.tag, m.Body, func(seq envelope.Seq, env []byte) error {
 		push := append(binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(env)), uint64(seq)), env...)
 		msg, err := onion.NewMessage(e.c.hop.Class(), onion.Push, m.Stream, push)
@@ -282,7 +282,7 @@ func (e *storageEnd) subscribe(ctx context.Context, s *inbound, m onion.Received
 	_ = e.finish(m.Stream, f)
 }
 
-// acknowledge gives back credit for every push up to seq.
+// acknowledge releases the window of every push up to seq.
 func (e *storageEnd) acknowledge(stream uint16, seq envelope.Seq) {
 	e.mu.Lock()
 	s := e.streams[stream]
@@ -301,7 +301,7 @@ func (e *storageEnd) grant(n uint64) {
 	}
 }
 
-// cancelled confirms that a stream ended as the client asked: from then on it may open another one.
+// cancelled confirms the end of a stream that the client cancelled. The client may then open another.
 func (e *storageEnd) cancelled(stream uint16) {
 	if e.c.ctx.Err() == nil {
 		e.forget(stream)
@@ -315,9 +315,9 @@ func (e *storageEnd) finish(stream uint16, f *fault.Error) error {
 		envelope.EncodeFault(f)...)})
 }
 
-// send cuts a message into cells; those of other streams may go in between. A message that has begun is
-// finished even if its stream has ended meanwhile: the client could not tell where the next one starts. Each
-// cell costs one of credit; nil: none.
+// send splits a message into cells, which may interleave with those of other streams. A started message is
+// finished even if its stream has ended, because the client could not otherwise find the start of the next.
+// Each cell costs one credit, unless credit is nil.
 func (e *storageEnd) send(m *onion.Message, credit *credit) error {
 	for m.Left() > 0 {
 		if credit != nil {
