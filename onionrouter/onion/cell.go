@@ -1,6 +1,6 @@
 package onion
 
-// Flags that open a layer.
+// Values of the first byte of a layer.
 const (
 	flagOnward = 0
 	flagMine   = 1
@@ -42,7 +42,7 @@ func (h *Hop) Forward(cell []byte) (mine []byte, err error) {
 		return plain[1:], nil
 	case plain[0] == flagOnward && h.hop < Hops:
 		copy(cell, plain[1:])
-		clear(cell[size-layerOverhead:]) // what was left here would be a channel for marks
+		clear(cell[size-layerOverhead:]) // leftover bytes could be used to tag the circuit
 		return nil, nil
 	}
 	return nil, invalid(op, "flag %d at hop %d", plain[0], h.hop)
@@ -77,10 +77,9 @@ func (h *Hop) SealOwn(cell []byte) {
 	h.bwd.seal(cell, size-gcmTag, nil)
 }
 
-// Circuit is the client's end of a circuit: Seal and Open are independent of each other, each with one
-// caller.
+// Circuit is the client's end of a circuit. Seal and Open may run concurrently, each in one goroutine.
 type Circuit struct {
-	Tag   [TagSize]byte // what requests are signed over
+	Tag   [TagSize]byte // covered by the signatures of requests
 	Class Class
 	hops  [Hops]circuitHop
 }
@@ -105,8 +104,8 @@ func (c *Circuit) Seal(cell []byte, hop int) {
 	}
 }
 
-// Open opens a cell that came back, in place, and returns the hop that speaks and its payload, which aliases
-// cell. After an error the circuit must end; hop then is the one whose layer did not open. Errors: Invalid.
+// Open decrypts a backward cell in place and returns the originating hop and its payload, which aliases cell.
+// After an error the circuit must end, and hop is the one whose layer failed to open. Errors: Invalid.
 func (c *Circuit) Open(cell []byte) (hop int, payload []byte, err error) {
 	const op = "open cell"
 	if len(cell) != c.Class.CellSize() {

@@ -76,7 +76,7 @@ type HopKey struct {
 	Key    *PublicKey
 }
 
-// Params say what circuit to build.
+// Params describes the circuit to build.
 type Params struct {
 	Class    Class
 	Bucket   uint32
@@ -145,8 +145,7 @@ func Build(rng io.Reader, p Params) (*Pending, []byte, error) {
 	return pend, packet, nil
 }
 
-// Pad fills the frame, of CreateSize bytes, with create and bytes of rng behind it. Errors: Internal (rng
-// failed).
+// Pad fills frame, of CreateSize bytes, with create followed by random bytes. Errors: Internal (rng failed).
 func Pad(rng io.Reader, frame, create []byte) error {
 	if _, err := io.ReadFull(rng, frame[copy(frame, create):]); err != nil {
 		return fault.Wrap(fault.Internal, "pad create packet", err)
@@ -154,8 +153,7 @@ func Pad(rng io.Reader, frame, create []byte) error {
 	return nil
 }
 
-// newShare makes an X25519 key from 32 bytes of rng. GenerateKey of crypto/ecdh looks at no reader that it is
-// given.
+// newShare derives an X25519 key from 32 bytes of rng. GenerateKey of crypto/ecdh ignores its reader.
 func newShare(rng io.Reader) (*ecdh.PrivateKey, error) {
 	seed := make([]byte, shareSize)
 	defer clear(seed)
@@ -173,8 +171,8 @@ func circuitTag(create4 []byte) (tag [TagSize]byte) {
 	return tag
 }
 
-// ReplayTag names a create packet before it is opened: the hash of its encapsulation. It is zero for a frame
-// of the wrong size.
+// ReplayTag identifies a create packet, without opening it, by the hash of its encapsulation. It is zero for a
+// frame of the wrong size.
 func ReplayTag(frame []byte) (tag [16]byte) {
 	if len(frame) != CreateSize {
 		return tag
@@ -232,8 +230,8 @@ func OpenCreate(key *PrivateKey, node ident.NodeID, period uint32, frame []byte)
 	return nil, invalid(op, "does not open")
 }
 
-// Accept makes the hop's own share, from rng, and its keys for the circuit. It can be called once. Errors:
-// Internal (rng failed), Invalid (the client's share gives no key).
+// Accept generates the hop's key share from rng and derives its circuit keys. It may be called only once.
+// Errors: Internal (rng failed), Invalid (the client's share is invalid).
 func (c *Create) Accept(rng io.Reader) (*Hop, error) {
 	const op = "accept circuit"
 	own, err := newShare(rng)

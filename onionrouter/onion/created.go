@@ -14,7 +14,7 @@ type Status uint8
 const (
 	StatusOK         Status = 0
 	StatusExtendFail Status = 1 // the next hop could not be reached or did not answer
-	StatusRefused    Status = 2 // this hop cannot be what the header asks for
+	StatusRefused    Status = 2 // this node cannot serve the requested role
 
 	// StatusForged is reported by Finish for a layer that the hop did not seal. It is never sent.
 	StatusForged Status = 0xff
@@ -24,13 +24,13 @@ const (
 type Answer struct {
 	Status Status
 	TimeMS unixms.Time // the hop's clock
-	Digest [32]byte    // of the directory that the hop goes by
+	Digest [32]byte    // of the hop's current directory
 }
 
 // ExtendError reports a circuit that did not reach its storage node. Either hop Hop reported the failure
 // under its own key, or its answer was forged.
 type ExtendError struct {
-	Hop    int // 1 to Hops: whose layer ends the answer
+	Hop    int // 1 to Hops: the hop of the last layer of the answer
 	Status Status
 }
 
@@ -56,8 +56,8 @@ func (e *ExtendError) Missing() int {
 // Unwrap classifies the error.
 func (e *ExtendError) Unwrap() error { return fault.Unavailable }
 
-// SealCreated turns the frame, which begins with the next hop's CREATED (nothing at hop 4 or after a
-// failure), into this hop's, in place. It comes before all cells. Errors: Invalid.
+// SealCreated wraps the next hop's CREATED at the start of frame (none at hop 4 or after a failure) in this
+// hop's layer, in place. It must be called before any cell is sealed. Errors: Invalid.
 func (h *Hop) SealCreated(frame []byte, a Answer) error {
 	const op = "seal created"
 	if len(frame) != CellSize || h.bwd.count != 0 {

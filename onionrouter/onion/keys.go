@@ -51,7 +51,7 @@ func (k *PrivateKey) Public() (p [PublicSize]byte) {
 	return p
 }
 
-// PublicKey is what a client seals a create layer to. It is safe for concurrent use.
+// PublicKey is the key to which a client seals a create layer. It is safe for concurrent use.
 type PublicKey struct{ key hpke.PublicKey }
 
 // ParsePublic reads a published onion key. Errors: Invalid.
@@ -149,7 +149,7 @@ func (c *chain) next() {
 	c.count++
 }
 
-// seal seals b[:n] in place; the tag lands behind it.
+// seal seals b[:n] in place and writes the tag after it.
 func (c *chain) seal(b []byte, n int, aad []byte) {
 	c.next()
 	c.aead.Seal(b[:0], c.nonce[:], b[:n], aad)

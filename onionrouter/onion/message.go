@@ -15,7 +15,7 @@ const MaxStreams = 8
 
 const maxCells = 64
 
-// buckets are the numbers of cells that a message may have: an observer of cell counts learns no finer size.
+// buckets lists the allowed cell counts of a message, so that an observer learns only a coarse size.
 var buckets = [...]int{1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, maxCells}
 
 // Cells returns how many cells of the class a message with a body of n bytes takes, 0 if it is too long.
@@ -39,8 +39,8 @@ type Message struct {
 	flags   uint8
 	total   int
 	rest    []byte
-	room    int // for data in each cell
-	left    int // cells to go
+	room    int // data bytes per cell
+	left    int // cells remaining
 }
 
 // NewMessage prepares a message of at most MaxMessage bytes for cells of a class. It does not copy body.
@@ -55,7 +55,7 @@ func NewMessage(class Class, c Command, stream uint16, body []byte) (Message, er
 		room: class.dataSize(), left: n}, nil
 }
 
-// SetStream numbers the message's stream, before the first Next.
+// SetStream sets the message's stream number. Call it before the first Next.
 func (m *Message) SetStream(stream uint16) { m.stream = stream }
 
 // SetContinued marks the next message of the stream as a continuation of this one. Call it before Next.
@@ -64,7 +64,7 @@ func (m *Message) SetContinued() { m.flags |= FlagContinued }
 // Left returns the number of cells that Next will still fill.
 func (m *Message) Left() int { return m.left }
 
-// Next writes the payload of the message's next cell over dst; false after the last.
+// Next writes the payload of the message's next cell to dst. It returns false if no cell is left.
 func (m *Message) Next(dst []byte) bool {
 	if m.left == 0 {
 		return false
@@ -95,8 +95,8 @@ type Received struct {
 	Body      []byte
 }
 
-// Reassembler puts the cells of up to MaxStreams interleaved messages together. It holds at most
-// four times as much memory as has come in. The zero value is ready for MSG.
+// Reassembler joins the cells of up to MaxStreams interleaved messages. It allocates at most four times the
+// bytes received. The zero value is ready for MSG.
 type Reassembler struct {
 	Class Class
 	open  []partial
@@ -105,11 +105,11 @@ type Reassembler struct {
 type partial struct {
 	Received
 	total int // bytes of the body
-	left  int // cells to come
+	left  int // cells remaining
 }
 
-// Add takes a cell of a message. done reports that the message is complete; its body is the caller's. After
-// an error the circuit must end. Errors: Invalid.
+// Add adds a cell to its message. done reports that the message is complete; the caller then owns its body.
+// After an error the circuit must end. Errors: Invalid.
 func (r *Reassembler) Add(p Payload) (m Received, done bool, err error) {
 	const op = "join message"
 	i := slices.IndexFunc(r.open, func(q partial) bool { return q.Stream == p.Stream })
@@ -127,7 +127,7 @@ func (r *Reassembler) Add(p Payload) (m Received, done bool, err error) {
 		}
 		q := partial{Received{p.Command, p.Stream, p.Flags&FlagContinued != 0, nil}, int(total),
 			r.Class.Cells(int(total))}
-		if q.left == 1 { // the common case takes no detour
+		if q.left == 1 { // fast path for single-cell messages
 			if len(p.Data) != q.total {
 				return m, false, invalid(op, "cell of %d bytes, want %d", len(p.Data), q.total)
 			}

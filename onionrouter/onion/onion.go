@@ -19,13 +19,13 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Version and Suite open every header. A hop rejects any other.
+// Version and Suite are the first bytes of every header. A hop rejects other values.
 const (
 	Version = 1
 	Suite   = 1 // MLKEM768-X25519, HKDF-SHA256, AES-256-GCM
 )
 
-// Hops of a circuit: guard, middle, exit, storage node.
+// Hops is the number of hops of a circuit: guard, middle, exit and storage node.
 const Hops = 4
 
 // Sizes in bytes.
@@ -51,8 +51,7 @@ const (
 	createdLayer  = shareSize + createdPlain + gcmTag // 89
 )
 
-// Class is the kind of cells that a circuit carries: all of them are of one size. Its zero value counts as
-// MSG.
+// Class is the kind of cells that a circuit carries, which fixes their size. The zero value counts as MSG.
 type Class uint8
 
 const (

@@ -58,7 +58,7 @@ const (
 
 // Reasons of an END.
 const (
-	EndDone  = 0 // nothing more will come
+	EndDone  = 0 // normal end of the stream
 	EndFault = 1 // an encoded fault follows
 )
 
@@ -80,8 +80,8 @@ func (p Payload) Put(dst []byte) {
 	clear(dst[payloadHeader+n:])
 }
 
-// DecodePayload reads a payload, whose length tells its class, and checks that it is well formed; Data
-// aliases b. Errors: Invalid.
+// DecodePayload decodes and validates a payload, whose length determines its class. Data aliases b. Errors:
+// Invalid.
 func DecodePayload(b []byte) (p Payload, err error) {
 	const op = "decode payload"
 	if len(b) < PayloadSize {
