@@ -27,8 +27,8 @@ const (
 	SharedOperator                    // two nodes of one operator
 	SharedZone                        // two nodes in one zone
 	MiddleInSwarm                     // the middle is a replica of the destination's swarm
-	ExitInSwarm                       // the exit is one
-	GuardInSwarm                      // the guard is one
+	ExitInSwarm                       // the exit is such a replica
+	GuardInSwarm                      // the guard is such a replica
 	GuardInOwnSwarm                   // the guard is a replica of the account's own swarm
 	StorageOnPath                     // the storage node is the middle or the exit
 	TwoRelays                         // guard, middle and exit are two nodes
@@ -74,8 +74,8 @@ func (p Path) Hops() [4]ident.NodeID {
 // Query specifies the path to choose.
 type Query struct {
 	Directory *directory.Directory
-	Period    uint32         // of onion keys; nodes without a key for it are passed over
-	Guard     ident.NodeID   // given
+	Period    uint32         // of onion keys; nodes without a key for it are skipped
+	Guard     ident.NodeID   // chosen by the caller
 	Swarm     []ident.NodeID // replicas of the destination's swarm
 	Own       []ident.NodeID // replicas of the account's own swarm
 	Middles   []ident.NodeID // preferred middles; may be empty
@@ -86,8 +86,8 @@ type Query struct {
 	Avoid func(ident.NodeID, directory.Role) bool
 }
 
-// relaxable are the rules that a choice of middle, exit and storage node can break, in the order of giving
-// them up. What the guard alone breaks is given with it.
+// relaxable lists the rules that the choice of middle, exit and storage node can break, in the order in which
+// they are relaxed. Rules that depend on the guard alone are fixed by the query.
 var relaxable = [...]Rules{SharedPrefix, SharedOperator, SharedZone, MiddleInSwarm,
 	ExitInSwarm, StorageOnPath}
 
@@ -216,8 +216,8 @@ func (c *chooser) find(allowed Rules) (Path, bool) {
 	return Path{}, false
 }
 
-// short returns a path that passes a node more than once, if the directory allows one. A node hands a circuit
-// to itself inside its process, so the format is that of any other path.
+// short returns a path that uses a node more than once, if the directory allows one. The node forwards the
+// circuit to itself in process, so the format is that of any other path.
 func (c *chooser) short() (Path, bool) {
 	g, least := c.q.Guard, c.q.Directory.ShortestPath()
 	for _, s := range c.storage {
@@ -241,8 +241,7 @@ func (c *chooser) hopAndStorage(allowed Rules, hop, storage candidate) bool {
 // apart reports whether two different nodes share nothing that is not allowed.
 func (c *chooser) apart(allowed Rules, a, b candidate) bool { return shared(a, b)&^allowed == 0 }
 
-// shared returns the distinctness rules that two different nodes break. What a node does not state, it shares
-// with nobody.
+// shared returns the distinctness rules that two different nodes break. Unset attributes never match.
 func shared(a, b candidate) (r Rules) {
 	if a.prefix.IsValid() && a.prefix == b.prefix {
 		r |= SharedPrefix

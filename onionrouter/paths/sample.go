@@ -22,7 +22,7 @@ const (
 type Pin struct {
 	Node  ident.NodeID `json:"node"`
 	Until int64        `json:"until"`          // Unix seconds
-	Gone  int64        `json:"gone,omitempty"` // since when the directory does not list it; 0: it does
+	Gone  int64        `json:"gone,omitempty"` // when it left the directory; 0: it is listed
 }
 
 // Sample holds a profile's guards in order of preference and a few middles, across restarts. Every node is a
@@ -79,7 +79,7 @@ func (s *Sample) Update(r Random, d *directory.Directory, now time.Time) (change
 		if len(s.Middles) >= pinnedMiddles {
 			break
 		}
-		// The larger of two draws: most pins live long, none for ever.
+		// Take the larger of two draws, which favours long lifetimes.
 		life := max(seconds(r, middleMin, middleMax), seconds(r, middleMin, middleMax))
 		s.Middles = append(s.Middles, Pin{Node: id, Until: unix + life})
 		changed = true
@@ -87,7 +87,7 @@ func (s *Sample) Update(r Random, d *directory.Directory, now time.Time) (change
 	return changed
 }
 
-// lookup returns a node that takes part in the network.
+// lookup returns a node and reports whether it is listed and alive or draining.
 func lookup(d *directory.Directory, id ident.NodeID) (*directory.Node, bool) {
 	n, ok := d.Node(id)
 	return n, ok && alive(n)
