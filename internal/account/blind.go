@@ -13,8 +13,7 @@ import (
 // This file is the key blinding of Tor's v3 onion services (rend-spec-v3, appendix A.2) with our own labels:
 // docs/formats.md, section 5.3. It is the only code here that touches curve arithmetic.
 
-// CheckID reports whether id can be an account at all: fault.NotFound if its key is no canonical point of
-// prime order.
+// CheckID validates an account ID. Errors: NotFound (its key is not a canonical point of prime order).
 func CheckID(id ident.AccountID) error {
 	_, err := point(id)
 	return err
@@ -34,7 +33,7 @@ func point(id ident.AccountID) (*edwards25519.Point, error) {
 	return p, nil
 }
 
-// primePoint reads an Ed25519 public key and says what is wrong with it, if anything.
+// primePoint decodes an Ed25519 public key. If the key is invalid, wrong says why.
 func primePoint(b []byte) (p *edwards25519.Point, wrong string) {
 	p, err := new(edwards25519.Point).SetBytes(b)
 	if err != nil {
@@ -57,9 +56,9 @@ func primePoint(b []byte) (p *edwards25519.Point, wrong string) {
 	return p, ""
 }
 
-// smallOrderDH are the canonical X25519 public keys with which every exchange gives zero: the points of order
-// 1, 2, 4 and 8 on the curve and on its twist. A test holds them against the exchange itself, which takes a
-// hundred times as long as this list.
+// smallOrderDH are the canonical X25519 public keys with which every exchange gives zero: the points of order 1,
+// 2, 4 and 8 on the curve and on its twist. A test checks the list against the exchange itself, which is a
+// hundred times slower.
 var smallOrderDH = [5][32]byte{
 	{},
 	{1},
@@ -77,10 +76,9 @@ var smallOrderDH = [5][32]byte{
 	},
 }
 
-// checkDHPublic says what is wrong with an X25519 public key, if anything. Torsion needs no check: X25519
-// clears it.
+// checkDHPublic returns why an X25519 public key is invalid, or "". Torsion needs no check: X25519 clears it.
 func checkDHPublic(key [32]byte) (wrong string) {
-	// 2^255 - 19, little-endian: anything from there on is a second name of a smaller number.
+	// 2^255 - 19, little-endian: that and larger values are non-canonical encodings of smaller ones.
 	canonical := key[31] < 0x7f || key[0] < 0xed
 	for i := 1; !canonical && i < 31; i++ {
 		canonical = key[i] != 0xff
@@ -126,7 +124,7 @@ func MailboxOf(id ident.AccountID, cluster ident.ClusterID) (m ident.MailboxID, 
 	return m, nil
 }
 
-// MailboxKey is the blinded root key. It signs requests that hold an authority genesis or recover.
+// MailboxKey is the blinded root key. It signs requests that contain an authority genesis or recover.
 type MailboxKey struct {
 	private.Redacted
 	scalar *edwards25519.Scalar
@@ -139,8 +137,8 @@ func (r *Root) MailboxKey(cluster ident.ClusterID) *MailboxKey {
 	return blindedKey(r.sign.seed(), r.ID().Key(), cluster)
 }
 
-// GroupMailboxOf returns the mailbox of a closed group in a cluster: that of an account, but for the type
-// byte. fault.NotFound if the group's key is no canonical point of prime order.
+// GroupMailboxOf returns the mailbox of a closed group in a cluster. It is derived like an account's, with a
+// different type byte. Errors: NotFound (the group's key is not a canonical point of prime order).
 func GroupMailboxOf(id ident.GroupID, cluster ident.ClusterID) (m ident.MailboxID, err error) {
 	p, wrong := primePoint(id[1:])
 	if id[0] != ident.GroupType {

@@ -5,15 +5,15 @@ import "github.com/starling-swarm/starling/internal/fault"
 // MaxBlob is the largest bucket, which is also the largest body of an envelope.
 const MaxBlob = 98_304
 
-// minBlob and minCopy are the smallest buckets of messages and of what own devices tell each other. They
-// differ, so that a message and the copy of it do not have the same size.
+// minBlob and minCopy are the smallest buckets of messages and of copies between an account's devices. They
+// differ so that a message and its copy do not have the same size.
 const (
 	minBlob = 1_536
 	minCopy = 1_024
 )
 
-// bucket returns the smallest bucket from least on that holds n bytes: steps of 512 to 4,096, then four steps
-// an octave.
+// bucket returns the smallest bucket, no smaller than least, that holds n bytes. Buckets grow in steps of 512 up
+// to 4,096, then in four steps per power of two.
 func bucket(n, least int) (int, error) {
 	size := least
 	for size < n {

@@ -10,10 +10,10 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// formatVersion opens every format of this package; a reader rejects any other.
+// formatVersion is the first byte of every format of this package. Decoders reject any other.
 const formatVersion = 1
 
-// CertKind says how a generation came about.
+// CertKind says how a generation was created.
 type CertKind uint8
 
 const (
@@ -24,12 +24,12 @@ const (
 )
 
 // Cert is a decoded generation certificate (docs/formats.md, section 5.4). DecodeCert checks its form and its
-// keys; only a Chain vouches for its signatures.
+// keys; only a Chain verifies its signatures.
 type Cert struct {
 	Kind    CertKind
 	Account ident.AccountID
 	G       ident.Generation
-	Prev    [32]byte // hash of the certificate before; zero for genesis
+	Prev    [32]byte // hash of the previous certificate; zero for genesis
 	Ask     [32]byte // Ed25519, signs day records and the next certificate
 	Sx      [32]byte // X25519, authenticates the sender of messages
 	Auth    [32]byte // Ed25519, the mailbox's authority
@@ -38,22 +38,22 @@ type Cert struct {
 	PQ      []byte // room for a post-quantum signature key; empty in this version
 
 	raw              []byte // as received
-	body             int    // length of what the signatures cover
+	body             int    // length of the signed prefix of raw
 	sigPrev, sigRoot []byte // nil or 64 bytes
 }
 
 // Bytes returns the certificate as received.
 func (c *Cert) Bytes() []byte { return append([]byte(nil), c.raw...) }
 
-// Hash returns SHA-256 of the certificate, by which the next one and day records name it.
+// Hash returns the SHA-256 of the certificate, by which its successor and day records refer to it.
 func (c *Cert) Hash() [32]byte { return sha256.Sum256(c.raw) }
 
 // RootSigned reports whether the certificate carries a signature of the account's root. It is not verified
 // here.
 func (c *Cert) RootSigned() bool { return c.sigRoot != nil }
 
-// ahead reports whether the certificate says that it is of a time that has not come, by more than clocks
-// differ. A device that lied left it behind: what follows keeps to the time that it is.
+// ahead reports whether the certificate is dated further in the future than clock skew explains. Only a
+// dishonest device creates one, and its successor uses the real time.
 func (c *Cert) ahead(now unixms.Time) bool { return c.Created > now+dayMS }
 
 // Day returns the first day of the certificate's generation.
@@ -69,8 +69,8 @@ func (c *Cert) rootOK() bool {
 	return c.sigRoot != nil && c.signedBy(root, c.sigRoot)
 }
 
-// begins reports whether a chain can begin with c. A rotate cannot, even with root's signature: a pinned
-// chain would be replaced by it without anybody seeing a recovery.
+// begins reports whether a chain can begin with c. A rotation cannot, even if the root signed it: it would
+// replace a pinned chain without showing as a recovery.
 func (c *Cert) begins() bool { return c.Kind != CertRotate && c.rootOK() }
 
 // newCert signs a certificate. Either key may be nil, not both.
@@ -88,7 +88,7 @@ func newCert(c Cert, prev *certKey, root *Root) (*Cert, error) {
 	b.AddUint32(0)
 	b.AddUint16(0)
 	body := append([]byte(nil), b.BytesOrPanic()...)
-	sign := func(k *signKey) { // nil: without
+	sign := func(k *signKey) { // a nil k adds an empty signature
 		b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) {
 			if k != nil {
 				sig := k.sign(labelGenCert, body)
@@ -150,7 +150,7 @@ func DecodeCert(b []byte) (*Cert, error) {
 	return c, c.check()
 }
 
-// check verifies what holds for a certificate by itself.
+// check validates the properties of a certificate that do not depend on its chain.
 func (c *Cert) check() error {
 	bad := func(format string, args ...any) error {
 		return fault.New(fault.Invalid, "decode certificate", format, args...)

@@ -15,18 +15,18 @@ type LoggedCert struct {
 	Cert *Cert
 }
 
-// day returns the day on which the certificate's generation began, at most one off what the nodes say: from
-// its number, which holds the time at which it was stored in all mailboxes but those of early versions.
+// day returns the first day of the certificate's generation, clamped to within a day of when the nodes stored
+// it. The sequence number encodes that time, except in mailboxes of early versions.
 func (l LoggedCert) day() uint32 {
 	day, stored := l.Cert.Day(), uint32(min(l.Seq, maxTimeMS)/dayMS)
-	if stored < 10_000 { // before 1997: it is none
+	if stored < 10_000 { // before 1997: not a timestamp
 		return day
 	}
 	return min(max(day, stored-1), stored+1)
 }
 
-// OpenCerts unwraps what the certs namespace of an account's mailbox holds. Entries that are no certificates
-// of the account are left out: whoever held the authority once may have stored them.
+// OpenCerts unwraps the envelopes of an account's certs namespace. It skips entries that are not certificates of
+// the account, which any past holder of the authority may have stored.
 func OpenCerts(id ident.AccountID, envs []envelope.Envelope) []LoggedCert {
 	var out []LoggedCert
 	for _, e := range envs {
@@ -41,11 +41,11 @@ func OpenCerts(id ident.AccountID, envs []envelope.Envelope) []LoggedCert {
 	return out
 }
 
-// Chain is a verified run of certificates from a genesis or recover to the head. A Chain never changes.
+// Chain is a verified sequence of certificates from a genesis or recover to the head. It is immutable.
 type Chain struct{ certs []*Cert }
 
-// VerifyChain verifies certificates in order: the first is signed by root, each next by the one before.
-// Errors: Corrupt.
+// VerifyChain verifies certificates in order: the first must be signed by the root, and each other must extend
+// its predecessor. Errors: Corrupt.
 func VerifyChain(id ident.AccountID, certs []*Cert) (*Chain, error) {
 	if len(certs) == 0 {
 		return nil, fault.New(fault.Corrupt, "verify certificates", "there are none")
@@ -83,9 +83,9 @@ func extends(prev, next *Cert) error {
 	return nil
 }
 
-// ChainOfLog finds the chain in a certificate log, oldest entry first: it begins at the first genesis or
-// recover, grows with what extends it, and begins anew at a recover of a higher generation; anything else is
-// passed over. fault.NotFound: there is no chain.
+// ChainOfLog finds the chain in a certificate log, oldest entry first. The chain begins at the first genesis or
+// recover, grows with each certificate that extends it, and restarts at a recover of a higher generation. Other
+// entries are skipped. Errors: NotFound (there is no chain).
 func ChainOfLog(id ident.AccountID, log []LoggedCert) (*Chain, error) {
 	var c *Chain
 	for _, l := range log {
@@ -100,7 +100,7 @@ func ChainOfLog(id ident.AccountID, log []LoggedCert) (*Chain, error) {
 	return c, nil
 }
 
-// follow returns the chain with the next certificate of a log, and false if the certificate is passed over. c
+// follow returns the chain after the next certificate of a log, or c and false if the certificate is skipped. c
 // may be nil.
 func (c *Chain) follow(next *Cert) (*Chain, bool) {
 	switch {
@@ -112,7 +112,7 @@ func (c *Chain) follow(next *Cert) (*Chain, bool) {
 	return c, false
 }
 
-// Account returns whose chain it is.
+// Account returns the chain's account.
 func (c *Chain) Account() ident.AccountID { return c.certs[0].Account }
 
 // Head returns the newest certificate.
@@ -138,11 +138,11 @@ func (c *Chain) holds(d *Cert) bool {
 	return ok && e.Hash() == d.Hash()
 }
 
-// EventKind is what a change of an account's chain means to people.
+// EventKind classifies a change to an account's chain for the user.
 type EventKind uint8
 
 const (
-	EventRotated   EventKind = 1 // a device was linked or revoked, or time had come: nothing to show
+	EventRotated   EventKind = 1 // a device was linked or revoked, or a rotation was due: not shown
 	EventRecovered EventKind = 2 // the account was restored from its phrase: trust drops until verified again
 )
 
@@ -150,12 +150,12 @@ const (
 type Event struct {
 	Kind EventKind
 	G    ident.Generation
-	At   unixms.Time // as the certificate says
+	At   unixms.Time // according to the certificate
 }
 
-// Extend returns the chain that more certificates of the same account lead to, and what happened on the way.
-// They may begin anywhere up to the certificate after c's head, or with a recover above it. A chain that
-// forks from c or ends below its head is refused as fault.Corrupt; c stays as it is.
+// Extend returns c extended by certs, and the resulting events. certs may begin anywhere up to the successor of
+// c's head, or with a recover above it. A chain that forks from c or ends below its head is refused as
+// fault.Corrupt. c is not modified.
 func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 	head := c.Head()
 	for i, cert := range certs {
@@ -178,8 +178,8 @@ func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 		}
 		return next.trim(), eventsOf(certs), nil
 	}
-	// Not a continuation: only a recovery above everything that is known may begin anew. Where it is the
-	// direct successor it still need not name the pinned head: the phrase outranks whoever held ask_g.
+	// Not a continuation: only a recovery above the pinned head may restart the chain. Even as the direct
+	// successor it need not name that head, because the phrase outranks any holder of ask_g.
 	if certs[0].G <= head.G || certs[0].Kind != CertRecover {
 		return nil, nil, fault.New(fault.Corrupt, "extend certificates",
 			"generation %d does not follow the pinned %d", certs[0].G, head.G)
@@ -191,7 +191,7 @@ func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 	return next.trim(), eventsOf(certs), nil
 }
 
-// trim drops what lies before the newest certificate that can begin a chain.
+// trim drops the certificates before the newest one that can begin a chain.
 func (c *Chain) trim() *Chain {
 	for i := len(c.certs) - 1; i > 0; i-- {
 		if c.certs[i].Kind == CertRecover {
@@ -213,7 +213,7 @@ func eventsOf(certs []*Cert) []Event {
 	return out
 }
 
-// MaxLinks is the number of certificates that a message or copy carries at most.
+// MaxLinks is the maximum number of certificates in a message or copy.
 const MaxLinks = 16
 
 func addCerts(b *cryptobyte.Builder, certs []*Cert) {
@@ -243,7 +243,7 @@ func readCerts(s *cryptobyte.String, most int) ([]*Cert, error) {
 	return out, nil
 }
 
-// Marshal keeps a chain in a store: version u8 | account 33 | u16 count | certificates.
+// Marshal encodes a chain for storage: version u8 | account 33 | u16 count | certificates.
 func (c *Chain) Marshal() []byte {
 	var b cryptobyte.Builder
 	id := c.Account()
@@ -256,7 +256,7 @@ func (c *Chain) Marshal() []byte {
 	return b.BytesOrPanic()
 }
 
-// UnmarshalChain reads what Marshal wrote and verifies it again. Errors: Corrupt, Invalid (one of them is
+// UnmarshalChain decodes the output of Marshal and verifies it again. Errors: Corrupt, Invalid (a certificate is
 // malformed).
 func UnmarshalChain(p []byte) (*Chain, error) {
 	bad := fault.New(fault.Corrupt, "read certificates", "malformed")

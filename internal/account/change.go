@@ -20,7 +20,7 @@ const (
 	RecordsLow   = 14
 )
 
-// Change is a generation change as ONE atomic batch (docs/formats.md, section 5.9).
+// Change is a generation change as one atomic batch (docs/formats.md, section 5.9).
 type Change struct {
 	G       ident.Generation
 	Request *envelope.Request // mode All; operation 0 stores the certificate
@@ -34,7 +34,7 @@ type Pending struct {
 	Signer *MailboxKey
 }
 
-// changePlan is what differs between genesis, rotate and recover.
+// changePlan holds the parameters in which genesis, rotate and recover differ.
 type changePlan struct {
 	kind     CertKind
 	g        ident.Generation
@@ -51,9 +51,9 @@ type changePlan struct {
 	admit    []byte
 }
 
-// Create makes an account: a State that holds the genesis batch as Pending. Send it (every circuit needs a
-// signature of its own by Pending's signer), learn its certificate from the log, and Adopt. admission goes
-// onto its first store. Errors: those of NewDevice.
+// Create creates an account and returns a State that holds the genesis batch as Pending. The caller sends it,
+// signed by Pending's signer for each circuit, learns its certificate from the log, and calls Adopt. admission
+// is attached to its first store. Errors: those of NewDevice.
 func Create(rng io.Reader, root *Root, cluster ident.ClusterID, label string, now time.Time,
 	admission []byte) (*State, error) {
 	s, err := NewDevice(rng, root.ID(), cluster, label, now)
@@ -64,10 +64,10 @@ func Create(rng io.Reader, root *Root, cluster ident.ClusterID, label string, no
 		admit: admission}, now)
 }
 
-// Recover builds the next generation signed by the phrase, with this device alone, and keeps it as Pending.
-// The caller has fed the whole certificate log to LearnCerts. Everybody who watches the account sees it.
-// Errors: Denied (the phrase is of another account), NotFound (there is no such account), Exists (this device
-// is part of it), Internal (rng failed).
+// Recover builds the next generation, signed by the phrase and with only this device, and keeps it as Pending.
+// The caller must have passed the whole certificate log to LearnCerts. Contacts see the recovery. Errors: Denied
+// (the phrase is of another account), NotFound (there is no such account), Exists (this device is part of it),
+// Internal (rng failed).
 func (s *State) Recover(rng io.Reader, root *Root, now time.Time) error {
 	if root.ID() != s.account {
 		return fault.New(fault.Denied, "recover account", "the phrase belongs to another account")
@@ -88,11 +88,11 @@ func (s *State) Recover(rng io.Reader, root *Root, now time.Time) error {
 	if err := s.begin(rng, root, plan, now); err != nil {
 		return err
 	}
-	s.seen = prev.G // a revoked device is one until it adopts the generation that it has begun
+	s.seen = prev.G // a revoked device stays revoked until it adopts the new generation
 	return nil
 }
 
-// begin builds a change with this device alone that the phrase signs.
+// begin builds a change, signed by the phrase, whose only device is this one.
 func (s *State) begin(rng io.Reader, root *Root, plan changePlan, now time.Time) error {
 	data, err := newSecret(rng)
 	if err != nil {
@@ -115,23 +115,22 @@ func (s *State) begin(rng io.Reader, root *Root, plan changePlan, now time.Time)
 	return nil
 }
 
-// Rotation is what a generation change does to the device list.
+// Rotation describes the changes to the device list in a new generation.
 type Rotation struct {
 	Add    []*LinkRequest
 	Invite []*Offer                  // devices whose invitation was read
 	Rename map[ident.DeviceID]string // new labels
-	Remove []ident.DeviceID          // gives the documents a new data key too
-	Silent []ident.DeviceID          // the same for devices that were not heard of (State.Silent)
+	Remove []ident.DeviceID          // also rotates the data key of the documents
+	Silent []ident.DeviceID          // like Remove, for inactive devices (State.Silent)
 }
 
-// Rotate builds the next generation, signed by the current one. Before it the caller reads the sync namespace
-// to its head (ApplyAnnouncement) and the certificates (LearnCerts). It changes nothing in s: store the
-// batch, learn its certificate from the log, and Adopt. fault.Stale from the store means that another device
-// was first: learn, adopt, and Rotate again.
+// Rotate builds the next generation, signed by the current one. The caller must first read the sync namespace to
+// its head (ApplyAnnouncement) and the certificates (LearnCerts). Rotate does not modify s: store the batch,
+// learn its certificate from the log, and Adopt. fault.Stale from the store means that another device was first:
+// learn, adopt, and Rotate again.
 //
-// Errors: fault.Stale a newer generation is known already; fault.Denied not part of the account; fault.Exists
-// a device is in the group, or was removed from it; fault.Limited more than MaxDevices; fault.NotFound,
-// fault.Invalid.
+// Errors: Stale (a newer generation is known), Denied (not part of the account), Exists (a device is in the
+// group, or was removed from it), Limited (more than MaxDevices), NotFound, Invalid.
 func (s *State) Rotate(rng io.Reader, r Rotation, now time.Time) (*Change, error) {
 	const op = "rotate generation"
 	switch {
@@ -149,9 +148,9 @@ func (s *State) Rotate(rng io.Reader, r Rotation, now time.Time) (*Change, error
 	return s.rotate(rng, plan, r, now)
 }
 
-// Expel is Rotate that removes devices with the authority of the phrase: it outranks whoever holds the keys
-// of this generation, a thief of one of the devices among them. Everybody sees it as a recovery; the devices
-// that are not named stay. The change is signed by the returned key. Errors: those of Rotate.
+// Expel is like Rotate but removes devices with the authority of the phrase, which outranks any holder of this
+// generation's keys, including a device's thief. Contacts see it as a recovery; unlisted devices stay. The
+// change must be signed by the returned key. Errors: those of Rotate.
 func (s *State) Expel(rng io.Reader, root *Root, devices []ident.DeviceID,
 	now time.Time) (*Change, *MailboxKey, error) {
 	const op = "expel device"
@@ -262,7 +261,7 @@ func addTomb(tombs []Tombstone, t Tombstone) []Tombstone {
 	return out[:min(len(out), maxTombstones)]
 }
 
-// build draws GS_g and makes the batch.
+// build generates GS_g and builds the batch.
 func (s *State) build(rng io.Reader, plan changePlan, now time.Time) (*Change, error) {
 	gs, err := newSecret(rng)
 	if err != nil {
@@ -336,7 +335,7 @@ func (s *State) changeOps(rng io.Reader, plan *changePlan, cert *Cert, gen *gene
 	return ops, nil
 }
 
-// recordOp stores a day's record until a day after its validity.
+// recordOp returns the operation that stores a day's record until a day after its validity ends.
 func recordOp(rng io.Reader, gen *generation, cert *Cert, day uint32, keys *dayKeys,
 	nowMS unixms.Time) (envelope.Store, error) {
 	r, err := newRecord(gen, cert, day, keys)
@@ -351,10 +350,10 @@ func recordOp(rng io.Reader, gen *generation, cert *Cert, day uint32, keys *dayK
 	return envelope.Store{Namespace: envelope.Days, Key: DayKey(day), TTL: uint32(ttl), Body: body}, nil
 }
 
-// Publish builds the batch that publishes the records of the days from today on of which have is false: none
-// of them for a superseded generation, as each store is conditional on the certificate log. It is nil if
-// nothing is missing. Errors: Stale (a newer generation is known, or this device is not part of the account),
-// Invalid (the clock is far off), Internal (rng failed).
+// Publish builds the batch that publishes the day records, from today on, for which have returns false; it is
+// nil if none is missing. Each store is conditional on the certificate log, so a superseded generation publishes
+// nothing. Errors: Stale (a newer generation is known, or this device is not part of the account), Invalid (the
+// clock is far off), Internal (rng failed).
 func (s *State) Publish(rng io.Reader, have func(day uint32) bool, now time.Time) (*envelope.Request, error) {
 	if s.gen == nil || s.revoked || s.chain.G() != s.gen.g {
 		return nil, fault.New(fault.Stale, "publish day records",
@@ -399,9 +398,8 @@ func wrapVaultKey(id ident.AccountID, vaultPK []byte, k *vaultKey) ([]byte, erro
 	return b.BytesOrPanic(), nil
 }
 
-// LearnVault opens the wrap of an older data key (namespace vault, WrapKey) with the phrase, after a
-// recovery: what was stored under it can be read and rewritten then. Errors: Corrupt (malformed, or of
-// another phrase).
+// LearnVault opens the wrap of an older data key (namespace vault, WrapKey) with the phrase after a recovery, so
+// that documents under that key can be read and rewritten. Errors: Corrupt (malformed, or of another phrase).
 func (s *State) LearnVault(root *Root, wrap []byte) error {
 	p := cryptobyte.String(wrap)
 	var version uint8

@@ -13,16 +13,16 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// ContestTTL is the life of a contest in its namespace, in seconds.
+// ContestTTL is the TTL of a stored contest, in seconds.
 const ContestTTL = 90 * 24 * 3600
 
-// Contest is what a device that a recovery left out has to say about it (docs/formats.md, section 5.12). It
-// verifies by itself against the recovery's certificate, whoever brings it.
+// Contest is an objection to a recovery by a device that it excluded (docs/formats.md, section 5.12). It is
+// verified against the recovery's certificate, regardless of how it was delivered.
 type Contest struct {
 	Account ident.AccountID
 	G       ident.Generation // generation of the contested recovery
 	Cert    [32]byte         // hash of its certificate
-	At      unixms.Time      // as the contesting device says
+	At      unixms.Time      // according to the contesting device
 	By      *Cert            // certificate of the contesting device's generation
 
 	raw []byte
@@ -31,8 +31,7 @@ type Contest struct {
 // Bytes returns the contest as received.
 func (k *Contest) Bytes() []byte { return bytes.Clone(k.raw) }
 
-// DecodeContest reads a contest and checks its signature. Whether it counts is up to Against. Errors:
-// Corrupt.
+// DecodeContest decodes a contest and checks its signature. Against decides whether it applies. Errors: Corrupt.
 func DecodeContest(b []byte) (*Contest, error) {
 	bad := fault.New(fault.Corrupt, "read contest", "malformed")
 	if len(b) > 1<<10 {
@@ -63,9 +62,8 @@ func DecodeContest(b []byte) (*Contest, error) {
 	return k, nil
 }
 
-// Against reports whether the contest counts against chain: it speaks of a recovery that the chain holds, and
-// its author is the generation which that recovery names as its predecessor, or one that before (may be nil)
-// holds, what was pinned until then.
+// Against reports whether the contest applies to chain. It must refer to a recovery in chain, and be signed by
+// that recovery's predecessor or by a generation in before, the previously pinned chain, which may be nil.
 func (k *Contest) Against(chain, before *Chain) bool {
 	if chain == nil || chain.Account() != k.Account {
 		return false
@@ -77,7 +75,7 @@ func (k *Contest) Against(chain, before *Chain) bool {
 	return c.Prev == k.By.Hash() || before != nil && before.holds(k.By)
 }
 
-// Contestable returns the recovery that left this device out; false if none did.
+// Contestable returns the recovery that excluded this device, or false if there is none.
 func (s *State) Contestable() (*Cert, bool) {
 	if s.gen == nil || !s.revoked {
 		return nil, false
@@ -90,9 +88,9 @@ func (s *State) Contestable() (*Cert, bool) {
 	return nil, false
 }
 
-// Contest objects to the recovery that left this device out. The request stores it under the replaced
-// authority, once and for all; the contest itself also goes to contacts. fault.NotFound: there is no such
-// recovery.
+// Contest objects to the recovery that excluded this device. The request stores the contest irrevocably under
+// the replaced authority; the caller also sends the contest to contacts. Errors: NotFound (there is no such
+// recovery).
 func (s *State) Contest(rng io.Reader, now time.Time) (*Contest, *envelope.Request, error) {
 	c, ok := s.Contestable()
 	if !ok {
@@ -144,9 +142,9 @@ func OpenContest(id ident.AccountID, e envelope.Envelope) (*Contest, error) {
 	return k, nil
 }
 
-// SealContest seals a message about a contest from the generation that was replaced. It brings no
-// certificates along: who has not heard of the recovery yet verifies it with what is pinned. Errors: those of
-// Seal; Denied also if no recovery has left this device out.
+// SealContest seals a message about a contest with the keys of the replaced generation. It carries no
+// certificates: a recipient who has not seen the recovery verifies it with the pinned chain. Errors: those of
+// Seal; Denied also if no recovery has excluded this device.
 func (s *State) SealContest(to Recipient, m Outgoing, now time.Time) ([]byte, error) {
 	if _, ok := s.Contestable(); !ok {
 		return nil, fault.New(fault.Denied, "seal contest", "no recovery has excluded this device")

@@ -25,7 +25,7 @@ type Device struct {
 	ID       ident.DeviceID
 	Label    string
 	AddedAt  unixms.Time
-	LastSeen uint32 // day, coarse: when it made a group, or said how far it has fetched
+	LastSeen uint32 // day on which it last created a group or sent a CopyFetched
 
 	sign [32]byte // dsk_pk
 	box  []byte   // dk_pk: opens this group
@@ -38,10 +38,10 @@ type TombReason uint8
 const (
 	TombRevoked   TombReason = 1
 	TombRecovered TombReason = 2 // dropped by a recovery from the phrase
-	TombSilent    TombReason = 3 // not heard of for SilentDays
+	TombSilent    TombReason = 3 // inactive for SilentDays
 )
 
-// Tombstone remembers a device that was removed.
+// Tombstone records a device that was removed.
 type Tombstone struct {
 	ID     ident.DeviceID
 	At     unixms.Time
@@ -51,11 +51,11 @@ type Tombstone struct {
 
 // vaultKey is a data key of the account's documents.
 type vaultKey struct {
-	gen ident.Generation // generation that it was made in
+	gen ident.Generation // generation in which it was created
 	key secret
 }
 
-// groupPayload is what a DeviceGroup carries for its devices (docs/formats.md, section 5.7).
+// groupPayload is the plaintext of a DeviceGroup (docs/formats.md, section 5.7).
 type groupPayload struct {
 	private.Redacted
 	account ident.AccountID
@@ -76,7 +76,7 @@ func (p *groupPayload) device(id ident.DeviceID) (*Device, bool) {
 	return &p.devices[i], true
 }
 
-// paddedSize is the payload's length for a number of slots, whatever the group holds.
+// paddedSize returns the payload's length, which depends only on the number of slots.
 func paddedSize(slots int) int { return 4_608 + 2_560*slots }
 
 // slotsFor returns the number of slots that n devices fill: the next multiple of 4.

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// GroupCopyKind is what own devices say to each other of a closed group.
+// GroupCopyKind is the type of a message between an account's devices about a closed group.
 type GroupCopyKind uint8
 
 const (
@@ -21,8 +21,8 @@ const (
 // MaxGroupCopy is the largest body of a GroupCopy.
 const MaxGroupCopy = 4096
 
-// GroupCopy travels among own devices only (a CopyGroup), and never lies in the vault: a phrase alone opens
-// no message of a group.
+// GroupCopy is sent only between an account's devices (a CopyGroup). It is never stored in the vault, so the
+// phrase alone decrypts no group message.
 type GroupCopy struct {
 	private.Redacted
 	Kind  GroupCopyKind
@@ -42,8 +42,8 @@ func (c *GroupCopy) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeGroupCopy reads what Encode wrote. fault.Corrupt: malformed, or of a kind that this version does not
-// know.
+// DecodeGroupCopy decodes the output of Encode. Errors: Corrupt (malformed, or of a kind that this version does
+// not know).
 func DecodeGroupCopy(p []byte) (*GroupCopy, error) {
 	s, c := cryptobyte.String(p), new(GroupCopy)
 	var version uint8

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// slotSize is an HPKE seal of the group's 32-byte key.
+// slotSize is the size of an HPKE seal of the group's 32-byte key.
 const slotSize = kemEncSize + 32 + 16
 
 func groupContext(label string, id ident.AccountID, g ident.Generation) []byte {
@@ -62,8 +62,8 @@ func sealGroup(rng io.Reader, p *groupPayload) ([]byte, error) {
 	return wrapRecord(rng, p.account, envelope.Devices, GroupKey(p.g), b.BytesOrPanic())
 }
 
-// decoySlot is sealed to a key that nobody keeps: random bytes would show, as they need not be a valid
-// encapsulation.
+// decoySlot returns a slot sealed to a discarded key. Random bytes would be distinguishable, as they need not be
+// a valid encapsulation.
 func decoySlot(rng io.Reader, info []byte) ([]byte, error) {
 	raw, err := newSecret(rng)
 	if err != nil {
@@ -90,8 +90,8 @@ func shuffle(rng io.Reader, slots [][]byte) error {
 	return nil
 }
 
-// openGroup opens generation g's group with any of the keys and returns which one it was. fault.Denied: no
-// slot opens; fault.Corrupt: malformed.
+// openGroup opens generation g's group with one of keys and returns that key's index. Errors: Denied (no slot
+// opens), Corrupt (malformed).
 func openGroup(id ident.AccountID, g ident.Generation, body []byte,
 	keys []*boxKey) (*groupPayload, int, error) {
 	b, err := unwrapRecord(id, envelope.Devices, GroupKey(g), body)

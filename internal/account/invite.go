@@ -18,9 +18,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Invite is what a new device shows and a device of the account scans or types (docs/formats.md, section
-// 6.2). It names the new device's offer by its hash, and leads both to a one-time mailbox. Whoever sees it
-// can offer the new device an account of their own, no more; still it is shown to nobody else.
+// Invite is the code that a new device shows and a device of the account scans or types (docs/formats.md,
+// section 6.2). It contains the hash of the new device's offer, and leads both to a one-time mailbox. Anyone who
+// sees it can at most offer the new device another account, but it should be kept private.
 type Invite struct {
 	cluster [4]byte
 	offer   [20]byte
@@ -30,7 +30,7 @@ type Invite struct {
 const (
 	inviteSize   = 1 + 4 + 20 + 16
 	inviteText   = 66 // characters of the invitation itself
-	inviteCheck  = 2  // characters that catch a slip
+	inviteCheck  = 2  // checksum characters, to catch typos
 	invitePrefix = "STARLING-LINK-"
 )
 
@@ -42,7 +42,7 @@ func (i Invite) bytes() []byte {
 	return append(out, i.seed[:]...)
 }
 
-// String returns the text that both ways, QR code and typing, carry: groups of four characters.
+// String returns the text form, for both QR codes and typing, in groups of four characters.
 func (i Invite) String() string {
 	raw := i.bytes()
 	text := crockford32.EncodeToString(raw)
@@ -59,7 +59,7 @@ func inviteSum(raw []byte) string {
 	return crockford32.EncodeToString(h[:2])[:inviteCheck]
 }
 
-// ParseInvite reads an invitation. fault.Invalid: it is none, or was mistyped.
+// ParseInvite parses an invitation. Errors: Invalid (malformed or mistyped).
 func ParseInvite(s string) (i Invite, err error) {
 	bad := func(format string, args ...any) (Invite, error) {
 		return Invite{}, fault.New(fault.Invalid, "read invitation", format, args...)
@@ -87,7 +87,7 @@ func ParseInvite(s string) (i Invite, err error) {
 	return i, nil
 }
 
-// For reports whether the new device is of this cluster.
+// For reports whether the invitation is for cluster.
 func (i Invite) For(cluster ident.ClusterID) bool { return i.cluster == [4]byte(cluster[:4]) }
 
 // Rendezvous is the one-time mailbox where the two devices meet.
@@ -119,7 +119,7 @@ func (i Invite) unwrap(key [envelope.KeySize]byte, b []byte) ([]byte, error) {
 		append([]byte(labelLinkWrap), key[:]...), b)
 }
 
-// Offer is what a new device says of itself.
+// Offer is a new device's signed description of itself.
 type Offer struct {
 	Device ident.DeviceID
 	Label  string
@@ -161,8 +161,8 @@ func decodeOffer(b []byte) (*Offer, error) {
 	return o, nil
 }
 
-// OpenOffer opens the offer that lies in the rendezvous mailbox. fault.Denied: it is not the one that the
-// invitation names, so somebody put it there instead.
+// OpenOffer opens the offer stored in the rendezvous mailbox. Errors: Denied (it does not match the invitation,
+// so it was substituted).
 func (i Invite) OpenOffer(blob []byte) (*Offer, error) {
 	raw, err := i.unwrap(OfferKey, blob)
 	if err != nil {
@@ -174,14 +174,14 @@ func (i Invite) OpenOffer(blob []byte) (*Offer, error) {
 	return decodeOffer(raw)
 }
 
-// joining is the offer as a request to be let in to an account.
+// joining converts the offer to a request to join the account of mailbox m.
 func (o *Offer) joining(m ident.MailboxID) *LinkRequest {
 	return &LinkRequest{Mailbox: m, Device: o.Device, Label: o.Label, AskedAt: o.MadeAt, sign: o.sign,
 		box: o.box, next: o.next}
 }
 
-// SealAnswer tells the new device whose it has become: to be stored once the generation that it is part of
-// is. fault.NotFound: the device is not in the group of s.
+// SealAnswer seals the answer that tells the new device which account it has joined. Store it after the
+// generation that adds the device. Errors: NotFound (the device is not in the group of s).
 func (i Invite) SealAnswer(rng io.Reader, o *Offer, s *State) ([]byte, error) {
 	cert := s.entered(o.Device)
 	if cert == nil {
@@ -206,9 +206,9 @@ func answerInfo(offer []byte) []byte {
 	return append([]byte(labelLinkAnswer), h[:]...)
 }
 
-// entered returns the certificate of the generation that a device came with, or of one before it; nil if it
-// is not in the group. Another device may have made more generations meanwhile, and the new one has to take
-// part in each.
+// entered returns the certificate of the generation that added a device, or of an earlier one; nil if the device
+// is not in the group. Another device may have created more generations since, and the new device must adopt
+// each.
 func (s *State) entered(id ident.DeviceID) *Cert {
 	if s.gen == nil || !s.has(id) {
 		return nil
@@ -231,7 +231,7 @@ func (s *State) has(id ident.DeviceID) bool {
 	return false
 }
 
-// Joiner is the secret memory of a new device that has invited an account to take it in.
+// Joiner is the secret state of a new device that is waiting to be linked to an account.
 type Joiner struct {
 	private.Redacted
 	cluster ident.ClusterID
@@ -244,8 +244,7 @@ type Joiner struct {
 	after   boxKey
 }
 
-// NewJoiner makes a device that does not know yet whose it will be. Errors: Invalid (the label), Internal
-// (rng failed).
+// NewJoiner creates a device that belongs to no account yet. Errors: Invalid (the label), Internal (rng failed).
 func NewJoiner(rng io.Reader, cluster ident.ClusterID, label string, now time.Time) (*Joiner, error) {
 	if err := checkLabel(label); err != nil {
 		return nil, err
@@ -271,7 +270,7 @@ func NewJoiner(rng io.Reader, cluster ident.ClusterID, label string, now time.Ti
 // Device returns the new device's ID.
 func (j *Joiner) Device() ident.DeviceID { return j.device }
 
-// offer is the same bytes at every call: Ed25519 signatures are deterministic.
+// offer returns the encoded offer. Every call yields the same bytes: Ed25519 signatures are deterministic.
 func (j *Joiner) offer() []byte {
 	var b cryptobyte.Builder
 	sign := j.sign.public()
@@ -287,7 +286,7 @@ func (j *Joiner) offer() []byte {
 	return b.BytesOrPanic()
 }
 
-// Invite returns what the device shows.
+// Invite returns the invitation for the device to show.
 func (j *Joiner) Invite() Invite {
 	i := Invite{cluster: [4]byte(j.cluster[:4]), seed: j.seed}
 	h := offerHash(j.offer())
@@ -300,7 +299,7 @@ func (j *Joiner) SealOffer(rng io.Reader) ([]byte, error) {
 	return j.Invite().wrap(rng, OfferKey, j.offer())
 }
 
-// Answer says whose a new device has become.
+// Answer identifies the account that a new device has joined.
 type Answer struct {
 	Account ident.AccountID
 	G       ident.Generation
@@ -308,7 +307,7 @@ type Answer struct {
 	cert [32]byte
 }
 
-// OpenAnswer opens the answer that lies in the rendezvous mailbox. Errors: Corrupt (malformed, or for another
+// OpenAnswer opens the answer stored in the rendezvous mailbox. Errors: Corrupt (malformed, or for another
 // device).
 func (j *Joiner) OpenAnswer(blob []byte) (*Answer, error) {
 	bad := fault.New(fault.Corrupt, "read link answer", "malformed")
@@ -333,9 +332,9 @@ func (j *Joiner) OpenAnswer(blob []byte) (*Answer, error) {
 	return a, nil
 }
 
-// Join makes the new device's state from the answer and the account's certificate log. Adopt takes part in
-// the generation that the answer names. fault.Stale: the log does not reach that certificate yet;
-// fault.Corrupt: it holds another one in its place.
+// Join creates the new device's state from the answer and the account's certificate log. The caller then adopts
+// the answer's generation. Errors: Stale (the log does not have its certificate yet), Corrupt (the log has a
+// different one).
 func (j *Joiner) Join(a *Answer, certs []envelope.Envelope) (*State, error) {
 	mailbox, err := MailboxOf(a.Account, j.cluster)
 	if err != nil {
@@ -360,7 +359,7 @@ func (j *Joiner) Join(a *Answer, certs []envelope.Envelope) (*State, error) {
 	return nil, fault.New(fault.Stale, "join account", "generation %d is not in the certificate log yet", a.G)
 }
 
-// joinerMark opens a marshalled Joiner: no State begins like it.
+// joinerMark is the first byte of a marshalled Joiner. No State begins with it.
 const joinerMark = 'J'
 
 // Marshal returns the whole Joiner: secrets in clear, to be encrypted by the caller.
@@ -379,7 +378,7 @@ func (j *Joiner) Marshal() []byte {
 	return b.BytesOrPanic()
 }
 
-// UnmarshalJoiner reads what Marshal wrote. fault.NotFound: it is something else, such as a State.
+// UnmarshalJoiner decodes the output of Marshal. Errors: NotFound (p is something else, such as a State).
 func UnmarshalJoiner(p []byte) (*Joiner, error) {
 	s := cryptobyte.String(p)
 	var mark, version uint8

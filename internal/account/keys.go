@@ -92,22 +92,22 @@ type AuthorityKey struct{ signKey }
 // Public returns the authority's Ed25519 key.
 func (k *AuthorityKey) Public() [32]byte { return k.public() }
 
-// Sign signs msg as it is; its label is the caller's (SignRequest).
+// Sign signs msg unchanged. The caller adds the label (SignRequest).
 func (k *AuthorityKey) Sign(msg []byte) [64]byte { return k.sign("", msg) }
 
 // certKey signs day records and the next certificate (ask_g).
 type certKey struct{ signKey }
 
-// deviceKey signs what one device says to the others (dsk).
+// deviceKey signs one device's messages to the others (dsk).
 type deviceKey struct{ signKey }
 
-// dhKey is an X25519 key: sx_g, which authenticates what an account sends, or ax_{g,d}, which checks it.
+// dhKey is an X25519 key: sx_g, which authenticates an account's messages, or ax_{g,d}, which verifies them.
 type dhKey struct {
 	private.Redacted
 	key *ecdh.PrivateKey
 
-	// The last exchange: the next message is mostly of the same conversation. It tells nothing that key does
-	// not, and goes with it.
+	// peer and shared cache the last exchange, since the next message is usually in the same conversation. The
+	// cache reveals nothing that key does not, and is dropped with it.
 	peer   [32]byte
 	shared *secret
 }
@@ -125,7 +125,7 @@ func (k *dhKey) public() (p [32]byte) {
 	return p
 }
 
-// exchange fails for peers that have no point of large order.
+// exchange returns the secret shared with peer. It fails if peer is a point of small order.
 func (k *dhKey) exchange(peer [32]byte) ([]byte, error) {
 	if k.shared != nil && k.peer == peer {
 		return bytes.Clone(k.shared.b[:]), nil
@@ -192,13 +192,13 @@ func NewRoot(entropy private.Key) *Root {
 	return &Root{sign: newSignKey(derive(b[:], labelRoot)), vault: secret{b: derive(b[:], labelVault)}}
 }
 
-// ID returns the account that the phrase is the root of.
+// ID returns the ID of the phrase's account.
 func (r *Root) ID() ident.AccountID {
 	p := r.sign.public()
 	return ident.AccountIDOf(p[:])
 }
 
-// Wipe forgets the keys; r is of no use afterwards.
+// Wipe erases the keys. r must not be used afterwards.
 func (r *Root) Wipe() {
 	r.sign.wipe()
 	r.vault.wipe()

@@ -5,8 +5,8 @@ import (
 	"crypto/sha256"
 )
 
-// Every label of this package. A label opens what is signed or hashed and ends the derivation of a key, so no
-// two uses may share one; the test of this file checks that against the labels of the other packages too.
+// The domain separation labels of this package. A label prefixes signed or hashed data, or selects a derived
+// key, so no two uses may share one. A test checks that, including against the labels of other packages.
 const (
 	labelRoot         = "starling/v1/root\x00"
 	labelVault        = "starling/v1/vault\x00"

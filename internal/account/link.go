@@ -69,10 +69,10 @@ func DecodeLinkRequest(id ident.AccountID, b []byte) (*LinkRequest, error) {
 	return l, nil
 }
 
-// LinkRequest seals the device's request to the account's own day key, as a blob for its inbox. The same
-// state, phrase and generation give the same request and code, so that an interrupted restore goes on with
-// it; only the seal is fresh. to is the own account. Errors: Denied (the phrase is of another account),
-// Exists (this device is part of the account), and for the day key those of Seal.
+// LinkRequest seals the device's request to the account's own day key, as a blob for its inbox. The same state,
+// phrase and generation give the same request and code, so that an interrupted restore can resume; only the seal
+// is fresh. to is the device's own account. Errors: Denied (the phrase is of another account), Exists (this
+// device is part of the account), and for the day key those of Seal.
 func (s *State) LinkRequest(root *Root, to Recipient, now time.Time) (*LinkRequest, []byte, error) {
 	if root.ID() != s.account {
 		return nil, nil, fault.New(fault.Denied, "request link", "the phrase belongs to another account")
@@ -112,7 +112,7 @@ func (s *State) LinkRequest(root *Root, to Recipient, now time.Time) (*LinkReque
 
 const crockford = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
-// linkCode is 40 bits of the request's hash.
+// linkCode encodes 40 bits of the request's hash.
 func linkCode(raw []byte) string {
 	h := sha256.Sum256(append([]byte(labelLinkCode), raw...))
 	v := uint64(h[0])<<32 | uint64(h[1])<<24 | uint64(h[2])<<16 | uint64(h[3])<<8 | uint64(h[4])

@@ -18,8 +18,8 @@ const (
 	statePending = 1 << 2
 )
 
-// Marshal returns the whole state: secrets in clear, to be encrypted by the caller under a key that is fresh
-// with each write, so that what was erased is gone. Deterministic.
+// Marshal encodes the whole state, deterministically and with secrets in the clear. The caller must encrypt it
+// under a fresh key on each write, so that erased keys are unrecoverable.
 func (s *State) Marshal() []byte {
 	b := cryptobyte.NewBuilder(nil)
 	var flags uint8
@@ -88,7 +88,7 @@ func (s *State) marshalMember(b *cryptobyte.Builder) {
 	}
 }
 
-// UnmarshalState reads what Marshal wrote and verifies the certificates in it again. Errors: Corrupt.
+// UnmarshalState decodes the output of Marshal and verifies its certificates again. Errors: Corrupt.
 func UnmarshalState(p []byte) (*State, error) {
 	bad := fault.New(fault.Corrupt, "read account state", "malformed")
 	b := cryptobyte.String(bytes.Clone(p)) // fields alias it

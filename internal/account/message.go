@@ -24,15 +24,15 @@ const (
 	MaxMessageBody = MaxBlob - blobOverhead // bytes of a body that comes without certificates
 )
 
-// Recipient is what a sender must know of the account it writes to.
+// Recipient holds the keys that a sender needs for the account it writes to.
 type Recipient struct {
 	Chain  *Chain       // verified, up to the recipient's head
 	Record *EpochRecord // of the chain's head generation
-	Floor  DayVersion   // the highest day key ever used towards it; zero at first
+	Floor  DayVersion   // the highest day key ever used for it; zero at first
 }
 
-// check refuses everything but a record of the newest generation, signed by it, valid now, and not below what
-// was used before. There is nothing to fall back to.
+// check requires a record of the newest generation that is signed by it, valid now, and not below Floor. There
+// is no fallback key.
 func (r *Recipient) check(id ident.AccountID, now time.Time) error {
 	const op = "choose day key"
 	if r.Chain == nil || r.Record == nil {
@@ -71,8 +71,8 @@ func PickRecord(c *Chain, records []*EpochRecord, now time.Time) *EpochRecord {
 type Outgoing struct {
 	ID     ident.MessageID
 	SentAt unixms.Time
-	// PeerSeen is the highest generation of the own account that the recipient has shown to know
-	// (Incoming.SeenG); 0 is first contact, where the own certificates and day record go along.
+	// PeerSeen is the highest generation of this account that the recipient is known to have (Incoming.SeenG). 0
+	// means first contact: the message then carries the sender's certificates and day record.
 	PeerSeen ident.Generation
 	Body     []byte
 }
@@ -106,7 +106,7 @@ func (s *State) Seal(to Recipient, m Outgoing, now time.Time) (blob []byte, err 
 	return sealPlain(to, h, certs, m.Body, &s.gen.sx)
 }
 
-// introduce returns the certificates field for a recipient that knows the own account up to generation seen.
+// introduce returns the certificates field for a recipient that knows this account up to generation seen.
 func (s *State) introduce(seen ident.Generation, now time.Time) ([]byte, error) {
 	var links []*Cert
 	for _, c := range s.chain.certs {
@@ -140,7 +140,7 @@ func (s *State) introduce(seen ident.Generation, now time.Time) ([]byte, error) 
 	return b.BytesOrPanic(), nil
 }
 
-// plainHeader opens the plaintext.
+// plainHeader is the start of the plaintext.
 type plainHeader struct {
 	sender  ident.AccountID
 	senderG ident.Generation // 0: a link request
@@ -200,8 +200,8 @@ func sealPlain(to Recipient, h plainHeader, certs, body []byte, sx *dhKey) ([]by
 	return append(blob, ct...), nil
 }
 
-// messageTag authenticates the sender: whoever knows the X25519 secret of sx and ax could have made it, which
-// convinces the recipient and nobody else. A link request has no sx; its body is signed instead.
+// messageTag authenticates the sender deniably: either holder of the X25519 secret of sx and ax can compute it,
+// so it convinces only the recipient. A link request has no sx; its body is signed instead.
 func messageTag(shared, export, info, enc, plain []byte) []byte {
 	label := labelMessageAuth
 	if shared == nil {

@@ -18,15 +18,15 @@ type Incoming struct {
 	Sender   ident.AccountID
 	SenderG  ident.Generation
 	ID       ident.MessageID
-	SentAt   unixms.Time      // as the sender says
-	SeenG    ident.Generation // the highest generation of the own account that the sender knows
+	SentAt   unixms.Time      // according to the sender
+	SeenG    ident.Generation // the highest generation of this account that the sender knows
 	Body     []byte
-	Key      DayVersion   // the own day key that opened it
+	Key      DayVersion   // the day key that opened it
 	Verified bool         // the sender's authentication was checked against Chain
-	Chain    *Chain       // the sender's chain, with what the message brought; nil if none is known
-	Events   []Event      // what the message told about the sender's chain
-	Record   *EpochRecord // the sender's day record, if it came along and is signed by Chain's head
-	Link     *LinkRequest // set if a new device of the own account asks to join; Body is nil then
+	Chain    *Chain       // the sender's chain, including the message's certificates; nil if unknown
+	Events   []Event      // changes to the sender's chain that the message revealed
+	Record   *EpochRecord // the sender's day record, if included and signed by Chain's head
+	Link     *LinkRequest // set if a new device of this account asks to join; Body is then nil
 }
 
 // opened is a decrypted plaintext whose sender is not checked yet.
@@ -41,18 +41,18 @@ type opened struct {
 	tag                      []byte
 }
 
-// Open opens an inbox envelope. chainOf returns what is pinned of a sender, or nil. A message whose sender
-// cannot be checked for want of certificates is returned with Verified false: fetch them and Open again, or
-// keep it as a request.
+// Open decrypts an inbox envelope. chainOf returns a sender's pinned chain, or nil. If the sender's certificates
+// are missing, the message is returned with Verified false: fetch them and call Open again, or keep it as a
+// request.
 //
-// Errors: fault.NotFound no key of this device opens it; fault.Unauthenticated the sender's authentication is
-// wrong: drop it; fault.Corrupt malformed, inside or outside.
+// Errors: NotFound (no key of this device opens it), Unauthenticated (the sender's authentication is wrong: drop
+// it), Corrupt (the envelope or its plaintext is malformed).
 func (s *State) Open(e envelope.Envelope, chainOf func(ident.AccountID) *Chain) (*Incoming, error) {
 	return s.Finish(s.Trial(e), chainOf)
 }
 
-// Trial is Open in three steps, for many envelopes: State.Trial finds the keys, Decrypt does most of the work
-// and needs no State, so that many can run side by side, and State.Finish does the rest.
+// Trial splits Open into three steps, for many envelopes. State.Trial finds the keys; Decrypt does most of the
+// work and needs no State, so it can run in parallel; State.Finish does the rest.
 type Trial struct {
 	private.Redacted
 	envelope envelope.Envelope
@@ -78,7 +78,7 @@ func (s *State) Trial(e envelope.Envelope) *Trial {
 	return t
 }
 
-// Decrypt tries the keys, unless it has.
+// Decrypt tries the candidate keys. Further calls do nothing.
 func (t *Trial) Decrypt() {
 	for ; len(t.untried) > 0 && t.opened == nil; t.untried = t.untried[1:] {
 		o := &t.untried[0]
@@ -96,7 +96,7 @@ func (t *Trial) Decrypt() {
 	}
 }
 
-// Finish ends a Trial, and decrypts if nobody has. Errors: those of Open.
+// Finish completes a Trial, calling Decrypt if necessary. Errors: those of Open.
 func (s *State) Finish(t *Trial, chainOf func(ident.AccountID) *Chain) (*Incoming, error) {
 	switch t.Decrypt(); {
 	case t.err != nil:
@@ -132,8 +132,7 @@ func (s *State) candidates(e envelope.Envelope) []DayVersion {
 	return out
 }
 
-// decode reads a plaintext. What is inside a valid AEAD may still come from anybody: it is as foreign as any
-// input.
+// decode parses a plaintext. Anyone can produce a valid AEAD for a public day key, so it is untrusted input.
 func (s *State) decode(o *opened, plain []byte) error {
 	bad := fault.New(fault.Corrupt, "open message", "malformed inside")
 	if len(plain) < headerSize+5+tagSize {
@@ -170,7 +169,7 @@ func (s *State) decode(o *opened, plain []byte) error {
 	return nil
 }
 
-// introduction is what a message brings for a recipient that may not know the sender's keys.
+// introduction holds the sender's keys that a message carries for a recipient who may not have them.
 type introduction struct {
 	raw    string
 	certs  []*Cert
@@ -229,8 +228,8 @@ func (s *State) authenticate(o *opened, chainOf func(ident.AccountID) *Chain) (*
 	return in, nil
 }
 
-// mergeSenderChain adds the certificates that came along. Those that contradict what is pinned change
-// nothing: the message then shows as unverified if it needs them.
+// mergeSenderChain adds the message's certificates to the sender's chain. It ignores those that contradict the
+// pinned chain; a message that needs them stays unverified.
 func (s *State) mergeSenderChain(o *opened, in *Incoming) {
 	if len(o.certs) == 0 || o.sender == s.account {
 		return

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// DayVersion names a day key. They are ordered by generation, then by day.
+// DayVersion identifies a day key. Versions are ordered by generation, then by day.
 type DayVersion struct {
 	G   ident.Generation
 	Day uint32
@@ -37,8 +37,8 @@ const (
 func validFrom(day uint32) unixms.Time { return unixms.Time(day)*dayMS - leadMS }
 func validTo(day uint32) unixms.Time   { return validFrom(day) + lifeMS }
 
-// MayErase is the rule of erasure: seed_{g,d} may go at t once every active device has
-// fetched up to acked past its validity, and goes anyway 15 days after it.
+// MayErase reports whether seed_{g,d} may be erased at t: once acked, up to which every active device has
+// fetched, is past its validity, and in any case 15 days after that ends.
 func MayErase(day uint32, t, acked unixms.Time) bool {
 	end := validTo(day)
 	return t > end+hardLimitMS || t > end+graceMS && acked > end+graceMS
@@ -86,13 +86,13 @@ func (x *generation) matches(c *Cert) bool {
 
 func (c *chainKey) seed() secret { return secret{b: derive(c.key.b[:], labelEpochSeed)} }
 
-// step moves the chain one day on; the key of the day before is gone.
+// step advances the chain by one day, overwriting the previous day's key.
 func (c *chainKey) step() {
 	c.key.b = derive(c.key.b[:], labelNext)
 	c.day++
 }
 
-// maxStride bounds how far a chain is ever moved: a clock in the far future must not spin.
+// maxStride bounds how far a chain is advanced, so that a clock far in the future cannot cause a long loop.
 const maxStride = 3_650
 
 // seedOf derives the seed of a day that the chain has not passed, leaving the chain where it is.
@@ -106,7 +106,7 @@ func (c chainKey) seedOf(day uint32) (s secret, ok bool) {
 	return c.seed(), true
 }
 
-// daySeed is a seed that stands alone: its chain has passed it.
+// daySeed is the retained seed of a day that its chain has passed.
 type daySeed struct {
 	version DayVersion
 	seed    secret
@@ -119,7 +119,7 @@ type dayKeys struct {
 	ax   dhKey
 	sync secret
 
-	record *EpochRecord // what introduces them; nil: not made yet
+	record *EpochRecord // their day record; nil until first needed
 }
 
 func expandDay(seed secret) *dayKeys {
@@ -130,7 +130,7 @@ func expandDay(seed secret) *dayKeys {
 	}
 }
 
-// Advance moves the ratchet to now: past days' seeds stand alone afterwards and can be erased.
+// Advance moves the ratchet to now. The seeds of past days are then stored individually and can be erased.
 func (s *State) Advance(now time.Time) {
 	if s.gen == nil {
 		return
@@ -145,9 +145,9 @@ func (s *State) advanceTo(day uint32) {
 	}
 }
 
-// Erase drops the seeds that may go at t and returns which they were. The caller has checked t against its
-// own clock and two nodes (t is the least of them) and has fetched everything before. acked is the instant up
-// to which every active device has fetched; zero if that is unknown: only the 15-day limit applies then.
+// Erase drops the seeds that may be erased at t and returns their versions. t must be the minimum of the
+// caller's clock and two nodes' clocks, and the caller must have fetched all earlier mail. acked is the time up
+// to which every active device has fetched; if it is zero, only the 15-day limit applies.
 func (s *State) Erase(t, acked time.Time) (erased []DayVersion) {
 	ackedMS := unixms.Time(0)
 	if !acked.IsZero() {
@@ -199,7 +199,7 @@ func (s *State) seedOf(v DayVersion) (secret, bool) {
 	return s.gen.ck.seedOf(v.Day)
 }
 
-// Retained returns the day keys that stand alone (their chain has passed them), oldest first.
+// Retained returns the day keys that are stored individually because their chain has passed them, oldest first.
 func (s *State) Retained() []DayVersion {
 	var out []DayVersion
 	for _, d := range s.seeds {
@@ -214,8 +214,8 @@ func (s *State) Retained() []DayVersion {
 	return out
 }
 
-// OpensFrom returns the instant before which nodes stored nothing that this device still has a key for; 0: it
-// is not part of the account.
+// OpensFrom returns the earliest storage time of mail that this device still has a key for, or 0 if it is not
+// part of the account.
 func (s *State) OpensFrom() unixms.Time {
 	if s.gen == nil {
 		return 0

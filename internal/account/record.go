@@ -20,7 +20,7 @@ import (
 const epochRecordSize = 1402
 
 // EpochRecord publishes the public keys of one day (docs/formats.md, section 5.5). Only Chain.CheckRecord
-// vouches for its signature.
+// verifies its signature.
 type EpochRecord struct {
 	Account   ident.AccountID
 	G         ident.Generation
@@ -41,7 +41,7 @@ func (r *EpochRecord) Bytes() []byte { return append([]byte(nil), r.raw...) }
 // Version returns which day key it publishes.
 func (r *EpochRecord) Version() DayVersion { return DayVersion{r.G, r.Day} }
 
-// ValidAt reports whether t lies in the record's validity.
+// ValidAt reports whether t is within the record's validity period.
 func (r *EpochRecord) ValidAt(t unixms.Time) bool { return r.ValidFrom <= t && t < r.ValidTo }
 
 func newRecord(x *generation, cert *Cert, day uint32, keys *dayKeys) (*EpochRecord, error) {
@@ -97,8 +97,8 @@ func DecodeEpochRecord(b []byte) (*EpochRecord, error) {
 	return r, nil
 }
 
-// CheckRecord verifies that r belongs to the chain's head and is signed by it. fault.Stale: it is of an older
-// generation; fault.Corrupt otherwise.
+// CheckRecord verifies that r belongs to the chain's head and is signed by it. Errors: Stale (it is of another
+// generation), Corrupt.
 func (c *Chain) CheckRecord(r *EpochRecord) error {
 	head := c.Head()
 	const op = "verify day record"
@@ -107,7 +107,7 @@ func (c *Chain) CheckRecord(r *EpochRecord) error {
 		return fault.New(fault.Corrupt, op, "of another account")
 	case r.G != head.G:
 		return fault.New(fault.Stale, op, "generation %d, the account is at %d", r.G, head.G)
-	case r.signed.Load() == head: // each message to the account asks
+	case r.signed.Load() == head: // cached: every message to the account checks this
 		return nil
 	case r.Cert != head.Hash() || !verify(head.Ask, r.raw[epochRecordSize-64:], labelEpochRecord,
 		r.raw[:epochRecordSize-64]):
@@ -129,8 +129,8 @@ func numberKey(kind byte, n uint32) (k [envelope.KeySize]byte) {
 	return k
 }
 
-// FenceKey is the key in the vault namespace under which copies of a device's profile keep each other out.
-// Nodes see that the same device has come back, not which one it is.
+// FenceKey returns the vault key of a device's fencing token, which excludes copies of its profile. Nodes can
+// see that the same device has returned, but not which one it is.
 func FenceKey(d ident.DeviceID) (k [envelope.KeySize]byte) {
 	h := sha256.Sum256(append([]byte(labelFence), d[:]...))
 	copy(k[:], h[:])
@@ -155,7 +155,7 @@ func OpenRecord(id ident.AccountID, e envelope.Envelope) (*EpochRecord, error) {
 	return r, nil
 }
 
-// wrapRecord hides what contacts read from nodes and from strangers who know the MailboxID only.
+// wrapRecord encrypts a record for contacts, hiding it from nodes and from anyone with only the MailboxID.
 func wrapRecord(rng io.Reader, id ident.AccountID, ns envelope.Namespace, key [envelope.KeySize]byte,
 	b []byte) ([]byte, error) {
 	return sealBytes(rng, derive(id[:], labelRecordWrap), wrapContext(ns, key), b)

@@ -57,8 +57,8 @@ func (s *State) authoritiesBefore(cert *Cert) (keys [][32]byte) {
 	return slices.Clone(keys[max(0, len(keys)-envelope.MaxReplaces):])
 }
 
-// VaultWrap returns the store of the newest data key, sealed to the phrase. Errors: Denied (this device is
-// not part of the account), Internal.
+// VaultWrap returns the operation that stores the newest data key, sealed to the phrase. Errors: Denied (this
+// device is not part of the account), Internal.
 func (s *State) VaultWrap() (envelope.Store, error) {
 	if s.gen == nil || len(s.vault) == 0 {
 		return envelope.Store{}, fault.New(fault.Denied, "wrap data key",

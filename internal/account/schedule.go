@@ -14,22 +14,21 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// When a generation ends by the clock. A device's turn lies between rotateAfter and
-// rotateAfter+rotateSpread after the certificate: which device it is differs from one generation to the
-// next, and the rest of a week is left for a device that looks at its clock once an hour.
+// The schedule of rotations. Each device's turn is between rotateAfter and rotateAfter+rotateSpread after the
+// certificate, so the first device varies between generations. The rest of the week is slack for a device that
+// checks once an hour.
 const (
 	rotateAfter  = 6 * 24 * time.Hour
 	rotateSpread = 20 * time.Hour
 )
 
-// SilentDays is how many days without a word of a device make the next generation leave it out.
+// SilentDays is how many days a device may be inactive before the next generation excludes it.
 const SilentDays = 16
 
-// RotationDue returns when this device makes the next generation if no other device did before; false if the
-// device takes part in none, or knows of a newer one.
+// RotationDue returns when this device creates the next generation, unless another does first. ok is false if
+// the device is not part of the account, or knows of a newer generation.
 //
-// A generation that says it is of a time after now was begun by a device that lied: the next one is due at
-// once.
+// A generation dated in the future was created by a dishonest device, so the next one is due at once.
 func (s *State) RotationDue(now time.Time) (at time.Time, ok bool) {
 	if s.gen == nil || s.revoked || s.chain.G() != s.gen.g {
 		return at, false
@@ -49,8 +48,7 @@ func turn(id ident.AccountID, g ident.Generation, device ident.DeviceID) time.Du
 	return time.Duration(ms) * time.Millisecond
 }
 
-// Silent returns the other devices that have not been heard of for SilentDays at t. A sole device is never
-// among them.
+// Silent returns the other devices that have been inactive for SilentDays at t. It never includes this device.
 func (s *State) Silent(t time.Time) (out []ident.DeviceID) {
 	for _, d := range s.devices {
 		if d.ID != s.device && Day(t) >= d.LastSeen && Day(t)-d.LastSeen >= SilentDays {
@@ -60,8 +58,8 @@ func (s *State) Silent(t time.Time) (out []ident.DeviceID) {
 	return out
 }
 
-// SealFetched seals for own devices that this one has fetched and opened all mail that was stored up to an
-// instant (a CopyFetched). Errors: those of SealCopy.
+// SealFetched seals a CopyFetched, which tells the other devices that this one has fetched and opened all mail
+// stored up to upTo. Errors: those of SealCopy.
 func (s *State) SealFetched(rng io.Reader, upTo unixms.Time, now time.Time) ([]byte, error) {
 	var b cryptobyte.Builder
 	b.AddUint8(formatVersion)
@@ -72,15 +70,15 @@ func (s *State) SealFetched(rng io.Reader, upTo unixms.Time, now time.Time) ([]b
 	return s.SealCopy(rng, CopyFetched, b.BytesOrPanic(), now)
 }
 
-// Fetched is what one device says in a CopyFetched.
+// Fetched is the content of a CopyFetched.
 type Fetched struct {
 	Device ident.DeviceID
 	UpTo   unixms.Time
 }
 
-// ApplyFetched takes in the body of a CopyFetched that a node stamped storedAt: the device was alive then,
-// and cannot have fetched anything later. The caller keeps what it returns for Acked. fault.Denied: the
-// device is not in the group.
+// ApplyFetched applies the body of a CopyFetched that a node stamped storedAt: the device was active then, and
+// cannot have fetched anything later. The caller stores the result for Acked. Errors: Denied (the device is not
+// in the group).
 func (s *State) ApplyFetched(body []byte, storedAt unixms.Time) (f Fetched, err error) {
 	const op = "read acknowledgement"
 	p := cryptobyte.String(body)
@@ -104,8 +102,8 @@ func (s *State) ApplyFetched(body []byte, storedAt unixms.Time) (f Fetched, err 
 	return f, nil
 }
 
-// Acked returns the instant up to which every device of the group has fetched; zero if one has said nothing.
-// own is what this device has fetched itself, of gives what others said (0: nothing).
+// Acked returns the time up to which every device of the group has fetched, or zero if one has not reported. own
+// is this device's time, and of returns another device's, or 0.
 func (s *State) Acked(own unixms.Time, of func(ident.DeviceID) unixms.Time) time.Time {
 	for _, d := range s.devices {
 		if d.ID != s.device {
@@ -118,6 +116,6 @@ func (s *State) Acked(own unixms.Time, of func(ident.DeviceID) unixms.Time) time
 	return own.Time()
 }
 
-// Over reports whether something sealed to the day can no longer be on its way at t: from then on a device
-// that has fetched everything says so, and the key goes when all have.
+// Over reports whether mail sealed to the day can no longer be in transit at t. From then on a device reports
+// when it has fetched everything, and the key is erased once all have.
 func Over(day uint32, t unixms.Time) bool { return t > validTo(day)+graceMS }

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// State is the secret memory of one device of one account. It is not safe for concurrent use.
+// State is the secret state of one device of one account. It is not safe for concurrent use.
 type State struct {
 	private.Redacted
 	account ident.AccountID
@@ -21,7 +21,7 @@ type State struct {
 
 	device  ident.DeviceID
 	label   string
-	askedAt unixms.Time // when the device was made; a link request says so
+	askedAt unixms.Time // when the device was created; part of a link request
 	nonce   [16]byte    // of the link request
 	sign    deviceKey
 	box     boxKey // opens the next device group
@@ -30,17 +30,17 @@ type State struct {
 	gen     *generation // nil: not part of the account yet
 	seeds   []daySeed   // days that their chains have passed
 	days    map[DayVersion]*dayKeys
-	came    *introduction // by the last message that brought one: the next often brings the same
+	came    *introduction // cached from the last message with one: the next often repeats it
 	vaultPK []byte
 	vault   []vaultKey // newest first
 	devices []Device
 	tombs   []Tombstone
-	news    []announcement // what other devices announced in this generation
+	news    []announcement // the other devices' announcements in this generation
 
-	log      []LoggedCert     // certificates of the own chain, with those that a recovery replaced
+	log      []LoggedCert     // the account's certificates, including those that a recovery replaced
 	head     envelope.Seq     // sequence number of the newest entry of the certs namespace
 	chain    *Chain           // nil before the first certificate
-	seen     ident.Generation // the newest generation whose group was looked at
+	seen     ident.Generation // the newest generation whose group was processed
 	firstSeq envelope.Seq
 	revoked  bool
 	pending  *Pending
@@ -80,7 +80,7 @@ func NewDevice(rng io.Reader, id ident.AccountID, cluster ident.ClusterID, label
 	return s, nil
 }
 
-// Account, Cluster, Mailbox, Device and Label say whose state this is.
+// Account, Cluster, Mailbox, Device and Label identify the owner of the state.
 
 func (s *State) Account() ident.AccountID { return s.account }
 func (s *State) Cluster() ident.ClusterID { return s.cluster }
@@ -88,7 +88,7 @@ func (s *State) Mailbox() ident.MailboxID { return s.mailbox }
 func (s *State) Device() ident.DeviceID   { return s.device }
 func (s *State) Label() string            { return s.label }
 
-// G returns the generation that the device takes part in; 0: it is not part of the account yet.
+// G returns the device's current generation, or 0 if it is not part of the account yet.
 func (s *State) G() ident.Generation {
 	if s.gen == nil {
 		return 0
@@ -96,7 +96,7 @@ func (s *State) G() ident.Generation {
 	return s.gen.g
 }
 
-// Revoked reports whether a generation is known that leaves this device out.
+// Revoked reports whether a known generation excludes this device.
 func (s *State) Revoked() bool { return s.revoked }
 
 // Devices returns the devices of the account's current generation, sorted by ID.
@@ -105,15 +105,15 @@ func (s *State) Devices() []Device { return slices.Clone(s.devices) }
 // Tombstones returns the devices that were removed, newest first.
 func (s *State) Tombstones() []Tombstone { return slices.Clone(s.tombs) }
 
-// Chain returns the own certificate chain; false before the first LearnCerts.
+// Chain returns the account's certificate chain, or false before the first LearnCerts.
 func (s *State) Chain() (*Chain, bool) { return s.chain, s.chain != nil }
 
-// CertsHead returns the sequence number of the newest entry of the certs namespace, as it was read last: what
-// stores there are conditional on. It may lie above LastCert, and go back.
+// CertsHead returns the last read sequence number of the newest entry in the certs namespace, on which stores
+// there are conditional. It may exceed LastCert, and may decrease.
 func (s *State) CertsHead() envelope.Seq { return s.head }
 
-// LastCert returns the sequence number of the newest certificate that is known, and proven: it never goes
-// back. The log is read from there on.
+// LastCert returns the sequence number of the newest verified certificate. It never decreases. The log is read
+// from there on.
 func (s *State) LastCert() envelope.Seq {
 	if len(s.log) == 0 {
 		return 0
@@ -121,12 +121,12 @@ func (s *State) LastCert() envelope.Seq {
 	return s.log[len(s.log)-1].Seq
 }
 
-// FirstSeq returns the sequence number of the first certificate that this device took part in. Mail that came
-// before it is not for this device.
+// FirstSeq returns the sequence number of the first certificate that this device adopted. Earlier mail is not
+// for this device.
 func (s *State) FirstSeq() envelope.Seq { return s.firstSeq }
 
-// Cert returns the certificate of the generation that the device takes part in; false before the first
-// adoption. A device that was left out keeps the last one.
+// Cert returns the certificate of the device's current generation, or false before the first adoption. An
+// excluded device keeps its last one.
 func (s *State) Cert() (*Cert, bool) {
 	if s.gen == nil {
 		return nil, false
@@ -150,9 +150,9 @@ func (s *State) Authority() (*AuthorityKey, bool) {
 // Pending returns the batch to store first, if there is one.
 func (s *State) Pending() (*Pending, bool) { return s.pending, s.pending != nil }
 
-// LearnCerts takes all that the own certs namespace holds above LastCert, in order; what is known is passed
-// over. It returns what happened to the account on the way (nothing is an event for a device that learns the
-// log for the first time).
+// LearnCerts applies the envelopes of the account's certs namespace. envs must hold all those after LastCert, in
+// order; known ones are skipped. It returns the resulting events, or none if the device is learning the log for
+// the first time.
 func (s *State) LearnCerts(envs []envelope.Envelope) []Event {
 	var events []Event
 	first := s.chain == nil
@@ -198,8 +198,8 @@ func (s *State) nextCert() (l LoggedCert, ok bool) {
 	return l, false
 }
 
-// Fits reports whether body is the device group of generation g with a part for this device. Nobody can make
-// one without the generation's secret.
+// Fits reports whether body is the device group of generation g and has a slot for this device. Creating one
+// requires the generation's secret.
 func (s *State) Fits(g ident.Generation, body []byte) bool {
 	for _, l := range s.log {
 		if l.Cert.G != g {
@@ -218,22 +218,22 @@ func (s *State) Fits(g ident.Generation, body []byte) bool {
 	return false
 }
 
-// Adoption says what adopting a generation changed.
+// Adoption describes the changes made by adopting a generation.
 type Adoption struct {
 	G        ident.Generation
 	By       ident.DeviceID // the device that made the generation
 	Added    []Device
 	Removed  []ident.DeviceID
-	Announce bool // other devices are there: store Announcement's blob
+	Announce bool // there are other devices: store the blob from Announcement
 }
 
-// Adopt takes part in generation Next with the body of its DeviceGroup's envelope. In one step it derives the
-// seeds of the generation before through the day after the change, erases that generation's keys and the key
-// that opened the group, and takes up the next ones: write the state to disk before anything else.
+// Adopt joins generation Next, given the body of its DeviceGroup's envelope. In one step it derives the previous
+// generation's seeds through the day after the change, erases that generation's keys and the key that opened the
+// group, and installs the next ones. The caller must write the state to disk before anything else.
 //
-// Errors: fault.Denied no slot opens: a device of the account is revoked by that, one that waits for approval
-// goes on with the generation after; fault.Corrupt the group does not fit its certificate (see PassOver);
-// fault.Exists a copy of this device takes part in its place; fault.NotFound nothing to adopt.
+// Errors: Denied (no slot opens: a member device is thereby revoked, and one that awaits approval continues with
+// the following generation), Corrupt (the group does not match its certificate; see PassOver), Exists (a copy of
+// this device has taken its place), NotFound (nothing to adopt).
 func (s *State) Adopt(rng io.Reader, body []byte) (*Adoption, error) {
 	l, ok := s.nextCert()
 	if !ok {
@@ -270,14 +270,13 @@ func (s *State) Adopt(rng io.Reader, body []byte) (*Adoption, error) {
 	return a, nil
 }
 
-// PassOver takes note that generation g has no device group with a part for this device: a device of the
-// account is revoked by that. Whoever begins a generation with a group that is none, or with no group, shuts
-// out all others.
+// PassOver records that generation g has no device group with a slot for this device, which revokes a member
+// device. A device that starts a generation with an invalid or missing group thus excludes all others.
 func (s *State) PassOver(g ident.Generation) { s.seen, s.revoked = g, s.gen != nil }
 
-// takeVault takes in data keys that this device does not know, and the key that they are wrapped to. Only the
-// phrase changes what is known: a device that lies could keep the phrase, or all others, from what they
-// share, or have it sealed to a key that it still knows when it is removed.
+// takeVault adds unknown data keys, and sets the key that they are wrapped to. Only the phrase may change a
+// known key: otherwise a dishonest device could lock the phrase or the other devices out of the documents, or
+// have them sealed to a key that it still holds after its removal.
 func (s *State) takeVault(c *Cert, p *groupPayload) {
 	if s.vaultPK == nil || c.RootSigned() {
 		s.vaultPK = p.vaultPK
@@ -286,7 +285,7 @@ func (s *State) takeVault(c *Cert, p *groupPayload) {
 	s.vault = mergeVaultKeys(s.vault, fresh)
 }
 
-// keepLastSeen carries what this device knows better than the author of a group did.
+// keepLastSeen raises each LastSeen in devices to this device's value, if that is later than the author's.
 func (s *State) keepLastSeen(devices []Device) {
 	for i := range devices {
 		if j := slices.IndexFunc(s.devices, func(d Device) bool { return d.ID == devices[i].ID }); j >= 0 {
@@ -295,7 +294,7 @@ func (s *State) keepLastSeen(devices []Device) {
 	}
 }
 
-// takeBoxKeys checks the own entry of a group and moves on to the key that it names for the next one.
+// takeBoxKeys checks this device's entry in a group and switches to the key that it names for the next one.
 func (s *State) takeBoxKeys(rng io.Reader, p *groupPayload) error {
 	bad := func(why string) error {
 		return fault.New(fault.Corrupt, "adopt generation", "device group %d: %s", p.g, why)
@@ -320,7 +319,7 @@ func (s *State) takeBoxKeys(rng io.Reader, p *groupPayload) error {
 	return nil
 }
 
-// closeGeneration leaves of the current generation only the seeds through the day after the change.
+// closeGeneration erases the current generation, except for the seeds through the day after the change.
 func (s *State) closeGeneration(changeDay uint32) {
 	if s.gen == nil {
 		return
@@ -357,7 +356,7 @@ func diffDevices(old, now []Device) (added []Device, removed []ident.DeviceID) {
 	return added, removed
 }
 
-// mergeVaultKeys adds to keys what is known besides, newest first, up to the limit.
+// mergeVaultKeys returns keys plus those of known from other generations, newest first, up to maxVaultKeys.
 func mergeVaultKeys(keys, known []vaultKey) []vaultKey {
 	out := slices.Clone(keys)
 	for _, k := range known {

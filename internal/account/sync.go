@@ -13,22 +13,22 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// CopyKind is what a copy in the sync namespace holds.
+// CopyKind is the type of a copy in the sync namespace.
 type CopyKind uint8
 
 const (
 	CopySent     CopyKind = 1 // SentCopy
 	CopyAnnounce CopyKind = 2 // a device's next key, for ApplyAnnouncement
-	CopyDraft    CopyKind = 3 // reserved
+	CopyDraft    CopyKind = 3 // a message body with a draft
 	CopyFetched  CopyKind = 4 // how far a device has fetched, for ApplyFetched
-	CopyHistory  CopyKind = 5 // where a device that joined finds its history (devicesync/history)
+	CopyHistory  CopyKind = 5 // the manifest of a new device's history (devicesync/history)
 	CopyGroup    CopyKind = 6 // GroupCopy
-	CopyFence    CopyKind = 7 // a device has renewed what keeps copies of its profile out (client/internal/core)
+	CopyFence    CopyKind = 7 // a device has renewed its fencing token (client/internal/core)
 	CopyJournal  CopyKind = 8 // a generation change, for replay after a restore (client/internal/core)
 	CopyCall     CopyKind = 9 // a SentCopy with the row of a call
 )
 
-// SentCopy tells own devices of a sent message. Its recipient counts as approved.
+// SentCopy is the copy of a sent message for the account's other devices. Its recipient counts as approved.
 type SentCopy struct {
 	To     ident.PeerKey // account or group ID
 	ID     ident.MessageID
@@ -54,7 +54,7 @@ func (c *SentCopy) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeSentCopy reads what Encode wrote; the chain in it is verified. Errors: Corrupt.
+// DecodeSentCopy decodes the output of Encode and verifies its chain. Errors: Corrupt.
 func DecodeSentCopy(p []byte) (*SentCopy, error) {
 	bad := fault.New(fault.Corrupt, "read sent copy", "malformed")
 	s := cryptobyte.String(p)
@@ -116,9 +116,9 @@ const (
 	documentOverhead = documentHeader + 24 + 16
 )
 
-// SealCopy seals for own devices under the day's sync key (store it in namespace sync with a TTL). Errors:
-// Denied (this device is not part of the account), Invalid (too long, or the clock is far off), Internal (rng
-// failed).
+// SealCopy seals body for the account's devices under the day's sync key. Store it in namespace sync with a TTL.
+// Errors: Denied (this device is not part of the account), Invalid (too long, or the clock is far off), Internal
+// (rng failed).
 func (s *State) SealCopy(rng io.Reader, kind CopyKind, body []byte, now time.Time) ([]byte, error) {
 	if s.gen == nil || s.revoked {
 		return nil, fault.New(fault.Denied, "seal copy", "this device is not part of the account")
@@ -144,8 +144,8 @@ func (s *State) copyContext(v DayVersion) []byte {
 	return binary.BigEndian.AppendUint32(groupContext(labelCopy, s.account, v.G), v.Day)
 }
 
-// OpenCopy opens what SealCopy made on any own device. fault.NotFound: its day key is not (or no longer)
-// held.
+// OpenCopy opens the output of SealCopy from any device of the account. Errors: NotFound (this device lacks its
+// day key, or has erased it).
 func (s *State) OpenCopy(blob []byte) (CopyKind, []byte, error) {
 	p := cryptobyte.String(blob)
 	var version uint8
@@ -190,8 +190,8 @@ func (s *State) Announcement(rng io.Reader, now time.Time) ([]byte, error) {
 	return s.SealCopy(rng, CopyAnnounce, b.BytesOrPanic(), now)
 }
 
-// ApplyAnnouncement takes in the body of a CopyAnnounce. One of another generation changes nothing. Errors:
-// Corrupt, Denied (its device is not in the group), Unauthenticated (the device did not sign it).
+// ApplyAnnouncement applies the body of a CopyAnnounce, unless it is of another generation. Errors: Corrupt,
+// Denied (its device is not in the group), Unauthenticated (the device did not sign it).
 func (s *State) ApplyAnnouncement(body []byte) error {
 	const op = "read announcement"
 	p := cryptobyte.String(body)
@@ -262,8 +262,8 @@ func DocumentGen(blob []byte) (ident.Generation, error) {
 	return ident.Generation(binary.BigEndian.Uint32(blob[1:])), nil
 }
 
-// OpenDocument opens what SealDocument made under any data key that the device knows. fault.NotFound: it
-// knows not this one (see LearnVault).
+// OpenDocument opens the output of SealDocument under any known data key. Errors: NotFound (the key is unknown;
+// see LearnVault).
 func (s *State) OpenDocument(blob []byte) ([]byte, error) {
 	gen, err := DocumentGen(blob)
 	if err != nil {

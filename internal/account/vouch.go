@@ -10,9 +10,9 @@ import (
 // VouchSize is the length of a vouch.
 const VouchSize = 1 + 4 + 64
 
-// Vouch signs a statement for the account, for whoever has its certificates: see Chain.CheckVouch. The
-// statement names its purpose and everything it is bound to. fault.Denied: this device is not part of the
-// account.
+// Vouch signs a statement on behalf of the account. Anyone with its certificates can verify it with
+// Chain.CheckVouch. The statement must include its purpose and everything it is bound to. Errors: Denied (this
+// device is not part of the account).
 func (s *State) Vouch(statement []byte) ([]byte, error) {
 	if s.gen == nil || s.revoked {
 		return nil, fault.New(fault.Denied, "vouch", "this device is not part of the account")
@@ -29,7 +29,7 @@ func (g *generation) vouch(statement []byte) []byte {
 	return append(head, sig[:]...)
 }
 
-// VouchGeneration returns the generation that made a vouch. fault.Corrupt: it is none.
+// VouchGeneration returns the generation that made a vouch. Errors: Corrupt (malformed).
 func VouchGeneration(vouch []byte) (g ident.Generation, err error) {
 	s := cryptobyte.String(vouch)
 	var version uint8
@@ -41,11 +41,11 @@ func VouchGeneration(vouch []byte) (g ident.Generation, err error) {
 	return g, nil
 }
 
-// CheckVouch says whether a generation of the chain vouched for a statement; nil if so.
+// CheckVouch verifies that a generation of the chain signed a statement.
 //
 // Errors: Corrupt (malformed), Unauthenticated (its generation did not sign it), NotFound (its generation is
-// newer than the chain: read the certificates again), Stale (its generation ended with a recovery, and nobody
-// answers for it any more).
+// newer than the chain: read the certificates again), Stale (its generation precedes a recovery, and is no
+// longer trusted).
 func (c *Chain) CheckVouch(statement, vouch []byte) error {
 	const op = "check vouch"
 	g, err := VouchGeneration(vouch)
