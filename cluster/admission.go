@@ -13,12 +13,11 @@ import (
 
 const rosterFile = "roster.bin"
 
-// rosterLag is how long a guard waits for an unknown key to appear: another node may just have enrolled it.
+// rosterLag is how long a guard waits for an unknown key, which another node may have just enrolled.
 const rosterLag = 350 * time.Millisecond
 
-// AdmitClient decides whether a client may open a circuit at this node, by the pass that it presents.
-// admitted reports whether that still holds. Errors: Unauthenticated (a stranger), Denied (revoked),
-// Unavailable.
+// AdmitClient checks whether the client with the given pass may open a circuit at this node. admitted reports
+// whether it still may. Errors: Unauthenticated (unknown client), Denied (revoked), Unavailable.
 func (n *Node) AdmitClient(ctx context.Context, pass []byte) (admitted func() bool, err error) {
 	key, proven := admission.OpenPass(pass, n.id)
 	check := func() error {
@@ -71,13 +70,13 @@ func (n *Node) WatchAdmission(ctx context.Context, changed func()) {
 // admission.OpenChange and Roster.Apply, Unavailable (no quorum; retrying is safe).
 func (n *Node) Enroll(ctx context.Context, change []byte) error { return n.dir.Enroll(ctx, change) }
 
-// Roster returns the users and invitations. A node that is no signer asks the signers first.
+// Roster returns the users and invitations. A node that is not a signer fetches them from the signers first.
 func (n *Node) Roster(ctx context.Context) *admission.Roster {
 	n.dir.FetchRoster(ctx)
 	return n.dir.Roster()
 }
 
-// ClusterFile returns the cluster file with the nodes through which clients find the cluster now.
+// ClusterFile returns the cluster file, updated with the nodes that clients can currently bootstrap from.
 func (n *Node) ClusterFile() *directory.ClusterFile {
 	d, _ := n.view.Current()
 	return n.cfg.ClusterFile.Current(d, n.id)

@@ -24,8 +24,8 @@ import (
 // A backup consists of Raft snapshots, which are files: a slow reader delays no writes. Each is taken after
 // the backup began, so it has every write that was acknowledged before.
 
-// Permit is the admin key's consent that one node reads all swarms. Without it a node could read the
-// mailboxes that it does not host.
+// Permit is the admin key's authorization for one node to read all swarms. If none were required, any node
+// could read mailboxes that it does not host.
 type Permit = wire.Permit
 
 const (
@@ -182,7 +182,7 @@ func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Ba
 		leader.Short())
 }
 
-// confirmed reports whether a replica besides the leader has a snapshot, or there is no other replica.
+// confirmed reports whether a replica other than the leader has the snapshot sum, or there is only one replica.
 func (n *Node) confirmed(w *directory.Swarm, leader ident.NodeID, sum wire.SnapshotStatus) bool {
 	for _, g := range n.peers.GroupStatuses(w.ID, w.Replicas, leader, wire.Peer.BriefStatus) {
 		if g.Snapshot != nil && *g.Snapshot == sum {

@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// Two processes with one key would vote twice and take each other's addresses. The one that the directory
-// lists keeps running. Any other finds it by calling the listed address: only a holder of the key can
-// complete the TLS handshake there, so no third node can make a node stop.
+// Two processes with one key would vote twice and overwrite each other's addresses. The one that the directory
+// lists keeps running. Any other detects it by dialing the listed address. Only a holder of the key can
+// complete the TLS handshake there, so a third node cannot make a node stop.
 
 // ErrClone is in the chain of the error of a node whose key another running node uses.
 var ErrClone = errors.New("another process runs with this node's key")
@@ -60,8 +60,8 @@ func (n *Node) checkClone(ctx context.Context) error {
 		"directory and a token to add a node", ErrClone, n.id.Short(), s.Name, addr)
 }
 
-// checkCloneAtStart is checkClone with the newest directory that can be had: the node may have moved since
-// this copy of it ran.
+// checkCloneAtStart fetches the newest available directory and calls checkClone. The node may have moved since
+// this copy of it last ran.
 func (n *Node) checkCloneAtStart(ctx context.Context) error {
 	if d, signed := n.view.Current(); d != nil && !signed.Legacy() {
 		asking, cancel := context.WithTimeout(ctx, cloneProbeTimeout/2)
@@ -82,7 +82,7 @@ func (n *Node) checkMovedClone(ctx context.Context) error {
 	return n.checkClone(ctx)
 }
 
-// watchClone ends a node that a clone replaced while it was stopped or unreachable.
+// watchClone returns ErrClone if a clone replaced this node while it was stopped or unreachable.
 func (n *Node) watchClone(ctx context.Context) error {
 	for ctx.Err() == nil {
 		viewed := n.view.Changes()
@@ -94,7 +94,7 @@ func (n *Node) watchClone(ctx context.Context) error {
 	return nil
 }
 
-// recordClone notes a call from another process with this node's key.
+// recordClone records a call from another process with this node's key.
 func (n *Node) recordClone(addr string) {
 	n.cfg.Logger.Warn("a clone of this node was started and refused", "addr", addr)
 	n.clone.Store(&cloneSighting{addr, time.Now()})

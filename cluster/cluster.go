@@ -99,7 +99,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, errLegacy("open " + cfg.Dir)
 	}
 	below := newDisk(&cfg)
-	below.Measure() // on a full disk, starting needs the reserve too
+	below.Measure() // on a full disk, startup may need the reserve
 	v, err := dirview.Open(cfg.ClusterFile, filepath.Join(cfg.Dir, viewFile), cfg.Logger)
 	if err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
-// Trust returns what another node may call on the peer listener. The directory's nodes and signers are
+// Trust returns another node's access level on the peer listener. The directory's nodes and signers are
 // members; nodes that gossip has verified may only ask to join.
 func (n *Node) Trust(id ident.NodeID) rpc.Trust {
 	d, _ := n.view.Current()

@@ -17,14 +17,14 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// A node behind a firewall still reaches the others, and looks healthy to itself. Status therefore tries the
-// ports of every other node, and has some of them try this node's.
+// A node behind a firewall still reaches the others, and looks healthy to itself. Status therefore probes the
+// ports of every other node, and asks some of them to probe this node's.
 const (
 	reachTimeout = 1500 * time.Millisecond // allows for one lost SYN
-	witnesses    = 2                       // nodes that try this one's ports
+	witnesses    = 2                       // nodes that probe this node's ports
 )
 
-// PortCheck is the result of trying one port of a node from another node.
+// PortCheck is the result of probing one port of a node from another node.
 type PortCheck struct {
 	Node, From ident.NodeID // Node is zero for an address of Config.Join
 	Addr       string       // host:port
@@ -33,7 +33,7 @@ type PortCheck struct {
 	Open       bool
 }
 
-// tryNode is tryPorts for a node of the directory, whose call relay can be tried as well.
+// tryNode is like tryPorts for a node of the directory, and also probes its call relay.
 func (n *Node) tryNode(ctx context.Context, id ident.NodeID, a wire.Addrs) wire.Ports {
 	var calls wire.Ports
 	var probing sync.WaitGroup
@@ -53,7 +53,7 @@ func (n *Node) tryNode(ctx context.Context, id ident.NodeID, a wire.Addrs) wire.
 	return blocked | calls
 }
 
-// tryPorts returns the ports at a that do not answer. One address for clients is enough, as it is for them.
+// tryPorts returns the ports at a that do not answer. One reachable client address is enough.
 func (n *Node) tryPorts(ctx context.Context, a wire.Addrs) wire.Ports {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
@@ -75,7 +75,7 @@ func (n *Node) tryPorts(ctx context.Context, a wire.Addrs) wire.Ports {
 			}
 		})
 	}
-	mu.Lock() // no result counts before all tries have begun
+	mu.Lock() // hold back results until all probes have started
 	for _, addr := range a.Client {
 		try(wire.ClientPort, addr)
 	}
@@ -115,7 +115,7 @@ func portChecks(node, from ident.NodeID, a wire.Addrs, blocked wire.Ports) (out 
 	return out
 }
 
-// checkPorts tries the ports of the other nodes of d, and has those that answered try this node's.
+// checkPorts probes the ports of the other nodes of d, and asks some that answered to probe this node's.
 func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
 	answers map[ident.NodeID]*wire.NodeStatus) []PortCheck {
 	results := make([][]PortCheck, 2*len(d.Nodes))
@@ -148,12 +148,12 @@ func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
 	}
 	all.Wait()
 	if ctx.Err() != nil {
-		return nil // nothing was waited for
+		return nil // the probes were cut short, so their results are invalid
 	}
 	return slices.Concat(results...)
 }
 
-// checkEntry tries the ports through which a node that has no directory yet would get one.
+// checkEntry probes the ports through which a node without a directory would fetch one.
 func (n *Node) checkEntry(ctx context.Context) []PortCheck {
 	var targets []wire.Addrs
 	for _, addr := range n.cfg.Join {

@@ -246,7 +246,7 @@ func (n *Node) updateConnections(d *directory.Directory) error {
 	return nil
 }
 
-// watchHealth keeps the health services in step with Ready.
+// watchHealth updates the health service whenever the result of Ready may have changed.
 func (n *Node) watchHealth(ctx context.Context) error {
 	for {
 		changed := n.changed.Watch()

@@ -34,12 +34,12 @@ import (
 //
 //  1. The converted files are written to stagedDir. The old files are only read, so after a crash the earlier
 //     release still starts, and this one begins again.
-//  2. Making keptDir commits the upgrade. The old files move there and the converted ones take their place.
-//     After a crash the moves continue.
+//  2. Creating keptDir commits the upgrade. The old files move there and the converted ones take their place.
+//     After a crash the moves resume.
 //  3. keptDir is deleted when the node is ready.
 //
-// Swarms keep their logs. The directory's log has commands that are signed in a format that is gone, so its
-// group keeps only its members and terms, and its leader restores the state from the last signed directory.
+// Swarms keep their logs. The directory's log has commands that are signed in an obsolete format, so its group
+// keeps only its members and terms, and its leader restores the state from the last signed directory.
 const (
 	stagedDir = "upgrade"
 	keptDir   = "before-upgrade"
@@ -157,7 +157,7 @@ func (u *upgrade) stage(signed *directory.Signed, d *directory.Directory) error 
 			return err
 		},
 	}
-	// A replica that the node should have and lacks gets a mark too, and is rebuilt under a new name.
+	// A replica that the node should have but lacks is recorded too, and is rebuilt as a new incarnation.
 	had := func(id ident.SwarmID) func() error {
 		return func() error { return m.Put(supervisor.Record{Group: id, Wrote: true, Voter: true}) }
 	}
@@ -281,8 +281,8 @@ func refuseLegacyPeers(ctx context.Context, cfg *Config, d *directory.Directory)
 	return g.Wait()
 }
 
-// finishUpgrade deletes the files of the first layout once the node is ready. Until the signers have issued
-// a directory in the current format, it ends the node if another one runs protocol 1.
+// finishUpgrade deletes the files of the first layout once the node is ready. Until the signers have issued a
+// directory in the current format, it fails if another node runs protocol 1.
 func (n *Node) finishUpgrade(ctx context.Context) error {
 	cancels := filepath.Join(n.cfg.Dir, keptDir)
 	for ; supervisor.Exists(cancels) && ctx.Err() == nil; retry.Wait(ctx, nil, time.Second) {
