@@ -12,14 +12,14 @@ import (
 // AcceptCopy asks a node to restart a swarm from its copy, after most replicas were lost.
 type AcceptCopy struct {
 	Swarm  ident.SwarmID `json:"swarm"`
-	DryRun bool          `json:"dry_run"` // only say what the copy has
+	DryRun bool          `json:"dry_run"` // only describe the copy
 }
 
 // SwarmCopy describes the data that a node still has of a swarm.
 type SwarmCopy struct {
 	Swarm     ident.SwarmID `json:"swarm"`
-	Damaged   bool          `json:"damaged"` // it was set aside; what can be read of it goes on
-	Entry     uint64        `json:"entry"`   // position in the swarm's log that its mailboxes are at
+	Damaged   bool          `json:"damaged"` // it was set aside; its readable part is used
+	Entry     uint64        `json:"entry"`   // log index of its mailboxes
 	Mailboxes uint64        `json:"mailboxes"`
 	Envelopes uint64        `json:"envelopes"`
 	Others    []OtherCopy   `json:"others"`

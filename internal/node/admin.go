@@ -26,8 +26,8 @@ type Fault struct {
 	ClockMS int64   `json:"clock_ms"` // how far its clock is ahead of the machine's
 }
 
-// serveAdmin answers swarmd's own verbs on the Unix socket, HTTP with JSON, until ctx ends. Who can open the
-// socket is the operator: its mode is 0600.
+// serveAdmin serves swarmd's commands, as JSON over HTTP on the Unix socket, until ctx ends. The only access
+// control is the socket's mode, 0600.
 func (p *parts) serveAdmin(ctx context.Context) error {
 	if p.admin == nil {
 		<-ctx.Done()
@@ -46,7 +46,7 @@ func (p *parts) serveAdmin(ctx context.Context) error {
 	return serveHTTP(ctx, p.admin, mux)
 }
 
-// setFault sets the test switch. Without test_faults in the configuration there is none.
+// setFault sets the injected faults. It refuses unless test_faults is configured.
 func (p *parts) setFault(w http.ResponseWriter, r *http.Request) {
 	if !p.node.cfg.TestFaults {
 		http.Error(w, "test_faults is not set in this node's configuration", http.StatusForbidden)
@@ -70,7 +70,7 @@ func (p *parts) setFault(w http.ResponseWriter, r *http.Request) {
 // ErrNoAnswer is in the chain of the error when nothing listens at a node's socket or address.
 var ErrNoAnswer = errors.New("it is not running, or does not answer")
 
-// noAnswer says so, without the request that the operator did not make.
+// noAnswer wraps err in ErrNoAnswer. It drops the request URL, which means nothing to the operator.
 func noAnswer(op string, err error) error {
 	var request *url.Error
 	if errors.As(err, &request) {
@@ -114,7 +114,7 @@ func (a *Admin) Status(ctx context.Context) (*Status, error) {
 	return s, nil
 }
 
-// path returns where to read a document: the ops listener gives out files.
+// path returns the URL path of a document. The ops listener serves it with a .json suffix.
 func (a *Admin) path(document string) string {
 	if a.base != "http://admin/v1/" {
 		return document + ".json"

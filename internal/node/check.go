@@ -23,7 +23,7 @@ func (p *parts) checkDisk(w http.ResponseWriter, r *http.Request) {
 	flush := http.NewResponseController(w)
 	lines := json.NewEncoder(w)
 	_ = p.cluster.CheckDisk(r.Context(), func(c Checked) {
-		_ = lines.Encode(c) // if nobody listens any more, the context ends
+		_ = lines.Encode(c) // a client that disconnects cancels the context
 		_ = flush.Flush()
 	})
 }

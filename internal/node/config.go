@@ -35,7 +35,7 @@ type Config struct {
 	TestFaults      bool          `koanf:"test_faults" doc:"enable the swarmd fault commands; for tests only"`
 }
 
-// Listen says where a node accepts connections; an empty host means all interfaces.
+// Listen holds the addresses on which a node accepts connections. An empty host means all interfaces.
 type Listen struct {
 	Client string `koanf:"client" doc:"clients, host:port (TLS)"`
 	Peer   string `koanf:"peer" doc:"other nodes, host:port (mutual TLS)"`
@@ -43,7 +43,7 @@ type Listen struct {
 	Ops    string `koanf:"ops" doc:"health, metrics and status page, host:port (plain HTTP, keep it local); empty: none"`
 }
 
-// Advertise says where others reach the node.
+// Advertise holds the addresses at which others reach the node.
 type Advertise struct {
 	Client []string `koanf:"client" doc:"addresses for clients, host:port, all of which may be tried; empty: advertise.peer's host with the client port"`
 	Peer   string   `koanf:"peer" doc:"address for other nodes, host:port; a name is resolved at every dial"`
@@ -59,7 +59,7 @@ type Limits struct {
 	InviteOnly      bool `koanf:"invite_only" doc:"a cluster that this node founds alone requires invitations; later, use swarmd admission"`
 }
 
-// Log says how the node logs; it always logs to stderr.
+// Log configures logging, which always goes to stderr.
 type Log struct {
 	Level  string `koanf:"level" doc:"debug, info, warn or error"`
 	Format string `koanf:"format" doc:"text or json"`

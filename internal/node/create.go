@@ -98,7 +98,7 @@ func (s *Site) found(ctx context.Context, op string, c Config, file *directory.C
 	if err != nil {
 		return nil, err
 	}
-	// A running node also has its ports in use, but that it exists is the better explanation.
+	// Check this first: a running node also uses the ports, but "exists" is the more helpful error.
 	if err := s.vacant(op, c); err != nil {
 		return nil, err
 	}

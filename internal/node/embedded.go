@@ -23,11 +23,10 @@ import (
 	"github.com/starling-swarm/starling/onionrouter"
 )
 
-// embeddedWAL is the size of a log segment in a cluster that exists to be tried out: many logs on one disk,
-// little in each.
+// embeddedWAL is the log segment size of a trial cluster, which has many small logs on one disk.
 const embeddedWAL = 4 << 20
 
-// EmbeddedConfig describes a whole cluster in one process: on loopback, with ports picked free, or on Hosts.
+// EmbeddedConfig describes a whole cluster in one process, on free loopback ports or on Hosts.
 type EmbeddedConfig struct {
 	StampDifficulty int // as in Limits; 0 turns stamps off
 
@@ -35,7 +34,7 @@ type EmbeddedConfig struct {
 	Nodes       int    // 0 is 5; at least 3, or 1 for a cluster that grows, as Create makes it
 	Swarms      int    // 0 is the cluster's own choice, max(3, nodes)
 	Replication int    // replicas of a swarm; 0 is 3
-	// where the nodes' state lies; reopened if it holds a cluster; "" is a temporary directory, removed by
+	// directory of the nodes' state; reopened if it holds a cluster; "" is a temporary directory, removed by
 	// Close
 	Dir        string
 	QuotaBytes uint64        // of one mailbox; 0 is the cluster's default
@@ -46,7 +45,7 @@ type EmbeddedConfig struct {
 	Hosts      []Host        // one per node: networks other than loopback; sets the number of nodes
 	Logger     *slog.Logger  // nil discards
 	InviteOnly bool          // for one node
-	Backup     io.Reader     // for one node: the unencrypted backup that it continues
+	Backup     io.Reader     // for one node: the unencrypted backup to restore
 	// how far ahead the nodes' clocks are when they start, in order; as SetClock does
 	Clocks []time.Duration
 	// Options.Storage of every node
@@ -75,8 +74,8 @@ type EmbeddedNode struct {
 type Embedded struct {
 	orders orderTimes
 	dir    string
-	temp   *scratch.Dir // nil: dir is somebody else's
-	base   int          // its first port; 0: they were returned, or are those of cfg.Hosts
+	temp   *scratch.Dir // nil: dir belongs to the caller
+	base   int          // its first port; 0: the ports were released, or cfg.Hosts is used
 	file   *directory.ClusterFile
 	cfg    EmbeddedConfig
 
@@ -202,8 +201,8 @@ func (e *Embedded) Crash(i int) error { return e.member(i).stop((*Node).Crash) }
 // and those of its Run.
 func (e *Embedded) Stop(i int) error { return e.member(i).stop(nil) }
 
-// Restart starts node i again from its disk, on its old addresses, and returns when it is ready. Errors:
-// Exists when it runs.
+// Restart starts node i again from its disk, on its old addresses, and returns when it is ready. Errors: Exists
+// (it is running).
 func (e *Embedded) Restart(ctx context.Context, i int) error {
 	if err := e.member(i).start(); err != nil {
 		return err
@@ -217,7 +216,7 @@ func (e *Embedded) Cut(i int) { e.member(i).faults.Cut(true) }
 // Heal ends Cut.
 func (e *Embedded) Heal(i int) { e.member(i).faults.Cut(false) }
 
-// SetClock sets the clock of node i ahead of this machine's by d, or behind; zero sets it right.
+// SetClock offsets the clock of node i from this machine's by d. Zero removes the offset.
 func (e *Embedded) SetClock(i int, d time.Duration) { e.members[i].faults.SetClock(d) }
 
 // Status returns the cluster as node i sees it.
@@ -229,8 +228,8 @@ func (e *Embedded) Status(ctx context.Context, i int) (Status, error) {
 	return r.node.Status(ctx), nil
 }
 
-// LeaderOf returns the node that leads the swarm of a mailbox, as node i learns from the others. Errors:
-// NotFound when node i does not run, Unavailable when it knows of no leader.
+// LeaderOf returns the node that leads the swarm of a mailbox, as seen by node i. Errors: NotFound (node i is
+// not running), Unavailable (it knows of no leader).
 func (e *Embedded) LeaderOf(ctx context.Context, i int, mailbox ident.MailboxID) (int, error) {
 	r := e.member(i).run()
 	if r == nil {
@@ -252,7 +251,7 @@ func (e *Embedded) LeaderOf(ctx context.Context, i int, mailbox ident.MailboxID)
 	return 0, fault.New(fault.Unavailable, "find leader", "node %d knows of none", i)
 }
 
-// WaitReady returns once every node that runs and is not cut is ready.
+// WaitReady waits until every running node that is not cut off is ready.
 func (e *Embedded) WaitReady(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, m := range e.all() {
@@ -263,9 +262,9 @@ func (e *Embedded) WaitReady(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Close stops all nodes in order and removes a temporary directory.
+// Close stops all nodes gracefully and removes the directory if it is temporary.
 func (e *Embedded) Close() error {
-	// All at once: a node that stops alone hands its leadership to one that stops next.
+	// Stop them concurrently, or each would transfer its leadership to a node that is about to stop.
 	var g errgroup.Group
 	for _, m := range e.all() {
 		if m.run() != nil {
@@ -285,13 +284,13 @@ func (e *Embedded) Close() error {
 	return err
 }
 
-// returnPorts gives the ports back, once.
+// returnPorts releases the ports. Further calls do nothing.
 func (e *Embedded) returnPorts() {
 	ports.Return(e.base)
 	e.base = 0
 }
 
-// kill ends what a start that failed has begun.
+// kill cleans up after a failed start.
 func (e *Embedded) kill() {
 	for _, m := range e.all() {
 		_ = m.stop((*Node).Crash)

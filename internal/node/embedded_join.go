@@ -17,7 +17,7 @@ import (
 // Join adds a node to the running cluster, as an operator does with a join token, and returns its number once
 // it is ready. host is its network in a cluster that has Hosts, nil in one on loopback.
 func (e *Embedded) Join(ctx context.Context, host Host) (int, error) {
-	ticket := private.KeyOf([32]byte{1, byte(len(e.all()))}) // nobody else reaches this cluster
+	ticket := private.KeyOf([32]byte{1, byte(len(e.all()))}) // predictable, but the cluster is local
 	err := e.Submit(ctx, cluster.Order{Verb: cluster.Admit, Ticket: cluster.Ticket{
 		Key: ticket.Signing().Public(), Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}})
 	if err != nil {
@@ -79,7 +79,7 @@ func (e *Embedded) AcceptCopy(ctx context.Context, i int, swarm ident.SwarmID) e
 	return err
 }
 
-// Submit signs an order and gives it to the first running node. Errors: those of cluster.Node.Operate.
+// Submit signs an order and submits it to the first running node. Errors: those of cluster.Node.Operate.
 func (e *Embedded) Submit(ctx context.Context, o cluster.Order) error {
 	_, c, admin, err := e.operator()
 	if err != nil {

@@ -66,7 +66,7 @@ func (m *member) run() *life {
 	return m.current
 }
 
-// start begins a life and returns at once.
+// start runs the node in the background.
 func (m *member) start() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +90,7 @@ func (m *member) start() error {
 	return nil
 }
 
-// stop ends the current life, by crash unless that is nil, and waits for its end.
+// stop stops the node, with crash unless that is nil, and waits for Run to return.
 func (m *member) stop(crash func(*Node)) error {
 	l := m.run()
 	if l == nil {

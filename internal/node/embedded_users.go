@@ -39,7 +39,7 @@ func foundEmbedded(ctx context.Context, cfg EmbeddedConfig, plan Plan) (*directo
 		filepath.Join(plan.Out, AdminKeyFile))
 }
 
-// operator returns the first node that runs, and the admin key.
+// operator returns the first running node and the admin key.
 func (e *Embedded) operator() (*Node, *cluster.Node, private.SigningKey, error) {
 	admin, err := ReadIdentity(filepath.Join(e.dir, AdminKeyFile))
 	if err != nil {

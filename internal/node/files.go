@@ -92,7 +92,7 @@ func ReadSecret(path string) (private.Key, error) {
 	}
 	text := strings.TrimSpace(string(body))
 	if n, err := hex.Decode(s[:], []byte(text[:min(len(text), 64)])); len(text) != 64 || err != nil || n != 32 {
-		// The text is a secret: neither it nor the decoder's error, which quotes it, may show.
+		// The text is secret, so report neither it nor the decoder's error, which quotes it.
 		return private.Key{}, fault.New(fault.Invalid, "read cluster secret "+path,
 			"is not 64 hexadecimal digits")
 	}
@@ -142,7 +142,7 @@ type dataDir struct {
 	damaged []byte // the contents of node.json if they did not parse
 }
 
-// dataInfo is node.json of a data directory: whose it is.
+// dataInfo is the content of node.json, which identifies the owner of a data directory.
 type dataInfo struct {
 	V           int             `json:"v"`
 	Node        ident.NodeID    `json:"node"`
@@ -151,9 +151,8 @@ type dataInfo struct {
 	MadeAt      int64           `json:"made_at"`     // Unix milliseconds
 }
 
-// openData locks the data directory and checks that it belongs to this node, cluster and incarnation; an
-// empty one is claimed for them. Errors: Exists when another process has it, Denied when it belongs to
-// another, and ErrNewerData.
+// openData locks the data directory and checks that it belongs to this node, cluster and incarnation. It claims
+// an empty one. Errors: Exists (another process has it open), Denied (it has another owner), and ErrNewerData.
 func (n *Node) openData() (*dataDir, error) {
 	path := n.cfg.DataDir
 	op := "open data directory " + path
@@ -184,13 +183,13 @@ func (n *Node) openData() (*dataDir, error) {
 	return d, nil
 }
 
-// claim reads whose directory d is, or makes it that of want. ran is a file beside the key that remembers
-// which incarnations have run.
+// claim checks that d belongs to want, or claims it if it has no owner. ran is the file next to the key that
+// records the last incarnation that ran.
 func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 	file := filepath.Join(d.path, "node.json")
 	body, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		// One that has voted must not do so again with nothing: the cluster gives its replicas other names.
+		// A node that has voted must not vote again with empty state, so its replicas get new identities.
 		last, ranErr := lastRun(ran)
 		lost := !errors.Is(ranErr, fs.ErrNotExist) && (ranErr != nil || uint64(want.Incarnation) <= last)
 		if lost {
@@ -198,8 +197,8 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 				"from the other nodes; if a disk is only not mounted, stop the node and mount it", "dir",
 				d.path)
 		}
-		// First the marks, then the claim: a crash between them costs an incarnation, the other order could
-		// cost votes.
+		// Write the markers before node.json. A crash in between costs an incarnation; the other order could
+		// lose votes.
 		if err := safefile.Replace(ran, fmt.Appendf(nil, "%d\n", want.Incarnation)); err != nil {
 			return fault.Wrap(fault.Invalid, op, err)
 		}
@@ -216,7 +215,7 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 		return fault.Newer(op, version.V, DataVersion)
 	}
 	if err := json.Unmarshal(body, &d.info); err != nil {
-		// It says nothing that the configuration and the file beside the key do not say too.
+		// The file can be rebuilt from the configuration and the file next to the key.
 		if last, ranErr := lastRun(ran); ranErr != nil || last != uint64(want.Incarnation) {
 			return fault.Wrap(fault.Corrupt, op, err)
 		}
@@ -253,7 +252,7 @@ func (d *dataDir) commit() error {
 	return d.write(op, file, d.info)
 }
 
-// write makes the directory that of info.
+// write records info in node.json.
 func (d *dataDir) write(op, file string, info dataInfo) error {
 	d.info = info
 	d.info.V, d.info.MadeAt = DataVersion, cmp.Or(info.MadeAt, time.Now().UnixMilli())

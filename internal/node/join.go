@@ -36,8 +36,8 @@ const (
 // until it is used or expires.
 type JoinToken struct {
 	Until  unixms.Time
-	Ticket private.Key // what the directory lets the node in for
-	Gossip []string    // where the other nodes are
+	Ticket private.Key // the secret that admits the node
+	Gossip []string    // gossip addresses of existing nodes
 	Link   directory.Link
 }
 
@@ -68,7 +68,7 @@ func (t *JoinToken) Text() string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(append(body, sum[:4]...))
 }
 
-// ParseJoinToken reads what Text wrote, also as it is copied out of a text. Errors: Invalid.
+// ParseJoinToken parses the output of Text, also if it was pasted from surrounding text. Errors: Invalid.
 func ParseJoinToken(s string) (*JoinToken, error) {
 	bad := func(why string) (*JoinToken, error) {
 		return nil, fault.New(fault.Invalid, "read join token", "%s", why)
@@ -112,8 +112,8 @@ func ParseJoinToken(s string) (*JoinToken, error) {
 	return t, err
 }
 
-// Joining configures Join. Without a Host, the node advertises the address that leads to the cluster. Without
-// a Port, a node on loopback takes free ones.
+// Joining configures Join. Without a Host, the node advertises its local address on the route to the cluster.
+// Without a Port, a node on loopback picks free ones.
 type Joining struct {
 	Site
 	Token *JoinToken
@@ -160,8 +160,8 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 	return config, true, newcomer(j.Out, c, file, j.Token)
 }
 
-// newcomer writes the files of a node that joins; the configuration last, so that an interrupted call is
-// known by its absence.
+// newcomer writes the files of a joining node. The configuration is written last, so that its absence reveals
+// an interrupted call.
 func newcomer(dir string, c Config, file *directory.ClusterFile, t *JoinToken) error {
 	body, err := file.Encode()
 	if err != nil {
@@ -179,13 +179,14 @@ func newcomer(dir string, c Config, file *directory.ClusterFile, t *JoinToken) e
 	return safefile.ReplaceMode(filepath.Join(dir, "swarmd.yaml"), c.yaml(), plainMode)
 }
 
-// secretText is a secret as ReadSecret reads it.
+// secretText encodes a secret in the format of ReadSecret.
 func secretText(k private.Key) []byte {
 	b := k.Reveal()
 	return []byte(hex.EncodeToString(b[:]) + "\n")
 }
 
-// join shows the node's join token to the cluster, whose secret it gets for it, and keeps that.
+// join exchanges the node's join token for the cluster secret and saves that. It retries while the cluster is
+// unavailable.
 func (n *Node) join(ctx context.Context, cfg cluster.Config) error {
 	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
 		secret, err := n.askToJoin(ctx, cfg)
@@ -194,7 +195,7 @@ func (n *Node) join(ctx context.Context, cfg cluster.Config) error {
 			return safefile.Replace(n.cfg.SecretFile, secretText(secret))
 		}
 		if ctx.Err() != nil {
-			return nil // it was told to stop
+			return nil // shutting down
 		}
 		if !errors.Is(err, fault.Unavailable) {
 			return err
@@ -208,7 +209,7 @@ func (n *Node) join(ctx context.Context, cfg cluster.Config) error {
 	}
 }
 
-// askToJoin asks one node after the other, until one has an answer.
+// askToJoin tries the bootstrap nodes in turn until one answers.
 func (n *Node) askToJoin(ctx context.Context, cfg cluster.Config) (secret private.Key, err error) {
 	var last error
 	for _, b := range n.file.Bootstrap {
@@ -244,7 +245,7 @@ func localAddrFor(addrs []string) (string, error) {
 	return "", fault.Wrap(fault.Unavailable, "find this machine's address", last)
 }
 
-// config is the configuration of a node that joins.
+// config returns the configuration of the joining node.
 func (j *Joining) config() (c Config, err error) {
 	site := j.Site
 	if site.loopback() && site.Port == 0 {

@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/yamlfile"
 )
 
-// EnvPrefix begins every variable of the environment that a node reads.
+// EnvPrefix is the prefix of the environment variables that a node reads.
 const EnvPrefix = "SWARMD_"
 
 // EnvConfig names the configuration file.
@@ -29,7 +29,7 @@ const EnvConfig = EnvPrefix + "CONFIG"
 // Layers are the sources of a configuration, in increasing priority: defaults, File, Env, Flags.
 type Layers struct {
 	File  string            // path of a yaml file; "" for none
-	Env   []string          // as os.Environ gives it; only SWARMD_* counts, and of that what is not empty
+	Env   []string          // in the form of os.Environ; only non-empty SWARMD_* variables are used
 	Flags map[string]string // dotted names as typed; lists separated by commas
 }
 
@@ -172,13 +172,13 @@ func readEnv(environ []string, keys []Key) (values map[string]any, ignored []str
 	return values, ignored
 }
 
-// mapProvider hands a parsed tree to koanf.
+// mapProvider adapts a parsed tree to koanf.Provider.
 type mapProvider map[string]any
 
 func (m mapProvider) ReadBytes() ([]byte, error)    { return nil, errors.ErrUnsupported }
 func (m mapProvider) Read() (map[string]any, error) { return m, nil }
 
-// convert gives v, from yaml or as text, the type of like.
+// convert converts v, a YAML value or a string, to the type of like.
 func convert(v, like any) (any, error) {
 	text, isText := v.(string)
 	switch like.(type) {
@@ -265,7 +265,7 @@ func didYouMean(name string, keys []Key) string {
 	return fmt.Sprintf(", did you mean %s?", best)
 }
 
-// distance is the number of letters to insert, delete or replace to get from a to b.
+// distance returns the edit distance between a and b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
@@ -286,7 +286,7 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-// resolve makes paths that came from the file relative to it, and fills what follows from other values.
+// resolve makes the paths from the file and the defaults relative to base, and fills in derived values.
 func (c *Config) resolve(base string, source map[string]string) {
 	for name, p := range map[string]*string{
 		"cluster_file": &c.ClusterFile, "data_dir": &c.DataDir, "identity_file": &c.IdentityFile,

@@ -15,7 +15,7 @@ import (
 // metricsEvery bounds how often scrapes make this node ask the others for their status.
 const metricsEvery = 5 * time.Second
 
-// metrics are what Prometheus reads. No label names a person, a mailbox or a client address.
+// metrics is the node's Prometheus collector. No label names a person, a mailbox or a client address.
 type metrics struct {
 	registry *prometheus.Registry
 	parts    *parts
@@ -61,7 +61,7 @@ func newMetrics(p *parts) *metrics {
 	return m
 }
 
-// Describe says which metrics there are.
+// Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descReady, descVersion, descValid, descNodes, descHosted,
 		descLeader, descLeads,
@@ -71,7 +71,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect gives their values.
+// Collect implements prometheus.Collector.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/onionrouter"
 )
 
-// ErrDisk is in the chain of the error for a disk that failed under the node.
+// ErrDisk is in the chain of the error for a disk failure.
 var ErrDisk = cluster.ErrDisk
 
 // ErrClone is in the chain of the error of a node whose key another running node uses.
@@ -29,13 +29,13 @@ var ErrClone = cluster.ErrClone
 // without it the node must be replaced.
 var ErrKeyGone = errors.New("the node's key is missing: restore it from a backup, or replace the node")
 
-// errCrashed is what ends a Run whose node crashed on purpose.
+// errCrashed is returned by Run after a call of Crash.
 var errCrashed = errors.New("node crashed on purpose")
 
-// Options holds the settings that have no place in a configuration file.
+// Options holds the settings that are not in the configuration file.
 type Options struct {
 	Logger *slog.Logger     // nil discards
-	Faults *netfault.Switch // nil: none, or one of its own with test_faults
+	Faults *netfault.Switch // nil: none, or a new one if test_faults is set
 	// Storage, if not nil, wraps the node's mailboxes as circuits see them. Tests use it to make a node
 	// faulty.
 	Storage func(ident.NodeID, onionrouter.Storage) onionrouter.Storage
@@ -62,15 +62,15 @@ type Node struct {
 
 	crashOnce sync.Once
 	crashing  chan struct{} // closed by Crash
-	up        chan struct{} // closed when Run has made the parts
+	up        chan struct{} // closed when Run has built the parts
 
 	mu       sync.Mutex
 	cluster  *cluster.Node // nil before Run and after it
 	draining bool
 }
 
-// New reads the node's key, the cluster file and the secret, checks them against cfg, and starts nothing. A
-// missing key is made, unless the data directory shows that there was one.
+// New reads the node's key, the cluster file and the secret, checks them against cfg, and starts nothing. It
+// generates a missing key, unless the data directory shows that the node had one.
 func New(cfg Config, opts Options) (*Node, error) {
 	if problems := cfg.Validate(); len(problems) > 0 {
 		return nil, problems
@@ -135,7 +135,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	return c.WaitReady(ctx)
 }
 
-// running returns the part that takes part in the cluster.
+// running returns the cluster node, or Unavailable if it is not running or is shutting down.
 func (n *Node) running() (*cluster.Node, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -156,7 +156,7 @@ func (n *Node) Crash() { n.crashOnce.Do(func() { close(n.crashing) }) }
 // clients, transfers its leaderships, flushes and leaves gossip. Run returns nil, or the first error of a
 // component that stopped by itself.
 //
-// Errors: those of the data directory (see New), Unavailable (a port is in use), and those of the disk.
+// Errors: those of the data directory (see openData), Unavailable (a port is in use), and those of the disk.
 func (n *Node) Run(ctx context.Context) error {
 	data, err := n.openData()
 	if err != nil {
@@ -193,8 +193,8 @@ func (n *Node) Run(ctx context.Context) error {
 	return n.explainRejection(p.cluster, end.err())
 }
 
-// explainRejection looks at why the cluster refuses a node that is configured as one of its founders. If it
-// does not know the key then this is another than the founder's.
+// explainRejection returns ErrKeyGone if the cluster rejects a node that is configured as a founder and does
+// not list its key, which then is not the founder's. Otherwise it returns err.
 func (n *Node) explainRejection(c *cluster.Node, err error) error {
 	if !errors.Is(err, fault.Unauthenticated) || n.cfg.BootstrapExpect == 0 || !n.ticket.IsZero() {
 		return err
@@ -207,8 +207,8 @@ func (n *Node) explainRejection(c *cluster.Node, err error) error {
 	return fault.Wrap(fault.Unauthenticated, "join the cluster as one of its founders", ErrKeyGone)
 }
 
-// serve runs the parts in stages and ends them in the reverse order: clients, then the cluster, then the peer
-// listener that the cluster needs to say goodbye, then ops, which reports until the end.
+// serve starts the parts in stages and stops them in reverse order: clients, the cluster, the peer listener,
+// which the cluster needs to leave gracefully, and last ops, which reports until the end.
 func (n *Node) serve(end *end, p *parts) {
 	var stages []*stage
 	start := func(tasks ...func(context.Context) error) {
@@ -256,13 +256,13 @@ func (n *Node) serve(end *end, p *parts) {
 	}
 }
 
-// end is the end of a node: its context is done when the node is told to stop or one of its parts fails.
+// end signals a node's shutdown. Its context is done when the node is stopped or one of its parts fails.
 type end struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	mu    sync.Mutex
-	cause error // nil: told to stop
+	cause error // nil: a normal stop
 }
 
 func newEnd(ctx context.Context) *end {
@@ -270,7 +270,7 @@ func newEnd(ctx context.Context) *end {
 	return &end{ctx: ctx, cancel: cancel}
 }
 
-// with ends the node because of err; the first one counts.
+// with stops the node because of err. Only the first cause is kept.
 func (e *end) with(err error) {
 	e.mu.Lock()
 	if e.cause == nil && e.ctx.Err() == nil {
@@ -286,7 +286,7 @@ func (e *end) err() error {
 	return e.cause
 }
 
-// stage is a set of tasks that end together, after the node was told to end.
+// stage is a set of tasks that are stopped together during shutdown.
 type stage struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -299,7 +299,7 @@ func newStage(end *end) *stage {
 	return &stage{ctx: ctx, cancel: cancel, end: end}
 }
 
-// run starts a task. One that ends by itself ends the node.
+// run starts a task. If the task returns before the stage is cancelled, the node stops.
 func (s *stage) run(task func(context.Context) error) {
 	s.group.Go(func() error {
 		err := task(s.ctx)

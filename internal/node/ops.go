@@ -19,7 +19,7 @@ var statusHTML string
 
 var statusPage = template.Must(template.New("status").Parse(statusHTML))
 
-// serveOps answers health, metrics and the status page until ctx ends.
+// serveOps serves health checks, metrics and the status page until ctx ends.
 func (p *parts) serveOps(ctx context.Context) error {
 	if p.ops == nil {
 		<-ctx.Done()
@@ -39,7 +39,7 @@ func (p *parts) opsHandler() http.Handler {
 	return mux
 }
 
-// readyz answers 200 while the node serves. With ?verbose it says what is missing, a check per line.
+// readyz responds with 200 while the node is ready. With ?verbose it lists each check on a line.
 func (p *parts) readyz(w http.ResponseWriter, r *http.Request) {
 	err := p.node.Ready()
 	if err != nil {

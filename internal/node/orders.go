@@ -27,21 +27,21 @@ type Foresight struct {
 
 // Ticket is the directory's part of a join token.
 type Ticket struct {
-	ID    string `json:"id"` // the first digits of its key; "secret" if the cluster secret is enough
+	ID    string `json:"id"` // the first digits of its key; "secret" if the cluster secret suffices
 	Nodes int    `json:"nodes"`
 	Until int64  `json:"until"` // Unix milliseconds
 
 	key [32]byte
 }
 
-// orderBody carries a signed order, or asks what one would move.
+// orderBody is the request body of an order, or of its dry run.
 type orderBody struct {
 	Order []byte       `json:"order,omitempty"`
 	Verb  cluster.Verb `json:"verb,omitempty"`
 	Node  ident.NodeID `json:"node"`
 }
 
-// introduction is what a new node needs to find the others.
+// introduction holds the addresses and IDs that a new node needs to find the cluster.
 type introduction struct {
 	Cluster ident.ClusterID `json:"cluster"`
 	Node    ident.NodeID    `json:"node"`
@@ -56,7 +56,8 @@ type ticketBody struct {
 	Until int64        `json:"until"`
 }
 
-// handleOrders adds what operators order. The admin key never comes to the node: the command signs.
+// handleOrders registers the handlers for operator orders. The command signs, so the admin key never reaches the
+// node.
 func (p *parts) handleOrders(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/order", func(w http.ResponseWriter, r *http.Request) {
 		var q orderBody
@@ -103,7 +104,7 @@ func idText(id ident.NodeID) string {
 	return id.String()
 }
 
-// introduce names this node first: it runs.
+// introduce returns the cluster's introduction. This node is listed first because it is known to be running.
 func (p *parts) introduce() introduction {
 	n := p.node
 	gossip := append([]string{n.cfg.Advertise.Gossip}, n.cfg.Join...)
@@ -111,8 +112,8 @@ func (p *parts) introduce() introduction {
 		Node: n.id, Link: p.cluster.ClusterFile().Link().String()}
 }
 
-// orderTimes dates orders. The directory follows none that is no later than the last, and two may be given in
-// one millisecond.
+// orderTimes issues strictly increasing order serials from the clock. The directory rejects a serial that is
+// not above the last, and two orders may be issued in one millisecond.
 type orderTimes struct{ last atomic.Uint64 }
 
 func (t *orderTimes) next() uint64 {
@@ -124,8 +125,8 @@ func (t *orderTimes) next() uint64 {
 	}
 }
 
-// Order signs an order with the admin key and submits it. about is a node or a ticket. Errors: those of
-// cluster.Node.Operate, as Invalid or Denied.
+// Order signs an order with the admin key and submits it. Errors: those of cluster.Node.Operate, as Invalid or
+// Denied.
 func (a *Admin) Order(ctx context.Context, admin private.SigningKey, o cluster.Order) error {
 	i, err := a.introduction(ctx)
 	if err != nil {

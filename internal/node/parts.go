@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/onionrouter"
 )
 
-// parts are what a running node consists of.
+// parts holds the components of a running node.
 type parts struct {
 	node    *Node
 	cluster *cluster.Node
@@ -33,7 +33,7 @@ type parts struct {
 	metrics *metrics
 }
 
-// build makes the parts and binds the listeners; it starts nothing.
+// build creates the parts and binds the listeners. It starts nothing.
 func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 	p := &parts{node: n}
 	defer func() {
@@ -53,7 +53,7 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 		return nil, err
 	}
 	if err = p.cluster.PublishOnionKeys(end.ctx, p.router.OnionKeys()); err != nil {
-		// for its first registration
+		// Before Run, this only records the keys for the first registration.
 		return nil, err
 	}
 	p.metrics = newMetrics(p)
@@ -150,15 +150,15 @@ func (n *Node) clusterConfig(data *dataDir, end *end, onHung func(error)) cluste
 	}
 }
 
-// fatal ends the node without a flush: after a failed write nothing more may be written to the same files.
+// fatal stops the node without a flush, because no file may be written after a failed write.
 func (n *Node) fatal(end *end, err error) {
 	n.log.Error("disk failed", "err", err)
 	end.with(err)
 	n.Crash()
 }
 
-// hung ends a node whose disk has not answered for long. Connections go first: the process may have to wait
-// for the disk even to exit, and the others must not wait for it.
+// hung stops a node whose disk has hung. It closes the connections first: even exiting may block on the disk,
+// and other nodes must not wait for that.
 func (p *parts) hung(err error) {
 	closed := make(chan struct{})
 	go func() { defer close(closed); p.closeListeners() }()
@@ -185,8 +185,8 @@ func (p *parts) closeListeners() {
 	}
 }
 
-// publishKeys keeps the relay's onion keys in the directory up to date. A directory that cannot be reached is
-// tried again by the cluster itself; one that refuses will be asked again with the next period's keys.
+// publishKeys keeps the relay's onion keys in the directory up to date. The cluster retries while the directory
+// is unreachable. After a rejection, the next attempt comes with the next period's keys.
 func (p *parts) publishKeys(ctx context.Context) error {
 	for {
 		select {
@@ -200,8 +200,8 @@ func (p *parts) publishKeys(ctx context.Context) error {
 	}
 }
 
-// listenUnix binds the admin socket, in place of one that a crashed process left; the data directory's lock
-// says that no other process of this node lives.
+// listenUnix binds the admin socket, replacing one left by a crashed process. The data directory's lock
+// guarantees that no other process of this node is running.
 func listenUnix(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fault.Wrap(fault.Invalid, "listen for admin", err)
@@ -220,20 +220,20 @@ func listenUnix(path string) (net.Listener, error) {
 	return l, nil
 }
 
-// identity reads the node's key, or makes one for a node that never ran.
+// identity reads the node's key, or generates one for a node that has never run.
 func identity(path, dataDir string) (private.SigningKey, error) {
 	key, err := ReadIdentity(path)
 	if !errors.Is(err, fault.NotFound) {
 		return key, err
 	}
 	if _, statErr := os.Stat(filepath.Join(dataDir, "node.json")); statErr == nil {
-		// A node that ran must not come back as another one.
+		// A node that has run must not restart with a new identity.
 		return private.SigningKey{}, fault.Wrap(fault.NotFound, "read identity "+path, ErrKeyGone)
 	}
 	return NewIdentity(path)
 }
 
-// storage gives the relay what a circuit ends at.
+// storage adapts the cluster node to onionrouter.Storage.
 type storage struct{ cluster *cluster.Node }
 
 func (s storage) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
@@ -246,7 +246,7 @@ func (s storage) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 		func(e envelope.Envelope) error { return send(e.Seq, e.Encode()) })
 }
 
-// view gives the relay the newest directory with its digest, computed once per version.
+// view implements onionrouter.Directory. It computes the digest once per version.
 type view struct {
 	cluster *cluster.Node
 

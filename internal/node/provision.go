@@ -28,7 +28,7 @@ const (
 	Systemd Shape = "systemd" // machines, one per node
 )
 
-// Ports inside a container or on a machine of its own.
+// Default ports, for a node in its own container or on its own machine.
 const (
 	clientPort = 7700
 	peerPort   = 7701
@@ -38,10 +38,10 @@ const (
 	portsPerNode = 4 // client, peer, gossip, ops
 )
 
-// MaxSigners bounds the directory's Raft group.
+// maxSigners bounds the size of the directory's Raft group.
 const maxSigners = 7
 
-// Plan describes a cluster to be made.
+// Plan describes a cluster to create.
 type Plan struct {
 	Name     string
 	Nodes    int    // at least 3
@@ -137,7 +137,7 @@ func (p *Plan) existing(path string) (*directory.ClusterFile, error) {
 	return cf, nil
 }
 
-// clear removes what an interrupted call left, but never the keys of a node that has run.
+// clear removes the files left by an interrupted call, but never the keys of a node that has run.
 func (p *Plan) clear() error {
 	if err := os.MkdirAll(p.Out, 0o755); err != nil {
 		return fault.Wrap(fault.Invalid, "make cluster", err)
@@ -222,8 +222,8 @@ func (p *Plan) write() (*directory.ClusterFile, error) {
 	return cf, safefile.ReplaceMode(filepath.Join(p.Out, "cluster.json"), body, plainMode)
 }
 
-// signers is the size of the directory's Raft group: odd, because an even one tolerates no more failures than
-// the odd one below it.
+// signers returns the size of the directory's Raft group. It is odd, because an even size tolerates no more
+// failures than the odd one below it.
 func (p *Plan) signers() int {
 	n := min(p.Nodes, maxSigners)
 	return n - 1 + n%2
@@ -240,8 +240,7 @@ func (p *Plan) config(i int) Config {
 	case Procs:
 		p.procsAddrs(&c, i)
 	case Compose:
-		// Peers meet under names that exist on the network "peers" only: a node cut off from it has no way
-		// round.
+		// Peer names resolve only on the network "peers", so disconnecting a node from it isolates the node.
 		peer := func(i int) string { return fmt.Sprintf("peer-%d", i+1) }
 		c.Listen.Ops = hostPort("", opsPort)
 		c.Advertise.Peer = hostPort(peer(i), peerPort)
@@ -281,7 +280,7 @@ func (p *Plan) procsAddrs(c *Config, i int) {
 	c.Join = p.others(i, func(j int) string { return addr(j, 2) })
 }
 
-// others returns what name gives for every node but i.
+// others returns name(j) for every node j other than i.
 func (p *Plan) others(i int, name func(int) string) []string {
 	var out []string
 	for j := range p.Nodes {
@@ -292,7 +291,7 @@ func (p *Plan) others(i int, name func(int) string) []string {
 	return slices.Clip(out)
 }
 
-// plainMode is of files that hold no secret.
+// plainMode is the mode of files that hold no secret.
 const plainMode = 0o644
 
 func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }

@@ -40,8 +40,8 @@ type SignerChange struct {
 	Renew   bool           `json:"renew,omitempty"`
 }
 
-// handleSigners adds what swarmd signer and swarmd recover-directory ask for. The admin key never comes to
-// the node: it gives out the next set, and the operator's command signs it.
+// handleSigners registers the handlers for swarmd signer and swarmd recover-directory. The admin key never
+// reaches the node: it returns the next set, and the operator's command signs that.
 func (p *parts) handleSigners(mux *http.ServeMux) {
 	mux.HandleFunc("GET /v1/signers", p.signersJSON)
 	change := func(do func(context.Context, cluster.SignerChange) (*directory.SignerSet,
@@ -86,7 +86,7 @@ func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	return nil
 }
 
-// answer writes v as JSON, or what went wrong.
+// answer writes v as JSON, or err as an HTTP error.
 func answer(w http.ResponseWriter, v any, err error) {
 	if err != nil {
 		code := http.StatusBadRequest
@@ -145,9 +145,9 @@ func (a *Admin) ask(ctx context.Context, method, path string, q, v any) error {
 	return nil
 }
 
-// ChangeSigners has the cluster's admin key sign a change of who signs the directory, at node i, and returns
-// once that node has a directory of the new signers. Errors: those of cluster.Node.NextSigners and
-// AppointSigners, NotFound when node i does not run, Unavailable when ctx ends first.
+// ChangeSigners signs a change of the directory's signers with the admin key, submits it to node i, and waits
+// until that node has a directory of the new signers. Errors: those of cluster.Node.NextSigners and
+// AppointSigners, NotFound (node i is not running), Unavailable (ctx ended first).
 func (e *Embedded) ChangeSigners(ctx context.Context, i int, c SignerChange) error {
 	r := e.members[i].run()
 	if r == nil {

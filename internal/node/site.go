@@ -31,7 +31,7 @@ const (
 	AdminKeyFile = "admin.key"
 )
 
-// Site says where a new node keeps its files, and how others reach it.
+// Site specifies where a new node keeps its files and how others reach it.
 type Site struct {
 	Out  string // directory for its keys and configuration, and unless it is PackagedDir for its data
 	Name string // "" is the directory's name, or the host for PackagedDir
@@ -51,7 +51,7 @@ func (s *Site) Packaged() bool { return filepath.Clean(s.Out) == PackagedDir }
 
 var hostName = regexp.MustCompile(`^([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?\.)*[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?$`)
 
-// host returns Host without what people add to it: space, capitals, brackets and the final dot.
+// host returns Host in lower case, without spaces, brackets and a trailing dot.
 func (s *Site) host() string {
 	return strings.TrimSuffix(strings.ToLower(strings.Trim(s.Host, "[] \t\r\n")), ".")
 }
@@ -149,7 +149,7 @@ func (s *Site) resolved(c Config) Config {
 	return c
 }
 
-// files returns the paths that a node at s consists of, as far as they could exist.
+// files returns the paths of the files that a node at s may have.
 func (s *Site) files(c Config) []string {
 	c = s.resolved(c)
 	paths := []string{filepath.Join(s.Out, ConfigFile), filepath.Join(s.Out, AdminKeyFile), c.ClusterFile,
@@ -191,7 +191,7 @@ func (s *Site) populate(op string, c Config, write func() error) (err error) {
 			}
 		}()
 	}
-	// Of two processes, the one that fails must not remove the files of the other.
+	// Lock, so that a process that fails does not remove the files of a concurrent one.
 	lock := flock.New(filepath.Join(s.Out, "swarmd.lock"))
 	if ok, err := lock.TryLock(); err != nil {
 		return fault.Wrap(fault.Invalid, op, err)

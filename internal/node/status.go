@@ -20,7 +20,7 @@ type Status struct {
 	Name             string          `json:"name"`
 	Cluster          string          `json:"cluster"`
 	Ready            bool            `json:"ready"`
-	NotReady         string          `json:"not_ready,omitempty"` // what is missing
+	NotReady         string          `json:"not_ready,omitempty"` // the reason
 	UptimeMS         int64           `json:"uptime_ms"`
 	DirectoryVersion uint64          `json:"directory_version"`
 	ValidUntil       int64           `json:"valid_until"`
@@ -28,7 +28,7 @@ type Status struct {
 	Cut              bool            `json:"cut,omitempty"` // test switch
 	Nodes            []NodeStatus    `json:"nodes"`
 	Swarms           []SwarmStatus   `json:"swarms"`
-	Moves            []string        `json:"moves"` // replicas and slots that are on their way, in words
+	Moves            []string        `json:"moves"` // descriptions of the replica and slot moves in progress
 	Slots            *SlotMove       `json:"slots_moving,omitempty"`
 	Problems         []StatusProblem `json:"problems"`
 
@@ -37,16 +37,16 @@ type Status struct {
 	Users   int         `json:"users"`   // known to the cluster, and not revoked
 	Caveats []string    `json:"caveats"` // what the cluster is too small to provide
 	Ports   []PortCheck `json:"ports"`
-	Blocked int         `json:"blocked_ports"` // of nodes that run
+	Blocked int         `json:"blocked_ports"` // on running nodes
 }
 
-// PortCheck is the result of trying one port of a node from another node.
+// PortCheck is the result of probing one port of a node from another node.
 type PortCheck struct {
 	Node     string `json:"node,omitempty"` // empty for an address in the configuration's join
 	From     string `json:"from"`
 	Addr     string `json:"addr"`
 	Protocol string `json:"protocol"` // "tcp" or "udp"
-	Purpose  string `json:"purpose"`  // "clients", "nodes" or "gossip"
+	Purpose  string `json:"purpose"`  // "clients", "nodes", "gossip" or "calls"
 	Open     bool   `json:"open"`
 }
 
@@ -91,9 +91,9 @@ type SwarmStatus struct {
 	Slots    int             `json:"slots"`
 	Ranges   []SlotRange     `json:"ranges"`            // of slots
 	Leader   string          `json:"leader"`            // node; empty: none known
-	Joining  string          `json:"joining,omitempty"` // node that gets a copy
-	Leaving  string          `json:"leaving,omitempty"` // node whose replica goes
-	Replicas []ReplicaStatus `json:"replicas"`          // with those of both
+	Joining  string          `json:"joining,omitempty"` // node that is gaining a replica
+	Leaving  string          `json:"leaving,omitempty"` // node that is losing its replica
+	Replicas []ReplicaStatus `json:"replicas"`          // including the joining and the leaving one
 }
 
 // ReplicaStatus is one replica of a swarm.
@@ -111,7 +111,7 @@ type StatusProblem struct {
 	Try  string `json:"try"`
 }
 
-// Status asks the other nodes what they host, for a few seconds at most.
+// Status polls the other nodes, for at most a few seconds, and returns the cluster's status.
 func (n *Node) Status(ctx context.Context) Status {
 	s := Status{
 		Node: n.id.String(), Name: n.cfg.Name, Cluster: n.file.Name,
@@ -152,7 +152,7 @@ func (s *Status) Whole(program, target string) {
 	}
 }
 
-// shows matches the verbs that an ops listener answers.
+// shows matches the commands that an ops listener can serve.
 var shows = regexp.MustCompile(`^(status|(node|swarm|signer) (list|show))\b`)
 
 func (s *Status) add(c cluster.Status) {
@@ -213,7 +213,7 @@ func (s *Status) add(c cluster.Status) {
 	s.countRelays(c.ShortestPath)
 }
 
-// move says in words how far the move of a swarm's replica is; "" if none moves.
+// move describes the progress of a swarm's replica move, or returns "" if there is none.
 func (s *Status) move(w *SwarmStatus) string {
 	switch {
 	case w.Joining != "":
@@ -243,7 +243,7 @@ func (s *Status) titleOf(id string) string {
 	return Short(id)
 }
 
-// countRelays says when clients cannot build a path, or could not if one more node stopped.
+// countRelays adds a problem if clients cannot build a path, or could not if one more node stopped.
 func (s *Status) countRelays(want int) {
 	if want == 1 || len(s.Nodes) == 0 { // Caveats covers the first
 		return
@@ -312,7 +312,7 @@ func Bytes(n uint64) string {
 	return fmt.Sprintf("%.1f %ciB", f, units[i])
 }
 
-// The methods below are what the status page calls.
+// The methods below are used by the status page template.
 
 func (s Status) Uptime() string {
 	return (time.Duration(s.UptimeMS) * time.Millisecond).Round(time.Second).String()

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// handleUsers adds the calls about users and invitations. As with orders, the command signs.
+// handleUsers registers the handlers for users and invitations. As with orders, the command signs.
 func (p *parts) handleUsers(mux *http.ServeMux) {
 	mux.HandleFunc("GET /v1/roster", func(w http.ResponseWriter, r *http.Request) {
 		answer(w, p.cluster.Roster(r.Context()).Encode(), nil)
@@ -44,7 +44,7 @@ func (a *Admin) Roster(ctx context.Context) (*admission.Roster, error) {
 	return admission.DecodeRoster(b)
 }
 
-// Link returns the link through which clients find the cluster now. Errors: Unavailable.
+// Link returns the cluster's current link for clients. Errors: Unavailable.
 func (a *Admin) Link(ctx context.Context) (directory.Link, error) {
 	i, err := a.introduction(ctx)
 	if err != nil {

@@ -13,17 +13,17 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 )
 
-// maxSocketPath is what fits the kernel's sockaddr_un with room to spare.
+// maxSocketPath is the longest socket path allowed. It fits in sockaddr_un with room to spare.
 const maxSocketPath = 100
 
 var roleNames = map[string]directory.Role{
 	"directory": directory.RoleDirectory, "storage": directory.RoleStorage, "relay": directory.RoleRelay,
 }
 
-// fill sets what follows from other values when it is left empty.
+// fill derives the advertised addresses that were left empty.
 func (c *Config) fill() {
 	if c.Advertise.Peer == "" {
-		return // Validate says so
+		return // reported by Validate
 	}
 	host, _, err := net.SplitHostPort(c.Advertise.Peer)
 	if err != nil {
@@ -178,7 +178,7 @@ func unreachable(host string, allowLoopback bool) bool {
 	}
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
-		return false // a name: known only when it is dialled
+		return false // a host name is resolved only when dialled
 	}
 	return ip.IsUnspecified() || ip.IsLoopback() && !allowLoopback
 }

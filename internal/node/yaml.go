@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// yaml returns c as a commented file that holds what differs from the defaults. Load reads it back to c.
+// yaml returns c as a commented file with the values that differ from the defaults. Load reads it back to c.
 func (c *Config) yaml() []byte {
 	var b bytes.Buffer
 	b.WriteString("# Configuration of one swarmd node. Paths are relative to this file. For all settings " +
@@ -59,7 +59,7 @@ func yamlValue(v any) string {
 	return strings.TrimSpace(strings.ReplaceAll(string(out), "\n    ", " "))
 }
 
-// yamlText is a text that has no line breaks where it is written.
+// yamlText returns a node for s that is encoded on a single line.
 func yamlText(s string) *yaml.Node {
 	node := new(yaml.Node)
 	if node.SetString(s); node.Style == yaml.LiteralStyle {
