@@ -17,10 +17,10 @@ import (
 
 const (
 	inviteLife = time.Hour
-	staged     = 3600 // life of a slot before its commit, seconds
-	slotCost   = 64   // bytes of a stored slot's operation around its body, at most
-	stagers    = 4    // staging requests under way
-	reserve    = 1024 // bytes of a request that are not slots, at most
+	staged     = 3600 // TTL of a slot before its commit, in seconds
+	slotCost   = 64   // maximum overhead of a slot's store operation, in bytes
+	stagers    = 4    // staging requests in flight
+	reserve    = 1024 // maximum overhead of a request, in bytes
 )
 
 // admin is the member that makes the group and its commits.
@@ -30,10 +30,10 @@ type admin struct {
 	head envelope.Seq // of the log
 }
 
-// cost is what a commit took its admin.
+// cost is the admin's cost of one commit.
 type cost struct {
-	made   time.Duration // to make commit and slots
-	stored time.Duration // from then on until the nodes had acknowledged all of it
+	made   time.Duration // to build the commit and slots
+	stored time.Duration // from then until the nodes had acknowledged everything
 	bytes  int           // of the requests
 }
 
@@ -58,7 +58,7 @@ func (a *admin) create(ctx context.Context, gen *groups.Genesis, cluster ident.C
 	return a.took(p, res[len(ops)-1].Seq)
 }
 
-// took takes in the own commit once it is stored.
+// took applies the admin's own commit once it is stored.
 func (a *admin) took(p *groups.Proposal, seq envelope.Seq) error {
 	a.head = seq
 	a.mu.Lock()
@@ -70,8 +70,7 @@ func (a *admin) took(p *groups.Proposal, seq envelope.Seq) error {
 	return a.state.Apply(a.net.Now(), p.Commit, p.Find(at))
 }
 
-// commit makes a change, stages its slots and appends its commit. before runs when only the commit itself is
-// left.
+// commit proposes a change, stages its slots and appends its commit. before runs just before the append.
 func (a *admin) commit(ctx context.Context, ch groups.Change, before func()) (c cost, err error) {
 	began := time.Now()
 	a.mu.Lock()
@@ -110,7 +109,7 @@ func (a *admin) invite(ctx context.Context, n int) (*groups.Invitation, error) {
 	return a.state.Invitation(ch.Invite.Serial, seed)
 }
 
-// add makes members of all who asked, the last one at sequence number last, as many in a commit as one takes.
+// add admits all join requests up to sequence number last, with as many per commit as fit.
 func (a *admin) add(ctx context.Context, last envelope.Seq) error {
 	seed, _ := a.state.AdminKey()
 	asked, _, err := a.retrieve(ctx, seed.Signing(), envelope.GroupAsk, 0, last)
@@ -133,7 +132,7 @@ func (a *admin) add(ctx context.Context, last envelope.Seq) error {
 	return nil
 }
 
-// remove takes a member out, which begins a generation.
+// remove removes a member, which starts a new generation.
 func (a *admin) remove(ctx context.Context, id ident.AccountID, before func()) (cost, error) {
 	m := a.state.Member(id)
 	if m == nil {
@@ -157,7 +156,7 @@ func stage(p *groups.Proposal) (ops []envelope.Op) {
 	return ops
 }
 
-// stage stores slots, as many in a request as fit, and returns how many bytes that took.
+// stage stores slots, as many per request as fit, and returns the total size of the requests.
 func (a *admin) stage(ctx context.Context, key account.Signer, ops []envelope.Op) (int, error) {
 	var total atomic.Int64
 	storing, ctx := errgroup.WithContext(ctx)

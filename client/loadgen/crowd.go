@@ -15,7 +15,7 @@ import (
 type crowd struct {
 	members []*member
 	tally   tally
-	ctx     context.Context // ends with the first member that fails
+	ctx     context.Context // canceled when a member fails
 	running *errgroup.Group
 }
 
@@ -29,7 +29,7 @@ func (c *crowd) each(f func(ctx context.Context, m *member) error) error {
 	return c.why(g.Wait())
 }
 
-// wait returns how long it took every member to get f.
+// wait returns how long f took to reach each member.
 func (c *crowd) wait(f *flight) ([]time.Duration, error) {
 	select {
 	case <-f.all:
@@ -39,7 +39,7 @@ func (c *crowd) wait(f *flight) ([]time.Duration, error) {
 	}
 }
 
-// why returns the failure that ended all members, if there was one, else err.
+// why returns the failure that stopped all members, if there was one, or else err.
 func (c *crowd) why(err error) error {
 	if cause := context.Cause(c.ctx); err != nil && cause != nil && fault.KindOf(cause) != fault.Internal {
 		return cause
@@ -47,24 +47,24 @@ func (c *crowd) why(err error) error {
 	return err
 }
 
-// renewed stands, among the numbers of messages, for having the keys of a new generation.
+// renewed is a reserved message number that stands for receiving the keys of a new generation.
 const renewed = math.MaxUint64
 
-// tally times what goes out to all members, from its beginning to its arrival at each.
+// tally measures the latency of a broadcast to each member.
 type tally struct {
 	mu    sync.Mutex
 	under map[uint64]*flight // by number
 }
 
-// flight is one thing on its way to a number of members.
+// flight is one broadcast in progress.
 type flight struct {
 	of    int
 	began time.Time
 	took  []time.Duration // in the order of arrival
-	all   chan struct{}   // closed when everybody has it
+	all   chan struct{}   // closed when all members have it
 }
 
-// begin starts the clock of number n, which goes to a number of members.
+// begin starts timing broadcast n, which has of recipients.
 func (t *tally) begin(n uint64, of int) *flight {
 	f := &flight{of: of, took: make([]time.Duration, 0, of), all: make(chan struct{}), began: time.Now()}
 	t.mu.Lock()
@@ -76,7 +76,7 @@ func (t *tally) begin(n uint64, of int) *flight {
 	return f
 }
 
-// got notes that one more member has number n.
+// got records that broadcast n reached one more member.
 func (t *tally) got(n uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

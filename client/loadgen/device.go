@@ -14,17 +14,17 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// again is how long a device waits before it subscribes again.
+// again is the delay before a retry.
 const again = 50 * time.Millisecond
 
-// device stands for the way of a device to the mailbox of a group: guards and a circuit of its own.
+// device is a device's connection to a group's mailbox, with its own guards and circuit.
 type device struct {
 	net     *circuit.Network
 	mailbox ident.MailboxID // of the group
 }
 
-// newDevice makes a device with its state in dir. Its own mailbox, which decides on guards, is drawn at
-// random and stays unused.
+// newDevice creates a device with its state in dir. Its own mailbox ID, which selects the guards, is random and
+// otherwise unused.
 func newDevice(cluster *directory.ClusterFile, dir string, group ident.MailboxID) (*device, error) {
 	var own ident.MailboxID
 	_, _ = rand.Read(own[:])
@@ -32,8 +32,8 @@ func newDevice(cluster *directory.ClusterFile, dir string, group ident.MailboxID
 	return &device{net: net, mailbox: group}, err
 }
 
-// do carries operations to the group's mailbox, signed by key. It returns their results, or the first error
-// of one, and how many bytes the request had.
+// do sends operations to the group's mailbox, signed by key. It returns their results, or the first error among
+// them, and the size of the request in bytes.
 func (d *device) do(ctx context.Context, key account.Signer,
 	ops ...envelope.Op) (results []envelope.Result, size int, err error) {
 	return d.request(ctx, key, &envelope.Request{Ops: ops})
@@ -55,8 +55,8 @@ func (d *device) request(ctx context.Context, key account.Signer,
 	return resp.Results, len(b), nil
 }
 
-// retrieve returns all that a namespace of the group holds after a sequence number, and up to which number
-// that is, as a replica knows it that has number least.
+// retrieve returns all envelopes of a namespace after a sequence number, and the number it read up to. The
+// replica must have reached least.
 func (d *device) retrieve(ctx context.Context, key account.Signer, ns envelope.Namespace, after,
 	least envelope.Seq) (out []envelope.Envelope, seq envelope.Seq, err error) {
 	for {
@@ -74,8 +74,8 @@ func (d *device) retrieve(ctx context.Context, key account.Signer, ns envelope.N
 	}
 }
 
-// subscribe gives take what comes after cursor and every later envelope, in the order of the mailbox, until
-// ctx ends or the subscription does for a reason that does not pass by itself.
+// subscribe calls take for every envelope after cursor, in mailbox order, until ctx ends or the subscription
+// fails permanently.
 func (d *device) subscribe(ctx context.Context, key account.Signer, cursor *envelope.Seq,
 	take func(envelope.Envelope) error) error {
 	build := func() []byte {

@@ -23,7 +23,7 @@ import (
 // MaxMembers is the maximum size of a group.
 const MaxMembers = groups.MaxMembers
 
-// MinGroupText and MaxGroupText bound the texts that a run sends, bytes: each holds its number.
+// MinGroupText and MaxGroupText bound the size of a run's texts, in bytes. Each text contains its number.
 const (
 	MinGroupText = 8
 	MaxGroupText = 32 << 10
@@ -34,8 +34,8 @@ const (
 type Group struct {
 	Cluster  *directory.ClusterFile
 	Dir      string // where devices keep guards and the directory
-	Members  int    // with the admin who sends; 3 to MaxMembers
-	Messages int    // one after the other; at least 1
+	Members  int    // including the admin, who sends; 3 to MaxMembers
+	Messages int    // sent sequentially; at least 1
 	Size     int    // bytes of a text, MinGroupText to MaxGroupText
 	OwnKeys  bool   // members store with keys of their own
 }
@@ -43,12 +43,12 @@ type Group struct {
 // GroupResult holds the measurements of a run.
 type GroupResult struct {
 	Circuits time.Duration // until every device had its circuit to the group's mailbox
-	Fill     time.Duration // from the founding until the last member was in the log, by requests to join
+	Fill     time.Duration // from creation until the last member's join request was committed
 	Enter    time.Duration // until every device had fetched log and slot and entered
 	// of each message at each device: from the beginning of sealing until it was opened
 	Arrivals []time.Duration
 	All      []time.Duration // of each message, until the last device had opened it
-	// of one text to single inboxes, one after the other, until it was stored; nothing is sealed
+	// of one unsealed text to each of several inboxes in turn, until it was stored
 	Pairwise []time.Duration
 	Removal  Removal
 }
@@ -128,7 +128,7 @@ func (r *groupRun) gather(gen *groups.Genesis) error {
 	return err
 }
 
-// fill founds the group and brings everybody in, as they would come by a link.
+// fill creates the group and adds all members as if they joined by a link.
 func (r *groupRun) fill(gen *groups.Genesis) error {
 	began := time.Now()
 	if err := r.admin.create(r.ctx, gen, r.cfg.Cluster.ID); err != nil {
@@ -152,7 +152,7 @@ func (r *groupRun) fill(gen *groups.Genesis) error {
 	return err
 }
 
-// join has all members ask and the admin add them.
+// join has all members request to join, and the admin add them.
 func (r *groupRun) join(in *groups.Invitation) error {
 	var mu sync.Mutex
 	var last envelope.Seq
@@ -179,7 +179,7 @@ func (r *groupRun) follow(*groups.Genesis) error {
 	return err
 }
 
-// send has the admin send a message and waits until a number of members have opened it.
+// send has the admin send a message and waits until to members have opened it.
 func (r *groupRun) send(to int) ([]time.Duration, error) {
 	r.sent++
 	f := r.tally.begin(r.sent, to)
@@ -220,11 +220,11 @@ func (r *groupRun) say() error {
 	return err
 }
 
-// singles is how many inboxes get the text one by one, for comparison.
+// singles is how many inboxes are sent the text individually, for comparison.
 const singles = 32
 
-// pairwise has the admin send to inboxes one after the other, over a new circuit to each, as a group would
-// cost that were a list of people.
+// pairwise has the admin send to inboxes in turn, over a new circuit each, to measure what a group would cost if
+// it were a list of recipients.
 func (r *groupRun) pairwise(*groups.Genesis) error {
 	boxes := make([]*mailbox, min(singles, len(r.members)-1))
 	for i := range boxes {
@@ -251,7 +251,7 @@ func (r *groupRun) pairwise(*groups.Genesis) error {
 	return nil
 }
 
-// removal removes the last member, and sees that all others get the next message.
+// removal removes the last member, and checks that all others receive the next message.
 func (r *groupRun) removal(*groups.Genesis) error {
 	last, stay := r.members[len(r.members)-1], len(r.members)-1
 	var f *flight

@@ -22,14 +22,14 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// The namespaces that a ledger writes to: one where every store takes its place behind the others, and one
-// where a store wants to come right behind the last that its writer knows.
+// The namespaces that a ledger writes to: one for unconditional appends, and one where each store is conditional
+// on the last head that its writer saw.
 const (
 	ledgerPlain = envelope.Application + iota
 	ledgerChain
 )
 
-// ledgerLife is how long a ledger's stores stay, in seconds: longer than any run.
+// ledgerLife is the TTL of a ledger's stores, in seconds: longer than any run.
 const ledgerLife = 7 * 24 * 3600
 
 // Ledger is a load that records every answer, so that tests which inject faults can compare the cluster's
@@ -51,7 +51,7 @@ type Entry struct {
 	body         []byte
 }
 
-// book is one mailbox with those who write to it.
+// book is one mailbox and its writers.
 type book struct {
 	id       ident.MailboxID
 	owner    private.SigningKey // of id: signs only the genesis
@@ -164,7 +164,7 @@ func (b *book) write(ctx context.Context, writer int, pause time.Duration, stop 
 	}
 }
 
-// Await returns when every mailbox has taken n more stores.
+// Await returns once every mailbox has answered n more stores.
 func (l *Ledger) Await(ctx context.Context, n int) error {
 	for _, b := range l.books {
 		stop := context.AfterFunc(ctx, func() {
@@ -229,7 +229,7 @@ func (b *book) check(ctx context.Context) error {
 	return b.compare(ctx, last)
 }
 
-// fits holds what a mailbox has against what was acknowledged.
+// fits compares a mailbox's envelopes with the acknowledged stores.
 func fits(entries []Entry, got []envelope.Envelope) error {
 	acknowledged := make(map[envelope.Seq]*Entry)
 	for i := range entries {
@@ -256,7 +256,7 @@ func fits(entries []Entry, got []envelope.Envelope) error {
 	return nil
 }
 
-// compare asks every replica what it has itself, a page at a time.
+// compare checks that the digests of all replicas match, a page at a time.
 func (b *book) compare(ctx context.Context, last envelope.Seq) error {
 	ask := envelope.Digest{Namespaces: []envelope.Namespace{ledgerPlain, ledgerChain}, UpTo: last}
 	for {
@@ -269,7 +269,7 @@ func (b *book) compare(ctx context.Context, last envelope.Seq) error {
 	}
 }
 
-// agreed returns the one answer that all replicas give.
+// agreed sends r to every replica and returns their common result, or an error if they differ.
 func (b *book) agreed(ctx context.Context, r *envelope.Request) (first envelope.Result, err error) {
 	var asked []ident.NodeID
 	for {

@@ -28,7 +28,7 @@ import (
 // MaxBody is the largest body that one store can carry.
 const MaxBody = envelope.MaxBody
 
-// life is how long stored bodies stay, in seconds: long enough for the longest run.
+// life is the TTL of stored bodies, in seconds: long enough for the longest run.
 const life = 3600
 
 // atOnce bounds how many clients build their first circuit at a time, so that hundreds of them do not time
@@ -123,11 +123,11 @@ func measure(ctx context.Context, cfg Config, clients []*mailbox) (*Result, erro
 	return r, nil
 }
 
-// mailbox is one client: a mailbox that belongs to random keys, and its way through the network.
+// mailbox is one client: a mailbox with random keys, and its own network.
 type mailbox struct {
 	id        ident.MailboxID
 	key       ed25519.PrivateKey // of id: signs only the genesis
-	authority [32]byte           // obeyed afterwards; nothing here needs its private half
+	authority [32]byte           // the authority after that; its private key is never needed
 	net       *circuit.Network
 }
 
@@ -145,7 +145,7 @@ func newMailbox(cfg Config, dir string) (*mailbox, error) {
 	return m, err
 }
 
-// begin makes the mailbox and leaves a circuit to it standing.
+// begin creates the mailbox and leaves a circuit to it open.
 func (m *mailbox) begin(ctx context.Context) error {
 	return createMailbox(m.net, m.id, m.authority, func(ops ...envelope.Op) error {
 		return m.do(ctx, &envelope.Request{Mailbox: m.id, Authority: m.id, Ops: ops})
@@ -174,7 +174,7 @@ func (m *mailbox) store(ctx context.Context, size int) error {
 	return m.do(ctx, &envelope.Request{Mailbox: m.id, Ops: []envelope.Op{op}})
 }
 
-// admit adds the admission that a store without authority needs, if the cluster asks for any.
+// admit adds the proof of work that a store without authority needs, if the cluster requires any.
 func admit(net *circuit.Network, m ident.MailboxID, put *envelope.Store) {
 	if d := net.Directory(); d != nil && d.Params.StampDifficulty > 0 {
 		h := envelope.HashOf(m, put.Namespace, put.Key, put.Body)

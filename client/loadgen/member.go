@@ -17,25 +17,24 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// asked is how long a request to join stays, seconds.
+// asked is the TTL of a join request, in seconds.
 const asked = 24 * 3600
 
-// member is one account in the group, with one device that is online. What every device would keep of the
-// group for itself, all members of this process share: memory for 1,000 copies says nothing about a device
-// that has one.
+// member is one account in the group, with one online device. All members in this process share the group state
+// that each device would hold: the memory of 1,000 copies says nothing about a device with one.
 type member struct {
 	*device
 	self   ident.AccountID
 	keys   *groups.Keys
 	cursor envelope.Seq
 
-	mu    sync.Mutex // the admin's state has two users: who makes commits, and who follows
+	mu    sync.Mutex // guards state, which the admin uses both to commit and to follow
 	state *groups.State
 
 	fetched atomic.Pointer[fetched] // for the last new generation
 }
 
-// fetched is what a member read for new keys, bytes of envelopes.
+// fetched is the size in bytes of the envelopes that a member read to get new keys.
 type fetched struct{ commit, slot int }
 
 func newMember(d *device) (*member, error) {
@@ -50,7 +49,7 @@ func newMember(d *device) (*member, error) {
 	return m, err
 }
 
-// credential stands for the account's word for its member keys, which nothing here checks.
+// credential returns a placeholder for the account's signature of its member keys, which nothing here checks.
 func credential() []byte { return make([]byte, 64) }
 
 // ask stores the request to join and returns its sequence number.
@@ -67,7 +66,7 @@ func (m *member) ask(ctx context.Context, in *groups.Invitation) (seq envelope.S
 	return res[0].Seq, nil
 }
 
-// enter fetches the log up to head and the own slot and makes the state of them.
+// enter fetches the log up to head and the member's slot, and builds its state from them.
 func (m *member) enter(ctx context.Context, in *groups.Invitation, head envelope.Seq,
 	sh *groups.Shared) error {
 	key := in.ReadKey().Signing()
@@ -102,7 +101,7 @@ func (m *member) enter(ctx context.Context, in *groups.Invitation, head envelope
 	return nil
 }
 
-// slot fetches what is stored at a locator, with the size of its envelope.
+// slot fetches the slot at a locator, and returns it with the size of its envelope.
 func (m *member) slot(ctx context.Context, key account.Signer,
 	at groups.Locator) (body []byte, size int, err error) {
 	res, _, err := m.do(ctx, key, envelope.RetrieveKey{Namespace: envelope.GroupSlots, Key: at})
@@ -113,11 +112,11 @@ func (m *member) slot(ctx context.Context, key account.Signer,
 	return e.Body, e.EncodedSize(), nil
 }
 
-// errRemoved says that a commit left the member out.
+// errRemoved means that a commit excluded the member.
 var errRemoved = errors.New("removed from the group")
 
-// follow takes in what the group brings until ctx ends or the member is removed. Numbers of messages, and
-// renewed with every new generation, go to got.
+// follow applies the group's envelopes until ctx ends or the member is removed. It calls got with the number of
+// each message, and with renewed for each new generation.
 func (m *member) follow(ctx context.Context, got func(n uint64)) error {
 	for {
 		err := m.subscribe(ctx, m.readKey(), &m.cursor,
@@ -146,12 +145,12 @@ func (m *member) readKey() private.SigningKey {
 	return m.state.ReadKey().Signing()
 }
 
-// take takes in one envelope.
+// take applies one envelope.
 func (m *member) take(e envelope.Envelope, got func(n uint64)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch e.Namespace {
-	case envelope.GroupLog: // taken in already if it began a generation
+	case envelope.GroupLog: // already applied if it started a generation
 		return m.state.Apply(m.net.Now(), e.Body, nil)
 	case envelope.GroupMail:
 		msg, err := m.state.Open(e.Body)
@@ -166,7 +165,7 @@ func (m *member) take(e envelope.Envelope, got func(n uint64)) error {
 	return nil
 }
 
-// headOf returns the head of the log that a Stale names.
+// headOf returns the log head that a Stale error reports.
 func headOf(err error) envelope.Seq {
 	var f *fault.Error
 	if errors.As(err, &f) {
@@ -175,7 +174,7 @@ func headOf(err error) envelope.Seq {
 	return 0
 }
 
-// renew takes in the commits of new generations, whose keys messages want from now on.
+// renew applies the commits of new generations, whose keys later messages need.
 func (m *member) renew(ctx context.Context, head envelope.Seq) error {
 	key := m.readKey()
 	log, _, err := m.retrieve(ctx, key, envelope.GroupLog, m.cursor, head)
@@ -195,7 +194,7 @@ func (m *member) renew(ctx context.Context, head envelope.Seq) error {
 	return nil
 }
 
-// takeCommit takes in a commit with the slot that it brings, and returns what the slot weighs.
+// takeCommit applies a commit, fetching its slot if necessary, and returns the size of the slot.
 func (m *member) takeCommit(ctx context.Context, key account.Signer, commit []byte) (size int, err error) {
 	m.mu.Lock()
 	at, must, err := m.state.Needs(commit)
