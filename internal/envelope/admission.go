@@ -12,14 +12,14 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// LabelStamp opens what an admission stamp's work is done over.
+// LabelStamp is the domain separator of an admission stamp's proof of work.
 const LabelStamp = "starling/v1/admission-stamp\x00"
 
-// AccessEntry returns the key under which an access key lies in the namespace Access: its first bytes.
+// AccessEntry returns the entry key of an access key in the namespace Access: its first bytes.
 //
-// An access key is an Ed25519 key that an account gives to the contacts it has accepted, the same to all.
-// Requests that they sign with it may do what anyone may, and what they store in the inbox never goes for a
-// stranger's. Nodes have the public half: they cannot use it, and do not learn which contact it was.
+// An access key is an Ed25519 key that an account shares with all its accepted contacts. Requests signed with
+// it may do what anyone may, and their inbox messages are never evicted for a stranger's. Nodes have only the
+// public key, so they cannot use it, and do not learn which contact signed.
 func AccessEntry(key [32]byte) (entry [KeySize]byte) {
 	copy(entry[:], key[:])
 	return entry
@@ -28,8 +28,8 @@ func AccessEntry(key [32]byte) (entry [KeySize]byte) {
 // admissionStamp is the admission kind of a proof of work. 2 and 3 (token) are reserved.
 const admissionStamp = 1
 
-// MaxRise is how many bits more than the swarm's a message to an inbox costs at most, where strangers have
-// left as many as they may.
+// MaxRise is the most bits by which an inbox's difficulty exceeds the swarm's, reached when strangers have used
+// up their limit.
 const MaxRise = 6
 
 // stampSize is hour u32 | nonce u64.
@@ -56,9 +56,9 @@ func SolveStamp(m ident.MailboxID, h Hash, nowMS unixms.Time, difficulty uint8) 
 	}
 }
 
-// CheckStamp verifies an admission for the envelope with hash h in mailbox m at nowMS. A stamp of the hour
-// before or after is good too, so that neither a clock nor a slow path makes the work void. At difficulty 0
-// every admission passes. Errors: Denied.
+// CheckStamp verifies an admission for the envelope with hash h in mailbox m at nowMS. A stamp for the previous
+// or next hour is also valid, to allow for clock skew and slow paths. At difficulty 0 every admission passes.
+// Errors: Denied.
 func CheckStamp(admission []byte, m ident.MailboxID, h Hash, nowMS unixms.Time,
 	difficulty uint8) *fault.Error {
 	if difficulty == 0 {
@@ -84,7 +84,7 @@ func CheckStamp(admission []byte, m ident.MailboxID, h Hash, nowMS unixms.Time,
 	in := stampInput(m, h, hour)
 	binary.BigEndian.PutUint64(in[len(in)-8:], nonce)
 	if got := leadingZeros(sha256.Sum256(in)); got < int(difficulty) {
-		return refuse("the stamp has %d bits, want more", got) // how many would tell what lies in the inbox
+		return refuse("the stamp has %d bits, want more", got) // the target would reveal inbox usage
 	}
 	return nil
 }

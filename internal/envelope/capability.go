@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Rights is a set of what a delegate may do in the namespaces of its capability.
+// Rights is the set of operations that a delegate may perform in the namespaces of its capability.
 type Rights uint8
 
 // The rights.
@@ -20,33 +20,32 @@ const (
 	allRights = MayRead | MayWrite | MayDelete
 )
 
-// Delegate gives a key rights in some namespaces of a group's mailbox. Serials rise with each delegation and
-// are never used twice, so that a capability that was revoked never comes back by a repeated request. The
-// right to write to the log is that to store one commit, a join; then the capability is over.
+// Delegate grants a key rights in some namespaces of a group's mailbox. Serials increase with each delegation
+// and are never reused, so that a replayed request cannot restore a revoked capability. The right to write to
+// the log allows one commit, a join, which ends the capability.
 type Delegate struct {
-	Serial     uint64 // Serial of the newest commit; above all before it
+	Serial     uint64 // made by Serial for the newest commit; above all earlier ones
 	Key        [32]byte
 	Rights     Rights
 	Namespaces []Namespace
-	NotAfter   unixms.Time // 0: no end
+	NotAfter   unixms.Time // 0: no expiry
 	Generation ident.GroupGeneration
 }
 
-// Revoke ends the capability with a serial, or, with ByGeneration, all whose generation is at most
-// Generation, those delegated later included. Generation lies before the group's own.
+// Revoke revokes the capability with a serial or, with ByGeneration, all whose generation is at most
+// Generation, including those delegated later. Generation must be below the group's current one.
 type Revoke struct {
 	ByGeneration bool
 	Serial       uint64
 	Generation   ident.GroupGeneration
 }
 
-// RevokeKeys ends the capabilities of those keys that have one.
+// RevokeKeys revokes the capabilities of the given keys. Keys without one are ignored.
 type RevokeKeys struct {
 	Keys [][32]byte // 1 to MaxRevokeKeys
 }
 
-// Serial returns the serial of a delegation that follows the commit with an index, the place-th of them from
-// 0.
+// Serial returns the serial of the delegation at position place, from 0, after the commit with the given index.
 func Serial(index uint64, place uint8) uint64 { return index<<8 | uint64(place) }
 
 func (Delegate) kind() opKind   { return opCapability }

@@ -6,8 +6,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Check reports why a replica would refuse r whatever the mailbox holds: limits, and the fixed rules of
-// namespaces. A request that passes can be encoded. Errors: Invalid.
+// Check validates r against the limits and namespace rules, which do not depend on the mailbox's state. A
+// request that passes can be encoded. Errors: Invalid.
 func (r *Request) Check() error {
 	refuse := func(format string, args ...any) error {
 		return fault.New(fault.Invalid, "check request", format, args...)
@@ -37,8 +37,8 @@ func (r *Request) Check() error {
 	return err
 }
 
-// AuthorityChange returns the request's SetAuthority, nil if it has none. Such a request has Mode All and one
-// of them at most; rotate and recover come with a store to the certificate log. Errors: Invalid.
+// AuthorityChange returns the request's SetAuthority, or nil if it has none. A request may have at most one,
+// and only in Mode All. A rotate or recover also needs a store to the certificate log. Errors: Invalid.
 func (r *Request) AuthorityChange() (*SetAuthority, error) {
 	var change *SetAuthority
 	certs, commits := false, 0
@@ -78,7 +78,7 @@ func knownFlags(c AuthorityChange, flags uint8) bool {
 	return flags == 0 || c == Genesis && flags == NoRecover
 }
 
-// CheckOp reports why a replica would refuse op whatever the mailbox holds. The error's kind is Invalid.
+// CheckOp validates op against the rules that do not depend on the mailbox's state. Errors: Invalid.
 func CheckOp(op Op) *fault.Error {
 	refuse := func(format string, args ...any) *fault.Error {
 		return fault.New(fault.Invalid, "check operation", format, args...)
@@ -133,8 +133,8 @@ func CheckOp(op Op) *fault.Error {
 	return nil
 }
 
-// CheckNamespaces reports why the namespaces of a retrieve or a subscription are refused: none, too many,
-// unknown or named twice. The error's kind is Invalid.
+// CheckNamespaces validates the namespaces of a retrieve or subscription. There must be 1 to MaxNamespaces, all
+// known and distinct. Errors: Invalid.
 func CheckNamespaces(ns []Namespace) *fault.Error {
 	if len(ns) == 0 || len(ns) > MaxNamespaces {
 		return fault.New(fault.Invalid, "check namespaces", "%d namespaces, want 1 to %d",

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Labels of what a group's mailbox hashes and what its admins sign.
+// Domain separators of a group's hashes and signatures.
 const (
 	LabelCommit     = "starling/v1/group-commit\x00"
 	LabelCommitHash = "starling/v1/group-commit-hash\x00"
@@ -20,8 +20,7 @@ const (
 	LabelRunning    = "starling/v1/group-running-hash\x00"
 )
 
-// CommitKind says what a commit changes. A node acts on create, disband and join only; the rest is for
-// members.
+// CommitKind is the type of a commit. Nodes act only on create, disband and join; the rest are for members.
 type CommitKind uint8
 
 // The kinds of commits.
@@ -35,21 +34,21 @@ const (
 	CommitInvite       CommitKind = 7
 	CommitRevokeInvite CommitKind = 8
 	CommitDisband      CommitKind = 9
-	// somebody lets itself in, signed by the write key
+	// a self-join, signed by the write key
 	CommitJoin CommitKind = 10
 )
 
-// GroupForm says whose keys members store with, and how one comes in. It never changes.
+// GroupForm determines which keys members store with and how they join. It never changes.
 type GroupForm uint8
 
 // The forms of groups.
 const (
 	FormShared GroupForm = 0 // all members store with the generation's write key
 	FormOwn    GroupForm = 1 // each member stores with a delegated key of its own
-	FormPublic GroupForm = 2 // own keys, and whoever holds the write key may store a join
+	FormPublic GroupForm = 2 // own keys, and any holder of the write key may store a join
 )
 
-// MaxJoin is the most that an encoded commit of kind join may have, bytes.
+// MaxJoin is the maximum size in bytes of an encoded commit of kind join.
 const MaxJoin = 4096
 
 // CommitHeader is the part of a commit that a node reads.
@@ -59,17 +58,17 @@ type CommitHeader struct {
 	PrevHash   [32]byte              // CommitHash of the commit before; zero for create
 	Kind       CommitKind
 	Form       GroupForm // the same in every commit of a log
-	SlotsRoot  [32]byte  // SlotsRoot of the slots that this commit brings; zero: none
+	SlotsRoot  [32]byte  // SlotsRoot of the slots that this commit includes; zero: none
 	Read       [32]byte
 	Write      [32]byte
 	Mod        [32]byte
-	Admin      [32]byte // signs the next commit that is no join
+	Admin      [32]byte // signs the next commit that is not a join
 }
 
 // CommitHeaderSize is the encoded size of a CommitHeader.
 const CommitHeaderSize = 8 + 4 + 32 + 1 + 1 + 5*32
 
-// MaxCommitBody is the most that a commit's encrypted body may have, bytes.
+// MaxCommitBody is the maximum size in bytes of a commit's encrypted body.
 const MaxCommitBody = 96<<10 - CommitHeaderSize - 3 - ed25519.SignatureSize
 
 // Commit is one entry of a group's log.
@@ -104,19 +103,19 @@ func (c *Commit) unsigned() []byte {
 // Encode returns header | body[u24] | signature 64.
 func (c *Commit) Encode() []byte { return append(c.unsigned(), c.Signature[:]...) }
 
-// SignedBytes returns what the commit's key signs: label | mailbox 32 | header | body[u24].
+// SignedBytes returns the bytes that the commit's signature covers: label | mailbox 32 | header | body[u24].
 func (c *Commit) SignedBytes(m ident.MailboxID) []byte {
 	out := append([]byte(LabelCommit), m[:]...)
 	return append(out, c.unsigned()...)
 }
 
-// Verify checks the commit's signature under key: the admin key in force before it, for create the mailbox
-// key, for join the write key in force.
+// Verify checks the commit's signature under key, which is the admin key before the commit, the mailbox key for
+// a create, or the current write key for a join.
 func (c *Commit) Verify(m ident.MailboxID, key [32]byte) bool {
 	return ed25519.Verify(key[:], c.SignedBytes(m), c.Signature[:])
 }
 
-// DecodeCommit reads what Encode wrote. Body aliases p. Errors: Invalid.
+// DecodeCommit decodes the output of Commit.Encode. Body aliases p. Errors: Invalid.
 func DecodeCommit(p []byte) (*Commit, error) {
 	bad := func(format string, args ...any) (*Commit, error) {
 		return nil, fault.New(fault.Invalid, "decode commit", format, args...)
@@ -152,19 +151,19 @@ func DecodeCommit(p []byte) (*Commit, error) {
 	return c, nil
 }
 
-// CommitHash is what the next commit names as its predecessor: SHA-256(label | encoded commit).
+// CommitHash returns SHA-256(label | encoded commit), the PrevHash of the next commit.
 func CommitHash(commit []byte) [32]byte {
 	return sha256.Sum256(append([]byte(LabelCommitHash), commit...))
 }
 
-// Slot is a group slot as it is stored: the root of the set it belongs to, in the clear, and sealed bytes.
+// Slot is a group key slot. It is stored under Locator, as the root of its set followed by the sealed bytes.
 type Slot struct {
 	Locator [KeySize]byte
 	Sealed  []byte
 }
 
-// SlotsRoot names a set of slots, which come in the order of their locators: SHA-256(label | one hash for
-// each), where that hash is SHA-256(label | locator 16 | sealed). Zero for no slots.
+// SlotsRoot returns the hash of a set of slots, which must be sorted by locator: SHA-256(label | one hash for
+// each), where that hash is SHA-256(label | locator 16 | sealed). It is zero for no slots.
 func SlotsRoot(slots []Slot) (root [32]byte) {
 	if len(slots) == 0 {
 		return root
@@ -194,7 +193,7 @@ func Running(before [32]byte, seq Seq, h Hash) [32]byte {
 	return sha256.Sum256(append(b, h[:]...))
 }
 
-// InRunning reports whether envelopes of ns are part of the running hash: what every member can read.
+// InRunning reports whether envelopes of ns are part of the running hash, which covers all that members read.
 func InRunning(ns Namespace) bool { return ns == GroupLog || ns == GroupMail || ns == GroupNotice }
 
 // IsGroup reports whether ns belongs to a group's mailbox, which has no other namespaces.

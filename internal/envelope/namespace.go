@@ -8,7 +8,7 @@ package envelope
 
 import "time"
 
-// Namespace is a numbered box of a mailbox.
+// Namespace is a numbered partition of a mailbox.
 type Namespace uint16
 
 // The namespaces of this version. Numbers from Application on are free for applications.
@@ -21,7 +21,7 @@ const (
 	Sync        Namespace = 6      // deltas and copies for own devices
 	Contest     Namespace = 7      // a replaced authority's one objection
 	Blobs       Namespace = 8      // chunks of files in one-time mailboxes
-	Access      Namespace = 9      // access keys: whose mail is no stranger's
+	Access      Namespace = 9      // access keys, which identify contacts
 	Name        Namespace = 10     // the record of a username, in a mailbox of its own
 	GroupLog    Namespace = 16     // group commits
 	GroupSlots  Namespace = 17     // staged slots, keyed by locator
@@ -29,7 +29,7 @@ const (
 	GroupLeaves Namespace = 19     // members' leaf keys
 	GroupNotice Namespace = 20     // notices of admins
 	GroupAsk    Namespace = 21     // requests to join
-	Application Namespace = 0x8000 // first of the applications' own
+	Application Namespace = 0x8000 // first namespace for applications
 )
 
 // Sizes and counts that every node and client agrees on.
@@ -72,7 +72,7 @@ type Rules struct {
 	Conditional bool          // a store must carry IfHead
 	Permanent   bool          // TTL 0 allowed: the envelope has no expiry
 	TTLOnly0    bool          // TTL must be 0
-	MinTTL      time.Duration // least TTL otherwise
+	MinTTL      time.Duration // minimum of a non-zero TTL
 	MaxTTL      time.Duration
 	MaxBody     int // bytes
 	MaxEntries  int // per mailbox; 0: quota only

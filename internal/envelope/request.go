@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Version opens every request, response and subscription. A reader rejects any other.
+// Version is the first byte of every request, response and subscription. Decoding rejects any other.
 const Version = 1
 
 // Labels of what is signed or hashed here. internal/account's registry test knows them too.
@@ -20,24 +20,24 @@ const (
 	LabelDigest    = "starling/v1/digest\x00"
 )
 
-// Mode says how the operations of a request hang together.
+// Mode determines whether the operations of a request are atomic.
 type Mode uint8
 
 const (
 	All  Mode = 0 // stop at the first failure; nothing is applied
-	Each Mode = 1 // every operation stands alone
+	Each Mode = 1 // every operation succeeds or fails independently
 )
 
-// Request is one or more operations on one mailbox, replicated as ONE Raft entry.
+// Request is one or more operations on one mailbox, replicated as a single Raft entry.
 type Request struct {
 	Mailbox   ident.MailboxID
 	Authority [32]byte // the key that signs: the authority or the mailbox key; zero: unsigned
-	MinSeq    Seq      // reads: the replica has applied at least this sequence number of the mailbox
+	MinSeq    Seq      // reads: the replica must have applied at least this sequence number of the mailbox
 	Mode      Mode
 	Ops       []Op // 1 to MaxOps
 }
 
-// Op is one operation. The types below are all there are.
+// Op is one operation. Only this package implements it.
 type Op interface{ kind() opKind }
 
 type opKind uint8
@@ -87,28 +87,28 @@ type RetrieveKey struct {
 
 // Delete removes envelopes by hash. With Required the absence of one is an error.
 type Delete struct {
-	Namespace Namespace // 0: wherever they are
+	Namespace Namespace // 0: any namespace
 	Required  bool
 	Hashes    []Hash // 1 to MaxDeleteHashes
 }
 
-// DeleteBefore removes what was stored before an instant (MaxInt64: all).
+// DeleteBefore removes the envelopes stored before a given time (MaxInt64: all).
 type DeleteBefore struct {
 	Namespace Namespace // 0: everywhere but certs and contest
 	Before    unixms.Time
 }
 
-// AuthorityChange says why the authority of a mailbox changes.
+// AuthorityChange is the kind of a change of a mailbox's authority.
 type AuthorityChange uint8
 
 const (
-	Genesis AuthorityChange = 1 // makes the mailbox; signed by the mailbox key
+	Genesis AuthorityChange = 1 // creates the mailbox; signed by the mailbox key
 	Rotate  AuthorityChange = 2 // signed by the current authority
 	Recover AuthorityChange = 3 // signed by the mailbox key
 )
 
-// NoRecover makes the mailbox a group's: the mailbox key signs nothing after the genesis, which holds the
-// group's first commit, and commits change the authority, which is the admin key. Bit 0 is reserved.
+// NoRecover creates a group's mailbox. The genesis holds the first commit, the mailbox key signs nothing after
+// it, and only commits change the authority, which is the admin key. Bit 0 is reserved.
 const NoRecover uint8 = 1 << 1
 
 // SetAuthority makes Key the authority of the mailbox.
@@ -124,17 +124,17 @@ type SetAuthority struct {
 // Info asks for the mailbox's and the replica's limits.
 type Info struct{}
 
-// Digest asks a replica what it has itself of the named namespaces above After and up to UpTo, without the
-// envelopes: a client compares it with what another replica gave it. Whoever may retrieve them may ask.
+// Digest asks a replica for a hash of its own envelopes in the namespaces, above After and up to UpTo. A client
+// compares it with the envelopes from another replica. It needs the same rights as Retrieve.
 type Digest struct {
 	Namespaces  []Namespace // 1 to MaxNamespaces
 	After, UpTo Seq
-	Lasting     int64    // milliseconds: what was stored for a shorter life is left out
-	Sum         [32]byte // over what lies before; zero: nothing
+	Lasting     int64    // milliseconds; envelopes with a shorter lifetime are left out
+	Sum         [32]byte // digest of the preceding range; zero: none
 }
 
-// Has asks a replica whether it has itself stored the envelope with this hash. Whoever knows the hash may
-// ask: a sender, who may not read the mailbox.
+// Has asks a replica whether it has stored the envelope with this hash. Anyone who knows the hash may ask, such
+// as a sender that cannot read the mailbox.
 type Has struct {
 	Namespace Namespace
 	Hash      Hash
@@ -150,10 +150,10 @@ func (Info) kind() opKind         { return opInfo }
 func (Digest) kind() opKind       { return opDigest }
 func (Has) kind() opKind          { return opHas }
 
-// Hash names an envelope: SHA-256 over label, mailbox, namespace, key and body.
+// Hash identifies an envelope: SHA-256 over label, mailbox, namespace, key and body.
 type Hash [32]byte
 
-// HashOf returns the hash of the envelope that a store with these fields makes.
+// HashOf returns the hash of the envelope with these fields.
 func HashOf(m ident.MailboxID, ns Namespace, key [KeySize]byte, body []byte) (h Hash) {
 	d := sha256.New()
 	d.Write([]byte(LabelHash))
@@ -165,7 +165,7 @@ func HashOf(m ident.MailboxID, ns Namespace, key [KeySize]byte, body []byte) (h 
 	return h
 }
 
-// Fold returns the digest over one envelope more; that over none is zero.
+// Fold extends the digest before with e. The digest of no envelopes is zero.
 func Fold(before [32]byte, m ident.MailboxID, e *Envelope) [32]byte {
 	var b [len(LabelDigest) + 32 + 8 + 8 + 32]byte
 	p := append(append(b[:0], LabelDigest...), before[:]...)
@@ -192,8 +192,7 @@ func (r *Request) Stores() bool {
 	return slices.ContainsFunc(r.Ops, func(op Op) bool { return op.kind() == opStore })
 }
 
-// Conditional reports whether the request holds only if a namespace's or a key's head is the one that it
-// names.
+// Conditional reports whether the request has a store with IfHead.
 func (r *Request) Conditional() bool {
 	return slices.ContainsFunc(r.Ops, func(op Op) bool {
 		put, ok := op.(Store)
@@ -201,7 +200,7 @@ func (r *Request) Conditional() bool {
 	})
 }
 
-// OwnWord reports whether the request asks what the replica has itself: nobody else may answer for it.
+// OwnWord reports whether the request has a Digest or Has, which the receiving replica must answer itself.
 func (r *Request) OwnWord() bool {
 	return slices.ContainsFunc(r.Ops, func(op Op) bool { k := op.kind(); return k == opDigest || k == opHas })
 }

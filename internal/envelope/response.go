@@ -9,13 +9,13 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Seq is a sequence number: the place of an envelope in its mailbox, from 1; it is the same on every replica.
-// As a cursor it stands for everything up to it, and 0 for nothing.
+// Seq is a sequence number: the position of an envelope in its mailbox, from 1. It is the same on every
+// replica. As a cursor it covers everything up to that position; 0 covers nothing.
 type Seq uint64
 
 // Envelope is the stored unit, as it is read and pushed.
 type Envelope struct {
-	Seq       Seq // given by the mailbox's one counter over all namespaces
+	Seq       Seq // from the mailbox's counter, which all namespaces share
 	Namespace Namespace
 	Key       [KeySize]byte
 	StoredAt  unixms.Time // stamped by the swarm's leader
@@ -32,24 +32,23 @@ type Response struct {
 	Results   []Result
 }
 
-// Result is what one operation gave. Which fields are set depends on the operation.
+// Result is the outcome of one operation. Which fields are set depends on the operation.
 type Result struct {
-	Err       *fault.Error // nil: done
+	Err       *fault.Error // nil: success
 	Seq       Seq          // store: the envelope's sequence number; retrieve, digest: the last one looked at
 	Expiry    unixms.Time  // store; 0: permanent
-	Existed   bool         // store, has: the same envelope was there before
-	Deleted   uint32       // deletes: how many went
+	Existed   bool         // store, has: the same envelope was already stored
+	Deleted   uint32       // deletes: number of envelopes removed
 	More      bool         // retrieve, digest: there is more after Seq
 	Envelopes []Envelope   // retrieve, retrieve by key
 	Info      *MailboxInfo // info
-	// info, and a retrieve that reached the mailbox's head: a group's running hash there; digest: what Fold
-	// gives over the envelopes up to Seq
+	// info, and a retrieve that reached the mailbox's head: the group's running hash; digest: the Fold of the
+	// envelopes up to Seq
 	Running [32]byte
 }
 
-// MailboxInfo answers Info. Only an account's authority, and whoever has a key of a group, learns NextSeq,
-// Bytes, Count and Filled; to others they are 0, and StampDifficulty is the least that a mailbox of the swarm
-// wants.
+// MailboxInfo is the result of Info. NextSeq, Bytes, Count and Filled are set only for an account's authority
+// and the holders of a group key. For others they are 0, and StampDifficulty is the swarm's minimum.
 type MailboxInfo struct {
 	Exists           bool
 	NextSeq          Seq
@@ -58,7 +57,7 @@ type MailboxInfo struct {
 	StampDifficulty  uint8 // bits of an inbox store's admission stamp
 	Replicas         uint8
 	DirectoryVersion uint64
-	Filled           uint8 // percent of the room for messages, or for copies of own devices if these have less left
+	Filled           uint8 // percent used of the quota for messages or for own devices, whichever is fuller
 }
 
 const (
@@ -156,15 +155,14 @@ func readFault(s *cryptobyte.String) (*fault.Error, bool) {
 	return e, true
 }
 
-// EncodeFault returns the bytes of an error that stands in place of a whole response (an END, a refused
-// request).
+// EncodeFault encodes an error that replaces a whole response, as in an END or a refused request.
 func EncodeFault(e *fault.Error) []byte {
 	var b cryptobyte.Builder
 	addFault(&b, e)
 	return b.BytesOrPanic()
 }
 
-// DecodeFault reads what EncodeFault wrote. Errors: Invalid.
+// DecodeFault decodes the output of EncodeFault. Errors: Invalid.
 func DecodeFault(p []byte) (*fault.Error, error) {
 	s := cryptobyte.String(p)
 	e, ok := readFault(&s)
@@ -174,10 +172,10 @@ func DecodeFault(p []byte) (*fault.Error, error) {
 	return e, nil
 }
 
-// Lasts reports whether e was stored for at least ms milliseconds.
+// Lasts reports whether e is permanent or has a lifetime of at least ms milliseconds.
 func (e *Envelope) Lasts(ms int64) bool { return e.Expiry == 0 || int64(e.Expiry-e.StoredAt) >= ms }
 
-// EncodedSize returns len(e.Encode()): what the envelope counts for in the byte limit of a page.
+// EncodedSize returns len(e.Encode()), which counts against the byte limit of a page.
 func (e *Envelope) EncodedSize() int { return envelopeHeader + len(e.Body) }
 
 const envelopeHeader = 8 + 2 + KeySize + 8 + 8 + 3
@@ -211,7 +209,7 @@ func (e *Envelope) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeEnvelope reads what Encode wrote. Body aliases p. Errors: Invalid.
+// DecodeEnvelope decodes the output of Envelope.Encode. Body aliases p. Errors: Invalid.
 func DecodeEnvelope(p []byte) (e Envelope, err error) {
 	s := cryptobyte.String(p)
 	if !e.decode(&s) || !s.Empty() {
@@ -220,7 +218,7 @@ func DecodeEnvelope(p []byte) (e Envelope, err error) {
 	return e, nil
 }
 
-// DecodeResponse reads what Encode wrote. Bodies alias p. Errors: Invalid.
+// DecodeResponse decodes the output of Response.Encode. Bodies alias p. Errors: Invalid.
 func DecodeResponse(p []byte) (*Response, error) {
 	bad := func() (*Response, error) {
 		return nil, fault.New(fault.Invalid, "decode response", "is malformed")
@@ -291,8 +289,7 @@ func Refuse(err *fault.Error) *Response {
 	return &Response{Failed: 0, Results: []Result{{Err: err}}}
 }
 
-// Err returns the error of a request with Mode All, or of its one operation; nil if all is done. Errors:
-// those of the node.
+// Err returns the first error among the results, or nil if all operations succeeded. Errors: those of the node.
 func (r *Response) Err() error {
 	for i := range r.Results {
 		if r.Results[i].Err != nil {

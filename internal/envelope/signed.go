@@ -11,15 +11,15 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Signed is a request or a subscription as it travels: the exact bytes, and a signature over them that is
-// bound to the node and to the circuit they came through.
+// Signed is the wire form of a request or subscription: its exact bytes, and a signature over them that is
+// bound to the receiving node and to the circuit.
 type Signed struct {
 	TimeMS    unixms.Time
 	Signature [64]byte // zero: unsigned
 	Bytes     []byte   // an encoded Request or Subscribe
 }
 
-// SignedBytes returns what the signature of a request (LabelRequest) or subscription (LabelSubscribe) covers.
+// SignedBytes returns the signature input of a request (LabelRequest) or subscription (LabelSubscribe).
 func SignedBytes(label string, node ident.NodeID, tag [32]byte, at unixms.Time, b []byte) []byte {
 	out := make([]byte, 0, len(label)+32+32+8+len(b))
 	out = append(out, label...)
@@ -41,7 +41,7 @@ func (s *Signed) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// Marshal implements cryptobyte.MarshalingValue: it adds to b what Encode returns. There are no errors.
+// Marshal implements cryptobyte.MarshalingValue. It adds the bytes of Encode to b and never fails.
 func (s *Signed) Marshal(b *cryptobyte.Builder) error {
 	b.AddUint64(uint64(s.TimeMS))
 	b.AddBytes(s.Signature[:])
@@ -49,17 +49,17 @@ func (s *Signed) Marshal(b *cryptobyte.Builder) error {
 	return nil
 }
 
-// MailboxOf returns the mailbox that an encoded Signed is about, which is in one place in every request and
-// subscription; false if it is too short to be one.
+// MailboxOf returns the mailbox of an encoded Signed, which is at the same offset in every request and
+// subscription. It returns false if signed is too short.
 func MailboxOf(signed []byte) (m ident.MailboxID, ok bool) {
-	const at = 72 + 1 // behind the version
+	const at = 72 + 1 // after the time, signature and version
 	if len(signed) < at+len(m) {
 		return m, false
 	}
 	return ident.MailboxID(signed[at:]), true
 }
 
-// DecodeSigned reads what Encode wrote. Bytes aliases b. Errors: Invalid.
+// DecodeSigned decodes the output of Signed.Encode. Bytes aliases b. Errors: Invalid.
 func DecodeSigned(b []byte) (s Signed, err error) {
 	if len(b) < 72 || len(b) > 72+MaxRequest {
 		return s, fault.New(fault.Invalid, "decode signed request", "has %d bytes, want 72 to %d",

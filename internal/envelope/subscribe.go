@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Subscribe asks for what came after Cursor in the namespaces, and then for pushes. It is unsigned (Authority
-// zero) if anyone may read all of them.
+// Subscribe requests the envelopes after Cursor in the namespaces, and then pushes of new ones. It is unsigned
+// (Authority zero) if anyone may read all of the namespaces.
 type Subscribe struct {
 	Mailbox    ident.MailboxID
 	Authority  [32]byte
@@ -27,7 +27,7 @@ func (s *Subscribe) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeSubscribe reads what Encode wrote. Errors: Invalid.
+// DecodeSubscribe decodes the output of Subscribe.Encode. Errors: Invalid.
 func DecodeSubscribe(b []byte) (*Subscribe, error) {
 	p := cryptobyte.String(b)
 	var version uint8
