@@ -22,7 +22,7 @@ func DialCall(ctx context.Context, node *directory.Node, dial DialFunc) (net.Con
 	return race(ctx, orNet(dial), node.ClientAddrs, dialTLS(nil, node.ID, protoCall))
 }
 
-// callDispatcher takes the connections of calls away from gRPC after their handshake.
+// callDispatcher diverts call relay connections from gRPC after their handshake.
 type callDispatcher struct {
 	credentials.TransportCredentials
 	take func(net.Conn)

@@ -29,7 +29,7 @@ type ClientListener struct {
 type ClientConfig struct {
 	Identity *Identity
 	Logger   *slog.Logger // nil discards
-	// Call takes over a connection that was made with DialCall, and must not block. Nil: they are refused.
+	// Call takes over a connection that was made with DialCall, and must not block. If nil, these are refused.
 	Call func(net.Conn)
 }
 
@@ -54,7 +54,7 @@ func NewClientListener(l net.Listener, cfg ClientConfig) *ClientListener {
 	return &ClientListener{inner: Patient(l), server: grpc.NewServer(opts...)}
 }
 
-// Server is where the services of clients are registered.
+// Server returns the gRPC server on which client services are registered.
 func (c *ClientListener) Server() *grpc.Server { return c.server }
 
 // Addr returns the address that the listener is bound to.

@@ -6,20 +6,20 @@ import (
 	"sync"
 )
 
-// maxCoalesced is how many bytes may wait for the network before Write does.
+// maxCoalesced is the number of buffered bytes at which Write blocks.
 const maxCoalesced = 256 << 10
 
-// coalescing is a connection whose writes leave together: a write to a socket, and the wake-up of who reads
-// it, cost more than all else that a relay does with a cell. Nothing waits for a timer. What was written
-// leaves once the goroutines that can run have had their turn; what has not left at Close is lost.
+// coalescing is a connection that batches writes: a socket write and the reader's wake-up cost more than all
+// else that a relay does with a cell. It uses no timer, and flushes after yielding to the runnable goroutines.
+// Data that is still buffered at Close is lost.
 type coalescing struct {
 	net.Conn
 	ended chan struct{} // closed when flush has returned
 
 	mu      sync.Mutex
-	changed sync.Cond // of the two below
+	changed sync.Cond // signals a change of waiting or err
 	waiting []byte
-	err     error // nothing leaves any more
+	err     error // sticky; nothing is written after it
 }
 
 func coalesce(c net.Conn) *coalescing {
@@ -48,12 +48,12 @@ func (c *coalescing) flush() {
 	defer close(c.ended)
 	for batch := c.next(nil); batch != nil; batch = c.next(batch) {
 		if _, err := c.Conn.Write(batch); err != nil {
-			_ = c.end(err) // so that who reads hears of it
+			_ = c.end(err) // close, so that the reader sees the failure
 		}
 	}
 }
 
-// next waits for something to write, and takes it in exchange for a buffer; nil: the connection has ended.
+// next waits for buffered data and returns it, leaving spare as the new buffer. It returns nil once closed.
 func (c *coalescing) next(spare []byte) (batch []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

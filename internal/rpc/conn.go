@@ -20,7 +20,7 @@ import (
 const KeepaliveTime = keepaliveTime
 
 // Conn is a client's gRPC connection to a node over a single TLS connection. It never reconnects and has no
-// timeout of its own: its owner knows the line, and decides from Heard when it is dead.
+// timeout of its own: its owner knows the link's speed, and uses Heard to decide when it is dead.
 type Conn struct {
 	*grpc.ClientConn
 	raw *watched
@@ -45,7 +45,7 @@ func Connect(ctx context.Context, want ident.NodeID, addrs []string, dial DialFu
 	raw := secure.(*tls.Conn).NetConn().(*watched)
 	var taken atomic.Bool
 	cc, err := newConn(want, func(context.Context) (net.Conn, error) {
-		if taken.Swap(true) { // gRPC has given the connection up
+		if taken.Swap(true) { // gRPC is redialing, so it has abandoned the connection
 			_ = raw.Close()
 			return nil, net.ErrClosed
 		}
@@ -91,14 +91,13 @@ func (c *Conn) Heard() time.Time { return c.raw.opened.Add(time.Duration(c.raw.h
 // RemoteAddr returns the address that was reached.
 func (c *Conn) RemoteAddr() net.Addr { return c.raw.RemoteAddr() }
 
-// Ping returns once the node has answered a call. It queues behind what was sent before. Errors: as
-// FetchDirectory.
+// Ping returns once the node has answered a call. It queues behind earlier data. Errors: as FetchDirectory.
 func (c *Conn) Ping(ctx context.Context) error {
 	_, _, err := FetchDirectory(ctx, c, math.MaxUint64)
 	return err
 }
 
-// watched is a connection that records its last arrival and its end.
+// watched is a connection that records the time of its last read and whether it is closed.
 type watched struct {
 	net.Conn
 	opened time.Time

@@ -15,7 +15,7 @@ func Descriptors() (open, limit int) {
 		return 0, 0
 	}
 	files, err := os.ReadDir("/dev/fd")
-	if errors.Is(err, syscall.EMFILE) { // not even one to look
+	if errors.Is(err, syscall.EMFILE) { // no descriptor is left to read the directory
 		return int(r.Cur), int(r.Cur)
 	}
 	return len(files), int(r.Cur)

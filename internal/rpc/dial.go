@@ -78,7 +78,7 @@ func DialNode(want ident.NodeID, addrs []string, dial DialFunc) (*grpc.ClientCon
 	})
 }
 
-// newConn makes a gRPC connection over what dial returns. opts override the defaults.
+// newConn creates a gRPC connection over the connections that dial returns. opts override the defaults.
 func newConn(want ident.NodeID, dial func(context.Context) (net.Conn, error),
 	opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+want.String(), append([]grpc.DialOption{
@@ -105,8 +105,8 @@ func newConn(want ident.NodeID, dial func(context.Context) (net.Conn, error),
 }
 
 func dialPinned(ctx context.Context, dial DialFunc, addr string, cfg *tls.Config) (net.Conn, error) {
-	// Each has a time of its own: on a slow link both take long, and an address where nobody answers is given
-	// up no later for it.
+	// Connecting and the handshake have separate timeouts. Both take long on a slow link, and one longer
+	// timeout would delay giving up on a dead address.
 	connecting, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	raw, err := dial(connecting, "tcp", addr)
 	cancel()
@@ -154,7 +154,7 @@ func race(ctx context.Context, dial DialFunc, addrs []string, cfg *tls.Config) (
 			continue
 		}
 		cancel()
-		go func() { // the losers
+		go func() { // close the other connections
 			for range len(addrs) - i - 1 {
 				if r := <-results; r.conn != nil {
 					_ = r.conn.Close()
@@ -166,9 +166,9 @@ func race(ctx context.Context, dial DialFunc, addrs []string, cfg *tls.Config) (
 	return nil, errors.Join(errs...)
 }
 
-// FetchDirectory asks a node on its client listener for a directory newer than the version given. The signed
+// FetchDirectory asks a node's client listener for a directory newer than the given version. The signed
 // directory is nil if the node has none; it is not verified here. nodeTime is the node's clock. Errors:
-// Unavailable (also when ctx ended), what the node answers, and what decoding says of it.
+// Unavailable (also when ctx ended), those of the node, and those of directory.DecodeSigned.
 func FetchDirectory(ctx context.Context, conn grpc.ClientConnInterface,
 	newerThan uint64) (signed *directory.Signed, nodeTime time.Time, err error) {
 	resp, err := pb.NewClientsClient(conn).Directory(ctx, &pb.DirectoryRequest{NewerThan: newerThan})

@@ -14,8 +14,8 @@ import (
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
-// codeOf is the one table between fault kinds and gRPC codes. The kind itself travels in the status detail,
-// so the code only has to make sense to generic tools.
+// codeOf maps fault kinds to gRPC codes. The kind itself is sent in the status detail, so the code only has to
+// make sense to generic tools.
 var codeOf = map[fault.Kind]codes.Code{
 	fault.Invalid:         codes.InvalidArgument,
 	fault.Unauthenticated: codes.Unauthenticated,
@@ -30,7 +30,7 @@ var codeOf = map[fault.Kind]codes.Code{
 	fault.Internal:        codes.Internal,
 }
 
-// kindOf is used for statuses without our detail: what gRPC itself says.
+// kindOf classifies a status without a fault detail, such as one from gRPC itself.
 func kindOf(c codes.Code) fault.Kind {
 	switch c {
 	case codes.Canceled, codes.DeadlineExceeded:
@@ -76,7 +76,7 @@ func ToStatus(err error) error {
 	return st.Err()
 }
 
-// FromStatus turns an error of a call into a *fault.Error. nil and io.EOF, which ends a stream, pass.
+// FromStatus converts the error of a call to a *fault.Error. Nil and io.EOF, which ends a stream, are unchanged.
 func FromStatus(op string, err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err

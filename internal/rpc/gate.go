@@ -19,7 +19,7 @@ import (
 // exists.
 const methodCircuit = "/starling.v1.Onion/Circuit"
 
-// peerMethods says what each method of the peer listener asks of its caller. What is not here is refused.
+// peerMethods holds the Trust that each method of the peer listener requires. Other methods are refused.
 var peerMethods = map[string]Trust{
 	pb.Directories_Submit_FullMethodName:       Applicant,
 	pb.Directories_Watch_FullMethodName:        Applicant,
@@ -34,8 +34,8 @@ var peerMethods = map[string]Trust{
 	grpc_health_v1.Health_Check_FullMethodName: Member,
 }
 
-// clientMethods are the methods that anyone may call on the client listener. Calls between nodes, whose
-// requests are signed over a zero circuit tag or carry a caller's word for one, are not among them.
+// clientMethods are the methods that anyone may call on the client listener. They exclude calls between nodes,
+// whose requests are signed over a zero circuit tag or one that the caller merely asserts.
 var clientMethods = map[string]bool{
 	pb.Clients_Directory_FullMethodName:        true,
 	pb.Clients_ClusterFile_FullMethodName:      true,
@@ -45,7 +45,7 @@ var clientMethods = map[string]bool{
 	grpc_health_v1.Health_Check_FullMethodName: true,
 }
 
-// gate refuses calls by default and classifies what handlers return.
+// gate holds the interceptors that deny calls by default and classify the handlers' errors.
 type gate struct {
 	log   *slog.Logger
 	allow func(ctx context.Context, method string) error

@@ -27,8 +27,8 @@ type Identity struct {
 	cert tls.Certificate
 }
 
-// NewIdentity makes the certificate for a node's key. The certificate carries no name and no meaningful date:
-// peers compare its key with their pin and look at nothing else. Errors: Invalid (there is no key), Internal.
+// NewIdentity creates the certificate for a node's key. It has no name and no meaningful dates: peers only
+// compare its key with their pin. Errors: Invalid (there is no key), Internal.
 func NewIdentity(key private.SigningKey) (*Identity, error) {
 	if key.IsZero() {
 		return nil, fault.New(fault.Invalid, "make certificate", "there is no key")
@@ -49,7 +49,7 @@ func NewIdentity(key private.SigningKey) (*Identity, error) {
 		PrivateKey: key.Reveal()}}, nil
 }
 
-// peerID returns the NodeID of the key that the other side of a finished handshake proved to hold.
+// peerID returns the NodeID of the key that the peer authenticated with in a completed handshake.
 func peerID(state *tls.ConnectionState) (ident.NodeID, error) {
 	if len(state.PeerCertificates) == 0 {
 		return ident.NodeID{}, fault.New(fault.Unauthenticated, "check certificate", "peer sent none")
@@ -77,7 +77,7 @@ func pinned(want ident.NodeID) func(tls.ConnectionState) error {
 	}
 }
 
-// dialTLS is the configuration of a connection to the node want. id is nil on connections of clients.
+// dialTLS returns the TLS configuration for a connection to the node want. id is nil for clients.
 func dialTLS(id *Identity, want ident.NodeID, proto string) *tls.Config {
 	c := &tls.Config{
 		MinVersion:         tls.VersionTLS13,

@@ -36,7 +36,7 @@ func FollowLink(ctx context.Context, link directory.Link, dial DialFunc) (*direc
 	for _, b := range link.Bootstrap {
 		addrs = append(addrs, b.ClientAddrs...)
 	}
-	// A closed port is the usual first failure, and gRPC buries its cause under its own words.
+	// A closed port is the most common failure. Extract the cause from gRPC's verbose error text.
 	why := err.Error()
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):

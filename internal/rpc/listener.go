@@ -21,14 +21,14 @@ import (
 // Windows and sizes of every connection. Static windows keep a client's stalled stream at 128 KiB of its
 // guard's memory instead of megabytes.
 const (
-	streamWindow  = 64 << 10  // of what a client sends
-	wideWindow    = 512 << 10 // of what a node sends: its few streams to a peer carry the requests of many clients
+	streamWindow  = 64 << 10  // for data from a client
+	wideWindow    = 512 << 10 // for data from a node, whose few streams to a peer carry many clients' requests
 	connWindow    = 4 << 20
 	maxMessage    = directory.MaxSize + 1<<10
-	maxFromClient = 64 << 10 // the largest thing a client sends is one BULK cell
+	maxFromClient = 64 << 10 // a client's largest message is one BULK cell
 )
 
-// Timers of connections.
+// Connection timeouts.
 const (
 	handshakeTimeout = 5 * time.Second
 	keepaliveTime    = 10 * time.Second
@@ -48,9 +48,9 @@ const (
 // PeerConfig configures a PeerListener.
 type PeerConfig struct {
 	Identity *Identity
-	Trust    func(ident.NodeID) Trust // asked in each handshake and for each call; must not block
+	Trust    func(ident.NodeID) Trust // called for each handshake and each call; must not block
 	Logger   *slog.Logger             // nil discards
-	// Link takes over a connection that a Member has made with DialLink, and must not block. Nil: they are
+	// Link takes over a connection that a Member made with DialLink, and must not block. If nil, these are
 	// refused.
 	Link func(ident.NodeID, net.Conn)
 }
@@ -62,7 +62,7 @@ func orDiscard(log *slog.Logger) *slog.Logger {
 	return log
 }
 
-// PeerListener accepts connections of other nodes and sorts them by protocol.
+// PeerListener accepts connections from other nodes and dispatches them by protocol.
 type PeerListener struct {
 	cfg    PeerConfig
 	inner  net.Listener
@@ -84,10 +84,10 @@ func NewPeerListener(l net.Listener, cfg PeerConfig) *PeerListener {
 	return p
 }
 
-// Server is where the services of peers are registered.
+// Server returns the gRPC server on which peer services are registered.
 func (p *PeerListener) Server() *grpc.Server { return p.server }
 
-// Raft returns the listener of the connections that asked for Raft; all are of Members.
+// Raft returns the listener for Raft connections, all of which come from Members.
 func (p *PeerListener) Raft() net.Listener { return p.raft }
 
 // Addr returns the address that the listener is bound to.
@@ -201,7 +201,7 @@ func (p *PeerListener) handshake(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// track has a connection closed by Close and Recheck. To a listener that is closed everybody is a Stranger.
+// track registers a connection with Close and Recheck and returns its Trust, which is Stranger after Close.
 func (p *PeerListener) track(c net.Conn, id ident.NodeID) (*peerConn, Trust) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -259,7 +259,7 @@ func PeerOf(ctx context.Context) (ident.NodeID, bool) {
 	return info.id, ok && !info.id.IsZero()
 }
 
-// authInfo is what gRPC knows of an authenticated connection.
+// authInfo is the gRPC AuthInfo of an authenticated connection.
 type authInfo struct {
 	credentials.CommonAuthInfo
 	id ident.NodeID // zero: a client
@@ -267,7 +267,7 @@ type authInfo struct {
 
 func (authInfo) AuthType() string { return "starling-pin" }
 
-// established is the credential of connections whose TLS handshake is over before gRPC sees them.
+// established is the gRPC credential for connections whose TLS handshake is already complete.
 type established struct{}
 
 func (established) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
