@@ -11,7 +11,7 @@ import (
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
-// Permit is the admin key's consent that one node reads all swarms.
+// Permit is the admin key's authorization for one node to read all swarms.
 type Permit struct {
 	SignedAt  unixms.Time `json:"signed_at"`
 	Signature []byte      `json:"signature"`

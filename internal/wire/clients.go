@@ -10,17 +10,16 @@ import (
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
-// Peer calls the services of another node's peer listener. Errors of its methods, and of the streams that
-// they open, are those of the connection, which internal/rpc classifies, and Invalid for an answer that no
-// correct node gives.
+// Peer calls the services of another node's peer listener. Its methods and their streams return the
+// connection's errors, which internal/rpc classifies, or Invalid for a malformed response.
 type Peer struct{ Conn grpc.ClientConnInterface }
 
-// Submit brings a directory command to the directory's leader and returns the version after it.
+// Submit sends a directory command to the directory's leader and returns the resulting version.
 func (p Peer) Submit(ctx context.Context, command []byte, expect int) (uint64, error) {
 	return p.submit(ctx, &pb.SubmitRequest{Command: command, BootstrapExpect: uint32(expect)})
 }
 
-// PassOn is Submit for a command that came from another node: whoever gets it does not pass it on again.
+// PassOn is like Submit for a command from another node. The receiver does not forward it again.
 func (p Peer) PassOn(ctx context.Context, command []byte, expect int) (uint64, error) {
 	return p.submit(ctx, &pb.SubmitRequest{Command: command, BootstrapExpect: uint32(expect),
 		Forwarded: true})
@@ -31,8 +30,8 @@ func (p Peer) submit(ctx context.Context, q *pb.SubmitRequest) (uint64, error) {
 	return resp.GetVersion(), err
 }
 
-// Watch gives receive each signed directory newer than a version until ctx ends, the stream breaks or receive
-// fails.
+// Watch calls receive with each signed directory above version newerThan, until ctx ends, the stream breaks or
+// receive fails.
 func (p Peer) Watch(ctx context.Context, newerThan uint64, receive func(*directory.Signed) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -61,12 +60,12 @@ func (p Peer) Roster(ctx context.Context, newerThan uint64) ([]byte, error) {
 	return resp.GetRoster(), err
 }
 
-// Status asks a node what it hosts.
+// Status returns a node's status.
 func (p Peer) Status(ctx context.Context) (*NodeStatus, error) {
 	return p.status(ctx, &pb.StatusRequest{})
 }
 
-// BriefStatus is Status without what takes long to find out.
+// BriefStatus is like Status without the expensive fields.
 func (p Peer) BriefStatus(ctx context.Context) (*NodeStatus, error) {
 	return p.status(ctx, &pb.StatusRequest{Brief: true})
 }
@@ -89,7 +88,7 @@ func (p Peer) status(ctx context.Context, q *pb.StatusRequest) (*NodeStatus, err
 	return ReadStatus(resp)
 }
 
-// Export returns a part of the rows of slots that move to another swarm.
+// Export returns a batch of the rows of slots that are moving to another swarm.
 func (p Peer) Export(ctx context.Context, q *Export) (*Exported, error) {
 	resp, err := pb.NewSwarmsClient(p.Conn).Export(ctx, &pb.ExportRequest{Swarm: uint32(q.Swarm), Move: q.Move,
 		Cursor: q.Cursor, MinIndex: q.MinIndex, AnyReplica: q.AnyReplica})
@@ -99,8 +98,7 @@ func (p Peer) Export(ctx context.Context, q *Export) (*Exported, error) {
 	return ReadExported(resp)
 }
 
-// ForwardStream carries requests to a leader. Send and Recv may run beside each other, each from one
-// goroutine.
+// ForwardStream carries requests to a leader. Send and Recv may run concurrently, each in one goroutine.
 type ForwardStream struct {
 	s grpc.BidiStreamingClient[pb.ForwardRequest, pb.ForwardResponse]
 }
@@ -123,8 +121,7 @@ func (f *ForwardStream) Recv() (*Answer, error) {
 	return ReadAnswer(m)
 }
 
-// FollowStream carries subscriptions to a leader. Send and Recv may run beside each other, each from one
-// goroutine.
+// FollowStream carries subscriptions to a leader. Send and Recv may run concurrently, each in one goroutine.
 type FollowStream struct {
 	s grpc.BidiStreamingClient[pb.FollowRequest, pb.FollowResponse]
 }

@@ -28,14 +28,14 @@ type Addrs struct {
 	Peer, Gossip string
 }
 
-// Reach makes a node try the caller's addresses, and returns the ports that did not answer.
+// Reach asks a node to probe the caller's addresses, and returns the ports that did not answer.
 func (p Peer) Reach(ctx context.Context, a Addrs) (blocked Ports, err error) {
 	resp, err := pb.NewUpkeepClient(p.Conn).Reach(ctx,
 		&pb.ReachRequest{ClientAddrs: a.Client, PeerAddr: a.Peer, GossipAddr: a.Gossip})
 	return Ports(resp.GetBlocked()), err
 }
 
-// ReadReach checks and reads a message. Errors: Invalid.
+// ReadReach validates and converts a ReachRequest. Errors: Invalid.
 func ReadReach(p *pb.ReachRequest) (Addrs, error) {
 	a := Addrs{Client: p.GetClientAddrs(), Peer: p.GetPeerAddr(), Gossip: p.GetGossipAddr()}
 	long := func(addr string) bool { return len(addr) > directory.MaxAddr }

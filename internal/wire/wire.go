@@ -52,7 +52,7 @@ func Fault(p *pb.Fault) *fault.Error {
 	return e
 }
 
-// Request is a client's request on its one hop from the ingress replica to the leader.
+// Request is a client's request as the ingress replica forwards it to the leader.
 type Request struct {
 	ID      uint64
 	Swarm   ident.SwarmID
@@ -63,7 +63,7 @@ type Request struct {
 	ReplayIngress ident.NodeID
 }
 
-// RequestProto returns the message of r.
+// RequestProto converts r to its protobuf message.
 func RequestProto(r *Request) *pb.ForwardRequest {
 	p := &pb.ForwardRequest{Id: r.ID, Swarm: uint32(r.Swarm), Tag: r.Tag[:], Signed: r.Signed,
 		TimeoutMs: uint32(min(r.Timeout, maxForwardTimeout).Milliseconds())}
@@ -73,7 +73,7 @@ func RequestProto(r *Request) *pb.ForwardRequest {
 	return p
 }
 
-// ReadRequest checks and reads a message. Errors: Invalid.
+// ReadRequest validates and converts a ForwardRequest. Errors: Invalid.
 func ReadRequest(p *pb.ForwardRequest) (*Request, error) {
 	r := &Request{ID: p.GetId(), Swarm: ident.SwarmID(p.GetSwarm()), Signed: p.GetSigned()}
 	if len(p.GetTag()) != len(r.Tag) || len(r.Signed) > maxSigned {
@@ -89,15 +89,15 @@ func ReadRequest(p *pb.ForwardRequest) (*Request, error) {
 	return r, nil
 }
 
-// Answer is what the leader made of a Request: Response, or Fault.
+// Answer is the leader's reply to a Request. It has either Response or Fault.
 type Answer struct {
 	ID        uint64
 	Response  []byte
 	Fault     *fault.Error
-	NotLeader bool // not proposed: ask elsewhere
+	NotLeader bool // the request was not proposed; retry at another node
 }
 
-// AnswerProto returns the message of a.
+// AnswerProto converts a to its protobuf message.
 func AnswerProto(a *Answer) *pb.ForwardResponse {
 	p := &pb.ForwardResponse{Id: a.ID, NotLeader: a.NotLeader,
 		Outcome: &pb.ForwardResponse_Response{Response: a.Response}}
@@ -107,7 +107,7 @@ func AnswerProto(a *Answer) *pb.ForwardResponse {
 	return p
 }
 
-// ReadAnswer checks and reads a message. Errors: Invalid.
+// ReadAnswer validates and converts a ForwardResponse. Errors: Invalid.
 func ReadAnswer(p *pb.ForwardResponse) (*Answer, error) {
 	a := &Answer{ID: p.GetId(), NotLeader: p.GetNotLeader(), Response: p.GetResponse()}
 	if f := p.GetFault(); f != nil {
@@ -118,20 +118,20 @@ func ReadAnswer(p *pb.ForwardResponse) (*Answer, error) {
 	return a, nil
 }
 
-// Export asks for rows of slots that move.
+// Export requests rows of moving slots.
 type Export struct {
-	Swarm      ident.SwarmID // that has them
+	Swarm      ident.SwarmID // the source swarm
 	Move       uint64
 	Cursor     []byte // empty: from the beginning
-	MinIndex   uint64 // that the replica must have come to
-	AnyReplica bool   // a follower is to export changes too
+	MinIndex   uint64 // log index that the replica must have applied
+	AnyReplica bool   // a follower may also export changes
 }
 
-// Exported is a part of the rows.
+// Exported is one batch of the rows.
 type Exported struct {
 	Rows, Cursor []byte
-	Last         bool   // there is nothing more now
-	Frozen       uint64 // nor will there be in this step of the move; 0: there may be
+	Last         bool   // no more rows at present
+	Frozen       uint64 // the step of the move in which no more rows can follow; 0: more may follow
 	Index        uint64 // position in the log
 }
 
@@ -140,7 +140,7 @@ const (
 	maxExported     = 400 << 10
 )
 
-// ReadExport checks and reads a message. Errors: Invalid.
+// ReadExport validates and converts an ExportRequest. Errors: Invalid.
 func ReadExport(p *pb.ExportRequest) (*Export, error) {
 	if len(p.GetCursor()) > maxExportCursor {
 		return nil, bad("cursor of an export is too long")
@@ -149,12 +149,12 @@ func ReadExport(p *pb.ExportRequest) (*Export, error) {
 		MinIndex: p.GetMinIndex(), AnyReplica: p.GetAnyReplica()}, nil
 }
 
-// ExportedProto returns the message of e.
+// ExportedProto converts e to its protobuf message.
 func ExportedProto(e *Exported) *pb.ExportResponse {
 	return &pb.ExportResponse{Rows: e.Rows, Cursor: e.Cursor, Last: e.Last, Frozen: e.Frozen, Index: e.Index}
 }
 
-// ReadExported checks and reads a message. Errors: Invalid.
+// ReadExported validates and converts an ExportResponse. Errors: Invalid.
 func ReadExported(p *pb.ExportResponse) (*Exported, error) {
 	if len(p.GetCursor()) > maxExportCursor || len(p.GetRows()) > maxExported {
 		return nil, bad("exported rows are too many, or their cursor is too long")
@@ -163,15 +163,15 @@ func ReadExported(p *pb.ExportResponse) (*Exported, error) {
 		Index: p.GetIndex()}, nil
 }
 
-// Follow is what a follower says on the stream of its subscriptions: exactly one of Open, Credit and Close.
+// Follow is a follower's message on its subscription stream. Exactly one of Open, Credit and Close is set.
 type Follow struct {
 	ID     uint64
 	Open   *Subscription
-	Credit uint32 // envelopes taken
+	Credit uint32 // envelopes consumed
 	Close  bool
 }
 
-// Subscription is a client's subscription on its way to the leader.
+// Subscription is a client's subscription as it is forwarded to the leader.
 type Subscription struct {
 	Swarm  ident.SwarmID
 	Tag    [32]byte
@@ -179,7 +179,7 @@ type Subscription struct {
 	Cursor envelope.Seq
 }
 
-// FollowProto returns the message of f.
+// FollowProto converts f to its protobuf message.
 func FollowProto(f *Follow) *pb.FollowRequest {
 	p := &pb.FollowRequest{Id: f.ID}
 	switch {
@@ -196,7 +196,7 @@ func FollowProto(f *Follow) *pb.FollowRequest {
 	return p
 }
 
-// ReadFollow checks and reads a message. Errors: Invalid.
+// ReadFollow validates and converts a FollowRequest. Errors: Invalid.
 func ReadFollow(p *pb.FollowRequest) (*Follow, error) {
 	f := &Follow{ID: p.GetId()}
 	switch a := p.GetAction().(type) {
@@ -218,14 +218,14 @@ func ReadFollow(p *pb.FollowRequest) (*Follow, error) {
 	return f, nil
 }
 
-// Push is what the leader says on that stream: an envelope, or the end of a subscription.
+// Push is the leader's message on a subscription stream: an envelope, or the end of a subscription.
 type Push struct {
 	ID       uint64
 	Envelope []byte
 	End      *fault.Error
 }
 
-// PushProto returns the message of m.
+// PushProto converts m to its protobuf message.
 func PushProto(m *Push) *pb.FollowResponse {
 	if m.End != nil {
 		return &pb.FollowResponse{Id: m.ID, Event: &pb.FollowResponse_End{End: FaultProto(m.End)}}
@@ -233,7 +233,7 @@ func PushProto(m *Push) *pb.FollowResponse {
 	return &pb.FollowResponse{Id: m.ID, Event: &pb.FollowResponse_Envelope{Envelope: m.Envelope}}
 }
 
-// ReadPush checks and reads a message. Errors: Invalid.
+// ReadPush validates and converts a FollowResponse. Errors: Invalid.
 func ReadPush(p *pb.FollowResponse) (*Push, error) {
 	switch e := p.GetEvent().(type) {
 	case *pb.FollowResponse_Envelope:
@@ -244,9 +244,9 @@ func ReadPush(p *pb.FollowResponse) (*Push, error) {
 	return nil, bad("push has no event")
 }
 
-// NodeStatus is what a node says of itself.
+// NodeStatus is the status that a node reports about itself.
 type NodeStatus struct {
-	Name             string // as its operator calls it
+	Name             string // set by its operator
 	DirectoryVersion uint64
 	DiskBytes        uint64
 	Now              time.Time
@@ -266,15 +266,15 @@ type GroupStatus struct {
 	Applied, Committed uint64
 	Last               uint64          // the newest entry that it has; 0: it is empty
 	Snapshot           *SnapshotStatus // nil: the node's version has none to compare
-	Full               bool            // it has no room to store more
-	Tight              bool            // it has none for more files
-	State              *SnapshotStatus // after the newest tally, with Size 0; nil as above
+	Full               bool            // its disk is full
+	Tight              bool            // its disk has no space for more files
+	State              *SnapshotStatus // at the last consistency check, with Size 0; nil as above
 	Entry              *[32]byte       // digest of the entry that was asked for; nil: its log has none
 	EntryTerm          uint64          // term of that entry; 0: not known
 	Receipt            []byte          // nil, or ReceiptSize bytes that only the node itself can verify
 }
 
-// SnapshotStatus is what a replica's newest snapshot adds up to; Index 0: it has none.
+// SnapshotStatus summarizes a replica's newest snapshot. Index is 0 if it has none.
 type SnapshotStatus struct {
 	Index, Term uint64 // the last entry in it
 	Size        uint64 // bytes
@@ -308,7 +308,7 @@ func readSnapshot(p *pb.SnapshotStatus) (*SnapshotStatus, error) {
 	return s, nil
 }
 
-// StatusProto returns the message of s.
+// StatusProto converts s to its protobuf message.
 func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	p := &pb.StatusResponse{Name: s.Name, DirectoryVersion: s.DirectoryVersion, DiskBytes: s.DiskBytes,
 		NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts,
@@ -332,7 +332,7 @@ func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	return p
 }
 
-// ReadStatus checks and reads a message. Errors: Invalid.
+// ReadStatus validates and converts a StatusResponse. Errors: Invalid.
 func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 	if len(p.GetGroups()) > maxGroups || len(p.GetProblems()) > maxProblems ||
 		len(p.GetName()) > MaxNodeName ||
