@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// apart is what happens to devices that are not there, or die.
+// apart holds the scenarios with offline or crashing devices.
 var apart = []Scenario{
 	{Name: "both-offline", About: "devices change the same field while none is online: the newest counts",
 		play: playBothOffline},
@@ -67,8 +67,8 @@ func playBothOffline(s *stage) error {
 	if err := s.middle(); err != nil {
 		return err
 	}
-	// One after the other, so that it is known which is the newest: devices tell changes apart that lie some
-	// milliseconds apart, as people's do. Every device also changes something of its own.
+	// Make the changes in turn, so that the newest is known: devices can order changes that are a few
+	// milliseconds apart, as a user's are. Every device also changes a field of its own.
 	var last string
 	for i, d := range s.devices {
 		last = fmt.Sprintf("bob %d", i)
@@ -114,10 +114,10 @@ func playBothOffline(s *stage) error {
 	return s.same()
 }
 
-// manyChanges are more than a device writes before it makes a snapshot of them.
+// manyChanges is more changes than a device writes before it compacts them into a snapshot.
 const manyChanges = 70
 
-// changeOften makes so many changes, each acknowledged, that a snapshot takes their place.
+// changeOften makes n changes, waiting for each to be acknowledged, to trigger a snapshot.
 func (s *stage) changeOften(d *device, bob ident.AccountID, n int) error {
 	for i := range n {
 		if err := d.Contact(bob).SetNick(s.ctx, fmt.Sprintf("bob %d", i)); err != nil {
@@ -176,8 +176,7 @@ func playOfflineLong(s *stage) error {
 	return s.sameMessages()
 }
 
-// crash ends a device in the middle of what it does, as far as its own process can, and starts it again from
-// its disk.
+// crash stops a device as abruptly as is possible in-process, and reopens it from disk without running it.
 func (d *device) crash() error {
 	if err := d.stop(); err != nil {
 		return err
@@ -204,7 +203,7 @@ func playKillInPush(s *stage) error {
 				others = append(others, o)
 			}
 		}
-		// The change may have left before the end came: what counts is that it is everywhere afterwards.
+		// The change may have been sent before the crash. Either way it must reach every device.
 		if err := s.middle(); err != nil {
 			return err
 		}
@@ -268,7 +267,7 @@ func playKillInSnapshot(s *stage) error {
 	if err := s.same(); err != nil {
 		return err
 	}
-	// A device that has nothing yet sees the same.
+	// A new device must see the same state.
 	d, _, err := s.join(s.devices[0], "alice-new")
 	if err != nil {
 		return err
@@ -312,7 +311,7 @@ func playKillInGeneration(s *stage) error {
 		_, err := by.LinkDevice(ctx, text)
 		tried <- err
 	}()
-	// Somewhere in the middle; the seed says where.
+	// Crash at a point that the seed determines.
 	timer := time.NewTimer(time.Duration(s.rng.IntN(60)) * time.Millisecond)
 	select {
 	case <-timer.C:
@@ -329,8 +328,8 @@ func playKillInGeneration(s *stage) error {
 	}
 	by.run()
 	if first != nil {
-		// Doing it again goes on where it was, which may be the end: the answer is there, or the new device
-		// has it already.
+		// Repeating the call resumes the link, which may be complete: the answer is stored, or the new device
+		// already has it.
 		if _, err := by.LinkDevice(s.ctx, text); err != nil {
 			return fmt.Errorf("link again after %v: %w", first, err)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// chorus is everybody talking in a group at the same time, members or not.
+// chorus is a set of devices, members or not, that send to a group concurrently.
 type chorus struct {
 	p    *party
 	song int
@@ -30,10 +30,10 @@ type line struct {
 	began, got time.Time
 }
 
-// breath lies between two messages of a device.
+// breath is the interval between two messages of a device.
 const breath = 200 * time.Millisecond
 
-// sing makes devices talk until end.
+// sing makes devices send messages until end is called.
 func (p *party) sing(devices ...*device) *chorus {
 	ctx, stop := context.WithCancel(p.ctx)
 	c := &chorus{p: p, song: p.songs, stop: stop}
@@ -50,7 +50,7 @@ func (p *party) sing(devices ...*device) *chorus {
 	return c
 }
 
-// speak sends one message after the other. What is refused was sent by somebody who is no member.
+// speak sends messages in turn. A refusal means that the sender is not a member, and is ignored.
 func (c *chorus) speak(ctx context.Context, d *device) error {
 	pause := time.NewTicker(breath)
 	defer pause.Stop()
@@ -78,7 +78,7 @@ func (c *chorus) speak(ctx context.Context, d *device) error {
 	}
 }
 
-// more waits until n further messages were acknowledged, so that something was said between two changes.
+// more waits until n further messages are acknowledged, so that there is traffic between two changes.
 func (c *chorus) more(n int) error {
 	c.mu.Lock()
 	want := len(c.said) + n
@@ -100,27 +100,26 @@ func (c *chorus) more(n int) error {
 	}
 }
 
-// soFar returns what was said until now.
+// soFar returns the messages acknowledged so far.
 func (c *chorus) soFar() []line {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.said)
 }
 
-// end returns what was said once everybody has fallen silent.
+// end stops the senders and returns the acknowledged messages.
 func (c *chorus) end() ([]line, error) {
 	c.stop()
 	c.wg.Wait()
 	return c.said, c.failed
 }
 
-// span is a time in which somebody was a member for sure, or was none for sure.
+// span is an interval in which an account was certainly a member, or certainly not one.
 type span struct{ from, to time.Time }
 
 func (s span) holds(l line) bool { return l.began.After(s.from) && l.got.Before(s.to) }
 
-// heard checks that devices have everything that was said in these spans, and nothing of what was said in
-// others.
+// heard checks that each device has every message sent during in, none sent during out, and no duplicates.
 func (p *party) heard(said []line, in, out []span, by ...*device) error {
 	for _, d := range by {
 		all, err := d.Messages(p.ctx, client.Filter{Conversation: p.group.String()})

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// clocks is what machines with a wrong clock may do, and what not.
+// clocks holds the scenarios with a wrong device clock.
 var clocks = []Scenario{
 	{Name: "clock-ahead", About: "a device's clock is ten minutes ahead: it goes by the nodes' time",
 		play: playClock(10 * time.Minute)},
@@ -18,7 +18,7 @@ var clocks = []Scenario{
 		"and works again once set", play: playClockYear},
 }
 
-// at is a clock that is off.
+// at returns a clock that is offset by off.
 func at(off time.Duration) func() time.Time {
 	return func() time.Time { return time.Now().Add(off) }
 }
@@ -36,8 +36,8 @@ func (d *device) setClock(now func() time.Time) error {
 	return nil
 }
 
-// playClock changes the same field on a device with a wrong clock and on others: the last change counts,
-// whoever made it, and nobody sees times of another clock.
+// playClock changes the same field on a device with a wrong clock and on others. The last change must win,
+// whichever device made it, and no timestamp may come from the wrong clock.
 func playClock(off time.Duration) func(*stage) error {
 	return func(s *stage) error {
 		bob, err := s.familyAndFriend()

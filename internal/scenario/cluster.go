@@ -10,9 +10,9 @@ import (
 	"github.com/starling-swarm/starling/internal/node"
 )
 
-// KillLeader is a Config.Disturb for a cluster in this process: it kills, without flush or leave, the node
-// that leads the swarm of the peer's mailbox, so that another one has to take over. The repair starts the
-// node again, waits until it is ready, and moves the leadership once more, in order this time.
+// KillLeader returns a Config.Disturb for an in-process cluster. It crashes the leader of the peer's swarm,
+// without a flush or a leave, to force a failover. The repair restarts the node, waits until it is ready, and
+// moves the leadership once more, this time gracefully.
 func KillLeader(c *node.Embedded) Disturb {
 	return func(ctx context.Context, id ident.Peer) (func(context.Context) error, error) {
 		leader, err := leaderOf(ctx, c, id, -1)
@@ -41,9 +41,8 @@ func KillLeader(c *node.Embedded) Disturb {
 	}
 }
 
-// CutLeader is a Config.Disturb for a cluster in this process: it takes the network of the node that leads
-// the swarm of the peer's mailbox away, so that what the node still takes for true is not. The repair gives
-// it back.
+// CutLeader returns a Config.Disturb for an in-process cluster. It disconnects the leader of the peer's swarm
+// from the network, so that its state becomes stale. The repair reconnects it.
 func CutLeader(c *node.Embedded) Disturb {
 	return func(ctx context.Context, id ident.Peer) (func(context.Context) error, error) {
 		leader, err := leaderOf(ctx, c, id, -1)
@@ -71,7 +70,7 @@ func mailboxOf(c *node.Embedded, id ident.Peer) (ident.MailboxID, error) {
 	return account.MailboxOf(ident.AccountID(id.Key()), c.ClusterFile().ID)
 }
 
-// leaderOf asks a running node who leads the swarm of a peer's mailbox.
+// leaderOf asks a running node other than besides for the leader of the peer's swarm.
 func leaderOf(ctx context.Context, c *node.Embedded, id ident.Peer, besides int) (int, error) {
 	mailbox, err := mailboxOf(c, id)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// conversations are the changes of the conversation list.
+// conversations holds the scenarios that change the conversation list.
 var conversations = []Scenario{
 	{Name: "delete-conversation", About: "a conversation is deleted, and comes back with the next message",
 		play: playDeleteConversation},
@@ -29,7 +29,7 @@ var conversations = []Scenario{
 	{Name: "draft", About: "a text is begun on one device and sent from another", play: playDraft},
 }
 
-// conversationIs is a view of a conversation that must hold; one that is not there is the zero conversation.
+// conversationIs returns a condition on a conversation. A missing conversation is passed as the zero value.
 func conversationIs(id ident.AccountID, want func(client.Conversation) bool) shows {
 	return func(d *device) (bool, error) {
 		v, err := d.Conversation(id).Get(d.stage.ctx)
@@ -40,7 +40,7 @@ func conversationIs(id ident.AccountID, want func(client.Conversation) bool) sho
 	}
 }
 
-// mark is what a conversation has or has not.
+// mark is a boolean flag of a conversation.
 type mark struct {
 	put, take func(client.ConversationHandle, context.Context) error
 }
@@ -52,7 +52,7 @@ var (
 	hiddenMark  = mark{client.ConversationHandle.Hide, client.ConversationHandle.Show}
 )
 
-// on puts the mark on the conversation with somebody, or takes it away.
+// on sets or clears the mark on the conversation with peer.
 func (m mark) on(d *device, peer ident.Peer, on bool) error {
 	if on {
 		return m.put(d.Conversation(peer), d.stage.ctx)
@@ -60,7 +60,7 @@ func (m mark) on(d *device, peer ident.Peer, on bool) error {
 	return m.take(d.Conversation(peer), d.stage.ctx)
 }
 
-// onConversation switches a mark of the conversation with a friend on, on one device, and off on another.
+// onConversation returns a scenario that toggles a mark on a conversation from alternating devices.
 func onConversation(what string, m mark, is func(client.Conversation) bool) func(*stage) error {
 	return func(s *stage) error {
 		bob, err := s.familyAndFriend()
@@ -124,7 +124,7 @@ func playDeleteConversation(s *stage) error {
 	return nil
 }
 
-// listed says whether a conversation is in the list.
+// listed returns the condition that a conversation is in the list.
 func listed(id ident.AccountID) shows {
 	return func(d *device) (bool, error) {
 		all, err := d.Conversations(d.stage.ctx)
@@ -133,7 +133,7 @@ func listed(id ident.AccountID) shows {
 	}
 }
 
-// not turns what a device shows round.
+// not negates a condition.
 func not(is shows) shows {
 	return func(d *device) (bool, error) {
 		ok, err := is(d)
@@ -189,7 +189,7 @@ func playTimer(s *stage) error {
 	if err != nil {
 		return err
 	}
-	const life = 10 * time.Second // a busy machine stands still for some seconds, and all have to see it
+	const life = 10 * time.Second // all must see the message even if a busy machine stalls for seconds
 	timer := conversationIs(bob.id(), func(v client.Conversation) bool { return v.Timer.After == life })
 	err = s.change("set timer", 0, func(d *device) error {
 		return d.Conversation(bob.id()).SetTimer(s.ctx,

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// documents are the changes of profile, contacts and settings.
+// documents holds the scenarios that change the profile, contacts and settings.
 var documents = []Scenario{
 	{Name: "name", About: "the account gets another name", play: playName},
 	{Name: "contact", About: "somebody is added, and removed again", play: playContact},
@@ -38,7 +38,7 @@ func playName(s *stage) error {
 	return nil
 }
 
-// contactIs is a view of a contact that must hold; who is not known is the zero contact.
+// contactIs returns a condition on a contact. An unknown contact is passed as the zero value.
 func contactIs(id ident.AccountID, want func(client.Contact) bool) shows {
 	return func(d *device) (bool, error) {
 		c, err := d.Contact(id).Get(d.stage.ctx)
@@ -124,8 +124,8 @@ func playBlock(s *stage) error {
 	if err != nil {
 		return err
 	}
-	// Devices know the nodes' clocks no better than an answer took to come. What the nodes date before the
-	// unblocking is gone.
+	// A device knows the nodes' clocks only to within a round trip, and drops mail that they date before the
+	// unblocking.
 	select {
 	case <-time.After(2 * time.Second):
 	case <-s.ctx.Done():
@@ -134,7 +134,7 @@ func playBlock(s *stage) error {
 	return err
 }
 
-// stranger makes somebody who has written to the account, unknown to it.
+// stranger creates an unknown account that has sent a message to the account under test.
 func (s *stage) stranger() (*device, error) {
 	if err := s.family(); err != nil {
 		return nil, err
@@ -260,7 +260,7 @@ func playRenameDevice(s *stage) error {
 	return nil
 }
 
-// sendAndWait sends a message that is stored when it returns.
+// sendAndWait sends a message and waits until it is stored.
 func (s *stage) sendAndWait(by *device, to ident.AccountID, text string) error {
 	sent, err := by.Send(s.ctx, to, client.Outgoing{Text: text})
 	if err == nil {
@@ -272,7 +272,7 @@ func (s *stage) sendAndWait(by *device, to ident.AccountID, text string) error {
 	return nil
 }
 
-// has says whether a device has a message with a text.
+// has returns the condition that a device has a message with text.
 func has(text string) shows {
 	return func(d *device) (bool, error) {
 		_, ok, err := d.find(text)
@@ -290,7 +290,7 @@ func (d *device) find(text string) (client.Message, bool, error) {
 	return client.Message{}, false, err
 }
 
-// hear lets somebody write to the account and waits until all its devices have it.
+// hear sends a message to the account under test and waits until all its running devices have it.
 func (s *stage) hear(from *device, text string) (client.Message, error) {
 	to := s.devices[0].id()
 	var running []*device

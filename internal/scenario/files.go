@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// largeFile is how many bytes the file has that is sent.
+// largeFile is the default size of the file, in bytes.
 const largeFile = 25 << 20
 
 var files = []Scenario{

@@ -115,7 +115,7 @@ func playGroupOwnDevices(s *stage) error {
 	if err != nil {
 		return err
 	}
-	// Carol joins on one device: the other is in as well.
+	// Carol joins on one device, and her other device must follow.
 	if err := p.letIn(p.alice[0], p.carol); err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func playGroupOwnDevices(s *stage) error {
 	if err := p.hears(other, "from my other device", p.everybody()...); err != nil {
 		return err
 	}
-	// A device that comes later gets the group from those that have it.
+	// A device that is linked later gets the group from the others.
 	third, _, err := p.join(p.carol[0], "carol-3")
 	if err != nil {
 		return err

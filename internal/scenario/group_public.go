@@ -32,8 +32,8 @@ func playGroupPublic(s *stage) error {
 	return p.shutsOut(l, before)
 }
 
-// withoutAdmin has Bob and Carol come by a link and talk while no device of the only admin runs. It returns
-// what they said.
+// withoutAdmin has Bob and Carol join by a link and send messages while the only admin is offline. It returns
+// those messages.
 func (p *party) withoutAdmin(link string) ([]line, error) {
 	for _, d := range p.alice {
 		if err := d.stop(); err != nil {
@@ -58,8 +58,8 @@ func (p *party) withoutAdmin(link string) ([]line, error) {
 	return said, p.awaitAll(said, guests...)
 }
 
-// comeBy has accounts follow a link at the same time. What the nodes cannot do at once their devices go on
-// with; an admin is not asked.
+// comeBy has accounts follow a link concurrently. If the nodes are unavailable, the devices keep retrying; no
+// admin's approval may be needed.
 func (p *party) comeBy(link string, all ...household) error {
 	g := new(errgroup.Group)
 	for _, h := range all {
@@ -88,7 +88,7 @@ func (p *party) awaitAll(said []line, on ...*device) error {
 	return nil
 }
 
-// adminSees has the admin come back to a group that grew and talked without her.
+// adminSees restarts the admin's devices and checks that they get the new members and messages.
 func (p *party) adminSees(before []line) error {
 	for _, d := range p.alice {
 		if err := d.start(); err != nil {
@@ -104,8 +104,8 @@ func (p *party) adminSees(before []line) error {
 	return p.converged(p.alice, p.bob, p.carol)
 }
 
-// shutsOut has the admin remove Carol while all talk, and close the link. Neither brings her back, and those
-// who stay lose nothing.
+// shutsOut has the admin remove Carol while all are sending, and then revoke the link. The link must not readmit
+// her, before or after that, and the remaining members must lose nothing.
 func (p *party) shutsOut(l client.GroupLink, before []line) error {
 	c := p.sing(p.everybody()...)
 	err := c.more(10)
@@ -157,7 +157,7 @@ func (p *party) shutsOut(l client.GroupLink, before []line) error {
 	return p.heard(append(before, after...), []span{{to: leaves}}, []span{{out, time.Now()}}, p.carol...)
 }
 
-// refusedLink checks that no device of Carol's comes in by a link, nor does what she stores.
+// refusedLink checks that none of Carol's devices can join by the link or send to the group.
 func (p *party) refusedLink(link string) error {
 	for _, d := range p.carol {
 		if _, err := d.JoinGroup(p.ctx, link); !errors.Is(err, fault.Denied) &&

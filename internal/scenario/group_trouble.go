@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// withAdmin is a group of all three in which Bob is an admin too.
+// withAdmin creates a group of all three accounts in which Bob is also an admin.
 func (s *stage) withAdmin() (*party, error) {
 	p, err := s.gather((*party).theBob, (*party).theCarol)
 	if err != nil {
@@ -31,7 +31,7 @@ func playGroupStaleRemoval(s *stage) error {
 	if err != nil {
 		return err
 	}
-	// Bob's device wants Carol out, but does not get that far.
+	// Bob's device queues Carol's removal while it is offline.
 	away := p.bob[0]
 	if err := away.crash(); err != nil {
 		return err
@@ -95,7 +95,7 @@ func playGroupTwoAdmins(s *stage) error {
 		}
 		return nil
 	})
-	// Both want the same: one of them does it, and the other finds it done.
+	// Both admins make the same changes: one succeeds, and the other finds them already made.
 	roles := []client.GroupRole{client.RoleModerator, client.RoleMember}
 	for _, by := range []household{p.alice, p.bob} {
 		g.Go(func() error {
@@ -119,8 +119,7 @@ func playGroupTwoAdmins(s *stage) error {
 		"the group is %q, %q, %v, want %q, %q", got.Name, got.Description, err, name, about)
 }
 
-// changeUntilDenied makes changes one after the other, as fast as a person could, until the account may not
-// any more.
+// changeUntilDenied makes changes in turn, as fast as a person could, until the account is refused.
 func (p *party) changeUntilDenied(by *device) error {
 	pause := time.NewTicker(breath)
 	defer pause.Stop()
@@ -141,7 +140,7 @@ func (p *party) changeUntilDenied(by *device) error {
 	}
 }
 
-// endsChanges plays how Bob, who changes things on both devices, is stopped by what do does.
+// endsChanges has Bob make changes on both devices, and checks that calling do stops him.
 func (p *party) endsChanges(do func() error) error {
 	if err := p.middle(); err != nil {
 		return err
@@ -206,7 +205,7 @@ func playGroupKillInRekey(s *stage) error {
 		ctx, die := context.WithCancel(p.ctx)
 		tried := make(chan error, 1)
 		go func() { tried <- by.Group(p.group).Remove(ctx, p.carol.id()) }()
-		// Somewhere in the middle; the seed says where.
+		// Crash at a point that the seed determines.
 		timer := time.NewTimer(time.Duration(s.rng.IntN(40*(round+1))) * time.Millisecond)
 		select {
 		case <-timer.C:
@@ -222,7 +221,7 @@ func playGroupKillInRekey(s *stage) error {
 			return err
 		}
 		by.run()
-		// The call may have died before its change was on the disk: the user would do it again.
+		// The call may have been interrupted before its change was on disk, so the user would repeat it.
 		if err := by.Group(p.group).Remove(p.ctx, p.carol.id()); err != nil &&
 			!errors.Is(err, fault.Exists) && !errors.Is(err, fault.NotFound) {
 			return fmt.Errorf("remove again: %w", err)

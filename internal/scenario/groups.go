@@ -8,10 +8,10 @@ import (
 	"github.com/starling-swarm/starling/client"
 )
 
-// groupPatience is that of plays with six devices: deliberate delays add up, and so do their machines' loads.
+// groupPatience is the timeout of scenarios with six devices, whose deliberate delays and load add up.
 const groupPatience = 5 * time.Minute
 
-// groupPlays are what people do in groups. Three accounts with two devices each play them.
+// groupPlays holds the group scenarios. Each uses three accounts with two devices each.
 var groupPlays = []Scenario{
 	{Name: "group-talk", About: "everybody talks while members come, go, rise and fall: all have the same " +
 		"messages in the same order", play: talkAs(client.GroupShared)},
@@ -53,7 +53,7 @@ func init() {
 	}
 }
 
-// talkAs plays everybody talking in a group of a form.
+// talkAs returns the scenario in which all devices send to a group of the given form.
 func talkAs(form client.GroupForm) func(*stage) error {
 	return func(s *stage) error {
 		p, err := s.gatherAs(form, (*party).theBob)
@@ -86,7 +86,7 @@ func (p *party) talk() error {
 	return p.heard(said, p.carolIn, nil, p.carol...)
 }
 
-// comeAndGo is what happens while everybody talks. It notes when Carol was a member for sure.
+// comeAndGo changes members and roles while all are sending. It records when Carol was certainly a member.
 func (p *party) comeAndGo(c *chorus, insiders []*device) error {
 	if err := c.more(10); err != nil {
 		return err
@@ -136,7 +136,7 @@ func (p *party) comeAndGo(c *chorus, insiders []*device) error {
 		if err := c.more(10); err != nil {
 			return err
 		}
-		// While she is out. Back in, she may open what was said today.
+		// Check while she is removed: after rejoining she may decrypt today's messages.
 		if err := p.heard(c.soFar(), nil, []span{{out, time.Now()}}, p.carol...); err != nil {
 			return err
 		}
@@ -209,7 +209,7 @@ func playGroupLeave(s *stage) error {
 	if err := p.await("leaving", gone, p.carol...); err != nil {
 		return err
 	}
-	// The only admin is back: the keys change without the one who left.
+	// When the only admin returns, the group is rekeyed without the member who left.
 	for _, d := range p.alice {
 		if err := d.start(); err != nil {
 			return err

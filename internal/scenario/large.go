@@ -13,7 +13,7 @@ import (
 // manyContacts is how many contacts the largest address book has.
 const manyContacts = 20_000
 
-// large is what needs many parts.
+// large holds the scenarios whose documents need many parts.
 var large = []Scenario{
 	{Name: "many-contacts", About: "20,000 contacts come to all devices, and to a new one", Heavy: true,
 		play: playManyContacts},

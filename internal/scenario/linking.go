@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// linking is how devices join an account and leave it.
+// linking holds the scenarios in which devices join or leave an account.
 var linking = []Scenario{
 	{Name: "link-by-code", About: "a live device reads the code that the new one shows",
 		play: playLinkByCode},
@@ -30,7 +30,7 @@ var linking = []Scenario{
 	{Name: "lost-device", About: "the phrase takes a stolen device off the account", play: playLostDevice},
 }
 
-// deviceEvent waits for an event about the account's devices that sub has or gets.
+// deviceEvent waits on sub for a device event of the given kind.
 func (s *stage) deviceEvent(d *device, sub *client.Subscription, kind string, of *device) error {
 	for {
 		e, err := sub.Next(s.ctx)
@@ -44,7 +44,7 @@ func (s *stage) deviceEvent(d *device, sub *client.Subscription, kind string, of
 	}
 }
 
-// told does something and waits until each of on is told of what it did to the device list.
+// told calls do and waits until each device in on reports the resulting change to the device list.
 func (s *stage) told(kind string, do func() (time.Time, *device, error), on ...*device) error {
 	if err := s.middle(); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (s *stage) told(kind string, do func() (time.Time, *device, error), on ...*
 	return s.startRepair()
 }
 
-// inStep lets a friend write and checks that every device of the account has contacts and message.
+// inStep has a friend send a message, and checks that every device has the message and the contact.
 func (s *stage) inStep(bob *device) error {
 	if _, err := s.hear(bob, fmt.Sprintf("hello all %d", len(s.devices))); err != nil {
 		return err
@@ -89,7 +89,7 @@ func (s *stage) inStep(bob *device) error {
 	return nil
 }
 
-// smallFamily is an account with one device less than the play has, and a friend.
+// smallFamily creates the account with one device fewer than configured, and a friend.
 func (s *stage) smallFamily() (*device, error) {
 	if err := s.familyOf(s.cfg.Devices - 1); err != nil {
 		return nil, err
@@ -203,8 +203,8 @@ func (s *stage) recover(label string) (*device, error) {
 	return d, check(recovered, "the account was not recovered")
 }
 
-// restored plays the loss of all devices, and returns those that were lost; the last one of the play is the
-// new one.
+// restored simulates the loss of all devices and a recovery, and returns the lost devices. The recovered device
+// replaces them in s.devices.
 func (s *stage) restored() (bob *device, lost []*device, err error) {
 	bob, err = s.smallFamily()
 	if err != nil {
@@ -281,7 +281,7 @@ func playRestoreAndReturn(s *stage) error {
 		if err := d.stop(); err != nil {
 			return err
 		}
-		// It was me: the profile joins the account again.
+		// The owner made the recovery, so the old profile rejoins the account.
 		again, _, err := s.joinAt(s.devices[0], d.cfg)
 		if err != nil {
 			return err
@@ -291,7 +291,7 @@ func playRestoreAndReturn(s *stage) error {
 	return s.inStep(bob)
 }
 
-// outside checks that a device which is no longer part of the account can do nothing, and says why.
+// outside checks that every operation of a removed device is denied, and that it reports being revoked.
 func (s *stage) outside(d, bob *device) error {
 	_, err := d.Send(s.ctx, bob.id(), client.Outgoing{Text: "x"})
 	err = errors.Join(refused("read", d.SyncToHeads(s.ctx), fault.Denied),
@@ -336,7 +336,7 @@ func playContest(s *stage) error {
 	if err := refused("write to a contested account", err, fault.Denied); err != nil {
 		return err
 	}
-	// The owner takes it back, shows the number, and is written to again.
+	// The owner recovers the account, the friend verifies its number, and messages flow again.
 	back, err := s.recover("alice-back")
 	if err != nil {
 		return err
@@ -376,7 +376,7 @@ func playRevoke(s *stage) error {
 	if err := s.outside(out, bob); err != nil {
 		return err
 	}
-	// What is new is for the others only.
+	// New messages must reach only the remaining devices.
 	if err := s.inStep(bob); err != nil {
 		return err
 	}

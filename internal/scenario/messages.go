@@ -6,8 +6,8 @@ import (
 	"github.com/starling-swarm/starling/client"
 )
 
-// messages are what changes single messages. Copies of what a device sends come to the others some seconds
-// later on purpose, so that no node pairs the two by time: that is not measured.
+// messages holds the scenarios that change single messages. Copies of sent messages are deliberately delayed by
+// some seconds, so that no node can correlate the two by time; their latency is not measured.
 var messages = []Scenario{
 	{Name: "message", About: "a message to the account comes to all devices, one from it is copied to the " +
 		"others", Heavy: true, play: playMessage},
@@ -20,7 +20,7 @@ var messages = []Scenario{
 		play: playDeleteForEveryone},
 }
 
-// await waits until each of on shows something; it is not measured.
+// await waits until want holds on each device in on. The time is not measured.
 func (s *stage) await(what string, want shows, on ...*device) error {
 	for _, d := range on {
 		sub := d.Events()
@@ -65,7 +65,7 @@ func playMessage(s *stage) error {
 	return s.sameMessages()
 }
 
-// sameMessages compares what the devices of the account have.
+// sameMessages checks that all devices of the account have the same messages.
 func (s *stage) sameMessages() error {
 	var first string
 	for i, d := range s.devices {
@@ -85,7 +85,7 @@ func (s *stage) sameMessages() error {
 	return nil
 }
 
-// refOf names the message with a text on a device.
+// refOf returns a reference to the device's message with text.
 func (d *device) refOf(text string) (client.Ref, error) {
 	m, ok, err := d.find(text)
 	if err == nil && !ok {
@@ -128,7 +128,7 @@ func playEdit(s *stage) error {
 	if err := s.say(0, bob, "see you at sevn"); err != nil {
 		return err
 	}
-	// From another device than the one that sent it.
+	// Edit on a device other than the sender.
 	err = s.change("edit", 1, func(d *device) error {
 		ref, err := d.refOf("see you at sevn")
 		if err == nil {
@@ -193,7 +193,7 @@ func playDeleteForEveryone(s *stage) error {
 	return s.await("deletion", gone, bob)
 }
 
-// react puts an emoji on a message, or takes it off.
+// react adds or removes a reaction.
 func react(d *device, ref client.Ref, emoji string, on bool) error {
 	do := client.MessageHandle.React
 	if !on {

@@ -13,15 +13,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// party is the stage of what several people do in a group: three accounts with two devices each, who are
-// contacts of each other.
+// party is the stage of a group scenario: three accounts with two devices each, all contacts of each other.
 type party struct {
 	*stage
 	alice, bob, carol household
 	group             ident.GroupID
 
-	carolIn []span // when Carol was a member for sure
-	songs   int    // so far: no two have the same texts, nor have last words
+	carolIn []span // when Carol was certainly a member
+	songs   int    // counter that keeps the texts of choruses and final messages unique
 }
 
 // household is the devices of one account.
@@ -67,7 +66,7 @@ func (p *party) households() []household { return []household{p.alice, p.bob, p.
 
 func (p *party) everybody() []*device { return slices.Concat(p.alice, p.bob, p.carol) }
 
-// gather makes a group of Alice's, with these accounts in it.
+// gather has Alice create a group and add the given accounts.
 func (s *stage) gather(invite ...func(*party) household) (*party, error) {
 	return s.gatherAs(client.GroupShared, invite...)
 }
@@ -104,7 +103,7 @@ func (p *party) letIn(by *device, h household) error {
 		p.is(func(g client.Group) bool { return g.Status == client.GroupJoined }), h...)
 }
 
-// is reports whether a device knows the group, and as want says.
+// is returns the condition that a device knows the group and want holds for it.
 func (p *party) is(want func(client.Group) bool) shows {
 	return func(d *device) (bool, error) {
 		g, err := d.Group(p.group).Get(p.ctx)
@@ -115,7 +114,7 @@ func (p *party) is(want func(client.Group) bool) shows {
 	}
 }
 
-// memberOf returns what a device knows of a member; an empty one if it knows none.
+// memberOf returns a member of g, or the zero value if the account has not joined.
 func memberOf(g client.Group, id ident.AccountID) client.GroupMember {
 	for _, m := range g.Members {
 		if m.Account == id && m.Status != "invited" {
@@ -140,7 +139,7 @@ func (p *party) awaitMembers(n int, on ...*device) error {
 		p.is(func(g client.Group) bool { return g.Status == client.GroupJoined && count(g) == n }), on...)
 }
 
-// has reports whether a device has a text in the group's conversation.
+// has returns the condition that a device has text in the group's conversation.
 func (p *party) has(text string) shows {
 	return func(d *device) (bool, error) {
 		all, err := d.Messages(p.ctx, client.Filter{Conversation: p.group.String()})
@@ -168,8 +167,8 @@ func (p *party) hears(by *device, text string, on ...*device) error {
 	return p.await("message "+text, p.has(text), on...)
 }
 
-// converged waits until all that the households did has come to all of them, and compares everything they
-// agree about: the members and what else the log says, and the messages in their order.
+// converged waits until every household's changes have reached all of them, and then compares their shared
+// state: the members, the rest of the log, and the messages in order.
 func (p *party) converged(in ...household) error {
 	if err := p.mend(); err != nil {
 		return err
@@ -191,7 +190,7 @@ func (p *party) converged(in ...household) error {
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("settle: %w", err)
 	}
-	// The order of the mailbox is everybody's: who has the last words has all before them.
+	// All see the same mailbox order, so a device that has the final messages has all earlier ones.
 	p.songs++
 	for _, h := range in {
 		if err := p.hears(h[0], fmt.Sprintf("last word %d of %s", p.songs, h[0].cfg.Label),
@@ -202,7 +201,7 @@ func (p *party) converged(in ...household) error {
 	return p.same(devices)
 }
 
-// changesOf returns what a device still has to change.
+// changesOf returns a device's own pending changes to the group.
 func changesOf(g client.Group) (out []client.GroupPending) {
 	for _, c := range g.Pending {
 		if c.Kind != "request" && c.Kind != "return" {
@@ -246,11 +245,10 @@ func (p *party) same(devices []*device) error {
 	return nil
 }
 
-// follows reports whether the messages of got come in the order of those of want, which has all of them; id
-// is the first that does not. Notices are told from each one's point of view, and what could not be sent is
-// nobody else's: they are left out. So are the own messages of an account that was out for a while: who is
-// removed before a store is acknowledged cannot see that it counted, and stores the message again once it is
-// back.
+// follows reports whether the messages of got are a subsequence of want; id is the first that is not. It skips
+// notices, which differ between members, and failed messages, which only the sender has. If out is set, it also
+// skips the account's own messages: a member removed before a store is acknowledged cannot see that it
+// succeeded, and stores the message again after rejoining.
 func follows(got, want []client.Message, out bool) (id ident.MessageID, ok bool) {
 	at := 0
 	for _, m := range got {
@@ -266,8 +264,8 @@ func follows(got, want []client.Message, out bool) (id ident.MessageID, ok bool)
 	return id, true
 }
 
-// wasOut reports whether an account was removed from the group at some time, by what its device says: of the
-// removal, or of a second stay, whose keys may have come from another device before it heard of the removal.
+// wasOut reports whether a device's notices show that an account was once removed from the group. A second join
+// also counts, because its keys may have come from another device before this one saw the removal.
 func wasOut(all []client.Message, id ident.AccountID) bool {
 	joined := 0
 	for _, m := range all {
@@ -284,7 +282,7 @@ func wasOut(all []client.Message, id ident.AccountID) bool {
 	return joined > 1
 }
 
-// groupPrint is everything that all members know of a group.
+// groupPrint formats the group state that all members share.
 func groupPrint(g client.Group) string {
 	lines := []string{fmt.Sprintf("%s: %q, %q, generation %d, %d commits", g.Status, g.Name, g.Description,
 		g.Generation, g.Commits)}
@@ -302,7 +300,7 @@ func groupPrint(g client.Group) string {
 	return strings.Join(append(lines, members...), "\n")
 }
 
-// conversationPrint is the messages of a conversation in their order.
+// conversationPrint formats the messages of a conversation in order.
 func conversationPrint(all []client.Message) string {
 	lines := make([]string, 0, len(all))
 	for _, m := range all {

@@ -14,22 +14,21 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// randomActions is how many actions the random scenario plays.
+// randomActions is the number of actions in the random scenario.
 const randomActions = 100
 
-// shrinkPlays bounds how often a failed run is played again to find a shorter one.
+// shrinkPlays bounds the reruns that look for a shorter failing sequence.
 const shrinkPlays = 8
 
-// action is one step of the random scenario. Its number is drawn beforehand, so that an action does the same
-// whatever was left out before it.
+// action is one step of the random scenario. Its random value is drawn in advance, so that it does the same even
+// if earlier actions are omitted.
 type action struct {
 	device int
 	kind   int
 	draw   uint64
 }
 
-// verbs are what random actions do. An action that makes no sense where it is (a message that is not there)
-// does nothing.
+// verbs are the random actions. One that does not apply, for example to a missing message, does nothing.
 var verbs = []struct {
 	name string
 	do   func(s *stage, d, bob *device, draw uint64) error
@@ -92,7 +91,7 @@ var verbs = []struct {
 	}},
 }
 
-// onSome does something with one of the messages of a conversation.
+// onSome calls do with the message of a conversation that draw selects.
 func onSome(d *device, peer ident.AccountID, draw uint64, do func(client.Message) error) error {
 	all, err := d.Messages(d.stage.ctx, client.Filter{Conversation: peer.String()})
 	if err != nil || len(all) == 0 {
@@ -201,7 +200,7 @@ func (s *stage) playActions(actions []action) error {
 	return s.sameMessages()
 }
 
-// fingerprint is everything of messages that all devices of an account agree about.
+// fingerprint formats the parts of messages on which all devices of an account must agree.
 func fingerprint(all []client.Message) string {
 	lines := make([]string, 0, len(all))
 	for _, m := range all {

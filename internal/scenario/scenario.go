@@ -27,12 +27,12 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Config says how a scenario is played.
+// Config configures a scenario run.
 type Config struct {
 	Cluster *directory.ClusterFile
 	Dir     string // profiles are made here and removed again
 	Devices int    // of the account, 2 or more
-	Seed    uint64 // of everything that is random in the scenario itself
+	Seed    uint64 // seeds the scenario's own randomness
 	Logger  *slog.Logger
 	Dial    func(ctx context.Context, addr string) (net.Conn, error) // of all devices; nil: TCP
 	Pause   time.Duration                                            // before every change that is measured
@@ -40,34 +40,34 @@ type Config struct {
 	Contacts int // in the largest address book; 0: 20,000
 	File     int // bytes of the largest file; 0: 25 MB
 
-	// Disturb, if set, breaks something in the middle; the peer is the account or the group that is watched.
-	// What it returns repairs it and is called once the devices have met the fault.
+	// Disturb, if set, injects a fault midway; the peer is the account or group under test. The repair function
+	// that it returns is called once the devices have encountered the fault.
 	Disturb Disturb
 }
 
-// Disturb breaks what a peer's mailbox rests on, and returns what repairs it.
+// Disturb injects a fault into the nodes of a peer's mailbox, and returns a function that repairs it.
 type Disturb = func(ctx context.Context, peer ident.Peer) (repair func(context.Context) error, err error)
 
-// Scenario is one story with a check at its end.
+// Scenario is a sequence of user actions with a final check.
 type Scenario struct {
 	Name  string
 	About string
 	Heavy bool // it takes seconds even on an idle machine
-	Fixed bool // it brings its own accounts and devices, whatever Config.Devices says
+	Fixed bool // it creates its own accounts and devices, and ignores Config.Devices
 
 	play     func(*stage) error
-	patience time.Duration // 0: the usual
+	patience time.Duration // timeout; 0 means the default
 }
 
-// Result is the outcome of a play.
+// Result is the outcome of a run.
 type Result struct {
 	Name      string
 	Devices   int
-	Disturbed bool // something was broken in the middle
+	Disturbed bool // a fault was injected
 	Err       error
 	Took      time.Duration
 	Times     []time.Duration // of convergence, sorted; one for every change and device that had to see it
-	Note      string          // what a person should know of it: a seed, a size
+	Note      string          // details for the reader, such as a seed or a size
 }
 
 // Percentile returns a convergence time by nearest rank; 0 without any.
@@ -78,10 +78,10 @@ func (r *Result) Percentile(p float64) time.Duration {
 	return r.Times[max(0, int(math.Ceil(p*float64(len(r.Times))))-1)]
 }
 
-// patience bounds a play; nothing is expected to take that long.
+// patience is the default timeout of a run. No run is expected to take that long.
 const patience = 2 * time.Minute
 
-// Play plays s once.
+// Play runs s once.
 func Play(ctx context.Context, s Scenario, cfg Config) Result {
 	started := time.Now()
 	r := Result{Name: s.Name, Devices: cfg.Devices}
@@ -105,7 +105,7 @@ func Play(ctx context.Context, s Scenario, cfg Config) Result {
 	return r
 }
 
-// All returns every scenario, in the order in which they are played.
+// All returns every scenario, in running order.
 func All() []Scenario {
 	return slices.Concat(linking, documents, usernames, conversations, messages, apart, clocks, trouble,
 		large, files, groupPlays)

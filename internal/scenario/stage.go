@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// stage is where a scenario is played: the account whose devices are watched, and the people it talks to.
+// stage is the state of a run: the account under test, its devices, and the accounts it talks to.
 type stage struct {
 	ctx context.Context
 	cfg Config
@@ -24,14 +24,14 @@ type stage struct {
 	rng *rand.Rand
 
 	devices []*device  // of the account
-	all     []*device  // everybody's
+	all     []*device  // of all accounts
 	words   string     // the account's recovery phrase
 	target  ident.Peer // whose mailbox is disturbed; nil: that of the account
 	made    int
 
 	disturbed bool
 	repair    func(context.Context) error
-	repaired  chan error // of the repair under way
+	repaired  chan error // result of the repair in progress
 
 	mu    sync.Mutex
 	times []time.Duration
@@ -42,7 +42,7 @@ func newStage(ctx context.Context, cfg Config, dir string) *stage {
 	return &stage{ctx: ctx, cfg: cfg, dir: dir, rng: rand.New(rand.NewPCG(cfg.Seed, 0))}
 }
 
-// end takes everything down; the scenario may have stopped anywhere.
+// end repairs any fault and stops all devices. The scenario may have stopped at any point.
 func (s *stage) end() error {
 	err := s.mend()
 	for _, d := range s.all {
@@ -51,12 +51,12 @@ func (s *stage) end() error {
 	return err
 }
 
-// device is a client that may run.
+// device is a client that can be stopped and restarted.
 type device struct {
-	*client.Client // nil: not even open
+	*client.Client // nil if closed
 	stage          *stage
 	cfg            client.Config
-	cancel         context.CancelFunc // nil: does not run
+	cancel         context.CancelFunc // nil if not running
 	ended          chan error
 }
 
@@ -80,8 +80,7 @@ func (d *device) run() {
 	go func() { d.ended <- d.Client.Run(ctx) }()
 }
 
-// stop ends a device at once, whatever it is doing: nothing is sent or written any more. It may be stopped
-// already.
+// stop stops and closes a device immediately; nothing more is sent or written. It is idempotent.
 func (d *device) stop() (err error) {
 	if d.cancel != nil {
 		d.cancel()
@@ -124,7 +123,7 @@ func (s *stage) person(name string) (*device, string, error) {
 	return s.enter(c, cfg), words, nil
 }
 
-// family makes the account with as many devices as the play has.
+// family creates the account under test with the configured number of devices.
 func (s *stage) family() error { return s.familyOf(s.cfg.Devices) }
 
 func (s *stage) familyOf(n int) error {
@@ -144,7 +143,7 @@ func (s *stage) familyOf(n int) error {
 	return s.settle()
 }
 
-// join links a new device to the account of by, which reads its invitation; it returns when that was done.
+// join links a new device to the account of by, and returns it with the time at which by finished linking.
 func (s *stage) join(by *device, label string) (*device, time.Time, error) {
 	return s.joinAt(by, s.config(label))
 }
@@ -196,7 +195,7 @@ func (s *stage) friend(name string) (*device, error) {
 	return f, s.settle()
 }
 
-// familyAndFriend is how most scenarios begin.
+// familyAndFriend creates the account under test and a friend. Most scenarios start with it.
 func (s *stage) familyAndFriend() (*device, error) {
 	if err := s.family(); err != nil {
 		return nil, err
@@ -204,7 +203,7 @@ func (s *stage) familyAndFriend() (*device, error) {
 	return s.friend("bob")
 }
 
-// settle returns once every running device of the account has sent and taken in everything.
+// settle returns once every running device of the account has pushed its changes and synced.
 func (s *stage) settle() error {
 	for _, step := range []func(*device) error{
 		func(d *device) error { return d.Push(s.ctx) },
@@ -223,10 +222,10 @@ func (s *stage) settle() error {
 	return nil
 }
 
-// shows says whether a device shows a change to its user.
+// shows is a condition on the state that a device shows its user.
 type shows func(*device) (bool, error)
 
-// change does something on the n-th device and waits until all others of the account show it.
+// change calls do on the n-th device and waits until want holds on the account's other running devices.
 func (s *stage) change(what string, n int, do func(*device) error, want shows) error {
 	by := s.devices[n]
 	var others []*device
@@ -238,8 +237,8 @@ func (s *stage) change(what string, n int, do func(*device) error, want shows) e
 	return s.watch(what, func() error { return do(by) }, want, others...)
 }
 
-// watch does something and waits until each of on shows it. That none shows it before proves that the change
-// did it.
+// watch calls do and waits until want holds on each device in on. It requires that want holds on none
+// beforehand, which proves that do caused the change.
 func (s *stage) watch(what string, do func() error, want shows, on ...*device) error {
 	if err := s.middle(); err != nil {
 		return err
@@ -273,7 +272,7 @@ func (s *stage) watch(what string, do func() error, want shows, on ...*device) e
 	return s.startRepair()
 }
 
-// pause lets what was done before be over.
+// pause waits for Config.Pause, so that earlier activity can finish.
 func (s *stage) pause() {
 	if s.cfg.Pause <= 0 {
 		return
@@ -314,7 +313,7 @@ func (d *device) until(ctx context.Context, sub *client.Subscription, want shows
 	}
 }
 
-// middle breaks what the play is to survive, once.
+// middle injects the configured fault, once per run.
 func (s *stage) middle() (err error) {
 	if s.cfg.Disturb == nil || s.disturbed || len(s.devices) == 0 {
 		return nil
@@ -331,7 +330,7 @@ func (s *stage) middle() (err error) {
 	return nil
 }
 
-// startRepair repairs what was broken while the scenario goes on.
+// startRepair starts repairing the fault in the background.
 func (s *stage) startRepair() error {
 	if s.repair == nil {
 		return nil
@@ -342,7 +341,7 @@ func (s *stage) startRepair() error {
 	return nil
 }
 
-// mend returns once what was broken is repaired.
+// mend returns once the fault is repaired.
 func (s *stage) mend() error {
 	_ = s.startRepair()
 	if s.repaired == nil {
@@ -356,7 +355,7 @@ func (s *stage) mend() error {
 	return nil
 }
 
-// refused checks that err says no for the right reason.
+// refused checks that err is of the expected kind.
 func refused(what string, err error, kind fault.Kind) error {
 	if !errors.Is(err, kind) {
 		return fmt.Errorf("%s: got %v, want: %v", what, err, kind)
@@ -364,7 +363,7 @@ func refused(what string, err error, kind fault.Kind) error {
 	return nil
 }
 
-// check is for what must hold at the end.
+// check returns a formatted error unless ok.
 func check(ok bool, format string, args ...any) error {
 	if ok {
 		return nil

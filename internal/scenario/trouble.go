@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// trouble is what must be refused, and what comes at random.
+// trouble holds the scenarios with invalid input, and the random one.
 var trouble = []Scenario{
 	{Name: "wrong-word", About: "a phrase with one wrong word is refused, and nothing is left behind",
 		play: playWrongWord},
@@ -61,8 +61,8 @@ func playWrongWord(s *stage) error {
 	if err := s.refusedRestore(strings.Join(typo, " "), fault.Invalid); err != nil {
 		return err
 	}
-	// A word of the list, but not the right one; one in 256 of those passes the checksum, and is nobody's
-	// phrase.
+	// Use a wrong word from the word list. One in 256 such phrases passes the checksum, and belongs to no
+	// account.
 	other := slices.Clone(words)
 	for other[at] == words[at] {
 		other[at] = words[s.rng.IntN(len(words))]
@@ -72,7 +72,7 @@ func playWrongWord(s *stage) error {
 			return err
 		}
 	}
-	// The account did not notice.
+	// The account is unaffected.
 	_, err = s.hear(bob, "hello")
 	return err
 }
@@ -89,7 +89,7 @@ func playOtherCluster(s *stage) error {
 	if err != nil {
 		return err
 	}
-	// A good phrase, but its account lives elsewhere.
+	// The phrase is valid, but its account is not in this cluster.
 	if err := s.refusedRestore(phrase.Encode(entropy), fault.NotFound); err != nil {
 		return err
 	}
