@@ -154,8 +154,8 @@ type Event struct {
 }
 
 // Extend returns c extended by certs, and the resulting events. certs may begin anywhere up to the successor of
-// c's head, or with a recover above it. A chain that forks from c or ends below its head is refused as
-// fault.Corrupt. c is not modified.
+// c's head, or with a recover above it. Certificates that c already holds are skipped, and a fork from c is
+// refused as fault.Corrupt. c is not modified.
 func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 	head := c.Head()
 	for i, cert := range certs {
