@@ -23,7 +23,7 @@ const (
 	MaxClientAddrs    = 8
 	MaxAddr           = 255
 	MaxFileSize       = 64 << 10
-	linkBootstrap     = 3 // entries that fit a link which people can still scan as a QR code
+	linkBootstrap     = 3 // most nodes for a link that still fits a scannable QR code
 	linkPrefix        = "starling:cluster/"
 	labelClusterID    = "starling/v1/cluster-id\x00"
 	linkFormatVersion = 1
@@ -76,8 +76,7 @@ func Threshold(n int) int {
 }
 
 // NewClusterFile returns a cluster file with its ID. A t of 0 means Threshold(len(signers)). salt must be
-// random: it makes the ID of a cluster unlike that of any other with the same name and keys. Errors: those of
-// Check.
+// random: it keeps the ID distinct from that of a cluster with the same name and keys. Errors: those of Check.
 func NewClusterFile(name string, adminKey [32]byte, signers [][32]byte, t int, salt [32]byte,
 	bootstrap []Bootstrap) (*ClusterFile, error) {
 	f := &ClusterFile{V: FileVersion, Name: name, AdminKey: adminKey, T: t, Salt: salt, Bootstrap: bootstrap}
@@ -108,8 +107,8 @@ func (f *ClusterFile) computeID() ident.ClusterID {
 	return sha256.Sum256(b.BytesOrPanic())
 }
 
-// Check reports whether f is complete, within its limits, and named by its ID. Errors: Invalid, and Corrupt
-// for another ID.
+// Check verifies that f is complete, within its limits, and matches its ID. Errors: Invalid, Corrupt (ID
+// mismatch).
 func (f *ClusterFile) Check() error {
 	op := "check cluster file"
 	switch n := len(f.Signers); {
@@ -152,8 +151,8 @@ func (f *ClusterFile) Check() error {
 	return nil
 }
 
-// ParseClusterFile reads and checks a cluster file. Unknown fields are errors. Errors: Invalid, Corrupt (its
-// ID is another's).
+// ParseClusterFile parses and checks a cluster file. Unknown fields are errors. Errors: Invalid, Corrupt (ID
+// mismatch).
 func ParseClusterFile(b []byte) (*ClusterFile, error) {
 	op := "read cluster file"
 	if len(b) > MaxFileSize {
@@ -252,14 +251,14 @@ func (l *Link) Read(p *cryptobyte.String) bool {
 	return true
 }
 
-// LinkText returns prefix and the base64url of body and a checksum, which detects a link that lost its end in
-// a chat window.
+// LinkText returns prefix and the base64url of body and a checksum, which detects a link that was truncated, as
+// in a chat window.
 func LinkText(prefix string, body []byte) string {
 	sum := sha256.Sum256(body)
 	return prefix + base64.RawURLEncoding.EncodeToString(slices.Concat(body, sum[:4]))
 }
 
-// LinkBody reverses LinkText, also for a link that was copied out of a text: see ident.Pasted. Errors:
+// LinkBody reverses LinkText, also for a link pasted from surrounding text; see ident.PastedLink. Errors:
 // Invalid.
 func LinkBody(op, prefix, s string) (cryptobyte.String, error) {
 	text, ok := ident.PastedLink(s, prefix)
@@ -277,13 +276,14 @@ func LinkBody(op, prefix, s string) (cryptobyte.String, error) {
 	return body, nil
 }
 
-// IsLink reports whether s claims to be a link rather than a file name.
+// IsLink reports whether s has the prefix of a cluster link, as opposed to being a file name.
 func IsLink(s string) bool {
 	_, ok := ident.PastedLink(s, linkPrefix)
 	return ok
 }
 
-// ParseLink reads what String wrote, also as it is copied out of a text: see ident.Pasted. Errors: Invalid.
+// ParseLink parses the output of Link.String, also if it was pasted from surrounding text; see ident.PastedLink.
+// Errors: Invalid.
 func ParseLink(s string) (l Link, err error) {
 	const op = "parse cluster link"
 	p, err := LinkBody(op, linkPrefix, s)

@@ -13,7 +13,7 @@ import (
 // Limits of a directory.
 const (
 	FormatVersion = 3        // without Bounds
-	boundsVersion = 4        // with them: a directory has one encoding
+	boundsVersion = 4        // with Bounds; used only if one is set, to keep the encoding unique
 	MaxSize       = 16 << 20 // bytes of an encoded directory
 	MaxNodes      = 1000
 	MaxSwarms     = 4096
@@ -36,7 +36,7 @@ func Digest(body []byte) (d [32]byte) {
 	return d
 }
 
-// Encode returns the one encoding of d. Errors: Invalid (d breaks a limit or an order that Decode demands).
+// Encode returns the canonical encoding of d. Errors: Invalid (d violates a limit or an ordering rule).
 func (d *Directory) Encode() ([]byte, error) {
 	if err := d.check(); err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (d *Directory) Encode() ([]byte, error) {
 		b.AddUint32(uint32(r.Swarm))
 		b.AddUint64(r.Config)
 	}
-	if d.Moving != nil || d.LastSwarm != 0 { // else the directory ends here, as it did before slots moved
+	if d.Moving != nil || d.LastSwarm != 0 { // omitted otherwise, for compatibility with earlier releases
 		b.AddUint32(uint32(d.LastSwarm))
 		if d.Moving != nil {
 			d.Moving.Append(&b)
@@ -93,7 +93,7 @@ func (d *Directory) Encode() ([]byte, error) {
 	return out, nil
 }
 
-// Append writes m's layout to b.
+// Append writes the encoding of m to b.
 func (m *SlotMove) Append(b *cryptobyte.Builder) {
 	b.AddUint64(m.ID)
 	b.AddUint64(m.Number)
@@ -109,7 +109,7 @@ func (m *SlotMove) Append(b *cryptobyte.Builder) {
 	b.AddUint8(frozen)
 }
 
-// Read reads what Append wrote.
+// Read decodes the output of Append.
 func (m *SlotMove) Read(p *cryptobyte.String) bool {
 	var frozen uint8
 	ok := p.ReadUint64(&m.ID) && p.ReadUint64(&m.Number) && p.ReadUint16((*uint16)(&m.First)) &&
@@ -120,7 +120,7 @@ func (m *SlotMove) Read(p *cryptobyte.String) bool {
 	return ok
 }
 
-// Append writes s's layout to b.
+// Append writes the encoding of s to b.
 func (s *Swarm) Append(b *cryptobyte.Builder) {
 	b.AddUint32(uint32(s.ID))
 	b.AddUint64(s.Config)
@@ -132,7 +132,7 @@ func (s *Swarm) Append(b *cryptobyte.Builder) {
 	b.AddBytes(s.Leaving[:])
 }
 
-// Read reads what Append wrote.
+// Read decodes the output of Append.
 func (s *Swarm) Read(p *cryptobyte.String) bool { return s.read(p, false) }
 
 func (s *Swarm) read(p *cryptobyte.String, legacy bool) bool {
@@ -156,13 +156,13 @@ func (p *Params) Append(b *cryptobyte.Builder) {
 	b.AddUint64(p.MaxFileBytes)
 }
 
-// Read reads what Append wrote.
+// Read decodes the output of Append.
 func (p *Params) Read(s *cryptobyte.String) bool {
 	return s.ReadUint8(&p.StampDifficulty) && s.ReadUint64(&p.QuotaBytes) &&
 		s.ReadUint16(&p.CircuitsPerConn) && s.ReadUint64(&p.MaxFileBytes)
 }
 
-// Append writes n's layout to b.
+// Append writes the encoding of n to b.
 func (n *Node) Append(b *cryptobyte.Builder) {
 	b.AddBytes(n.Key[:])
 	b.AddUint8(uint8(n.Roles))
@@ -188,7 +188,7 @@ func (n *Node) Append(b *cryptobyte.Builder) {
 	}
 }
 
-// Read reads what Append wrote, within the limits of Check. The ID follows from the key.
+// Read decodes the output of Append and validates it with Check. The ID is derived from the key.
 func (n *Node) Read(s *cryptobyte.String) bool { return n.read(s, false) }
 
 func (n *Node) read(s *cryptobyte.String, legacy bool) bool {

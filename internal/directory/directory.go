@@ -57,8 +57,8 @@ type Node struct {
 	ClientAddrs []string // host:port of the client listener, tried in parallel
 	Zone        string
 	Operator    string
-	OnionKeys   []OnionKey // rising periods; at most 8
-	Rebuilt     []Rebuilt  // rising groups; at most MaxRebuilt
+	OnionKeys   []OnionKey // sorted by period; at most 8
+	Rebuilt     []Rebuilt  // sorted by group; at most MaxRebuilt
 }
 
 // Rebuilt records that a node rebuilt its replica of a group after damage or data loss.
@@ -67,8 +67,8 @@ type Rebuilt struct {
 	Times uint16        // from 1
 }
 
-// ReplicaIncarnation numbers the replicas of a group that the node has had one after the other. A replica
-// that forgot its votes comes back under a higher number, so that it never votes under its old name.
+// ReplicaIncarnation returns the number of the node's current replica of a group. A replica that lost its votes
+// restarts with a higher number, so that it never votes under its old identity.
 func (n *Node) ReplicaIncarnation(group ident.SwarmID) uint32 {
 	times := uint16(0)
 	for _, r := range n.Rebuilt {
@@ -82,11 +82,11 @@ func (n *Node) ReplicaIncarnation(group ident.SwarmID) uint32 {
 // Swarm is one Raft group of replicas.
 type Swarm struct {
 	ID       ident.SwarmID
-	Config   uint64         // configuration number: rises with every change of what follows
+	Config   uint64         // configuration number; increases with every change of the fields below
 	Replicas []ident.NodeID // sorted
-	// A replica moves in two steps. While Joining is not zero that node gets a copy, and Leaving, still one
-	// of Replicas, is the node that it replaces (zero: none). Then Joining is one of Replicas, and Leaving,
-	// no longer one of them, is taken out of the group.
+	// A replica moves in two steps. While Joining is set, that node receives a copy, and Leaving, still in
+	// Replicas, is the node that it replaces (zero: none). Then the joining node enters Replicas, and Leaving,
+	// no longer in Replicas, is removed from the Raft group.
 	Joining, Leaving ident.NodeID
 }
 
@@ -115,7 +115,7 @@ func (w *Swarm) Wanted() []ident.NodeID {
 	return out
 }
 
-// SlotRange gives the slots First to Last to a swarm.
+// SlotRange assigns the slots First to Last to a swarm.
 type SlotRange struct {
 	First, Last ident.Slot
 	Swarm       ident.SwarmID
@@ -130,12 +130,12 @@ type SlotMove struct {
 	First, Last ident.Slot
 	From, To    ident.SwarmID
 	Behind      uint16 // slots that move after these
-	Frozen      bool   // neither swarm takes anything for these slots
+	Frozen      bool   // neither swarm accepts requests for these slots
 }
 
 // Params are the cluster's parameters that clients need.
 type Params struct {
-	StampDifficulty uint8  // bits of the proof-of-work stamp on what carries no authority
+	StampDifficulty uint8  // bits of the proof-of-work stamp on requests without authority
 	QuotaBytes      uint64 // of one mailbox
 	CircuitsPerConn uint16 // circuits that a client may hold on one guard
 	MaxFileBytes    uint64
@@ -155,7 +155,7 @@ type Directory struct {
 	Nodes      []Node
 	Swarms     []Swarm
 	Slots      []SlotRange
-	// Made last, and no more; its number is not used again. 0: the last of Swarms was.
+	// The highest swarm ID ever used, if that swarm is retired; IDs are not reused. 0: it is the last of Swarms.
 	LastSwarm ident.SwarmID
 	Moving    *SlotMove // nil: no slots move
 }
@@ -168,7 +168,7 @@ type Signature struct {
 
 // Signed is a directory in its wire form, with signatures.
 type Signed struct {
-	Sets       []SignerSet // lead from the cluster file's signers to those who signed, and on to the newest
+	Sets       []SignerSet // the chain from the cluster file's signers to this version's, and on to the newest
 	Body       []byte      // an encoded Directory
 	Signatures []Signature
 }
@@ -193,7 +193,7 @@ func (d *Directory) Swarm(id ident.SwarmID) (*Swarm, bool) {
 	return nil, false
 }
 
-// Newest returns the highest number that a swarm has had; 0: there was none.
+// Newest returns the highest swarm ID ever used, or 0 if there was none.
 func (d *Directory) Newest() ident.SwarmID {
 	if len(d.Swarms) == 0 {
 		return d.LastSwarm
@@ -214,7 +214,7 @@ func (d *Directory) SwarmOfSlot(slot ident.Slot) (*Swarm, bool) {
 	return nil, false
 }
 
-// Key returns the node's onion key for the period, or the newest it has before it.
+// OnionKey returns the node's onion key for the period, or else its newest earlier one.
 func (n *Node) OnionKey(period uint32) (*OnionKey, bool) {
 	var best *OnionKey
 	for i := range n.OnionKeys {

@@ -10,13 +10,13 @@ import (
 
 // Bounds are the limits on clients beyond those in Params. 0 selects the default in Limits.
 type Bounds struct {
-	CircuitsPerAddr uint32 // at once, of one IPv4 address or IPv6 /64
-	CreatesPerConn  uint32 // circuits that a connection begins, per second
-	CreatesPerAddr  uint32 // the same of an address
-	Subscriptions   uint32 // at once, of one circuit
-	Mailboxes       uint32 // that one circuit leads to in its life
-	UnreadBytes     uint32 // of answers that wait for clients, at one node
-	FileDays        uint32 // that nodes keep a file at most
+	CircuitsPerAddr uint32 // concurrent, per IPv4 address or IPv6 /64
+	CreatesPerConn  uint32 // new circuits per second, per connection
+	CreatesPerAddr  uint32 // new circuits per second, per address
+	Subscriptions   uint32 // concurrent, per circuit
+	Mailboxes       uint32 // distinct mailboxes over the life of one circuit
+	UnreadBytes     uint32 // of responses that clients have not read, per node
+	FileDays        uint32 // longest time that nodes keep a file
 }
 
 func (b *Bounds) fields() [7]*uint32 {
@@ -43,8 +43,8 @@ func (b *Bounds) read(s *cryptobyte.String) bool {
 // Limit describes one of the Params for operators.
 type Limit struct {
 	Name        string
-	What        string // it bounds, and in which unit
-	Cost        string // of the default
+	What        string // what it limits, and in which unit
+	Cost        string // the cost of the default value
 	Default     uint64
 	Least, Most uint64
 	get         func(*Params) uint64
@@ -121,7 +121,7 @@ var Limits = []Limit{
 
 // Of returns the limit's effective value in p.
 func (l *Limit) Of(p Params) uint64 {
-	if n := l.get(&p); n != 0 || l.Least == 0 { // where 0 is a value it is no default
+	if n := l.get(&p); n != 0 || l.Least == 0 { // if 0 is a valid value, it does not mean the default
 		return n
 	}
 	return l.Default
@@ -164,11 +164,11 @@ func (p Params) Check() error {
 	return nil
 }
 
-// AppendAll writes all of p: what Append writes, and the Bounds.
+// AppendAll writes the output of Append, followed by the Bounds.
 func (p *Params) AppendAll(b *cryptobyte.Builder) {
 	p.Append(b)
 	p.Bounds.append(b)
 }
 
-// ReadBounds reads what AppendAll wrote after Append.
+// ReadBounds decodes the Bounds that AppendAll writes after the output of Append.
 func (p *Params) ReadBounds(s *cryptobyte.String) bool { return p.Bounds.read(s) }

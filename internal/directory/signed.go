@@ -32,7 +32,7 @@ func signedBytes(body []byte) []byte {
 	return append([]byte(labelSign), body...)
 }
 
-// signedVersion is of the layout of a signed directory.
+// signedVersion is the version of the encoding of a signed directory.
 const signedVersion = 2
 
 // Encode returns version u8 | sets of signers | body bytes[u32] | count u8 | for each signature: signer u8 |
@@ -46,8 +46,8 @@ func (s *Signed) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// DecodeSigned reads what Encode wrote. Body aliases b. Errors: Invalid (with fault.ErrVersion if b is
-// from a node of protocol 1 or has a later format).
+// DecodeSigned decodes the output of Signed.Encode. Body aliases b. Errors: Invalid (with fault.ErrVersion if b
+// is from a node of protocol 1 or has a later format).
 func DecodeSigned(b []byte) (*Signed, error) {
 	bad := func(what string) (*Signed, error) {
 		return nil, fault.New(fault.Invalid, "decode signed directory", "%s", what)
@@ -120,7 +120,7 @@ func (f *ClusterFile) Verify(s *Signed) (*Directory, error) {
 	return d, nil
 }
 
-// versionOf reads the version of an encoded directory, which says who must have signed it.
+// versionOf returns the version of an encoded directory, which determines its signer set.
 func versionOf(body []byte) (number uint64, ok bool) {
 	p := cryptobyte.String(body)
 	return number, p.Skip(1+len(ident.ClusterID{})) && p.ReadUint64(&number)
@@ -154,5 +154,5 @@ func (d *Directory) CheckNewer(seen uint64) error {
 	return nil
 }
 
-// Period returns the onion-key period of the instant.
+// Period returns the onion-key period that contains now.
 func Period(now time.Time) uint32 { return uint32(now.Unix() / PeriodSeconds) }

@@ -16,13 +16,13 @@ const (
 	// VersionsPerSet is how many versions a signer set may sign: set n signs from n*VersionsPerSet up to the
 	// next set's first. A client that has seen a version of one set therefore rejects all earlier sets.
 	VersionsPerSet = 1_000_000_000
-	// AdminSets: the cluster's admin key signs the sets whose numbers are multiples of it, and the signers of
-	// the set before sign all others. So the admin's set is always newer than what old signers could agree on
-	// at the same time.
+	// AdminSets is the interval of admin-signed sets: the admin key signs those whose numbers are multiples of
+	// it, and the previous set signs all others. The admin's set is thus always newer than any that the old
+	// signers could agree on concurrently.
 	AdminSets = 100
-	// MaxSets bounds the sets that travel with a directory.
+	// MaxSets bounds the sets that accompany a directory.
 	MaxSets = 2 * AdminSets
-	// AdminSigner stands for the admin key where the index of a signer is written.
+	// AdminSigner is the signer index that denotes the admin key.
 	AdminSigner = 0xff
 
 	labelSigners = "starling/v1/signers\x00"
@@ -32,12 +32,12 @@ const (
 // its predecessor or by the admin key.
 type SignerSet struct {
 	Number uint32
-	// the number of the set that founded the directory's Raft group; 0: the cluster's founders. Another one
-	// than that of the set before says that the group was lost and is founded anew by the first signer.
+	// Group is the number of the set that founded the directory's Raft group; 0: the cluster's founders. If it
+	// differs from the previous set's, the group was lost and the first signer recreates it.
 	Group   uint32
 	Signers []HexKey
 	T       uint8 // signatures that a directory needs
-	// of the set before, in order of their indexes there, or of the admin key alone
+	// Votes are from the previous set, in index order, or from the admin key alone.
 	Votes []Signature
 }
 
@@ -46,7 +46,7 @@ func (f *ClusterFile) Founders() *SignerSet {
 	return &SignerSet{Signers: f.Signers, T: uint8(f.T)}
 }
 
-// Index returns the place of a node among the signers, and whether it has one.
+// Index returns the index of a node among the signers, and whether it is one.
 func (s *SignerSet) Index(id ident.NodeID) (uint8, bool) {
 	i := slices.Index(s.Nodes(), id)
 	return uint8(max(i, 0)), i >= 0
@@ -61,7 +61,7 @@ func (s *SignerSet) Nodes() []ident.NodeID {
 	return out
 }
 
-// Same reports whether two sets are alike in all but their votes.
+// Same reports whether two sets are equal except for their votes.
 func (s *SignerSet) Same(o *SignerSet) bool {
 	return s.Number == o.Number && s.Group == o.Group && s.T == o.T && slices.Equal(s.Signers, o.Signers)
 }
@@ -69,7 +69,7 @@ func (s *SignerSet) Same(o *SignerSet) bool {
 // ByAdmin reports whether the admin key signs the set.
 func (s *SignerSet) ByAdmin() bool { return s.Number%AdminSets == 0 }
 
-// Check reports whether s keeps the limits of a set. It does not look at the votes. Errors: Invalid.
+// Check validates the signers and the threshold of s. It ignores the votes. Errors: Invalid.
 func (s *SignerSet) Check() error {
 	op := "check signers"
 	n := len(s.Signers)
@@ -88,7 +88,7 @@ func (s *SignerSet) Check() error {
 	return nil
 }
 
-// body returns what votes sign.
+// body returns the bytes that votes sign.
 func (s *SignerSet) body(cluster ident.ClusterID) []byte {
 	var b cryptobyte.Builder
 	b.AddBytes([]byte(labelSigners))
@@ -107,7 +107,7 @@ func (s *SignerSet) appendBody(b *cryptobyte.Builder) {
 	}
 }
 
-// Vote returns the signature of a signer of the set before, or with AdminSigner that of the admin key.
+// Vote returns a vote for s by a signer of the previous set or, with AdminSigner, by the admin key.
 func (s *SignerSet) Vote(cluster ident.ClusterID, signer uint8, key private.SigningKey) Signature {
 	return Signature{Signer: signer, Sig: key.Sign(s.body(cluster))}
 }
@@ -127,8 +127,8 @@ func (f *ClusterFile) Valid(s, before *SignerSet, v Signature) bool {
 	return ed25519.Verify(key[:], s.body(f.ID), v.Sig[:])
 }
 
-// MayFollow checks that s can follow the set before it, once it has enough votes. Errors: Invalid
-// (malformed), Stale (its number is not a newer one), Denied (only the admin key may change that).
+// MayFollow checks that s can follow the set before it, once it has enough votes. Errors: Invalid (malformed),
+// Stale (its number is not higher), Denied (the change needs the admin key).
 func (f *ClusterFile) MayFollow(s, before *SignerSet) error {
 	const op = "check signers"
 	if err := s.Check(); err != nil {
@@ -167,8 +167,8 @@ func (f *ClusterFile) Follows(s, before *SignerSet) error {
 	return nil
 }
 
-// CheckSets checks that each set follows the one before it, the first the founders or, signed by the admin
-// key, any. Errors: those of Follows; Invalid for too many.
+// CheckSets checks that each set follows the one before it. The first must follow the founders or be signed by
+// the admin key. Errors: those of Follows; Invalid (too many sets).
 func (f *ClusterFile) CheckSets(sets []SignerSet) error {
 	if len(sets) > MaxSets {
 		return fault.New(fault.Invalid, "check signers", "%d sets, want at most %d", len(sets), MaxSets)
@@ -229,7 +229,7 @@ func (s *SignerSet) Append(b *cryptobyte.Builder) {
 	appendSignatures(b, s.Votes)
 }
 
-// Read reads what Append wrote, within the limits of Check.
+// Read decodes the output of Append and validates it with Check.
 func (s *SignerSet) Read(in *cryptobyte.String) bool {
 	var n uint8
 	if !in.ReadUint32(&s.Number) || !in.ReadUint32(&s.Group) || !in.ReadUint8(&s.T) || !in.ReadUint8(&n) ||
@@ -253,7 +253,7 @@ func AppendSets(b *cryptobyte.Builder, sets []SignerSet) {
 	}
 }
 
-// ReadSets reads what AppendSets wrote.
+// ReadSets decodes the output of AppendSets.
 func ReadSets(in *cryptobyte.String, sets *[]SignerSet) bool {
 	var n uint8
 	if !in.ReadUint8(&n) || n > MaxSets {
@@ -277,7 +277,7 @@ func appendSignatures(b *cryptobyte.Builder, list []Signature) {
 	}
 }
 
-// readSignatures wants them in order of their signers, at most MaxSigners.
+// readSignatures decodes at most MaxSigners signatures, which must be sorted by signer.
 func readSignatures(in *cryptobyte.String, list *[]Signature) bool {
 	var n uint8
 	if !in.ReadUint8(&n) || n > MaxSigners || len(*in) < 65*int(n) {
@@ -294,7 +294,7 @@ func readSignatures(in *cryptobyte.String, list *[]Signature) bool {
 	return true
 }
 
-// MarshalText returns what Append writes in hexadecimal digits.
+// MarshalText returns the output of Append in hexadecimal.
 func (s *SignerSet) MarshalText() ([]byte, error) {
 	var b cryptobyte.Builder
 	s.Append(&b)
@@ -302,7 +302,7 @@ func (s *SignerSet) MarshalText() ([]byte, error) {
 	return hex.AppendEncode(nil, raw), err
 }
 
-// UnmarshalText reads what MarshalText wrote. Errors: Invalid.
+// UnmarshalText decodes the output of MarshalText. Errors: Invalid.
 func (s *SignerSet) UnmarshalText(text []byte) error {
 	raw, err := hex.AppendDecode(nil, text)
 	in := cryptobyte.String(raw)

@@ -70,7 +70,7 @@ func (d *Directory) ShortestPath() int {
 	return min(max(relays-1, 1), len(ident.Path{}))
 }
 
-// Caveats tells operators and users what the cluster is too small to provide.
+// Caveats describes, for operators and users, the guarantees that the cluster is too small to provide.
 func (d *Directory) Caveats() (out []string) {
 	copies := MaxReplicas
 	for i := range d.Swarms {

@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Check reports whether n keeps the limits of a directory entry. Errors: Invalid.
+// Check validates n as a directory entry. Errors: Invalid.
 func (n *Node) Check() error {
 	bad := func(format string, args ...any) error {
 		return fault.New(fault.Invalid, "check node "+n.ID.Short(), format, args...)
@@ -50,7 +50,7 @@ func (n *Node) Check() error {
 	return nil
 }
 
-// check holds what the layout alone does not say: orders, references, coverage.
+// check validates the rules that the encoding does not enforce: ordering, references and slot coverage.
 func (d *Directory) check() error {
 	bad := func(format string, args ...any) error {
 		return fault.New(fault.Invalid, "check directory", format, args...)
