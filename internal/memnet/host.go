@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// backlog is how many dialed connections wait for an Accept; a dial beyond them waits itself.
+// backlog is how many dialed connections may wait for Accept. Further dials block.
 const backlog = 128
 
 // Host is one machine of a Network, with an address and ports of its own.
@@ -28,7 +28,7 @@ type Host struct {
 	mu        sync.Mutex
 	listeners map[int]*listener
 	packets   map[int]*packetConn
-	next      int // port to be given away next
+	next      int // next ephemeral port
 }
 
 // Name returns the name that the host was made with.
@@ -39,7 +39,7 @@ func (h *Host) IP() string { return h.addr().String() }
 
 func (h *Host) addr() netip.Addr { return *h.ip.Load() }
 
-// tcp returns one of the host's addresses.
+// tcp returns the host's TCP address for a port.
 func (h *Host) tcp(port int) *net.TCPAddr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(h.addr(), uint16(port)))
 }
@@ -65,7 +65,7 @@ func (h *Host) Listen(network, addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// own reads an address of this host and returns its port.
+// own parses an address, which must be local to this host, and returns its port.
 func (h *Host) own(addr string) (int, error) {
 	name, service, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -124,9 +124,9 @@ func (n *Network) find(addr string) (*Host, int, error) {
 	return h, port, nil
 }
 
-// DialContext connects to host:port, where host is a name or an IP, by "tcp" or "udp". A TCP dial takes a
-// round trip; while either direction is cut it waits for the end of the cut or of ctx. Errors: ECONNREFUSED
-// when nobody listens there, a *net.DNSError for an unknown host, and that of ctx.
+// DialContext connects to host:port, where host is a name or an IP, by "tcp" or "udp". A TCP dial takes a round
+// trip, and blocks while either direction is cut, until ctx ends. Errors: ECONNREFUSED (no listener), a
+// *net.DNSError (unknown host), and that of ctx.
 func (h *Host) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	to, port, err := h.net.find(addr)
 	if err != nil {
@@ -171,7 +171,7 @@ func (h *Host) DialContext(ctx context.Context, network, addr string) (net.Conn,
 	return near, nil
 }
 
-// cross waits as long as the opening of a connection takes over a link.
+// cross waits for the time that one leg of the TCP handshake takes on the link.
 func (l *link) cross(ctx context.Context) error {
 	for began := time.Now(); ; {
 		waited := false
@@ -190,7 +190,7 @@ func (l *link) cross(ctx context.Context) error {
 		delay, lost := l.draw(0)
 		if lost {
 			delay = redial
-		} else if waited && delay > 0 { // nobody tells a dial that the cut is over: it repeats after 1, 3, 7 s
+		} else if waited && delay > 0 { // like TCP, a dial notices the heal only at a retry, after 1, 3, 7 s
 			next := redial
 			for next < time.Since(began) {
 				next += min(next+redial, maxRedial)
@@ -226,7 +226,7 @@ type listener struct {
 
 func (l *listener) Accept() (net.Conn, error) {
 	select {
-	case <-l.closed: // even if somebody waits
+	case <-l.closed: // takes priority over queued connections
 		return nil, opError("accept", "tcp", nil, l.addr, net.ErrClosed)
 	default:
 	}
@@ -238,7 +238,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close frees the port. Connections that nobody accepted are reset; accepted ones stay.
+// Close frees the port. Connections not yet accepted are reset; accepted ones stay open.
 func (l *listener) Close() error {
 	err := opError("close", "tcp", nil, l.addr, net.ErrClosed)
 	l.once.Do(func() {

@@ -16,12 +16,12 @@ const (
 
 // line is one direction of a host's connection to the network.
 type line struct {
-	free  time.Time // when everything queued so far has passed
+	free  time.Time // when all queued data will have been sent
 	bytes int64
 	extra int64 // of the headers and acknowledgements that TCP/IP would add
 }
 
-// pass queues size bytes that reach the line at a time, and returns when they have passed it.
+// pass queues size bytes at the given time and returns when their transmission ends.
 func (l *line) pass(at time.Time, size, rate int) time.Time {
 	l.bytes += int64(size)
 	packets := (size + packetData - 1) / packetData

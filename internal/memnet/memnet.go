@@ -32,7 +32,7 @@ import (
 )
 
 const (
-	// retransmit is what a lost segment costs a stream, which cannot lose bytes; a lost dial costs redial.
+	// retransmit is the delay that a lost segment adds to a stream. A lost dial is delayed by redial.
 	retransmit = 200 * time.Millisecond
 	redial     = time.Second
 	maxRedial  = 8 * time.Second
@@ -40,14 +40,14 @@ const (
 	// maxHosts is how many hosts have an address: each has a /16 network of its own, 10.N.0.1.
 	maxHosts = 255
 
-	// firstPort is where ports begin that nobody asked for by number.
+	// firstPort is the first ephemeral port.
 	firstPort = 40_000
 )
 
-// Quality is how a network treats what it carries. The zero value is perfect.
+// Quality holds the delay, loss and rate of a network. The zero value is a perfect network.
 type Quality struct {
 	Delay  time.Duration // one way
-	Jitter time.Duration // at most so much is added by chance; packets may then overtake each other
+	Jitter time.Duration // upper bound of an added random delay; may reorder packets
 	Loss   float64       // share of packets and segments lost, 0 to 1
 	// Rate limits a host's line, in bytes a second in each direction; 0: unlimited. All streams and packets
 	// of the host share the line and queue for it.
@@ -70,7 +70,7 @@ type Network struct {
 	changed chan struct{}      // closed and replaced when a cut begins or ends
 }
 
-// New returns a network without hosts whose chances follow from seed.
+// New returns a network without hosts. seed determines its random loss and jitter.
 func New(seed uint64) *Network {
 	return &Network{
 		seed: seed, hosts: make(map[string]*Host), links: make(map[[2]*Host]*link),
@@ -79,7 +79,7 @@ func New(seed uint64) *Network {
 	}
 }
 
-// Host returns the host of that name, which it makes the first time.
+// Host returns the host with the given name, creating it if necessary.
 func (n *Network) Host(name string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -106,8 +106,8 @@ func (n *Network) hostLocked(name string) *Host {
 	return h
 }
 
-// Shape sets the quality of what the named hosts send and receive, or of everything that has no quality of
-// its own when none is named. What is under way keeps the quality that it was sent with.
+// Shape sets the quality of the traffic to and from the named hosts, or the default quality if none is named.
+// Data in flight keeps the quality that it was sent with.
 func (n *Network) Shape(q Quality, hosts ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -119,8 +119,8 @@ func (n *Network) Shape(q Quality, hosts ...string) {
 	}
 }
 
-// Partition cuts the named hosts off from all others, those that come later too. It adds to earlier cuts.
-// heal ends this one alone.
+// Partition cuts the named hosts off from all others, including hosts created later. It adds to earlier cuts.
+// heal ends only this partition.
 func (n *Network) Partition(hosts ...string) (heal func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -138,7 +138,7 @@ func (n *Network) Partition(hosts ...string) (heal func()) {
 	}
 }
 
-// Cut cuts one direction: what host from sends to host to does not arrive.
+// Cut blocks the traffic in one direction, from host from to host to.
 func (n *Network) Cut(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -155,7 +155,7 @@ func (n *Network) Heal() {
 	n.refreshLocked()
 }
 
-// Reset breaks the open streams between two hosts: both ends meet ECONNRESET at once. New ones may be dialed.
+// Reset breaks the open streams between two hosts: both ends get ECONNRESET at once. New ones may be dialed.
 func (n *Network) Reset(a, b string) {
 	n.mu.Lock()
 	x, y := n.hostLocked(a), n.hostLocked(b)
@@ -172,8 +172,7 @@ func (n *Network) Reset(a, b string) {
 	}
 }
 
-// Move gives a host its next address. The streams that it has dialed fall silent for good, and neither end is
-// told.
+// Move gives a host its next address. The streams that it dialed stop delivering, and neither end is notified.
 func (n *Network) Move(name string) {
 	n.mu.Lock()
 	h := n.hostLocked(name)
@@ -195,7 +194,7 @@ func (n *Network) Move(name string) {
 	}
 }
 
-// refreshLocked brings the links in step with the cuts.
+// refreshLocked updates the links to match the current cuts.
 func (n *Network) refreshLocked() {
 	now := time.Now()
 	for ends, l := range n.links {
@@ -240,8 +239,7 @@ func (n *Network) link(from, to *Host) *link {
 	return l
 }
 
-// draw decides what happens to the next size bytes sent: how long it takes and whether it is lost on the way. A
-// host's way to itself is perfect.
+// draw returns the delay of the next size bytes and whether they are lost. A host's link to itself is perfect.
 func (l *link) draw(size int) (delay time.Duration, lost bool) {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
@@ -266,15 +264,15 @@ func (l *link) qualityLocked() Quality {
 	return q
 }
 
-// isCut reports whether nothing passes now, and returns a channel that is closed when that may have changed.
+// isCut reports whether the link is cut, and returns a channel that is closed when that may have changed.
 func (l *link) isCut() (bool, <-chan struct{}) {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
 	return l.cut, l.net.changed
 }
 
-// arrived reports whether what was due at that time has come: unless a cut that still lasts was there first.
-// If not yet, wait says how long it takes; 0 means until changed is closed.
+// arrived reports whether data that is due at the given time has arrived. A cut that began earlier holds it
+// back. If it has not arrived, wait is the remaining time; 0 means until changed is closed.
 func (l *link) arrived(due time.Time) (ok bool, wait time.Duration, changed <-chan struct{}) {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
@@ -285,7 +283,7 @@ func (l *link) arrived(due time.Time) (ok bool, wait time.Duration, changed <-ch
 	return wait <= 0, wait, l.net.changed
 }
 
-// opError is what every failing operation returns, as package net does.
+// opError wraps err in a *net.OpError, as package net does.
 func opError(op, network string, from, to net.Addr, err error) error {
 	return &net.OpError{Op: op, Net: network, Source: from, Addr: to, Err: err}
 }

@@ -13,7 +13,7 @@ import (
 const (
 	// maxPacket is the size in bytes of the largest packet.
 	maxPacket = 65_507
-	// maxWaiting bounds the bytes that wait for a reader of packets; what comes beyond it is lost.
+	// maxWaiting is the size in bytes of a port's receive buffer. Packets that do not fit are dropped.
 	maxWaiting = 1 << 20
 )
 
@@ -28,7 +28,7 @@ type packetConn struct {
 	mu      sync.Mutex
 	waiting []packet // by due time
 	size    int
-	wake    chan struct{} // closed when a packet was sent here; nil while nobody waits
+	wake    chan struct{} // closed when a packet is queued; nil while there is no waiter
 }
 
 type packet struct {
@@ -60,7 +60,7 @@ func (h *Host) ListenPacket(network, addr string) (net.PacketConn, error) {
 
 func (c *packetConn) LocalAddr() net.Addr { return c.addr }
 
-// WriteTo sends a packet. That it is lost, or that nobody listens there, is no error.
+// WriteTo sends a packet. Loss, or the absence of a listener, is not an error.
 func (c *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	fail := func(err error) (int, error) { return 0, opError("write", "udp", c.addr, to, err) }
 	if isClosed(c.closed) {
@@ -105,7 +105,7 @@ func (c *packetConn) put(p packet) {
 	}
 }
 
-// ReadFrom returns the next packet that has arrived; what b has no room for is lost.
+// ReadFrom returns the next packet that has arrived, truncated to the length of b.
 func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		if err := check(c.closed, &c.readBy); err != nil {

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// maxQueued bounds the bytes of one direction that nobody has read; a writer beyond it blocks. They
-	// include those under way, so 10 MB take 20 link delays, about as on Linux with its slow start.
+	// maxQueued bounds the unread bytes of one direction; a writer blocks beyond it. It includes data in
+	// flight, so 10 MB take 20 link delays, about as on Linux with its slow start.
 	maxQueued = 512 << 10
-	// maxSegment is the most that is delayed or lost together.
+	// maxSegment is the size in bytes of the unit of delay and loss.
 	maxSegment = 16 << 10
 )
 
@@ -57,7 +57,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// CloseWrite ends what this end sends; it may still read.
+// CloseWrite closes the sending direction. Reads are unaffected.
 func (c *conn) CloseWrite() error {
 	select {
 	case <-c.closed:
@@ -68,7 +68,7 @@ func (c *conn) CloseWrite() error {
 	return nil
 }
 
-// Close ends both directions. The peer reads what was written before, then EOF; what it writes is refused.
+// Close closes both directions. The peer reads the remaining data and then EOF, and its writes fail.
 func (c *conn) Close() error {
 	err := opError("close", "tcp", c.local, c.remote, net.ErrClosed)
 	c.once.Do(func() {
@@ -107,7 +107,7 @@ func (c *conn) setDeadline(d *deadline, t time.Time) error {
 	}
 }
 
-// pipe is one direction of a stream. Nothing moves by itself: a reader finds out what has arrived.
+// pipe is one direction of a stream. It has no goroutine: a reader computes which data has arrived.
 type pipe struct {
 	link, back *link
 
@@ -115,12 +115,12 @@ type pipe struct {
 	queue    []segment
 	queued   int
 	paced    line      // by congestion control
-	last     time.Time // due time of the newest segment: those that follow come no earlier
-	ended    bool      // the writer's end is closed; the reader learns it at last
-	deserted bool      // the reader's end is closed; the writer learns it at refused
+	last     time.Time // due time of the newest segment; later ones arrive no earlier
+	ended    bool      // the writer's end is closed; the reader sees EOF at time last
+	deserted bool      // the reader's end is closed; writes fail from time refused
 	refused  time.Time
 	broken   bool          // reset
-	wake     chan struct{} // closed when something changed; nil while nobody waits
+	wake     chan struct{} // closed on a change; nil while there is no waiter
 }
 
 type segment struct {
@@ -143,7 +143,7 @@ func (p *pipe) notifyLocked() {
 	}
 }
 
-// dueLocked decides when the next size bytes arrive.
+// dueLocked returns the arrival time of the next size bytes.
 func (p *pipe) dueLocked(size int) time.Time {
 	delay, lost := p.link.draw(size)
 	if lost {
@@ -184,7 +184,7 @@ func (p *pipe) reset() {
 	p.notifyLocked()
 }
 
-// check returns why an operation may not begin.
+// check returns an error if the connection is closed or the deadline has passed.
 func check(closed <-chan struct{}, by *deadline) error {
 	select {
 	case <-closed:
@@ -221,13 +221,13 @@ func (p *pipe) read(b []byte, closed <-chan struct{}, by *deadline) (int, error)
 	}
 }
 
-// arrival says when something under way may be there.
+// arrival describes when data in flight may have arrived.
 type arrival struct {
 	wait    time.Duration   // 0: not before changed or wake
 	changed <-chan struct{} // of the link
 }
 
-// await waits until it is worth looking again.
+// await waits until data may have arrived, the connection closes or the deadline passes.
 func (a *arrival) await(wake, closed <-chan struct{}, by *deadline) {
 	var due <-chan time.Time
 	if a.wait > 0 {
@@ -244,7 +244,7 @@ func (a *arrival) await(wake, closed <-chan struct{}, by *deadline) {
 	}
 }
 
-// takeLocked reads what has arrived; if that is nothing, the arrival is not nil.
+// takeLocked reads the data that has arrived. If the reader must wait, later is not nil.
 func (p *pipe) takeLocked(b []byte) (n int, later *arrival, err error) {
 	if p.broken {
 		return 0, nil, os.NewSyscallError("read", syscall.ECONNRESET)
@@ -313,7 +313,7 @@ func (p *pipe) putLocked(b []byte) (n int, err error) {
 		if ok, _, _ := p.back.arrived(p.refused); ok {
 			return 0, os.NewSyscallError("write", syscall.EPIPE)
 		}
-		return len(b), nil // goes nowhere, and nobody has said so yet
+		return len(b), nil // discarded; the writer has not seen the close yet
 	}
 	for n < len(b) && p.queued < maxQueued {
 		k := min(len(b)-n, maxSegment, maxQueued-p.queued)
