@@ -6,12 +6,11 @@ import (
 	"time"
 )
 
-// maxQueued bounds the bytes that wait for their delay; a writer beyond it blocks, as with a full send
-// buffer.
+// maxQueued bounds the delayed bytes. A writer blocks beyond it, as with a full send buffer.
 const maxQueued = 1 << 20
 
-// conn is a connection under a Switch. It is a plain pass-through until it meets a delay; from then on its
-// writes go through a queue with a goroutine of its own, so that a delay costs latency and not throughput.
+// conn is a connection under a Switch. It passes writes through until the first delayed one. From then on they
+// go through a queue with its own goroutine, so that a delay costs latency and not throughput.
 type conn struct {
 	net.Conn
 	sw   *Switch
@@ -23,7 +22,7 @@ type conn struct {
 	queued int
 	closed bool
 	cut    bool
-	failed error // what an earlier queued write met
+	failed error // error of an earlier queued write
 }
 
 type delayed struct {
@@ -31,7 +30,7 @@ type delayed struct {
 	data []byte
 }
 
-// blackhole makes the connection silent without closing it.
+// blackhole makes the connection drop all data without closing it.
 func (c *conn) blackhole() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -45,14 +44,13 @@ func (c *conn) blackhole() {
 	}
 }
 
-// abort closes the connection without delivering what is queued.
+// abort closes the connection without delivering queued data.
 func (c *conn) abort() error {
 	c.blackhole()
 	return c.Close()
 }
 
-// Read passes on what the peer sent; on a cut connection it discards it, and so blocks until a deadline or
-// Close.
+// Read reads from the peer. On a cut connection it discards the data, and so blocks until a deadline or Close.
 func (c *conn) Read(p []byte) (int, error) {
 	for {
 		n, err := c.Conn.Read(p)
@@ -103,7 +101,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// deliver writes the queue, each piece at its time, until the connection is cut, or closed and empty.
+// deliver writes each queued piece when it is due, until the connection is cut, or closed and drained.
 func (c *conn) deliver() {
 	for {
 		c.mu.Lock()
@@ -131,7 +129,7 @@ func (c *conn) deliver() {
 		}
 		_, err := c.Conn.Write(next.data)
 		c.mu.Lock()
-		// Remove after writing: Close takes an empty queue for everything delivered.
+		// Remove only after writing, because Close treats an empty queue as fully delivered.
 		c.queue = c.queue[1:]
 		c.queued -= len(next.data)
 		if err != nil {
@@ -147,7 +145,7 @@ func (c *conn) deliver() {
 	}
 }
 
-// Close closes the connection; what is queued on a delayed connection is delivered first, in the background.
+// Close closes the connection. Queued data is delivered first, in the background.
 func (c *conn) Close() error {
 	c.mu.Lock()
 	again := c.closed

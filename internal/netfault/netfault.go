@@ -19,15 +19,14 @@ import (
 	"time"
 )
 
-// ErrCut is what a dial returns while the node is cut off.
+// ErrCut is returned by a dial while the node is cut off.
 var ErrCut = errors.New("network is cut off by a test switch")
 
 // closeAfter is how long connections stay black holes before they are closed: long enough that a peer sees
 // silence first, as with a pulled cable, short enough that a test need not wait for keepalives.
 const closeAfter = 100 * time.Millisecond
 
-// retransmit is what a lost segment costs a stream, which cannot lose bytes: the time until TCP sends it
-// again.
+// retransmit is the delay that a lost segment adds to a stream, until TCP sends it again.
 const retransmit = 200 * time.Millisecond
 
 // Network lets a node listen and dial. Network names and addresses are those of package net.
@@ -58,7 +57,7 @@ type Switch struct {
 	conns map[*conn]struct{}
 }
 
-// Over returns a Switch on another network than the machine's; nil is the machine's.
+// Over returns a Switch on the given network, or on the machine's if that is nil.
 func Over(under Network) *Switch { return &Switch{under: under} }
 
 // Under returns the underlying network, which has no injected faults.
@@ -157,8 +156,8 @@ func (s *Switch) Wrap(c net.Conn) (net.Conn, error) {
 	return w, nil
 }
 
-// Listen puts every connection that l accepts under the switch. While the node is cut off, connections are
-// closed as they come and Accept keeps waiting.
+// Listen puts every connection that l accepts under the switch. While the node is cut off, incoming connections
+// are closed and Accept keeps waiting.
 func (s *Switch) Listen(l net.Listener) net.Listener {
 	if s == nil {
 		return l
@@ -176,7 +175,7 @@ func (s *Switch) DropPacket() bool {
 	return s.cut || (s.loss > 0 && rand.Float64() < s.loss)
 }
 
-// PacketDelay returns how much later the next packet is to be sent.
+// PacketDelay returns the delay to add to the next packet.
 func (s *Switch) PacketDelay() time.Duration {
 	if s == nil {
 		return 0

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// DialPackets returns a connected UDP socket whose outgoing packets pass the switch. It keeps the slices that
-// it is given to write.
+// DialPackets returns a connected UDP socket whose outgoing packets pass the switch. Its Write may retain the
+// slice that it is given.
 func (s *Switch) DialPackets(ctx context.Context, addr string) (net.Conn, error) {
 	c, err := s.Under().DialContext(ctx, "udp", addr)
 	if err != nil || s == nil {
