@@ -13,20 +13,20 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Max is how many characters a name has at most. In UTF-8 that is up to 256 bytes.
+// Max is the maximum length of a name in characters. In UTF-8 that is up to 256 bytes.
 const Max = 64
 
-// maxMarks is how many accents one letter can have: a pile of them covers the lines around it.
+// maxMarks limits the combining marks on one letter. A tall stack would cover adjacent lines.
 const maxMarks = 4
 
-// reserved are the keys of the words by which programs call the user.
+// reserved holds the keys of the names that programs use for the user.
 var reserved = []string{Key("me"), Key("you")}
 
-// idLike is what reads as the ID of an account or a group, or as the beginning of one.
+// idLike matches text that looks like an account or group ID, or a prefix of one.
 var idLike = regexp.MustCompile(`^0[35][0-9A-Fa-f]{6,}…?$`)
 
-// Check returns a name as it is kept: without space around it, and with one between words. op begins the
-// error. Errors: Invalid, with what is wrong with the name.
+// Check validates a name and returns its stored form, trimmed and with single spaces between words. op is the
+// operation in the error. Errors: Invalid, with the reason.
 func Check(op, name string) (string, error) {
 	name = strings.Join(strings.Fields(name), " ")
 	if why := wrong(name); why != "" {
@@ -35,9 +35,9 @@ func Check(op, name string) (string, error) {
 	return name, nil
 }
 
-// Clean returns a name that others chose as it can be kept and shown: what cannot be seen, or is not what it
-// seems, is a mark in its place, and a long name is cut. "" is what is no name: blank, or a word or an ID
-// that stands for somebody else.
+// Clean sanitizes a name chosen by someone else, for storage and display. It replaces invisible and deceptive
+// characters with U+FFFD and truncates a long name. It returns "" for a name that is blank, reserved or looks
+// like an ID.
 func Clean(name string) string {
 	if name == "" {
 		return ""
@@ -92,7 +92,7 @@ func firstLetter(word string) rune {
 	return 0
 }
 
-// wrong says what is wrong with a name; "" if nothing is.
+// wrong returns the reason why a name is invalid, or "" if it is valid.
 func wrong(name string) string {
 	plain := unjoined(name)
 	switch {
@@ -112,7 +112,7 @@ func wrong(name string) string {
 	if _, err := precis.Nickname.String(plain); err != nil || strings.ContainsFunc(plain, blank) {
 		return "contains invisible characters"
 	}
-	marks := maxMarks // none at the beginning: it would stand on what is printed before the name
+	marks := maxMarks // reject a leading mark, which would attach to the preceding text
 	for _, r := range plain {
 		if marks++; !unicode.Is(unicode.M, r) {
 			marks = 0
@@ -138,14 +138,14 @@ func isReserved(name string) bool {
 		slices.Contains(reserved, Key(name))
 }
 
-// visible reports whether a character of a name can be seen by itself.
+// visible reports whether r is allowed in a name and is visible on its own.
 func visible(r rune) bool { return precis.Nickname.Allowed().Contains(r) && !blank(r) }
 
-// blank reports whether a character is none for people, though RFC 8266 allows it as a symbol: an empty
-// Braille cell, an empty note, and the marks for what could not be shown.
+// blank reports whether r shows nothing meaningful although RFC 8266 allows it as a symbol: the empty Braille
+// cell, the null notehead, and the replacement characters.
 func blank(r rune) bool { return r == '\u2800' || r == '\U0001D159' || r == '\uFFFC' || r == '\uFFFD' }
 
-// mixes reports whether a word has letters of several of the alphabets that look like each other.
+// mixes reports whether a word has letters from more than one of the look-alike scripts.
 func mixes(word string) bool {
 	found := 0
 	for _, script := range []*unicode.RangeTable{unicode.Latin, unicode.Cyrillic, unicode.Greek,
@@ -157,8 +157,8 @@ func mixes(word string) bool {
 	return found > 1
 }
 
-// unjoined returns a name without what only joins symbols to one emoji: RFC 8266 knows letters, and refuses
-// them. The same characters anywhere else stay, and are refused.
+// unjoined removes the joiners and variation selectors within emoji sequences, which RFC 8266 would reject. The
+// same characters elsewhere are kept, and are rejected.
 func unjoined(name string) string {
 	const joiner, emoji, keycap = '\u200D', '\uFE0F', '\u20E3'
 	in := []rune(name)
@@ -175,15 +175,15 @@ func unjoined(name string) string {
 	return string(out)
 }
 
-// Alike reports whether two names are the same, or look the same, in upper or lower case.
+// Alike reports whether two names are equal or confusable, ignoring case.
 func Alike(a, b string) bool {
 	return confusables.Confusable(unjoined(a), unjoined(b)) || Key(a) == Key(b)
 }
 
-// Key is the same for names that look the same in lower case.
+// Key returns a comparison key that is equal for names that look the same in lower case.
 func Key(name string) string { return confusables.Skeleton(folded(name)) }
 
-// folded is a name as it is compared: case, width and the space around it do not count.
+// folded normalizes a name for comparison, ignoring case, width and surrounding space.
 func folded(name string) string {
 	if key, err := precis.Nickname.CompareKey(unjoined(name)); err == nil {
 		return key

@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// Called is how somebody, or a group, can be called.
+// Called holds the names of a person or group.
 type Called struct {
-	Nick string // what the user calls them
-	Name string // what they call themselves
-	// Known is what they called themselves when the user accepted them, or before they first changed it; ""
-	// if they had no name then, and one at most since.
+	Nick string // the petname that the user chose
+	Name string // the name that they chose
+	// Known is their own name when the user accepted them, or before they first changed it. It is "" if they
+	// had no name then and at most one since.
 	Known string
 }
 
-// Label is what they are called: as the user does, else as they do; "" if nobody says.
+// Label returns the petname if there is one, and otherwise their own name, which may be "".
 func (c *Called) Label() string {
 	if c.Nick != "" {
 		return c.Nick
@@ -22,13 +22,12 @@ func (c *Called) Label() string {
 	return c.Name
 }
 
-// Find returns the places in all of those whom the user can mean by s, a name or the beginning of one: one,
-// or several if that is not clear, or none. Upper and lower case are the same.
+// Find returns the indexes of the entries of all that match s, a name or a prefix of one, ignoring case. It
+// returns several if s is ambiguous.
 //
-// A petname counts before all else, whole or, if only one begins so, its beginning. What others call
-// themselves counts if nobody else is or was called so. As long as they have not changed it, its beginning
-// will do as well; a name that they took later has to be spelled out, and gives way to whoever was meant by
-// what was typed before they took it.
+// A petname takes precedence, in full or as a unique prefix. A self-chosen name matches if no other entry has
+// or had it. Its prefix also matches as long as the name is unchanged. A name adopted later must be typed in
+// full, and does not displace the entry that the same input matched before.
 //
 // If nothing matches, Find tries again without accents, as Fold does.
 func Find(s string, all []Called) []int {
@@ -39,11 +38,11 @@ func Find(s string, all []Called) []int {
 }
 
 func find(s string, all []Called, folded func(string) string) []int {
-	s = folded(strings.Trim(s, "“”…")) // as it is printed: see Spoken; long names are cut
+	s = folded(strings.Trim(s, "“”…")) // accept the printed form: quoted by Spoken, or truncated
 	if s == "" {
 		return nil
 	}
-	// whole and begun are names that are s, and that begin so.
+	// whole holds the exact matches, and begun the prefix matches.
 	var whole, begun struct{ nicks, accepted, first, later []int }
 	for i := range all {
 		c := &all[i]

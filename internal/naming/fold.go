@@ -8,7 +8,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// maxFoldedMarks is how many marks on one letter count. No language has as many, and from 30 on Unicode's
+// maxFoldedMarks is how many marks on one letter Fold keeps. No language has as many, and from 30 on Unicode's
 // normalization depends on where a text begins (UAX #15, "Stream-Safe Text Format").
 const maxFoldedMarks = 20
 
@@ -41,7 +41,7 @@ var Substitutes = []string{"ł", "l", "ø", "o", "đ", "d", "ð", "d", "ħ", "h"
 
 var substitutes = strings.NewReplacer(Substitutes...)
 
-// Contains reports whether name contains what the user typed into a search box.
+// Contains reports whether name contains the search text typed, after folding both.
 func Contains(name, typed string) bool {
 	return strings.Contains(Fold(name), Fold(strings.TrimSpace(typed)))
 }
@@ -50,8 +50,8 @@ func isASCII(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r >= 0x80 })
 }
 
-// isAccent reports whether people leave a mark out when they are in a hurry: those of Latin, Greek and
-// Cyrillic, and the vowels of Hebrew and Arabic. The vowels of Indian scripts make other words.
+// isAccent reports whether r is a mark that people often omit: the accents of Latin, Greek and Cyrillic, and
+// the vowels of Hebrew and Arabic. Vowel signs of Indic scripts distinguish words, and are not included.
 func isAccent(r rune) bool {
 	return r >= 0x300 && r <= 0x36f || r >= 0x591 && r <= 0x5c7 && unicode.Is(unicode.Mn, r) ||
 		r >= 0x64b && r <= 0x65f || r == 0x670

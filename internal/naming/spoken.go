@@ -5,8 +5,8 @@ import (
 	"unicode"
 )
 
-// Spoken is a name as it stands among the words of a program: a single word as it is, anything else in
-// quotes. Nobody can take a name then that reads as something the program says.
+// Spoken formats a name for use within a program's messages: a single word unchanged, anything else in quotes.
+// This keeps a chosen name from passing for the program's own text.
 func Spoken(name string) string {
 	between := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsMark(r) && !unicode.IsDigit(r) &&
