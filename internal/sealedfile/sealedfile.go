@@ -14,20 +14,19 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Sizes in bytes. A chunk with the request that stores it fills four large cells of a circuit, and a node
-// answers several of this size at once.
+// Sizes in bytes. A chunk and the request that stores it fill four BULK cells, and a node can have several
+// responses of this size pending on a circuit.
 const (
-	ChunkSize  = 61 << 10 // of the padded file, but for the last chunk
+	ChunkSize  = 61 << 10 // of the padded file; the last chunk may be shorter
 	SealedSize = ChunkSize + chacha20poly1305.Overhead
 	minPadded  = 1 << 10
-	// MaxSize is the largest file there can be: 1 TiB.
+	// MaxSize is the maximum size of a file: 1 TiB.
 	MaxSize = 1 << 40
 )
 
 const label = "starling/v1/file-chunk\x00"
 
-// Padded is the Padmé length for n bytes: it leaks only O(log log n) bits of the size for at most 12 percent
-// more.
+// Padded returns the Padmé length for n bytes, which leaks O(log log n) bits of the size and adds at most 12 %.
 func Padded(n int) int { return int(padded(int64(n))) }
 
 func padded(n int64) int64 {
@@ -43,7 +42,7 @@ func log2(n int64) (e int) {
 	return e
 }
 
-// paddedFile is the length of what is sealed of a file.
+// paddedFile returns the padded plaintext length of a file of size bytes.
 func paddedFile(size uint64) uint64 { return max(uint64(padded(int64(size))), minPadded) }
 
 // Chunks returns how many chunks a file of size bytes, at most MaxSize, has.
@@ -66,7 +65,7 @@ func aeadOf(key private.Key) cipher.AEAD {
 	return aead
 }
 
-// nonce is that of chunk i: the number, and whether it is the last.
+// nonce returns the nonce of chunk i, which encodes its index and whether it is the last.
 func nonce(i int, last bool) []byte {
 	n := make([]byte, chacha20poly1305.NonceSizeX)
 	binary.BigEndian.PutUint32(n[len(n)-5:], uint32(i))
@@ -76,7 +75,7 @@ func nonce(i int, last bool) []byte {
 	return n
 }
 
-// Open opens sealed chunk i of a file of size bytes, over itself. Errors: Corrupt (it is not that chunk).
+// Open decrypts sealed chunk i of a file of size bytes, in place. Errors: Corrupt (authentication failed).
 func Open(key private.Key, size uint64, i int, sealed []byte) ([]byte, error) {
 	if len(sealed) == Length(size, i) {
 		if plain, err := aeadOf(key).Open(sealed[:0], nonce(i, i == Chunks(size)-1), sealed,
@@ -95,18 +94,18 @@ func corrupt(format string, args ...any) error {
 type Writer struct {
 	out    io.Writer
 	aead   cipher.AEAD
-	chunk  []byte // what is not sealed yet: it may be the last
-	n      int    // chunks that are
+	chunk  []byte // buffered plaintext, which may turn out to be the last chunk
+	n      int    // chunks sealed so far
 	size   uint64
 	digest hash.Hash
 }
 
-// NewWriter makes a Writer of sealed chunks to out. The key must be random and seal nothing else.
+// NewWriter returns a Writer of sealed chunks to out. The key must be random and seal nothing else.
 func NewWriter(key private.Key, out io.Writer) *Writer {
 	return &Writer{out: out, aead: aeadOf(key), chunk: make([]byte, 0, SealedSize), digest: sha256.New()}
 }
 
-// Write takes more of the file. Errors: Invalid (it is larger than MaxSize), those of what it writes to.
+// Write appends p to the file. Errors: Invalid (the file exceeds MaxSize), those of the underlying writer.
 func (w *Writer) Write(p []byte) (int, error) {
 	if w.size += uint64(len(p)); w.size > MaxSize {
 		return 0, fault.New(fault.Invalid, "seal file", "the file has more than %d bytes", uint64(MaxSize))
@@ -135,8 +134,8 @@ func (w *Writer) seal(last bool) error {
 	return err
 }
 
-// Finish seals the rest, and returns the length of the file and its SHA-256. Errors: those of what it writes
-// to.
+// Finish pads and seals the rest, and returns the file's length and SHA-256. Errors: those of the underlying
+// writer.
 func (w *Writer) Finish() (size uint64, digest [sha256.Size]byte, err error) {
 	var zeros [4 << 10]byte
 	for left := paddedFile(w.size) - w.size; left > 0 && err == nil; {
@@ -150,7 +149,7 @@ func (w *Writer) Finish() (size uint64, digest [sha256.Size]byte, err error) {
 	return w.size, [sha256.Size]byte(w.digest.Sum(nil)), err
 }
 
-// Reader gives a file back whose sealed chunks it reads in order.
+// Reader decrypts a file from its sealed chunks, which it reads in order.
 type Reader struct {
 	in     io.Reader
 	key    private.Key
@@ -158,19 +157,19 @@ type Reader struct {
 	want   [sha256.Size]byte
 	digest hash.Hash
 	buf    []byte
-	plain  []byte // what was opened and not read yet
-	left   uint64 // of the file, not opened yet
+	plain  []byte // decrypted and not yet read
+	left   uint64 // bytes of the file not yet decrypted
 	next   int
 }
 
-// NewReader makes a Reader of a file of size bytes with a SHA-256.
+// NewReader returns a Reader of a file of size bytes with the given SHA-256 digest.
 func NewReader(key private.Key, size uint64, digest [sha256.Size]byte, in io.Reader) *Reader {
 	return &Reader{in: in, key: key, size: size, want: digest, digest: sha256.New(), left: size,
 		buf: make([]byte, SealedSize)}
 }
 
-// Read returns the next bytes of the file, each checked. It ends with io.EOF only if the whole file is what
-// was sent. Errors: Corrupt, those of what it reads from.
+// Read returns the next authenticated bytes of the file. It returns io.EOF only if the file's digest matches.
+// Errors: Corrupt, those of the underlying reader.
 func (r *Reader) Read(p []byte) (int, error) {
 	for len(r.plain) == 0 {
 		if r.next == Chunks(r.size) {
