@@ -2,9 +2,9 @@
 // streams share a Link. A client has a bidirectional gRPC stream for each circuit, method
 // /starling.v1.Onion/Circuit, whose messages are raw bytes without any encoding around them.
 //
-// Frames live in pooled buffers of the sizes that circuits use. Recv hands a buffer to its caller; Send takes
-// one over, also when it fails. One goroutine may send while another receives. A blocking Send is the only
-// back-pressure.
+// Frames are pooled buffers of the sizes that circuits use. Recv passes ownership of a frame to its caller;
+// Send takes ownership, even if it fails. One goroutine may send while another receives. A blocking Send is the
+// only back-pressure.
 package cellstream
 
 import (
@@ -38,7 +38,7 @@ var pool = mem.NewTieredBufferPool(msgSize, createSize, MaxFrame)
 // Get returns a frame of n bytes, whose content is undefined.
 func Get(n int) Frame { return pool.Get(n) }
 
-// Put gives a frame back.
+// Put returns a frame to the pool.
 func Put(f Frame) {
 	if f != nil {
 		pool.Put(f)
@@ -51,7 +51,7 @@ type Stream interface {
 	Recv() (Frame, error)
 }
 
-// message is what gRPC marshals: a holder that the codec fills or empties.
+// message is the gRPC message type. It holds a frame, which the codec sets or takes.
 type message struct{ frame Frame }
 
 // codec moves frames in and out of gRPC without copying on the way out.
@@ -87,7 +87,7 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 // codecs on one server.
 func init() { encoding.RegisterCodecV2(codec{}) }
 
-// rpcStream is what client and server streams of gRPC have in common.
+// rpcStream is the common subset of gRPC's client and server streams.
 type rpcStream interface {
 	SendMsg(m any) error
 	RecvMsg(m any) error
@@ -95,7 +95,7 @@ type rpcStream interface {
 
 type stream struct {
 	rpc      rpcStream
-	out, inc message // one sender and one receiver at a time, so that these are reused
+	out, inc message // reused, since there is one sender and one receiver at a time
 }
 
 func (s *stream) Send(f Frame) error {
@@ -131,7 +131,7 @@ func Open(ctx context.Context, cc grpc.ClientConnInterface) (Stream, error) {
 // Handler serves one circuit's stream; its return ends the stream.
 type Handler func(ctx context.Context, s Stream) error
 
-// Register puts the method on a gRPC server.
+// Register registers h as the Circuit method of a gRPC server.
 func Register(r grpc.ServiceRegistrar, h Handler) {
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: service,

@@ -17,52 +17,52 @@ import (
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
-// On a link: stream u64 | kind u8 | number u24 | of a frame: so many bytes. See docs/formats.md, 2.6.
+// A message on a link is stream u64 | kind u8 | number u24 | for a frame, number bytes. See docs/formats.md, 2.6.
 const (
 	headerSize = 8 + 1 + 3
 
 	kindOpen   = 1
 	kindFrame  = 2
-	kindCredit = 3 // number: bytes that may be sent again
+	kindCredit = 3 // number: bytes of additional credit
 	kindEnd    = 4
 	kindPing   = 5 // number: milliseconds until the next, 0 in earlier versions
 
-	// A ping belongs to no stream. These values in that field measure the round trip.
+	// A ping belongs to no stream. These values of its stream field measure the round trip.
 	pingAsk    = 1 // in the first message of each end
 	pingAnswer = 2
 
-	// theirs is set in the number of a stream that the other end opened. Each end counts its own, so the bit
-	// flips on the way.
+	// theirs is set in the number of a stream that the other end opened. Each end numbers its own streams, so
+	// the receiver flips the bit.
 	theirs = 1 << 63
 )
 
 const (
-	maxStreams = 1 << 18 // of a link, when the other end opens one more
+	maxStreams = 1 << 18 // per link; checked when the other end opens one
 
 	// A client cannot afford frequent pings, so it relies on the relays to report a host that has vanished.
 	pingEvery = time.Second
-	pingLate  = 1500 * time.Millisecond // after which a link has ended, if the other end said when it would ping
-	silence   = 15 * time.Second        // likewise if it did not, or if it takes nothing for as long
+	pingLate  = 1500 * time.Millisecond // how late an announced ping may be before the link ends
+	silence   = 15 * time.Second        // read timeout if no ping was announced, and write timeout
 )
 
 var errEnded = fault.New(fault.Unavailable, "use link", "the stream has ended")
 
-// Link carries the streams of all circuits between two nodes on one connection, whichever of them opened a
-// stream: so whatever waits for a node can leave in one write. A stream that is not read holds up no other.
+// Link multiplexes the streams of all circuits between two nodes, opened by either end, on one connection, so
+// that pending data can be sent in one write. A stream that is not read does not block the others.
 type Link struct {
 	conn    net.Conn
 	writing Lock
-	out     []byte // under writing
+	out     []byte // guarded by writing
 	backlog *Backlog
 	began   time.Time     // when pingAsk was sent
-	asked   chan struct{} // pingAsk has come
+	asked   chan struct{} // signals a received pingAsk
 	rtt     atomic.Int64  // see RTT
 
-	patience time.Duration // with silence; only Run uses it
+	patience time.Duration // read timeout; only Run uses it
 
 	mu      sync.Mutex
 	streams map[uint64]*linkStream // nil: the link has ended
-	last    uint64                 // that this end opened
+	last    uint64                 // the last stream number that this end opened
 }
 
 // NewLink takes over a connection, and starts nothing.
@@ -71,13 +71,13 @@ func NewLink(conn net.Conn, b *Backlog) *Link {
 		streams: make(map[uint64]*linkStream)}
 }
 
-// RTT returns the round trip of the link when it was new. It is 0 before the first answer, and for a node that
-// gives none.
+// RTT returns the round-trip time measured when the link was opened. It is 0 before the reply, and for a node
+// that sends none.
 func (l *Link) RTT() time.Duration { return time.Duration(l.rtt.Load()) }
 
-// Run hands the streams that the other end opens to serve, until the connection or ctx ends. It closes the
-// connection, and returns why once all streams are served. Errors: Invalid (the other end breaks the
-// protocol), those of the connection.
+// Run calls serve for each stream that the other end opens, until the connection or ctx ends. It then closes
+// the connection, waits for the handlers and returns the cause. Errors: Invalid (a protocol violation), those
+// of the connection.
 func (l *Link) Run(ctx context.Context, serve Handler) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -98,7 +98,7 @@ func (l *Link) Run(ctx context.Context, serve Handler) error {
 			served, s.cancel = context.WithCancel(ctx)
 			tasks.Go(func() {
 				defer s.close()
-				_ = serve(served, s) // all streams end alike
+				_ = serve(served, s) // the other end is not sent the reason
 			})
 		}
 	}
@@ -108,7 +108,7 @@ func (l *Link) Run(ctx context.Context, serve Handler) error {
 type impatient struct{ *Link }
 
 func (r impatient) Read(p []byte) (int, error) {
-	_ = r.conn.SetReadDeadline(time.Now().Add(r.patience)) // then Read fails, too
+	_ = r.conn.SetReadDeadline(time.Now().Add(r.patience)) // if this fails, so does Read
 	n, err := r.conn.Read(p)
 	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) { // this process may be the one that stalled
 		_ = r.conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
@@ -134,7 +134,7 @@ func (l *Link) ping(ctx context.Context) {
 	}
 }
 
-// read takes one message, and waits for nothing but its bytes. It returns the stream that it opens, if any.
+// read processes one message, blocking only to read its bytes. It returns the stream that it opens, if any.
 func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	const op = "read link"
 	head, err := in.Peek(headerSize)
@@ -171,7 +171,7 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 		}
 	case kind < kindFrame || kind > kindEnd:
 		return nil, fault.New(fault.Invalid, op, "message of kind %d for stream %x is out of place", kind, id)
-	case s == nil: // it crossed this end's kindEnd
+	case s == nil: // sent before this end's kindEnd arrived
 		Put(f)
 	case kind == kindEnd:
 		s.endLocked()
@@ -190,7 +190,7 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	return nil, nil
 }
 
-// cost is what a frame takes of the window: no buffer is smaller than a cell.
+// cost returns the window bytes that a frame uses. No buffer is smaller than a cell.
 func cost(f Frame) int { return max(len(*f), msgSize) }
 
 // write sends one message. If it fails the link ends.
@@ -243,14 +243,14 @@ func (l *Link) endAll() {
 type linkStream struct {
 	link   *Link
 	id     uint64
-	cancel context.CancelFunc // of who serves it
+	cancel context.CancelFunc // cancels its handler
 
-	changed sync.Cond // of those below, which Link.mu guards
-	frames  []Frame   // that came and are not taken
+	changed sync.Cond // signals changes of the fields below, which Link.mu guards
+	frames  []Frame   // received and not yet read
 	in      inflow
-	credit  int // what may be sent
+	credit  int // bytes that may be sent
 	ended   bool
-	dropped bool // it ended here, and the other end is yet to be told
+	dropped bool // ended at this end; kindEnd is not sent yet
 }
 
 func (s *linkStream) Send(f Frame) error {
@@ -268,7 +268,7 @@ func (s *linkStream) Send(f Frame) error {
 	return s.link.write(s.id, kindFrame, len(*f), *f)
 }
 
-// Recv returns what was sent before the end, too.
+// Recv returns the next frame. Frames received before the stream ended are still delivered.
 func (s *linkStream) Recv() (Frame, error) {
 	s.link.mu.Lock()
 	for len(s.frames) == 0 && !s.ended {
@@ -284,12 +284,12 @@ func (s *linkStream) Recv() (Frame, error) {
 	ended := s.ended
 	s.link.mu.Unlock()
 	if back > 0 && !ended {
-		_ = s.link.write(s.id, kindCredit, back, nil) // the next Recv fails
+		_ = s.link.write(s.id, kindCredit, back, nil) // on an error, a later Recv fails
 	}
 	return f, nil
 }
 
-// close ends the stream at this end, and tells the other.
+// close ends the stream and notifies the other end.
 func (s *linkStream) close() {
 	s.link.mu.Lock()
 	open := !s.ended || s.dropped
@@ -297,11 +297,11 @@ func (s *linkStream) close() {
 	s.dropped = false
 	s.link.mu.Unlock()
 	if open {
-		_ = s.link.write(s.id, kindEnd, 0, nil) // or all streams end
+		_ = s.link.write(s.id, kindEnd, 0, nil) // an error ends the whole link
 	}
 }
 
-// dropLocked ends the stream and discards the frames that wait.
+// dropLocked ends the stream and discards its unread frames.
 func (s *linkStream) dropLocked() {
 	for _, f := range s.frames {
 		Put(f)

@@ -1,14 +1,14 @@
 package cellstream
 
-// Lock keeps cells on a link in the order in which they were sealed. It is a mutex whose holder may wait for
-// the network: a testing/synctest bubble sees that the others wait, too, and lets time pass.
+// Lock keeps cells on a link in the order in which they were sealed. It is a channel-based mutex whose holder may
+// block on the network: unlike with sync.Mutex, time in a testing/synctest bubble advances while others wait.
 type Lock chan struct{}
 
-// NewLock makes an open Lock.
+// NewLock returns an unlocked Lock.
 func NewLock() Lock { return make(Lock, 1) }
 
-// Lock waits until nobody has the lock, and takes it.
+// Lock acquires the lock, blocking until it is free.
 func (l Lock) Lock() { l <- struct{}{} }
 
-// Unlock gives the lock back.
+// Unlock releases the lock.
 func (l Lock) Unlock() { <-l }

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// A stream's window is the bytes that it may send beyond what its receiver has taken. The receiver enlarges it
-// with extra credit, to growth times what its reader takes in a round trip of the link.
+// A stream's window is the bytes that it may send beyond those that its receiver has read. The receiver
+// enlarges it with extra credit, up to growth times the bytes read in one round trip of the link.
 const (
-	window    = 64 << 10 // at first
+	window    = 64 << 10 // initial size
 	maxWindow = 1 << 20
 	growth    = 4
 )
@@ -24,12 +24,12 @@ type Backlog struct{ bytes atomic.Int64 }
 // inflow is the receiving side of a stream's flow control. All sizes are costs of frames.
 type inflow struct {
 	backlog *Backlog
-	extra   int // by which the window has grown
-	queued  int // arrived and not taken
-	taken   int // and not yet given back as credit
+	extra   int // growth of the window so far
+	queued  int // received and not yet read
+	taken   int // read and not yet returned as credit
 	charged int // to backlog
 
-	recent int // taken since began
+	recent int // read since began
 	began  time.Time
 }
 
@@ -48,7 +48,7 @@ func (f *inflow) charge(n int) int64 {
 	return f.backlog.bytes.Add(int64(n))
 }
 
-// take counts a frame that the reader took, and returns the credit to send now. rtt is 0 if it is unknown.
+// take accounts for a frame that was read, and returns the credit to send now. rtt is 0 if it is unknown.
 func (f *inflow) take(size int, rtt time.Duration) (credit int) {
 	if f.queued -= size; f.charged > 0 {
 		f.charge(max(f.queued-window, 0))
