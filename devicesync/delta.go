@@ -27,10 +27,11 @@ const (
 // maxPacked bounds the entries of one packed part of a snapshot, in bytes.
 const maxPacked = 4 * MaxDelta
 
-// maxAheadMS is how far a time that a device wrote may be past the node's when it was stored.
+// maxAheadMS is how far a device's timestamp may be ahead of the time at which the node stored it.
 const maxAheadMS = 10 * 60_000
 
-// tombLifeMS outlives the longest time that a device can be away and still belong to its account.
+// tombLifeMS is the lifetime of a tombstone. It exceeds the longest time that a device can be offline and stay in its
+// account.
 const tombLifeMS = 45 * 86_400_000
 
 func encodeEntries(version uint8, entries []entry) []byte {
@@ -64,7 +65,7 @@ func readEntries(op string, version uint8, p []byte) ([]entry, error) {
 	out := make([]entry, n)
 	for i := range out {
 		if i > 0 {
-			out[i].key.subject = out[i-1].key.subject // most often the same: read keeps it then
+			out[i].key.subject = out[i-1].key.subject // usually the same, which saves read an allocation
 		}
 		if !out[i].read(&s) || i > 0 && out[i-1].key.compare(out[i].key) >= 0 {
 			return nil, bad
@@ -76,7 +77,7 @@ func readEntries(op string, version uint8, p []byte) ([]entry, error) {
 	return out, nil
 }
 
-// minEntry is the size of the smallest entry: one of a later shape, of the subject "", with nothing in it.
+// minEntry is the size of the smallest entry: an unknown shape with an empty subject and an empty value.
 const minEntry = 7
 
 func sortKeys(keys []subjectKey) []subjectKey {
@@ -152,8 +153,8 @@ func (r *Replica) MergeDelta(delta []byte, storedAt unixms.Time) ([]Touched, err
 	return r.merge(entries, storedAt+maxAheadMS), nil
 }
 
-// lower caps the clocks and times of what was stored at limit. Clocks that are past it keep their order, as
-// the count says their rank: what a device did last still counts last.
+// lower caps the clocks and times of entries at limit. Capped clocks get their rank as their count, which
+// preserves their order, so that a device's last change still wins.
 func lower(entries []entry, limit unixms.Time) {
 	var late []*entry
 	for i := range entries {
@@ -170,7 +171,7 @@ func lower(entries []entry, limit unixms.Time) {
 	}
 }
 
-// removedAt is the clock of a subject's settled tombstone.
+// removedAt returns the clock of a subject's settled tombstone.
 func (r *Replica) removedAt(k subjectKey) (c Clock) {
 	if s := r.subjects[k]; s != nil {
 		if t := get(s.settled, tombKey(k)); t != nil {
@@ -218,8 +219,8 @@ func (r *Replica) Snapshot() [][]byte {
 	return parts
 }
 
-// pack compresses entries into as many parts as they need. Most of them repeat subjects, clocks and devices:
-// a contact takes a quarter of the room.
+// pack compresses entries into as many parts as they need. Subjects, clocks and devices repeat, so a contact
+// shrinks to a quarter of its size.
 func pack(entries []entry) [][]byte {
 	b := bytes.NewBuffer([]byte{versionPacked})
 	w, err := flate.NewWriter(b, flate.DefaultCompression)
@@ -227,7 +228,7 @@ func pack(entries []entry) [][]byte {
 		_, err = w.Write(encodeEntries(versionSnapshot, entries))
 	}
 	if err != nil || w.Close() != nil {
-		panic("devicesync: write to buffer: ") // it never does
+		panic("devicesync: write to buffer: ") // writing to a buffer cannot fail
 	}
 	if half := len(entries) / 2; b.Len() > MaxDelta && half > 0 {
 		return append(pack(entries[:half]), pack(entries[half:])...)
@@ -237,7 +238,7 @@ func pack(entries []entry) [][]byte {
 
 func unpack(part []byte) ([]byte, error) {
 	if len(part) == 0 || part[0] != versionPacked {
-		return part, nil // of an earlier version, or no snapshot
+		return part, nil // uncompressed, from an earlier version, or invalid
 	}
 	plain, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(part[1:])), maxPacked+1))
 	if err != nil || len(plain) > maxPacked {
@@ -260,8 +261,8 @@ func (r *Replica) MergeSnapshot(part []byte, storedAt unixms.Time) ([]Touched, e
 	return r.merge(entries, storedAt+maxAheadMS), nil
 }
 
-// Collect drops acknowledged tombstones that are older than 45 days, with the remains of their subjects. By
-// then no message exists that their sequence numbers refer to.
+// Collect drops acknowledged tombstones older than 45 days, with the remaining fields of their subjects. By
+// then every message that those fields' sequence numbers refer to has expired.
 func (r *Replica) Collect(now unixms.Time) {
 	for k, s := range r.subjects {
 		t := get(s.settled, tombKey(k))

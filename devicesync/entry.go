@@ -30,7 +30,7 @@ func (c Clock) Compare(d Clock) int {
 	return bytes.Compare(c.Device[:], d.Device[:])
 }
 
-// key names an entry.
+// key identifies an entry.
 type key struct {
 	field   Field // of a tombstone: its document, number 0, shape 0
 	subject string
@@ -51,11 +51,11 @@ type dot struct {
 	added, removed uint32
 }
 
-// entry is what one key holds; which fields are set depends on the key's shape.
+// entry is the value of one key. Which fields are set depends on the key's shape.
 type entry struct {
 	key    key
 	clock  Clock  // tombstone, Latest
-	value  []byte // Latest, and all of a shape that this version does not know
+	value  []byte // Latest, and the whole value of a shape that this version does not know
 	number uint64 // Highest
 	dots   []dot  // Set, sorted by device
 }
@@ -65,7 +65,7 @@ func (e *entry) present() bool {
 	return slices.ContainsFunc(e.dots, func(d dot) bool { return d.added > d.removed })
 }
 
-// join takes what f adds to e, an entry of the same key, and reports whether that changed e.
+// join merges f, an entry with the same key, into e and reports whether e changed.
 func (e *entry) join(f *entry) bool {
 	switch e.key.field.Shape {
 	case tombstone:
@@ -103,7 +103,7 @@ func (e *entry) joinDots(dots []dot) (changed bool) {
 		i, ok := slices.BinarySearchFunc(out, d,
 			func(a, b dot) int { return bytes.Compare(a.device[:], b.device[:]) })
 		if !ok {
-			if len(out) < 255 { // what the encoding holds; an account has 16 devices at a time
+			if len(out) < 255 { // the encoding's limit; an account has 16 devices at a time
 				out, changed = slices.Insert(out, i, d), true
 			}
 			continue
@@ -137,7 +137,7 @@ func readClock(s *cryptobyte.String, c *Clock) bool {
 	return true
 }
 
-// maxWall is the year 9999: no sum of clocks overflows.
+// maxWall is the end of the year 9999. The bound keeps sums of clocks from overflowing.
 const maxWall = 253_402_300_799_999
 
 // add writes an entry: docs/formats.md, section 7.4.
@@ -167,7 +167,7 @@ func (e *entry) add(b *cryptobyte.Builder) {
 	}
 }
 
-// size is the length that add writes.
+// size returns the length of the encoding that add writes.
 func (e *entry) size() int {
 	n := 5 + len(e.key.subject)
 	switch e.key.field.Shape {

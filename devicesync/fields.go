@@ -14,7 +14,7 @@ const (
 	Contacts      Doc = 2 // subject: account ID, 33 bytes
 	Conversations Doc = 3 // subject: account or group ID, 33 bytes
 	Groups        Doc = 4 // subject: group ID, 33 bytes
-	Settings      Doc = 5 // one subject: ""; what is absent is on
+	Settings      Doc = 5 // one subject: ""; an absent setting is on
 	Names         Doc = 6 // subject: a username, with confusable characters unified
 	Scheduled     Doc = 7 // subject: message ID, 16 bytes
 )
@@ -30,7 +30,7 @@ const (
 	// Later versions may have more shapes. Their entries are kept, and passed on, as bytes.
 )
 
-// Field is a field of a subject; its shape is part of its name.
+// Field identifies a field of a subject. The shape is part of its identity.
 type Field struct {
 	Doc   Doc
 	No    uint16

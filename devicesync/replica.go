@@ -64,8 +64,8 @@ func put(layer *[]entry, e *entry) (changed bool) {
 
 func tombKey(k subjectKey) key { return key{field: Field{Doc: k.doc}, subject: k.name} }
 
-// bury drops the Latest entries that the layer's tombstone removes: the join of the format, so it happens
-// wherever entries meet.
+// bury drops the Latest entries that the layer's tombstone supersedes. This is part of the merge rule, so it
+// runs whenever a tombstone is joined into a layer.
 func bury(layer *[]entry, k subjectKey) {
 	t := get(*layer, tombKey(k))
 	if t == nil {
@@ -219,7 +219,7 @@ func (r *Replica) Discard(f Field, subject string, element []byte) error {
 	return nil
 }
 
-// element returns a copy of both layers' join.
+// element returns a copy of a set element's entry, joined over both layers.
 func (r *Replica) element(f Field, subject string, element []byte) (*entry, error) {
 	if err := f.check(Set, subject); err != nil {
 		return nil, err

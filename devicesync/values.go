@@ -85,7 +85,7 @@ type Block struct {
 	Until unixms.Time // 0: still blocked
 }
 
-// blockedEver is the From of earlier versions, which kept none: nothing that is there already goes.
+// blockedEver is the From of blocks from earlier versions, which stored none. It deletes no existing messages.
 const blockedEver = 1
 
 // Pack returns the value of a field; nil for the zero Block.
@@ -124,7 +124,7 @@ type ReadMark struct {
 	At   unixms.Time
 }
 
-// maxReadMarks is how many are kept of a conversation.
+// maxReadMarks is the number of marks kept per conversation.
 const maxReadMarks = 32
 
 // PackReadMarks returns the value of a field with the newest marks, which come last.
@@ -158,7 +158,7 @@ const (
 	GroupLeft      GroupStatus = 2
 	GroupRemoved   GroupStatus = 3
 	GroupDeclined  GroupStatus = 4 // the account declined an invitation
-	GroupDisbanded GroupStatus = 5 // it ended for all
+	GroupDisbanded GroupStatus = 5 // the group was disbanded
 )
 
 // Standing is the account's status in one membership of a group. It names the membership because a device
@@ -181,8 +181,8 @@ func UnpackStanding(b []byte) (s Standing, ok bool) {
 	return Standing{GroupStatus(b[0]), AsUint(b[1:])}, true
 }
 
-// by returns a number of a Highest field as it can have been at an instant. The largest number counts: one
-// that holds a time of years to come would count for ever.
+// by caps the time within the value n of a Highest field at t. The largest value wins, so one with a time far
+// in the future would otherwise override all later changes.
 func (f Field) by(t unixms.Time, n uint64) uint64 {
 	switch f {
 	case ConvClearedAt, ConvReadAt:
