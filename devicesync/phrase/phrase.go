@@ -21,7 +21,7 @@ import (
 // Words is the number of words of a phrase.
 const Words = 24
 
-// maxInput bounds what Decode looks at: 24 words of 8 letters, and generous space.
+// maxInput limits the input of Decode: 24 words of 8 letters, with ample white space.
 const maxInput = 4_096
 
 // nearestWords is how many suggestions a WordError has at most.
@@ -72,7 +72,7 @@ func Decode(s string) (entropy private.Key, err error) {
 	return private.KeyOf(b), nil
 }
 
-// join puts the bits together and checks the last eight.
+// join packs the word indexes into the entropy and verifies the 8-bit checksum.
 func join(index []int) (entropy [32]byte, ok bool) {
 	var b [33]byte
 	for i, n := range index {
@@ -87,7 +87,7 @@ func join(index []int) (entropy [32]byte, ok bool) {
 }
 
 // CountError reports that a phrase does not have 24 words.
-type CountError struct{ Got int } // -1: far too much text
+type CountError struct{ Got int } // -1: the input is too long
 
 func (e *CountError) Error() string {
 	if e.Got < 0 {
@@ -134,7 +134,7 @@ func (e *ChecksumError) Error() string {
 	return s
 }
 
-// Is makes all three fault.Invalid.
+// Is makes CountError, WordError and ChecksumError match fault.Invalid.
 func (e *CountError) Is(target error) bool    { return target == fault.Invalid }
 func (e *WordError) Is(target error) bool     { return target == fault.Invalid }
 func (e *ChecksumError) Is(target error) bool { return target == fault.Invalid }
