@@ -4,7 +4,7 @@ import "golang.org/x/crypto/cryptobyte"
 
 // Files announces file data in the mailbox that Manifest.Files returns for this record's chunk.
 type Files struct {
-	Chunks uint32 // in that mailbox, from 0 on, each with pieces
+	Chunks uint32 // number of chunks of pieces in that mailbox, indexed from 0
 	Size   uint64 // bytes of all pieces
 }
 
@@ -15,7 +15,7 @@ type Piece struct {
 	Data []byte
 }
 
-// pieceSize is how many bytes a piece takes beside its data.
+// pieceSize is the size in bytes of a piece's record without its data.
 const pieceSize = 1 + 3 + 16 + 8
 
 // Room returns how many bytes of a file the next piece can have, 0 for none.

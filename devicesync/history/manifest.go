@@ -28,7 +28,7 @@ const (
 
 const (
 	version = 1
-	// withFiles is the version of a manifest that speaks of files.
+	// withFiles is the version of a manifest that includes files.
 	withFiles = 2
 )
 
@@ -102,10 +102,10 @@ func DecodeManifest(p []byte) (*Manifest, error) {
 	return m, nil
 }
 
-// MailboxKey signs the genesis of the one-time mailbox; its public half is the mailbox.
+// MailboxKey returns the key that signs the one-time mailbox's genesis. Its public key is the mailbox ID.
 func (m *Manifest) MailboxKey() private.SigningKey { return m.signer(labelMailbox) }
 
-// Authority signs everything after the genesis.
+// Authority returns the key that signs all requests after the genesis.
 func (m *Manifest) Authority() private.SigningKey { return m.signer(labelAuthority) }
 
 // Mailbox returns the mailbox that stores the chunks.
@@ -140,7 +140,7 @@ const (
 	minChunk   = 1_024
 	// MaxRecords is the maximum size of a chunk's records, which fills the largest envelope.
 	MaxRecords = envelope.MaxBody - overhead
-	// PiecesTarget is how many bytes of pieces of files make a chunk that fills large cells.
+	// PiecesTarget is the size of a chunk's file pieces at which the chunk fills whole BULK cells.
 	PiecesTarget = 61_440 - overhead
 	// MaxChunks bounds a history.
 	MaxChunks = 1 << 20
@@ -148,7 +148,7 @@ const (
 
 const flagLast = 1
 
-// ChunkKey is the key of chunk i in namespace blobs.
+// ChunkKey returns the key of chunk i in namespace blobs.
 func ChunkKey(i uint32) (k [envelope.KeySize]byte) {
 	binary.BigEndian.PutUint32(k[12:], i)
 	return k
@@ -217,7 +217,7 @@ func (m *Manifest) Open(account ident.AccountID, i uint32,
 	return plain[3 : 3+n], body[1] == flagLast, nil
 }
 
-// cipher returns what seals the chunk whose first bytes are head: version, flags and prefix.
+// cipher returns the AEAD, nonce and associated data of chunk i. head begins with its version, flags and prefix.
 func (m *Manifest) cipher(account ident.AccountID, i uint32, head []byte) (aead interface {
 	Seal(dst, nonce, plaintext, additionalData []byte) []byte
 	Open(dst, nonce, ciphertext, additionalData []byte) ([]byte, error)

@@ -19,7 +19,7 @@ const (
 	kindFiles    = 6
 )
 
-// Limits of what a record may say.
+// Limits of a record's fields.
 const (
 	maxTime         = 1 << 53
 	maxOrder        = 1 << 53
@@ -59,7 +59,7 @@ type Message struct {
 	MailSeq      envelope.Seq // sequence number in the account's mailbox; 0: none
 	ExpiresAt    unixms.Time
 	ExpireAfter  uint32          // seconds, from when it is read
-	ReplyTo      ident.MessageID // zero: answers none
+	ReplyTo      ident.MessageID // zero: not a reply
 	Body         []byte
 }
 
@@ -245,7 +245,7 @@ func addText(b *cryptobyte.Builder, s string, most int) {
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(s)) })
 }
 
-// Record is a *Message, *Person, *Change or *Reaction.
+// Record is a *Message, *Person, *Change, *Reaction, *Piece or *Files.
 type Record interface{ decode(cryptobyte.String) bool }
 
 // Read calls f for each record of a chunk, in order, skipping unknown kinds. Byte slices in them alias
