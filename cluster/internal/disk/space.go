@@ -104,7 +104,7 @@ func (d *Disk) Measure() {
 // Touch updates the reserve's modification time, so that an idle node notices a hung disk.
 func (d *Disk) Touch() {
 	now := time.Now()
-	_ = d.watch("reserve", func() error { return os.Chtimes(d.reservePath(), now, now) }) // the reserve may have been released
+	_ = d.watch("reserve", func() error { return os.Chtimes(d.reservePath(), now, now) }) // it may not exist
 }
 
 // level classifies a measurement. Leaving Full takes some extra space, so that the level does not oscillate.
