@@ -36,7 +36,7 @@ type party struct {
 	cap capability
 }
 
-// purpose is what a key is used for.
+// purpose is the use to which a request puts its key.
 type purpose uint8
 
 const (
