@@ -122,6 +122,26 @@ func TestDeletedWhileItLeaves(t *testing.T) {
 	})
 }
 
+// Only the first delivery of a batch records a failed attempt, but the nodes may have stored all of them.
+func TestMessageOfAnUnacknowledgedBatchIsDeletedAtTheRecipient(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		bob, _ := create(t, cluster, "Bob")
+		net := &tapped{}
+		alice := createTapped(t, cluster, "Alice", net)
+		befriend(t, alice, bob)
+		must(t, alice.Idle(patient(t)))
+		net.tap(lose(make(chan struct{})))
+		alice.send(t, bob.id(), "first")
+		second := alice.send(t, bob.id(), "second")
+		bob.message(t, "second")
+		_, err := alice.Message(client.Ref{Author: alice.id(), ID: second.ID}).DeleteForEveryone(patient(t))
+		must(t, err)
+		time.Sleep(time.Minute)
+		net.tap(nil)
+		bob.until(t, "deletion", func() bool { got, ok := bob.only(t, second.ID); return ok && got.Deleted })
+	})
+}
+
 // lose takes the answer to the store of each message away, after telling stored.
 func lose(stored chan<- struct{}) func(string, *envelope.Request, *envelope.Response) error {
 	return func(_ string, r *envelope.Request, _ *envelope.Response) error {
