@@ -1,6 +1,7 @@
 package attachments
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func giveName(from, to string) error {
 	}
 	// The file system has no hard links.
 	if _, err := os.Lstat(to); !errors.Is(err, os.ErrNotExist) {
-		return errors.Join(err, os.ErrExist)
+		return cmp.Or(err, os.ErrExist)
 	}
 	return os.Rename(from, to)
 }
