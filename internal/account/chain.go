@@ -44,6 +44,9 @@ func OpenCerts(id ident.AccountID, envs []envelope.Envelope) []LoggedCert {
 // Chain is a verified sequence of certificates from a genesis or recover to the head. It is immutable.
 type Chain struct{ certs []*Cert }
 
+// maxChain is the capacity of a certificate log. No true chain is longer.
+const maxChain = 4096
+
 // VerifyChain verifies certificates in order: the first must be signed by the root, and each other must extend
 // its predecessor. Errors: Corrupt.
 func VerifyChain(id ident.AccountID, certs []*Cert) (*Chain, error) {
@@ -172,6 +175,10 @@ func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 	}
 	if certs[0].G == head.G+1 && extends(head, certs[0]) == nil {
 		all := append(c.Certs(), certs...)
+		if n := len((&Chain{certs: all}).trim().certs); n > maxChain {
+			return nil, nil, fault.New(fault.Corrupt, "extend certificates", "chain of %d, want at most %d", n,
+				maxChain)
+		}
 		next, err := VerifyChain(c.Account(), all)
 		if err != nil {
 			return nil, nil, err
@@ -264,8 +271,7 @@ func UnmarshalChain(p []byte) (*Chain, error) {
 	var version uint8
 	var id ident.AccountID
 	var n uint16
-	if !s.ReadUint8(&version) || version != formatVersion || !s.CopyBytes(id[:]) || !s.ReadUint16(&n) ||
-		n == 0 || n > 4096 {
+	if !s.ReadUint8(&version) || version != formatVersion || !s.CopyBytes(id[:]) || !s.ReadUint16(&n) || n == 0 {
 		return nil, bad
 	}
 	var certs []*Cert

@@ -139,6 +139,26 @@ func TestPinnedChainOnlyMovesOn(t *testing.T) {
 	}
 }
 
+// Messages carry certificates, so a sender is not bound by the size of its log.
+func TestPinnedChainDoesNotOutgrowALog(t *testing.T) {
+	testenv.Slow(t)
+	f := newForge(t, 1)
+	certs := []*Cert{f.genesis()}
+	for len(certs) <= maxChain {
+		certs = append(certs, f.rotate(certs[len(certs)-1]))
+	}
+	full := &Chain{certs: certs[:maxChain]}
+	if _, _, err := full.Extend(certs[maxChain:]); !errors.Is(err, fault.Corrupt) {
+		t.Errorf("one more rotation: got %v, want it refused", err)
+	}
+	if next, _, err := full.Extend([]*Cert{f.recover(full.Head())}); err != nil || len(next.certs) != 1 {
+		t.Errorf("a recovery: got %v, want a new chain", err)
+	}
+	if _, err := UnmarshalChain((&Chain{certs: certs}).Marshal()); err != nil {
+		t.Errorf("a longer chain that an earlier release stored: %v", err)
+	}
+}
+
 func TestLogPassesOverWhatDoesNotFit(t *testing.T) {
 	f, other := newForge(t, 1), newForge(t, 2)
 	c1 := f.genesis()
