@@ -187,9 +187,20 @@ func TestReplaySet(t *testing.T) {
 	add(r, 1, bucket, noon, false)
 	add(r, 2, bucket+1, noon, false)
 	add(r, 4, bucket, noon, true)
+
+	// The process is killed.
+	r = open("boot 1", true, noon)
+	add(r, 4, bucket, noon, false)
+	add(r, 8, bucket, noon, true)
 	r.close()
 
-	// The system crashed: what may be lost lies in buckets up to now.
+	// An orderly reboot loses no tag.
+	r = open("boot 1b", true, noon)
+	add(r, 8, bucket, noon, false)
+	add(r, 9, bucket, noon, true)
+
+	// The system crashes, which may lose tags of the buckets up to now. A restart does not forget that.
+	open("boot 2", true, noon).close()
 	r = open("boot 2", true, noon)
 	add(r, 5, bucket, noon, false)
 	add(r, 5, bucket-1, noon, false)
@@ -199,6 +210,10 @@ func TestReplaySet(t *testing.T) {
 
 	// Later buckets forget the old ones.
 	later := noon.Add(3 * onion.BucketSeconds * time.Second)
+	r = open("boot 2", true, noon)
+	if err := r.prune(later); err != nil {
+		t.Fatal(err)
+	}
 	r = open("boot 2", true, later)
 	add(r, 7, onion.BucketOf(later), later, true)
 	if len(r.buckets) != 1 {

@@ -20,6 +20,7 @@ import (
 const (
 	replayDir    = "replay"
 	bootFile     = "boot"
+	closedFile   = "closed" // bootFile is renamed to it once all tags are synced
 	bucketPrefix = "bucket-"
 	tagBytes     = 16
 	maxTags      = 4 << 20 // of one bucket: 64 MiB, far above what a node can open in five minutes
@@ -30,9 +31,10 @@ type replayTag = [tagBytes]byte
 // replaySet records every create packet that the node served in the accepted time buckets. Each bucket's set is
 // exact and is dropped as a whole. A tag is appended to the bucket's file before the packet is forwarded, with
 // an unsynced write that survives a process crash. A system crash may lose tags, so after a reboot, detected by
-// the kernel's boot ID, the buckets up to the current one are refused.
+// the kernel's boot ID, the buckets up to the current one are refused, unless the set was closed before.
 type replaySet struct {
-	dir string
+	dir    string
+	bootID string
 
 	mu      sync.Mutex
 	buckets map[uint32]*replayBucket
@@ -48,19 +50,24 @@ type replayBucket struct {
 // keys under which it may have served packets before.
 func openReplay(dir, bootID string, ever bool, now time.Time) (*replaySet, error) {
 	const op = "open replay set"
-	r := &replaySet{dir: filepath.Join(dir, replayDir), buckets: map[uint32]*replayBucket{}}
+	r := &replaySet{dir: filepath.Join(dir, replayDir), bootID: bootID, buckets: map[uint32]*replayBucket{}}
 	if err := os.MkdirAll(r.dir, 0o700); err != nil {
 		return nil, fault.Wrap(fault.Internal, op, err)
 	}
 	boot := filepath.Join(r.dir, bootFile)
+	closed := os.Rename(filepath.Join(r.dir, closedFile), boot) == nil
+	if closed {
+		if err := safefile.SyncDir(r.dir); err != nil {
+			return nil, fault.Wrap(fault.Internal, op, err)
+		}
+	}
 	last, err := os.ReadFile(boot)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.Wrap(fault.Internal, op, err)
 	}
-	if ever && (bootID == "" || string(last) != bootID) {
-		r.floor = onion.BucketOf(now)
-	}
-	if string(last) != bootID || err != nil {
+	if ever && !closed && (bootID == "" || string(last) != bootID) {
+		r.floor = onion.BucketOf(now) // prune records the boot ID once the floor is obsolete
+	} else if string(last) != bootID || err != nil {
 		if err := safefile.Replace(boot, []byte(bootID)); err != nil {
 			return nil, fault.Wrap(fault.Internal, op, err)
 		}
@@ -164,15 +171,26 @@ func (r *replaySet) prune(now time.Time) error {
 			delete(r.buckets, n)
 		}
 	}
+	// If the disk is full, the next call tries again.
+	if r.floor != 0 && r.floor < onion.BucketOf(now)-1 &&
+		safefile.Replace(filepath.Join(r.dir, bootFile), []byte(r.bootID)) == nil {
+		r.floor = 0
+	}
 	return errors.Join(errs...)
 }
 
+// close syncs the tags, so that the node serves circuits at once after an orderly reboot. If that fails, the
+// next start assumes a crash.
 func (r *replaySet) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	var err error
 	for n, b := range r.buckets {
-		b.file.Close()
+		err = errors.Join(err, b.file.Sync(), b.file.Close())
 		delete(r.buckets, n)
+	}
+	if r.floor == 0 && err == nil && safefile.SyncDir(r.dir) == nil {
+		_ = os.Rename(filepath.Join(r.dir, bootFile), filepath.Join(r.dir, closedFile))
 	}
 	r.floor = 1<<32 - 1 // refuse all further packets
 }
