@@ -203,6 +203,32 @@ func TestClientThatReadsNothingGetsOneLargeAnswer(t *testing.T) {
 	})
 }
 
+// A request that reads and then deletes would find nothing the second time.
+func TestWriteWithALargeAnswerRunsOnce(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		var runs atomic.Int32
+		n := startNet(t, 4, func(_ int, c *Config) { c.Storage = &pages{seen: func() { runs.Add(1) }} })
+		c := n.mustCreate(0, 1, 2, 3)
+		req := envelope.Request{Ops: []envelope.Op{envelope.Delete{Hashes: []envelope.Hash{{1}}}}}
+		signed := envelope.Signed{Bytes: req.Encode()}
+		const requests = 3
+		for i := range requests {
+			c.message(onion.Req, uint16(2*i+1), signed.Encode())
+		}
+		for whole := 0; whole < requests; {
+			m := c.hearMessage()
+			if !m.Continued {
+				whole++
+			}
+			c.say(onion.Hops, onion.Payload{Command: onion.Credit,
+				Data: binary.BigEndian.AppendUint32(nil, uint32(onion.MSG.Cells(len(m.Body))))})
+		}
+		if got := runs.Load(); got != requests {
+			t.Errorf("%d requests ran %d times", requests, got)
+		}
+	})
+}
+
 // TestNodeFullOfUnreadAnswersEndsWhoHoldsMost has clients that hold as much as a node may, and one that comes
 // with a smaller answer.
 func TestNodeFullOfUnreadAnswersEndsWhoHoldsMost(t *testing.T) {

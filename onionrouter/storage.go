@@ -202,18 +202,34 @@ func (e *storageEnd) forget(stream uint16) {
 	delete(e.streams, stream)
 }
 
+// writes reports whether a signed request can change a mailbox.
+func writes(signed []byte) bool {
+	s, err := envelope.DecodeSigned(signed)
+	if err != nil {
+		return false
+	}
+	req, err := envelope.DecodeRequest(s.Bytes)
+	return err == nil && !req.ReadOnly()
+}
+
 // answer executes a request and sends its response.
 func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 	b := e.c.r.cfg.Storage.Do(ctx, e.tag, m.Body)
 	if len(b) > smallAnswer {
 		select {
 		case e.large <- struct{}{}:
-		default: // another large response is pending: drop this one and repeat the request afterwards
-			b = nil
+		default: // another large response is pending: drop this one, unless the request cannot be repeated
+			if !writes(m.Body) {
+				b = nil
+			}
+			release := e.c.r.hold(e.c, len(b))
 			select {
 			case e.large <- struct{}{}:
-				b = e.c.r.cfg.Storage.Do(ctx, e.tag, m.Body)
+				if release(); b == nil {
+					b = e.c.r.cfg.Storage.Do(ctx, e.tag, m.Body)
+				}
 			case <-ctx.Done():
+				release()
 				e.cancelled(m.Stream)
 				return
 			}
