@@ -84,11 +84,12 @@ func (s *State) appoint(c *Appoint) Result {
 		return s.refuse(fault.New(fault.Denied, "change signers", "no voter signed set %d",
 			set.Number))
 	}
+	cast := set.Votes // only a valid vote replaces a signer's earlier one
 	var others []directory.SignerSet
 	for _, p := range s.signers.proposed {
 		same := p.Same(&set)
 		p.Votes = slices.DeleteFunc(slices.Clone(p.Votes),
-			func(v directory.Signature) bool { return hasVoted(c.Set.Votes, v.Signer) })
+			func(v directory.Signature) bool { return hasVoted(cast, v.Signer) })
 		switch {
 		case same:
 			set.Votes = append(set.Votes, p.Votes...)
@@ -97,6 +98,7 @@ func (s *State) appoint(c *Appoint) Result {
 		}
 	}
 	slices.SortFunc(set.Votes, func(a, b directory.Signature) int { return int(a.Signer) - int(b.Signer) })
+	set.Votes = slices.CompactFunc(set.Votes, func(a, b directory.Signature) bool { return a.Signer == b.Signer })
 	if file.Follows(&set, now) != nil { // too few votes yet
 		s.signers.proposed = append(others, set)
 		return s.unchanged()

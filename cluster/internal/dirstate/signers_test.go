@@ -98,6 +98,24 @@ func TestSignersAreReplacedByVotes(t *testing.T) {
 	}
 }
 
+func TestSignerCannotEraseTheVotesOfOthers(t *testing.T) {
+	f := adminFile(t, 5)
+	s := ready(t, f, 7)
+	signAll(t, s, 0, 1, 2, 3)
+	for signer := range 3 {
+		vote(t, s, f, signer, 0, 1, 2, 3, 6)
+	}
+	other, err := s.Successor(4, hexKeys(0, 1, 2, 4, 5))
+	if err != nil {
+		t.Fatal(err)
+	}
+	other.Votes = []directory.Signature{{Signer: 0}, {Signer: 1}, other.Vote(f.ID, 4, nodeKey(4))}
+	apply(t, s, Encode(&Appoint{Set: other}))
+	if r := vote(t, s, f, 3, 0, 1, 2, 3, 6); !r.Changed {
+		t.Errorf("got %+v, want four votes to replace the signer", r)
+	}
+}
+
 func TestSignersAreNodesAndChosenByWhoMay(t *testing.T) {
 	f := adminFile(t, 3)
 	s := ready(t, f, 4)
