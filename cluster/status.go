@@ -203,7 +203,7 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 
 // briefStatus is ownStatus without the expensive fields. Nodes poll it frequently.
 func (n *Node) briefStatus() *wire.NodeStatus {
-	s := &wire.NodeStatus{Name: n.cfg.Name[:min(len(n.cfg.Name), wire.MaxNodeName)],
+	s := &wire.NodeStatus{Name: n.cfg.Name,
 		DirectoryVersion: n.view.Version(), Now: n.cfg.wallClock(), Instance: n.instance}
 	if err := n.disk.Hung(); err != nil { // the calls below could block on the disk
 		s.Problems = []string{err.Error() + ", other nodes took over: check dmesg for disk errors"}

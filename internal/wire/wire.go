@@ -11,6 +11,7 @@ package wire
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
@@ -28,14 +29,13 @@ const maxSigned = 72 + envelope.MaxRequest
 
 func bad(what string) error { return fault.New(fault.Invalid, "read message", "%s", what) }
 
+// clip returns at most n bytes of s as valid UTF-8. Protobuf refuses to encode any other string.
+func clip(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
+
 // FaultProto returns the wire form of a classified error: without Op and Cause, which stay on the node.
 func FaultProto(e *fault.Error) *pb.Fault {
-	detail := e.Detail
-	if len(detail) > envelope.MaxDetail {
-		detail = detail[:envelope.MaxDetail]
-	}
 	return &pb.Fault{
-		Kind: uint32(e.Kind), Detail: detail, Head: e.Head, Version: e.Version,
+		Kind: uint32(e.Kind), Detail: clip(e.Detail, envelope.MaxDetail), Head: e.Head, Version: e.Version,
 		RetryAfterMs: uint32(min(max(e.RetryAfter.Milliseconds(), 0), 1<<32-1)),
 	}
 }
@@ -310,8 +310,8 @@ func readSnapshot(p *pb.SnapshotStatus) (*SnapshotStatus, error) {
 
 // StatusProto converts s to its protobuf message.
 func StatusProto(s *NodeStatus) *pb.StatusResponse {
-	p := &pb.StatusResponse{Name: s.Name, DirectoryVersion: s.DirectoryVersion, DiskBytes: s.DiskBytes,
-		NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts,
+	p := &pb.StatusResponse{Name: clip(s.Name, MaxNodeName), DirectoryVersion: s.DirectoryVersion,
+		DiskBytes: s.DiskBytes, NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts,
 		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes}
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
@@ -327,7 +327,7 @@ func StatusProto(s *NodeStatus) *pb.StatusResponse {
 		p.Groups = append(p.Groups, m)
 	}
 	for _, t := range s.Problems[:min(len(s.Problems), maxProblems)] {
-		p.Problems = append(p.Problems, t[:min(len(t), envelope.MaxDetail)])
+		p.Problems = append(p.Problems, clip(t, envelope.MaxDetail))
 	}
 	return p
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,6 +48,16 @@ func check[T any](t *testing.T, want *T, read func() (*T, error)) {
 	got, err := read()
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
+
+func TestLongTextsAreCutBetweenCharacters(t *testing.T) {
+	text := "x" + strings.Repeat("日", 300)
+	for _, m := range []proto.Message{StatusProto(&NodeStatus{Name: "x" + text, Problems: []string{text}}),
+		FaultProto(&fault.Error{Detail: text})} {
+		if _, err := proto.Marshal(m); err != nil {
+			t.Errorf("%T: %v", m, err)
+		}
 	}
 }
 
