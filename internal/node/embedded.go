@@ -217,7 +217,7 @@ func (e *Embedded) Cut(i int) { e.member(i).faults.Cut(true) }
 func (e *Embedded) Heal(i int) { e.member(i).faults.Cut(false) }
 
 // SetClock offsets the clock of node i from this machine's by d. Zero removes the offset.
-func (e *Embedded) SetClock(i int, d time.Duration) { e.members[i].faults.SetClock(d) }
+func (e *Embedded) SetClock(i int, d time.Duration) { e.member(i).faults.SetClock(d) }
 
 // Status returns the cluster as node i sees it.
 func (e *Embedded) Status(ctx context.Context, i int) (Status, error) {

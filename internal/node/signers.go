@@ -149,7 +149,7 @@ func (a *Admin) ask(ctx context.Context, method, path string, q, v any) error {
 // until that node has a directory of the new signers. Errors: those of cluster.Node.NextSigners and
 // AppointSigners, NotFound (node i is not running), Unavailable (ctx ended first).
 func (e *Embedded) ChangeSigners(ctx context.Context, i int, c SignerChange) error {
-	r := e.members[i].run()
+	r := e.member(i).run()
 	if r == nil {
 		return fault.New(fault.NotFound, "change signers", "node %d is not running", i)
 	}
