@@ -41,7 +41,7 @@ func (s *Signed) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// Marshal implements cryptobyte.MarshalingValue. It adds the bytes of Encode to b and never fails.
+// Marshal implements cryptobyte.MarshalingValue. It adds the bytes of Encode to b. There are no errors.
 func (s *Signed) Marshal(b *cryptobyte.Builder) error {
 	b.AddUint64(uint64(s.TimeMS))
 	b.AddBytes(s.Signature[:])
