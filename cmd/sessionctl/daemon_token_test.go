@@ -77,6 +77,17 @@ func TestTokensEnforceTheirScopes(t *testing.T) {
 			t.Errorf("%s %s: got %v, want works %t", tc.method, tc.params, answer, tc.works)
 		}
 	}
+	term.do("-p", "alice", "group", "create", "team")
+	link := term.do("-p", "alice", "group", "link", "team")["link"].(string)
+	for method, params := range map[string]string{"group.list": "{}", "group.show": `{"group": "team"}`} {
+		if got := fmt.Sprint(request(t, url, reads, method, params)); !strings.Contains(got, "serial") ||
+			strings.Contains(got, link) {
+			t.Errorf("%s: got %s, want the link without its secret", method, got)
+		}
+	}
+	if got := fmt.Sprint(term.do("-p", "alice", "group", "show", "team")); !strings.Contains(got, link) {
+		t.Errorf("group show: got %s, want the link for the owner", got)
+	}
 	b, err := os.ReadFile(term.home + "/profiles/alice/tokens")
 	if err != nil || bytes.Contains(b, []byte(reads)) {
 		t.Errorf("got %s, %v, want hashes alone", b, err)

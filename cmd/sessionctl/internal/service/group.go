@@ -36,6 +36,9 @@ func (s *Service) ListGroups(ctx context.Context, r sessionapi.GroupListRequest)
 	all, err := c.Groups(ctx)
 	out = GroupList{Total: len(all), Called: refs.Names(context.WithoutCancel(ctx), c)}
 	out.Groups = slices.DeleteFunc(all, func(g client.Group) bool { return !r.All && refs.IsOver(g.Status) })
+	for _, g := range out.Groups {
+		s.hideLinks(g)
+	}
 	return out, err
 }
 
@@ -46,7 +49,17 @@ func (s *Service) ShowGroup(ctx context.Context, r sessionapi.GroupRequest) (vie
 		return view.Group{}, err
 	}
 	g, err := s.find(c).Group(ctx, r.Group)
+	s.hideLinks(g)
 	return s.groupView(ctx, c, g), err
+}
+
+// hideLinks erases the secret of each link for a restricted token, whose holder could otherwise admit members.
+func (s *Service) hideLinks(g client.Group) {
+	if restricted(s.token) {
+		for i := range g.Links {
+			g.Links[i].Link = ""
+		}
+	}
 }
 
 func (s *Service) groupView(ctx context.Context, c *client.Client, g client.Group) view.Group {
