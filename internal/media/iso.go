@@ -150,6 +150,9 @@ func (s *scrubber) movie(b []byte, depth int) {
 					clear(entry.body[42:74]) // the encoder's name
 				}
 			}
+		case c.kind == "gps ": // a dashcam's index of positions that are stored between the samples
+			s.left = "a GPS log"
+			s.erase(c)
 		case c.kind == "tref" && !has(c.body, 4, "tmcd"), among(c.kind, movieKept):
 		default:
 			s.erase(c)

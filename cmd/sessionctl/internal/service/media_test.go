@@ -62,7 +62,9 @@ func prepare(t *testing.T, s *Service, f *client.File, original bool) error {
 }
 
 func TestInterfacesAskBeforeMetadataIsSent(t *testing.T) {
-	for _, content := range []string{"II*\x00 a raw picture", "\x00\x00\x00\x18ftypheic, cut short"} {
+	const dashcam = "\x00\x00\x00\x10ftypmp42\x00\x00\x00\x00" + "\x00\x00\x00\x0fmdatfreeGPS" +
+		"\x00\x00\x00\x10moov\x00\x00\x00\x08gps "
+	for _, content := range []string{"II*\x00 a raw picture", "\x00\x00\x00\x18ftypheic, cut short", dashcam} {
 		set := &fileSet{s: &Service{interactive: true}, limit: 1 << 20}
 		f := client.File{Name: "a", Data: strings.NewReader(content)}
 		if _, err := set.prepare(&f, false); err != nil {
@@ -71,9 +73,21 @@ func TestInterfacesAskBeforeMetadataIsSent(t *testing.T) {
 		if err := set.consent(t.Context()); !errors.As(err, new(ConsentError)) {
 			t.Errorf("%q: got %v, want a ConsentError", content, err)
 		}
+		content = strings.Replace(content, "gps ", "free", 1)
 		b, err := io.ReadAll(f.Data)
 		if err = cmp.Or(err, set.consent(WithConsent(t.Context()))); err != nil || string(b) != content {
 			t.Errorf("with consent: got %q, %v; want %q", b, err, content)
+		}
+	}
+}
+
+func TestMediaThatIsTooLargeToCleanIsRefused(t *testing.T) {
+	for _, size := range []int64{0, int64(len(photo()))} { // a pipe has no size
+		set := &fileSet{s: &Service{}, limit: 20}
+		defer set.close()
+		f := client.File{Name: "a.png", Data: bytes.NewReader(photo()), Size: size}
+		if _, err := set.prepare(&f, false); !errors.Is(err, client.ErrInvalid) {
+			t.Errorf("size %d: got %v, want it refused", size, err)
 		}
 	}
 }

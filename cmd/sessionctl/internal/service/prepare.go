@@ -105,12 +105,18 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 		}
 		return false, nil
 	}
+	// The client may learn of a higher limit before it sends, and would then accept the file uncleaned.
+	tooLarge := fault.New(fault.Invalid, "send file", "%q is larger than %d bytes (%.4g MB), the limit of this cluster",
+		file.Name, set.limit, float64(set.limit)/1e6)
 	if file.Size > set.limit {
-		return false, nil // sending refuses it
+		return false, tooLarge
 	}
 	spool, err := set.spool(file, io.LimitReader(in, set.limit+1), set.limit+1)
-	if err != nil || file.Size > set.limit {
+	if err != nil {
 		return false, err
+	}
+	if file.Size > set.limit {
+		return false, tooLarge
 	}
 	var found []string
 	if isPicture {
