@@ -100,3 +100,9 @@ func FuzzTokenOfOneConversation(f *testing.F) {
 		}
 	})
 }
+
+func TestTimerBelowASecondIsNotOff(t *testing.T) {
+	if timer, err := parseTimer("500ms"); err == nil {
+		t.Errorf("got %+v, want an error", timer)
+	}
+}

@@ -51,6 +51,9 @@ func parseTimer(s string) (client.Timer, error) {
 		return client.Timer{}, cli.Usage("timer %s: want off, or a duration such as 1h, 2d or 1h:read", s)
 	}
 	d, err := parseSpan("timer", span)
+	if err == nil && d < time.Second { // it would be rounded down to off
+		err = cli.Usage("timer %s: want at least one second, or off", s)
+	}
 	return client.Timer{After: d.Truncate(time.Second), AfterRead: start == "read"}, err
 }
 
