@@ -16,16 +16,20 @@ type mention struct {
 	who      []ident.AccountID
 }
 
+// maxMentionSigns bounds the work for a text that consists of @ signs.
+const maxMentionSigns = 1000
+
 // findMentions finds the mentions in a text. After an @ it takes the longest whole name, or else a first
 // name, ignoring case. Nicknames take precedence. An @ inside a word, as in a mail address, is not a mention.
 func findMentions(text string, people []Named) (out []mention) {
-	for i := 0; i < len(text); i++ {
+	for i, signs := 0, 0; i < len(text) && signs < maxMentionSigns; i++ {
 		if text[i] != '@' {
 			continue
 		}
 		if before, _ := utf8.DecodeLastRuneInString(text[:i]); i > 0 && inWord(before) {
 			continue
 		}
+		signs++
 		if m := mentionAt(i, text, people); len(m.who) > 0 {
 			out = append(out, m)
 			i = m.to - 1

@@ -84,3 +84,9 @@ func TestNamesCannotStealMentions(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkForManySignsIsBounded(t *testing.T) {
+	if got := len(MentionSpans(strings.Repeat("@Bob ", 2*maxMentionSigns), people("Bob"))); got != maxMentionSigns {
+		t.Errorf("got %d mentions, want %d", got, maxMentionSigns)
+	}
+}
