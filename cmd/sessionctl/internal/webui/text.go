@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/net/idna"
 
@@ -74,6 +75,9 @@ func spans(text string, mentioned []refs.Named, links bool) (out []span) {
 func hostOf(link string) string {
 	u, err := url.Parse(link)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || strings.Contains(link, `\`) {
+		return ""
+	}
+	if utf8.RuneCountInString(u.Hostname()) > 253 { // no such host exists, and the conversion is quadratic
 		return ""
 	}
 	host, _ := idna.Lookup.ToASCII(u.Hostname())
