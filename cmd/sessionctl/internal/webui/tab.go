@@ -165,6 +165,7 @@ func (t *tab) run() {
 		}
 	})
 	defer close(t.ordered)
+	defer t.runPosted()                  // a message may arrive just before the tab closes
 	clock := time.NewTicker(time.Minute) // "today" and mutes end
 	defer clock.Stop()
 	var rest <-chan time.Time // limits the share of time that a busy account spends on the list
@@ -178,13 +179,7 @@ func (t *tab) run() {
 		case <-t.ctx.Done():
 			return
 		}
-		t.mu.Lock()
-		posted := t.posted
-		t.posted = nil
-		t.mu.Unlock()
-		for _, f := range posted {
-			f()
-		}
+		t.runPosted()
 		t.visible.Store(t.view.Conversation)
 		// The list goes last and separately, so that it never delays a message.
 		if t.flush(parts(t.dirty.And(uint32(list)))&^list) != nil {
@@ -197,6 +192,16 @@ func (t *tab) run() {
 			}
 			rest = time.After(3 * time.Since(began))
 		}
+	}
+}
+
+func (t *tab) runPosted() {
+	t.mu.Lock()
+	posted := t.posted
+	t.posted = nil
+	t.mu.Unlock()
+	for _, f := range posted {
+		f()
 	}
 }
 

@@ -1,6 +1,7 @@
 package webui
 
 import (
+	"context"
 	"io/fs"
 	"math"
 	"net"
@@ -109,6 +110,7 @@ func TestOnlyWebLinksAreLinks(t *testing.T) {
 		"(at HTTP://example.org/a)":                     "HTTP://example.org/a",
 		"javascript:alert(1) data:text/html,x https://": "",
 		`https://good.example\@evil.example`:            "",
+		"https://" + strings.Repeat("語.", 200) + "org":  "",
 	} {
 		got, whole := "", ""
 		for _, s := range spans(text, nil, true) {
@@ -122,5 +124,16 @@ func TestOnlyWebLinksAreLinks(t *testing.T) {
 	}
 	if got := hostOf("https://bank.example@evil.example/"); got != "evil.example" {
 		t.Errorf("got host %q, want evil.example", got)
+	}
+}
+
+func TestLastRequestOfAClosedTabRuns(t *testing.T) {
+	ctx, closeTab := context.WithCancel(t.Context())
+	closing, ran := &tab{ctx: ctx, ordered: make(chan func(), 1)}, false
+	closing.post(func() { closing.ordered <- func() { ran = true } })
+	closeTab()
+	closing.run()
+	if closing.running.Wait(); !ran {
+		t.Error("the request was dropped")
 	}
 }

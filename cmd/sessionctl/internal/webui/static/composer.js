@@ -31,6 +31,12 @@ function setText(value) {
   showButtons();
 }
 
+/**
+ * Texts whose sending failed after the user had left their conversation, by conversation.
+ * @type {Map<string, string>}
+ */
+const unsent = new Map();
+
 function saveDraft() {
   clearTimeout(saveTimer);
   saveTimer = 0;
@@ -45,7 +51,8 @@ on('state', (/** @type {import('./socket.js').State} */ state) => {
     saveDraft();
     peer = state.peer || '';
     displaced = null;
-    setText(saved = draft);
+    setText([unsent.get(peer), saved = draft].filter(Boolean).join('\n'));
+    if (unsent.delete(peer)) saveDraft();
     // In the list, the arrow keys keep moving between conversations.
     if (peer && !document.querySelector('#list :focus-visible')) queueMicrotask(() => text.focus());
   } else if (displaced !== null && !state.edit) {
@@ -81,6 +88,7 @@ async function send(at) {
   saveDraft();
   const error = await sending;
   if (error && peer === args.peer) setText([args.text, text.value].filter(Boolean).join('\n'));
+  else if (error) unsent.set(args.peer, [unsent.get(args.peer), args.text].filter(Boolean).join('\n'));
   return error;
 }
 
