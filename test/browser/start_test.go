@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -174,8 +175,18 @@ func TestPasswordLocksTheProfile(t *testing.T) {
 	p.fill("Your password", "wrong")
 	p.press("Link device")
 	p.sees("The password is wrong")
-	p.press("Cancel", "Security", "Lock now")
+	p.press("Cancel")
+	alice.run("send", "Bob", "-f", write(t, "large.bin", make([]byte, 24<<20)))
+	p.press("Bob")
+	p.sees("large.bin")
+	paused, err := http.Get(eval[string](p, `document.querySelector('a.doc').href`))
+	must(t, err)
+	defer paused.Body.Close()
+	p.press("Settings", "Security", "Lock now")
 	p.sees("Starling is locked")
+	if paused.StatusCode != http.StatusOK || !poll(func() bool { return alice.command("log", "Bob").Run() != nil }) {
+		t.Errorf("a paused download with status %d keeps the profile open", paused.StatusCode)
+	}
 	if html := eval[string](p, "document.body.innerHTML"); strings.Contains(html, "Bob") {
 		t.Error("the locked page still holds a contact's name")
 	}

@@ -170,7 +170,17 @@ func (s *Server) withTab(serve func(*call, http.ResponseWriter, *http.Request)) 
 			http.NotFound(w, r)
 			return
 		}
-		serve(k, w, r)
+		// A paused download or upload must not keep the profile open when the user locks it.
+		transfer := http.NewResponseController(w)
+		interrupted := make(chan struct{})
+		stop := context.AfterFunc(k.ctx, func() {
+			defer close(interrupted)
+			_ = transfer.SetReadDeadline(time.Now())
+			_ = transfer.SetWriteDeadline(time.Now())
+		})
+		if serve(k, w, r); !stop() {
+			<-interrupted
+		}
 	}
 }
 
