@@ -20,3 +20,13 @@ func TestOnlyANewJoinIsInvited(t *testing.T) {
 		}
 	}
 }
+
+func TestExpiredParticipantLeavesNoTraceInAnotherRoom(t *testing.T) {
+	const now = 1_000_000
+	live := presence{Account: ident.AccountID{5, 2}, At: now}
+	busy := room{Group: ident.GroupID{3, 1}, Present: []presence{{Account: ident.AccountID{5, 1}, At: 1}, live}}
+	got := withRoom([]room{busy}, room{Group: ident.GroupID{3, 2}}, now)
+	if len(got) != 1 || len(got[0].Present) != 1 || got[0].Present[0] != live {
+		t.Errorf("got %+v, want one room with the live participant", got)
+	}
+}

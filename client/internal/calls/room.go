@@ -69,15 +69,21 @@ func (e *Calls) roomOf(tx *store.Tx, group ident.GroupID, at unixms.Time) room {
 }
 
 func saveRoom(tx *store.Tx, r room, at unixms.Time) {
-	all := slices.DeleteFunc(loadRooms(tx), func(other room) bool {
-		other.expire(at)
-		return other.Group == r.Group || len(other.Present) == 0
-	})
-	if len(r.Present) > 0 {
-		all = append(all, r)
-	}
-	b, _ := json.Marshal(all) // it has only IDs and numbers
+	b, _ := json.Marshal(withRoom(loadRooms(tx), r, at)) // it has only IDs and numbers
 	tx.SetMeta(metaRooms, b)
+}
+
+// withRoom returns the rooms that are in use at a time, with r as the room of its group.
+func withRoom(rooms []room, r room, at unixms.Time) (out []room) {
+	for _, other := range rooms {
+		if other.expire(at); other.Group != r.Group && len(other.Present) > 0 {
+			out = append(out, other)
+		}
+	}
+	if len(r.Present) > 0 {
+		out = append(out, r)
+	}
+	return out
 }
 
 // Rooms returns the group calls that are in progress.
