@@ -72,6 +72,14 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	if err := c.checkOutgoing(peer, &m); err != nil {
 		return Scheduled{}, err
 	}
+	if len(m.Files)+len(m.Forward) > 0 { // a repeated call must not store the files again
+		all, err := c.Scheduled(ctx)
+		if i := slices.IndexFunc(all, func(s Scheduled) bool { return s.ID == m.ID }); i >= 0 {
+			return all[i], nil
+		} else if err != nil {
+			return Scheduled{}, err
+		}
+	}
 	s := Scheduled{ID: m.ID, Peer: peer, At: at, Text: m.Text, device: c.core.Keys.Device(), out: m}
 	b, err := s.encode()
 	if err == nil && len(b) > devicesync.MaxValue && m.Link != nil { // drop the preview

@@ -76,7 +76,12 @@ func TestScheduledFilesLeaveFromAnyDevice(t *testing.T) {
 			must(t, err)
 			return s
 		}
-		later("song.txt", time.Hour)
+		song := later("song.txt", time.Hour)
+		_, err := alice.Schedule(patient(t), bob.id(), client.Outgoing{ID: song.ID, Files: []client.File{{
+			Name: "song.txt", Data: strings.NewReader("in song.txt")}}}, song.At)
+		if notes := alice.texts(t, alice.id()); err != nil || len(notes) != 1 {
+			t.Errorf("the same call again: got %v and the notes %q, want one", err, notes)
+		}
 		never := later("never.txt", 2*time.Hour)
 		if _, err := alice.Schedule(patient(t), bob.id(), client.Outgoing{Text: "far", Forward: never.Files},
 			time.Now().Add(8*24*time.Hour)); !errors.Is(err, fault.Invalid) {
