@@ -73,10 +73,7 @@ func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Si
 			return err
 		}
 	}
-	// Clients refuse any signer set before the newest that they have seen. The admin key may have signed more
-	// since the backup, also in an earlier restore, so the number rises with the backup's age.
-	age := uint32(min(max(now.Sub(d.IssuedAt.Time()), 0)/time.Minute, maxRestoreAge))
-	number := (file.Newest(backup.Sets).Number/directory.AdminSets + restoreGap + age) * directory.AdminSets
+	number := restoredSet(file.Newest(backup.Sets).Number, now)
 	sign := func(number, group uint32) directory.SignerSet {
 		s := directory.SignerSet{Number: number, Group: group, Signers: []directory.HexKey{self.Key}, T: 1}
 		s.Votes = []directory.Signature{s.Vote(file.ID, directory.AdminSigner, admin)}
@@ -103,7 +100,14 @@ func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Si
 		safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed)))
 }
 
-const (
-	restoreGap    = 100       // sets that the admin key may have signed shortly after the backup
-	maxRestoreAge = 5_000_000 // minutes; keeps set numbers below the range of recovered groups
-)
+// restoredSet returns the number of the signer set of a cluster that is restored now from a backup whose
+// newest set has the given number. Clients refuse any set before the newest that they have seen, which may be
+// that of an earlier restore from any other backup. The number therefore counts minutes.
+func restoredSet(newest uint32, now time.Time) uint32 {
+	const (
+		gap        = 10         // sets that the admin key may have signed since the backup, if the clock is behind
+		maxMinutes = 20_000_000 // keeps set numbers below the range of recovered groups
+	)
+	minutes := min(max(now.Sub(time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)), 0)/time.Minute, maxMinutes)
+	return max(uint32(minutes), newest/directory.AdminSets+gap) * directory.AdminSets
+}
