@@ -148,6 +148,16 @@ func TestOnlyTheAdminRevokesAndReadmits(t *testing.T) {
 	c.check(alice, nil)
 }
 
+// Nodes adopt the roster with the highest serial.
+func TestChangeAfterARollbackOutranksTheLostOnes(t *testing.T) {
+	const before, after = 1_800_000_000_000, 1_800_000_060_000
+	image := new(Roster).Renewed(before)
+	lost := image.Renewed(before).Renewed(before + 1)
+	if next := image.Renewed(after); lost.Serial <= image.Serial || next.Serial <= lost.Serial {
+		t.Errorf("got serials %d, %d and %d, want them to rise", image.Serial, lost.Serial, next.Serial)
+	}
+}
+
 func TestUserStaysWithinTheAllowance(t *testing.T) {
 	c := newClub(t)
 	c.invite(bob, 1, fault.Unauthenticated)

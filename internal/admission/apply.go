@@ -73,16 +73,22 @@ func (r *Roster) Apply(c *Change, f *directory.ClusterFile, p directory.Params, 
 	case !changed:
 		return r, nil
 	}
-	next.Serial++
-	return &next, nil
+	return next.Renewed(now), nil
 }
 
-// Closed returns the roster of a cluster that has just begun to require invitations.
-func (r *Roster) Closed(p directory.Params, now unixms.Time) *Roster {
+// Renewed returns r with a higher serial. Serials follow the clock, so that after a rollback of the signers
+// their next change still replaces the rosters of other nodes.
+func (r *Roster) Renewed(now unixms.Time) *Roster {
 	next := *r
-	next.Serial++
-	next.GraceUntil = now.Add(time.Duration(p.GraceDays()) * day)
+	next.Serial = max(r.Serial+1, uint64(now))
 	return &next
+}
+
+// Closed returns the roster of a cluster that requires invitations, with a grace period that begins now.
+func (r *Roster) Closed(p directory.Params, now unixms.Time) *Roster {
+	next := r.Renewed(now)
+	next.GraceUntil = now.Add(time.Duration(p.GraceDays()) * day)
+	return next
 }
 
 // The methods below replace a slice before they change it, because earlier rosters share it.

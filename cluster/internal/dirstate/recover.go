@@ -91,6 +91,9 @@ func (s *State) recover(c *Recover) Result {
 	if err := s.adoptDirectory(all); err != nil {
 		return s.refuse(err)
 	}
+	if s.roster != nil { // other nodes may have had a later one
+		s.roster = s.roster.Renewed(c.Now)
+	}
 	return s.commit(c.Now)
 }
 
@@ -124,9 +127,6 @@ func (s *State) adoptDirectory(recovery []byte) error {
 	}
 	if d.Params.Grows() {
 		s.replication = max(s.replication, grownReplicas)
-	}
-	if s.roster != nil { // other nodes may have had a later one
-		s.roster.Serial = max(s.roster.Serial, uint64(set.Number)*directory.VersionsPerSet)
 	}
 	for i := range d.Nodes {
 		// The directory already reflects the node's earlier descriptors.
