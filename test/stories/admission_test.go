@@ -264,7 +264,7 @@ func TestUnlistedAccountRegistersOnlyInTheGracePeriod(t *testing.T) {
 				leave.Sign(account.NewRoot(entropy).AdmissionKey(w.ClusterFile().ID))))
 			return d
 		}
-		early, late := unlisted("early"), unlisted("late")
+		early, late, last := unlisted("early"), unlisted("late"), unlisted("last")
 		for _, limit := range []struct {
 			name  string
 			value uint64
@@ -277,5 +277,12 @@ func TestUnlistedAccountRegistersOnlyInTheGracePeriod(t *testing.T) {
 		pullAll(t, early)
 		_, err := late.pull(t)
 		wantRefusal(t, "after the grace period", err, "by invitation only")
+
+		time.Sleep(time.Minute) // for the directory to elect a leader
+		must(t, "reopen", w.SetLimit(patient(t), "grace-days", 2))
+		pullAll(t, late)
+		must(t, "end", w.SetLimit(patient(t), "grace-days", 0))
+		_, err = last.pull(t)
+		wantRefusal(t, "after the operator has ended the grace period", err, "by invitation only")
 	})
 }

@@ -183,7 +183,7 @@ func (s *State) operate(c *Operate) Result {
 			err = s.require("this setting", 3)
 		}
 		if err == nil {
-			if o.Params.InviteOnly() && !s.params.InviteOnly() {
+			if o.Params.InviteOnly() && (!s.params.InviteOnly() || o.Params.GraceDays() != s.params.GraceDays()) {
 				s.roster = s.Roster().Closed(o.Params, c.Now)
 			}
 			s.params = o.Params
