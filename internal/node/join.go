@@ -123,18 +123,18 @@ type Joining struct {
 	Elsewhere bool
 }
 
-// Join writes the files of a new node to j.Out and returns the path of its configuration. If one exists it
-// changes nothing and made is false, so Join can be repeated.
+// Join writes the files of a new node to j.Out and returns the path of its configuration. If one exists, made is
+// false and Join only replaces the token of a node that has not been admitted yet, so it can be repeated.
 //
-// Errors: Unavailable (no node answers), Denied (the token has expired), Invalid.
+// Errors: Unavailable (no node answers), Denied (the token has expired), Exists (j.Out holds a node of another
+// cluster), Invalid.
 func Join(ctx context.Context, j Joining) (config string, made bool, err error) {
 	config = filepath.Join(j.Out, "swarmd.yaml")
 	if _, err := os.Stat(config); err == nil {
-		return config, false, nil
+		return config, false, rejoin(config, j.Token)
 	}
-	if until := j.Token.Until.Time(); time.Now().After(until) {
-		return "", false, fault.New(fault.Denied, "join cluster", "the token expired at %s",
-			until.UTC().Format(time.RFC3339))
+	if err := j.Token.checkExpiry(); err != nil {
+		return "", false, err
 	}
 	file := j.File
 	if file == nil {
@@ -158,6 +158,37 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 		return "", false, err
 	}
 	return config, true, newcomer(j.Out, c, file, j.Token)
+}
+
+func (t *JoinToken) checkExpiry() error {
+	if until := t.Until.Time(); time.Now().After(until) {
+		return fault.New(fault.Denied, "join cluster", "the token expired at %s", until.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+// rejoin handles a token for a node whose configuration exists.
+func rejoin(config string, t *JoinToken) error {
+	loaded, err := Load(Layers{File: config})
+	if err != nil {
+		return err
+	}
+	c := loaded.Config
+	file, err := ReadClusterFile(c.ClusterFile)
+	if err != nil {
+		return err
+	}
+	if file.ID != t.Link.ID {
+		return fault.New(fault.Exists, "join cluster", "%s holds a node of another cluster, %q", filepath.Dir(config),
+			file.Name)
+	}
+	if _, err := os.Stat(c.SecretFile); !errors.Is(err, os.ErrNotExist) {
+		return err // nil if it was admitted
+	}
+	if err := t.checkExpiry(); err != nil {
+		return err
+	}
+	return safefile.Replace(c.JoinFile, secretText(t.Ticket))
 }
 
 // newcomer writes the files of a joining node. The configuration is written last, so that its absence reveals

@@ -1,7 +1,10 @@
 package node
 
 import (
+	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -38,6 +41,45 @@ func TestNewMachineGetsAConfiguration(t *testing.T) {
 	if err != nil || c.Name != "node-6" || c.Advertise.Peer != "node-6.example.net:7701" ||
 		c.Listen.Peer != ":7701" || c.BootstrapExpect != 0 || len(c.Join) != 2 || c.AllowLoopback {
 		t.Errorf("got %+v, %v; want a node that others reach by its name", c, err)
+	}
+}
+
+func TestJoinAgainUsesTheNewToken(t *testing.T) {
+	file, err := directory.NewClusterFile("club", [32]byte{1}, [][32]byte{{2}}, 0, [32]byte{3}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	token := func(ticket byte, life time.Duration) *JoinToken {
+		token := testToken()
+		token.Ticket, token.Until, token.Link = private.KeyOf([32]byte{ticket}), unixms.Of(time.Now().Add(life)),
+			file.Link()
+		return token
+	}
+	dir := t.TempDir()
+	join := func(token *JoinToken) error {
+		_, _, err := Join(t.Context(), Joining{Token: token, File: file, Elsewhere: true,
+			Site: Site{Out: dir, Host: "b.example.net"}})
+		return err
+	}
+	second := token(2, time.Hour)
+	if err := errors.Join(join(token(1, time.Hour)), join(second)); err != nil {
+		t.Fatal(err)
+	}
+	if err := join(token(3, -time.Hour)); !errors.Is(err, fault.Denied) {
+		t.Errorf("an expired token: got %v, want denied", err)
+	}
+	if err := join(testToken()); !errors.Is(err, fault.Exists) {
+		t.Errorf("a token of another cluster: got %v, want that a node exists", err)
+	}
+	loaded, err := Load(Layers{File: filepath.Join(dir, ConfigFile)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(loaded.Config.JoinFile); err != nil || !bytes.Equal(got, secretText(second.Ticket)) {
+		t.Errorf("got ticket %s, %v; want the second", got, err)
+	}
+	if err := errors.Join(os.WriteFile(loaded.Config.SecretFile, nil, 0o600), join(token(3, -time.Hour))); err != nil {
+		t.Errorf("the command is repeated long after the node has joined: %v", err)
 	}
 }
 
