@@ -108,8 +108,8 @@ func runError(cfg node.Config, err error) error {
 		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "NET-108", Exit: cli.ExitNetwork,
 			Try: []string{"swarmd node replace " + plain.Arg(cfg.Advertise.Peer) +
 				"   # on the operator's machine; prints a join token for this one"}}
-	case errors.Is(err, node.ErrClone):
-		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "NET-109", Exit: cli.ExitNetwork,
+	case errors.Is(err, node.ErrClone): // if it were restarted, it would take over when the original reboots
+		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "NET-109", Exit: cli.ExitDenied,
 			Try: []string{"swarmd join-token create   # on the operator's machine, to add a node"}}
 	case errors.Is(err, fault.Unauthenticated):
 		return &cli.Error{What: "join the cluster as " + cfg.Name, Cause: err, Code: "NET-107",
