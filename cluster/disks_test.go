@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -279,5 +281,24 @@ func TestFilesLeaveRoomForMessages(t *testing.T) {
 		m.send(t, c.nodes[0].node, 0)
 		volumes[0].fill(900)
 		await(t, "files to be taken again", func() bool { return blob(60_001) == nil })
+	})
+}
+
+// A signer without space appends nothing, but it is still a guard and must know who is a user.
+func TestSignerWithAFullDiskLearnsOfNewUsers(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c, volumes := startOnVolumes(t)
+		full, other := c.nodes[2].node, c.nodes[0].node
+		volumes[2].used.Store(1000 << 20)
+		await(t, "the disk to be full", func() bool { return full.disk.Room().Level == disk.Out })
+		register := admission.Change{Verb: admission.Register, Cluster: other.ClusterFile().ID}
+		signed := register.Sign(private.KeyOf([32]byte{1}).Signing())
+		await(t, "a registration", func() bool { return other.Enroll(t.Context(), signed) == nil })
+		time.Sleep(time.Minute)
+		if got := full.dir.Roster().Admitted(); got != 1 {
+			t.Errorf("got %d users, want 1", got)
+		}
 	})
 }

@@ -3,6 +3,7 @@ package dirservice
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io/fs"
 	"os"
@@ -10,9 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"crypto/sha256"
-
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -151,7 +151,7 @@ func (svc *Service) FetchRoster(ctx context.Context) {
 // followsLog reports whether this node is a signer whose replica has a leader and is not behind.
 func (svc *Service) followsLog() (ok bool) {
 	g := svc.replica.Load()
-	if g == nil || !svc.view.IsSigner(svc.id) {
+	if g == nil || !svc.view.IsSigner(svc.id) || svc.disk.Room().Level == disk.Out { // it appends nothing
 		return false
 	}
 	_, led := g.group.Leader()
