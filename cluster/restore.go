@@ -104,10 +104,7 @@ func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Si
 // newest set has the given number. Clients refuse any set before the newest that they have seen, which may be
 // that of an earlier restore from any other backup. The number therefore counts minutes.
 func restoredSet(newest uint32, now time.Time) uint32 {
-	const (
-		gap        = 10         // sets that the admin key may have signed since the backup, if the clock is behind
-		maxMinutes = 20_000_000 // keeps set numbers below the range of recovered groups
-	)
+	const maxMinutes = 20_000_000 // keeps set numbers below the range of recovered groups
 	minutes := min(max(now.Sub(time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)), 0)/time.Minute, maxMinutes)
-	return max(uint32(minutes), newest/directory.AdminSets+gap) * directory.AdminSets
+	return max(uint32(minutes), newest/directory.AdminSets+directory.RestoreGap) * directory.AdminSets
 }

@@ -29,13 +29,22 @@ const JournalLife = 45 * 24 * time.Hour
 // AddJournal records requests, the last of which appends entry number index to the log of their mailbox.
 // signer is the seed of their key; for the first commit of a group, the seed of its genesis key.
 func (c *Core) AddJournal(tx *store.Tx, index uint64, signer []byte, requests ...*envelope.Request) {
+	tx.PutJournal(c.journalEntry(index, signer, requests))
+}
+
+// ProposeJournal is AddJournal for requests that are about to be sent. They are replayed only after
+// store.Tx.ConfirmJournal.
+func (c *Core) ProposeJournal(tx *store.Tx, signer []byte, requests ...*envelope.Request) {
+	tx.ProposeJournal(c.journalEntry(0, signer, requests))
+}
+
+func (c *Core) journalEntry(index uint64, signer []byte, requests []*envelope.Request) store.JournalEntry {
 	var b cryptobyte.Builder
 	for _, r := range requests {
 		b.AddUint24LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(r.Encode()) })
 	}
-	tx.PutJournal(store.JournalEntry{Mailbox: requests[0].Mailbox, Index: index, At: c.NowMS(),
-		Signer:   signer,
-		Requests: b.BytesOrPanic()})
+	return store.JournalEntry{Mailbox: requests[0].Mailbox, Index: index, At: c.NowMS(), Signer: signer,
+		Requests: b.BytesOrPanic()}
 }
 
 // journalGeneration records generation g, which this device is about to adopt from its device group.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -18,8 +19,11 @@ import (
 )
 
 // A device notices a restore of the cluster by witnesses: the hashes of the last envelope that it read from
-// its mailbox and of its last fencing token, which precedes every write. After each connection it asks
-// whether the mailbox still knows them. Nodes remember a hash even after the envelope is deleted.
+// its mailbox and of its last fencing token, which precedes a connection's writes. After each connection it
+// asks whether the mailbox still knows them. Nodes remember a hash even after the envelope is deleted.
+//
+// A backup of a running cluster can hold both witnesses and lack later writes to other mailboxes. Restoring
+// it needs the admin key to sign a new signer set, which the device sees in the directory's version.
 
 // RestoreWindow is how long after a restore a device waits for others to store their data again.
 const RestoreWindow = 14 * 24 * time.Hour
@@ -130,7 +134,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		return err
 	}
 	if err := c.UpdateLazy(func(tx *store.Tx, fx *Effects) error {
-		if len(tx.Meta(store.MetaUnchecked)) > 0 {
+		if found = max(found, c.noteSigners(tx)); len(tx.Meta(store.MetaUnchecked)) > 0 {
 			tx.SetMeta(store.MetaUnchecked, nil)
 		}
 		if found == lostNothing || tx.Number(store.MetaRestoring) != 0 {
@@ -171,6 +175,27 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		}
 		return tx.Err()
 	})
+}
+
+// noteSigners records the directory's admin-signed set, and returns the loss that a change of it suggests. An
+// operator who replaces signers advances it by one, and a restore by directory.RestoreGap or more, unless it
+// follows another within minutes.
+func (c *Core) noteSigners(tx *store.Tx) loss {
+	d := c.Net.Directory()
+	if d == nil {
+		return lostNothing
+	}
+	was, now := tx.Number(store.MetaAdminSets), 1+d.Version/directory.VersionsPerSet/directory.AdminSets
+	if now > was {
+		tx.SetNumber(store.MetaAdminSets, now)
+	}
+	switch {
+	case was == 0 || now <= was:
+		return lostNothing
+	case now-was < directory.RestoreGap:
+		return lostToken
+	}
+	return lostMail
 }
 
 // Restoring reports whether a restore was detected and the mailbox does not accept this device yet.

@@ -81,23 +81,36 @@ func (w *worker) submit(ctx context.Context, t *attempt) error {
 	}
 	w.commitHook(ctx, "staged")
 	request := append(stage(t.p, early, len(t.p.Slots)), last...)
-	if _, _, err := w.c.request(ctx, w.id, key, request...); err != nil {
+	if _, err := w.storeCommit(ctx, t.index, t.p.Commit, t.admin, append(batches, request)...); err != nil {
 		return err
 	}
 	w.lost = 0
 	w.commitHook(ctx, "stored")
-	return w.journal(t.index, t.admin, append(batches, request)...)
+	return nil
 }
 
-// journal records the requests that stored a commit, for replay after a restore of the cluster.
-func (w *worker) journal(index uint64, signer private.Key, batches ...[]envelope.Op) error {
+// storeCommit sends the last of a commit's requests. It first records all of them for replay after a restore
+// of the cluster, because the commit may be stored although no response arrives. In that case the record
+// is confirmed when the commit is read from the log.
+func (w *worker) storeCommit(ctx context.Context, index uint64, commit []byte, signer private.Key,
+	batches ...[]envelope.Op) (*envelope.Response, error) {
 	var requests []*envelope.Request
 	for _, ops := range batches {
 		requests = append(requests, &envelope.Request{Mailbox: w.mailbox, Ops: ops})
 	}
 	seed := signer.Reveal()
-	return w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
-		w.c.core.AddJournal(tx, index, seed[:], requests...)
+	if err := w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
+		w.c.core.ProposeJournal(tx, seed[:], requests...)
+		return tx.Err()
+	}); err != nil {
+		return nil, err
+	}
+	resp, _, err := w.c.request(ctx, w.id, seedKey{signer}, batches[len(batches)-1]...)
+	if err != nil {
+		return nil, err
+	}
+	return resp, w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
+		tx.ConfirmJournal(w.mailbox, index, commit)
 		return tx.Err()
 	})
 }

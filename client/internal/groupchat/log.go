@@ -287,6 +287,8 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.E
 		return nil, tx.Err()
 	}
 	c.saveState(tx, g)
+	tx.ConfirmJournal(w.mailbox, index, e.Body)
+	tx.DropProposals(w.mailbox) // they have lost the race
 	if err := c.completeChanges(tx, fx, g, envelope.CommitHash(e.Body)); err != nil {
 		return nil, err
 	}

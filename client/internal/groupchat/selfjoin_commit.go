@@ -21,7 +21,7 @@ func (w *worker) storeJoin(ctx context.Context, k *joinAttempt, p *groups.Propos
 	head := k.log[len(k.log)-1].Seq
 	commit := envelope.Store{Namespace: envelope.GroupLog, IfHead: &head, Body: p.Commit}
 	ops := append([]envelope.Op{commit}, p.Ops...)
-	resp, _, err := w.c.request(ctx, w.id, seedKey{write}, ops...)
+	resp, err := w.storeCommit(ctx, uint64(len(k.log))+1, p.Commit, write, ops)
 	var f *fault.Error
 	switch {
 	case core.Superseded(err):
@@ -37,9 +37,6 @@ func (w *worker) storeJoin(ctx context.Context, k *joinAttempt, p *groups.Propos
 	}
 	w.lost = 0
 	w.commitHook(ctx, "stored")
-	if err := w.journal(uint64(len(k.log))+1, write, ops); err != nil {
-		return err
-	}
 	log := append(slices.Clip(k.log), envelope.Envelope{Namespace: envelope.GroupLog,
 		Seq: resp.Results[0].Seq, StoredAt: resp.Clock, Body: p.Commit})
 	s, err := k.shared.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in, bodies(log), slot)
@@ -52,6 +49,15 @@ func (w *worker) storeJoin(ctx context.Context, k *joinAttempt, p *groups.Propos
 func (w *worker) finishSelfJoin(ctx context.Context, k *joinAttempt, s *groups.State,
 	log []envelope.Envelope) error {
 	if err := w.fetchHistoryKeys(ctx, seedKey{k.in.ReadKey()}, k.ticket, s, log); err != nil {
+		return err
+	}
+	if err := w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
+		for i, e := range log {
+			tx.ConfirmJournal(w.mailbox, uint64(i)+1, e.Body)
+		}
+		tx.DropProposals(w.mailbox)
+		return tx.Err()
+	}); err != nil {
 		return err
 	}
 	w.selfJoin = nil

@@ -21,10 +21,11 @@ func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
 		tx.ReleaseDeliveries(id, store.DeliveryGroup, now) {
 		return
 	}
-	m, ok := tx.MessageOf(o.core.Me, id) // a note to self
+	m, ok := tx.MessageOf(o.core.Me, id)
 	switch {
 	case !ok || m.Deleted:
 		tx.DropHeld(id)
+	case m.Conversation != o.core.Me.String(): // it was released before, and waits for another reason
 	case !tx.ReleaseDeliveries(id, store.DeliveryCopy, now) && m.State == store.StateQueued:
 		m.State, m.StoredAt, m.Cause = store.StateStored, now, ""
 		o.convs.SaveState(tx, fx, &m)

@@ -21,6 +21,7 @@ const (
 	MetaWitnessToken = "witness/token"     // the last fencing token stored there
 	MetaUnchecked    = "witness/unchecked" // the witnesses from before the current connection
 	MetaRestoring    = "restoring"         // 1: the cluster was restored and may not know this device's keys
+	MetaAdminSets    = "witness/signers"   // 1 + the directory's AdminSet at the last check
 	MetaRestoredAt   = "restored_at"       // when the last restore was detected
 
 	// package client
