@@ -8,14 +8,17 @@
 // A bot reads the event log as a named consumer (client.Consumer), so after a crash it resumes where it
 // stopped. It may then handle a message twice, but sends only one answer, because the answer's ID is derived
 // from the message. A failed handler is retried with growing pauses, during which its conversation waits;
-// after [Tries] failures the message is set aside.
+// after [Tries] failures the message is set aside. So is a message whose answer is refused as denied or
+// invalid. Other conversations wait only once 1,000 events have arrived after the failing one.
 package bot
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/plain"
 )
 
@@ -145,8 +148,8 @@ func (b *bot[T]) work(ctx context.Context, it Item[T]) {
 func (b *bot[T]) process(ctx context.Context, it Item[T]) bool {
 	pause := firstPause
 	for try := 1; ; try++ {
-		err := b.try(ctx, it)
-		if err != nil && try >= Tries && ctx.Err() == nil {
+		final, err := b.try(ctx, it)
+		if err != nil && (final || try >= Tries) && ctx.Err() == nil {
 			err = b.log.SetAside(ctx, it.Seq, err)
 		}
 		if err == nil || ctx.Err() != nil {
@@ -161,18 +164,20 @@ func (b *bot[T]) process(ctx context.Context, it Item[T]) bool {
 	}
 }
 
-func (b *bot[T]) try(ctx context.Context, it Item[T]) error {
+// try handles an event once. final reports that its answer was refused, as in a group that the bot has left.
+func (b *bot[T]) try(ctx context.Context, it Item[T]) (final bool, err error) {
 	select {
 	case b.slots <- struct{}{}:
 	case <-ctx.Done():
-		return ctx.Err()
+		return false, ctx.Err()
 	}
 	defer func() { <-b.slots }()
 	answer, err := b.handle(ctx, it.Message)
 	if err == nil && !plain.Blank(answer) {
 		err = b.log.Answer(ctx, it, answer)
+		final = errors.Is(err, fault.Denied) || errors.Is(err, fault.Invalid)
 	}
-	return err
+	return final, err
 }
 
 // finish marks an event as finished. The caller holds b.mu.

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/fault"
 )
 
 // memory is a log in memory: message n of conversation c is "cn".
@@ -110,6 +113,29 @@ func TestPermanentFailureIsSetAside(t *testing.T) {
 		})
 		if tries != Tries || !slices.Equal(m.aside, []int64{2}) || len(m.answers) != 3 || m.acked != 4 {
 			t.Errorf("got %d tries, %v aside, answers %q, acknowledged up to %d", tries, m.aside, m.answers, m.acked)
+		}
+	})
+}
+
+// refusing is the log of a bot that was removed from group a.
+type refusing struct{ *memory }
+
+func (r refusing) Answer(ctx context.Context, to Item[string], text string) error {
+	if to.Conversation == "a" {
+		return fault.New(fault.Denied, "send", "not a member")
+	}
+	return r.memory.Answer(ctx, to, text)
+}
+
+func TestRefusedAnswersHoldUpNoOtherConversation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const backlog = 2 * maxWaiting
+		m := newMemory(backlog+1, strings.Repeat("a", backlog)+"b")
+		ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
+		defer stop()
+		_ = Run(ctx, refusing{m}, func(_ context.Context, text string) (string, error) { return text, nil })
+		if len(m.answers) != 1 || len(m.aside) != backlog {
+			t.Errorf("got %d answers and %d set aside, want 1 and %d", len(m.answers), len(m.aside), backlog)
 		}
 	})
 }
