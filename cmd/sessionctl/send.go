@@ -157,7 +157,7 @@ func (a *app) sendArgs(args, files []string, record bool) (peers []string, text 
 	if text != "-" {
 		return peers, text, nil
 	}
-	if slices.Contains(files, "-") {
+	if slices.ContainsFunc(files, service.IsStdin) {
 		return nil, "", cli.Usage("send: stdin cannot be both the text and a file")
 	}
 	b, err := a.readInput(client.MaxText + 2)

@@ -15,6 +15,9 @@ type CommandLine struct {
 	// Process is set by a caller that answers callbacks, through which the command uses the caller's streams,
 	// files and programs.
 	Process *Process `json:"process,omitempty"`
+
+	// Raw holds Dir and then Args if one of them is not valid UTF-8, which JSON strings cannot carry.
+	Raw [][]byte `json:"raw,omitempty"`
 }
 
 // Process describes the process in which a forwarded command was typed.
@@ -68,8 +71,9 @@ type CommandExit struct {
 // the fields.
 type Callback struct {
 	Path    string `json:"path,omitempty"`
-	File    int    `json:"file,omitempty"` // handle of an open file; 0 is stdin
-	Max     int    `json:"max,omitempty"`  // bytes to read
+	RawPath []byte `json:"raw_path,omitempty"` // Path, which need not be valid UTF-8
+	File    int    `json:"file,omitempty"`     // handle of an open file; 0 is stdin
+	Max     int    `json:"max,omitempty"`      // bytes to read
 	Program string `json:"program,omitempty"`
 	Prompt  bool   `json:"prompt,omitempty"`
 	Play    bool   `json:"play,omitempty"`

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,9 +10,11 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
+	"unicode/utf8"
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
@@ -79,6 +82,11 @@ type Caller struct {
 // Run forwards a command line on a new connection, answers its callbacks, and returns its exit code. When ctx
 // ends, it cancels the command. Errors: those of Call.
 func (c Caller) Run(ctx context.Context, conn net.Conn, line sessionapi.CommandLine) (exit int, err error) {
+	if all := append([]string{line.Dir}, line.Args...); !utf8.ValidString(strings.Join(all, " ")) {
+		for _, s := range all {
+			line.Raw = append(line.Raw, []byte(s))
+		}
+	}
 	l := newLines(conn, conn, maxResponse)
 	if err := l.request(1, runMethod, line); err != nil {
 		return 0, connError(ctx, err)
@@ -145,6 +153,7 @@ func (c *callbacks) handle(ctx context.Context, req sessionapi.Reply) (result an
 	if err := json.Unmarshal(req.Params, &p); err != nil {
 		return nil, err
 	}
+	p.Path = cmp.Or(string(p.RawPath), p.Path)
 	switch req.Method {
 	case openMethod:
 		f, err := c.Process.Open(p.Path)

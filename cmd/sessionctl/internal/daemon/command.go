@@ -61,6 +61,12 @@ func newCommand(ctx context.Context, conn *connection, params json.RawMessage) *
 	if json.Unmarshal(params, &c.line) != nil {
 		return nil
 	}
+	if raw := c.line.Raw; len(raw) == 1+len(c.line.Args) {
+		c.line.Dir = string(raw[0])
+		for i, arg := range raw[1:] {
+			c.line.Args[i] = string(arg)
+		}
+	}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	return c
 }
@@ -136,6 +142,7 @@ func (s *stream) RemoteTerminal() (columns, lines int, colour, ok bool) {
 
 func (c *command) ask(ctx context.Context, method string,
 	params sessionapi.Callback) (result sessionapi.CallbackResult, err error) {
+	params.RawPath = []byte(params.Path)
 	err = c.conn.callback(ctx, method, params, &result)
 	return result, err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
@@ -33,10 +34,17 @@ func (s *Service) open(name string) (f *process.File, err error) {
 	return f, err
 }
 
+// IsStdin reports whether a file name stands for the standard input.
+func IsStdin(name string) bool {
+	return slices.Contains([]string{"-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"}, name)
+}
+
 // openFiles opens and prepares the files of a request. The caller must close the result, even after an error.
 func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fileSet, error) {
 	set := &fileSet{s: s}
-	switch {
+	switch first := slices.IndexFunc(r.Files, IsStdin); {
+	case first >= 0 && slices.ContainsFunc(r.Files[first+1:], IsStdin):
+		return set, cli.Usage("send: stdin can be only one of the files")
 	case r.Name != "" && len(r.Files) != 1:
 		return set, cli.Usage("--name names one file, but there are %d", len(r.Files))
 	case r.Record:
