@@ -146,3 +146,22 @@ func TestDaemonStops(t *testing.T) {
 	}
 	stop()
 }
+
+func TestExportAndSyncedSearchFetchFirst(t *testing.T) {
+	term := newShell(t)
+	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
+	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)
+	term.do("-p", "alice", "contact", "add", bob)
+	term.do("-p", "bob", "send", alice, "tapir")
+	if got := term.do("-p", "alice", "conv", "export", bob, "--out", t.TempDir()); got["messages"] != 1.0 {
+		t.Errorf("conv export: got %v, want the waiting message", got)
+	}
+	term.do("-p", "bob", "send", alice, "okapi")
+	var out strings.Builder
+	run(t.Context(), term.args([]string{"-p", "alice", "daemon", "run", "--stdio"}),
+		strings.NewReader(`{"jsonrpc":"2.0","id":1,"method":"search","params":{"words":"okapi","sync":true}}`),
+		&out, t.Output())
+	if !strings.Contains(out.String(), "okapi") {
+		t.Errorf("search: got %s, want the waiting message", &out)
+	}
+}

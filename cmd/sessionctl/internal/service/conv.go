@@ -192,11 +192,14 @@ func (s *Service) Export(ctx context.Context,
 		e.Needs = []string{"--out", "export"}
 		return out, e
 	}
+	c, err := s.sess.OpenCached(ctx)
+	if err != nil {
+		return out, err
+	}
 	id, err := s.FindPeer(ctx, r.Peer)
 	if err != nil {
 		return out, err
 	}
-	c := s.sess.Client
 	v := export.Conversation{Name: refs.PeerLabel(ctx, c, id), Called: refs.Names(ctx, c), Zone: s.cfg.Zone,
 		Picture: func(id ident.AccountID) []byte {
 			b, _ := c.Contact(id).Picture(ctx) // the page works without it
@@ -206,7 +209,6 @@ func (s *Service) Export(ctx context.Context,
 		return out, err
 	}
 	if r.Files {
-		s.sess.Start(ctx, c)
 		v.Save = func(f client.Attachment, dir string) string {
 			path, err := c.SaveAttachment(ctx, f, dir)
 			if err != nil {

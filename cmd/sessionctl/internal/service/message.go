@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -87,7 +88,11 @@ func (s *Service) Search(ctx context.Context, r sessionapi.SearchRequest) ([]cli
 	if strings.TrimSpace(q.Text) == "" && r.Has == "" {
 		return nil, cli.Usage("search: missing WORD")
 	}
-	c, err := s.sess.Open(ctx)
+	open := s.sess.Open
+	if s.sess.SyncMode == session.SyncAlways {
+		open = s.sess.OpenCached
+	}
+	c, err := open(ctx)
 	if err != nil {
 		return nil, err
 	}
