@@ -19,7 +19,7 @@ func CommandIn(line, conversation string) (args []string, text string) {
 	rest, slash := strings.CutPrefix(line, "/")
 	first, _, _ := strings.Cut(rest, " ")
 	switch {
-	case strings.HasPrefix(rest, "/") && slash:
+	case strings.HasPrefix(rest, "/") && slash && !strings.Contains(rest, "\n"): // pasted code keeps both
 		return nil, rest
 	case !slash || first == "" || strings.ContainsAny(first, "/\n"):
 		return nil, line

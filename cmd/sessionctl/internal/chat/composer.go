@@ -30,6 +30,7 @@ type composer struct {
 	textarea.Model
 	replyTo      *client.Message // the message being replied to
 	edits        *client.Message // the message being edited
+	unedited     string          // its text as the composer shows it, which has no tabs
 	files        []string        // paths of attachments
 	draft        string          // the draft, while an edit replaces it
 	saved        string          // the draft in the store
@@ -76,6 +77,7 @@ func (c *composer) edit(m client.Message) {
 	}
 	c.edits, c.replyTo = &m, nil
 	c.SetValue(m.Text)
+	c.unedited = strings.TrimRight(c.Value(), " \n")
 }
 
 // drop cancels an edit or a reply and removes the attachments. It reports whether there were any.
@@ -214,7 +216,7 @@ func (m *Model) submit(r sessionapi.SendRequest, undo func()) tea.Cmd {
 func (m *Model) sendEdit(text string) tea.Cmd {
 	old := *m.write.edits
 	m.write.drop()
-	if old.Text == text {
+	if m.write.unedited == text {
 		return nil
 	}
 	return m.do("edit", call(m.svc.Edit, sessionapi.EditRequest{Message: old.Ref().String(), Text: text}))

@@ -101,6 +101,9 @@ func (m *Model) paste(msg tea.PasteMsg) tea.Cmd {
 // pasteText inserts text into the composer, or refuses all of it if the message would be too long.
 func (m *Model) pasteText(msg tea.PasteMsg) tea.Cmd {
 	// The composer turns each of \r and \n into a line break, and a tab into four spaces.
+	if strings.Contains(msg.Content, "\t") {
+		m.warn("tabs were pasted as spaces; to keep them, send a file with " + m.keys.first(everywhere, actFile))
+	}
 	msg.Content = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\t", "    ").Replace(msg.Content)
 	text := m.write.Value() + msg.Content
 	if lines := strings.Count(text, "\n") + 1; len(text) > client.MaxText || lines > maxLines {
@@ -141,7 +144,8 @@ func localPath(s string) string {
 		s = s[1 : len(s)-1]
 	}
 	if rest, ok := strings.CutPrefix(s, "file://"); ok {
-		s, _ = url.PathUnescape(strings.TrimPrefix(rest, "localhost"))
+		host, _ := os.Hostname()
+		s, _ = url.PathUnescape(strings.TrimPrefix(strings.TrimPrefix(rest, "localhost"), host))
 	} else if rest, ok := strings.CutPrefix(s, "~/"); ok {
 		home, _ := os.UserHomeDir()
 		s = filepath.Join(home, rest)

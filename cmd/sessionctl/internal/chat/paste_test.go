@@ -10,6 +10,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 )
 
@@ -23,7 +24,9 @@ func TestDroppedFilesAreAttached(t *testing.T) {
 	}
 	escape := strings.NewReplacer(" ", `\ `, "(", `\(`, ")", `\)`, "'", `\'`, "&", `\&`, "#", `\#`).Replace
 	link := func(path string) string { return (&url.URL{Scheme: "file", Path: path}).String() }
+	host, _ := os.Hostname()
 	for _, pasted := range []string{
+		link(one) + "\n" + strings.Replace(link(two), "//", "//"+host, 1),
 		escape(one) + " " + escape(two) + " ",
 		"'" + one + "' '" + strings.ReplaceAll(two, "'", `'\''`) + "'",
 		`"` + one + `" "` + two + `"`,
@@ -48,6 +51,20 @@ func TestPastesAreNeverCut(t *testing.T) {
 		if got := d.write.Value(); got != want || strings.Contains(d.frame(), "not pasted") != (want == "") {
 			t.Errorf("%d bytes: got %d, want %d, or a note:\n%s", len(pasted), len(got), len(want), d.frame())
 		}
+	}
+}
+
+func TestPastedCodeIsNotChangedSilently(t *testing.T) {
+	const code = "// a comment\nint x;"
+	if args, text := CommandIn(code, ""); args != nil || text != code {
+		t.Errorf("got command %q and text %q, want the code", args, text)
+	}
+	d := newTester(t, busy(), Options{Conversation: bob.String()}, 100, 30)
+	if d.tell(tea.PasteMsg{Content: "all:\n\tcc x.c"}); !strings.Contains(d.frame(), "tabs were pasted as spaces") {
+		t.Errorf("nothing says that the tab is gone:\n%s", d.frame())
+	}
+	if d.write.edit(client.Message{Text: "a\tb"}); d.sendEdit(d.write.Value()) != nil {
+		t.Error("a message with a tab is edited although nothing was typed")
 	}
 }
 
