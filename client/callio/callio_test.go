@@ -150,3 +150,20 @@ func FuzzPeerAudio(f *testing.F) {
 		}
 	})
 }
+
+func TestVideoBeginsWithItsFirstFrame(t *testing.T) {
+	var file []byte
+	for _, part := range []any{ivfHeader{Size: 32, Codec: [4]byte([]byte("VP80")), Rate: 1000, Scale: 1},
+		ivfFrame{Ticks: 600_000}, ivfFrame{Ticks: 600_500}} {
+		file, _ = binary.Append(file, binary.LittleEndian, part)
+	}
+	in, err := openIVF(bytes.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []time.Duration{0, 500 * time.Millisecond} {
+		if _, at, err := in.video(); err != nil || at != want {
+			t.Errorf("got a frame at %v, %v; want %v", at, err, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package callio
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
@@ -43,6 +44,7 @@ func openIVF(r io.Reader) (*Input, error) {
 	if string(h.Codec[:]) != "VP80" {
 		return nil, fault.New(fault.Invalid, op, "codec %q, want VP8", h.Codec[:])
 	}
+	var first *uint64 // a file need not begin at time zero
 	return &Input{video: func() ([]byte, time.Duration, error) {
 		var f ivfFrame
 		if err := binary.Read(r, binary.LittleEndian, &f); err == io.EOF {
@@ -54,7 +56,8 @@ func openIVF(r io.Reader) (*Input, error) {
 		if _, err := io.ReadFull(r, frame); err != nil {
 			return nil, 0, fault.New(fault.Invalid, op, "the last frame is cut off")
 		}
-		seconds := min(float64(f.Ticks)*float64(h.Scale)/float64(h.Rate), 1e9)
+		first = cmp.Or(first, &f.Ticks)
+		seconds := min(float64(max(int64(f.Ticks-*first), 0))*float64(h.Scale)/float64(h.Rate), 1e9)
 		return frame, time.Duration(seconds * float64(time.Second)), nil
 	}}, nil
 }
