@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -56,8 +58,28 @@ func historyFlags(c *cobra.Command, noHistory *bool, files *sessionapi.HistoryFi
 		c.Flags().BoolVar(noHistory, "no-history", false, "do not transfer this device's messages to the new one")
 	}
 	c.Flags().BoolVar(&files.NoFiles, "no-files", false, "transfer messages only")
-	files.FilesLimit = c.Flags().Int64("files-limit", client.HistoryFiles/1e6,
-		"transfer at most `MB` of files, smallest first")
+	files.FilesLimit = new(int64(client.HistoryFiles / 1e6))
+	c.Flags().Var((*megabytes)(files.FilesLimit), "files-limit",
+		"transfer at most `MB` of files, smallest first; a size such as 1.5GB works too")
+}
+
+// megabytes is a flag that takes a number of MB, or a size with a unit.
+type megabytes int64
+
+func (m *megabytes) String() string { return strconv.FormatInt(int64(*m), 10) }
+func (m *megabytes) Type() string   { return "int64" }
+
+func (m *megabytes) Set(s string) error {
+	n, err := strconv.ParseInt(s, 0, 64)
+	if err != nil {
+		if _, notBare := strconv.ParseFloat(s, 64); notBare == nil {
+			s += "MB"
+		}
+		n, err = input.Size(s)
+		n /= 1e6
+	}
+	*m = megabytes(n)
+	return err
 }
 
 func (a *app) deviceLinkCommand() *cobra.Command {

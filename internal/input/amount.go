@@ -58,7 +58,7 @@ func Duration(s string) (time.Duration, error) {
 		}
 		name := strings.ToLower(m[2])
 		unit, known := durationUnits[name]
-		if s == m[1]+"M" || strings.HasPrefix(name, "mo") || name[0] == 'y' {
+		if m[2] == "M" && m[0] == s || strings.HasPrefix(name, "mo") || name[0] == 'y' {
 			return 0, errMonths
 		} else if !known {
 			return 0, errDuration

@@ -44,7 +44,7 @@ func TestTimes(t *testing.T) {
 		"!skip":               "2027-03-28 02:30",
 		"!twice":              "2027-10-31 02:30",
 		"!two different days": "next monday 8:00|midnight",
-		"!months":             "1 month|1M|P1M",
+		"!months":             "1 month|1M|1 M|P1M",
 		"!want a time":        "|soon|-2h|0s|8:00 EST|2h ago",
 	} {
 		for in := range strings.SplitSeq(spellings, "|") {
