@@ -3,6 +3,7 @@ package attachments
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -31,15 +32,13 @@ func (c *Attachments) Save(ctx context.Context, message ident.MessageID, f *body
 		return "", err
 	}
 	defer in.Close()
-	out, err := os.CreateTemp(dir, ".starling-*.part")
+	out, err := os.OpenFile(filepath.Join(dir, ".starling-"+rand.Text()+".part"),
+		os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // less the umask
 	if err != nil {
 		return "", onDisk(op, err)
 	}
 	defer os.Remove(out.Name())
 	_, err = io.Copy(out, reader{ctx, in})
-	if err == nil {
-		err = out.Chmod(0o644)
-	}
 	if err == nil {
 		err = out.Sync()
 	}
