@@ -20,7 +20,7 @@ import (
 // batchable reports whether a delivery can be sent in a batch: it is sealed direct mail with no failed attempt.
 func batchable(leg store.Delivery, now time.Time) bool {
 	return (leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt) && leg.Sealed != nil &&
-		leg.Attempts == 0 && !core.SealExpired(leg, now)
+		leg.Attempts <= 0 && !core.SealExpired(leg, now)
 }
 
 // fitBatch returns the longest prefix of legs that can be sent together. A batch is no larger than the largest
@@ -72,6 +72,14 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 			break
 		}
 		f.legs, f.size, mail = append(f.legs, leg), f.size+len(leg.Sealed), append(mail, mailOf(leg))
+	}
+	if err == nil && len(mail) > 0 { // withdraw must know which messages may have been stored
+		err = o.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+			for _, leg := range f.legs {
+				tx.NoteBatched(leg.ID)
+			}
+			return tx.Err()
+		})
 	}
 	if err != nil || len(mail) == 0 {
 		stop()

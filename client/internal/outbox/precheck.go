@@ -109,8 +109,7 @@ func isUnsent(leg store.Delivery) bool {
 // If an earlier attempt may have stored it, the recipients are sent a deletion.
 func (o *Outbox) withdraw(leg store.Delivery) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		// No attempt is recorded for the later deliveries of a batch, or if the process died during it.
-		tried := leg.Attempts > 0 || leg.Sealed != nil
+		tried := leg.Attempts != 0
 		tx.DropDelivery(leg.ID)
 		fx.Then(o.Removed.Fire)
 		for _, l := range tx.DeliveriesTo(leg.Peer, leg.Kind) {

@@ -31,7 +31,7 @@ func (o *Outbox) deliverReceipt(ctx context.Context, receipt store.Delivery, wak
 			}
 			return nil
 		})
-		if len(next) > 0 && next[0].Attempts == 0 && !isReceipt(next[0]) {
+		if len(next) > 0 && next[0].Attempts <= 0 && !isReceipt(next[0]) {
 			err := o.deliver(ctx, next[0])
 			return errors.Join(err, <-done)
 		}

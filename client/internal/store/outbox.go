@@ -52,7 +52,7 @@ type Delivery struct {
 	Sealed   []byte // nil: not encrypted yet
 	Certs    uint64 // head of the certificate log that Sealed was made for
 	Due      unixms.Time
-	Attempts int
+	Attempts int          // that failed; -1: none did, but it was sent in a batch
 	AckedBy  ident.NodeID // the storage node that acknowledged it last; zero: none did
 }
 
@@ -154,7 +154,12 @@ func (tx *Tx) SealDelivery(id int64, sealed []byte, certs uint64) {
 
 // DelayDelivery makes a delivery due at an instant and counts an attempt.
 func (tx *Tx) DelayDelivery(id int64, due unixms.Time) {
-	tx.Exec("UPDATE outbox SET due = ?, attempts = attempts + 1 WHERE leg = ?", due, id)
+	tx.Exec("UPDATE outbox SET due = ?, attempts = max(attempts, 0) + 1 WHERE leg = ?", due, id)
+}
+
+// NoteBatched records that a delivery is sent in a batch, for which only the first counts an attempt.
+func (tx *Tx) NoteBatched(id int64) {
+	tx.Exec("UPDATE outbox SET attempts = -1 WHERE leg = ? AND attempts = 0", id)
 }
 
 // HurryDeliveries brings a message's scheduled deliveries forward to due.
