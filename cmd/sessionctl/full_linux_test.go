@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -80,7 +79,10 @@ func TestFullDisk(t *testing.T) {
 			t.Errorf("%s on a full disk: got exit code %d, %s, the files %v, %v", args[0], code, errs, left, err)
 		}
 	}
-	time.Sleep(time.Second)
+	elsewhere := &shell{t: t, file: term.file, home: t.TempDir()}
+	elsewhere.do("-p", "carol", "init")
+	elsewhere.do("-p", "carol", "send", me, strings.Repeat("no room ", 8_000))
+	hears("the disk is full")
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
