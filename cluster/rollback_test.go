@@ -275,18 +275,23 @@ func TestDirectoryGoesOnAfterARollback(t *testing.T) {
 	})
 }
 
+// startCompacting starts five nodes that keep no log behind a snapshot, and returns the mailbox's replicas.
+func startCompacting(t *testing.T) (*rollback, []*testNode) {
+	c := prepareCluster(t, 5, 5, func(_ int, cfg *Config) { cfg.Swarms, cfg.retainBytes = 1, 1 })
+	for _, n := range c.nodes {
+		n.start()
+	}
+	c.waitReady()
+	r := &rollback{testCluster: c, box: newMailbox("alice")}
+	return r, c.replicasOf(r.box)
+}
+
 // A replica that merely lags raises no alarm, whether it is sent a snapshot or has been replaced.
 func TestLaggingReplicaIsNotSalvaged(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
-		c := prepareCluster(t, 5, 5, func(_ int, cfg *Config) { cfg.Swarms, cfg.retainBytes = 1, 1 })
-		for _, n := range c.nodes {
-			n.start()
-		}
-		c.waitReady()
-		r := &rollback{testCluster: c, box: newMailbox("alice")}
-		replicas := c.replicasOf(r.box)
+		r, replicas := startCompacting(t)
 		leader, away := replicas[0], replicas[2]
 		r.box.genesis(t, leader.node)
 		r.box.send(t, leader.node, 0)
@@ -313,13 +318,7 @@ func TestLaggingReplicaCatchesUpWhenTheLeaderNeedsIt(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
-		c := prepareCluster(t, 5, 5, func(_ int, cfg *Config) { cfg.Swarms, cfg.retainBytes = 1, 1 })
-		for _, n := range c.nodes {
-			n.start()
-		}
-		c.waitReady()
-		r := &rollback{testCluster: c, box: newMailbox("alice")}
-		replicas := c.replicasOf(r.box)
+		r, replicas := startCompacting(t)
 		leader, lost, away := replicas[0], replicas[1], replicas[2]
 		r.box.genesis(t, leader.node)
 		seqs := map[int]envelope.Seq{0: r.box.sendUntilDone(t, leader.node, 0)}
