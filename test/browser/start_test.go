@@ -205,6 +205,6 @@ func TestPasswordLocksTheProfile(t *testing.T) {
 	second.sees("The password is wrong")
 	second.fill("Password", "correct horse")
 	second.press("Unlock")
-	second.sees("hello")
-	p.sees("hello") // the first tab comes back by itself
+	second.sees("large.bin")
+	p.sees("large.bin") // the first tab comes back by itself
 }
