@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
-// triesWithoutNews is how many consecutive attempts may make no progress before the download fails.
-const triesWithoutNews = 3
+// maxIdleAttempts is the number of consecutive attempts without progress after which a download fails.
+const maxIdleAttempts = 3
 
 // run downloads the file until it is complete or has no readers left.
 func (d *fetching) run(ctx context.Context) {
@@ -46,7 +46,7 @@ func (d *fetching) finish(ctx context.Context) error {
 		if idle++; d.news() != before {
 			delay, idle = 0, 0
 		}
-		if idle == triesWithoutNews {
+		if idle == maxIdleAttempts {
 			return err
 		}
 		d.c.core.Log.Debug("file not fetched", "error", err)

@@ -25,10 +25,10 @@ import (
 // large file are stored in different swarms, in parallel.
 const (
 	maxShare = 16 << 20
-	// worthAMailbox is how many chunks justify the setup time of another mailbox and its circuit.
-	worthAMailbox = 16
-	usualQuota    = 32 << 20
-	usualMaxFile  = 100 << 20
+	// chunksPerBox is the minimum number of chunks that justifies setting up another mailbox and its circuit.
+	chunksPerBox = 16
+	usualQuota   = 32 << 20
+	usualMaxFile = 100 << 20
 )
 
 // SealedFile is a file that Seal has encrypted into the profile.
@@ -129,7 +129,7 @@ func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachme
 func (c *Attachments) mailboxesFor(size uint64) int {
 	share := max(int(c.Share()/sealedfile.SealedSize), 1)
 	chunks := sealedfile.Chunks(size)
-	return max((chunks+share-1)/share, min(chunks/worthAMailbox, sealedfile.Stripe), 1)
+	return max((chunks+share-1)/share, min(chunks/chunksPerBox, sealedfile.Stripe), 1)
 }
 
 // Share returns how many bytes of files a one-time mailbox can take.

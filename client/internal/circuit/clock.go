@@ -44,12 +44,12 @@ type clock struct {
 	said   map[ident.NodeID]clockSample // the times that they reported
 }
 
-// noAnswers is how long circuits must fail before the time is doubted: a single silent relay can be on all
+// verifyTimeAfter is how long circuits must fail before the time is verified: one silent relay can be on all
 // circuits that are built at once.
-const noAnswers = 10 * time.Second
+const verifyTimeAfter = 10 * time.Second
 
-// askedInDoubt is how many nodes' responses are considered when the time is in doubt.
-const askedInDoubt = 10
+// maxTimeSamples is the maximum number of responses used to verify the time.
+const maxTimeSamples = 10
 
 func newClock(now func() time.Time) *clock {
 	c := &clock{wall: now, began: time.Now()}
@@ -110,7 +110,7 @@ func (c *clock) fromNode(id ident.NodeID, t time.Time, d *directory.Directory) {
 func (c *clock) doubt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.doubts = askedInDoubt
+	c.doubts = maxTimeSamples
 	if c.said == nil {
 		c.said = make(map[ident.NodeID]clockSample)
 	}
@@ -122,7 +122,7 @@ func (c *clock) circuitFailed() {
 	if c.failed.IsZero() {
 		c.failed = time.Now()
 	}
-	long := time.Since(c.failed) >= noAnswers
+	long := time.Since(c.failed) >= verifyTimeAfter
 	c.mu.Unlock()
 	if long {
 		c.doubt()

@@ -16,7 +16,7 @@ import (
 // node responds both before and after an attempt to reach it.
 
 const (
-	// lineTrips is how many round trips of the line the guard may take to respond.
+	// lineTrips is the timeout for a response from the guard, in round-trip times.
 	lineTrips = 4
 	// answerMin is the minimum of that timeout; TCP needs most of it to retransmit a lost segment.
 	answerMin = time.Second
