@@ -23,6 +23,7 @@ import (
 const (
 	FirstRelease  = "f878cd8"
 	SecondRelease = "82236e3"
+	ThirdRelease  = "51a4ce5"
 )
 
 //go:embed testdata/*.tar.zst
