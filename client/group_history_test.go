@@ -3,6 +3,7 @@ package client_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -108,6 +109,30 @@ func TestDevicesOfANewcomerReadTheSame(t *testing.T) {
 		carol2 = carol2.damage(t, func(c *client.Client) error { return c.EmptyGroup(id) })
 		for _, d := range []*device{carol, carol2, away, tablet} {
 			all(d)
+		}
+	})
+}
+
+// The link of a public group decrypts messages from before the join, but no device shows them.
+func TestDevicesOfASelfJoinedMemberStartAtTheSameMessage(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, bob2 := twoDevices(t, cluster, "Bob")
+		name := "square"
+		g, err := alice.CreateGroup(patient(t), client.GroupInfo{Name: &name}, client.GroupPublic)
+		ok(t, "create", err)
+		link, err := alice.Group(g.ID).CreateLink(patient(t), time.Now().Add(time.Hour), 1, 0)
+		ok(t, "make link", err)
+		alice.say(t, g.ID, "before")
+		_, err = bob.JoinGroup(patient(t), link.Link)
+		ok(t, "join", err)
+		alice.say(t, g.ID, "after")
+		for i, d := range []*device{bob, bob2} {
+			d.in(t, g.ID, "joined", status(client.GroupJoined))
+			d.until(t, "the message", func() bool { return slices.Contains(d.said(t, g.ID), "after") })
+			if got := d.said(t, g.ID); len(got) != 1 {
+				t.Errorf("device %d shows %q, want only the message after the join", i+1, got)
+			}
 		}
 	})
 }

@@ -190,8 +190,9 @@ func TestDevicesAgreeAboutSpareKeys(t *testing.T) {
 		id := alice.group(t, "walkers").ID
 		alice2.in(t, id, "the group", adminAgain)
 		alice2.let(t, id, bob)
+		admitted := alice2.in(t, id, "the group", adminAgain).Generation
 		ok(t, "rekey", alice2.Group(id).Rekey(patient(t)))
-		begun := nextGeneration(t, id, 1, alice, alice2, bob)
+		begun := nextGeneration(t, id, admitted, alice, alice2, bob)
 		for _, d := range []*device{alice, alice2} {
 			settleDocuments(t, d)
 		}

@@ -199,6 +199,7 @@ func (sh *Shared) Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *I
 		o.next = o.doorSecret(t.self)
 	}
 	s.adopt(now, commits[r.end], r.last, o.grant, o)
+	s.admission = r.admission
 	if o.door {
 		s.forgetBefore(now, commits[r.end], r)
 	}
@@ -294,6 +295,9 @@ type replayed struct {
 	before *core  // before the last commit, if that is a different one
 	last   *taken
 	end    int // position of the last commit
+
+	admission Admission // the account's newest
+	role      Role      // the account's role when it was last a member
 }
 
 // checkSlot verifies that the commit's author signed the slot. A void commit has no known author.
@@ -339,6 +343,7 @@ func (s *State) replayTo(log []*commit, at int, o *opened,
 			return nil, err
 		}
 		r.before, r.last, r.end = r.last.core, t, i
+		s.noteAdmission(r, c, all)
 		if i == at {
 			r.slot = t
 		}

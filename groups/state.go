@@ -42,6 +42,8 @@ type State struct {
 	chains []chain    // newest last
 	shared *Shared
 	given  uint16 // right after Enter: days of history that the self-join invitation shares
+
+	admission Admission // right after Enter
 }
 
 // newState returns an account's state before its first commit.

@@ -215,7 +215,7 @@ func (w *worker) answer(ctx context.Context) error {
 	}
 	switch {
 	case t != nil:
-		return w.granted(ctx, a.asked, w.commitAndWait(ctx, t))
+		return w.granted(ctx, a.asked, w.commitChange(ctx, t))
 	case len(a.who) > 0:
 		return w.learn(ctx, a.who)
 	case rest:

@@ -105,7 +105,11 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 		c.save(tx, g)
 		c.changed(fx, id)
 		out = c.viewGroup(tx, g)
-		return c.entered(tx, g)
+		if err := c.entered(tx, g); err != nil {
+			return err
+		}
+		markQuiet(tx, id)
+		return tx.Err()
 	})
 	if err != nil {
 		return View{}, err

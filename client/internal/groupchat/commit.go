@@ -33,6 +33,9 @@ type attempt struct {
 	admin private.Key  // seed of the admin key before the commit
 	head  envelope.Seq // sequence number of the previous commit
 	index uint64
+
+	prev       [32]byte // hash of the previous commit
+	opensToday bool     // see groups.State.OpensToday
 }
 
 // propose builds the commit for a change on the group's head. It runs inside a transaction. Errors: those of
@@ -49,8 +52,9 @@ func (c *Groups) propose(tx *store.Tx, g *group, ch groups.Change) (*attempt, er
 	if err := c.spareAhead(tx, g, p); err != nil {
 		return nil, err
 	}
-	index, _ := g.state.Head()
-	return &attempt{p: p, admin: key, head: g.HeadSeq, index: index + 1}, nil
+	index, prev := g.state.Head()
+	return &attempt{p: p, admin: key, head: g.HeadSeq, index: index + 1, prev: prev,
+		opensToday: g.state.OpensToday(&ch)}, nil
 }
 
 // submit stages a commit's slots and stores the commit if the log's head is unchanged. Errors: Stale (another

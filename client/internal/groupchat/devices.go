@@ -173,6 +173,7 @@ func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
 // committed updates the documents and schedules after a commit was applied.
 func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) error {
 	if b.Generation != g.state.Generation() {
+		markQuiet(tx, g.ID)
 		c.countLate(tx, fx, g)
 		c.scheduleRekey(tx, g)
 	}

@@ -14,6 +14,7 @@
 //	forkcheck.go, left_out.go                    findings that several replicas must confirm
 //	changes.go, commit.go, steps.go, backoff.go  this device's pending changes
 //	admin.go, requests.go                        requests to the admins
+//	admit.go, history.go                         which messages a new member can read
 //	invite.go, sent.go, link.go, join.go         invitations, their delivery, and joining
 //	selfjoin.go, selfjoin_commit.go              joining without an admin
 //	send.go, messages.go, notices.go             messages, and notices made from commits

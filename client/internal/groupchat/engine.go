@@ -194,6 +194,7 @@ type worker struct {
 	recent   []time.Time // times of this device's latest commits
 	selfJoin *selfJoin   // nil: no self-join in progress
 	backoffs map[int64]backoff
+	renewal  [32]byte // hash of the commit that started a generation for the next admission
 
 	recheck backoff // when to recheck the warning
 

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -226,23 +225,11 @@ func (w *worker) enterWith(ctx context.Context, given handed) (*groups.State, pl
 		s, err := groups.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, t, nil, bodies, slot)
 		if err == nil {
 			index, _ := s.Head()
-			// The state may hold day keys of earlier generations.
-			first := min(generationSeq(log, s.Generation()), lastBefore(log, s.Since()))
-			return s, placed{cursor: first, headSeq: log[index-1].Seq}, nil
+			return s, placed{cursor: readFrom(log, s), headSeq: log[index-1].Seq}, nil
 		}
 		refused = err
 	}
 	return nil, placed{}, refused
-}
-
-// generationSeq returns the sequence number of the commit that began a generation.
-func generationSeq(log []envelope.Envelope, g ident.GroupGeneration) envelope.Seq {
-	for _, e := range log {
-		if c, err := envelope.DecodeCommit(e.Body); err == nil && c.Generation == g {
-			return e.Seq
-		}
-	}
-	return 0
 }
 
 // enterHandedOver installs s, unless its membership has ended or a state at least as recent is installed.

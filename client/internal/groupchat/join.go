@@ -1,7 +1,6 @@
 package groupchat
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -257,7 +256,7 @@ func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 			if err != nil {
 				return err
 			}
-			if slot != nil && w.brought(slot) {
+			if carrierOf(w.log.commits, slot) >= 0 { // a slot can arrive before its commit
 				return w.enter(ctx, in, ticket, w.log.commits, slot)
 			}
 		}
@@ -270,14 +269,6 @@ const (
 	maxLooks  = 3
 	lookPause = 200 * time.Millisecond
 )
-
-// brought reports whether the log read so far contains the slot's commit. A slot can arrive first.
-func (w *worker) brought(slot []byte) bool {
-	return slices.ContainsFunc(w.log.commits, func(e envelope.Envelope) bool {
-		c, err := envelope.DecodeCommit(e.Body)
-		return err == nil && bytes.HasPrefix(slot, c.SlotsRoot[:]) && c.SlotsRoot != [32]byte{}
-	})
-}
 
 func (w *worker) endJoin(why string) error {
 	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
@@ -344,11 +335,7 @@ func (w *worker) entered(s *groups.State, log []envelope.Envelope) error {
 		if err != nil || Status(g.Status) != Waiting && !leaves {
 			return err
 		}
-		cursor := w.readFrom(log, s)
-		if in, err := groups.DecodeInvitation(g.Invitation); err == nil && in.Bound {
-			cursor = min(cursor, log[s.SlotIndex()-1].Seq) // include messages sent since the invitation
-		}
-		if err := w.c.enter(tx, fx, w.id, s, cursor); err != nil {
+		if err := w.c.enter(tx, fx, w.id, s, readFrom(log, s)); err != nil {
 			return err
 		}
 		index, _ := s.Head()
@@ -368,28 +355,4 @@ func (w *worker) entered(s *groups.State, log []envelope.Envelope) error {
 		return err
 	}
 	return nil
-}
-
-// readFrom returns a new member's initial cursor: the commit that admitted it or, if it was granted history,
-// the last commit before that history.
-func (w *worker) readFrom(log []envelope.Envelope, s *groups.State) (cursor envelope.Seq) {
-	index, _ := s.Head()
-	entry := log[index-1]
-	if !w.given(s, entry.Body) {
-		return entry.Seq
-	}
-	return lastBefore(log, s.Since())
-}
-
-// given reports whether the commit that admitted this account, the head of s, granted it history.
-func (w *worker) given(s *groups.State, commit []byte) bool {
-	d, err := s.Describe(commit)
-	if err != nil || d.Change == nil {
-		return false
-	}
-	if d.Kind == groups.KindJoin {
-		return s.Given() > 0
-	}
-	return slices.ContainsFunc(d.Change.Adds,
-		func(a groups.Addition) bool { return a.Member.Account == w.c.core.Me && a.ShareDays > 0 })
 }

@@ -55,6 +55,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 	if err != nil {
 		return 0, nil, err
 	}
+	_, quiet := tx.GroupTask(g.ID, taskQuiet)
 	for ; n < len(batch); n++ {
 		e := batch[n]
 		if e.Seq <= g.Cursor {
@@ -62,6 +63,10 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 		}
 		if e.Namespace == envelope.GroupMail && g.state != nil && Status(g.Status) == Joined {
 			m, err := g.state.Open(e.Body)
+			if quiet && !isIntroduction(m) {
+				quiet = false
+				tx.DropGroupTasks(g.ID, taskQuiet)
+			}
 			switch {
 			case errors.Is(err, fault.Stale) && e.Seq != checked: // its sender has a different log
 				return n, m, c.saveCursor(tx, fx, g)

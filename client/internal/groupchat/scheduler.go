@@ -57,6 +57,8 @@ const (
 	taskStay = "stay" // marker: Note is the index of the commit that admitted this account
 	// marker, followed by an account: Note is the delivery state of its invitation (sent.go)
 	taskSent = "sent/"
+	// marker: the current generation has no messages (admit.go)
+	taskQuiet = "quiet"
 )
 
 // runScheduler runs until ctx ends or the local store fails.

@@ -51,6 +51,9 @@ func (w *worker) finishSelfJoin(ctx context.Context, k *joinAttempt, s *groups.S
 	if err := w.fetchHistoryKeys(ctx, seedKey{k.in.ReadKey()}, k.ticket, s, log); err != nil {
 		return err
 	}
+	if err := w.fetchEarlierKeys(ctx, k, s, log); err != nil {
+		return err
+	}
 	if err := w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
 		for i, e := range log {
 			tx.ConfirmJournal(w.mailbox, uint64(i)+1, e.Body)

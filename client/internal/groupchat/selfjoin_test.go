@@ -63,10 +63,11 @@ func TestDoorSharesTheDaysOfItsLink(t *testing.T) {
 		alice := create(t, m)
 		id := alice.groupOf(t, "open evening", Public).ID
 		alice.say(t, id, "before")
+		withHistory := alice.link(t, id, 1, 1)
+		links := []Link{alice.link(t, id, 1, 0), withHistory} // the link without history starts a generation
 		for days, name := range []string{"Bob", "Carol"} {
-			link := alice.link(t, id, 1, days)
 			d := create(t, m)
-			d.walkIn(t, link)
+			d.walkIn(t, links[days])
 			alice.in(t, id, name+" is in", members(2+days))
 			alice.say(t, id, "after "+name)
 			if days > 0 {

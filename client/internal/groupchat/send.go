@@ -226,6 +226,7 @@ func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Pa
 			leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
 			tx.SealDelivery(leg.ID, leg.Sealed, leg.Certs)
 		}
+		tx.DropGroupTasks(g.ID, taskQuiet) // the message may be stored long before it is read back
 		generation := g.state.Generation()
 		put := envelope.Store{Namespace: envelope.GroupMail, TTL: mailTTL, IfGeneration: &generation,
 			Body: leg.Sealed}

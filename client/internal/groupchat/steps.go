@@ -209,7 +209,7 @@ func (w *worker) change(ctx context.Context, ch store.GroupChange) error {
 	if t == nil {
 		return nil
 	}
-	return w.recordAttempt(ctx, ch, w.commitAndWait(ctx, t))
+	return w.recordAttempt(ctx, ch, w.commitChange(ctx, t))
 }
 
 // addLeaves puts the leaf keys that members sent into a change that begins a generation.

@@ -1,0 +1,110 @@
+package groups
+
+import (
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// Admission describes how the account's current membership began. It derives from the log alone, so it is the
+// same on all devices of the account.
+type Admission struct {
+	// Since is the index of the commit after which messages are meant for the account: the one that admitted
+	// it or, for a guest, the one that invited it. It is 0 if every message that the state decrypts is, as
+	// with granted history or after a rejoin.
+	Since uint64
+	// LostRole is the role that a rejoin took from the account, or 0.
+	LostRole Role
+}
+
+// Admission describes the account's admission. It is valid right after Enter.
+func (s *State) Admission() Admission { return s.admission }
+
+// noteAdmission updates r with the effect on this account of c, the commit that led from r.before to r.last.
+func (s *State) noteAdmission(r *replayed, c *commit, all *secret) {
+	if was := r.before.member(s.self); was != nil {
+		r.role = was.Role
+		return
+	}
+	if r.last.core.member(s.self) == nil {
+		return
+	}
+	r.admission = Admission{Since: c.Index}
+	p, err := s.open(c, all)
+	if err != nil {
+		return
+	}
+	ch, err := decodeChange(c.Kind, p.change)
+	if err != nil || c.Kind == KindCreate {
+		return
+	}
+	i := slices.IndexFunc(ch.Adds, func(a Addition) bool { return a.Member.Account == s.self })
+	if i < 0 {
+		return
+	}
+	in, err := r.before.findInvite(ch.Adds[i].Serial)
+	switch {
+	case err != nil: // a rejoin uses no invitation
+		r.admission.Since = 0
+		if r.role > Plain {
+			r.admission.LostRole = r.role
+		}
+	case in.ShareDays > 0:
+		r.admission.Since = 0
+	case in.bound():
+		r.admission.Since = in.Commit
+	}
+}
+
+// OpensToday reports whether committing ch would give an account that was granted no history the current
+// generation's key of today, and with it the messages already written under that key. To prevent that, commit
+// a KindRekey first. A rejoin does not count: it follows the removal that started the generation.
+func (s *State) OpensToday(ch *Change) bool {
+	switch ch.Kind {
+	case KindAdd:
+		return slices.ContainsFunc(ch.Adds, func(a Addition) bool { return a.Serial != 0 && a.ShareDays == 0 })
+	case KindInvite:
+		return ch.Invite.ShareDays == 0 && (len(ch.Invite.keyedGuests()) > 0 || s.core.door(&ch.Invite))
+	}
+	return false
+}
+
+// TakeEarlierSlot adds the day keys from a slot that a self-join invitation received in a generation that ended
+// before the join. Call it after Enter and TakeHistory, with the DoorTicket, the commit that carried the slot,
+// and the time when its generation ended.
+//
+// Errors: Invalid (not a DoorTicket, or the generation has not ended), Denied (the slot is encrypted to other
+// keys), Unauthenticated (not by the commit's author), Corrupt.
+func (s *State) TakeEarlierSlot(t *Ticket, commit, slot []byte, ended time.Time) error {
+	c, err := decodeCommit(commit)
+	if err != nil {
+		return err
+	}
+	if !t.byDoor() || c.Generation >= s.core.gen {
+		return fault.New(fault.Invalid, "take earlier slot", "commit %d has no earlier slot of a self-join", c.Index)
+	}
+	o, err := s.openSlot(c, t.locator(c), slot, t.leaves[:1])
+	if err != nil {
+		return err
+	}
+	p, err := s.open(c, &o.all)
+	if err != nil {
+		return err
+	}
+	signer, ok := s.core.signer(p.author, c.Generation)
+	if !ok || !o.of(&taken{at: p.at, signer: signer}) {
+		return fault.New(fault.Unauthenticated, "take earlier slot",
+			"the slot is not signed by the author of commit %d", c.Index)
+	}
+	past := chain{g: o.g, day: o.day, live: true, ck: o.ck}
+	past.retire(Day(ended))
+	i := slices.IndexFunc(s.chains, func(c chain) bool { return c.g >= past.g })
+	switch {
+	case s.chains[i].g > past.g && len(s.chains) < maxChains:
+		s.chains = slices.Insert(s.chains, i, past)
+	case s.chains[i].g == past.g && s.chains[i].day > past.day:
+		s.chains[i] = past
+	}
+	return nil
+}
