@@ -38,6 +38,12 @@ type World struct {
 func Bubble(t *testing.T, cfg node.EmbeddedConfig, story func(t *testing.T, w *World)) {
 	t.Helper()
 	t.Parallel()
+	SerialBubble(t, cfg, story)
+}
+
+// SerialBubble is Bubble without t.Parallel, so that a test can play several stories in turn.
+func SerialBubble(t *testing.T, cfg node.EmbeddedConfig, story func(t *testing.T, w *World)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(calm) })
 		w := &World{Net: memnet.New(1), Honest: cfg.Storage == nil}
