@@ -1,0 +1,145 @@
+package model
+
+import (
+	"context"
+	"strings"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+// An action is a command of the script language. It has either operate or control.
+type action struct {
+	name   string
+	params []param
+	class  string // selects it for random histories
+	weight int    // its relative frequency in them; 0: only in scripts
+
+	// operate calls the client as a user would. It may fail, and is watched for hangs.
+	operate func(context.Context, *model, *call) error
+	// control acts on the test's world, and ends the test if it cannot.
+	control func(*model, *call)
+}
+
+func (a *action) usage() string {
+	var names []string
+	for _, p := range a.params {
+		names = append(names, p.name)
+	}
+	return strings.Join(names, " ")
+}
+
+func operation(name, class string, weight int, f func(context.Context, *model, *call) error, p ...param) *action {
+	return &action{name: name, class: class, weight: weight, operate: f, params: p}
+}
+
+func control(name, class string, weight int, f func(*model, *call), p ...param) *action {
+	return &action{name: name, class: class, weight: weight, control: f, params: p}
+}
+
+// The classes of actions.
+const (
+	scriptsOnly   = ""
+	classMessages = "messages"
+	classChanges  = "changes"
+	classSettings = "settings"
+	classContacts = "contacts"
+	classTimers   = "timers"
+	classGroups   = "groups"  // creating and changing them
+	classMembers  = "members" // adding, removing and leaving
+	classLink     = "link"
+	classRevoke   = "revoke"
+	classRecover  = "recover"
+	classNames    = "usernames"
+	classOffline  = "offline"
+	classNodes    = "nodes"
+	classDays     = "days"
+	classMonths   = "months"
+	classRestores = "restores" // not in the default set
+)
+
+var actions = []*action{
+	operation("account", scriptsOnly, 0, createAccount, newAccount),
+	operation("contacts", scriptsOnly, 0, makeContacts, anyDevice, foreignDevice),
+
+	operation("send", classMessages, 44, sendText, anyDevice, anyPeer, newLabel),
+	operation("file", classMessages, 4, sendFile, anyDevice, anyPeer, newLabel),
+	operation("reply", classMessages, 4, sendReply, anyDevice, shownMessage, newLabel),
+	operation("forward", classMessages, 2, forward, anyDevice, fileMessage, anyPeer, newLabel),
+	operation("schedule", classMessages, 3, schedule, anyDevice, anyPeer, newLabel, duration("20s", "2m", "20h")),
+	operation("unschedule", classMessages, 1, unschedule, anyDevice, scheduledMessage),
+	operation("resend", classMessages, 1, resend, anyDevice, failedMessage),
+
+	operation("edit", classChanges, 7, edit, anyDevice, ownMessage, anyText),
+	operation("react", classChanges, 6, react, anyDevice, shownMessage),
+	operation("unreact", classChanges, 3, unreact, anyDevice, shownMessage),
+	operation("pin", classChanges, 3, pin, anyDevice, shownMessage),
+	operation("unpin", classChanges, 1, unpin, anyDevice, shownMessage),
+	operation("delete", classChanges, 3, deleteMessage, anyDevice, shownMessage),
+	operation("unsend", classChanges, 3, deleteForEveryone, anyDevice, ownMessage),
+	operation("clear", classChanges, 2, clearConversation, anyDevice, anyPeer),
+	operation("read", classChanges, 6, markRead, anyDevice, anyPeer),
+
+	operation("draft", classSettings, 3, setDraft, anyDevice, anyPeer, anyText),
+	operation("mark", classSettings, 3, markConversation, anyDevice, anyPeer, oneOf(sortedKeys(marks)...)),
+	operation("rename", classSettings, 2, rename, anyDevice, anyText),
+	operation("set", classSettings, 2, changeSetting, anyDevice, oneOf(client.SettingNames()...), onOrOff),
+	operation("timer", classTimers, 2, setTimer, anyDevice, anyPeer, duration("0s", "30s", "2d"),
+		oneOf("sent", "read")),
+
+	operation("contact", classContacts, 2, addContact, anyDevice, otherAccount),
+	operation("nick", classContacts, 2, setNick, anyDevice, otherAccount, anyText),
+	operation("uncontact", classContacts, 1, removeContact, anyDevice, otherAccount),
+	operation("accept", classContacts, 3, acceptRequest, anyDevice, requester),
+	operation("decline", classContacts, 2, declineRequest, anyDevice, requester),
+	operation("block", classContacts, 1, block, anyDevice, otherAccount),
+	operation("unblock", classContacts, 6, unblock, anyDevice, blockedAccount),
+
+	operation("group", classGroups, 2, createGroup, onlineDevice, newGroup, oneOf(sortedKeys(forms)...)),
+	operation("role", classGroups, 4, setRole, onlineDevice, ownedGroup, groupMember,
+		oneOf("admin", "admin", "moderator", "member")),
+	operation("rekey", classGroups, 2, rekey, onlineDevice, ownedGroup),
+	operation("title", classGroups, 2, renameGroup, onlineDevice, ownedGroup, anyText),
+	operation("add", classMembers, 12, addMember, onlineDevice, ownedGroup, nonMember, historyDays),
+	operation("remove", classMembers, 5, removeMember, onlineDevice, ownedGroup, groupMember),
+	operation("leave", classMembers, 2, leaveGroup, onlineDevice, joinedGroup),
+	operation("publish", classMembers, 3, publishLink, onlineDevice, ownedGroup, historyDays),
+	operation("join", classMembers, 8, joinByLink, onlineDevice, linkedGroup),
+	operation("enter", classMembers, 12, acceptInvitation, anyDevice, invitingGroup),
+	operation("refuse", classMembers, 1, declineInvitation, anyDevice, invitingGroup),
+	operation("approve", classMembers, 12, approveMember, onlineDevice, ownedGroup, heldAccount),
+
+	operation("link", classLink, 5, linkDevice, onlineDevice, newDevice,
+		oneOf("history", "history", "history", "no-history")),
+	operation("relink", scriptsOnly, 0, relinkDevice, onlineDevice, sibling, newDevice),
+	operation("revoke", classRevoke, 3, revokeDevice, onlineDevice, sibling),
+	operation("recover", classRecover, 1, recoverAccount, reachableAccount, newDevice),
+
+	operation("claim", classNames, 3, claimUsername, onlineDevice, username),
+	operation("release", classNames, 1, releaseUsername, onlineDevice, username),
+	operation("transfer", classNames, 1, transferUsername, onlineDevice, username, otherAccount),
+
+	control("off", classOffline, 10, turnOff, onlineDevice),
+	control("cut", classOffline, 3, cutOff, onlineDevice),
+	control("on", classOffline, 16, turnOn, offlineDevice),
+	control("crash", classNodes, 3, crashNode, healthyNode),
+	control("isolate", classNodes, 1, isolateNode, healthyNode),
+	control("split", classNodes, 1, splitNetwork, healthyNode, onlineDevice),
+	control("mend", classNodes, 24, mendCluster, faultyCluster),
+	control("grow", classNodes, 1, growCluster, smallCluster),
+	control("sleep", scriptsOnly, 0, sleep, duration()),
+	control("downtime", classDays, 4, passDowntime, duration("7h", "20h", "30h", "3d")),
+	control("downtime", classMonths, 1, passDowntime, duration("10d", "15d", "31d", "100d")),
+	control("uptime", classMonths, 1, passUptime, duration("2d", "6d")),
+	control("backup", classRestores, 4, takeBackup, oneOf("live", "cold", "node")),
+	control("restore", classRestores, 3, restoreBackup, savedBackup),
+
+	control("check", scriptsOnly, 0, check),
+	control("show", scriptsOnly, 0, show, anyDevice),
+	control("expect has", scriptsOnly, 0, expectHas, anyDevice, shownMessage),
+	control("expect lacks", scriptsOnly, 0, expectLacks, anyDevice, shownMessage),
+	control("expect state", scriptsOnly, 0, expectState, anyDevice, shownMessage, pattern),
+	control("expect field", scriptsOnly, 0, expectField, anyDevice, shownMessage, anyText, pattern),
+	control("expect fact", scriptsOnly, 0, expectFact, anyDevice, anyText, pattern),
+	control("expect notice", scriptsOnly, 0, expectNotice, anyDevice, pattern),
+	control("expect out", scriptsOnly, 0, expectOut, anyDevice, pattern),
+}

@@ -1,0 +1,239 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+// A device is a profile and its process. While it is off, its Client is open but does not run, so that users
+// can still act on it, as they do without a connection.
+type device struct {
+	*client.Client // nil once relink has given the profile to another device
+
+	name    string
+	account *account
+	config  client.Config
+
+	stop func() // ends Run; nil while the device is off
+	heal func() // reconnects it; nil unless it is cut off
+
+	born       time.Time
+	parent     *device // the device that linked it, or nil
+	noHistory  bool
+	tooOld     map[*message]bool // the history that it was linked without
+	removedAt  time.Time         // never while it belongs to the account
+	mayBeGone  bool              // an attempt to remove it failed, possibly after taking effect
+	connected  spans             // it ran and was not cut off
+	online     spans             // it was connected, and the cluster had no fault
+	silence    time.Duration     // uptime of the cluster since it was last online
+	maxSilence time.Duration
+}
+
+func (d *device) String() string { return d.name }
+
+func (d *device) removed() bool { return !d.removedAt.Equal(never) }
+
+func (d *device) markRemoved() { d.removedAt = earlier(d.removedAt, time.Now()) }
+
+// wrote records that d set a fact of its account.
+func (d *device) wrote(key, value string) {
+	d.account.writes = append(d.account.writes, write{d, time.Now(), key, value})
+}
+
+// newDevice returns a device without a profile.
+func (m *model) newDevice(a *account, name string) *device {
+	return &device{name: name, account: a, removedAt: never, config: client.Config{
+		Dir: m.t.TempDir(), Cluster: m.world.ClusterFile(), Label: name, Logger: logger(m.t, name),
+		Dial: m.world.Dialer(name), DialUDP: m.world.UDPDialer(name),
+	}}
+}
+
+// adopt adds a device that has got its profile to the model, and starts it.
+func (m *model) adopt(d *device) {
+	d.born = time.Now()
+	d.account.devices = append(d.account.devices, d)
+	m.t.Cleanup(func() {
+		if err := d.shutDown(); err != nil {
+			m.t.Errorf("close %s: %v", d, err)
+		}
+	})
+	m.start(d)
+}
+
+func (m *model) start(d *device) {
+	if d.stop != nil || d.Client == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(m.t.Context())
+	events := d.Events()
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if err := d.Run(ctx); err != nil {
+			m.report("run-ended", "%s: %v", d, err)
+		}
+	})
+	wg.Go(func() { m.watch(ctx, d, events) })
+	d.stop = func() {
+		cancel()
+		wg.Wait()
+		events.Close()
+	}
+}
+
+// watch copies the events of d to the journal until ctx ends.
+func (m *model) watch(ctx context.Context, d *device, events *client.Subscription) {
+	for {
+		e, err := events.Next(ctx)
+		switch {
+		case errors.Is(err, client.ErrLimited): // the next observation makes up for dropped events
+		case err != nil:
+			return
+		case e.Kind == client.EventMessage && e.Message != nil:
+			m.journal.noteMessage(d, e.Message)
+		case e.Kind == client.EventState && e.Receipt != nil:
+			m.journal.noteState(e.Receipt.ID, e.Receipt.State)
+		case e.Kind == client.EventNotice:
+			m.trace("    notice on %s: %s", d, e.Text)
+			m.journal.noteNotice(d, e.Text)
+		}
+	}
+}
+
+// shutDown ends Run and closes the profile.
+func (d *device) shutDown() error {
+	if d.stop != nil {
+		d.stop()
+		d.stop = nil
+	}
+	if d.Client == nil {
+		return nil
+	}
+	err := d.Close()
+	d.Client = nil
+	return err
+}
+
+// halt ends the device's process. The profile is opened anew, so that nothing survives in memory.
+func (m *model) halt(d *device) {
+	if d.stop == nil {
+		return
+	}
+	m.must("close "+d.name, d.shutDown())
+	var err error
+	d.Client, err = client.Open(d.config)
+	m.must("open "+d.name, err)
+}
+
+func (m *model) reconnect(d *device) {
+	if d.heal != nil {
+		d.heal()
+		d.heal = nil
+	}
+	m.start(d)
+}
+
+// noteConnections brings the devices' spans up to date.
+func (m *model) noteConnections() {
+	for _, d := range m.devices() {
+		if _, ok := d.online.covering(span{time.Now().Add(-opportunity), time.Now()}); ok {
+			d.silence = 0
+		}
+		d.connected.set(d.stop != nil && d.heal == nil)
+		d.online.set(d.connected.isOpen() && m.faults.none() && !d.removed())
+	}
+}
+
+func createAccount(ctx context.Context, m *model, c *call) (err error) {
+	a := &account{name: c.name, blocks: map[*account]*spans{}}
+	d := m.newDevice(a, a.name+"1")
+	d.Client, a.phrase, err = client.Create(ctx, d.config, a.name)
+	if err != nil {
+		return err
+	}
+	a.id = d.Account().ID
+	m.accounts = append(m.accounts, a)
+	m.adopt(d)
+	d.wrote(factName, a.name)
+	return nil
+}
+
+func linkDevice(ctx context.Context, m *model, c *call) error {
+	d := m.newDevice(c.device.account, c.name)
+	d.noHistory = c.choice == "no-history"
+	return m.link(ctx, c.device, d)
+}
+
+// relinkDevice links the profile of a removed device again. The nodes see a new device, and so does the model.
+func relinkDevice(ctx context.Context, m *model, c *call) error {
+	c.other.markRemoved()
+	if err := c.other.shutDown(); err != nil {
+		return err
+	}
+	d := m.newDevice(c.device.account, c.name)
+	d.config.Dir = c.other.config.Dir
+	return m.link(ctx, c.device, d)
+}
+
+func (m *model) link(ctx context.Context, parent, d *device) error {
+	d.parent = parent
+	if d.noHistory {
+		d.tooOld = map[*message]bool{}
+		for _, x := range m.messages {
+			stored := m.journal.storedBy(x).Before(time.Now())
+			d.tooOld[x] = stored && m.journal.everShown(x, []*device{parent})
+		}
+	}
+	parent.KeepHistory(d.noHistory)
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var wg sync.WaitGroup
+	var linkErr, joinErr error
+	answer := func(invite string, _ client.DeviceID) {
+		wg.Go(func() {
+			_, linkErr = parent.LinkDevice(ctx, invite)
+			if linkErr != nil {
+				cancel() // Join would wait for the answer for ever
+			}
+		})
+	}
+	d.Client, joinErr = client.Join(ctx, d.config, client.JoinOptions{OnInvite: answer})
+	wg.Wait()
+	if joinErr == nil {
+		m.adopt(d)
+	}
+	return errors.Join(linkErr, joinErr)
+}
+
+func revokeDevice(ctx context.Context, _ *model, c *call) error {
+	err := c.device.Device(c.other.Account().Device).Revoke(ctx)
+	if err == nil {
+		c.other.markRemoved()
+	} else if !rejected(err) {
+		c.other.mayBeGone = true
+	}
+	return err
+}
+
+func recoverAccount(ctx context.Context, m *model, c *call) (err error) {
+	for _, g := range m.groups {
+		g.member(c.account).certain.set(false) // the new device has to rejoin
+	}
+	d := m.newDevice(c.account, c.name)
+	d.Client, _, err = client.Restore(ctx, d.config, c.account.phrase, client.RestoreOptions{NoWait: true})
+	for _, old := range c.account.devices {
+		if err == nil {
+			old.markRemoved()
+		} else {
+			old.mayBeGone = true
+		}
+	}
+	if err == nil {
+		m.adopt(d)
+	}
+	return err
+}

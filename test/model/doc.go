@@ -1,0 +1,86 @@
+// Package model tests the whole system against a record of what its users did. It plays histories of several
+// accounts with several devices on a cluster in fake time, and then an oracle judges what every device shows.
+// The package has only tests.
+//
+// A history is a script. TestScripts plays those in testdata, which are the regression tests. Random histories
+// are generated as script lines and run by the same interpreter, so one that fails is shrunk and printed as a
+// script.
+//
+// # Scripts
+//
+//	# A device that was off gets its sibling's message.
+//	nodes 3
+//	account A; account B; contacts A1 B1
+//	link A1 A2 history
+//	off A2; send A1 B hello; sleep 1m
+//	on A2; sleep 10s
+//	expect A2 state hello delivered
+//	check
+//
+// Newlines and semicolons separate commands, # starts a comment, and a word with spaces is quoted as in Go.
+// The optional first line sets the number of nodes: 1 (the default), 3 or 5. Accounts are capital letters
+// other than G, and "account A" creates the device A1. Groups are G1, G2 and so on. A message has a lower-case
+// label, which is also its text. Nodes are numbered from 0. Durations are Go's, or days such as 15d.
+//
+// The table in actions_test.go lists all commands with their arguments. The first argument is usually the
+// device that acts, which may be off. A command that fails is a finding, unless it is written after "try".
+// "repeat 3 send A1 B x$, sleep 1s" repeats commands, with the round's number for $.
+//
+// Time passes in three ways. With "sleep" everything runs, which costs a second or more of a processor per
+// hour. With "downtime" devices and nodes are off, which is free. "uptime" is downtime that devices take for
+// time in which the cluster ran. Afterwards the devices that ran before run again.
+//
+// "check" ends all faults, turns all devices on, and gives them up to twelve minutes to satisfy the oracle.
+// Expectations do not wait. Their patterns are regular expressions:
+//
+//	expect A1 has x                     A1 shows the message x
+//	expect A1 lacks x                   it does not, or shows only a deletion mark
+//	expect A1 state x "stored|read"     the delivery state matches
+//	expect A1 field x "reaction B" 👍   a field of the message matches; "" if it is absent
+//	expect A1 fact "unread B" 2         a fact of the device matches; "" if it is absent
+//	expect A1 notice expired            some notice so far contains the pattern
+//	expect A1 out revoked               the device is out of its account, and the reason contains the pattern
+//
+// "show A1" prints a device's facts and the fields of its messages.
+//
+// # The oracle
+//
+// The oracle requires that
+//
+//   - each acknowledged message reaches every account that is entitled to it, once, or its sender is told;
+//   - nobody else shows it, and no member shows messages from outside its membership and granted history;
+//   - the devices of an account show the same messages, order, states, unread counts, contacts and settings;
+//   - accounts agree on edits, reactions and pins, on the state of groups, and with the records of usernames;
+//   - nothing that was deleted or has expired returns;
+//   - no operation hangs, Run never fails, and no work remains queued.
+//
+// Its only excuses are in limits_test.go, and docs/guarantees.md lists them.
+//
+// # Variables
+//
+//	MODEL_SCRIPTS   files or patterns for TestScripts to play instead of testdata/*.txt
+//	MODEL_SEEDS     seeds for TestRandomHistories, such as 7 or 1-20,530
+//	MODEL_COUNT     instead, how many seeds to play from STARLING_SEED on
+//	MODEL_STEPS     steps of a history (120)
+//	MODEL_NODES     nodes at its start (by the seed's last digit: 3 for 3 and 7, 5 for 9, otherwise 1)
+//	MODEL_CLASSES   classes of actions, such as messages,link; or changes to the default, such as
+//	                +restores,-months (all but restores)
+//	MODEL_SHRINK    runs to spend on shrinking a failing history (40); 0 turns shrinking off
+//	MODEL_OUT       a directory in which to save failing histories as scripts
+//	MODEL_TRACE     1 prints each command, error and notice
+//	MODEL_LOG       whose debug logs to print, such as A1,B2,nodes
+//
+// Lists are separated by commas. For example:
+//
+//	MODEL_SEEDS=1-20 MODEL_SHRINK=0 go test -v -run TestRandomHistories ./test/model
+//
+// A seed fixes the choices of a history, but not keys or the order of goroutines, so a failure may need several
+// runs to recur. Seeds give other histories once the table changes: keep a failure as a script.
+//
+// # Adding an action
+//
+// Write a function that calls the client and records in the ledger (ledger_test.go) what users may expect as a
+// result. Add a row to the table with its class, weight and parameters; a parameter (params_test.go) both parses
+// an argument and proposes arguments for random histories. If the action changes something that devices show,
+// add that to the view (view_test.go), and siblings are compared on it. Then use the action in a script.
+package model

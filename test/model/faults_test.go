@@ -1,0 +1,167 @@
+package model
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/internal/node"
+)
+
+// electionTime lets the directory elect a leader after a restart. A node is ready before that.
+const electionTime = 6 * time.Second
+
+// clusterFaults holds the faults of the cluster that are in effect.
+type clusterFaults struct {
+	crashed    []int
+	partitions []func() // each heals one
+	restore    func()   // returns the cluster to its backup; nil without one
+	versions   int      // of the directory that passUptime has made
+}
+
+func (f *clusterFaults) none() bool { return len(f.crashed) == 0 && len(f.partitions) == 0 }
+
+func sleep(_ *model, c *call) { time.Sleep(c.duration) }
+
+func turnOff(m *model, c *call) { m.halt(c.device) }
+
+func turnOn(m *model, c *call) { m.reconnect(c.device) }
+
+func cutOff(m *model, c *call) {
+	if c.device.heal == nil {
+		c.device.heal = m.world.Net.Partition(c.device.name)
+	}
+}
+
+func crashNode(m *model, c *call) {
+	m.world.Crash(m.t, c.number)
+	m.faults.crashed = append(m.faults.crashed, c.number)
+}
+
+func isolateNode(m *model, c *call) {
+	m.faults.partitions = append(m.faults.partitions, m.world.Net.Partition(m.world.NodeHost(c.number)))
+}
+
+// splitNetwork puts a node and a device on one side of a partition.
+func splitNetwork(m *model, c *call) {
+	heal := m.world.Net.Partition(m.world.NodeHost(c.number), c.device.name)
+	m.faults.partitions = append(m.faults.partitions, heal)
+}
+
+func mendCluster(m *model, _ *call) { m.mend() }
+
+func (m *model) mend() {
+	for _, heal := range m.faults.partitions {
+		heal()
+	}
+	if len(m.faults.crashed) > 0 {
+		time.Sleep(time.Second) // the directory ignores a registration in the millisecond of the last
+	}
+	// Nodes start together, because one is not ready before it has a majority.
+	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	defer cancel()
+	var restarts errgroup.Group
+	for _, i := range m.faults.crashed {
+		restarts.Go(func() error { return m.world.Embedded.Restart(ctx, i) })
+	}
+	m.must("restart nodes", restarts.Wait())
+	m.faults.crashed = nil
+	m.faults.partitions = nil
+}
+
+func growCluster(m *model, _ *call) { m.world.Join(m.t) }
+
+// withDevicesOff mends the cluster and runs f while no device runs.
+func (m *model) withDevicesOff(f func()) {
+	m.mend()
+	running := filter(m.devices(), func(d *device) bool { return d.stop != nil })
+	for _, d := range running {
+		m.halt(d)
+	}
+	m.noteConnections()
+	f()
+	for _, d := range running {
+		if !d.removed() {
+			m.start(d)
+		}
+	}
+}
+
+// passDowntime lets time pass with everything off, which costs no processor time.
+func passDowntime(m *model, c *call) {
+	m.withDevicesOff(func() { m.world.Off(m.t, c.duration) })
+}
+
+// passUptime is passDowntime that devices take for uptime of the cluster. They tell the two apart by the
+// directory, which has a version for each hour of uptime.
+func passUptime(m *model, c *call) {
+	m.withDevicesOff(func() {
+		m.world.Off(m.t, c.duration)
+		time.Sleep(electionTime)
+		for range int(c.duration.Hours()) {
+			m.must("make a version of the directory", m.touchDirectory())
+		}
+	})
+	for _, d := range m.devices() {
+		d.silence += c.duration
+		d.maxSilence = max(d.maxSilence, d.silence)
+	}
+}
+
+// touchDirectory toggles a limit that has no effect on an open cluster.
+func (m *model) touchDirectory() error {
+	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	defer cancel()
+	m.faults.versions++
+	return m.world.SetLimit(ctx, "grace-days", uint64(10+m.faults.versions%2))
+}
+
+func takeBackup(m *model, c *call) {
+	m.mend()
+	switch c.choice {
+	case "live":
+		ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+		defer cancel()
+		backup, err := m.world.SaveBackup(ctx)
+		m.must("save backup", err)
+		m.faults.restore = func() { m.world.Restore(m.t, backup, m.world.NodeHost(0)) }
+	case "cold":
+		nodes := len(m.world.Nodes())
+		restore := m.world.Backup(m.t)
+		m.faults.restore = func() {
+			if len(m.world.Nodes()) == nodes { // the copy lacks the nodes that joined later
+				restore()
+			}
+		}
+	case "node":
+		data := filepath.Join((&node.Plan{Out: m.world.Dir()}).NodeDir(1), "data")
+		image := filepath.Join(m.t.TempDir(), "image")
+		m.replaceTreeOfFirstNode(image, data)
+		m.faults.restore = func() { m.replaceTreeOfFirstNode(data, image) }
+	}
+}
+
+// replaceTreeOfFirstNode copies a directory while node 0 is down.
+func (m *model) replaceTreeOfFirstNode(to, from string) {
+	crashNode(m, &call{number: 0})
+	m.must("remove "+to, os.RemoveAll(to))
+	m.must("copy "+from, os.CopyFS(to, os.DirFS(from)))
+	// A node rejects keys that others can read.
+	m.must("protect "+to, filepath.WalkDir(to, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return os.Chmod(path, 0o700)
+	}))
+	m.mend()
+}
+
+func restoreBackup(m *model, _ *call) {
+	m.mend()
+	m.faults.restore()
+	m.faults.restore = nil
+}

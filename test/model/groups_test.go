@@ -1,0 +1,192 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+const (
+	linkLifetime = 20 * day
+	linkUses     = 10
+)
+
+var forms = map[string]client.GroupForm{
+	"shared":   client.GroupShared,
+	"own-keys": client.GroupOwnKeys,
+	"public":   client.GroupPublic,
+}
+
+// groupOn returns g as d shows it, or the zero Group if d does not know it.
+func (m *model) groupOn(d *device, g *group) client.Group {
+	v, err := d.Group(g.id).Get(m.t.Context())
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		m.report("internal-error", "read %s on %s: %v", g.name, d, err)
+	}
+	return v
+}
+
+// lists reports whether a is a member or an invitee.
+func lists(v client.Group, a *account) bool {
+	return slices.ContainsFunc(v.Members, func(member client.GroupMember) bool { return member.Account == a.id })
+}
+
+// holds reports whether a request of a waits for an admin's approval.
+func holds(v client.Group, a *account) bool {
+	return slices.ContainsFunc(v.Pending, func(p client.GroupPending) bool { return p.Held && p.Account == a.id })
+}
+
+// historyStart returns the time from which a grant of some days of history, made now, lets an account read.
+// History is granted in whole days.
+func historyStart(days int) time.Time {
+	if days == 0 {
+		return time.Now()
+	}
+	return time.Now().Truncate(day).Add(-time.Duration(days) * day)
+}
+
+// admit records an attempt to make the account a member that may read from a time on.
+func (s *membership) admit(from time.Time, err error) {
+	if rejected(err) {
+		return
+	}
+	s.possible = append(s.possible, span{from, never})
+	s.leaving = false
+	s.unknown = s.unknown || err != nil
+}
+
+// noteMemberships records the joins and departures that have been committed in the background.
+func (m *model) noteMemberships() {
+	for _, g := range m.groups {
+		for a, s := range g.members {
+			switch {
+			case s.unknown || !s.possible.isOpen():
+			case s.leaving:
+				m.noteDeparture(g, a)
+			case !s.certain.isOpen():
+				s.certain.set(slices.ContainsFunc(a.current(), func(d *device) bool {
+					v := m.groupOn(d, g)
+					return v.Status == client.GroupJoined && v.Commits > s.commits
+				}))
+			}
+		}
+	}
+}
+
+func (m *model) noteDeparture(g *group, a *account) {
+	s := g.member(a)
+	for _, d := range filter(m.devices(), func(d *device) bool { return !d.removed() }) {
+		v := m.groupOn(d, g)
+		if v.Status == client.GroupJoined && v.Commits > s.commits && !lists(v, a) {
+			s.possible.set(false)
+			s.leaving = false
+			s.commits = v.Commits
+			return
+		}
+	}
+}
+
+func (c *call) groupHandle() client.GroupHandle { return c.device.Group(c.group.id) }
+
+func createGroup(ctx context.Context, m *model, c *call) error {
+	v, err := c.device.CreateGroup(ctx, client.GroupInfo{Name: &c.name}, forms[c.choice])
+	if err != nil {
+		return err
+	}
+	g := &group{name: c.name, id: v.ID, members: map[*account]*membership{}}
+	g.member(c.device.account).admit(time.Now(), nil)
+	g.member(c.device.account).certain.set(true)
+	m.groups = append(m.groups, g)
+	return nil
+}
+
+func addMember(ctx context.Context, _ *model, c *call) error {
+	from := historyStart(c.number)
+	err := c.groupHandle().Add(ctx, c.number, c.account.id)
+	c.group.member(c.account).admit(from, err)
+	return err
+}
+
+// depart runs an operation that ends a membership, and reports whether it is known to have done so.
+func (s *membership) depart(operation func() error) (done bool, err error) {
+	before := slices.Clone(s.certain)
+	s.certain.set(false)
+	err = operation()
+	if rejected(err) {
+		s.certain = before
+	} else if err != nil {
+		s.unknown = true
+	}
+	return err == nil && !s.unknown, err
+}
+
+func removeMember(ctx context.Context, m *model, c *call) error {
+	s := c.group.member(c.account)
+	done, err := s.depart(func() error { return c.groupHandle().Remove(ctx, c.account.id) })
+	if done {
+		s.possible.set(false)
+		s.leaving = false
+		s.commits = m.groupOn(c.device, c.group).Commits
+	}
+	return err
+}
+
+func leaveGroup(ctx context.Context, m *model, c *call) error {
+	s := c.group.member(c.device.account)
+	commits := m.groupOn(c.device, c.group).Commits
+	done, err := s.depart(func() error { return c.groupHandle().Leave(ctx) })
+	if done {
+		s.leaving = true
+		s.commits = max(s.commits, commits)
+	}
+	return err
+}
+
+func publishLink(ctx context.Context, _ *model, c *call) error {
+	from := historyStart(c.number)
+	link, err := c.groupHandle().CreateLink(ctx, time.Now().Add(linkLifetime), linkUses, c.number)
+	if err != nil {
+		return err
+	}
+	c.group.link = link.Link
+	c.group.linkFrom = from
+	return nil
+}
+
+func joinByLink(ctx context.Context, _ *model, c *call) error {
+	_, err := c.device.JoinGroup(ctx, c.group.link)
+	c.group.member(c.device.account).admit(c.group.linkFrom, err)
+	return err
+}
+
+func acceptInvitation(ctx context.Context, _ *model, c *call) error {
+	return c.groupHandle().Accept(ctx)
+}
+
+// declineInvitation leaves the membership unknown, because a sibling may have accepted meanwhile.
+func declineInvitation(ctx context.Context, _ *model, c *call) error {
+	if err := c.groupHandle().Decline(ctx); err != nil {
+		return err
+	}
+	s := c.group.member(c.device.account)
+	s.certain.set(false)
+	s.unknown = true
+	return nil
+}
+
+func approveMember(ctx context.Context, _ *model, c *call) error {
+	return c.groupHandle().Approve(ctx, c.account.id)
+}
+
+func setRole(ctx context.Context, _ *model, c *call) error {
+	return c.groupHandle().SetRole(ctx, c.account.id, client.GroupRole(c.choice))
+}
+
+func rekey(ctx context.Context, _ *model, c *call) error { return c.groupHandle().Rekey(ctx) }
+
+func renameGroup(ctx context.Context, _ *model, c *call) error {
+	return c.groupHandle().SetInfo(ctx, client.GroupInfo{Name: &c.text})
+}

@@ -1,0 +1,216 @@
+package model
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+// This file holds the record of what the users did, against which the oracle judges the devices.
+
+type account struct {
+	name    string
+	id      client.AccountID
+	phrase  string
+	devices []*device
+	blocks  map[*account]*spans
+	writes  []write // to facts of the account
+}
+
+// current returns the devices that have not been removed.
+func (a *account) current() []*device {
+	return filter(a.devices, func(d *device) bool { return !d.removed() })
+}
+
+// blockedSince reports whether a has blocked b at any time since t.
+func (a *account) blockedSince(b *account, t time.Time) bool {
+	return a.blocks[b] != nil && a.blocks[b].overlaps(span{t, never})
+}
+
+// A write sets a fact of an account or a field of a message.
+type write struct {
+	by         *device
+	at         time.Time
+	key, value string
+}
+
+// settledValues returns the last write of each key that only one device wrote. The writes of several devices
+// may be concurrent, and then any of them may win.
+func settledValues(writes []write) map[string]write {
+	last := map[string]write{}
+	for _, w := range writes {
+		last[w.key] = w
+	}
+	for _, w := range writes {
+		if w.by != last[w.key].by {
+			delete(last, w.key)
+		}
+	}
+	return last
+}
+
+// A peer is the other side of a conversation. Exactly one field is set.
+type peer struct {
+	account *account
+	group   *group
+}
+
+func (p peer) id() client.Peer {
+	if p.group != nil {
+		return p.group.id
+	}
+	return p.account.id
+}
+
+func (p peer) String() string {
+	if p.group != nil {
+		return p.group.name
+	}
+	return p.account.name
+}
+
+type message struct {
+	label     string // also its first text
+	id        client.MessageID
+	from      *device
+	to        peer
+	queued    time.Time // for a scheduled message, when it is due
+	scheduled bool
+	timer     client.Timer
+	replyTo   string    // a label
+	file      string    // the contents of its file, or ""
+	uploaded  time.Time // when the file was first sent
+	blocked   bool      // all devices of the recipient had blocked the author when it was written
+	changes   []write
+	deletions []write           // of the message in one account; only by and at are set
+	cleared   map[*account]bool // the account may have removed it with others
+	withdrawn bool              // its author removed it before it was acknowledged
+}
+
+func (x *message) ref() client.Ref { return client.Ref{Author: x.from.account.id, ID: x.id} }
+
+func (x *message) String() string { return x.label + " (" + x.from.name + " to " + x.to.String() + ")" }
+
+// conversation returns the peer under which a lists x.
+func (x *message) conversation(a *account) peer {
+	if x.to.account == a {
+		return peer{account: x.from.account}
+	}
+	return x.to
+}
+
+// involves reports whether a is in the conversation of x, or could be for a group.
+func (x *message) involves(a *account) bool {
+	return x.to.group != nil || x.to.account == a || x.from.account == a
+}
+
+func (x *message) deletedForEveryone() bool {
+	return slices.ContainsFunc(x.changes, func(w write) bool { return w.key == fieldDeleted })
+}
+
+type group struct {
+	name     string
+	id       client.GroupID
+	link     string
+	linkFrom time.Time // the start of the history that the link grants
+	members  map[*account]*membership
+}
+
+func (g *group) member(a *account) *membership {
+	if g.members[a] == nil {
+		g.members[a] = new(membership)
+	}
+	return g.members[a]
+}
+
+// A membership brackets the periods in which an account was in a group. The exact times are not known,
+// because joins and departures are committed in the background.
+type membership struct {
+	certain  spans // it was a member, and is owed the messages
+	possible spans // it may have been a member, or was granted the history
+	leaving  bool  // it has left, and the group may not have committed that yet
+	// unknown is set by a change that timed out. Such a change is durable and takes effect at any later time.
+	unknown bool
+	// commits is the length of the group's log at the last change. Devices that know less are out of date.
+	commits uint64
+}
+
+// A journal collects what devices report in the background.
+type journal struct {
+	mu      sync.Mutex
+	stored  map[client.MessageID]time.Time
+	shown   map[sighting]bool
+	notices map[*device][]string
+}
+
+type sighting struct {
+	device *device
+	id     client.MessageID
+}
+
+func newJournal() *journal {
+	return &journal{
+		stored:  map[client.MessageID]time.Time{},
+		shown:   map[sighting]bool{},
+		notices: map[*device][]string{},
+	}
+}
+
+func (j *journal) noteState(id client.MessageID, state client.State) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	_, known := j.stored[id]
+	if !known && state != client.StateQueued && state != client.StateFailed {
+		j.stored[id] = time.Now()
+	}
+}
+
+func (j *journal) noteMessage(d *device, msg *client.Message) {
+	j.noteState(msg.ID, msg.State)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.shown[sighting{d, msg.ID}] = true
+}
+
+func (j *journal) noteNotice(d *device, text string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.notices[d] = append(j.notices[d], text)
+}
+
+// storedBy returns when a device first reported x as stored or received, or never.
+func (j *journal) storedBy(x *message) time.Time {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if at, ok := j.stored[x.id]; ok {
+		return at
+	}
+	return never
+}
+
+// everShown reports whether one of the devices has shown x at any time.
+func (j *journal) everShown(x *message, devices []*device) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.ContainsFunc(devices, func(d *device) bool { return j.shown[sighting{d, x.id}] })
+}
+
+func (j *journal) noticesOf(d *device) []string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Clone(j.notices[d])
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return !keep(x) })
+}
+
+// find returns the first element that matches, or nil.
+func find[T any](all []*T, matches func(*T) bool) *T {
+	if i := slices.IndexFunc(all, matches); i >= 0 {
+		return all[i]
+	}
+	return nil
+}

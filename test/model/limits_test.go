@@ -1,0 +1,161 @@
+package model
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+// This file holds every excuse that the oracle accepts. docs/guarantees.md lists them for users.
+
+// A limit is a documented exception to the promises.
+type limit string
+
+const (
+	noLimit limit = ""
+
+	limitExpiry        limit = "Expiry"
+	limitRemovedSender limit = "Removed sender"
+	limitLostDevices   limit = "Lost devices"
+	limitFormerMember  limit = "Former member"
+	limitNoHistory     limit = "No history"
+	limitSilentDevice  limit = "Silent device"
+	limitRejoin        limit = "Rejoin"
+)
+
+var limits = []limit{limitExpiry, limitRemovedSender, limitLostDevices, limitFormerMember, limitNoHistory,
+	limitSilentDevice, limitRejoin}
+
+const (
+	// opportunity is how long a device must have been online before it is blamed for not sending or fetching.
+	opportunity = time.Minute
+	// retention is how long nodes keep messages and files.
+	retention = 14 * day
+	// maxSilence is the 16 days after which a device is omitted, less the day to which its last visit is known.
+	maxSilence = 15 * day
+)
+
+// A transfer is a message, or a change to one, on its way through the nodes.
+type transfer struct {
+	from   *device
+	to     peer
+	stored span // it was stored at some time in this span
+}
+
+// sendingSpan returns the span in which d stored what it queued at a time. The span ends in never if d was
+// removed first.
+func sendingSpan(d *device, queued time.Time) span {
+	s := span{d.connected.heldFor(0, queued), d.online.heldFor(opportunity, queued)}
+	if !d.removed() {
+		s.until = earlier(s.until, time.Now())
+	}
+	return s
+}
+
+// writeLimit returns the limit by which an account may lose what one of its devices wrote at a time.
+func writeLimit(d *device, at time.Time) limit {
+	if sendingSpan(d, at).until.Equal(never) {
+		return limitRemovedSender
+	}
+	return noLimit
+}
+
+// transferLimit returns the limit by which all devices of a may lack t.
+func transferLimit(t transfer, a *account) limit {
+	if t.from.account == a && !t.from.removed() {
+		return noLimit
+	}
+	if t.stored.until.Equal(never) {
+		return limitRemovedSender
+	}
+	if t.from.account == a && writeLimit(t.from, t.stored.until) != noLimit {
+		return limitRemovedSender // before it stored the copy for its siblings
+	}
+	anyCouldFetch := func(deadline time.Time) bool {
+		return slices.ContainsFunc(a.current(), func(d *device) bool { return couldFetch(d, t, deadline) })
+	}
+	if !anyCouldFetch(never) {
+		return limitLostDevices
+	}
+	if g := t.to.group; g != nil {
+		period, ok := g.member(a).certain.covering(t.stored)
+		if !ok || !anyCouldFetch(period.until) {
+			return limitFormerMember
+		}
+	}
+	if !anyCouldFetch(t.stored.from.Add(retention)) {
+		return limitExpiry
+	}
+	return noLimit
+}
+
+// couldFetch reports whether d had the opportunity to get t before a deadline, from the nodes or with the
+// history of the device that linked it.
+func couldFetch(d *device, t transfer, deadline time.Time) bool {
+	if d.born.Before(t.stored.from) {
+		return d.online.heldFor(opportunity, t.stored.until).Before(deadline)
+	}
+	if d.parent == nil || d.noHistory || !couldFetch(d.parent, t, earlier(deadline, d.born)) {
+		return false
+	}
+	historySent := d.parent.online.heldFor(opportunity, d.born)
+	return d.online.heldFor(opportunity, historySent).Before(d.born.Add(day))
+}
+
+// historyLimit returns the limit by which d may lack x although a sibling has it.
+func historyLimit(d *device, x *message) limit {
+	if d.noHistory && x.queued.Before(d.born) {
+		return limitNoHistory
+	}
+	return noLimit
+}
+
+// fileLimit returns the limit by which the file of x may be gone from the nodes.
+func fileLimit(x *message) limit {
+	if time.Since(x.uploaded) >= retention {
+		return limitExpiry
+	}
+	return noLimit
+}
+
+// standingLimit returns the limit by which d may be out of its account although no user removed it.
+func standingLimit(d *device) limit {
+	if d.maxSilence >= maxSilence {
+		return limitSilentDevice
+	}
+	return noLimit
+}
+
+// rejoinLimit returns the limit by which a member's device may lack the group's keys. members holds the group
+// as each device with the keys shows it.
+func rejoinLimit(a *account, own client.Group, members []client.Group) limit {
+	if own.Status != client.GroupReturning {
+		return noLimit
+	}
+	admins := filter(members, func(v client.Group) bool { return v.Role == client.RoleAdmin })
+	if len(admins) == 0 || slices.ContainsFunc(admins, func(v client.Group) bool { return holds(v, a) }) {
+		return limitRejoin
+	}
+	return noLimit
+}
+
+func TestLimitsAreTheDocumentedOnes(t *testing.T) {
+	document, err := os.ReadFile("../../docs/guarantees.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(document), "\n## Limits of convergence\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var documented []limit
+	for _, item := range strings.Split(section, "\n- **")[1:] {
+		name, _, _ := strings.Cut(item, ".**")
+		documented = append(documented, limit(name))
+	}
+	if !slices.Equal(documented, limits) {
+		t.Errorf("docs/guarantees.md: got the limits %q, want %q", documented, limits)
+	}
+}

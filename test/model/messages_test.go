@@ -1,0 +1,209 @@
+package model
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+const emoji = "👍"
+
+func (m *model) messageWithID(id client.MessageID) *message {
+	return find(m.messages, func(x *message) bool { return x.id == id })
+}
+
+// compose returns the ledger's entry for a message that the call is about to send.
+func (m *model) compose(ctx context.Context, c *call) *message {
+	x := &message{label: c.name, from: c.device, to: c.peer, queued: time.Now(), cleared: map[*account]bool{}}
+	if row, err := c.device.Conversation(c.peer.id()).Get(ctx); err == nil {
+		x.timer = row.Timer
+	}
+	if to := c.peer.account; to != nil {
+		unaware := filter(to.current(), func(d *device) bool { return !m.hasBlocked(d, c.device.account) })
+		x.blocked = len(unaware) == 0 && to.blockedSince(c.device.account, x.queued)
+	}
+	return x
+}
+
+func (m *model) send(ctx context.Context, x *message, out client.Outgoing) error {
+	out.Text = x.label
+	sent, err := x.from.Send(ctx, x.to.id(), out)
+	if err != nil {
+		return err
+	}
+	x.id = sent.ID
+	m.messages = append(m.messages, x)
+	return nil
+}
+
+func sendText(ctx context.Context, m *model, c *call) error {
+	return m.send(ctx, m.compose(ctx, c), client.Outgoing{})
+}
+
+func sendFile(ctx context.Context, m *model, c *call) error {
+	x := m.compose(ctx, c)
+	x.file = "the file of " + x.label
+	x.uploaded = x.queued
+	return m.send(ctx, x, client.Outgoing{Files: []client.File{{Name: "file.txt", Data: strings.NewReader(x.file)}}})
+}
+
+func sendReply(ctx context.Context, m *model, c *call) error {
+	c.peer = c.message.conversation(c.device.account)
+	x := m.compose(ctx, c)
+	x.replyTo = c.message.label
+	return m.send(ctx, x, client.Outgoing{ReplyTo: &c.message.id, ReplyToAuthor: &c.message.from.account.id})
+}
+
+func forward(ctx context.Context, m *model, c *call) error {
+	found, err := c.device.Messages(ctx, client.Filter{ID: &c.message.id})
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 || len(found[0].Attachments) == 0 {
+		return client.ErrNotFound
+	}
+	x := m.compose(ctx, c)
+	x.file = c.message.file
+	x.uploaded = c.message.uploaded
+	return m.send(ctx, x, client.Outgoing{Forward: found[0].Attachments})
+}
+
+func schedule(ctx context.Context, m *model, c *call) error {
+	x := m.compose(ctx, c)
+	x.queued = x.queued.Add(c.duration)
+	x.scheduled = true
+	planned, err := c.device.Schedule(ctx, c.peer.id(), client.Outgoing{Text: x.label}, x.queued)
+	if err != nil {
+		return err
+	}
+	x.id = planned.ID
+	m.messages = append(m.messages, x)
+	return nil
+}
+
+func unschedule(ctx context.Context, _ *model, c *call) error {
+	if err := c.device.Unschedule(ctx, c.message.id); err != nil {
+		return err
+	}
+	c.message.withdrawn = true
+	return nil
+}
+
+func resend(ctx context.Context, _ *model, c *call) error {
+	_, err := c.handle().Resend(ctx)
+	return err
+}
+
+func (c *call) handle() client.MessageHandle { return c.device.Message(c.message.ref()) }
+
+// changed records a change of the call's message, unless it failed.
+func (c *call) changed(field, value string, err error) error {
+	if err == nil {
+		c.message.changes = append(c.message.changes, write{c.device, time.Now(), field, value})
+	}
+	return err
+}
+
+func edit(ctx context.Context, _ *model, c *call) error {
+	_, err := c.handle().Edit(ctx, c.text)
+	return c.changed(fieldText, c.text, err)
+}
+
+func react(ctx context.Context, _ *model, c *call) error {
+	_, err := c.handle().React(ctx, emoji)
+	return c.changed(fieldReaction+c.device.account.name, emoji, err)
+}
+
+func unreact(ctx context.Context, _ *model, c *call) error {
+	_, err := c.handle().Unreact(ctx, emoji)
+	return c.changed(fieldReaction+c.device.account.name, "", err)
+}
+
+func pin(ctx context.Context, _ *model, c *call) error {
+	_, err := c.handle().Pin(ctx)
+	return c.changed(fieldPinned, yes, err)
+}
+
+func unpin(ctx context.Context, _ *model, c *call) error {
+	_, err := c.handle().Unpin(ctx)
+	return c.changed(fieldPinned, "", err)
+}
+
+func deleteForEveryone(ctx context.Context, m *model, c *call) error {
+	_, err := c.handle().DeleteForEveryone(ctx)
+	if err == nil {
+		m.noteWithdrawal(c.message, c.device.account)
+	}
+	return c.changed(fieldDeleted, yes, err)
+}
+
+func deleteMessage(ctx context.Context, m *model, c *call) error {
+	if _, err := c.handle().Delete(ctx); err != nil {
+		return err
+	}
+	m.noteDeletion(c.message, c.device)
+	return nil
+}
+
+// noteWithdrawal records that a has removed x, which keeps its own message from being sent if it still waits.
+func (m *model) noteWithdrawal(x *message, a *account) {
+	if x.from.account == a && m.journal.storedBy(x).Equal(never) {
+		x.withdrawn = true
+	}
+}
+
+func (m *model) noteDeletion(x *message, d *device) {
+	x.deletions = append(x.deletions, write{by: d, at: time.Now()})
+	x.cleared[d.account] = true
+	m.noteWithdrawal(x, d.account)
+}
+
+// clearing runs an operation that clears a conversation. The messages that d shows must be gone afterwards,
+// and those that are still on their way may be.
+func (m *model) clearing(ctx context.Context, d *device, p peer, operation func(context.Context) error) error {
+	shown, err := d.Messages(ctx, client.Filter{Conversation: p.id().String()})
+	if err != nil {
+		return err
+	}
+	if err := operation(ctx); err != nil {
+		return err
+	}
+	for _, x := range m.messages {
+		if x.involves(d.account) && x.conversation(d.account) == p {
+			x.cleared[d.account] = true
+			m.noteWithdrawal(x, d.account)
+		}
+	}
+	for _, msg := range shown {
+		if x := m.messageWithID(msg.ID); x != nil {
+			m.noteDeletion(x, d)
+		}
+	}
+	return nil
+}
+
+func (c *call) conversation() client.ConversationHandle { return c.device.Conversation(c.peer.id()) }
+
+func clearConversation(ctx context.Context, m *model, c *call) error {
+	return m.clearing(ctx, c.device, c.peer, c.conversation().Clear)
+}
+
+func markRead(ctx context.Context, _ *model, c *call) error {
+	_, err := c.conversation().MarkRead(ctx)
+	return err
+}
+
+func setTimer(ctx context.Context, m *model, c *call) error {
+	// A scheduled message gets the timer that its sender knows when it is sent, so note the shortest.
+	for _, x := range m.messages {
+		waiting := x.scheduled && m.journal.storedBy(x).Equal(never)
+		if waiting && x.conversation(c.device.account) == c.peer && c.duration > 0 {
+			x.timer.After = min(cmp.Or(x.timer.After, c.duration), c.duration)
+		}
+	}
+	afterRead := c.choice == "read" && c.duration > 0 && c.peer.group == nil
+	return c.conversation().SetTimer(ctx, client.Timer{After: c.duration, AfterRead: afterRead})
+}

@@ -1,0 +1,190 @@
+package model
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+const (
+	defaultSteps      = 120
+	defaultShrinkRuns = 40
+)
+
+// gateHistories are played by every run of the tests.
+var gateHistories = []history{}
+
+func TestScripts(t *testing.T) {
+	testenv.Slow(t)
+	patterns := list("MODEL_SCRIPTS")
+	if patterns == nil {
+		patterns = []string{"testdata/*.txt"}
+	}
+	for _, pattern := range patterns {
+		paths, err := filepath.Glob(pattern)
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("find scripts %q: got %q, %v", pattern, paths, err)
+		}
+		for _, path := range paths {
+			t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
+				t.Parallel()
+				playFile(t, path)
+			})
+		}
+	}
+}
+
+func playFile(t *testing.T, path string) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := parseScript(string(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(slices.Concat(s.lines...), asserts) {
+		t.Fatal("the script has neither a check nor an expectation")
+	}
+	for _, f := range withModel(t, s.nodes, func(m *model) { m.play(s.lines...) }).findings {
+		t.Error(f)
+	}
+}
+
+func asserts(c command) bool { return c.words[0] == "check" || c.words[0] == "expect" }
+
+func TestFixedHistories(t *testing.T) {
+	testenv.Slow(t)
+	for _, h := range gateHistories {
+		runHistory(t, h)
+	}
+}
+
+// TestRandomHistories plays the histories that the environment selects; see the package's documentation.
+func TestRandomHistories(t *testing.T) {
+	testenv.Slow(t)
+	seeds := chosenSeeds(t)
+	if len(seeds) == 0 {
+		t.Skip("set MODEL_SEEDS or MODEL_COUNT, or run .ci/long model")
+	}
+	selected := chosenClasses(t)
+	for _, seed := range seeds {
+		// Most histories run on one node, which is the cheapest and shows most faults of clients.
+		nodes := []int{1, 1, 1, 3, 1, 1, 1, 3, 1, 5}[seed%10]
+		runHistory(t, history{seed, number(t, "MODEL_STEPS", defaultSteps), number(t, "MODEL_NODES", nodes), selected})
+	}
+}
+
+func runHistory(t *testing.T, h history) {
+	t.Run(fmt.Sprint(h.seed), func(t *testing.T) {
+		t.Parallel()
+		out := h.play(t)
+		t.Logf("seed %d: %d nodes, %d steps, %d messages, %d findings", h.seed, h.nodes, h.steps, out.messages,
+			len(out.findings))
+		if len(out.findings) == 0 {
+			return
+		}
+		// The test is marked as failed last, because a bubble in a failed test ends it.
+		defer t.Fail()
+		for _, f := range out.findings {
+			t.Logf("seed %d: %v", h.seed, f)
+		}
+		t.Logf("repeat with: MODEL_SEEDS=%d MODEL_NODES=%d MODEL_STEPS=%d MODEL_CLASSES=%s", h.seed, h.nodes, h.steps,
+			strings.Join(h.classes, ","))
+		runs := number(t, "MODEL_SHRINK", defaultShrinkRuns)
+		text := annotate(shrinkOutcome(t, out, runs))
+		if runs > 0 {
+			t.Logf("shrunk to:\n%s", text)
+		}
+		if dir := os.Getenv("MODEL_OUT"); dir != "" {
+			path := filepath.Join(dir, fmt.Sprintf("seed-%d.txt", h.seed))
+			if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+// annotate returns the script of an outcome with its findings as comments.
+func annotate(out outcome) string {
+	var b strings.Builder
+	for _, f := range out.findings {
+		fmt.Fprintln(&b, "#", strings.ReplaceAll(f.String(), "\n", "; "))
+	}
+	return b.String() + out.script.String()
+}
+
+func tracing() bool { return os.Getenv("MODEL_TRACE") == "1" }
+
+// list returns the comma-separated values of an environment variable.
+func list(variable string) []string {
+	if os.Getenv(variable) == "" {
+		return nil
+	}
+	return strings.Split(os.Getenv(variable), ",")
+}
+
+func number(t *testing.T, variable string, fallback int) int {
+	text := os.Getenv(variable)
+	if text == "" {
+		return fallback
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 0 {
+		t.Fatalf("%s: got %q, want a number", variable, text)
+	}
+	return n
+}
+
+func chosenSeeds(t *testing.T) (seeds []uint64) {
+	for _, item := range list("MODEL_SEEDS") {
+		from, to, isRange := strings.Cut(item, "-")
+		if !isRange {
+			to = from
+		}
+		first, firstErr := strconv.ParseUint(from, 10, 63)
+		last, lastErr := strconv.ParseUint(to, 10, 63)
+		if firstErr != nil || lastErr != nil || last < first {
+			t.Fatalf("MODEL_SEEDS: got %q, want a number or a range such as 1-20", item)
+		}
+		for seed := first; seed <= last; seed++ {
+			seeds = append(seeds, seed)
+		}
+	}
+	if len(seeds) > 0 {
+		return seeds
+	}
+	for i := range number(t, "MODEL_COUNT", 0) {
+		seeds = append(seeds, testenv.Seed()+uint64(i))
+	}
+	return seeds
+}
+
+func defaultClasses() []string {
+	return filter(classes(), func(class string) bool { return class != classRestores })
+}
+
+func chosenClasses(t *testing.T) []string {
+	var selected []string
+	items := list("MODEL_CLASSES")
+	if len(items) == 0 || strings.HasPrefix(items[0], "-") || strings.HasPrefix(items[0], "+") {
+		selected = defaultClasses()
+	}
+	for _, item := range items {
+		class := strings.TrimLeft(item, "+-")
+		if !slices.Contains(classes(), class) {
+			t.Fatalf("MODEL_CLASSES: got %q, want any of %v", item, classes())
+		}
+		selected = filter(selected, func(c string) bool { return c != class })
+		if !strings.HasPrefix(item, "-") {
+			selected = append(selected, class)
+		}
+	}
+	return selected
+}

@@ -1,0 +1,126 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// judgeAccount requires the devices of a to show the same, and to keep what their user set.
+func (o *oracle) judgeAccount(a *account) {
+	devices := o.devicesOf(a)
+	for i, d := range devices {
+		o.judgeListing(d)
+		for _, sibling := range devices[:i] {
+			o.compareSiblings(sibling, d)
+		}
+	}
+	settled := settledValues(a.writes)
+	for _, key := range sortedKeys(settled) {
+		w := settled[key]
+		// The name that an account is created with is stored before Create returns.
+		if writeLimit(w.by, w.at) != noLimit && w.value != a.name {
+			continue
+		}
+		for _, d := range devices {
+			if got := o.views[d].facts[key]; got != w.value {
+				o.fail("forgotten-"+firstWord(key), "%s on %s: got %q, want %q", key, d, got, w.value)
+			}
+		}
+	}
+}
+
+// judgeListing requires each message to be listed once, in its own conversation.
+func (o *oracle) judgeListing(d *device) {
+	v := o.views[d]
+	for _, text := range v.unknown {
+		o.fail("invented", "%s shows %q, which nobody sent", d, text)
+	}
+	for _, conversation := range sortedKeys(v.order) {
+		listed := v.order[conversation]
+		for i, x := range listed {
+			if slices.Contains(listed[:i], x) {
+				o.fail("duplicate", "%s shows %v twice", d, x)
+			}
+			if conversation != x.conversation(d.account).String() {
+				o.fail("misplaced", "%s shows %v in the conversation with %s", d, x, conversation)
+			}
+		}
+	}
+}
+
+func (o *oracle) compareSiblings(d, e *device) {
+	v, w := o.views[d], o.views[e]
+
+	// Unread counts are compared only between equal conversations; a missing message is one finding.
+	unequal := map[string]bool{}
+	for _, x := range o.messages {
+		if !o.compareMessage(x, d, e) {
+			unequal[factUnread+x.conversation(d.account).String()] = true
+		}
+	}
+
+	keys := maps.Clone(v.facts)
+	maps.Copy(keys, w.facts)
+	for _, key := range sortedKeys(keys) {
+		if v.facts[key] != w.facts[key] && !unequal[key] {
+			o.fail("diverged-"+firstWord(key), "%s is %q on %s and %q on %s", key, v.facts[key], d, w.facts[key], e)
+		}
+	}
+
+	common := func(all []*message) []string {
+		return names(all, func(x *message) string { return x.label },
+			func(x *message) bool { return v.readable(x) && w.readable(x) })
+	}
+	for _, conversation := range sortedKeys(v.order) {
+		first, second := common(v.order[conversation]), common(w.order[conversation])
+		if !slices.Equal(first, second) {
+			o.fail("diverged-order", "%s is %v on %s and %v on %s", conversation, first, d, second, e)
+		}
+	}
+}
+
+// compareMessage reports whether both siblings have x, or neither.
+func (o *oracle) compareMessage(x *message, d, e *device) (both bool) {
+	first, second := o.views[d].messages[x], o.views[e].messages[x]
+	switch {
+	case first == nil && second == nil:
+	case first == nil:
+		o.missingOnSibling(x, d, e)
+		return false
+	case second == nil:
+		o.missingOnSibling(x, e, d)
+		return false
+	case !maps.Equal(first.fields, second.fields):
+		o.fail("diverged-content", "%v is %v on %s and %v on %s", x, first.fields, d, second.fields, e)
+	case first.state != second.state && o.views[d].readable(x):
+		o.fail("diverged-state", "%v is %v on %s and %v on %s", x, first.state, d, second.state, e)
+	}
+	return true
+}
+
+func (o *oracle) missingOnSibling(x *message, lacking, having *device) {
+	if historyLimit(lacking, x) != noLimit {
+		return
+	}
+	kind := "diverged-message"
+	if !o.views[having].readable(x) {
+		kind = "diverged-deletion-mark"
+	}
+	o.fail(kind, "%v is on %s and not on %s", x, having, lacking)
+}
+
+func firstWord(key string) string {
+	word, _, _ := strings.Cut(key, " ")
+	return word
+}
+
+// describeAll lists which devices show which value.
+func describeAll(holders map[string][]*device) string {
+	var parts []string
+	for _, value := range sortedKeys(holders) {
+		parts = append(parts, fmt.Sprintf("%s on %v", value, holders[value]))
+	}
+	return strings.Join(parts, " and ")
+}

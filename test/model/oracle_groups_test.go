@@ -1,0 +1,82 @@
+package model
+
+import "github.com/starling-swarm/starling/client"
+
+// judgeGroup requires that the members of g agree on its state, and that its changes have completed.
+func (o *oracle) judgeGroup(g *group) {
+	versions := map[string][]*device{}
+	for _, d := range o.members {
+		v := o.views[d].groups[g]
+		s := g.member(d.account)
+		joined := v.Status == client.GroupJoined
+		if joined {
+			version := o.describeGroup(v)
+			versions[version] = append(versions[version], d)
+		}
+		switch {
+		case joined && !s.possible.isOpen():
+			o.fail("group-intruder", "%s is in %s, which its account has left or never joined", d, g.name)
+		case !joined && (s.certain.isOpen() || o.countsAsMember(g, d.account)) && !o.awaitsRejoin(d, g):
+			o.fail("group-limbo", "%s is a member of %s, but shows %q (%s)", d, g.name, v.Status, v.Cause)
+		}
+		o.judgeGroupWork(g, d)
+	}
+	if len(versions) > 1 {
+		o.fail("group-fork", "%s is %s", g.name, describeAll(versions))
+	}
+}
+
+// judgeGroupWork requires that d has nothing left to do in g that does not wait for a user.
+func (o *oracle) judgeGroupWork(g *group, d *device) {
+	v := o.views[d].groups[g]
+	if o.awaitsRejoin(d, g) {
+		return
+	}
+	if v.Warning != "" {
+		o.fail("group-warning", "%s on %s: %s", g.name, d, v.Warning)
+	}
+	if v.Status != client.GroupJoined {
+		return
+	}
+	for _, p := range v.Pending {
+		// Every member lists the requests of others, but only admins can answer them.
+		othersRequest := p.Kind == "request" || p.Kind == "return"
+		if !p.Held && (!othersRequest || v.Role == client.RoleAdmin) {
+			o.fail("group-pending", "%s on %s: %s of %s: %s", g.name, d, p.Kind, o.nameOf(p.Account.String()),
+				p.Cause)
+		}
+	}
+	for _, member := range v.Members {
+		if member.Status == "invited" && member.Invitation == "queued" {
+			o.fail("invitation-stuck", "%s on %s: the invitation of %s is still queued", g.name, d,
+				o.nameOf(member.Account.String()))
+		}
+	}
+}
+
+// joinedViews returns g as each device shows it that has its keys.
+func (o *oracle) joinedViews(g *group) (views []client.Group) {
+	for _, d := range o.members {
+		if v := o.views[d].groups[g]; v.Status == client.GroupJoined {
+			views = append(views, v)
+		}
+	}
+	return views
+}
+
+// countsAsMember reports whether any device lists a as a full member of g.
+func (o *oracle) countsAsMember(g *group, a *account) bool {
+	for _, v := range o.joinedViews(g) {
+		for _, member := range v.Members {
+			if member.Account == a.id && member.Status == "member" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// awaitsRejoin reports whether d is excused from taking part in g, which may be nil.
+func (o *oracle) awaitsRejoin(d *device, g *group) bool {
+	return g != nil && rejoinLimit(d.account, o.views[d].groups[g], o.joinedViews(g)) != noLimit
+}

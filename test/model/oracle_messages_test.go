@@ -1,0 +1,220 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+func (o *oracle) judgeMessage(x *message) {
+	t := o.transferOf(x)
+	for _, d := range o.members {
+		if o.views[d].readable(x) {
+			o.judgeAccess(x, t, d)
+			o.judgeRemoval(x, t, d)
+		}
+	}
+	for _, a := range o.accounts {
+		o.judgeArrival(x, t, a)
+	}
+	o.judgeState(x, t)
+	o.judgeContent(x)
+}
+
+func (o *oracle) transferOf(x *message) transfer {
+	stored := span{x.from.connected.heldFor(0, x.queued), o.journal.storedBy(x)}
+	if x.scheduled {
+		stored.from = x.queued // any device of the account may send it
+	}
+	stored.from = earlier(stored.from, stored.until)
+	return transfer{x.from, x.to, stored}
+}
+
+// entitled reports whether the users' own actions leave a in the audience of t for certain.
+func entitled(t transfer, a *account) bool {
+	author := t.from.account
+	if g := t.to.group; g != nil {
+		_, authorIn := g.member(author).certain.covering(t.stored)
+		_, readerIn := g.member(a).certain.covering(t.stored)
+		return authorIn && readerIn
+	}
+	other := t.to.account
+	return (a == author || a == other) &&
+		!author.blockedSince(other, t.stored.from) && !other.blockedSince(author, t.stored.from)
+}
+
+// judgeAccess requires that d, which shows x, is allowed to.
+func (o *oracle) judgeAccess(x *message, t transfer, d *device) {
+	if d.tooOld[x] {
+		o.fail("unwanted-history", "%s was linked without history and shows %v", d, x)
+	}
+	if x.queued.After(time.Now()) {
+		o.fail("early", "%s shows %v before it is due", d, x)
+	}
+	if d.account == x.from.account {
+		return
+	}
+	g := x.to.group
+	switch {
+	case !x.involves(d.account):
+		o.fail("leak", "%s shows %v", d, x)
+	case x.blocked:
+		o.fail("leak-blocked", "%s shows %v from a blocked account", d, x)
+	case !x.scheduled && t.stored.from.After(x.from.removedAt):
+		o.fail("sent-by-removed-device", "%s shows %v", d, x)
+	case g != nil && !g.member(d.account).possible.overlaps(t.stored):
+		o.fail("leak-group", "%s shows %v from outside its membership and granted history", d, x)
+	case g != nil && !g.member(x.from.account).possible.overlaps(t.stored):
+		o.fail("sent-by-former-member", "%s shows %v", d, x)
+	}
+}
+
+// judgeRemoval requires that x, which d shows, was not deleted and has not expired.
+func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
+	for _, w := range x.deletions {
+		copied := transfer{w.by, peer{account: w.by.account}, sendingSpan(w.by, w.at)}
+		if w.by.account == d.account && transferLimit(copied, d.account) == noLimit {
+			o.fail("undeleted", "%s shows %v, which %s deleted", d, x, w.by)
+			break
+		}
+	}
+	for _, w := range x.changes {
+		if w.key == fieldDeleted && o.changeIsDue(x, w, d.account) {
+			o.fail("undeleted", "%s shows %v, which %s deleted for everyone", d, x, w.by)
+			break
+		}
+	}
+	timed := x.timer.After > 0 && !x.timer.AfterRead && !x.scheduled
+	if timed && time.Since(t.stored.until) > x.timer.After+opportunity {
+		o.fail("unexpired", "%s shows %v after its timer of %v", d, x, x.timer.After)
+	}
+}
+
+// mayBeGone reports whether a user's action or a timer may have removed x from a.
+func mayBeGone(x *message, a *account) bool {
+	expired := x.timer.After > 0 && time.Since(x.queued) >= x.timer.After
+	return x.cleared[a] || x.withdrawn || x.deletedForEveryone() || expired
+}
+
+// judgeArrival requires that some device of a has x if it is owed. compareSiblings covers the others.
+func (o *oracle) judgeArrival(x *message, t transfer, a *account) {
+	devices := o.devicesOf(a)
+	has := func(d *device) bool { return o.views[d].readable(x) }
+	if len(devices) == 0 || slices.ContainsFunc(devices, has) || mayBeGone(x, a) {
+		return
+	}
+	if o.journal.everShown(x, devices) {
+		o.fail("vanished", "%v is no longer on any device of %s", x, a.name)
+		return
+	}
+	if t.stored.until.Equal(never) {
+		// Only its own device owes a message that was never acknowledged.
+		sendable := !x.scheduled || entitled(transfer{t.from, t.to, span{x.queued, time.Now()}}, a)
+		if slices.Contains(devices, x.from) && sendable && x.queued.Before(time.Now()) {
+			o.fail("lost", "%v is on no device of its author", x)
+		}
+		return
+	}
+	if !entitled(t, a) || o.senderIsTold(x) && a != x.from.account {
+		return
+	}
+	switch transferLimit(t, a) {
+	case noLimit:
+		o.fail("lost", "%v was acknowledged and is on no device of %s", x, a.name)
+	case limitExpiry:
+		received := o.journal.everShown(x, a.devices)
+		if x.to.account == a && a != x.from.account && !received && o.onOwnDevice(x) != nil {
+			o.fail("lost-silently", "%v expired undelivered and is %v", x, o.onOwnDevice(x).state)
+		}
+	}
+}
+
+// onOwnDevice returns x as the device that sent it shows it, or nil.
+func (o *oracle) onOwnDevice(x *message) *shown {
+	if !slices.Contains(o.members, x.from) || !o.views[x.from].readable(x) {
+		return nil
+	}
+	return o.views[x.from].messages[x]
+}
+
+func (o *oracle) senderIsTold(x *message) bool {
+	return slices.ContainsFunc(o.devicesOf(x.from.account), func(d *device) bool {
+		return o.views[d].readable(x) && o.views[d].messages[x].state == client.StateFailed
+	})
+}
+
+// judgeState requires that the author's devices tell the truth about the delivery of x.
+func (o *oracle) judgeState(x *message, t transfer) {
+	author := x.from.account
+	arrived := slices.ContainsFunc(o.members, func(d *device) bool {
+		return d.account != author && o.views[d].readable(x)
+	})
+	audience := x.to.account
+	if audience == nil {
+		audience = author
+	}
+	untilNow := transfer{t.from, t.to, span{x.queued, time.Now()}}
+	mayFail := !entitled(untilNow, audience) || x.withdrawn || x.from.removed() || time.Since(x.queued) >= retention
+
+	for _, d := range o.devicesOf(author) {
+		if !o.views[d].readable(x) {
+			continue
+		}
+		switch s := o.views[d].messages[x]; {
+		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
+			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
+		case s.state == client.StateFailed && arrived:
+			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)
+		case s.state == client.StateFailed && !mayFail:
+			o.fail("needless-failure", "%v is failed on %s: %v", x, d, s.cause)
+		}
+	}
+}
+
+// changeIsDue reports whether a must have applied a change of x.
+func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
+	changer := w.by.account
+	t := transfer{w.by, x.conversation(changer), sendingSpan(w.by, w.at)}
+	// A change waits for its message, and is dropped from the queue together with it.
+	t.stored.until = later(t.stored.until, o.journal.storedBy(x))
+	if x.cleared[changer] || x.withdrawn && a != changer {
+		return false
+	}
+	sinceWritten := transfer{t.from, t.to, span{w.at, t.stored.until}}
+	return entitled(sinceWritten, a) && transferLimit(t, a) == noLimit
+}
+
+// judgeContent requires that accounts that are owed all changes of x show it alike, and as it was written.
+func (o *oracle) judgeContent(x *message) {
+	want := map[string]string{fieldText: x.label, fieldReply: x.replyTo, fieldFiles: ""}
+	if x.file != "" {
+		want[fieldFiles] = "1"
+	}
+	for _, w := range x.changes {
+		delete(want, w.key)
+	}
+	for key, w := range settledValues(x.changes) {
+		want[key] = w.value
+	}
+
+	versions := map[string][]*device{}
+	for _, d := range o.members {
+		excused := slices.ContainsFunc(x.changes, func(w write) bool { return !o.changeIsDue(x, w, d.account) })
+		if excused || x.deletedForEveryone() || !o.views[d].readable(x) {
+			continue
+		}
+		got := o.views[d].messages[x].fields
+		version := fmt.Sprint(got)
+		versions[version] = append(versions[version], d)
+		for _, key := range sortedKeys(want) {
+			if got[key] != want[key] {
+				o.fail("wrong-"+firstWord(key), "%s of %v on %s: got %q, want %q", key, x, d, got[key], want[key])
+			}
+		}
+	}
+	if len(versions) > 1 {
+		o.fail("accounts-disagree", "%v is %s", x, describeAll(versions))
+	}
+}

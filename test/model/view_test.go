@@ -1,0 +1,228 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/client"
+)
+
+// Keys of facts and fields that both the actions and the observations use. Those that end in a space are
+// followed by a name.
+const (
+	factName     = "name"
+	factNick     = "nick "
+	factSetting  = "setting "
+	factUnread   = "unread "
+	factUsername = "username "
+
+	fieldText     = "text"
+	fieldDeleted  = "deleted"
+	fieldPinned   = "pinned"
+	fieldReply    = "reply"
+	fieldFiles    = "files"
+	fieldReaction = "reaction "
+)
+
+const yes = "yes"
+
+// flag returns the value of a boolean fact. A fact or field that is absent has the value "".
+func flag(set bool) string {
+	if set {
+		return yes
+	}
+	return ""
+}
+
+// A view is everything that a device shows its user.
+type view struct {
+	out      error // why the device is no longer in its account
+	facts    map[string]string
+	messages map[*message]*shown
+	order    map[string][]*message // by conversation, with duplicates
+	unknown  []string              // texts that nobody sent
+	groups   map[*group]client.Group
+}
+
+// shown is a message on a device.
+type shown struct {
+	fields map[string]string
+	state  client.State
+	cause  error
+	files  []client.Attachment
+}
+
+// readable reports whether the device shows more of x than a deletion mark.
+func (v *view) readable(x *message) bool {
+	return v.messages[x] != nil && v.messages[x].fields[fieldDeleted] == ""
+}
+
+func setFact(facts map[string]string, key, value string) {
+	if value != "" {
+		facts[key] = value
+	}
+}
+
+// nameOf returns the model's name for the ID of an account or a group.
+func (m *model) nameOf(id string) string {
+	if a := find(m.accounts, func(a *account) bool { return a.id.String() == id }); a != nil {
+		return a.name
+	}
+	if g := find(m.groups, func(g *group) bool { return g.id.String() == id }); g != nil {
+		return g.name
+	}
+	return fmt.Sprintf("%.8s", id) // a group whose creation timed out
+}
+
+func (m *model) labelOf(id client.MessageID) string {
+	if x := m.messageWithID(id); x != nil {
+		return x.label
+	}
+	return id.String()
+}
+
+func (m *model) messagesOn(d *device, f client.Filter) []client.Message {
+	all, err := d.Messages(m.t.Context(), f)
+	m.must("list messages of "+d.name, err)
+	return all
+}
+
+// observe reads the view of d from its profile, without using the network.
+func (m *model) observe(d *device) *view {
+	v := &view{
+		out:      d.Out(),
+		facts:    map[string]string{},
+		messages: map[*message]*shown{},
+		order:    map[string][]*message{},
+		groups:   map[*group]client.Group{},
+	}
+	m.observeConversations(d, v)
+	m.observeContacts(d, v)
+	m.observeAccount(d, v)
+	for _, g := range m.groups {
+		v.groups[g] = m.groupOn(d, g)
+		setFact(v.facts, "group "+g.name, m.describeGroup(v.groups[g]))
+	}
+	return v
+}
+
+func (m *model) observeConversations(d *device, v *view) {
+	rows, err := d.AllConversations(m.t.Context())
+	m.must("list conversations of "+d.name, err)
+	for _, row := range rows {
+		name := m.nameOf(row.ID)
+		setFact(v.facts, "draft "+name, row.Draft)
+		setFact(v.facts, "request "+name, flag(row.Request))
+		setFact(v.facts, "archived "+name, flag(row.Archived))
+		setFact(v.facts, "pinned "+name, flag(row.Pinned))
+		setFact(v.facts, "hidden "+name, flag(row.Hidden))
+		setFact(v.facts, "marked "+name, flag(row.Marked))
+		setFact(v.facts, "muted "+name, flag(!row.MutedUntil.IsZero()))
+		if row.Unread > 0 {
+			v.facts[factUnread+name] = fmt.Sprint(row.Unread)
+		}
+		if row.Timer.After > 0 && (row.Status == "" || row.Status == client.GroupJoined) {
+			v.facts["timer "+name] = fmt.Sprint(row.Timer.After, " after-read=", row.Timer.AfterRead)
+		}
+		for _, msg := range m.messagesOn(d, client.Filter{Conversation: row.ID}) {
+			if x := m.messageWithID(msg.ID); x != nil {
+				v.order[name] = append(v.order[name], x)
+			}
+		}
+	}
+	for _, msg := range m.messagesOn(d, client.Filter{}) {
+		if x := m.messageWithID(msg.ID); x != nil {
+			m.journal.noteMessage(d, &msg)
+			v.messages[x] = m.describeMessage(msg)
+		} else if msg.Notice == nil && msg.Text != "" {
+			v.unknown = append(v.unknown, msg.Text)
+		}
+	}
+	for _, row := range rows {
+		id, err := client.ParsePeer(row.ID)
+		m.must("parse conversation", err)
+		pinned, err := d.Conversation(id).Pinned(m.t.Context())
+		m.must("list pins of "+d.name, err)
+		for _, msg := range pinned {
+			if x := m.messageWithID(msg.ID); v.readable(x) {
+				v.messages[x].fields[fieldPinned] = yes
+			}
+		}
+	}
+}
+
+func (m *model) describeMessage(msg client.Message) *shown {
+	s := &shown{fields: map[string]string{}, state: msg.State, cause: msg.Cause, files: msg.Attachments}
+	setFact(s.fields, fieldDeleted, flag(msg.Deleted))
+	setFact(s.fields, fieldText, msg.Text)
+	if msg.ReplyTo != nil {
+		s.fields[fieldReply] = m.labelOf(*msg.ReplyTo)
+	}
+	if len(msg.Attachments) > 0 {
+		s.fields[fieldFiles] = fmt.Sprint(len(msg.Attachments))
+	}
+	for _, r := range msg.Reactions {
+		s.fields[fieldReaction+m.nameOf(r.From.String())] += r.Emoji
+	}
+	return s
+}
+
+func (m *model) observeContacts(d *device, v *view) {
+	contacts, err := d.Contacts(m.t.Context())
+	m.must("list contacts of "+d.name, err)
+	for _, c := range contacts {
+		name := m.nameOf(c.ID.String())
+		setFact(v.facts, "contact "+name, flag(c.Approved))
+		setFact(v.facts, "blocked "+name, flag(c.Blocked))
+		setFact(v.facts, "contact-name "+name, c.Name)
+		setFact(v.facts, factNick+name, c.Nick)
+	}
+}
+
+func (m *model) observeAccount(d *device, v *view) {
+	ctx := m.t.Context()
+	setFact(v.facts, factName, d.Account().Name)
+
+	settings, err := d.Settings(ctx)
+	m.must("list settings of "+d.name, err)
+	for _, s := range settings {
+		setFact(v.facts, factSetting+s.Name, flag(s.On))
+	}
+
+	held, err := d.Usernames(ctx)
+	m.must("list usernames of "+d.name, err)
+	for _, u := range held {
+		v.facts[factUsername+u.Name] = string(u.State)
+	}
+
+	scheduled, err := d.Scheduled(ctx)
+	m.must("list scheduled messages of "+d.name, err)
+	for _, s := range scheduled {
+		v.facts["scheduled "+m.labelOf(s.ID)] = yes
+	}
+
+	list, err := d.Devices(ctx)
+	m.must("list devices of "+d.name, err)
+	labels := names(list.Devices, func(x client.Device) string { return x.Label },
+		func(x client.Device) bool { return x.Status == "active" })
+	slices.Sort(labels)
+	v.facts["devices"] = strings.Join(labels, " ")
+}
+
+// describeGroup returns the state that all members must share, or only the status for other accounts.
+func (m *model) describeGroup(g client.Group) string {
+	if g.Status != client.GroupJoined {
+		return string(g.Status)
+	}
+	var members []string
+	for _, member := range g.Members {
+		text := m.nameOf(member.Account.String()) + ":" + string(member.Role)
+		if member.Status != "member" {
+			text += ":" + member.Status
+		}
+		members = append(members, text)
+	}
+	slices.Sort(members)
+	return fmt.Sprintf("joined %s %v commits=%d", g.Name, members, g.Commits)
+}
