@@ -307,8 +307,7 @@ func (c *Groups) Accept(ctx context.Context, id ident.GroupID) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return c.answerInvitation(id, func(tx *store.Tx, g *group,
-		in *groups.Invitation) error {
+	return c.answerInvitation(id, func(tx *store.Tx, _ *core.Effects, g *group, in *groups.Invitation) error {
 		return c.askToJoin(tx, g, in)
 	})
 }
@@ -319,7 +318,7 @@ func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return c.answerInvitation(id, func(tx *store.Tx, g *group, in *groups.Invitation) error {
+	return c.answerInvitation(id, func(tx *store.Tx, fx *core.Effects, g *group, in *groups.Invitation) error {
 		if !g.selfJoining() {
 			g.Keys = nil
 		}
@@ -330,11 +329,11 @@ func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
 				return err
 			}
 		}
-		return c.recordDeparture(tx, g)
+		return c.recordDeparture(tx, fx, g)
 	})
 }
 
-func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *group,
+func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *core.Effects, *group,
 	*groups.Invitation) error) error {
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := c.get(tx, id)
@@ -349,7 +348,7 @@ func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *group,
 			return err
 		}
 		c.changed(fx, id)
-		return f(tx, g, in)
+		return f(tx, fx, g, in)
 	})
 	if err != nil {
 		return err

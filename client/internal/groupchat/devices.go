@@ -10,9 +10,11 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // All devices of an account act as the same group member, each with its own state. The groups document lists
@@ -36,7 +38,7 @@ func (c *Groups) recordKeysPresent(tx *store.Tx, g *group) error {
 		return tx.Err() // the follow loop will detect the removal
 	}
 	tx.DropGroupTasks(g.ID)
-	tx.DropGroupHandovers(g.ID)
+	c.takeHandovers(tx, g)
 	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskStay, Due: store.Held,
 		Note: binary.BigEndian.AppendUint64(nil, me.Joined)})
 	c.scheduleGroup(tx, g)
@@ -124,8 +126,8 @@ func (c *Groups) writeGroup(g *group) error {
 }
 
 // recordDeparture records for the other devices that the account left, was removed or declined, and deletes
-// the data that only a member needs.
-func (c *Groups) recordDeparture(tx *store.Tx, g *group) error {
+// the data that only a member needs. If another device has joined since, this one asks it for the keys.
+func (c *Groups) recordDeparture(tx *store.Tx, fx *core.Effects, g *group) error {
 	stay, had := c.stay(tx, g.ID)
 	c.forgetKeys(tx, g.ID)
 	old, ok := c.membership(g.ID)
@@ -143,6 +145,8 @@ func (c *Groups) recordDeparture(tx *store.Tx, g *group) error {
 		err = c.recordMembership(tx, g, devicesync.GroupDisbanded, stay)
 	case had && joined && old.Joined <= stay:
 		err = c.recordMembership(tx, g, devicesync.GroupRemoved, stay)
+	case joined && g.Status != Declined:
+		err = c.applyMembership(tx, fx, g.ID)
 	}
 	if err != nil {
 		return err
@@ -160,14 +164,15 @@ func (c *Groups) stay(tx *store.Tx, id ident.GroupID) (joined uint64, ok bool) {
 	return devicesync.AsUint(e.Note), ok
 }
 
-// forgetKeys erases a group's key material, except for its state, which leave erases.
+// forgetKeys erases a group's key material, except for its state, which leave erases, and its handovers. Those
+// may belong to a later membership; the scheduler drops them if they do not.
 func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
 	tx.DropGroupTasks(id, taskAsk, taskAnswer, taskSpare, taskReturn, taskJudge, taskLeaf,
 		taskUrgent, taskRekey, taskRest, taskErase)
-	tx.DropGroupHandovers(id)
 	for _, l := range tx.GroupLinks(id) {
 		tx.DropGroupLink(id, l.Serial)
 	}
+	c.WakeScheduler()
 }
 
 // committed updates the documents and schedules after a commit was applied.
@@ -191,7 +196,7 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) e
 
 // Merged updates a group after another device changed the groups document.
 func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
-	if err := c.applyMembership(tx, id); err != nil {
+	if err := c.applyMembership(tx, fx, id); err != nil {
 		c.core.Log.Error("group not synchronized", "error", err)
 	}
 	c.changed(fx, id)
@@ -199,7 +204,7 @@ func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
 }
 
 // applyMembership updates a group to match the groups document.
-func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
+func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupID) error {
 	s, ok := c.membership(id)
 	if !ok {
 		return nil
@@ -214,21 +219,23 @@ func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
 		return err
 	}
 	if g.state != nil {
-		return c.applyMembershipWithKeys(tx, g, s)
+		return c.applyMembershipWithKeys(tx, fx, g, s)
 	}
 	if Status(g.Status) == Disbanded {
 		return nil // disbanding is final
 	}
-	if Status(g.Status) == Invited || Status(g.Status) == Waiting {
-		if in, err := groups.DecodeInvitation(g.Invitation); err == nil && follows(in, s) &&
-			s.Status != devicesync.GroupJoined {
-			return nil // the invitation is newer than the ended membership
-		}
+	in, err := groups.DecodeInvitation(g.Invitation)
+	invited := err == nil && follows(in, s) && (Status(g.Status) == Invited || Status(g.Status) == Waiting)
+	if invited && s.Status != devicesync.GroupJoined {
+		return nil // the invitation is newer than the ended membership
 	}
 	switch s.Status {
 	case devicesync.GroupJoined:
-		if Status(g.Status) != Waiting { // this device's own request may still be granted
+		switch {
+		case Status(g.Status) != Waiting:
 			g.Status = string(Returning)
+		case !invited: // another device has joined since the invitation was made
+			g.Status, g.Invitation, g.Keys, g.Request, g.Asked = string(Returning), nil, nil, nil, false
 		}
 		c.save(tx, g)
 		_, returning := tx.GroupTask(id, taskReturn)
@@ -252,7 +259,7 @@ func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
 		}
 		g.Status = Declined
 	}
-	g.Keys, g.Request, g.Asked = nil, nil, false
+	g.Keys, g.Request, g.Asked, g.Warning = nil, nil, false, ""
 	c.forgetKeys(tx, id)
 	c.save(tx, g)
 	return tx.Err()
@@ -260,7 +267,8 @@ func (c *Groups) applyMembership(tx *store.Tx, id ident.GroupID) error {
 
 // applyMembershipWithKeys is applyMembership for a group whose keys this device has. It erases the keys if
 // their period of membership has ended.
-func (c *Groups) applyMembershipWithKeys(tx *store.Tx, g *group, s devicesync.Standing) error {
+func (c *Groups) applyMembershipWithKeys(tx *store.Tx, fx *core.Effects, g *group,
+	s devicesync.Standing) error {
 	stay, ok := c.stay(tx, g.ID)
 	if ok && g.Leaving && s.Status == devicesync.GroupRemoved && s.Joined == stay {
 		// As in applyMembership; this device has not yet seen the commit that completed the departure.
@@ -279,7 +287,12 @@ func (c *Groups) applyMembershipWithKeys(tx *store.Tx, g *group, s devicesync.St
 	case devicesync.GroupDisbanded:
 		how, g.Invitation = Disbanded, nil
 	}
+	if how != Disbanded { // that notice derives from the commit
+		if err := c.groupEnded(tx, fx, g, how, envelope.Envelope{StoredAt: unixms.Of(fx.Now)}); err != nil {
+			return err
+		}
+	}
 	c.leave(tx, g, how)
 	c.forgetKeys(tx, g.ID)
-	return tx.Err()
+	return c.answerLate(tx, fx, g)
 }

@@ -339,7 +339,7 @@ func (c *Groups) enter(tx *store.Tx, fx *core.Effects, id ident.GroupID, state *
 
 // leave erases the keys of a group that has ended or of which the account is no longer a member.
 func (c *Groups) leave(tx *store.Tx, g *group, status Status) {
-	g.Status, g.Leaving = string(status), false
+	g.Status, g.Leaving, g.Warning = string(status), false, ""
 	if g.state != nil {
 		g.Past = g.state.Generation() + 1
 		g.Name = naming.Clean(g.state.Info().Name)

@@ -85,6 +85,24 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 	return tx.Err()
 }
 
+// takeHandovers adds the leaf keys of the stored handovers to g's state, and drops all but those of other
+// memberships.
+func (c *Groups) takeHandovers(tx *store.Tx, g *group) {
+	for _, h := range tx.GroupHandovers() {
+		if h.Group != g.ID {
+			continue
+		}
+		if !h.Welcome {
+			err := g.state.TakeHandover(h.Body)
+			if errors.Is(err, fault.Stale) {
+				continue
+			}
+			c.saveState(tx, g)
+		}
+		tx.DropGroupHandover(h.N)
+	}
+}
+
 // askDevices asks the account's other devices for a group's keys. If none responds, the account rejoins with
 // its spare keys if it has any, and otherwise asks the admins.
 func (c *Groups) askDevices(e store.GroupTask) error {
@@ -245,8 +263,8 @@ func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place p
 			me.Joined <= stay {
 			return tx.Err()
 		}
-		if old, ok := c.membership(h.Group); ok && old.Status != devicesync.GroupJoined &&
-			old.Status != devicesync.GroupDeclined && old.Joined >= me.Joined {
+		if old, ok := c.membership(h.Group); ok && old.Status != devicesync.GroupDeclined &&
+			(old.Joined > me.Joined || old.Joined == me.Joined && old.Status != devicesync.GroupJoined) {
 			return tx.Err()
 		}
 		fresh := c.restoreComebackKeys(tx, h.Group, s) || h.Welcome // the other devices lack these keys

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -121,7 +122,7 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person
 	}
 	told := Status(g.Status) == Invited
 	if Status(g.Status) != Waiting { // a join in progress continues
-		g.Status = string(Invited)
+		g.Status, g.Warning = string(Invited), ""
 	}
 	c.save(tx, g)
 	if told { // one notice only, so that invitations cannot flood the conversation
@@ -190,6 +191,11 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 	if err != nil && !gone {
 		return err
 	}
+	if gone {
+		if err := w.hearFromDevices(ctx); err != nil {
+			return err
+		}
+	}
 	terr := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
 		if err != nil || Status(g.Status) != Waiting {
@@ -209,14 +215,26 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 	return nil
 }
 
+// hearFromDevices applies what the account's other devices have stored. Call it before giving up a join: one
+// of them may have used the invitation.
+func (w *worker) hearFromDevices(ctx context.Context) error {
+	if !w.c.core.Keys.ManyDevices() {
+		return nil
+	}
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	return w.c.syncOwn(ctx)
+}
+
 // joinEnded abandons a join that no admin will answer.
 func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string) error {
-	g.Status, g.Invitation, g.Keys, g.Request, g.Asked, g.Cause = string(Removed), nil, nil, nil, false, why
+	g.Status, g.Invitation, g.Keys, g.Request, g.Asked = string(Removed), nil, nil, nil, false
+	g.Cause, g.Warning = why, ""
 	c.save(tx, g)
 	fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID,
 		Text: "group " + g.Name + ": cannot join: " + why})
 	c.changed(fx, g.ID)
-	return c.recordDeparture(tx, g)
+	return c.recordDeparture(tx, fx, g)
 }
 
 // applyLogWhileJoining reads the log, from its first commit, of a group that the account asked to join, and

@@ -312,7 +312,7 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.E
 	if g.state.Disbanded() {
 		g.Invitation = nil // a disbanded group cannot be rejoined
 		c.leave(tx, g, Disbanded)
-		if err := c.recordDeparture(tx, g); err != nil {
+		if err := c.recordDeparture(tx, fx, g); err != nil {
 			return nil, err
 		}
 	}
@@ -346,9 +346,9 @@ func (w *worker) end(e envelope.Envelope, how Status) error {
 		w.c.leave(tx, g, how)
 		w.c.changed(fx, g.ID)
 		if how == Returning {
-			return w.c.applyMembership(tx, g.ID) // requests the keys
+			return w.c.applyMembership(tx, fx, g.ID) // requests the keys
 		}
-		if err := w.c.recordDeparture(tx, g); err != nil {
+		if err := w.c.recordDeparture(tx, fx, g); err != nil {
 			return err
 		}
 		return w.c.answerLate(tx, fx, g)

@@ -109,7 +109,7 @@ func (c *Groups) resumeGroups() error {
 			if len(subject) != len(ident.GroupID{}) {
 				continue
 			}
-			if err := c.applyMembership(tx, ident.GroupID([]byte(subject))); err != nil {
+			if err := c.applyMembership(tx, fx, ident.GroupID([]byte(subject))); err != nil {
 				return err
 			}
 		}

@@ -210,6 +210,9 @@ func (w *worker) trySelfJoin(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := w.hearFromDevices(ctx); err != nil {
+		return err
+	}
 	return w.joinRefused(k, why)
 }
 

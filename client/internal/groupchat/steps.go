@@ -290,7 +290,7 @@ func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 			envelope.Envelope{StoredAt: unixms.Of(fx.Now)}); err != nil {
 			return err
 		}
-		return w.c.recordDeparture(tx, g)
+		return w.c.recordDeparture(tx, fx, g)
 	})
 	if err != nil {
 		return core.WrapStoreError(err)

@@ -86,11 +86,6 @@ func (tx *Tx) GroupHandovers() (out []GroupHandover) {
 // DropGroupHandover deletes a handover.
 func (tx *Tx) DropGroupHandover(n int64) { tx.Exec("DELETE FROM group_handovers WHERE n = ?", n) }
 
-// DropGroupHandovers deletes all handovers of a group.
-func (tx *Tx) DropGroupHandovers(id ident.GroupID) {
-	tx.Exec("DELETE FROM group_handovers WHERE grp = ?", id[:])
-}
-
 // GroupVouch records whether a member's account vouches for its key. Joined identifies the membership.
 type GroupVouch struct {
 	Group   ident.GroupID

@@ -1,0 +1,120 @@
+package client_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// slowClock is a network on which checking the time takes ten seconds. A device checks it for a group's daily
+// upkeep, and applies no handover meanwhile.
+type slowClock struct{ client.Network }
+
+func (n slowClock) Times(ctx context.Context, want int,
+	known map[ident.NodeID]time.Time) (map[ident.NodeID]time.Time, error) {
+	time.Sleep(10 * time.Second)
+	return n.Network.Times(ctx, want, known)
+}
+
+// Each history changes Bob's membership while his second device is off. The first is off when it returns.
+func TestDeviceThatWasOffEndsWithItsSiblingsStatus(t *testing.T) {
+	for name, c := range map[string]struct {
+		member bool // before the device goes off
+		steps  []string
+		want   client.GroupStatus
+	}{
+		"invited":             {false, []string{"add", "rekey"}, client.GroupJoined},
+		"invited and removed": {false, []string{"add", "remove"}, client.GroupRemoved},
+		"invited and left":    {false, []string{"add", "leave"}, client.GroupLeft},
+		"invited twice":       {false, []string{"add", "remove", "add", "rekey"}, client.GroupJoined},
+		"removed":             {true, []string{"remove"}, client.GroupRemoved},
+		"left":                {true, []string{"leave"}, client.GroupLeft},
+		"removed and invited": {true, []string{"remove", "add", "rekey"}, client.GroupJoined},
+		"left and invited":    {true, []string{"leave", "add"}, client.GroupJoined},
+		"removed and left":    {true, []string{"remove", "add", "leave"}, client.GroupLeft},
+	} {
+		for line, wrap := range map[string]func(client.Network) client.Network{
+			"fast": func(n client.Network) client.Network { return n },
+			"slow": func(n client.Network) client.Network { return slowClock{n} },
+		} {
+			t.Run(name+"/"+line, func(t *testing.T) {
+				inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+					alice, _ := create(t, cluster, "Alice")
+					bob, _ := create(t, cluster, "Bob")
+					cfg := config(t, cluster, "bob-2")
+					cfg.SetNetwork(wrap)
+					away := linkByInviteWith(t, cfg, bob)
+					approve(t, alice, bob)
+					bob.group(t, "due for upkeep")
+					id := alice.group(t, "walkers").ID
+					if c.member {
+						alice.let(t, id, bob)
+					}
+					time.Sleep(time.Minute)
+					away.stop()
+					for _, step := range c.steps {
+						changeMembership(t, step, id, alice, bob)
+						time.Sleep(time.Minute)
+					}
+					bob.stop()
+					time.Sleep(25 * time.Hour)
+					away = away.reopen(t)
+					time.Sleep(time.Minute)
+					g, err := away.Group(id).Get(t.Context())
+					ok(t, "get group", err)
+					if g.Status != c.want || g.Warning != "" || g.Cause != "" {
+						t.Fatalf("got status %s, warning %q and cause %q, want only %s", g.Status, g.Warning,
+							g.Cause, c.want)
+					}
+					if c.want == client.GroupJoined {
+						alice.say(t, id, "hello")
+						away.message(t, "hello")
+					} else if n := away.CountGroupKeys(id); n != 0 {
+						t.Errorf("%d rows hold keys of the group, want none", n)
+					}
+				})
+			})
+		}
+	}
+}
+
+func changeMembership(t *testing.T, step string, id ident.GroupID, admin, member *device) {
+	t.Helper()
+	switch step {
+	case "add":
+		admin.let(t, id, member)
+	case "remove":
+		ok(t, step, admin.Group(id).Remove(patient(t), member.id()))
+	case "leave":
+		ok(t, step, member.Group(id).Leave(patient(t)))
+	case "rekey":
+		ok(t, step, admin.Group(id).Rekey(patient(t)))
+	}
+}
+
+func TestWarningEndsWithTheMembership(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, bob2 := twoDevices(t, cluster, "Bob")
+		approve(t, alice, bob)
+		id := alice.group(t, "walkers").ID
+		alice.let(t, id, bob)
+		bob2.in(t, id, "the group", status(client.GroupJoined))
+		alice.stop()
+		bob.stop()
+		bob2 = bob2.damage(t, func(c *client.Client) error { return c.LoseGroup(id) })
+		time.Sleep(15 * time.Minute)
+		bob2.in(t, id, "a warning", func(g client.Group) bool { return g.Warning != "" })
+		bob2.stop()
+		bob = bob.reopen(t)
+		ok(t, "leave", bob.Group(id).Leave(patient(t)))
+		settleDocuments(t, bob)
+		bob2 = bob2.reopen(t)
+		if g := bob2.in(t, id, "the departure", status(client.GroupLeft)); g.Warning != "" {
+			t.Errorf("got warning %q after leaving, want none", g.Warning)
+		}
+	})
+}
