@@ -175,3 +175,25 @@ func TestMuteAndReadMarkOfAGroupAreOnAllDevices(t *testing.T) {
 		})
 	})
 }
+
+// The device cannot vouch for new keys any more, so its request to the admins fails. The helper that runs a
+// device fails the test if Run returns an error.
+func TestDeviceExcludedWhileItRejoinsKeepsRunning(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, words := create(t, cluster, "Bob")
+		approve(t, alice, bob)
+		id := alice.group(t, "walkers").ID
+		alice.let(t, id, bob)
+		settleDocuments(t, bob)
+		first := recovered(t, cluster, words, "first")
+		first.in(t, id, "it lacks the keys", status(client.GroupReturning))
+		recovered(t, cluster, words, "second")
+		time.Sleep(3 * time.Minute)
+		first = first.reopen(t)
+		time.Sleep(time.Minute)
+		if first.Out() == nil {
+			t.Error("the first recovered device is still part of the account")
+		}
+	})
+}

@@ -9,7 +9,7 @@
 //
 // Files:
 //
-//	engine.go, pool.go, request.go               workers, the limit on subscriptions, requests
+//	engine.go, failure.go, pool.go, request.go   workers, the limit on subscriptions, requests
 //	follow.go, log.go, mail.go, catchup.go       reading the mailbox in order
 //	forkcheck.go, left_out.go                    findings that several replicas must confirm
 //	changes.go, commit.go, steps.go, backoff.go  this device's pending changes

@@ -125,13 +125,6 @@ func (c *Groups) runWorkers(ctx context.Context) error {
 	}
 }
 
-func (c *Groups) fail(err error) {
-	select {
-	case c.failed <- err:
-	default:
-	}
-}
-
 // kick wakes the worker of a group, starting one if necessary.
 func (c *Groups) kick(id ident.GroupID) {
 	c.mu.Lock()
@@ -223,9 +216,11 @@ func (w *worker) run(ctx context.Context) {
 	for _, loop := range []func(context.Context) error{w.follow, w.administer, w.runChanges} {
 		wg.Go(func() {
 			defer stop()
-			var broken *core.StoreError
-			if err := loop(all); errors.As(err, &broken) {
-				w.c.fail(broken.Cause)
+			err := loop(all)
+			if cause := storeFailure(err); cause != nil {
+				w.c.fail(cause)
+			} else if err != nil && all.Err() == nil {
+				w.c.core.Log.Error("group not followed", "error", err)
 			}
 		})
 	}
@@ -279,7 +274,7 @@ func (c *Groups) get(tx *store.Tx, id ident.GroupID) (*group, error) {
 	if b := tx.GroupState(id); b != nil {
 		var err error
 		if g.state, err = groups.Unmarshal(b); err != nil {
-			return nil, err
+			c.core.Log.Error("group keys are unreadable", "error", err) // the device asks for them again
 		}
 	}
 	c.known[id] = g

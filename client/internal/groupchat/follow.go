@@ -88,8 +88,7 @@ func (w *worker) subscribe(ctx context.Context, plan func(*store.Tx) (subscripti
 			continue
 		}
 		live, err := w.subscribeLeased(ctx, plan, take)
-		var broken *core.StoreError
-		if errors.As(err, &broken) {
+		if storeFailure(err) != nil {
 			return err
 		}
 		if live {
@@ -97,7 +96,7 @@ func (w *worker) subscribe(ctx context.Context, plan func(*store.Tx) (subscripti
 		}
 		if errors.Is(err, fault.Stale) || errors.Is(err, fault.Denied) {
 			err = stale(ctx, core.HeadOf(err))
-			if errors.As(err, &broken) {
+			if storeFailure(err) != nil {
 				return err
 			}
 		}
@@ -203,9 +202,8 @@ func (w *worker) subscribeOnce(ctx context.Context, h *lease, p subscription,
 	stop()
 	close(queue)
 	terr, changed := <-done, <-other
-	var broken *core.StoreError
 	switch {
-	case errors.As(terr, &broken):
+	case storeFailure(terr) != nil:
 		return live, terr
 	case changed || core.Aborted(ctx):
 		return live, nil

@@ -45,3 +45,20 @@ func (d *device) loseGroup(id ident.GroupID) {
 		return tx.Err()
 	})
 }
+
+func TestUnreadableStateIsReplaced(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		bob.idle(t)
+		ok(t, "spoil state", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			tx.SaveGroupState(id, []byte("garbage"))
+			return tx.Err()
+		}))
+		bob = bob.reopen(t)
+		bob.in(t, id, "it asks for keys", status(Returning))
+		bob.in(t, id, "it is back", status(Joined))
+		alice.say(t, id, "welcome back")
+		bob.message(t, "welcome back")
+	})
+}

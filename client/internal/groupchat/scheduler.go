@@ -69,9 +69,8 @@ func (c *Groups) runScheduler(ctx context.Context) error {
 	delay := time.Duration(0)
 	for ctx.Err() == nil {
 		err := c.runDueTasks(ctx)
-		var broken *core.StoreError
-		if errors.As(err, &broken) {
-			return broken.Cause
+		if cause := storeFailure(err); cause != nil {
+			return cause
 		}
 		next, ok := c.nextTask()
 		switch {
@@ -110,27 +109,31 @@ func (c *Groups) resumeGroups() error {
 				continue
 			}
 			if err := c.applyMembership(tx, fx, ident.GroupID([]byte(subject))); err != nil {
-				return err
+				c.core.Log.Error("group not synchronized", "error", err)
 			}
 		}
 		for _, id := range tx.GroupIDs() {
-			g, err := c.get(tx, id)
-			if err != nil {
-				return err
-			}
-			if g.state != nil && Status(g.Status) == Joined {
-				c.refetchUnverified(tx, g)
-				if err := c.auditSelfJoins(tx, g); err != nil {
-					return err
-				}
-				c.scheduleGroup(tx, g)
-			}
-			if err := c.tidyGroup(tx, g); err != nil {
-				return err
+			if err := c.resumeGroup(tx, id); err != nil {
+				c.core.Log.Error("group not resumed", "error", err)
 			}
 		}
 		return c.core.SaveDocuments(tx)
 	})
+}
+
+func (c *Groups) resumeGroup(tx *store.Tx, id ident.GroupID) error {
+	g, err := c.get(tx, id)
+	if err != nil {
+		return err
+	}
+	if g.opens() {
+		c.scheduleGroup(tx, g)
+		c.refetchUnverified(tx, g)
+		if err := c.auditSelfJoins(tx, g); err != nil {
+			return err
+		}
+	}
+	return c.tidyGroup(tx, g)
 }
 
 // runDueTasks runs all due tasks. A failing task does not stop the others.
@@ -158,9 +161,11 @@ func (c *Groups) runDueTasks(ctx context.Context) (failed error) {
 		tasks = append(tasks, func(ctx context.Context) error { return c.runTask(ctx, e) })
 	}
 	for _, task := range tasks {
-		if failed = errors.Join(failed, task(ctx)); ctx.Err() != nil {
-			return failed
+		err := task(ctx)
+		if storeFailure(err) != nil || ctx.Err() != nil {
+			return err
 		}
+		failed = errors.Join(failed, err)
 	}
 	return failed
 }

@@ -56,9 +56,8 @@ func (w *worker) runChanges(ctx context.Context) error {
 		}
 		w.c.pool.hurry(w.id)
 		err = t.run(ctx)
-		var broken *core.StoreError
 		switch {
-		case errors.As(err, &broken):
+		case storeFailure(err) != nil:
 			return err
 		case ctx.Err() != nil:
 		case err != nil:
