@@ -28,7 +28,7 @@ func (c *Groups) catchUp(ctx context.Context, id ident.GroupID) error {
 		return err
 	}
 	w.confirmer.TryConfirm(ctx)
-	return nil
+	return w.caughtUp()
 }
 
 // TryConfirm has a second replica confirm the group's latest envelopes, if one responds quickly.
@@ -97,7 +97,7 @@ func (c *Groups) CatchUpAll(ctx context.Context, current Current) error {
 		g.Go(func() error {
 			if w := c.worker(id); w != nil && current.covers(w) {
 				w.confirmer.TryConfirm(ctx)
-				return nil
+				return w.caughtUp()
 			}
 			err := c.catchUp(ctx, id)
 			if err == nil {

@@ -178,8 +178,7 @@ func (c *Groups) forgetChange(tx *store.Tx, ch store.GroupChange, cause error) (
 // giveUp drops a change that can never succeed. If it has no waiter, the user gets a notice.
 func (c *Groups) giveUp(tx *store.Tx, fx *core.Effects, g *group, ch store.GroupChange, cause error) {
 	if !c.forgetChange(tx, ch, cause) {
-		fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID, Text: "group " + g.Name +
-			": what was wanted cannot be done: " + cause.Error()})
+		c.emitNotice(fx, g, "a pending change was canceled: "+failureText(cause))
 	}
 	c.changed(fx, g.ID)
 }

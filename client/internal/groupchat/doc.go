@@ -12,6 +12,7 @@
 //	engine.go, failure.go, pool.go, request.go   workers, the limit on subscriptions, requests
 //	follow.go, log.go, mail.go, catchup.go       reading the mailbox in order
 //	forkcheck.go, left_out.go                    findings that several replicas must confirm
+//	absence.go                                   catching up after slots or messages have expired
 //	changes.go, commit.go, steps.go, backoff.go  this device's pending changes
 //	admin.go, requests.go                        requests to the admins
 //	admit.go, history.go                         which messages a new member can read

@@ -277,6 +277,10 @@ func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place p
 		g.HeadSeq = place.headSeq
 		c.save(tx, g)
 		c.changed(fx, h.Group)
+		if role := s.Admission().LostRole; role != 0 && me.Role < role && h.Welcome {
+			c.emitNotice(fx, g, "this account had lost its keys and was readmitted as an ordinary member: "+
+				"ask an admin to restore its role of "+string(roleOf(role)))
+		}
 		if fresh {
 			return c.entered(tx, g)
 		}

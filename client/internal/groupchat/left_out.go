@@ -18,8 +18,9 @@ const (
 	slotGenerations = 4
 )
 
-// leftOut ends the membership: the generation that e began has no slot for this account. If nodes may have
-// dropped the slot, other devices and the admins are asked for keys.
+// leftOut handles a generation, begun by e, that has no slot for this account. That ends the membership unless
+// nodes may have dropped the slot. Then the device continues with a later slot or, if it finds none, asks the
+// other devices and the admins for keys. The caller must subscribe again.
 func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish slotRequest,
 	key account.Signer) error {
 	never, err := w.neverHad(ctx, e, wish, key)
@@ -29,7 +30,14 @@ func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish slotRequ
 	case never:
 		return w.end(e, Removed)
 	}
-	return w.end(e, Returning)
+	err = w.resume(ctx, key)
+	switch {
+	case errors.Is(err, fault.Denied) && !w.c.core.Keys.ManyDevices(): // no other device has newer leaf keys
+		return w.end(e, Removed)
+	case errors.Is(err, fault.Denied), errors.Is(err, fault.NotFound), errors.Is(err, fault.Corrupt):
+		return w.end(e, Returning)
+	}
+	return err
 }
 
 // neverHad reports whether a missing slot never existed, as opposed to having been evicted. Nodes evict the

@@ -67,9 +67,15 @@ func (l *heldLog) add(most int, all ...envelope.Envelope) error {
 // log does not end).
 func (w *worker) fetchLog(ctx context.Context, key account.Signer, after,
 	head envelope.Seq) ([]envelope.Envelope, error) {
+	return w.fetchAll(ctx, key, envelope.GroupLog, after, head)
+}
+
+// fetchAll is fetchLog for any namespace.
+func (w *worker) fetchAll(ctx context.Context, key account.Signer, ns envelope.Namespace, after,
+	head envelope.Seq) ([]envelope.Envelope, error) {
 	var log heldLog
 	for {
-		page, err := w.fetchPage(ctx, key, after, head)
+		page, err := w.fetchPage(ctx, key, ns, after, head)
 		if err != nil {
 			return nil, err
 		}
@@ -86,12 +92,12 @@ func (w *worker) fetchLog(ctx context.Context, key account.Signer, after,
 	}
 }
 
-func (w *worker) fetchPage(ctx context.Context, key account.Signer, after,
+func (w *worker) fetchPage(ctx context.Context, key account.Signer, ns envelope.Namespace, after,
 	head envelope.Seq) (page envelope.Result, err error) {
 	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	r := &envelope.Request{Mailbox: w.mailbox, MinSeq: head,
-		Ops: []envelope.Op{envelope.Retrieve{Namespaces: memberNamespaces[:1], After: after}}}
+		Ops: []envelope.Op{envelope.Retrieve{Namespaces: []envelope.Namespace{ns}, After: after}}}
 	resp, _, err := w.c.core.Request(ctx, core.PurposeInbox, r, key)
 	if err != nil {
 		return page, err

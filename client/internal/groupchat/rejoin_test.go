@@ -25,6 +25,7 @@ func TestDeviceThatLostItsStateReturnsByItself(t *testing.T) {
 		if got.Role != RoleMember {
 			t.Errorf("got role %s, want member", got.Role)
 		}
+		bob.isTold(t, "restore its role of moderator")
 		alice.say(t, id, "welcome back")
 		bob.message(t, "welcome back")
 		carol.message(t, "welcome back")

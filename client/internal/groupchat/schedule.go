@@ -36,6 +36,9 @@ const (
 func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {
 	c.addTask(tx, g.ID, taskLeaf, nextLeaf())
 	c.addTask(tx, g.ID, taskErase, groupDay)
+	if _, ok := tx.GroupTask(g.ID, taskCurrent); !ok {
+		markCurrent(tx, g.ID, c.core.NowMS())
+	}
 	if _, ok := tx.GroupTask(g.ID, taskRekey); !ok {
 		c.scheduleRekey(tx, g)
 	}

@@ -59,6 +59,8 @@ const (
 	taskSent = "sent/"
 	// marker: the current generation has no messages (admit.go)
 	taskQuiet = "quiet"
+	// marker: Note is when this device last had all of the group's messages (absence.go)
+	taskCurrent = "current"
 )
 
 // runScheduler runs until ctx ends or the local store fails.

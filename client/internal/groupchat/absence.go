@@ -1,0 +1,105 @@
+package groupchat
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Nodes keep a group's messages for mailTTL and its old key slots for slotLife. A device that was away for
+// longer continues with the slots that remain, and tells the user what it may have missed.
+
+// resume skips to the oldest generation of which the nodes still have a slot for this account. Errors: those
+// of State.Resume and of requests.
+func (w *worker) resume(ctx context.Context, key account.Signer) error {
+	var old *groups.State
+	var head envelope.Seq
+	err := w.c.core.View(func(tx *store.Tx) error {
+		g, err := w.c.get(tx, w.id)
+		if err == nil && g.state != nil {
+			old, head = g.state.Clone(), g.HeadSeq
+		}
+		return err
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	if old == nil {
+		return nil
+	}
+	slots, err := w.fetchAll(ctx, key, envelope.GroupSlots, head, 0)
+	if err != nil {
+		return err
+	}
+	log, err := w.fetchLog(ctx, key, 0, head)
+	if err != nil {
+		return err
+	}
+	s, err := old.Resume(w.c.core.Net.Now(), w.c.core.Cluster.ID, bodies(log), slots)
+	if err != nil {
+		return err
+	}
+	return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		g, err := w.c.get(tx, w.id)
+		if err != nil || g.state == nil || g.HeadSeq != head {
+			return err
+		}
+		if err := s.TakeHandover(g.state.Handover()); err != nil { // leaf keys added in the meantime
+			return err
+		}
+		was, start := beforeOf(g.state), generationStart(log, s.Generation())
+		g.state, g.HeadSeq = s, start.Seq
+		w.c.saveState(tx, g)
+		w.c.changed(fx, g.ID)
+		skipped := generationStart(log, was.Generation+1)
+		if skipped.Seq < start.Seq && fx.Now.Sub(start.StoredAt.Time()) < mailTTL*time.Second {
+			w.c.noticeMissed(fx, g, skipped.StoredAt.Time(), start.StoredAt.Time())
+		}
+		if g.Leaving {
+			return tx.Err()
+		}
+		return w.c.committed(tx, fx, g, was)
+	})
+}
+
+// markCurrent records when this device last had all of a group's messages.
+func markCurrent(tx *store.Tx, id ident.GroupID, at unixms.Time) {
+	tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskCurrent, Due: store.Held,
+		Note: binary.BigEndian.AppendUint64(nil, uint64(at))})
+}
+
+// currentPrecision is how old the record of markCurrent may get, so that not every sync writes it.
+const currentPrecision = time.Hour
+
+// caughtUp records that this device has read a group's mailbox to its end. If it had not done so for longer
+// than the nodes keep messages, it notifies the user.
+func (w *worker) caughtUp() error {
+	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
+		e, ok := tx.GroupTask(g.ID, taskCurrent)
+		last := unixms.Time(devicesync.AsUint(e.Note)).Time()
+		if !ok || !g.opens() || fx.Now.Sub(last) < currentPrecision {
+			return
+		}
+		if oldest := fx.Now.Add(-mailTTL * time.Second); last.Before(oldest) {
+			w.c.noticeMissed(fx, g, last, oldest)
+		}
+		markCurrent(tx, g.ID, unixms.Of(fx.Now))
+	})
+}
+
+// noticeMissed notifies the user that the messages of a period cannot be fetched. Nodes keep no trace of them,
+// so there may have been none.
+func (c *Groups) noticeMissed(fx *core.Effects, g *group, from, to time.Time) {
+	const layout = "2006-01-02 15:04"
+	c.emitNotice(fx, g, "this device was offline for too long: messages sent from "+from.UTC().Format(layout)+
+		" to "+to.UTC().Format(layout)+" UTC have expired and may be missing")
+}
