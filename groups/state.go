@@ -205,6 +205,14 @@ func (s *State) LeafUpdate() *LeafUpdate {
 	return u
 }
 
+// HasLeaf reports whether s has the private key of an update for this account. Another device may have made
+// the update and not handed the key over yet.
+func (s *State) HasLeaf(u *LeafUpdate) bool {
+	return slices.ContainsFunc(s.leaves, func(l leafKey) bool {
+		return l.number == u.Number && slices.Equal(l.key.box().PublicKey().Bytes(), u.Leaf)
+	})
+}
+
 // NewestLeaf returns the number of the account's newest leaf key, which the log may not have yet.
 func (s *State) NewestLeaf() uint32 { return s.leaves[len(s.leaves)-1].number }
 

@@ -226,6 +226,9 @@ func (w *worker) addLeaves(tx *store.Tx, g *group, ch *groups.Change) error {
 			tx.DropGroupAsk(ask.N)
 			continue
 		}
+		if g.locksOut(u) {
+			continue
+		}
 		// A member's devices may have generated two; a commit takes one.
 		i := slices.IndexFunc(ch.Leaves, func(o groups.LeafUpdate) bool { return o.Account == u.Account })
 		switch {
@@ -236,6 +239,12 @@ func (w *worker) addLeaves(tx *store.Tx, g *group, ch *groups.Change) error {
 		}
 	}
 	return tx.Err()
+}
+
+// locksOut reports whether committing u would lock this device out: u is a leaf key of its own account that it
+// does not have. The device that made the key commits it.
+func (g *group) locksOut(u *groups.LeafUpdate) bool {
+	return u.Account == g.state.Self() && !g.state.HasLeaf(u)
 }
 
 // lowers reports whether a role change is a demotion, which starts a generation.

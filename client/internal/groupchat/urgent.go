@@ -161,7 +161,7 @@ func urgentAsks(tx *store.Tx, g *group) []store.GroupAsk {
 	return slices.DeleteFunc(tx.GroupAsks(g.ID), func(ask store.GroupAsk) bool {
 		m := g.state.Member(ask.Account)
 		u, err := groups.DecodeLeafUpdate(ask.Body)
-		return ask.Kind != askUrgent || m == nil || err != nil || u.Number <= m.LeafNumber
+		return ask.Kind != askUrgent || m == nil || err != nil || u.Number <= m.LeafNumber || g.locksOut(u)
 	})
 }
 

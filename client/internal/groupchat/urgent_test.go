@@ -1,6 +1,7 @@
 package groupchat
 
 import (
+	"crypto/rand"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -78,6 +80,35 @@ func TestReturnsOfAMemberCountLessAndLess(t *testing.T) {
 		ok(t, "look", err)
 		if n := after.Generation - before.Generation; n < 3 || n > 20 {
 			t.Errorf("%d returns in a day began %d generations, want 20 at most", 24*6, n)
+		}
+	})
+}
+
+// The key is that of a sibling, whose handover has not arrived, or which has revoked this device.
+func TestOwnLeafKeyThatTheDeviceLacksIsNotCommitted(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		alice := create(t, m)
+		id := alice.group(t, "band").ID
+		var sibling *groups.State
+		ok(t, "copy state", alice.core.View(func(tx *store.Tx) error {
+			g, err := alice.get(tx, id)
+			if err == nil {
+				sibling = g.state.Clone()
+			}
+			return err
+		}))
+		u, err := sibling.NewLeaf(rand.Reader)
+		ok(t, "make leaf key", err)
+		note, err := sibling.SealUrgentLeaf(rand.Reader, u)
+		ok(t, "seal note", err)
+		_, _, err = alice.request(patient(t), id, seedKey{sibling.WriteKey()},
+			envelope.Store{Namespace: envelope.GroupLeaves, TTL: leafTTL, Body: note})
+		ok(t, "store note", err)
+		time.Sleep(10 * time.Minute)
+		ok(t, "rekey", alice.Rekey(patient(t), id))
+		time.Sleep(10 * time.Minute)
+		if g := alice.in(t, id, "still a member", status(Joined)); g.Generation != 2 {
+			t.Errorf("got generation %d, want 2", g.Generation)
 		}
 	})
 }
