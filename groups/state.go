@@ -109,6 +109,15 @@ func (s *State) Member(id ident.AccountID) *Member { return s.core.member(id) }
 // WasMember reports whether an account is among the former members that the state remembers.
 func (s *State) WasMember(id ident.AccountID) bool { return s.core.lastStay(id) != nil }
 
+// LastMembership returns the index of the commit that began an account's most recent ended membership, or 0 if
+// the state remembers none.
+func (s *State) LastMembership(id ident.AccountID) uint64 {
+	if stay := s.core.lastStay(id); stay != nil {
+		return stay.joined
+	}
+	return 0
+}
+
 // Invites returns the open invitations, by serial. Their accounts must not be changed.
 func (s *State) Invites() []Invite { return slices.Clone(s.core.invites) }
 

@@ -39,8 +39,7 @@ func (c *Groups) recordKeysPresent(tx *store.Tx, g *group) error {
 	}
 	tx.DropGroupTasks(g.ID)
 	c.takeHandovers(tx, g)
-	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskStay, Due: store.Held,
-		Note: binary.BigEndian.AppendUint64(nil, me.Joined)})
+	c.setStay(tx, g.ID, me.Joined)
 	c.scheduleGroup(tx, g)
 	if err := c.recordMembership(tx, g, devicesync.GroupJoined, me.Joined); err != nil {
 		return err
@@ -147,6 +146,9 @@ func (c *Groups) recordDeparture(tx *store.Tx, fx *core.Effects, g *group) error
 		err = c.recordMembership(tx, g, devicesync.GroupRemoved, stay)
 	case joined && g.Status != Declined:
 		err = c.applyMembership(tx, fx, g.ID)
+	case !ok && Status(g.Status) == Removed: // the first join failed
+		err = errors.Join(c.recordMembership(tx, g, devicesync.GroupRemoved, 0),
+			c.core.Docs.Set(c.core.NowMS(), devicesync.GroupName, string(g.ID[:]), devicesync.Text(g.Name)))
 	}
 	if err != nil {
 		return err
@@ -157,6 +159,11 @@ func (c *Groups) recordDeparture(tx *store.Tx, fx *core.Effects, g *group) error
 		}
 	}
 	return c.core.SaveDocuments(tx)
+}
+
+func (c *Groups) setStay(tx *store.Tx, id ident.GroupID, joined uint64) {
+	tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskStay, Due: store.Held,
+		Note: binary.BigEndian.AppendUint64(nil, joined)})
 }
 
 func (c *Groups) stay(tx *store.Tx, id ident.GroupID) (joined uint64, ok bool) {
@@ -226,12 +233,15 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	}
 	in, err := groups.DecodeInvitation(g.Invitation)
 	invited := err == nil && follows(in, s) && (Status(g.Status) == Invited || Status(g.Status) == Waiting)
-	if invited && s.Status != devicesync.GroupJoined {
+	if invited && s.Status != devicesync.GroupJoined || c.reinvited(g) {
 		return nil // the invitation is newer than the ended membership
 	}
 	switch s.Status {
 	case devicesync.GroupJoined:
+		stay, _ := c.stay(tx, id)
 		switch {
+		case Status(g.Status) == Removed && s.Joined <= stay:
+			return nil // this device knows that the membership has ended
 		case Status(g.Status) != Waiting:
 			g.Status = string(Returning)
 		case !invited: // another device has joined since the invitation was made

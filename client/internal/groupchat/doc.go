@@ -21,6 +21,7 @@
 //	send.go, messages.go, notices.go             messages, and notices made from commits
 //	scheduler.go, schedule.go, urgent.go         timed tasks and key rotation
 //	devices.go, handover.go, rejoin.go, spare.go keys for the account's other devices
+//	readmit.go                                   the admins' side of a rejoin
 //	credential.go, forged.go, strangers.go       verifying members, and limits on strangers
 //	api.go, view.go, groups.go                   the interface to package client
 package groupchat

@@ -66,9 +66,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 		waiters: map[int64]int{}, failures: map[int64]error{}, failed: make(chan error, 1)}
 	e.scheduler.init()
 	in.OnCopy(account.CopyGroup, e.applyOwnCopy)
-	in.OnMail((*bodyv1.Body_GroupReturn)(nil), func(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
-		return e.applyRejoin(tx, fx, m.Sender, m.Body.GetGroupReturn())
-	})
+	in.OnMail((*bodyv1.Body_GroupReturn)(nil), e.applyRejoin)
 	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), e.handleInvitationMail)
 	in.OnReceipt(e.invitationsDelivered)
 	out.OnLost(e.invitationLost)

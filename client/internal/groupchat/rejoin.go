@@ -2,24 +2,19 @@ package groupchat
 
 import (
 	"bytes"
-	"context"
 	"crypto/rand"
-	"errors"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
-	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -31,9 +26,6 @@ import (
 const (
 	// returnAgain is how long an account waits before it asks the admins once more.
 	returnAgain = 24 * time.Hour
-	// recoveryDoubt is how long after a recovery a rejoin needs an admin's approval. The phrase may have been
-	// stolen, and the excluded devices have that long to contest the recovery.
-	recoveryDoubt = 72 * time.Hour
 	// maxWelcomes limits the pending welcomes per group.
 	maxWelcomes = 8
 )
@@ -42,7 +34,8 @@ const (
 func (c *Groups) askAdmins(e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskReturn)
-		if s, ok := c.membership(e.Group); g.state != nil || !ok || s.Status != devicesync.GroupJoined {
+		if s, ok := c.membership(e.Group); g.state != nil || !ok || s.Status != devicesync.GroupJoined ||
+			c.reinvited(g) {
 			return tx.Err()
 		}
 		admins := c.groupAdmins(e.Group)
@@ -127,91 +120,22 @@ func (c *Groups) sendControl(tx *store.Tx, to ident.AccountID, b *bodyv1.Body) e
 	return tx.Err()
 }
 
-// welcomeBack sends a welcome to each account that asked to rejoin and was readmitted by the commit just
-// applied, regardless of which admin made it.
-func (c *Groups) welcomeBack(tx *store.Tx, g *group, b before) error {
-	for _, m := range g.state.Members() {
-		if m.Joined <= b.Index {
-			continue
-		}
-		if _, asked := tx.GroupTask(g.ID, taskBack+m.Account.String()); !asked {
-			continue
-		}
-		tx.DropGroupTasks(g.ID, taskBack+m.Account.String())
-		if err := c.welcome(tx, g, m.Account); err != nil {
-			return err
-		}
-	}
-	return tx.Err()
-}
-
-// finishReturns queues the readmission of accounts that another admin removed for a rejoin and that also
-// asked this admin, in case the other admin goes offline. A readmission that is already committed is skipped
-// later. Any other removal cancels the rejoin.
-func (c *Groups) finishReturns(tx *store.Tx, g *group, commit []byte) error {
-	d, err := g.state.Describe(commit)
-	if err != nil || d.Void || d.Kind != groups.KindRemove || !g.admin() {
-		return nil
-	}
-	if !d.Change.Return {
-		return c.dropReturns(tx, g.ID, d.Change.Targets)
-	}
-	if d.Author == c.core.Me {
-		return nil
-	}
-	gone := targets(d.Change)
-	for _, ask := range tx.GroupAsks(g.ID) {
-		if ask.Kind != askReturn || !slices.Contains(gone, ask.Account) {
-			continue
-		}
-		tx.DropGroupAsk(ask.N)
-		add, err := g.state.FinishReturn(ask.Account, ask.Body)
-		if err != nil || errors.Is(c.checkGroupCredential(tx, g.ID, add.Adds[0].Member), fault.Denied) {
-			continue
-		}
-		if _, err := c.queuePending(tx, g.ID, wantChange(add)); err != nil {
-			return err
-		}
-	}
-	return tx.Err()
-}
-
-// dropReturns cancels the pending readmissions of members who have since been removed for good.
-func (c *Groups) dropReturns(tx *store.Tx, id ident.GroupID, removed []groups.Target) error {
-	for _, row := range tx.GroupChanges(id) {
-		w, err := decodePending(row.Want)
-		if err != nil {
-			return err
-		}
-		ch, err := groups.DecodeChange(w.Change)
-		if err != nil || ch.Kind != groups.KindAdd || len(ch.Adds) != 1 {
-			continue // not a rejoin, which always has its own row
-		}
-		if a := &ch.Adds[0]; slices.Contains(removed, groups.Target{Account: a.Member.Account,
-			Joined: a.Replaces}) {
-			tx.DropGroupChange(row.N)
-		}
-	}
-	return tx.Err()
-}
-
-// welcome sends a readmitted account the data that locates its slot.
-func (c *Groups) welcome(tx *store.Tx, g *group, id ident.AccountID) error {
-	return c.sendGroupControl(tx, id, &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.state.Welcome()})
-}
-
-// applyRejoin applies a member's rejoin request or an admin's welcome.
-func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, from ident.AccountID,
-	r *bodyv1.GroupReturn) error {
+// applyRejoin applies a member's rejoin request or an admin's answer.
+func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+	from, r := m.Sender, m.Body.GetGroupReturn()
 	g, err := c.get(tx, ident.GroupID(r.GetGroupId()))
 	if err != nil {
 		return orNoGroup(err)
 	}
 	switch {
 	case len(r.GetRequest()) > 0 && g.admin() && g.state.Member(from) != nil:
-		return c.returnAsked(tx, fx, g, from, r.GetRequest())
-	case len(r.GetWelcome()) > 0 && g.state == nil && Status(g.Status) == Returning && g.Keys != nil &&
-		slices.Contains(c.groupAdmins(g.ID), from):
+		return c.returnAsked(tx, fx, g, from, r.GetRequest(), m.Envelope.StoredAt)
+	case len(r.GetRequest()) > 0 && g.opens() && g.state.Member(from) == nil && g.state.WasMember(from):
+		return c.refuseReturn(tx, g, from)
+	case !g.awaitsWelcome() || !slices.Contains(c.groupAdmins(g.ID), from):
+	case r.GetEnded() != 0:
+		return c.returnRefused(tx, fx, g, r.GetEnded())
+	case len(r.GetWelcome()) > 0:
 		waiting := 0
 		for _, h := range tx.GroupHandovers() {
 			if h.Group == g.ID && h.Welcome {
@@ -226,96 +150,37 @@ func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, from ident.AccountI
 	return tx.Err()
 }
 
-// returnAsked stores a member's newest rejoin request, held until approveRejoins or an admin approves it.
-func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from ident.AccountID,
-	request []byte) error {
-	waits := false
-	for _, ask := range tx.GroupAsks(g.ID) {
-		if ask.Kind != askReturn || ask.Account != from {
-			continue
-		}
-		if bytes.Equal(ask.Body, request) {
-			return tx.Err()
-		}
-		tx.DropGroupAsk(ask.N)
-		waits = true
+// awaitsWelcome reports whether this device has asked to rejoin. One admin's refusal does not end that: it may
+// have seen only the removal with which another admin began the rejoin.
+func (g *group) awaitsWelcome() bool {
+	return g.state == nil && g.Keys != nil && (Status(g.Status) == Returning || Status(g.Status) == Removed)
+}
+
+// returnRefused applies an admin's answer that the membership which began with commit joined has ended. A device
+// without keys cannot verify that, so it does not write it to the groups document, where it would make the other
+// devices erase their keys.
+func (c *Groups) returnRefused(tx *store.Tx, fx *core.Effects, g *group, joined uint64) error {
+	s, _ := c.membership(g.ID)
+	if Status(g.Status) != Returning || joined < s.Joined {
+		return nil
 	}
-	if _, _, err := g.state.OpenReturn(from, request); errors.Is(err, fault.Exists) {
-		return c.welcome(tx, g, from) // another admin was faster, or the welcome was lost
-	} else if err != nil {
-		c.core.Log.Debug("return not taken", "error", err)
-		return tx.Err()
-	}
-	if !waits {
-		c.countWanted(tx, fx, g, from)
-	}
-	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskBack + from.String(), Due: store.Held})
-	err := c.askGroup(tx, store.GroupAsk{Group: g.ID, Kind: askReturn, Account: from, Body: request,
-		At: unixms.Of(fx.Now), Held: true})
-	c.setTask(tx, g.ID, taskJudge, 0, nil)
-	c.WakeScheduler()
+	g.Status, g.Warning = string(Removed), ""
+	c.save(tx, g)
+	c.forgetKeys(tx, g.ID)
+	c.setStay(tx, g.ID, joined)
 	c.changed(fx, g.ID)
-	return err
+	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_REMOVED, Members: [][]byte{c.core.Me[:]}}
+	c.notice(tx, fx, g, noticeID("end", g.ID, joined), n, c.core.NowMS(), g.Cursor)
+	return tx.Err()
 }
 
-// approveRejoins automatically approves the rejoin requests of accounts that were not recovered recently and
-// are not rate-limited.
-func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
-	held, from := map[ident.AccountID]bool{}, map[ident.AccountID]unixms.Time{}
-	err := c.core.View(func(tx *store.Tx) error {
-		for _, ask := range tx.GroupAsks(e.Group) {
-			if ask.Kind == askReturn && ask.Held {
-				held[ask.Account], from[ask.Account] = true, wantedFrom(tx, e.Group, ask.Account)
-			}
-		}
-		return tx.Err()
-	})
-	if err != nil {
-		return core.WrapStoreError(err)
-	}
-	next := time.Duration(0)
-	for id := range held {
-		at, err := c.recoveredAt(ctx, id)
-		if err != nil {
-			return err
-		}
-		left := max(at.Add(recoveryDoubt).Sub(c.core.Net.Now()), from[id].Sub(c.core.NowMS()))
-		if held[id] = left > 0; left > 0 && (next == 0 || left < next) {
-			next = left
-		}
-	}
-	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(e.Group, taskJudge)
-		for _, ask := range tx.GroupAsks(e.Group) {
-			if ask.Kind == askReturn && ask.Held && !held[ask.Account] {
-				ask.Held = false
-				tx.SaveGroupAsk(&ask)
-			}
-		}
-		if next > 0 {
-			c.setTask(tx, e.Group, taskJudge, next+time.Second, nil)
-		}
-		return tx.Err()
-	})
-}
-
-// recoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,
-// because anyone with the phrase controls the time in the certificate.
-func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.Time, err error) {
-	p, err := c.people.Lookup(id)
-	if err != nil {
-		return at, err
-	}
-	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
-		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead})
-	for _, e := range certs {
-		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {
-			if l.Cert.Kind == account.CertRecover {
-				at = e.StoredAt.Time()
-			}
-		}
-	}
-	return at, err
+// reinvited reports whether an admin has invited the account since the membership in the groups document began,
+// which shows that it has ended.
+func (c *Groups) reinvited(g *group) bool {
+	in, err := groups.DecodeInvitation(g.Invitation)
+	s, _ := c.membership(g.ID)
+	return err == nil && (Status(g.Status) == Invited || Status(g.Status) == Waiting) && in.Bound &&
+		follows(in, s) && slices.Contains(c.groupAdmins(g.ID), in.Inviter)
 }
 
 // welcomeTicket returns the keys for entering a group with an admin's welcome.
@@ -326,7 +191,7 @@ func (c *Groups) welcomeTicket(h store.GroupHandover) (out handed, ok bool, err 
 	}
 	err = c.core.View(func(tx *store.Tx) error {
 		g, err := c.get(tx, h.Group)
-		if err != nil || Status(g.Status) != Returning || g.Keys == nil {
+		if err != nil || !g.awaitsWelcome() {
 			return orNoGroup(err)
 		}
 		keys, err := groups.UnmarshalKeys(g.Keys)

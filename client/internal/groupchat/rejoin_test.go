@@ -1,11 +1,14 @@
 package groupchat
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -61,5 +64,68 @@ func TestUnreadableStateIsReplaced(t *testing.T) {
 		bob.in(t, id, "it is back", status(Joined))
 		alice.say(t, id, "welcome back")
 		bob.message(t, "welcome back")
+	})
+}
+
+func TestMemberWithoutKeysLearnsOfItsRemoval(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		bob.idle(t)
+		bob.loseGroup(id)
+		bob.stop()
+		ok(t, "remove", alice.Remove(patient(t), id, Remove, bob.id()))
+		bob = bob.reopen(t)
+		bob.in(t, id, "the removal", status(Removed))
+		bob = bob.reopen(t)
+		time.Sleep(time.Second)
+		if g, err := bob.View(t.Context(), id); err != nil || g.Status != Removed || g.Warning != "" {
+			t.Errorf("after a restart: got %s, warning %q, %v, want removed", g.Status, g.Warning, err)
+		}
+		alice.let(t, id, bob)
+	})
+}
+
+// lateMail keeps a device from its own mailbox until open is closed.
+type lateMail struct {
+	core.Network
+	own  ident.MailboxID
+	open chan struct{}
+}
+
+func (n lateMail) Subscribe(ctx context.Context, mailbox ident.MailboxID, build func() []byte,
+	sign core.SignFunc, take func(envelope.Envelope) error) error {
+	if mailbox == n.own {
+		select {
+		case <-n.open:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return n.Network.Subscribe(ctx, mailbox, build, sign, take)
+}
+
+func TestOutdatedRejoinRequestIsIgnored(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 3)
+		alice, bob, carol := all[0], all[1], all[2]
+		ok(t, "promote", alice.SetRole(patient(t), id, carol.id(), RoleAdmin))
+		time.Sleep(time.Minute)
+		own, open := carol.core.Mailbox, make(chan struct{})
+		carol.cfg.wrap = func(n core.Network) core.Network { return lateMail{n, own, open} }
+		carol = carol.reopen(t)
+		bob.loseGroup(id)
+		bob = bob.reopen(t)
+		bob.in(t, id, "it is back", func(g View) bool { return g.Status == Joined && g.Role != "" })
+		time.Sleep(time.Minute)
+		ok(t, "remove", alice.Remove(patient(t), id, Remove, bob.id()))
+		bob.in(t, id, "the removal", status(Removed))
+		alice.let(t, id, bob)
+		want := carol.in(t, id, "bob is in", members(3)).Commits
+		close(open)
+		time.Sleep(10 * time.Minute)
+		if g, err := bob.View(t.Context(), id); err != nil || g.Status != Joined || g.Commits != want {
+			t.Errorf("got %s after %d commits, %v, want joined after %d", g.Status, g.Commits, err, want)
+		}
 	})
 }

@@ -2256,7 +2256,9 @@ type GroupReturn struct {
 	// From the member: the keys that take the place of the lost ones.
 	Request []byte `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
 	// From the admin, once they did: what finds the member's slot in the group's log.
-	Welcome       []byte `protobuf:"bytes,3,opt,name=welcome,proto3" json:"welcome,omitempty"`
+	Welcome []byte `protobuf:"bytes,3,opt,name=welcome,proto3" json:"welcome,omitempty"`
+	// From the admin, if the sender is no longer a member: the index of the commit that began its last membership.
+	Ended         uint64 `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2310,6 +2312,13 @@ func (x *GroupReturn) GetWelcome() []byte {
 		return x.Welcome
 	}
 	return nil
+}
+
+func (x *GroupReturn) GetEnded() uint64 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
 }
 
 // CallSignal sets up or ends a call (docs/formats.md, section "Calls").
@@ -2976,11 +2985,12 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x05 \x01(\fR\n" +
 	"invitation\x12\x1a\n" +
-	"\bdeclined\x18\x06 \x01(\bR\bdeclined\"\\\n" +
+	"\bdeclined\x18\x06 \x01(\bR\bdeclined\"r\n" +
 	"\vGroupReturn\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
-	"\awelcome\x18\x03 \x01(\fR\awelcome\"\xa9\x04\n" +
+	"\awelcome\x18\x03 \x01(\fR\awelcome\x12\x14\n" +
+	"\x05ended\x18\x04 \x01(\x04R\x05ended\"\xa9\x04\n" +
 	"\n" +
 	"CallSignal\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.starling.body.v1.CallSignal.KindR\x04kind\x12\x17\n" +

@@ -1,0 +1,253 @@
+package groupchat
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// This file has the admins' side of a rejoin; rejoin.go has the member's.
+
+// recoveryDoubt is how long after a recovery a rejoin needs an admin's approval. The phrase may have been
+// stolen, and the excluded devices have that long to contest the recovery.
+const recoveryDoubt = 72 * time.Hour
+
+// welcomeBack sends a welcome to each account that asked to rejoin and was readmitted by the commit just
+// applied, regardless of which admin made it.
+func (c *Groups) welcomeBack(tx *store.Tx, g *group, b before) error {
+	for _, m := range g.state.Members() {
+		if m.Joined <= b.Index {
+			continue
+		}
+		if _, asked := tx.GroupTask(g.ID, taskBack+m.Account.String()); !asked {
+			continue
+		}
+		tx.DropGroupTasks(g.ID, taskBack+m.Account.String())
+		if err := c.welcome(tx, g, m.Account); err != nil {
+			return err
+		}
+	}
+	return tx.Err()
+}
+
+// finishReturns queues the readmission of accounts that another admin removed for a rejoin and that also
+// asked this admin, in case the other admin goes offline. A readmission that is already committed is skipped
+// later. Any other removal cancels the rejoin.
+func (c *Groups) finishReturns(tx *store.Tx, g *group, commit []byte) error {
+	d, err := g.state.Describe(commit)
+	if err != nil || d.Void || d.Kind != groups.KindRemove || !g.admin() {
+		return nil
+	}
+	if !d.Change.Return {
+		if err := c.refuseReturns(tx, g, targets(d.Change)); err != nil {
+			return err
+		}
+		return c.dropReturns(tx, g.ID, d.Change.Targets)
+	}
+	if d.Author == c.core.Me {
+		return nil
+	}
+	gone := targets(d.Change)
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != askReturn || !slices.Contains(gone, ask.Account) {
+			continue
+		}
+		tx.DropGroupAsk(ask.N)
+		add, err := g.state.FinishReturn(ask.Account, ask.Body)
+		if err != nil || errors.Is(c.checkGroupCredential(tx, g.ID, add.Adds[0].Member), fault.Denied) {
+			continue
+		}
+		if _, err := c.queuePending(tx, g.ID, wantChange(add)); err != nil {
+			return err
+		}
+	}
+	return tx.Err()
+}
+
+// dropReturns cancels the pending readmissions of members who have since been removed for good.
+func (c *Groups) dropReturns(tx *store.Tx, id ident.GroupID, removed []groups.Target) error {
+	for _, row := range tx.GroupChanges(id) {
+		w, err := decodePending(row.Want)
+		if err != nil {
+			return err
+		}
+		ch, err := groups.DecodeChange(w.Change)
+		if err != nil || ch.Kind != groups.KindAdd || len(ch.Adds) != 1 {
+			continue // not a rejoin, which always has its own row
+		}
+		if a := &ch.Adds[0]; slices.Contains(removed, groups.Target{Account: a.Member.Account,
+			Joined: a.Replaces}) {
+			tx.DropGroupChange(row.N)
+		}
+	}
+	return tx.Err()
+}
+
+// refuseReturns answers the stored rejoin requests of accounts that were just removed.
+func (c *Groups) refuseReturns(tx *store.Tx, g *group, removed []ident.AccountID) error {
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != askReturn || !slices.Contains(removed, ask.Account) {
+			continue
+		}
+		tx.DropGroupAsk(ask.N)
+		if err := c.refuseReturn(tx, g, ask.Account); err != nil {
+			return err
+		}
+	}
+	return tx.Err()
+}
+
+// refuseReturn tells an account that asked to rejoin that it was removed. Without keys it cannot find that out.
+func (c *Groups) refuseReturn(tx *store.Tx, g *group, id ident.AccountID) error {
+	return c.sendGroupControl(tx, id, &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: g.state.LastMembership(id)})
+}
+
+// welcome sends a readmitted account the data that locates its slot.
+func (c *Groups) welcome(tx *store.Tx, g *group, id ident.AccountID) error {
+	return c.sendGroupControl(tx, id, &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.state.Welcome()})
+}
+
+// returnAsked stores a member's newest rejoin request, held until approveRejoins or an admin approves it.
+func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from ident.AccountID,
+	request []byte, storedAt unixms.Time) error {
+	waits := false
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != askReturn || ask.Account != from {
+			continue
+		}
+		if bytes.Equal(ask.Body, request) {
+			return tx.Err()
+		}
+		tx.DropGroupAsk(ask.N)
+		waits = true
+	}
+	if _, _, err := g.state.OpenReturn(from, request); errors.Is(err, fault.Exists) {
+		return c.welcome(tx, g, from) // another admin was faster, or the welcome was lost
+	} else if err != nil {
+		c.core.Log.Debug("return not taken", "error", err)
+		return tx.Err()
+	}
+	if !waits {
+		c.countWanted(tx, fx, g, from)
+	}
+	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskBack + from.String(), Due: store.Held})
+	err := c.askGroup(tx, store.GroupAsk{Group: g.ID, Kind: askReturn, Account: from, Body: request,
+		At: storedAt, Held: true})
+	c.setTask(tx, g.ID, taskJudge, 0, nil)
+	c.WakeScheduler()
+	c.changed(fx, g.ID)
+	return err
+}
+
+// approveRejoins automatically approves the rejoin requests of accounts that were not recovered recently and
+// are not rate-limited.
+func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
+	if err := c.dropOutdatedReturns(ctx, e.Group); err != nil {
+		return err
+	}
+	held, from := map[ident.AccountID]bool{}, map[ident.AccountID]unixms.Time{}
+	err := c.core.View(func(tx *store.Tx) error {
+		for _, ask := range tx.GroupAsks(e.Group) {
+			if ask.Kind == askReturn && ask.Held {
+				held[ask.Account], from[ask.Account] = true, wantedFrom(tx, e.Group, ask.Account)
+			}
+		}
+		return tx.Err()
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	next := time.Duration(0)
+	for id := range held {
+		at, err := c.recoveredAt(ctx, id)
+		if err != nil {
+			return err
+		}
+		left := max(at.Add(recoveryDoubt).Sub(c.core.Net.Now()), from[id].Sub(c.core.NowMS()))
+		if held[id] = left > 0; left > 0 && (next == 0 || left < next) {
+			next = left
+		}
+	}
+	return c.task(e, func(tx *store.Tx, g *group) error {
+		tx.DropGroupTasks(e.Group, taskJudge)
+		for _, ask := range tx.GroupAsks(e.Group) {
+			if ask.Kind == askReturn && ask.Held && !held[ask.Account] {
+				ask.Held = false
+				tx.SaveGroupAsk(&ask)
+			}
+		}
+		if next > 0 {
+			c.setTask(tx, e.Group, taskJudge, next+time.Second, nil)
+		}
+		return tx.Err()
+	})
+}
+
+// dropOutdatedReturns drops the rejoin requests that were sent before their account's current membership began.
+// An admin who was offline finds them late, and granting one would replace keys that are in use.
+func (c *Groups) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error {
+	var key seedKey
+	var head envelope.Seq
+	err := c.core.View(func(tx *store.Tx) error {
+		g, err := c.get(tx, id)
+		if err == nil && g.admin() {
+			key, head = seedKey{g.state.ReadKey()}, g.HeadSeq
+		}
+		return orNoGroup(err)
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
+	if err != nil || head == 0 {
+		return err
+	}
+	w := &worker{c: c, id: id, mailbox: mailbox}
+	log, err := w.fetchLog(ctx, key, 0, head)
+	if err != nil {
+		return err
+	}
+	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
+		for _, ask := range tx.GroupAsks(id) {
+			if ask.Kind != askReturn || g.state == nil {
+				continue
+			}
+			m := g.state.Member(ask.Account)
+			if m != nil && m.Joined <= uint64(len(log)) && ask.At < log[m.Joined-1].StoredAt {
+				tx.DropGroupAsk(ask.N)
+				c.changed(fx, id)
+			}
+		}
+	})
+}
+
+// recoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,
+// because anyone with the phrase controls the time in the certificate.
+func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.Time, err error) {
+	p, err := c.people.Lookup(id)
+	if err != nil {
+		return at, err
+	}
+	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
+		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead})
+	for _, e := range certs {
+		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {
+			if l.Cert.Kind == account.CertRecover {
+				at = e.StoredAt.Time()
+			}
+		}
+	}
+	return at, err
+}
