@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -117,4 +118,52 @@ func TestWarningEndsWithTheMembership(t *testing.T) {
 			t.Errorf("got warning %q after leaving, want none", g.Warning)
 		}
 	})
+}
+
+// noMail is a network on which no direct message can be sent.
+type noMail struct{ client.Network }
+
+func (n noMail) Do(ctx context.Context, purpose string, m ident.MailboxID, b []byte,
+	sign client.SignFunc) (*envelope.Response, ident.Path, error) {
+	r, err := envelope.DecodeRequest(b)
+	if err != nil {
+		return nil, ident.Path{}, err
+	}
+	if put, ok := r.Ops[0].(envelope.Store); ok && put.Namespace == envelope.Inbox {
+		return nil, ident.Path{}, errLost
+	}
+	return n.Network.Do(ctx, purpose, m, b, sign)
+}
+
+func TestInvitationOfALostDeviceIsMadeAgain(t *testing.T) {
+	for _, how := range []string{"revoked", "recovered"} {
+		t.Run(how, func(t *testing.T) {
+			inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+				alice, words := create(t, cluster, "Alice")
+				bob, _ := create(t, cluster, "Bob")
+				lost := linkByInvite(t, cluster, alice, "lost")
+				approve(t, alice, bob)
+				id := alice.group(t, "walkers").ID
+				lost.cfg.SetNetwork(func(n client.Network) client.Network { return noMail{n} })
+				lost = lost.reopen(t)
+				lost.in(t, id, "the group", status(client.GroupJoined))
+				lost.add(t, id, bob)
+				time.Sleep(time.Minute)
+				device := lost.Account().Device
+				lost.stop()
+				if _, err := bob.Group(id).Get(t.Context()); err == nil {
+					t.Fatal("the invitation was sent")
+				}
+				if how == "revoked" {
+					ok(t, "revoke", alice.Device(device).Revoke(patient(t)))
+				} else {
+					recovered(t, cluster, words, "rescue")
+				}
+				time.Sleep(5 * time.Minute)
+				if g, err := bob.Group(id).Get(t.Context()); err != nil || g.Status != client.GroupJoined {
+					t.Errorf("got status %q, %v, want joined", g.Status, err)
+				}
+			})
+		})
+	}
 }

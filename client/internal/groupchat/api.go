@@ -194,18 +194,7 @@ func (c *Groups) Add(ctx context.Context, id ident.GroupID, history int, account
 		if len(fresh) == 0 {
 			return nil, fault.New(fault.Exists, "add to group", "all of them are already members")
 		}
-		for some := range slices.Chunk(fresh, groups.MaxGuests) {
-			ch, seed, err := groups.NewBoundInvite(rand.Reader, c.core.Net.Now().Add(inviteLife),
-				uint16(history), some)
-			if err != nil {
-				return nil, err
-			}
-			w := wantChange(ch)
-			plain := seed.Reveal()
-			w.Seed = plain[:]
-			out = append(out, w)
-		}
-		return out, nil
+		return c.wantInvitations(uint16(history), fresh)
 	})
 }
 

@@ -175,7 +175,7 @@ func (c *Groups) stay(tx *store.Tx, id ident.GroupID) (joined uint64, ok bool) {
 // may belong to a later membership; the scheduler drops them if they do not.
 func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
 	tx.DropGroupTasks(id, taskAsk, taskAnswer, taskSpare, taskReturn, taskJudge, taskLeaf,
-		taskUrgent, taskRekey, taskRest, taskErase)
+		taskUrgent, taskRekey, taskReinvite, taskRest, taskErase)
 	for _, l := range tx.GroupLinks(id) {
 		tx.DropGroupLink(id, l.Serial)
 	}

@@ -1,6 +1,11 @@
 package groupchat
 
 import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -9,9 +14,72 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
+
+// wantInvitations returns the changes that invite accounts.
+func (c *Groups) wantInvitations(history uint16, accounts []ident.AccountID) (out []pendingChange, err error) {
+	for some := range slices.Chunk(accounts, groups.MaxGuests) {
+		ch, seed, err := groups.NewBoundInvite(rand.Reader, c.core.Net.Now().Add(inviteLife), history, some)
+		if err != nil {
+			return nil, err
+		}
+		w := wantChange(ch)
+		plain := seed.Reveal()
+		w.Seed = plain[:]
+		out = append(out, w)
+	}
+	return out, nil
+}
+
+// reinviteAfter is how long after the loss of a device its invitations are renewed. Until then, joins and
+// receipts can show that they were sent.
+const reinviteAfter = 2 * time.Minute
+
+// reinvite renews the open invitations that other devices of this account made and that are not known to have
+// arrived. Only the device that made an invitation can send it, and one of them is gone.
+func (c *Groups) reinvite(ctx context.Context, e store.GroupTask) error {
+	fctx, stop := stall.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	if err := c.catchUp(fctx, e.Group); err != nil {
+		return err
+	}
+	return c.task(e, func(tx *store.Tx, g *group) error {
+		tx.DropGroupTasks(g.ID, taskReinvite)
+		if !g.admin() {
+			return tx.Err()
+		}
+		for _, in := range g.state.Invites() {
+			if in.By != c.core.Me || in.NotAfter <= c.core.NowMS() {
+				continue
+			}
+			unsent := slices.DeleteFunc(in.Accounts(), func(id ident.AccountID) bool {
+				return notedReach(tx, g.ID, in.Serial, id) != "" || hasPendingChange(tx, g.ID, id)
+			})
+			all, err := c.wantInvitations(in.ShareDays, unsent)
+			if err != nil {
+				return err
+			}
+			for _, w := range all {
+				if _, err := c.queuePending(tx, g.ID, w); err != nil {
+					return err
+				}
+			}
+		}
+		return tx.Err()
+	})
+}
+
+// hasPendingChange reports whether a queued change concerns an account, such as one that withdraws its
+// invitation.
+func hasPendingChange(tx *store.Tx, id ident.GroupID, who ident.AccountID) bool {
+	return slices.ContainsFunc(tx.GroupChanges(id), func(row store.GroupChange) bool {
+		about, _ := concern(&row)
+		return slices.Contains(about, string(who[:]))
+	})
+}
 
 // invite acts on a committed invitation: it stores the link's seed or sends the invitation to the invitees.
 func (c *Groups) invite(tx *store.Tx, fx *core.Effects, g *group, invite groups.Invite,
@@ -31,6 +99,9 @@ func (c *Groups) invite(tx *store.Tx, fx *core.Effects, g *group, invite groups.
 			continue
 		}
 		if err := c.sendInvitation(tx, fx, id, in); err != nil {
+			return err
+		}
+		if err := c.noteReach(tx, fx, g, id, ReachQueued); err != nil {
 			return err
 		}
 	}

@@ -45,6 +45,8 @@ const (
 	taskLeaf   = "leaf"   // rotate the leaf key; Note is the update in flight
 	taskUrgent = "urgent" // rotate the leaf key and rekey now: a device was revoked (urgent.go)
 	taskRekey  = "rekey"  // start a generation
+	// renew the invitations that a lost device may not have sent (invite.go)
+	taskReinvite = "reinvite"
 	// marker: until it is due, other members' urgent leaf keys start no generation
 	taskRest = "rest"
 	// marker, followed by an account: the member forced new generations (urgent.go)
@@ -204,6 +206,8 @@ func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 		return c.changeLeaf(ctx, e)
 	case taskRekey:
 		return c.rekeyGroup(e)
+	case taskReinvite:
+		return c.reinvite(ctx, e)
 	case taskErase:
 		return c.eraseGroup(ctx, e)
 	}

@@ -61,23 +61,29 @@ func (c *Groups) noteReach(tx *store.Tx, fx *core.Effects, g *group, id ident.Ac
 	return tx.Err()
 }
 
+// notedReach returns what noteReach last recorded for an invitation, or "". ReachQueued means only that this
+// device is the one that sends it.
+func notedReach(tx *store.Tx, id ident.GroupID, serial uint64, to ident.AccountID) Reach {
+	e, ok := tx.GroupTask(id, taskSent+to.String())
+	if !ok || len(e.Note) <= 8 || binary.BigEndian.Uint64(e.Note) != serial {
+		return ""
+	}
+	return Reach(e.Note[8:])
+}
+
 // reach returns the delivery state of an account's open invitation.
 func (c *Groups) reach(tx *store.Tx, g *group, id ident.AccountID) Reach {
 	in := g.openInvite(id)
 	if in == nil {
 		return ""
 	}
-	known := Reach("")
-	if e, ok := tx.GroupTask(g.ID, taskSent+id.String()); ok && len(e.Note) > 8 &&
-		binary.BigEndian.Uint64(e.Note) == in.Serial {
-		known = Reach(e.Note[8:])
-	}
+	known := notedReach(tx, g.ID, in.Serial, id)
 	switch {
 	case known == ReachDeclined, known == ReachFailed:
 		return known
 	case in.NotAfter < c.core.NowMS():
 		return ReachFailed
-	case known != "":
+	case known == ReachDelivered:
 		return known
 	case tx.DeliveryPending(id.Key(), invitationID(g.ID, in.Serial, id)):
 		return ReachQueued

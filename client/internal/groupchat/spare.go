@@ -146,7 +146,12 @@ func (w *worker) enterComeback(ctx context.Context, all []*groups.Spare,
 		}
 		// As the only admin, the account readmitted itself.
 		err = w.c.enterHandedOver(store.GroupHandover{Group: w.id, Welcome: true}, s, place)
-		return err == nil, log, err
+		if err != nil {
+			return false, log, err
+		}
+		return true, log, w.note(func(tx *store.Tx, _ *core.Effects, _ *group) {
+			w.c.setTask(tx, w.id, taskReinvite, reinviteAfter, nil)
+		})
 	}
 	return false, log, nil
 }

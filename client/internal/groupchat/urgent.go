@@ -20,7 +20,10 @@ import (
 
 // DeviceRevoked starts the urgent key rotation in all groups, on the device that revoked the other one.
 func (c *Groups) DeviceRevoked(tx *store.Tx) {
-	c.urgent(tx, func(*group) (time.Duration, []byte) { return 0, nil })
+	c.urgent(tx, func(g *group) (time.Duration, []byte) {
+		c.setTask(tx, g.ID, taskReinvite, reinviteAfter, nil)
+		return 0, nil
+	})
 }
 
 // DeviceRevokedElsewhere schedules the rotation on the other devices, in case the revoking device fails to.
