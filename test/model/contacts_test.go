@@ -130,7 +130,10 @@ func changeSetting(ctx context.Context, _ *model, c *call) error {
 	return nil
 }
 
-func claimUsername(ctx context.Context, _ *model, c *call) error {
+func claimUsername(ctx context.Context, m *model, c *call) error {
+	if !slices.Contains(m.claimed, c.choice) {
+		m.claimed = append(m.claimed, c.choice)
+	}
 	return c.device.Username(c.choice).Claim(ctx, nil)
 }
 

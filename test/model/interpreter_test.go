@@ -46,6 +46,7 @@ type model struct {
 	accounts []*account
 	groups   []*group
 	messages []*message
+	claimed  []string // usernames; looking up the others would only cost their slow hash
 	journal  *journal
 	faults   clusterFaults
 

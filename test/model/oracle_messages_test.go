@@ -32,13 +32,14 @@ func (o *oracle) transferOf(x *message) transfer {
 	return transfer{x.from, x.to, stored}
 }
 
-// entitled reports whether the users' own actions leave a in the audience of t for certain.
+// entitled reports whether the users' own actions leave a in the audience of t for certain. Blocking
+// an account drops its messages in groups too.
 func entitled(t transfer, a *account) bool {
 	author := t.from.account
 	if g := t.to.group; g != nil {
 		_, authorIn := g.member(author).certain.covering(t.stored)
 		_, readerIn := g.member(a).certain.covering(t.stored)
-		return authorIn && readerIn
+		return authorIn && readerIn && !a.blockedSince(author, t.stored.from)
 	}
 	other := t.to.account
 	return (a == author || a == other) &&

@@ -141,7 +141,7 @@ func (m *model) probeUsernames(o *oracle) {
 		return
 	}
 	asker := o.members[0]
-	for _, name := range usernames {
+	for _, name := range m.claimed {
 		var record client.UsernameRecord
 		err := m.operate(asker.name+" looks up "+name, asker, func(ctx context.Context) (err error) {
 			record, err = asker.Username(name).Lookup(ctx)

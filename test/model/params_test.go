@@ -270,8 +270,7 @@ func parseNumber(_ *model, c *call, word string) (err error) {
 }
 
 var (
-	usernames   = []string{"kestrel", "plover"}
-	username    = oneOf(usernames...)
+	username    = oneOf("kestrel", "plover")
 	historyDays = param{"DAYS", parseNumber, always("0", "0", "7")}
 
 	onOrOff = param{"[on off]", func(m *model, c *call, word string) error {
