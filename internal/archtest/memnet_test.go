@@ -1,6 +1,9 @@
 package archtest
 
 import (
+	"go/ast"
+	"go/token"
+	"regexp"
 	"slices"
 	"testing"
 )
@@ -17,5 +20,30 @@ func TestWhatStandsInForAClusterIsForTests(t *testing.T) {
 		if slices.Contains(p.Imports, module+"/cluster/clustertest") {
 			t.Errorf("%s imports cluster/clustertest: programs keep mailboxes on nodes", p.rel())
 		}
+	}
+}
+
+// Package machinenet keeps tests in fake time off the machine's network, which works only if nothing bypasses it.
+func TestClientsAndNodesReachTheNetworkThroughMachinenet(t *testing.T) {
+	direct := regexp.MustCompile(`^net\.(Dial.*|Listen(Config|Packet|TCP|UDP|IP)?|Lookup.*|Resolve.*|DefaultResolver)$`)
+	allowed := map[string]bool{
+		"internal/node/admin.go net.Dialer":                      true, // a Unix socket
+		"internal/node/parts.go net.Listen":                      true, // a Unix socket
+		"cluster/internal/gossip/session.go net.DefaultResolver": true, // LookupPort, which sends no query
+	}
+	for _, p := range load(t) {
+		if !under(p.rel(), "client", "cluster", "onionrouter", "internal") ||
+			under(p.rel(), "internal/machinenet", "internal/ports") {
+			continue
+		}
+		eachFile(t, p, p.GoFiles, func(name string, f *ast.File, fset *token.FileSet) {
+			ast.Inspect(f, func(n ast.Node) bool {
+				if use := nameOf(n); direct.MatchString(use) && !allowed[p.rel()+"/"+name+" "+use] {
+					t.Errorf("%s: %s reaches the machine's network from fake time: use internal/machinenet",
+						fset.Position(n.Pos()), use)
+				}
+				return true
+			})
+		})
 	}
 }

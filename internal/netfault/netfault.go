@@ -17,6 +17,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/machinenet"
 )
 
 // ErrCut is returned by a dial while the node is cut off.
@@ -37,11 +39,18 @@ type Network interface {
 }
 
 // machine is the machine's own network.
-type machine struct{ net.Dialer }
+type machine struct{}
 
-func (*machine) Listen(network, addr string) (net.Listener, error) { return net.Listen(network, addr) }
+func (*machine) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
+	return machinenet.DialContext(ctx, network, addr)
+}
+
+func (*machine) Listen(network, addr string) (net.Listener, error) {
+	return machinenet.Listen(network, addr)
+}
+
 func (*machine) ListenPacket(network, addr string) (net.PacketConn, error) {
-	return net.ListenPacket(network, addr)
+	return machinenet.ListenPacket(network, addr)
 }
 
 // Switch injects faults into the network of one node. A zero or nil Switch passes everything. It is safe for

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/ports"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/rpc"
@@ -264,7 +265,7 @@ func (n *Node) askToJoin(ctx context.Context, cfg cluster.Config) (secret privat
 func localAddrFor(addrs []string) (string, error) {
 	var last error
 	for _, a := range addrs {
-		conn, err := net.Dial("udp", a)
+		conn, err := machinenet.DialContext(context.Background(), "udp", a)
 		if err != nil {
 			last = err
 			continue

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/machinenet"
 )
 
 // The directories of the packages and of deploy/systemd/swarmd.service.
@@ -111,7 +111,7 @@ func (s *Site) check(ctx context.Context, c Config) error {
 	if _, err := netip.ParseAddr(s.host()); err != nil {
 		resolve := s.Resolve
 		if resolve == nil {
-			resolve = net.DefaultResolver.LookupHost
+			resolve = machinenet.LookupHost
 		}
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
@@ -126,13 +126,13 @@ func (s *Site) check(ctx context.Context, c Config) error {
 		return &fault.Error{Kind: fault.Invalid, Op: "check ports", Detail: err.Error(), Cause: ErrPort}
 	}
 	for _, addr := range []string{c.Listen.Client, c.Listen.Peer, c.Listen.Gossip, c.Listen.Ops} {
-		l, err := net.Listen("tcp", addr)
+		l, err := machinenet.Listen("tcp", addr)
 		if err != nil {
 			return inUse(err)
 		}
 		_ = l.Close()
 	}
-	l, err := net.ListenPacket("udp", c.Listen.Gossip)
+	l, err := machinenet.ListenPacket("udp", c.Listen.Gossip)
 	if err != nil {
 		return inUse(err)
 	}

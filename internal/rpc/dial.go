@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/private"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
@@ -34,7 +35,7 @@ func NewPeerDialer(id *Identity, dial DialFunc) *PeerDialer {
 
 func orNet(dial DialFunc) DialFunc {
 	if dial == nil {
-		return (&net.Dialer{}).DialContext
+		return machinenet.DialContext
 	}
 	return dial
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/rpc"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -66,7 +67,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 		dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return tcp(ctx, addr) }
 	} else if udp == nil {
 		udp = func(ctx context.Context, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "udp", addr)
+			return machinenet.DialContext(ctx, "udp", addr)
 		}
 	}
 	e.dialer.UDP = udp

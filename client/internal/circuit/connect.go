@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
@@ -41,7 +42,7 @@ var errReplan = errors.New("choose the guard again")
 func (n *Network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	dial := n.cfg.Dial
 	if dial == nil {
-		dial = new(net.Dialer).DialContext
+		dial = machinenet.DialContext
 	}
 	began := time.Now()
 	c, err := dial(ctx, network, addr)

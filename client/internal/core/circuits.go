@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
+	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
@@ -16,7 +17,7 @@ type circuits struct{ *circuit.Network }
 func NewCircuits(cfg NetworkConfig) (Network, error) {
 	if cfg.Dial == nil && cfg.DialUDP == nil {
 		cfg.DialUDP = func(ctx context.Context, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "udp", addr)
+			return machinenet.DialContext(ctx, "udp", addr)
 		}
 	}
 	n, err := circuit.New(circuit.Config{

@@ -2,9 +2,9 @@ package gossip
 
 import (
 	"context"
-	"net"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/netfault"
 )
 
@@ -18,7 +18,7 @@ const (
 // AnswersUDP reports whether a node's gossip answers UDP at addr before ctx ends. It asks from a new port,
 // which a stateful firewall does not take for a reply to the node's own gossip.
 func AnswersUDP(ctx context.Context, sw *netfault.Switch, addr string) bool {
-	to, err := net.ResolveUDPAddr("udp", addr)
+	to, err := machinenet.ResolveUDPAddr("udp", addr)
 	if err != nil {
 		return false
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/machinenet"
 )
 
 const (
@@ -215,7 +216,7 @@ func resolve(ctx context.Context, hostport string) ([]netip.AddrPort, error) {
 	if err != nil {
 		return nil, err
 	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	ips, err := machinenet.LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
@@ -147,7 +148,7 @@ func (t *transport) StreamCh() <-chan net.Conn                           { retur
 
 // WriteTo sends a packet. memberlist always passes an IP address, never a host name.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
-	to, err := net.ResolveUDPAddr("udp", addr)
+	to, err := machinenet.ResolveUDPAddr("udp", addr)
 	if err != nil {
 		return time.Time{}, err
 	}
