@@ -18,7 +18,17 @@ const (
 )
 
 // gateHistories are played by every run of the tests.
-var gateHistories = []history{}
+var gateHistories = []history{
+	{seed: 21, steps: defaultSteps, nodes: 1, classes: gateClasses},
+	{seed: 25, steps: defaultSteps, nodes: 1, classes: gateClasses},
+	{seed: 28, steps: defaultSteps, nodes: 1, classes: gateClasses},
+	{seed: 31, steps: defaultSteps, nodes: 1, classes: gateClasses},
+	{seed: 27, steps: defaultSteps, nodes: 3, classes: gateClasses},
+	{seed: 29, steps: defaultSteps, nodes: 5, classes: gateClasses},
+}
+
+var gateClasses = []string{classMessages, classChanges, classSettings, classContacts, classTimers, classGroups,
+	classNames, classOffline, classNodes, classDays}
 
 func TestScripts(t *testing.T) {
 	testenv.Slow(t)
@@ -61,6 +71,7 @@ func asserts(c command) bool { return c.words[0] == "check" || c.words[0] == "ex
 
 func TestFixedHistories(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, h := range gateHistories {
 		runHistory(t, h)
 	}
@@ -90,7 +101,7 @@ func runHistory(t *testing.T, h history) {
 		if len(out.findings) == 0 {
 			return
 		}
-		// The test is marked as failed last, because a bubble in a failed test ends it.
+		// Failing is deferred so that the runs of the shrinker do not take place in a failed test.
 		defer t.Fail()
 		for _, f := range out.findings {
 			t.Logf("seed %d: %v", h.seed, f)

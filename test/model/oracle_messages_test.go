@@ -106,6 +106,10 @@ func (o *oracle) judgeArrival(x *message, t transfer, a *account) {
 	if len(devices) == 0 || slices.ContainsFunc(devices, has) || mayBeGone(x, a) {
 		return
 	}
+	// A device that learns of a block removes the messages that arrived after it, as its sibling dropped them.
+	if blocks := a.blocks[x.from.account]; blocks != nil && blocks.overlaps(t.stored) {
+		return
+	}
 	if o.journal.everShown(x, devices) {
 		o.fail("vanished", "%v is no longer on any device of %s", x, a.name)
 		return
