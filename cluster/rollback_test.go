@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -249,8 +250,15 @@ func TestDirectoryGoesOnAfterARollback(t *testing.T) {
 			o := Order{Verb: Limit, Params: d.Params, Cluster: r.file.ID,
 				Serial: uint64(time.Now().UnixMilli())}
 			o.Params.QuotaBytes = quota
-			if err := n.node.Operate(t.Context(), SignOrder(signingKeyOf("admin"), o)); err != nil {
-				t.Fatal(err)
+			// The directory may still be electing a leader after a crash.
+			for began := time.Now(); ; time.Sleep(time.Second) {
+				err := n.node.Operate(t.Context(), SignOrder(signingKeyOf("admin"), o))
+				if err == nil {
+					break
+				}
+				if !errors.Is(err, fault.Unavailable) || time.Since(began) > time.Minute {
+					t.Fatal(err)
+				}
 			}
 			waitFor(t, n.node,
 				func(d *directory.Directory) bool { return d.Params.QuotaBytes == quota }, "the limit")
