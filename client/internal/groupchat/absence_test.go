@@ -66,8 +66,8 @@ func TestExpiredMessagesAreReportedOnce(t *testing.T) {
 			d.stop()
 			time.Sleep(time.Duration(c.days) * groupDay)
 			d = d.reopen(t)
-			d.sync(t)
 			time.Sleep(time.Minute)
+			d.sync(t)
 			got := 0
 			for ; ; got++ {
 				if _, found := d.facts.take(func(e core.Event) bool {

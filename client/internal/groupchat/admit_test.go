@@ -44,7 +44,9 @@ func (d *device) decryptable(t *testing.T, id ident.GroupID) (texts []string) {
 func TestNewMemberCannotDecryptEarlierMessagesOfTheDay(t *testing.T) {
 	ways := map[string]func(t *testing.T, id ident.GroupID, admin, who *device){
 		"invitation": func(t *testing.T, id ident.GroupID, admin, who *device) { admin.add(t, id, who) },
-		"link":       func(t *testing.T, id ident.GroupID, admin, who *device) { who.join(t, admin.link(t, id, 1, 0)) },
+		"link": func(t *testing.T, id ident.GroupID, admin, who *device) {
+			who.join(t, admin.link(t, id, 1, 0))
+		},
 	}
 	for _, form := range forms {
 		for way, admit := range ways {
