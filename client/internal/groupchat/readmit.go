@@ -3,6 +3,7 @@ package groupchat
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -56,8 +57,8 @@ func (c *Groups) finishReturns(tx *store.Tx, g *group, commit []byte) error {
 		}
 		return c.dropReturns(tx, g.ID, d.Change.Targets)
 	}
-	if d.Author == c.core.Me {
-		return nil
+	if err := c.markRejoining(tx, g.ID, d.Change.Targets); err != nil || d.Author == c.core.Me {
+		return err
 	}
 	gone := targets(d.Change)
 	for _, ask := range tx.GroupAsks(g.ID) {
@@ -74,6 +75,48 @@ func (c *Groups) finishReturns(tx *store.Tx, g *group, commit []byte) error {
 		}
 	}
 	return tx.Err()
+}
+
+// markRejoining notes in the pending removals that a rejoin has ended the memberships that they name. Otherwise
+// they would count as done, and the accounts would stay.
+func (c *Groups) markRejoining(tx *store.Tx, id ident.GroupID, replaced []groups.Target) error {
+	for _, row := range tx.GroupChanges(id) {
+		w, err := decodePending(row.Want)
+		if err != nil {
+			return err
+		}
+		ch, err := groups.DecodeChange(w.Change)
+		if err != nil || ch.Kind != groups.KindRemove || ch.Return {
+			continue
+		}
+		for _, t := range ch.Targets {
+			if slices.Contains(replaced, t) {
+				w.Rejoining = append(w.Rejoining, t.Account)
+			}
+		}
+		if row.Want, err = json.Marshal(w); err != nil {
+			return fault.Wrap(fault.Internal, "encode group change", err)
+		}
+		tx.SaveGroupChange(&row)
+	}
+	return tx.Err()
+}
+
+// followRejoins returns the removal ch with the new memberships of the accounts that have rejoined. If all that
+// is left to do is to keep accounts from being readmitted, it returns a ban, which alone can do that.
+func followRejoins(s *groups.State, ch groups.Change, rejoining []ident.AccountID) groups.Change {
+	members := 0
+	for i, t := range ch.Targets {
+		m := s.Member(t.Account)
+		if m != nil && (m.Joined == t.Joined || slices.Contains(rejoining, t.Account)) {
+			ch.Targets[i].Joined = m.Joined
+			members++
+		}
+	}
+	if members == 0 {
+		return groups.Change{Kind: groups.KindRevokeInvite, Ban: true, Accounts: rejoining}
+	}
+	return ch
 }
 
 // dropReturns cancels the pending readmissions of members who have since been removed for good.

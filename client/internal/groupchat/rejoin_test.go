@@ -2,12 +2,14 @@ package groupchat
 
 import (
 	"context"
+	"crypto/rand"
 	"testing"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
@@ -128,4 +130,37 @@ func TestOutdatedRejoinRequestIsIgnored(t *testing.T) {
 			t.Errorf("got %s after %d commits, %v, want joined after %d", g.Status, g.Commits, err, want)
 		}
 	})
+}
+
+func TestRemovalFollowsARejoinThatOvertakesIt(t *testing.T) {
+	for name, c := range map[string]struct{ readmitted, banned bool }{
+		"after the addition":  {readmitted: true},
+		"before the addition": {banned: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+				all, id := band(t, m, 2)
+				alice, bob := all[0], all[1]
+				keys, err := groups.NewKeys(rand.Reader)
+				ok(t, "make keys", err)
+				credential, err := bob.groupCredential(id, keys.SignPublic())
+				ok(t, "vouch", err)
+				request := groups.NewReturn(id, bob.id(), keys, credential)
+				ok(t, "remove", alice.changeGroup(patient(t), id, byAdmin,
+					func(_ *store.Tx, g *group) ([]pendingChange, error) {
+						out, in, err := g.state.OpenReturn(bob.id(), request)
+						removal := wantChange(groups.Change{Kind: groups.KindRemove, Targets: out.Targets})
+						if c.readmitted {
+							return []pendingChange{wantChange(out), wantChange(in), removal}, err
+						}
+						return []pendingChange{wantChange(out), removal}, err
+					}))
+				g, err := alice.View(t.Context(), id)
+				ok(t, "view", err)
+				if banned := len(g.Banned) > 0; len(g.Members) != 1 || banned != c.banned {
+					t.Errorf("got %d members and a ban %t, want 1 and %t", len(g.Members), banned, c.banned)
+				}
+			})
+		})
+	}
 }
