@@ -8,6 +8,8 @@
 //	p.Message(&m) // false: full
 //	body, err := m.Seal(rand.Reader, account, index, last, p.Bytes())
 //
-// A receiver opens chunks with the same Manifest and iterates over the records with Read. The package is
-// pure: randomness is an argument. Formats: docs/formats.md, section 7.5.
+// A receiver opens chunks with the same Manifest and iterates over the records with Read. Later the devices compare
+// their records by a Summary, and send those that differ in the same way.
+//
+// The package is pure: randomness is an argument. Formats: docs/formats.md, sections 7.5 and 7.8.
 package history

@@ -74,6 +74,10 @@ func pack(p *history.Packer, r history.Record) bool {
 		return p.Piece(r)
 	case *history.Files:
 		return p.Files(r)
+	case *history.Unsent:
+		return p.Unsent(r)
+	case *history.Draft:
+		return p.Draft(r)
 	}
 	return false
 }

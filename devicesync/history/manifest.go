@@ -30,6 +30,8 @@ const (
 	version = 1
 	// withFiles is the version of a manifest that includes files.
 	withFiles = 2
+	// repair is the version of a manifest with Repair set.
+	repair = 3
 )
 
 // TTL is how long the mailbox, its chunks and the manifest live, in seconds.
@@ -48,6 +50,8 @@ type Manifest struct {
 	Top           uint64 // no message has a higher Order
 	FileBytes     uint64 // bytes of encrypted files included
 	FilesLeft     uint32 // files omitted because of the limit
+	// Repair marks the records that a Summary showed to be missing. All chunks are stored before the manifest is sent.
+	Repair bool
 }
 
 // Format keeps the seed out of logs.
@@ -59,9 +63,12 @@ func (m Manifest) Format(f fmt.State, _ rune) {
 func (m *Manifest) Encode() []byte {
 	var b cryptobyte.Builder
 	files := m.FileBytes > 0 || m.FilesLeft > 0
-	if files {
+	switch {
+	case m.Repair:
+		b.AddUint8(repair)
+	case files:
 		b.AddUint8(withFiles)
-	} else {
+	default:
 		b.AddUint8(version)
 	}
 	b.AddBytes(m.To[:])
@@ -74,7 +81,7 @@ func (m *Manifest) Encode() []byte {
 	b.AddUint32(m.Conversations)
 	b.AddUint32(m.People)
 	b.AddUint64(m.Top)
-	if files {
+	if files || m.Repair {
 		b.AddUint64(m.FileBytes)
 		b.AddUint32(m.FilesLeft)
 	}
@@ -88,17 +95,17 @@ func DecodeManifest(p []byte) (*Manifest, error) {
 	var at uint64
 	var seed [private.Size]byte
 	m := new(Manifest)
-	if !s.ReadUint8(&v) || v != version && v != withFiles ||
+	if !s.ReadUint8(&v) || v < version || v > repair ||
 		!s.CopyBytes(m.To[:]) || !s.CopyBytes(m.From[:]) ||
 		!s.CopyBytes(m.Transfer[:]) || !s.CopyBytes(seed[:]) ||
 		!s.ReadUint64(&at) || at > maxTime || !s.ReadUint32(&m.Messages) || !s.ReadUint32(&m.Conversations) ||
 		!s.ReadUint32(&m.People) ||
 		!s.ReadUint64(&m.Top) || m.Top > maxOrder ||
-		v == withFiles && (!s.ReadUint64(&m.FileBytes) || m.FileBytes > maxOrder ||
-			!s.ReadUint32(&m.FilesLeft) || m.FileBytes == 0 && m.FilesLeft == 0) || !s.Empty() {
+		v >= withFiles && (!s.ReadUint64(&m.FileBytes) || m.FileBytes > maxOrder || !s.ReadUint32(&m.FilesLeft)) ||
+		v == withFiles && m.FileBytes == 0 && m.FilesLeft == 0 || !s.Empty() {
 		return nil, fault.New(fault.Corrupt, "read history manifest", "malformed")
 	}
-	m.Seed, m.MadeAt = private.KeyOf(seed), unixms.Time(at)
+	m.Seed, m.MadeAt, m.Repair = private.KeyOf(seed), unixms.Time(at), v == repair
 	return m, nil
 }
 

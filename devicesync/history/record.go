@@ -17,6 +17,8 @@ const (
 	kindReaction = 4
 	kindPiece    = 5
 	kindFiles    = 6
+	kindUnsent   = 7
+	kindDraft    = 8
 )
 
 // Limits of a record's fields.
@@ -245,7 +247,7 @@ func addText(b *cryptobyte.Builder, s string, most int) {
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(s)) })
 }
 
-// Record is a *Message, *Person, *Change, *Reaction, *Piece or *Files.
+// Record is a *Message, *Person, *Change, *Reaction, *Piece, *Files, *Unsent or *Draft.
 type Record interface{ decode(cryptobyte.String) bool }
 
 // Read calls f for each record of a chunk, in order, skipping unknown kinds. Byte slices in them alias
@@ -284,6 +286,10 @@ func newRecord(kind uint8) Record {
 		return new(Piece)
 	case kindFiles:
 		return new(Files)
+	case kindUnsent:
+		return new(Unsent)
+	case kindDraft:
+		return new(Draft)
 	}
 	return nil
 }
