@@ -64,6 +64,29 @@ func Create(rng io.Reader, root *Root, cluster ident.ClusterID, label string, no
 		admit: admission}, now)
 }
 
+// PendingDelta returns the request that stores a delta of the documents in the pending generation, and its signer.
+// It can be sent as soon as the generation is stored, before that is confirmed and adopted. Errors: NotFound (nothing
+// is pending), those of SealDocument.
+func (s *State) PendingDelta(rng io.Reader, delta []byte) (*envelope.Request, Signer, error) {
+	if s.pending == nil {
+		return nil, nil, fault.New(fault.NotFound, "seal delta", "no generation is pending")
+	}
+	change := s.pending.Change
+	group, _, err := openGroup(s.account, change.G, change.Group, []*boxKey{&s.box})
+	if err != nil {
+		return nil, nil, err
+	}
+	defer group.gs.wipe()
+	body, err := s.sealDocument(rng, &group.vault[0], delta)
+	if err != nil {
+		return nil, nil, err
+	}
+	gen := expand(group.gs.b, s.account, change.G, 0) // the authority does not depend on the day
+	request := &envelope.Request{Mailbox: s.mailbox,
+		Ops: []envelope.Op{envelope.Store{Namespace: envelope.Sync, Body: body}}}
+	return request, &gen.auth, nil
+}
+
 // Recover builds the next generation, signed by the phrase and with only this device, and keeps it as Pending.
 // The caller must have passed the whole certificate log to LearnCerts. Contacts see the recovery. Errors: Denied
 // (the phrase is of another account), NotFound (there is no such account), Exists (this device is part of it),

@@ -58,6 +58,21 @@ func (s *State) Silent(t time.Time) (out []ident.DeviceID) {
 	return out
 }
 
+// RemovedAsSilent reports whether this device was revoked after it had been inactive for SilentDays. It cannot read
+// its tombstone, so it compares the day on which it was last seen with that of the generation that left it out.
+func (s *State) RemovedAsSilent() bool {
+	i := slices.IndexFunc(s.devices, func(d Device) bool { return d.ID == s.device })
+	if s.gen == nil || !s.revoked || i < 0 {
+		return false
+	}
+	for _, l := range s.log {
+		if l.Cert.G > s.gen.g {
+			return l.Cert.Kind != CertRecover && l.Cert.Day() >= s.devices[i].LastSeen+SilentDays
+		}
+	}
+	return false
+}
+
 // SealFetched seals a CopyFetched, which tells the other devices that this one has fetched and opened all mail
 // stored up to upTo. Errors: those of SealCopy.
 func (s *State) SealFetched(rng io.Reader, upTo unixms.Time, now time.Time) ([]byte, error) {

@@ -17,15 +17,17 @@ import (
 type CopyKind uint8
 
 const (
-	CopySent     CopyKind = 1 // SentCopy
-	CopyAnnounce CopyKind = 2 // a device's next key, for ApplyAnnouncement
-	CopyDraft    CopyKind = 3 // a message body with a draft
-	CopyFetched  CopyKind = 4 // how far a device has fetched, for ApplyFetched
-	CopyHistory  CopyKind = 5 // the manifest of a new device's history (devicesync/history)
-	CopyGroup    CopyKind = 6 // GroupCopy
-	CopyFence    CopyKind = 7 // a device has renewed its fencing token (client/internal/core)
-	CopyJournal  CopyKind = 8 // a generation change, for replay after a restore (client/internal/core)
-	CopyCall     CopyKind = 9 // a SentCopy with the row of a call
+	CopySent     CopyKind = 1  // SentCopy
+	CopyAnnounce CopyKind = 2  // a device's next key, for ApplyAnnouncement
+	CopyDraft    CopyKind = 3  // a message body with a draft
+	CopyFetched  CopyKind = 4  // how far a device has fetched, for ApplyFetched
+	CopyHistory  CopyKind = 5  // the manifest of a new device's history (devicesync/history)
+	CopyGroup    CopyKind = 6  // GroupCopy
+	CopyFence    CopyKind = 7  // a device has renewed its fencing token (client/internal/core)
+	CopyJournal  CopyKind = 8  // a generation change, for replay after a restore (client/internal/core)
+	CopyCall     CopyKind = 9  // a SentCopy with the row of a call
+	CopySummary  CopyKind = 10 // the summary of a device's conversations (devicesync/history)
+	CopyQueued   CopyKind = 11 // the records of a message that is not stored yet (devicesync/history)
 )
 
 // SentCopy is the copy of a sent message for the account's other devices. Its recipient counts as approved.
@@ -242,11 +244,14 @@ func (s *State) SealDocument(rng io.Reader, body []byte) ([]byte, error) {
 	if len(s.vault) == 0 {
 		return nil, fault.New(fault.Denied, "seal document", "this device is not part of the account")
 	}
+	return s.sealDocument(rng, &s.vault[0], body)
+}
+
+func (s *State) sealDocument(rng io.Reader, k *vaultKey, body []byte) ([]byte, error) {
 	plain, err := padded(nil, body, documentOverhead)
 	if err != nil {
 		return nil, err
 	}
-	k := &s.vault[0]
 	sealed, err := sealBytes(rng, k.key.b, groupContext(labelDocument, s.account, k.gen), plain)
 	if err != nil {
 		return nil, err
