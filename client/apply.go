@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -50,8 +52,23 @@ func (c *Client) applySentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedA
 		SentAt: sentAt, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body), HandedOut: true,
 		State: store.StateStored, StoredAt: min(storedAt, unixms.Of(fx.Now))}
 	c.convs.EndDraft(tx, m.Conversation, sentAt)
-	if c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
+	if old, ok := tx.MessageOf(m.Sender, m.ID); ok { // it was shown as queued, or is being resent
+		c.convs.Merge(tx, fx, old, &m)
+	} else if c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
 		c.convs.EmitMessage(tx, fx, m)
 	}
 	return tx.Err()
+}
+
+// deliverQueued is the Deliverer of store.DeliveryQueued. It reads the message at each attempt, so that one that was
+// stored or deleted meanwhile is not sent.
+func (c *Client) deliverQueued(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+	var id ident.MessageID
+	copy(id[:], leg.Body)
+	leg.Body, err = c.histories.QueuedRecords(id)
+	if err != nil || leg.Body == nil {
+		return path, err
+	}
+	leg.Sealed = nil
+	return c.out.DeliverOwn(ctx, leg)
 }

@@ -240,7 +240,7 @@ func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store
 		}
 	}
 	if c.core.Keys.ManyDevices() {
-		c.convs.QueueCopy(tx, conv.Copy{Alone: own, SentCopy: account.SentCopy{To: peer.Key(),
+		c.convs.QueueCopy(tx, conv.Copy{SentCopy: account.SentCopy{To: peer.Key(),
 			ID: stamp.Change, SentAt: stamp.At, Certs: p.Certs, Body: raw}})
 	}
 	if told != p.ToldAt || !own {

@@ -3,11 +3,12 @@ package client
 import (
 	"context"
 
+	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// Idle returns once all deliveries are acknowledged, all document changes are stored, and no group change is
-// pending. It needs Run.
+// Idle returns once all deliveries are acknowledged, all document changes are stored, no group change is
+// pending, and the messages that other devices of the account lack are stored for them. It needs Run.
 func (c *Client) Idle(ctx context.Context) error {
 	if err := c.storeLostDataNow(ctx); err != nil {
 		return err
@@ -19,8 +20,11 @@ func (c *Client) Idle(ctx context.Context) error {
 			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + tx.CountGroupChanges() + c.countDue(tx)
 			return nil
 		})
-		if err != nil || busy == 0 {
+		if err != nil {
 			return err
+		}
+		if busy == 0 {
+			return c.histories.WaitRepairs(ctx, histories.Outgoing)
 		}
 		select {
 		case <-gone:

@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
-	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
@@ -192,7 +191,10 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 	}
 	c.convs.EndDraft(tx, row.Conversation, ms)
 	if c.core.Keys.ManyDevices() {
-		c.convs.QueueCopy(tx, conv.Copy{Alone: self, SentCopy: account.SentCopy{To: peer.Key(), ID: m.ID,
+		if !self {
+			c.convs.ShowQueued(tx, &row)
+		}
+		c.convs.QueueCopy(tx, conv.Copy{Held: !self, SentCopy: account.SentCopy{To: peer.Key(), ID: m.ID,
 			SentAt: ms, Certs: p.Certs, Body: body}})
 		fx.Kick(c.core.Me)
 	}
@@ -273,7 +275,7 @@ func causeOf(m *store.Message) error {
 	if !ok || m.State != store.StateQueued && m.State != store.StateFailed {
 		return nil
 	}
-	return fault.New(outbox.CauseKind(kind), "", "%s", text)
+	return fault.New(conv.CauseKind(kind), "", "%s", text)
 }
 
 // Wait returns once message id has reached state. The Receipt is valid even with an error. Errors: the cause

@@ -5,11 +5,23 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/groupchat"
+	"github.com/starling-swarm/starling/client/internal/histories"
 )
 
 // SyncToHeads fetches and applies everything that the mailboxes of the account and its groups held when it
-// was called. It needs Run.
+// was called, including the messages that other devices of the account have sent to fill its gaps. It needs Run.
 func (c *Client) SyncToHeads(ctx context.Context) error {
+	if err := c.syncMailboxes(ctx); err != nil {
+		return err
+	}
+	if err := c.histories.WaitRepairs(ctx, histories.Incoming); err != nil {
+		return err
+	}
+	return c.histories.Reconcile(ctx)
+}
+
+// syncMailboxes is SyncToHeads without the comparison of conversations.
+func (c *Client) syncMailboxes(ctx context.Context) error {
 	c.core.WarmSync()
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
@@ -21,6 +33,9 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 	defer stop()
 	beside.Go(func() { current = c.groups.FindCurrent(ctx) })
 	if err := c.in.Sync(ctx); err != nil {
+		return err
+	}
+	if err := c.in.NoteOnline(ctx); err != nil {
 		return err
 	}
 	if err := c.storeLostDataNow(ctx); err != nil {

@@ -8,17 +8,13 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-const (
-	upkeepEvery = time.Hour
-	// seenFor is how long (sender, message ID) pairs, changes without a message and unverified messages are
-	// kept.
-	seenFor = 60 * 24 * time.Hour
-)
+const upkeepEvery = time.Hour
 
 // upkeep is the device's periodic maintenance: it publishes day records, advances and erases day keys, starts
 // the weekly generation, and writes snapshots.
@@ -54,7 +50,7 @@ func (c *Client) upkeepLoop(ctx context.Context) error {
 			c.core.Log.Debug("upkeep failed", "error", err)
 			delay = retry.NextDelay(delay, err)
 		} else {
-			delay = upkeepEvery
+			delay = c.out.UntilAnswerDue(upkeepEvery)
 		}
 		t := time.NewTimer(delay)
 		select {
@@ -100,7 +96,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	// A failing task does not stop the others.
 	var failed error
 	for _, task := range []func(context.Context) error{
-		c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
+		c.in.NoteOnline, c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
 		c.devices.CheckOwnContest,
 		c.docs.CatchUp, c.docs.PublishAccess, c.docs.SnapshotIfDue, c.devices.RotateIfDue,
 		c.devices.EraseSeeds, c.devices.CheckQuota,
@@ -113,9 +109,10 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	return errors.Join(failed, c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		c.core.NoteTime(tx, c.core.EstimatedTime())
 		c.core.Docs.Collect(unixms.Of(c.core.EstimatedTime()))
-		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-seenFor)))
-		tx.ForgetChanges(unixms.Of(c.core.Net.Now().Add(-seenFor)))
-		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-seenFor)))
+		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-core.SeenFor)))
+		// Deletions must outlast the window in which devices compare their records.
+		tx.ForgetChanges(history.WindowStart(c.core.NowMS()).Add(-24 * time.Hour))
+		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-core.SeenFor)))
 		tx.PruneJournal(unixms.Of(c.core.Net.Now().Add(-core.JournalLife)))
 		if n := tx.Number(store.MetaUnreadable); n > 0 {
 			tx.SetNumber(store.MetaUnreadable, 0)

@@ -60,9 +60,7 @@ func (a *app) e2eCommand() *cobra.Command {
 		Short: "Run scenarios on an embedded cluster of 5 nodes, or on --cluster",
 		Long: `run runs the named scenarios, or all of them, with real clients through the onion network,
 once for each number of devices. P50 and P95 are convergence times: from a change being on
-one device's disk to the event on the others. Copies of messages for the account's own
-devices (edits, reactions, deletions) are delayed by 0.5 to 5 seconds on purpose, so that
-no node can match them by time.
+one device's disk to the event on the others.
 
 With --faults, which needs an embedded cluster, each scenario runs again while the node
 that leads the account's mailbox is killed and leadership moves. The exit code is 7 if a

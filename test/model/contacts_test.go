@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 )
@@ -95,6 +96,8 @@ func (m *model) noteUnblocking() {
 }
 
 func setDraft(ctx context.Context, _ *model, c *call) error {
+	a := c.device.account
+	a.drafts = append(a.drafts, write{by: c.device, at: time.Now(), value: c.text})
 	return c.conversation().SetDraft(ctx, c.text)
 }
 

@@ -17,6 +17,7 @@ type account struct {
 	devices []*device
 	blocks  map[*account]*spans
 	writes  []write // to facts of the account
+	drafts  []write // with the text as the value
 }
 
 // current returns the devices that have not been removed.

@@ -114,6 +114,15 @@ func historyLimit(d *device, x *message) limit {
 	return noLimit
 }
 
+// draftLimit returns the limit by which d may lack a draft that a sibling has.
+func draftLimit(d *device, text string) limit {
+	before := func(w write) bool { return w.value == text && w.at.Before(d.born) }
+	if d.noHistory && slices.ContainsFunc(d.account.drafts, before) {
+		return limitNoHistory
+	}
+	return noLimit
+}
+
 // fileLimit returns the limit by which the file of x may be gone from the nodes.
 func fileLimit(x *message) limit {
 	if time.Since(x.uploaded) >= retention {

@@ -64,6 +64,10 @@ func (o *oracle) compareSiblings(d, e *device) {
 	keys := maps.Clone(v.facts)
 	maps.Copy(keys, w.facts)
 	for _, key := range sortedKeys(keys) {
+		if firstWord(key) == "draft" && (v.facts[key] == "" && draftLimit(d, w.facts[key]) != noLimit ||
+			w.facts[key] == "" && draftLimit(e, v.facts[key]) != noLimit) {
+			continue
+		}
 		if v.facts[key] != w.facts[key] && !unequal[key] {
 			o.fail("diverged-"+firstWord(key), "%s is %q on %s and %q on %s", key, v.facts[key], d, w.facts[key], e)
 		}

@@ -26,14 +26,14 @@ type LocalFile struct {
 }
 
 // Expiring returns the local files of messages that have expired on the nodes or soon will: smallest first, and
-// newest first among equal sizes. Errors: those of the store.
-func (c *Attachments) Expiring() (out []LocalFile, err error) {
+// newest first among equal sizes. It skips the messages for which wanted returns false. Errors: those of the store.
+func (c *Attachments) Expiring(wanted func(*store.Message) bool) (out []LocalFile, err error) {
 	limit := c.core.NowMS().Time().Add(goneWithin - content.MailTTL*time.Second)
 	seen := map[store.FileID]bool{}
 	err = c.core.View(func(tx *store.Tx) error {
 		tx.Search(store.Search{Files: true, Keep: func(m *store.Message) bool {
 			body, ok := content.DecodeBody(m.Body)
-			if !ok || m.Placed.Time().After(limit) {
+			if !ok || m.Placed.Time().After(limit) || !wanted(m) {
 				return false
 			}
 			for _, f := range content.Attachments(body) {

@@ -112,7 +112,7 @@ func (e *Calls) addRow(tx *store.Tx, fx *core.Effects, r row) {
 	}
 }
 
-// queueCopy delays the copy, as for messages, so that a node cannot pair it with the signal.
+// queueCopy sends a record to the account's other devices.
 func (e *Calls) queueCopy(tx *store.Tx, fx *core.Effects, r row) {
 	_, body := r.notice()
 	at, t := unixms.Of(fx.Now), e.core.Tunables

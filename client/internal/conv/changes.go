@@ -66,7 +66,7 @@ func (c *Conversations) removal(tx *store.Tx, fx *core.Effects, s Origin, r *bod
 func (c *Conversations) played(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.Played) {
 	for _, r := range p.GetMessages() {
 		ref := Ref{ident.AccountID(r.GetAuthor()), ident.MessageID(r.GetMessageId())}
-		if !c.addChange(tx, fx, store.Change{Message: ref.ID, Author: ref.Author, Kind: store.ChangePlayed,
+		if !c.AddChange(tx, fx, store.Change{Message: ref.ID, Author: ref.Author, Kind: store.ChangePlayed,
 			Conversation: s.Conversation, Stamp: s.Stamp}) {
 			continue
 		}
@@ -80,14 +80,14 @@ func (c *Conversations) change(tx *store.Tx, fx *core.Effects, s Origin, kind st
 	body []byte) {
 	ch := store.Change{Message: ref.ID, Author: ref.Author, Kind: kind, Conversation: s.Conversation,
 		Stamp: s.Stamp, Body: body}
-	if c.addChange(tx, fx, ch) {
+	if c.AddChange(tx, fx, ch) {
 		c.Reconcile(tx, fx, ref)
 	}
 }
 
-// addChange stores a change and reports whether it took effect. A change made in a conversation other than the
+// AddChange stores a change and reports whether it took effect. A change made in a conversation other than the
 // message's is ignored, so that it cannot replace a valid one.
-func (c *Conversations) addChange(tx *store.Tx, fx *core.Effects, ch store.Change) bool {
+func (c *Conversations) AddChange(tx *store.Tx, fx *core.Effects, ch store.Change) bool {
 	if m, ok := tx.MessageOf(ch.Author, ch.Message); ok && m.Conversation != ch.Conversation {
 		return false
 	}
@@ -103,6 +103,7 @@ func (c *Conversations) Reconcile(tx *store.Tx, fx *core.Effects, ref Ref) {
 	was := m
 	if !c.ApplyStoredChanges(tx, &m) {
 		tx.RemoveMessage(&m)
+		tx.DropChanges(m.ID, m.Sender)
 		m.Deleted, m.Text, m.Body = true, "", nil
 		c.EmitUpdate(tx, fx, m)
 		return
@@ -221,7 +222,7 @@ func (c *Conversations) pin(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.
 	if !p.GetRemove() {
 		ch.Body = []byte{1}
 	}
-	if !c.addChange(tx, fx, ch) {
+	if !c.AddChange(tx, fx, ch) {
 		return
 	}
 	c.ConversationChanged(fx, s.Conversation)

@@ -12,17 +12,22 @@ import (
 func (c *Conversations) ApplyDraft(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {
 	body, ok := content.DecodeBody(b)
 	d := body.GetDraft()
-	if !ok || d == nil || len(d.GetText()) > content.MaxText {
-		return nil
-	}
-	if _, err := ident.ParsePeer(d.GetConversation()); err != nil {
-		return nil
-	}
-	at := content.Capped(unixms.Time(d.GetChangedAt()), storedAt)
-	if tx.SetDraft(d.GetConversation(), d.GetText(), at) {
-		c.ConversationChanged(fx, d.GetConversation())
+	if ok && d != nil {
+		c.MergeDraft(tx, fx, d.GetConversation(), d.GetText(), content.Capped(unixms.Time(d.GetChangedAt()), storedAt))
 	}
 	return tx.Err()
+}
+
+// MergeDraft stores another device's draft if it is the newest, and reports whether it did.
+func (c *Conversations) MergeDraft(tx *store.Tx, fx *core.Effects, conversation, text string, at unixms.Time) bool {
+	if _, err := ident.ParsePeer(conversation); err != nil || len(text) > content.MaxText {
+		return false
+	}
+	if !tx.SetDraft(conversation, text, at) {
+		return false
+	}
+	c.ConversationChanged(fx, conversation)
+	return true
 }
 
 // EndDraft clears a conversation's draft, unless it is newer than the message sent at sentAt.

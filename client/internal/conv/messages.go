@@ -168,17 +168,32 @@ func (c *Conversations) SentBefore(tx *store.Tx, id ident.MessageID) (Sent, erro
 // Copy is the copy of a sent message for the account's other devices.
 type Copy struct {
 	account.SentCopy
-	Alone bool // a note to self or a removal: there is no other recipient
+	// Held makes the copy wait until the recipient's mailbox has the message, because the other devices then show it
+	// as stored.
+	Held bool
 }
 
-// QueueCopy queues the delivery of a copy. It is held until after the delivery to the recipient, if there is
-// one, so that a node that hosts both mailboxes cannot correlate the two by time.
+// QueueCopy queues the delivery of a copy.
 func (c *Conversations) QueueCopy(tx *store.Tx, cp Copy) {
-	due := store.Held
-	if cp.Alone && !tx.FilesWait(cp.ID) {
-		due = cp.SentAt
+	due := Due(tx, cp.ID)
+	if cp.Held {
+		due = store.Held
 	}
 	tx.AddDelivery(&store.Delivery{Kind: store.DeliveryCopy, Peer: c.core.Me.Key(), Message: cp.ID,
 		SentAt: cp.SentAt,
 		Body:   cp.Encode(), Due: due})
+}
+
+// maxShownQueued is the size in bytes of the largest body that ShowQueued sends.
+const maxShownQueued = 8 << 10
+
+// ShowQueued sends a text to the other devices at the same time as to its recipient, ahead of its held copy. Only
+// latency depends on this, so it skips long texts, texts whose files are uploading, and a backlog.
+func (c *Conversations) ShowQueued(tx *store.Tx, m *store.Message) {
+	// The delivery belongs to no message, so that a pending one is found by index.
+	leg := store.Delivery{Kind: store.DeliveryQueued, Peer: c.core.Me.Key(), Message: ident.MessageID{1},
+		SentAt: m.SentAt, Body: m.ID[:]}
+	if len(m.Body) <= maxShownQueued && !tx.FilesWait(m.ID) && !tx.DeliveryPending(leg.Peer, leg.Message) {
+		tx.AddDelivery(&leg)
+	}
 }

@@ -19,8 +19,7 @@ import (
 // maxReceiptBatch limits the IDs merged into a queued receipt, which is rewritten for each addition.
 const maxReceiptBatch = 100
 
-// QueueReceipts queues delivery or read receipts with a random delay, so that a node that hosts both mailboxes
-// cannot correlate a message and its receipt by time. Receipts queued during the delay are merged.
+// QueueReceipts queues receipts of a kind. They are merged with those that have not been sent yet.
 func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Receipt_Kind,
 	ids []ident.MessageID,
 	now unixms.Time) error {
@@ -30,7 +29,7 @@ func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bod
 			Due: unixms.Of(now.Time().Add(retry.Jitter(c.core.Tunables.ReceiptMin,
 				c.core.Tunables.ReceiptMax)))}
 		rand.Read(leg.Message[:])
-		for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt, now) {
+		for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt) {
 			b, _ := content.DecodeBody(l.Body)
 			if open := b.GetReceipt(); open.GetKind() == kind &&
 				len(open.GetMessageIds())+len(part) <= maxReceiptBatch {

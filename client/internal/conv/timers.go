@@ -125,11 +125,16 @@ func (c *Conversations) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.
 		m.ExpiresAt = min(m.StoredAt, now) + after
 	default:
 		m.ExpireAfter = t.GetSeconds()
-		if upTo, at := c.read(m.Conversation); m.MailboxSeq <= upTo && m.StoredAt <= at {
-			m.ExpiresAt = c.readAt(m, now) + after
-		}
+		c.startIfRead(m, now)
 	}
 	return m.ExpiresAt == 0 || m.ExpiresAt > now
+}
+
+// startIfRead starts the after-read timer of a received message if the account has read it.
+func (c *Conversations) startIfRead(m *store.Message, now unixms.Time) {
+	if upTo, at := c.read(m.Conversation); m.MailboxSeq <= upTo && m.StoredAt <= at {
+		m.ExpiresAt = c.readAt(m, now) + 1000*unixms.Time(m.ExpireAfter)
+	}
 }
 
 // Read starts the after-read timers of messages up to upTo, and shares the start time with the other devices.
@@ -219,7 +224,7 @@ func (c *Conversations) removeExpired() (next unixms.Time, err error) {
 	}
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, m := range tx.Expired(now) {
-			tx.RemoveMessage(&m)
+			tx.RemoveForGood(&m, now)
 			m.Deleted, m.Text, m.Body = true, "", nil
 			c.EmitUpdate(tx, fx, m)
 		}

@@ -21,9 +21,9 @@ import (
 // Tunables holds the client's timeouts and limits, including the random delays that prevent a node that hosts
 // two mailboxes from correlating their traffic by time.
 type Tunables struct {
-	// delay from a sent message to its copy for the account's other devices
+	// delay from a sent message to its copy for the account's other devices; none by default
 	CopyMin, CopyMax       time.Duration
-	ReceiptMin, ReceiptMax time.Duration // delay from a message to its receipt
+	ReceiptMin, ReceiptMax time.Duration // delay from a message to its receipt; none by default
 	// how long the cluster may be silent before waiting callers fail
 	Unreachable time.Duration
 	// delay from receiving envelopes to confirming them with another replica
@@ -57,8 +57,6 @@ type Tunables struct {
 }
 
 var DefaultTunables = Tunables{
-	CopyMin: 500 * time.Millisecond, CopyMax: 5 * time.Second,
-	ReceiptMin: 500 * time.Millisecond, ReceiptMax: 3 * time.Second,
 	Unreachable: 4 * time.Second, Confirm: 30 * time.Second,
 	AdminDelay: 5 * time.Second, RaceBackoff: 250 * time.Millisecond, MinGeneration: time.Minute,
 	RevokeWait: 30 * time.Second,
@@ -67,6 +65,9 @@ var DefaultTunables = Tunables{
 	MaxSubscriptions: 32, Quiet: 30 * time.Second, Coalesce: 300 * time.Millisecond,
 	SnapshotDeltas: 64, SnapshotBytes: 256 << 10,
 }
+
+// SeenFor is how long (sender, message ID) pairs and unverified messages are kept.
+const SeenFor = 60 * 24 * time.Hour
 
 // Config configures a Core.
 type Config struct {
@@ -103,6 +104,7 @@ type Core struct {
 	Label    string           // name of a new device
 	Moved    notify.Broadcast // the cursor of the own mailbox moved
 	Logged   notify.Broadcast // the event log grew
+	Doubted  notify.Broadcast // see Doubt
 
 	cfg     Config
 	lastDay atomic.Uint64 // generation<<32 | day of the last Advance

@@ -196,8 +196,8 @@ func (c *Core) RunFencing(ctx context.Context) error {
 // renewing marks the context of requests that renew the token.
 type renewing struct{}
 
-// Fenced returns the context for a store that completes an operation which has just passed EnsureExclusive. The
-// store does not wait for a new token if the operation itself has ended the subscription.
+// Fenced returns the context for a store that does not wait for a new token: one that is harmless from a copy, or that
+// completes an operation which has just passed EnsureExclusive and has itself ended the subscription.
 func Fenced(ctx context.Context) context.Context { return context.WithValue(ctx, renewing{}, true) }
 
 // Exclusive reports whether EnsureExclusive would return immediately.

@@ -138,7 +138,8 @@ func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
 	case denied && waiting:
 		return true, nil // a device that is waiting to be linked may be in the next generation
 	case denied:
-		return false, errRevoked("follow account") // the same error wherever revocation is detected
+		c.Keys.Read(func(s *account.State) { err = errRevoked("follow account", s) })
+		return false, err // the same error wherever revocation is detected
 	case errors.Is(err, fault.Exists):
 		return false, c.markDisplaced("follow account")
 	}
@@ -179,6 +180,14 @@ func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error
 	return resp.Results[0].Envelopes[0].Body, nil
 }
 
+type onBegun struct{}
+
+// OnBegun returns a context with which Begin calls f each time that a node has acknowledged the change, before it is
+// confirmed.
+func OnBegun(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, onBegun{}, f)
+}
+
 // Begin stores a change, signed by key, that starts a generation, and adopts that generation. One node's
 // acknowledgement is not trusted: the device stays in the previous generation until two replicas have the new
 // certificate, and resends the same bytes to another replica if they do not. A crash at any point is safe,
@@ -206,6 +215,9 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 		at := HeadOf(err)
 		if err == nil {
 			at = resp.Results[0].Seq
+			if begun, ok := ctx.Value(onBegun{}).(func()); ok {
+				begun()
+			}
 		}
 		news, cerr := c.catchUp(ctx, at)
 		began := false

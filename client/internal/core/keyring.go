@@ -106,7 +106,7 @@ func (k *Keyring) Authority() (a Authority, err error) {
 		case k.copied.Load():
 			err = errCopied("sign request")
 		case s.Revoked():
-			err = errRevoked("sign request")
+			err = errRevoked("sign request", s)
 		case !ok:
 			err = fault.New(fault.Denied, "sign request", "this device is not part of the account")
 		default:
@@ -143,17 +143,23 @@ func (a Authority) Sign(msg []byte) (sig [64]byte) {
 
 // CheckActive returns an error for op if this device is no longer active. Errors: Denied (it was revoked, or
 // another copy of its profile is in use).
-func (k *Keyring) CheckActive(op string) error {
+func (k *Keyring) CheckActive(op string) (err error) {
 	if k.copied.Load() {
 		return errCopied(op)
 	}
-	if _, _, revoked := k.Summary(); revoked {
-		return errRevoked(op)
-	}
-	return nil
+	k.Read(func(s *account.State) {
+		if s.Revoked() {
+			err = errRevoked(op, s)
+		}
+	})
+	return err
 }
 
-func errRevoked(op string) error {
+func errRevoked(op string, s *account.State) error {
+	if s.RemovedAsSilent() {
+		return fault.New(fault.Denied, op, "this device was revoked because it was offline for %d days or more: "+
+			"link it again with \"sessionctl device link\", which keeps its messages", account.SilentDays)
+	}
 	return fault.New(fault.Denied, op, "this device was revoked")
 }
 

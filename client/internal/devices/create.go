@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -183,20 +184,45 @@ func (c *Manager) create(ctx context.Context, root *account.Root, name string) e
 		if err := c.core.SetKeys(state); err != nil {
 			return err
 		}
+		var delta []byte
 		if err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			if name != "" {
 				if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
 					return err
 				}
 			}
-			return c.docs.RenewAccess(tx, fx)
+			c.histories.NoteFirst(tx)
+			err := c.docs.RenewAccess(tx, fx)
+			delta = c.core.Docs.Delta()
+			return err
 		}); err != nil {
 			return err
 		}
-		return c.submitPending(ctx)
+		return c.submitGenesis(ctx, delta)
 	})
 	if err != nil {
 		return err
 	}
 	return c.markReady()
+}
+
+// submitGenesis is submitPending for a new account. It also stores the first delta of the documents, so that the
+// phrase restores the name even if this device never runs. That overlaps with the confirmation of the genesis. The
+// delta stays pending, so a failure only postpones it to the first Run.
+func (c *Manager) submitGenesis(ctx context.Context, delta []byte) (err error) {
+	var request *envelope.Request
+	var signer account.Signer
+	c.core.Keys.Read(func(s *account.State) { request, signer, err = s.PendingDelta(rand.Reader, delta) })
+	if err != nil {
+		return err
+	}
+	var storing sync.WaitGroup
+	defer storing.Wait()
+	return c.submitPending(core.OnBegun(ctx, func() {
+		storing.Go(func() {
+			if _, _, err := c.core.Request(ctx, core.PurposeInbox, request, signer); err != nil {
+				c.core.Log.Debug("first delta not stored", "error", err)
+			}
+		})
+	}))
 }

@@ -30,6 +30,7 @@ func (c *Syncer) Mend(ctx context.Context) error {
 			}
 		}
 		tx.SetNumber(store.MetaMend, 0)
+		c.core.Doubt(tx, fx) // the other devices have the messages that were lost
 		return c.ApplyMerged(tx, fx, all)
 	})
 }

@@ -92,7 +92,7 @@ func (c *Groups) forged(tx *store.Tx, fx *core.Effects, g *group, id ident.Accou
 		}
 		for _, m := range rows {
 			if m.Sender == id && m.Unverified {
-				tx.RemoveMessage(&m)
+				tx.RemoveForGood(&m, c.core.NowMS())
 				m.Deleted, m.Text, m.Body = true, "", nil
 				c.convs.EmitUpdate(tx, fx, m)
 			}

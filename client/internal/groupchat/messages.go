@@ -125,7 +125,7 @@ func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, g *group, old store.M
 	if old.ExpiresAt != 0 {
 		fx.Then(c.convs.Timed.Fire)
 	}
-	if old.State != store.StateFailed {
+	if old.State == store.StateStored || old.State == store.StateQueued && tx.Sending(&old) {
 		return
 	}
 	old.State, old.Cause = m.State, ""

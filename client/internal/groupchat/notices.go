@@ -165,6 +165,7 @@ func (c *Groups) groupStarted(tx *store.Tx, fx *core.Effects, g *group) {
 	if me.Joined == 1 {
 		n = &bodyv1.Notice{Kind: bodyv1.Notice_KIND_CREATED, By: c.core.Me[:], Text: g.state.Info().Name}
 	}
+	c.core.Doubt(tx, fx)
 	c.notice(tx, fx, g, noticeID("start", g.ID, me.Joined), n, c.core.NowMS(), g.Cursor)
 }
 
@@ -184,6 +185,7 @@ func (c *Groups) groupEnded(tx *store.Tx, fx *core.Effects, g *group, how Status
 	case Disbanded:
 		n = &bodyv1.Notice{Kind: bodyv1.Notice_KIND_DISBANDED}
 	}
+	c.core.Doubt(tx, fx) // a device that is offline can no longer read the group's mailbox
 	c.notice(tx, fx, g, noticeID("end", g.ID, joined), n, env.StoredAt, max(env.Seq, g.Cursor))
 	return tx.Err()
 }

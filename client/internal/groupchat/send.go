@@ -155,7 +155,7 @@ func (c *Groups) QueueChange(tx *store.Tx, id ident.GroupID, stamp store.Stamp,
 	}
 	if own {
 		if c.core.Keys.ManyDevices() {
-			c.convs.QueueCopy(tx, conv.Copy{Alone: true, SentCopy: account.SentCopy{To: id.Key(),
+			c.convs.QueueCopy(tx, conv.Copy{SentCopy: account.SentCopy{To: id.Key(),
 				ID: stamp.Change, SentAt: stamp.At, Body: raw}})
 		}
 		return raw, tx.Err()

@@ -42,7 +42,7 @@ func boxOfFiles(m *history.Manifest) onetime.Box {
 // filesOf returns the files that chunk n announces, if any.
 func (s *sending) filesOf(n int) (refs []store.Ref, err error) {
 	err = s.c.core.View(func(tx *store.Tx) (err error) {
-		refs, err = tx.Chunk(s.m.To, n)
+		refs, err = tx.Chunk(s.key, n)
 		return err
 	})
 	if len(refs) == 0 || refs[0].Kind != store.RefFile {

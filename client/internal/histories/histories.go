@@ -1,16 +1,22 @@
-// Package histories transfers an account's messages to a new device.
+// Package histories transfers an account's messages between its devices.
 //
 // A new device gets contacts and settings from the shared documents, but cannot decrypt earlier messages. The
 // device that linked it therefore sends its own store (send.go) through a one-time mailbox, and the new
-// device applies it while already in use (receive.go). Files that have expired on the nodes, or soon will,
-// follow the messages (files.go). Formats: docs/formats.md, sections 7.5 and 10.
+// device applies it while already in use (receive.go, records.go). Files that have expired on the nodes, or soon
+// will, follow the messages (files.go).
+//
+// A device can also miss messages later: they expire, or the account leaves their group. The devices therefore
+// exchange summaries (reconcile.go), and send each other the records that differ in the same way as a history
+// (repair.go). Formats: docs/formats.md, sections 7.5, 7.8 and 10.
 //
 // The package owns the rows of transfers. Each has a worker that ends with Run (workers.go).
 package histories
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/conv"
@@ -35,19 +41,28 @@ type Histories struct {
 	people *people.People
 	convs  *conv.Conversations
 	files  *attachments.Attachments
+	in     *inbox.Inbox
 
 	added      notify.Broadcast // a history was planned or offered
 	withhold   atomic.Bool      // do not send a history to newly linked devices automatically
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress
+
+	summarized  notify.Broadcast // another device's summary arrived
+	reconciling chan struct{}    // held during Reconcile
+	receivedAt  atomic.Int64     // when an incoming transfer last began or made progress, in Unix milliseconds
 }
 
 // New returns a Histories.
 func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.Attachments,
 	in *inbox.Inbox) *Histories {
-	h := &Histories{core: c, people: p, convs: r, files: f}
+	h := &Histories{core: c, people: p, convs: r, files: f, in: in, reconciling: make(chan struct{}, 1)}
 	h.LimitFiles(FilesLimit)
 	in.OnCopy(account.CopyHistory, h.applyOffer)
+	in.OnCopy(account.CopySummary, h.applySummary)
+	in.OnCopy(account.CopyQueued, h.applyQueued)
+	c.OnAdopted(h.onAdopted)
+	c.OnRestored(h.repairAgain)
 	return h
 }
 
@@ -70,8 +85,11 @@ const (
 // lasts until the client is closed.
 func (c *Histories) Withhold(keep bool) { c.withhold.Store(keep) }
 
-// List returns this device's incoming and outgoing transfers, including finished ones.
-func (c *Histories) List(ctx context.Context) (out []core.Transfer, err error) {
+// List returns this device's incoming and outgoing histories, including finished ones.
+func (c *Histories) List(ctx context.Context) ([]core.Transfer, error) { return c.list(ctx, false) }
+
+// list returns the transfers that are repairs, or those that are not.
+func (c *Histories) list(ctx context.Context, repairs bool) (out []core.Transfer, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -81,14 +99,18 @@ func (c *Histories) List(ctx context.Context) (out []core.Transfer, err error) {
 			if err != nil {
 				return err
 			}
-			out = append(out, outTransfer(m, &h))
+			if m.Repair == repairs {
+				out = append(out, outTransfer(m, &h))
+			}
 		}
 		for _, h := range tx.HistoriesIn() {
 			m, err := history.DecodeManifest(h.Manifest)
 			if err != nil {
 				return err
 			}
-			out = append(out, inTransfer(m, &h))
+			if m.Repair == repairs {
+				out = append(out, inTransfer(m, &h))
+			}
 		}
 		return nil
 	})
@@ -107,34 +129,48 @@ func inTransfer(m *history.Manifest, h *store.HistoryIn) core.Transfer {
 		Done: h.Stage >= stageTaken, MadeAt: m.MadeAt.Time()}
 }
 
-// Wait returns once every known transfer in the given direction has finished. It requires Run. Progress is
+// Wait returns once every known history in the given direction has finished. It requires Run. Progress is
 // reported by events of kind EventHistory.
-func (c *Histories) Wait(ctx context.Context, way Direction) error {
+func (c *Histories) Wait(ctx context.Context, way Direction) error { return c.wait(ctx, way, false) }
+
+// repairPatience is how long WaitRepairs waits without progress.
+const repairPatience = 10 * time.Second
+
+// WaitRepairs is Wait for repairs. It also returns if they stand still, since nobody has asked for them.
+func (c *Histories) WaitRepairs(ctx context.Context, way Direction) error {
+	return c.wait(ctx, way, true)
+}
+
+func (c *Histories) wait(ctx context.Context, way Direction, repairs bool) error {
 	outgoing := way == Outgoing
 	for {
 		moved := c.moved.Watch()
-		all, err := c.List(ctx)
+		all, err := c.list(ctx, repairs)
 		if err != nil {
 			return err
 		}
-		waiting := false
-		for _, h := range all {
-			waiting = waiting || h.Outgoing == outgoing && !h.Done
-		}
-		if !waiting {
+		if !slices.ContainsFunc(all, func(t core.Transfer) bool { return t.Outgoing == outgoing && !t.Done }) {
 			return nil
+		}
+		var stalled <-chan time.Time
+		if repairs {
+			stalled = time.After(repairPatience)
 		}
 		select {
 		case <-moved:
+		case <-stalled:
+			return nil
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// historyMoved reports a transfer's progress.
-func (c *Histories) historyMoved(t core.Transfer) {
-	c.core.Announce(core.Event{Kind: core.EventHistory, History: &t})
+// transferMoved reports a transfer's progress. The user does not see repairs.
+func (c *Histories) transferMoved(t core.Transfer, repair bool) {
+	if !repair {
+		c.core.Announce(core.Event{Kind: core.EventHistory, History: &t})
+	}
 	c.moved.Fire()
 }
 
@@ -156,10 +192,17 @@ func (c *Histories) otherDevice(op string, id ident.DeviceID) (d account.Device,
 	return d, nil
 }
 
+// NoteFirst records that this device created or recovered the account, so that no message is too old for it.
+func (c *Histories) NoteFirst(tx *store.Tx) {
+	me := c.core.Keys.Device()
+	tx.SetMeta(store.MetaNoFloor, me[:])
+}
+
 // NoteLost records that the device was recovered from the phrase alone, for EmitRecovered.
 func (c *Histories) NoteLost() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetNumber(store.MetaTellRecovered, 1)
+		c.NoteFirst(tx)
 		return nil
 	})
 }

@@ -18,25 +18,17 @@ func (c *Histories) planHistory(tx *store.Tx, to ident.DeviceID,
 	if err := tx.Err(); err != nil {
 		return nil, err
 	}
-	m := &history.Manifest{To: to, From: c.core.Keys.Device(), MadeAt: c.core.NowMS(),
-		Messages: uint32(messages), Conversations: uint32(conversations), Top: uint64(top)}
-	rand.Read(m.Transfer[:])
-	var err error
-	if m.Seed, err = private.Draw(rand.Reader); err != nil {
+	m, err := c.newManifest(to)
+	if err != nil {
 		return nil, err
 	}
-	chunks, size := [][]store.Ref{{}}, 0
+	m.Messages, m.Conversations, m.Top = uint32(messages), uint32(conversations), uint64(top)
 	for _, r := range refs {
 		if r.Kind == store.RefPeer {
 			m.People++
 		}
-		last := len(chunks) - 1
-		if size += r.Size; size > history.ChunkTarget && len(chunks[last]) > 0 {
-			chunks, size = append(chunks, nil), r.Size
-			last++
-		}
-		chunks[last] = append(chunks[last], r)
 	}
+	chunks := chunksOf(refs)
 	chunks = append(chunks, c.planFiles(m, files)...)
 	if len(chunks) > history.MaxChunks/2 {
 		return nil, fault.New(fault.Limited, "send history", "has %d chunks, want at most %d", len(chunks),
@@ -45,6 +37,29 @@ func (c *Histories) planHistory(tx *store.Tx, to ident.DeviceID,
 	tx.AddHistoryOut(to, m.Encode(), chunks)
 	t := outTransfer(m, &store.HistoryOut{})
 	return &t, tx.Err()
+}
+
+// newManifest returns the manifest of a transfer to a device, with a new mailbox.
+func (c *Histories) newManifest(to ident.DeviceID) (m *history.Manifest, err error) {
+	m = &history.Manifest{To: to, From: c.core.Keys.Device(), MadeAt: c.core.NowMS()}
+	rand.Read(m.Transfer[:])
+	m.Seed, err = private.Draw(rand.Reader)
+	return m, err
+}
+
+// chunksOf divides refs into chunks. There is at least one.
+func chunksOf(refs []store.Ref) [][]store.Ref {
+	chunks, size := [][]store.Ref{{}}, 0
+	for _, r := range refs {
+		last := len(chunks) - 1
+		size += r.Size
+		if size > history.ChunkTarget && len(chunks[last]) > 0 {
+			chunks, size = append(chunks, nil), r.Size
+			last++
+		}
+		chunks[last] = append(chunks[last], r)
+	}
+	return chunks
 }
 
 // planFiles returns the chunks that announce files, and records in m how much is included and left out.

@@ -39,15 +39,20 @@ const (
 )
 
 // applyOffer stores the manifest of a history, unless it is for another device.
-func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, _ unixms.Time) error {
+func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	m, err := history.DecodeManifest(body)
 	if err != nil || m.To != c.core.Keys.Device() {
 		return nil
 	}
-	if tx.AddHistoryIn(m.Transfer, body, unixms.Of(fx.Now)) {
+	if !tx.AddHistoryIn(m.Transfer, body, max(storedAt, 1)) {
+		return tx.Err()
+	}
+	c.receivedAt.Store(fx.Now.UnixMilli())
+	fx.Then(c.added.Fire)
+	if !m.Repair {
 		t := inTransfer(m, &store.HistoryIn{})
 		fx.Emit(core.Event{Kind: core.EventHistory, History: &t})
-		fx.Then(c.added.Fire)
+		c.core.Doubt(tx, fx) // this device has no floor now
 	}
 	return tx.Err()
 }
@@ -83,10 +88,14 @@ func (c *Histories) toReceive(tx *store.Tx, all jobs) error {
 			return err
 		}
 		r := &receiving{c: c, m: m, h: h}
-		if older := previous[m.From]; older != nil && older.m.MadeAt > m.MadeAt {
-			r.replaced = true
-		} else if previous[m.From] = r; older != nil {
-			older.replaced = true
+		switch older := previous[m.From]; {
+		case m.Repair, older != nil && older.m.MadeAt > m.MadeAt:
+			r.ended = true
+		default:
+			previous[m.From] = r
+			if older != nil {
+				older.ended = true
+			}
 		}
 		if h.Stage != store.HistoryDone {
 			all[h.Transfer] = r.run
@@ -98,11 +107,11 @@ func (c *Histories) toReceive(tx *store.Tx, all jobs) error {
 // receiving is one attempt to receive a history.
 type receiving struct {
 	*worker
-	c        *Histories
-	m        *history.Manifest
-	h        store.HistoryIn
-	replaced bool            // the sender has started a newer history and abandoned this one
-	stale    []envelope.Hash // received chunks that can be deleted
+	c     *Histories
+	m     *history.Manifest
+	h     store.HistoryIn
+	ended bool            // the sender stores no more chunks: it is a repair, or a newer history has replaced it
+	stale []envelope.Hash // received chunks that can be deleted
 }
 
 var errHistoryWhole = errors.New("the history is complete")
@@ -112,11 +121,12 @@ func (r *receiving) run(ctx context.Context, w *worker) error {
 	if r.h.Stage == stageTaken {
 		return r.finish(ctx)
 	}
-	if r.c.overAge(r.m) {
+	// A removed device could still write to the mailbox of a repair that it has offered.
+	if r.c.overAge(r.m) || r.m.Repair && r.c.removedSince(r.h.ToldAt) {
 		return r.giveUp()
 	}
 	var err error
-	if !r.replaced {
+	if !r.ended {
 		err = r.follow(ctx)
 	}
 	if !errors.Is(err, errHistoryWhole) && !errors.As(err, new(*core.StoreError)) && ctx.Err() == nil {
@@ -127,7 +137,7 @@ func (r *receiving) run(ctx context.Context, w *worker) error {
 		return r.finish(ctx)
 	case !errors.Is(err, fault.NotFound):
 		return err
-	case r.replaced: // the newer history has the rest
+	case r.ended: // a newer transfer has the rest
 		r.h.Stage = stageTaken
 		defer r.emitProgress()
 		return r.save()
@@ -215,15 +225,17 @@ func (r *receiving) fetchMissing(ctx context.Context) error {
 	}
 }
 
-// giveUp ends the transfer of a history that has expired.
+// giveUp ends a transfer that has expired or cannot be trusted.
 func (r *receiving) giveUp() error {
 	r.h.Stage = store.HistoryDone
 	if err := r.save(); err != nil {
 		return err
 	}
-	r.c.core.Announce(core.Event{Kind: core.EventNotice,
-		Text: "the history that another device sent has expired: run \"device history-send\" on that device " +
-			"again"})
+	if !r.m.Repair {
+		r.c.core.Announce(core.Event{Kind: core.EventNotice,
+			Text: "the history that another device sent has expired: run \"device history-send\" on that device " +
+				"again"})
+	}
 	r.emitProgress()
 	return nil
 }
@@ -235,7 +247,7 @@ func (r *receiving) save() error {
 	}))
 }
 
-func (r *receiving) emitProgress() { r.c.historyMoved(inTransfer(r.m, &r.h)) }
+func (r *receiving) emitProgress() { r.c.transferMoved(inTransfer(r.m, &r.h), r.m.Repair) }
 
 // finish empties the mailbox of a fully received history.
 func (r *receiving) finish(ctx context.Context) error {
@@ -275,12 +287,18 @@ func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 		if h.Floor == 0 {
 			h.Floor = tx.HistoryFloor()
 		}
-		messages, err := r.c.historyChunk(tx, fx, &h, r.m, records)
-		if err != nil {
+		im := importer{c: r.c, tx: tx, fx: fx, top: r.m.Top, floor: h.Floor}
+		if r.m.Repair {
+			im.storedAt = h.ToldAt
+		}
+		if err := im.run(records); err != nil {
 			return err
 		}
+		if r.m.Repair && im.changed { // a third device may lack the same records
+			r.c.core.Doubt(tx, fx)
+		}
 		if !known {
-			h.Messages += messages
+			h.Messages += im.messages
 			if told != nil {
 				h.Files += int64(told.Size)
 			}
@@ -297,6 +315,7 @@ func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 	r.h = h
 	if !known {
 		r.advanced.Store(true)
+		r.c.receivedAt.Store(int64(r.c.core.NowMS()))
 		r.patience = firstPatience
 		r.emitProgress()
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -15,71 +16,163 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// historyChunk stores the records of a chunk and returns its number of messages. Existing messages are kept, and
-// none counts as new: they are neither announced nor handed out.
-func (c *Histories) historyChunk(tx *store.Tx, fx *core.Effects, h *store.HistoryIn, m *history.Manifest,
-	records []byte) (messages int, err error) {
-	var bad error
-	err = history.Read(records, func(rec history.Record) {
+// importer merges records from another device into the store, within one transaction.
+type importer struct {
+	c  *Histories
+	tx *store.Tx
+	fx *core.Effects
+
+	// storedAt is when the nodes stored the envelope that led to the records. It bounds the times in the records of
+	// a repair, as it does in any copy. It is 0 for a history.
+	storedAt unixms.Time
+	// top and floor give a history's messages their local order: the message with Order top gets seq floor.
+	top   uint64
+	floor int64
+
+	unsent   history.Unsent // the last such record
+	messages int
+	changed  bool
+}
+
+// run applies the records. Errors: those of the store.
+func (im *importer) run(records []byte) error {
+	var failed error
+	err := history.Read(records, func(rec history.Record) {
 		switch rec := rec.(type) {
+		case *history.Unsent:
+			im.unsent = *rec
 		case *history.Message:
-			messages++
-			if rec.Order <= m.Top {
-				c.historyMessage(tx, fx, rec, h.Floor-int64(m.Top-rec.Order))
-			}
+			im.messages++
+			im.message(rec)
 		case *history.Person:
-			if perr := c.historyPerson(tx, fx, rec); bad == nil {
-				bad = perr
-			}
+			failed = errors.Join(failed, im.person(rec))
 		case *history.Change:
-			ch := store.Change{Message: rec.Message, Author: rec.Author, Kind: store.ChangeKind(rec.Kind),
-				Conversation: rec.Conversation,
-				Stamp:        store.Stamp{At: rec.At, Change: rec.ID}, Body: bytes.Clone(rec.Body)}
-			if tx.AddChange(ch, unixms.Of(fx.Now)) {
-				c.convs.Reconcile(tx, fx, conv.Ref{Author: rec.Author, ID: rec.Message})
-			}
+			im.change(rec)
 		case *history.Reaction:
-			tx.React(store.Reaction{Message: rec.Message, Author: rec.Author, Sender: rec.From,
-				Emoji: rec.Emoji, Conversation: rec.Conversation,
-				Stamp: store.Stamp{At: rec.At, Change: rec.ID}, Removed: rec.Removed})
+			im.reaction(rec)
+		case *history.Draft:
+			im.draft(rec)
 		}
 	})
 	if err != nil {
 		// The sender may be a newer version than its records indicate.
-		c.core.Log.Debug("rest of a chunk dropped", "error", err)
+		im.c.core.Log.Debug("rest of a chunk dropped", "error", err)
 	}
-	return messages, errors.Join(bad, tx.Err())
+	return errors.Join(failed, im.tx.Err())
 }
 
-func (c *Histories) historyMessage(tx *store.Tx, fx *core.Effects, rec *history.Message, seq int64) {
-	if seq <= 0 || rec.State > uint8(store.StateFailed) {
+func (im *importer) isHistory() bool { return im.storedAt == 0 }
+
+func (im *importer) capped(at unixms.Time) unixms.Time {
+	if im.isHistory() {
+		return at
+	}
+	return content.Capped(at, im.storedAt)
+}
+
+func (im *importer) message(rec *history.Message) {
+	if rec.State > uint8(store.StateFailed) {
 		return
 	}
+	m := im.rowOf(rec)
+	if old, ok := im.tx.MessageOf(m.Sender, m.ID); ok {
+		if im.c.convs.Merge(im.tx, im.fx, old, &m) {
+			im.changed = true
+			im.noteQueued(&m)
+		}
+		return
+	}
+	if !im.c.convs.Admit(im.tx, im.fx, &m) {
+		return
+	}
+	var added bool
+	if im.isHistory() {
+		added = im.addEarlier(&m, rec.Order)
+	} else {
+		added = im.addMissed(&m)
+	}
+	if added {
+		im.changed = true
+		im.noteQueued(&m)
+	}
+}
+
+func (im *importer) rowOf(rec *history.Message) store.Message {
 	has := func(flag uint16) bool { return rec.Flags&flag != 0 }
-	m := store.Message{Seq: seq, ID: rec.ID, Sender: rec.Sender, Conversation: rec.Conversation,
+	m := store.Message{ID: rec.ID, Sender: rec.Sender, Conversation: rec.Conversation,
 		Mine: has(history.Mine), Request: has(history.Request),
 		Unverified: has(history.Unverified), Edited: has(history.Edited), Deleted: has(history.Deleted),
-		State: store.State(rec.State), SentAt: rec.SentAt, ReceivedAt: rec.ReceivedAt,
-		StoredAt: rec.StoredAt, DeliveredAt: rec.DeliveredAt, ReadAt: rec.ReadAt, MailboxSeq: rec.MailSeq,
+		State: store.State(rec.State), SentAt: im.capped(rec.SentAt), ReceivedAt: rec.ReceivedAt,
+		StoredAt: im.capped(rec.StoredAt), DeliveredAt: rec.DeliveredAt, ReadAt: rec.ReadAt, MailboxSeq: rec.MailSeq,
 		ExpiresAt: rec.ExpiresAt, ExpireAfter: rec.ExpireAfter,
 		HandedOut: true, Body: bytes.Clone(rec.Body)}
 	if rec.ReplyTo != (ident.MessageID{}) {
 		m.ReplyTo = &rec.ReplyTo
 	}
-	if m.ExpiresAt != 0 && m.ExpiresAt <= unixms.Of(fx.Now) {
-		return
+	if m.Mine && im.unsent.Message == m.ID {
+		m.Cause = im.unsent.Cause
 	}
 	if body, ok := content.DecodeBody(rec.Body); ok && !m.Deleted {
-		m.Text, m.Notice, m.Mentioned = shownText(body), body.GetNotice() != nil,
-			content.Mentions(shown(body), c.core.Me)
+		m.Text, m.Mentioned = shown(body).GetText(), content.Mentions(shown(body), im.c.core.Me)
+		m.Notice = body.GetNotice() != nil
 	}
-	if c.convs.IsCleared(&m) || !c.convs.ApplyStoredChanges(tx, &m) {
+	return m
+}
+
+// noteQueued records which device is sending a queued message, for failOrphans.
+func (im *importer) noteQueued(m *store.Message) {
+	if !m.Mine || m.State != store.StateQueued {
 		return
 	}
-	if _, taken := tx.MessageAt(m.Seq); taken { // by this message, or by one of another history that is arriving
-		m.Seq = tx.HistoryFloor()
+	q := store.QueuedElsewhere{Message: m.ID}
+	if im.unsent.Message == m.ID {
+		q.Device = im.unsent.Device
 	}
-	tx.InsertHistory(&m)
+	im.tx.SetQueuedElsewhere(q)
+}
+
+// addEarlier adds a message of a history. It is not new: it is neither announced nor handed out.
+func (im *importer) addEarlier(m *store.Message, order uint64) bool {
+	m.Seq = im.floor - int64(im.top-order)
+	if order > im.top || m.Seq <= 0 {
+		return false
+	}
+	if _, taken := im.tx.MessageAt(m.Seq); taken { // by a message of another history that is arriving
+		m.Seq = im.tx.HistoryFloor()
+	}
+	return im.tx.InsertHistory(m)
+}
+
+// addMissed adds a message that this device has missed, and announces it unless it is older than the device.
+func (im *importer) addMissed(m *store.Message) bool {
+	c, now := im.c, unixms.Of(im.fx.Now)
+	at := max(m.SentAt, m.StoredAt)
+	if at < history.WindowStart(now) { // its deletion may be forgotten
+		return false
+	}
+	if peer, err := ident.ParseAccountID(m.Conversation); err == nil && !m.Mine && peer != c.core.Me {
+		p, _ := c.people.Get(im.tx, peer) // an unknown account is not approved
+		m.Request = !p.Approved
+	}
+	if m.Mine {
+		c.convs.EndDraft(im.tx, m.Conversation, m.SentAt)
+	}
+	if at < c.addedAt() {
+		m.Seq = im.tx.HistoryFloor()
+		c.convs.ConversationChanged(im.fx, m.Conversation)
+		return im.tx.InsertHistory(m)
+	}
+	quiet := m.Notice || m.Request && !c.core.Setting(devicesync.SettingRequests)
+	m.ReceivedAt, m.HandedOut = now, quiet || m.Mine || m.Deleted
+	if !im.tx.AddMessage(m) {
+		return false
+	}
+	if quiet {
+		c.convs.EmitUpdate(im.tx, im.fx, *m)
+	} else {
+		c.convs.EmitMessage(im.tx, im.fx, *m)
+	}
+	return true
 }
 
 // shown returns the text of a message or an edit, or nil.
@@ -90,10 +183,47 @@ func shown(body *bodyv1.Body) *bodyv1.Text {
 	return body.GetText()
 }
 
-func shownText(body *bodyv1.Body) string { return shown(body).GetText() }
+func (im *importer) change(rec *history.Change) {
+	ch := store.Change{Message: rec.Message, Author: rec.Author, Kind: store.ChangeKind(rec.Kind),
+		Conversation: rec.Conversation, Stamp: store.Stamp{At: im.capped(rec.At), Change: rec.ID},
+		Body: bytes.Clone(rec.Body)}
+	if !im.c.convs.AddChange(im.tx, im.fx, ch) {
+		return
+	}
+	im.changed = true
+	im.c.convs.Reconcile(im.tx, im.fx, conv.Ref{Author: rec.Author, ID: rec.Message})
+	if ch.Kind == store.ChangePin || ch.Kind == store.ChangePlayed {
+		im.emitUpdate(rec.Author, rec.Message)
+	}
+}
 
-// historyPerson merges another device's record of an account, keeping this device's own data.
-func (c *Histories) historyPerson(tx *store.Tx, fx *core.Effects, rec *history.Person) error {
+func (im *importer) reaction(rec *history.Reaction) {
+	if im.tx.React(store.Reaction{Message: rec.Message, Author: rec.Author, Sender: rec.From, Emoji: rec.Emoji,
+		Conversation: rec.Conversation, Stamp: store.Stamp{At: im.capped(rec.At), Change: rec.ID},
+		Removed: rec.Removed}) {
+		im.changed = true
+		im.emitUpdate(rec.Author, rec.Message)
+	}
+}
+
+func (im *importer) emitUpdate(author ident.AccountID, id ident.MessageID) {
+	if im.isHistory() {
+		return
+	}
+	if m, ok := im.tx.MessageOf(author, id); ok && !m.Deleted {
+		im.c.convs.EmitUpdate(im.tx, im.fx, m)
+	}
+}
+
+func (im *importer) draft(rec *history.Draft) {
+	if im.c.convs.MergeDraft(im.tx, im.fx, rec.Conversation, rec.Text, im.capped(rec.At)) {
+		im.changed = im.changed || rec.Text != ""
+	}
+}
+
+// person merges another device's record of an account, keeping this device's own data.
+func (im *importer) person(rec *history.Person) error {
+	c, tx := im.c, im.tx
 	p, err := c.people.Get(tx, rec.Account)
 	if err != nil {
 		return tx.Err() // the ID is invalid
@@ -105,10 +235,16 @@ func (c *Histories) historyPerson(tx *store.Tx, fx *core.Effects, rec *history.P
 			p.Before, p.ContestedAt = bytes.Clone(rec.Before), rec.ContestedAt
 		}
 	}
-	if rec.NameAt > p.NameAt && rec.Account != c.core.Me {
-		p.Name, p.NameAt = rec.Name, rec.NameAt
+	nameAt := im.capped(rec.NameAt)
+	if !im.isHistory() && rec.Account != c.core.Me && nameAt > p.NameAt {
+		c.people.SetName(tx, im.fx, &p, rec.Name, nameAt)
 	}
-	p.Named = p.Named || rec.Named
+	if im.isHistory() {
+		if nameAt > p.NameAt && rec.Account != c.core.Me {
+			p.Name, p.NameAt = rec.Name, nameAt
+		}
+		p.Named = p.Named || rec.Named
+	}
 	c.people.Save(tx, p)
 	for _, e := range rec.Events {
 		tx.AddPeerEvent(rec.Account, store.PeerEvent{Kind: e.Kind, G: e.G, At: e.At})

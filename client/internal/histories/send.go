@@ -3,7 +3,6 @@ package histories
 import (
 	"context"
 	"crypto/rand"
-	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -40,7 +39,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	if _, err := c.otherDevice("send history", to); err != nil {
 		return err
 	}
-	files, err := c.files.Expiring()
+	files, err := c.files.Expiring(func(*store.Message) bool { return true })
 	if err != nil {
 		return err
 	}
@@ -59,7 +58,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 		return err
 	}
 	if t != nil {
-		c.historyMoved(*t)
+		c.transferMoved(*t, false)
 	}
 	c.added.Fire()
 	return nil
@@ -88,7 +87,7 @@ func (c *Histories) toSend(tx *store.Tx, all jobs) error {
 		if err != nil {
 			return err
 		}
-		all[h.Device] = (&sending{c: c, m: m, h: h}).run
+		all[h.Device] = (&sending{c: c, m: m, key: h.Device, h: h}).run
 	}
 	return nil
 }
@@ -96,10 +95,11 @@ func (c *Histories) toSend(tx *store.Tx, all jobs) error {
 // sending is one attempt to send a history.
 type sending struct {
 	*worker
-	c  *Histories
-	m  *history.Manifest
-	mu sync.Mutex // guards h
-	h  store.HistoryOut
+	c   *Histories
+	m   *history.Manifest
+	key ident.DeviceID // of its rows
+	mu  sync.Mutex     // guards h
+	h   store.HistoryOut
 }
 
 func (s *sending) run(ctx context.Context, w *worker) error {
@@ -111,6 +111,9 @@ func (s *sending) run(ctx context.Context, w *worker) error {
 	confirm, err := boxOf(s.m).OpenUnconfirmed(ctx, s.c.core)
 	if err != nil {
 		return err
+	}
+	if s.m.Repair {
+		return s.sendRepair(ctx, confirm)
 	}
 	// The chunks do not wait for the offer, so that the first is there when the reader asks for it.
 	var g errgroup.Group
@@ -132,6 +135,20 @@ func (s *sending) run(ctx context.Context, w *worker) error {
 		return err
 	}
 	return s.stage(store.HistoryDone)
+}
+
+// sendRepair stores the chunks and then the offer, so that the other device never waits for this one.
+func (s *sending) sendRepair(ctx context.Context, confirmMailbox func() error) error {
+	if err := confirmMailbox(); err != nil {
+		return err
+	}
+	if err := s.upload(ctx); err != nil {
+		return err
+	}
+	if err := s.offer(ctx); err != nil {
+		return err
+	}
+	return s.forget()
 }
 
 // upload stores the chunks that were not sent yet.
@@ -169,8 +186,13 @@ func (s *sending) drop(ctx context.Context) error {
 			return err
 		}
 	}
+	return s.forget()
+}
+
+// forget deletes the rows of the transfer.
+func (s *sending) forget() error {
 	err := s.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.DropHistoryOut(s.m.To)
+		tx.DropHistoryOut(s.key)
 		return nil
 	})
 	s.c.moved.Fire()
@@ -190,18 +212,18 @@ func (s *sending) stage(n int) error {
 	t := outTransfer(s.m, &s.h)
 	s.mu.Unlock()
 	err := s.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetHistoryOut(s.m.To, n)
+		tx.SetHistoryOut(s.key, n)
 		return nil
 	})
 	if err == nil {
-		s.c.historyMoved(t)
+		s.c.transferMoved(t, s.m.Repair)
 	}
 	return storeFailure(err)
 }
 
 func (s *sending) unsent() (unsent []int, all int, err error) {
 	err = s.c.core.View(func(tx *store.Tx) error {
-		unsent, all = tx.UnsentChunks(s.m.To)
+		unsent, all = tx.UnsentChunks(s.key)
 		return nil
 	})
 	return unsent, all, storeFailure(err)
@@ -268,7 +290,7 @@ func (s *sending) chunk(ctx context.Context, n, all int) error {
 	}
 	// If a power loss undoes this write, the chunk is stored again, which is idempotent.
 	err = s.c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		tx.ChunkSent(s.m.To, n)
+		tx.ChunkSent(s.key, n)
 		return nil
 	})
 	if err != nil {
@@ -280,105 +302,6 @@ func (s *sending) chunk(ctx context.Context, n, all int) error {
 	s.h.Files += files
 	t := outTransfer(s.m, &s.h)
 	s.mu.Unlock()
-	s.c.historyMoved(t)
+	s.c.transferMoved(t, s.m.Repair)
 	return nil
-}
-
-// pack encodes the current contents of chunk n. Records that no longer fit, because they grew, are moved into a
-// new chunk.
-func (s *sending) pack(n int) (records []byte, messages int, spilled bool, err error) {
-	p := history.NewPacker(history.MaxRecords)
-	fit := func(tx *store.Tx) (refs []store.Ref, fitting int, err error) {
-		if refs, err = tx.Chunk(s.m.To, n); err != nil {
-			return nil, 0, err
-		}
-		for i, r := range refs {
-			at := p.Len()
-			if !s.c.packRef(tx, p, r) {
-				p.Cut(at)
-				return refs, i, tx.Err()
-			}
-			if r.Kind == store.RefMessage {
-				messages++
-			}
-		}
-		return refs, len(refs), tx.Err()
-	}
-	err = s.c.core.View(func(tx *store.Tx) error {
-		refs, fitting, err := fit(tx)
-		spilled = fitting < len(refs)
-		return err
-	})
-	if err != nil || !spilled {
-		return p.Bytes(), messages, false, storeFailure(err)
-	}
-	p, messages = history.NewPacker(history.MaxRecords), 0
-	err = s.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		refs, fitting, err := fit(tx)
-		if err != nil {
-			return err
-		}
-		if spilled = fitting < len(refs); spilled {
-			tx.SpillChunk(s.m.To, n, slices.Clone(refs[:fitting]), refs[fitting:])
-		}
-		return nil
-	})
-	return p.Bytes(), messages, spilled, storeFailure(err)
-}
-
-// packRef adds the records that r refers to, and reports whether they fit. Deleted records are skipped.
-func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
-	switch r.Kind {
-	case store.RefMessage:
-		m, ok := tx.MessageAt(r.Seq)
-		return !ok || p.Message(historyMessage(&m))
-	case store.RefPeer:
-		return p.Person(historyPerson(tx.Peer(r.Account), tx.PeerEvents(r.Account)))
-	case store.RefChanges:
-		for _, ch := range tx.Changes(r.ID, r.Account) {
-			if !p.Change(&history.Change{Message: ch.Message, Author: ch.Author, Kind: uint8(ch.Kind),
-				Conversation: ch.Conversation, At: ch.At, ID: ch.Change, Body: ch.Body}) {
-				return false
-			}
-		}
-		for _, re := range tx.AllReactions(r.ID, r.Account) {
-			ok := p.Reaction(&history.Reaction{Message: re.Message, Author: re.Author, From: re.Sender,
-				Emoji: re.Emoji, Conversation: re.Conversation,
-				At: re.At, ID: re.Change, Removed: re.Removed})
-			if !ok && p.Len() > history.MaxRecords/2 {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-func historyMessage(m *store.Message) *history.Message {
-	out := &history.Message{Order: uint64(m.Seq), ID: m.ID, Sender: m.Sender, Conversation: m.Conversation,
-		State: uint8(m.State), SentAt: m.SentAt, ReceivedAt: m.ReceivedAt,
-		StoredAt: m.StoredAt, DeliveredAt: m.DeliveredAt, ReadAt: m.ReadAt, MailSeq: m.MailboxSeq,
-		ExpiresAt: m.ExpiresAt, ExpireAfter: m.ExpireAfter, Body: m.Body}
-	set := func(is bool, flag uint16) {
-		if is {
-			out.Flags |= flag
-		}
-	}
-	set(m.Mine, history.Mine)
-	set(m.Request, history.Request)
-	set(m.Unverified, history.Unverified)
-	set(m.Edited, history.Edited)
-	set(m.Deleted, history.Deleted)
-	if m.ReplyTo != nil {
-		out.ReplyTo = *m.ReplyTo
-	}
-	return out
-}
-
-func historyPerson(p store.Peer, events []store.PeerEvent) *history.Person {
-	out := &history.Person{Account: p.Account, Named: p.Named, Name: p.Name, NameAt: p.NameAt, Chain: p.Chain,
-		Before: p.Before, ContestedAt: p.ContestedAt}
-	for _, e := range events {
-		out.Events = append(out.Events, history.PersonEvent{Kind: e.Kind, G: e.G, At: e.At})
-	}
-	return out
 }

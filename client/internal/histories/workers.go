@@ -15,7 +15,7 @@ import (
 )
 
 // jobs maps each unfinished history to its next attempt. The key is the receiving device of an outgoing history,
-// and the transfer ID of an incoming one.
+// and otherwise the transfer ID.
 type jobs map[[16]byte]func(context.Context, *worker) error
 
 // worker is the state that the attempts of one history share.
@@ -27,6 +27,7 @@ type worker struct {
 // Run sends and receives histories until ctx ends or the local store fails. Each history has its own worker, so
 // one that is stuck delays no other.
 func (c *Histories) Run(ctx context.Context) error {
+	c.receivedAt.Store(int64(c.core.NowMS()))
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		var running sync.Map

@@ -45,10 +45,14 @@ func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 		n := tx.Number(store.MetaUnopened) + 1
 		tx.SetNumber(store.MetaUnopened, n)
 		if n == 1 {
+			c.core.Doubt(tx, fx)
 			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text: "a message could not be opened: it was encrypted to a key that this device does not " +
 					"have or has erased"})
 		}
+	}
+	if errors.Is(o.err, fault.NotFound) && o.env.Namespace == envelope.Sync {
+		c.core.Doubt(tx, fx)
 	}
 	c.core.Log.Debug("envelope not opened", "namespace", int(o.env.Namespace), "error", o.err)
 }

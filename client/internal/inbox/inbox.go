@@ -42,6 +42,7 @@ type Inbox struct {
 	rewinds   atomic.Int32                                                       // calls of rewind
 	hidden    func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
 	accepted  func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
+	missing   func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID) // see OnMissing
 
 	ahead   func(context.Context) error // see OnAhead; may be nil
 	aheadAt time.Time                   // time of the last successful call

@@ -60,9 +60,45 @@ func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Effects, ident.AccountID, [][]
 // Call it before Run.
 func (c *Inbox) OnAccepted(f func(*store.Tx, *core.Effects, ident.PeerKey)) { c.accepted = f }
 
+// OnMissing registers f for the messages that their recipient reports as missing. Call it before Run.
+func (c *Inbox) OnMissing(f func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID)) {
+	c.missing = f
+}
+
+func idsOf(r *bodyv1.Receipt) (ids []ident.MessageID) {
+	for _, b := range r.GetMessageIds() {
+		ids = append(ids, ident.MessageID(b))
+	}
+	return ids
+}
+
+// answerQuery tells an approved contact which of their messages have arrived.
+func (c *Inbox) answerQuery(tx *store.Tx, fx *core.Effects, m *Mail) error {
+	if !m.From.Approved || c.people.Blocked(m.Sender) {
+		return tx.Err()
+	}
+	var missing []ident.MessageID
+	for _, id := range idsOf(m.Body.GetReceipt()) {
+		if _, shown := tx.MessageOf(m.Sender, id); shown || tx.WasSeen(m.Sender, id) {
+			fx.Delivered(m.Sender, id)
+		} else {
+			missing = append(missing, id)
+		}
+	}
+	fx.Kick(m.Sender)
+	return c.convs.QueueReceipts(tx, m.Sender, bodyv1.Receipt_KIND_MISSING, missing, unixms.Of(fx.Now))
+}
+
 // handleReceipt applies a delivery or read receipt, and stops tracking its messages for resending.
 func (c *Inbox) handleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	r := m.Body.GetReceipt()
+	switch r.GetKind() {
+	case bodyv1.Receipt_KIND_QUERY:
+		return c.answerQuery(tx, fx, m)
+	case bodyv1.Receipt_KIND_MISSING:
+		c.missing(tx, fx, m.Sender, idsOf(r))
+		return tx.Err()
+	}
 	var shown, rest [][]byte
 	for _, b := range r.GetMessageIds() {
 		tx.DropUndelivered(m.Sender.Key(), ident.MessageID(b))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -155,6 +156,6 @@ func (o *Outbox) markUnstored(tx *store.Tx, fx *core.Effects, l store.Delivery, 
 		return
 	}
 	m.State, m.StoredAt, m.Replicas = store.StateQueued, 0, 0
-	m.Cause = causeText(fault.New(fault.Unavailable, "send message "+m.ID.Short(), "%s", why))
+	m.Cause = conv.EncodeCause(fault.New(fault.Unavailable, "send message "+m.ID.Short(), "%s", why))
 	o.convs.SaveState(tx, fx, &m)
 }

@@ -212,6 +212,10 @@ func life(leg store.Delivery) uint32 {
 	switch leg.Kind {
 	case store.DeliveryMessage, store.DeliveryReceipt:
 		return content.Life(leg.Body, content.MailTTL)
+	case store.DeliveryQueued:
+		return queuedTTL
+	case store.DeliverySummary:
+		return content.MailTTL
 	case store.DeliveryCopy:
 		if sent, err := account.DecodeSentCopy(leg.Body); err == nil {
 			return content.Life(sent.Body, copyTTL)
@@ -222,7 +226,8 @@ func life(leg store.Delivery) uint32 {
 
 var copyKinds = map[store.DeliveryKind]account.CopyKind{store.DeliveryCopy: account.CopySent,
 	store.DeliveryDraft: account.CopyDraft, store.DeliveryGroupCopy: account.CopyGroup,
-	store.DeliveryJournal: account.CopyJournal, store.DeliveryCall: account.CopyCall}
+	store.DeliveryJournal: account.CopyJournal, store.DeliveryCall: account.CopyCall,
+	store.DeliverySummary: account.CopySummary, store.DeliveryQueued: account.CopyQueued}
 
 // sealOwn seals a delivery for the account's own devices and saves the bytes for retries.
 func (o *Outbox) sealOwn(leg *store.Delivery) error {

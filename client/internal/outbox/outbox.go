@@ -30,9 +30,11 @@ import (
 const (
 	copyTTL = 30 * 24 * 3600
 
-	// copyPatience is how long a message may keep failing before its held copy is sent anyway, so that neither
-	// delivery blocks the other indefinitely.
-	copyPatience = 30 * time.Second
+	// queuedTTL is the TTL of a store.DeliveryQueued in seconds. It only serves devices that are online.
+	queuedTTL = 600
+
+	// stuckAttempts is the number of failed attempts after which the other devices are shown a queued message.
+	stuckAttempts = 5
 )
 
 // Outbox runs one worker per destination mailbox. A worker exits when its queue is empty.
@@ -54,6 +56,8 @@ type Outbox struct {
 	syncedAt time.Time     // last sync with the other devices
 
 	lost func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error
+
+	asked func() // see OnAsked
 
 	lockstep atomic.Int64 // pipelining is off until this time, in Unix nanoseconds
 
@@ -77,6 +81,8 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	}
 	o.Register(store.DeliveryDraft, Deliverer{Try: o.DeliverOwn})
 	o.Register(store.DeliveryRecheck, Deliverer{Try: o.recheck})
+	o.Register(store.DeliverySummary, Deliverer{Try: o.DeliverOwn})
+	in.OnMissing(o.applyMissing)
 	in.OnAccepted(o.QueueRecheck)
 	c.OnKick(o.Kick)
 	c.OnOnline(o.KickAll)

@@ -3,6 +3,7 @@ package outbox
 import (
 	"errors"
 
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -63,8 +64,12 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 		o.convs.SaveState(tx, fx, &m)
 	}
 	due := unixms.Of(fx.Now.Add(retry.Jitter(o.core.Tunables.CopyMin, o.core.Tunables.CopyMax)))
-	if leg.Kind == store.DeliveryMessage && tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, due) {
+	switch {
+	case leg.Kind != store.DeliveryMessage:
+	case tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, due):
 		fx.Kick(o.core.Me)
+	case ok && leg.Attempts > 0 && o.core.Keys.ManyDevices(): // a device that was linked meanwhile shows it as queued
+		o.core.Doubt(tx, fx)
 	}
 	return nil
 }
@@ -78,8 +83,9 @@ func (o *Outbox) markFailed(leg store.Delivery, cause error) error {
 		if leg.Kind == store.DeliveryReceipt && o.lost != nil {
 			return o.lost(tx, fx, ident.AccountID(leg.Peer), leg.Message)
 		}
-		if leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryGroup {
+		if leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryGroup || leg.Kind == store.DeliveryCopy {
 			o.noteAttempt(tx, fx, leg, store.StateFailed, cause)
+			o.core.Doubt(tx, fx)
 			if _, isText := tx.MessageOf(o.core.Me, leg.Message); isText {
 				tx.DropHeld(leg.Message)
 			} else {
@@ -127,8 +133,8 @@ func (o *Outbox) markDelayed(leg store.Delivery, cause error) error {
 			return nil
 		}
 		o.noteAttempt(tx, fx, leg, store.StateQueued, cause)
-		if tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, unixms.Of(fx.Now.Add(copyPatience))) {
-			fx.Kick(o.core.Me)
+		if leg.Attempts == stuckAttempts {
+			o.core.Doubt(tx, fx)
 		}
 		return nil
 	})
@@ -144,7 +150,7 @@ func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery,
 	if !ok || m.State >= store.StateStored {
 		return
 	}
-	m.State, m.Cause = state, causeText(cause)
+	m.State, m.Cause = state, conv.EncodeCause(cause)
 	if state == store.StateFailed && m.MailboxSeq != 0 {
 		// The message was read back from the group's mailbox: only the acknowledgement was lost.
 		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""

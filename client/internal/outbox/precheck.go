@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -20,7 +21,7 @@ import (
 
 // Every attempt at a delivery to another mailbox is checked first. Since it was queued, the user may have
 // blocked the peer, deleted the message or cleared the conversation, on this device or another. Nothing is sent
-// to a contested account until it is verified.
+// to a contested account until it is verified, or by a device that was revoked.
 
 const (
 	// longWait is the age from which a delivery requires a sync with the account's other devices.
@@ -35,11 +36,16 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	if err := o.core.EnsureExclusive(ctx); err != nil {
 		return false, o.markDelayed(leg, err)
 	}
+	if leg.Peer != o.core.Me.Key() && o.core.Keys.CheckActive("") == nil {
+		if err := o.catchUp(ctx, leg); err != nil {
+			return false, o.markDelayed(leg, err)
+		}
+	}
+	if err := o.core.Keys.CheckActive("send message " + leg.Message.Short()); err != nil {
+		return false, o.refuse(leg, err)
+	}
 	if leg.Peer == o.core.Me.Key() {
 		return true, nil
-	}
-	if err := o.catchUp(ctx, leg); err != nil {
-		return false, o.markDelayed(leg, err)
 	}
 	blocked, contested, gone := false, false, false
 	err := o.core.View(func(tx *store.Tx) error {
@@ -65,6 +71,25 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 		return false, o.markDelayed(leg, people.ErrContested(ident.AccountID(leg.Peer)))
 	}
 	return true, nil
+}
+
+// refuse handles a delivery of a device that is no longer active. If it was revoked, a text fails, so that the user
+// sees that it was not sent. Other deliveries wait until the device is linked again.
+func (o *Outbox) refuse(leg store.Delivery, cause error) error {
+	text := isUnsent(leg)
+	if leg.Kind == store.DeliveryCopy {
+		sent, err := account.DecodeSentCopy(leg.Body)
+		text = err == nil && sent.To == o.core.Me.Key() && isText(sent.Body)
+	}
+	if text && !o.core.Keys.Copied() {
+		return o.markFailed(leg, cause)
+	}
+	return o.markDelayed(leg, cause)
+}
+
+func isText(raw []byte) bool {
+	body, _ := content.DecodeBody(raw)
+	return body.GetText() != nil
 }
 
 // catchUp applies the changes of the account's other devices if a delivery has been queued for long, for example
@@ -101,8 +126,7 @@ func isUnsent(leg store.Delivery) bool {
 		leg.AckedBy != (ident.NodeID{}) {
 		return false
 	}
-	body, _ := content.DecodeBody(leg.Body)
-	return body.GetText() != nil
+	return isText(leg.Body)
 }
 
 // withdraw drops the delivery of a message that was deleted before it was stored, and the queued changes to it.
@@ -119,15 +143,12 @@ func (o *Outbox) withdraw(leg store.Delivery) error {
 				tx.DropHeld(l.Message)
 			}
 		}
-		// The other devices know of the message only if its copy was sent.
-		alone := tx.DropHeld(leg.Message) || leg.Kind == store.DeliveryGroup || !o.core.Keys.ManyDevices()
+		tx.DropHeld(leg.Message)
 		m, marked := tx.MessageOf(o.core.Me, leg.Message)
 		switch {
-		case marked && alone:
-			tx.RemoveMessage(&m)
 		case marked:
-			o.noteAttempt(tx, fx, leg, store.StateFailed, fault.New(fault.NotFound,
-				"send message "+leg.Message.Short(), "the message was deleted before it was stored"))
+			tx.RemoveForGood(&m, unixms.Of(fx.Now))
+			o.core.Doubt(tx, fx) // the other devices may show it as queued
 		case tried:
 			return o.retract(tx, fx, leg)
 		}

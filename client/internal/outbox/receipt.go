@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
@@ -21,7 +22,8 @@ func isReceipt(leg store.Delivery) bool {
 // not wait for its acknowledgement; otherwise a quick reply would often take twice as long.
 func (o *Outbox) deliverReceipt(ctx context.Context, receipt store.Delivery, wake <-chan struct{}) error {
 	done := make(chan error, 1)
-	go func() { done <- o.deliver(ctx, receipt) }()
+	// A receipt from a copy of the profile is still true, so it does not wait for the fencing token.
+	go func() { done <- o.deliver(core.Fenced(ctx), receipt) }()
 	for {
 		var next []store.Delivery
 		now := o.core.NowMS()

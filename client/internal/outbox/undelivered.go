@@ -1,9 +1,7 @@
 package outbox
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -118,46 +115,4 @@ func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Delivery) {
 	tx.DropDelivered(leg.Message)
 	tx.AddDelivery(&leg)
 	o.markUnstored(tx, fx, leg, "the cluster no longer has the message: sending it again")
-}
-
-// FailExpired marks the texts as failed that expired without a receipt, so that the user can resend them.
-func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) error) error {
-	now := o.core.NowMS()
-	due := false
-	if err := o.core.View(func(tx *store.Tx) error {
-		due = len(tx.ExpiredUndelivered(now)) > 0
-		return tx.Err()
-	}); err != nil || !due {
-		return err
-	}
-	if err := sync(ctx); err != nil { // receipts may be waiting
-		return err
-	}
-	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		failed := map[ident.AccountID]int{}
-		for _, u := range tx.ExpiredUndelivered(now) {
-			tx.DropUndelivered(u.Peer, u.Message)
-			m, ok := tx.MessageOf(o.core.Me, u.Message)
-			if !ok || m.Deleted || u.Kind != store.DeliveryMessage || m.State != store.StateStored {
-				continue
-			}
-			m.State, m.Cause = store.StateFailed, causeText(fault.New(fault.Unavailable, "deliver message "+
-				m.ID.Short(), "the message expired before the recipient confirmed it: resend it"))
-			o.convs.SaveState(tx, fx, &m)
-			failed[ident.AccountID(u.Peer)]++
-		}
-		for peer, n := range failed {
-			name := cmp.Or(o.people.Name(tx, peer), core.Short(peer))
-			fx.Emit(core.Event{Kind: core.EventNotice, Contact: &peer, Text: expiredNotice(n, name)})
-		}
-		return tx.Err()
-	})
-}
-
-func expiredNotice(n int, name string) string {
-	if n == 1 {
-		return "a message to " + name + " expired undelivered: it is marked as failed, and you can resend it"
-	}
-	return fmt.Sprintf("%d messages to %s expired undelivered: "+
-		"they are marked as failed, and you can resend them", n, name)
 }

@@ -46,11 +46,16 @@ func (c *People) LearnProfile(tx *store.Tx, fx *core.Effects, p *Person, pr *bod
 		}
 		return
 	}
-	name := naming.Clean(pr.GetName())
+	c.SetName(tx, fx, p, pr.GetName(), unixms.Time(pr.GetChangedAt()))
+}
+
+// SetName stores the name that an account gave itself at a time.
+func (c *People) SetName(tx *store.Tx, fx *core.Effects, p *Person, name string, at unixms.Time) {
+	name = naming.Clean(name)
 	if p.Approved && p.Name != "" && p.Name != name {
 		c.rememberName(tx, p)
 	}
-	p.Name, p.NameAt = name, unixms.Time(pr.GetChangedAt())
+	p.Name, p.NameAt = name, at
 	c.Save(tx, *p)
 	id := p.Account
 	fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})

@@ -149,6 +149,21 @@ func (tx *Tx) RemoveMessage(m *Message) {
 	tx.Exec("DELETE FROM reactions WHERE message = ? AND author = ?", m.ID[:], m.Sender[:])
 }
 
+// DropChanges deletes a message's reactions and its changes other than deletions.
+func (tx *Tx) DropChanges(message ident.MessageID, author ident.AccountID) {
+	tx.Exec("DELETE FROM changes WHERE message = ? AND author = ? AND NOT "+isDeletion, message[:], author[:])
+	tx.Exec("DELETE FROM reactions WHERE message = ? AND author = ?", message[:], author[:])
+}
+
+// RemoveForGood is RemoveMessage, and also records a removal, so that no other device of the account restores the
+// message. All devices record the same one.
+func (tx *Tx) RemoveForGood(m *Message, now unixms.Time) {
+	tx.RemoveMessage(m)
+	tx.DropChanges(m.ID, m.Sender)
+	tx.AddChange(Change{Message: m.ID, Author: m.Sender, Kind: ChangeRemoval, Conversation: m.Conversation,
+		Stamp: Stamp{At: m.Placed, Change: m.ID}}, now)
+}
+
 // Reached returns the sequence number of the newest received message in a conversation that a position upTo,
 // reported at time at, can refer to, or 0. The position may be fabricated to cover messages that did not
 // exist yet.

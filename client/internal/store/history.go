@@ -1,9 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
-	"slices"
-
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -12,157 +9,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// An outgoing history is planned once. Each chunk is a list of references to rows, so that an interrupted
-// sender resumes with the same chunks even if the store has changed.
-
-// RefKind is the type of a Ref.
-type RefKind uint8
-
-const (
-	RefMessage RefKind = 1 // Seq
-	RefPeer    RefKind = 2 // Account
-	RefChanges RefKind = 3 // the changes and reactions of message ID by Account
-	RefFile    RefKind = 4 // Size bytes of the sealed File, from At on
-)
-
-// Ref identifies an item of the store to include in a history.
-type Ref struct {
-	Kind    RefKind
-	Seq     int64
-	Account ident.AccountID
-	ID      ident.MessageID
-	File    FileID
-	At      int64
-	Size    int // bytes; except for a file, an estimate that is not stored
-}
-
-// encodeRefs encodes the refs column: kind u8, then seq u64; account 33; message ID 16 and account 33; or
-// file 16, at u64 and size u32.
-func encodeRefs(refs []Ref) (out []byte) {
-	for _, r := range refs {
-		out = append(out, byte(r.Kind))
-		switch r.Kind {
-		case RefMessage:
-			out = binary.BigEndian.AppendUint64(out, uint64(r.Seq))
-		case RefPeer:
-			out = append(out, r.Account[:]...)
-		case RefChanges:
-			out = append(append(out, r.ID[:]...), r.Account[:]...)
-		case RefFile:
-			out = binary.BigEndian.AppendUint64(append(out, r.File[:]...), uint64(r.At))
-			out = binary.BigEndian.AppendUint32(out, uint32(r.Size))
-		}
-	}
-	return out
-}
-
-func decodeRefs(b []byte) (out []Ref, err error) {
-	bad := fault.New(fault.Corrupt, "read history plan", "malformed")
-	for len(b) > 0 {
-		r := Ref{Kind: RefKind(b[0])}
-		n := map[RefKind]int{RefMessage: 8, RefPeer: 33, RefChanges: 16 + 33, RefFile: 16 + 8 + 4}[r.Kind]
-		if n == 0 || len(b) < 1+n {
-			return nil, bad
-		}
-		p := b[1 : 1+n]
-		switch r.Kind {
-		case RefMessage:
-			r.Seq = int64(binary.BigEndian.Uint64(p))
-		case RefPeer:
-			copy(r.Account[:], p)
-		case RefChanges:
-			copy(r.ID[:], p)
-			copy(r.Account[:], p[16:])
-		case RefFile:
-			copy(r.File[:], p)
-			r.At, r.Size = int64(binary.BigEndian.Uint64(p[16:])), int(binary.BigEndian.Uint32(p[24:]))
-		}
-		out, b = append(out, r), b[1+n:]
-	}
-	return out, nil
-}
-
-// recentOfEach is how many messages of each conversation are sent before any older ones.
-const recentOfEach = 20
-
-// PlanHistory returns everything that a new device lacks, in sending order: the newest message of each
-// conversation, the next few of each, the peers, and then the rest, newest first. conversations is their
-// number, and top is the largest seq.
-func (tx *Tx) PlanHistory() (refs []Ref, messages, conversations int, top int64) {
-	changed, peers := tx.changedMessages(), tx.planPeers()
-	var newest, older []Ref
-	var recent [][]Ref         // per conversation, without its newest message
-	places := map[string]int{} // index in recent
-	tx.Query("SELECT seq, id, sender, length(body), conversation FROM messages ORDER BY seq DESC", nil,
-		func(s *sqlite3.Stmt) bool {
-			r := Ref{Kind: RefMessage, Seq: s.ColumnInt64(0), Size: s.ColumnInt(3) + 200}
-			copy(r.ID[:], s.ColumnRawBlob(1))
-			copy(r.Account[:], s.ColumnRawBlob(2))
-			switch i, known := places[string(s.ColumnRawText(4))]; {
-			case !known:
-				places[s.ColumnText(4)], newest, recent = len(recent), append(newest, r), append(recent, nil)
-			case 1+len(recent[i]) < recentOfEach:
-				recent[i] = append(recent[i], r)
-			default:
-				older = append(older, r)
-			}
-			messages, top = messages+1, max(top, r.Seq)
-			return true
-		})
-	refs = make([]Ref, 0, messages+len(peers)+len(changed))
-	for _, part := range slices.Concat([][]Ref{newest}, recent, [][]Ref{peers, older}) {
-		for _, r := range part {
-			refs = append(refs, r)
-			key := changedKey{r.ID, r.Account}
-			if size, ok := changed[key]; ok && r.Kind == RefMessage {
-				refs = append(refs, Ref{Kind: RefChanges, ID: r.ID, Account: r.Account, Size: size})
-				delete(changed, key)
-			}
-		}
-	}
-	for key, size := range changed { // their messages are deleted or have not arrived
-		refs = append(refs, Ref{Kind: RefChanges, ID: key.id, Account: key.author, Size: size})
-	}
-	return refs, messages, len(newest), top
-}
-
-type changedKey struct {
-	id     ident.MessageID
-	author ident.AccountID
-}
-
-// changedMessages returns the messages that have changes or reactions, with the estimated size of those.
-func (tx *Tx) changedMessages() map[changedKey]int {
-	out := map[changedKey]int{}
-	for _, sql := range []string{
-		"SELECT message, author, sum(length(body) + 200) FROM changes GROUP BY message, author",
-		"SELECT message, author, count(*) * 260 FROM reactions GROUP BY message, author",
-	} {
-		tx.Query(sql, nil, func(s *sqlite3.Stmt) bool {
-			var k changedKey
-			copy(k.id[:], s.ColumnRawBlob(0))
-			copy(k.author[:], s.ColumnRawBlob(1))
-			out[k] += s.ColumnInt(2)
-			return true
-		})
-	}
-	return out
-}
-
-func (tx *Tx) planPeers() (refs []Ref) {
-	tx.Query("SELECT account, coalesce(length(chain), 0) + length(name) FROM peers ORDER BY account", nil,
-		func(s *sqlite3.Stmt) bool {
-			r := Ref{Kind: RefPeer, Size: s.ColumnInt(1) + 100}
-			copy(r.Account[:], s.ColumnRawBlob(0))
-			refs = append(refs, r)
-			return true
-		})
-	return refs
-}
-
 // HistoryOut is an outgoing history transfer.
 type HistoryOut struct {
-	Device   ident.DeviceID
+	Device   ident.DeviceID // the recipient; of a repair, the transfer ID
 	Manifest []byte
 	Stage    int   // counts up; HistoryDone: everything is stored
 	Messages int   // number of messages stored so far
@@ -273,6 +122,7 @@ func (tx *Tx) ChunkSent(device ident.DeviceID, n int) {
 type HistoryIn struct {
 	Transfer [16]byte
 	Manifest []byte
+	ToldAt   unixms.Time // when the nodes stored the offer
 	Stage    int
 	Cursor   envelope.Seq // sequence number in the one-time mailbox up to which chunks are applied
 	Floor    int64        // the local seq for the sender's largest; 0: not started
@@ -290,12 +140,12 @@ func (tx *Tx) AddHistoryIn(transfer [16]byte, manifest []byte, at unixms.Time) b
 
 // HistoriesIn returns all incoming transfers, including completed ones, oldest first.
 func (tx *Tx) HistoriesIn() (out []HistoryIn) {
-	tx.Query("SELECT transfer, manifest, stage, cursor, floor, messages, have, chunks, files "+
+	tx.Query("SELECT transfer, manifest, stage, cursor, floor, messages, have, chunks, files, told_at "+
 		"FROM history_in ORDER BY told_at, transfer", nil, func(s *sqlite3.Stmt) bool {
 		h := HistoryIn{Manifest: s.ColumnBlob(1, nil), Stage: s.ColumnInt(2),
 			Cursor: envelope.Seq(s.ColumnInt64(3)), Floor: s.ColumnInt64(4),
 			Messages: s.ColumnInt(5), Have: s.ColumnBlob(6, nil), Chunks: s.ColumnInt(7),
-			Files: s.ColumnInt64(8)}
+			Files: s.ColumnInt64(8), ToldAt: timeOf(s, 9)}
 		copy(h.Transfer[:], s.ColumnRawBlob(0))
 		out = append(out, h)
 		return true
@@ -312,6 +162,11 @@ func (tx *Tx) SaveHistoryIn(h *HistoryIn) {
 	tx.Exec("UPDATE history_in SET stage = ?, cursor = ?, floor = ?, messages = ?, have = ?, chunks = ?, "+
 		"files = ? WHERE transfer = ?",
 		h.Stage, h.Cursor, h.Floor, h.Messages, have, h.Chunks, h.Files, h.Transfer[:])
+}
+
+// DropHistoryIn deletes an incoming transfer.
+func (tx *Tx) DropHistoryIn(transfer [16]byte) {
+	tx.Exec("DELETE FROM history_in WHERE transfer = ?", transfer[:])
 }
 
 // HistoryFloor returns a seq below that of every existing and future message.
@@ -340,12 +195,12 @@ func (tx *Tx) InsertHistory(m *Message) bool {
 	}
 	return tx.Exec("INSERT INTO messages (seq, id, sender, conversation, mine, request, unverified, text, "+
 		"body, sent_at, received_at, edited, deleted, reply_to, handed_out, state, stored_at, "+
-		"delivered_at, read_at, mailbox_seq, expires_at, expire_after, notice, mentioned) VALUES "+
-		"(?,?,?,?,?,?,?,?,?,?,?,?,?,?,1,?,?,?,?,?,?,?,?,?) ON CONFLICT DO NOTHING",
+		"delivered_at, read_at, mailbox_seq, expires_at, expire_after, notice, mentioned, cause) VALUES "+
+		"(?,?,?,?,?,?,?,?,?,?,?,?,?,?,1,?,?,?,?,?,?,?,?,?,?) ON CONFLICT DO NOTHING",
 		m.Seq, m.ID[:], m.Sender[:], m.Conversation, m.Mine, m.Request, m.Unverified, m.Text, m.Body,
 		m.SentAt, m.ReceivedAt, m.Edited, m.Deleted, reply,
 		int(m.State), m.StoredAt, m.DeliveredAt, m.ReadAt, m.MailboxSeq, m.ExpiresAt, m.ExpireAfter, m.Notice,
-		m.Mentioned) == 1
+		m.Mentioned, m.Cause) == 1
 }
 
 // MessageAt returns the message with a seq.

@@ -113,12 +113,12 @@ func (tx *Tx) AddMessage(m *Message) bool {
 	}
 	n := tx.Exec("INSERT INTO messages (id, sender, conversation, mine, request, unverified, text, body, "+
 		"sent_at, received_at, reply_to, handed_out, state, stored_at, delivered_at, read_at, edited, "+
-		"deleted, mailbox_seq, expires_at, expire_after, envelope, notice, mentioned) VALUES "+
-		"(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?) ON CONFLICT (id, sender) DO NOTHING",
+		"deleted, mailbox_seq, expires_at, expire_after, envelope, notice, mentioned, cause) VALUES "+
+		"(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?) ON CONFLICT (id, sender) DO NOTHING",
 		m.ID[:], m.Sender[:], m.Conversation, m.Mine, m.Request, m.Unverified, m.Text, m.Body, m.SentAt,
 		m.ReceivedAt, reply, m.HandedOut, int(m.State), m.StoredAt,
 		m.DeliveredAt, m.ReadAt, m.Edited, m.Deleted, m.MailboxSeq, m.ExpiresAt, m.ExpireAfter, null(m.Envelope),
-		m.Notice, m.Mentioned)
+		m.Notice, m.Mentioned, m.Cause)
 	if n == 0 || tx.err != nil {
 		return false
 	}
@@ -162,6 +162,12 @@ func (tx *Tx) SetMentioned(seq int64, on bool) {
 func (tx *Tx) SetMailboxPosition(m *Message) {
 	tx.Exec("UPDATE messages SET mailbox_seq = ?, envelope = ?, expires_at = ? WHERE seq = ?", m.MailboxSeq,
 		null(m.Envelope), m.ExpiresAt, m.Seq)
+}
+
+// SetPosition stores the fields that determine a message's place in its conversation.
+func (tx *Tx) SetPosition(m *Message) {
+	tx.Exec("UPDATE messages SET mailbox_seq = ?, sent_at = ?, stored_at = ? WHERE seq = ?", m.MailboxSeq, m.SentAt,
+		m.StoredAt, m.Seq)
 }
 
 // CorrectPosition updates the mailbox position and times of a message that was received again, since a
@@ -323,6 +329,15 @@ func (tx *Tx) WithRequests() (ids []string) {
 func (tx *Tx) Seen(sender ident.AccountID, id ident.MessageID, at unixms.Time) (first bool) {
 	return tx.Exec("INSERT INTO seen (sender, id, at) VALUES (?, ?, ?) ON CONFLICT DO NOTHING",
 		sender[:], id[:], at) == 1
+}
+
+// WasSeen reports whether Seen has recorded (sender, id).
+func (tx *Tx) WasSeen(sender ident.AccountID, id ident.MessageID) (seen bool) {
+	tx.Query("SELECT 1 FROM seen WHERE sender = ? AND id = ?", []any{sender[:], id[:]}, func(*sqlite3.Stmt) bool {
+		seen = true
+		return false
+	})
+	return seen
 }
 
 // ForgetSeen deletes the records of Seen from before a time.

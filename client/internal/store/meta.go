@@ -22,6 +22,7 @@ const (
 	MetaUnchecked    = "witness/unchecked" // the witnesses from before the current connection
 	MetaRestoring    = "restoring"         // 1: the cluster was restored and may not know this device's keys
 	MetaAdminSets    = "witness/signers"   // 1 + the directory's AdminSet at the last check
+	MetaDoubtAt      = "doubt_at"          // when the devices last had a reason to differ; read by package histories
 	MetaRestoredAt   = "restored_at"       // when the last restore was detected
 
 	// package client
@@ -44,10 +45,15 @@ const (
 	MetaPreference = "preference." // prefix of the preferences that programs store
 
 	// package inbox
-	MetaUnopened = "unopened" // mail that could not be decrypted
+	MetaUnopened   = "unopened"    // mail that could not be decrypted
+	MetaOnlineAt   = "online_at"   // when the device was last known to be online, to the hour
+	MetaReturnedAt = "returned_at" // when it last returned from an absence in which mail could expire
 
 	// package histories
 	MetaTellRecovered = "tell_recovered" // 1: the user must be notified of the account's recovery
+	MetaNoFloor       = "no_floor"       // the ID of this device, if it created or recovered the account
+	MetaSummary       = "summary"        // when this device last sent a summary, and when it sends the next
+	MetaSibling       = "sibling/"       // prefix of what is known of another device's records
 )
 
 // Meta returns the value under key, or nil.
@@ -67,6 +73,9 @@ func (tx *Tx) SetMeta(key string, value []byte) {
 	tx.Exec("INSERT INTO meta (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE "+
 		"SET value = excluded.value", key, value)
 }
+
+// DropMeta deletes the value under key.
+func (tx *Tx) DropMeta(key string) { tx.Exec("DELETE FROM meta WHERE key = ?", key) }
 
 // Number returns the number under key, 0 if there is none.
 func (tx *Tx) Number(key string) uint64 {

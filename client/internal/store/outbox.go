@@ -28,6 +28,9 @@ const (
 	DeliveryRecheck DeliveryKind = 12
 	DeliveryJournal DeliveryKind = 13 // Body is a journal entry for own devices
 	DeliveryCall    DeliveryKind = 14 // Body is the row of a call for own devices
+	DeliverySummary DeliveryKind = 15 // Body is a summary of the conversations for own devices
+	// Body is the ID of a message to show on own devices while it is still queued
+	DeliveryQueued DeliveryKind = 16
 )
 
 // Held is the due time of a delivery that waits for another one.
@@ -188,11 +191,11 @@ func (tx *Tx) DeliveriesTo(peer ident.PeerKey, kind DeliveryKind) (out []Deliver
 	return out
 }
 
-// OpenDeliveries returns the newest deliveries of a kind to peer that are due after now and were not sealed
-// yet: their bodies may still change.
-func (tx *Tx) OpenDeliveries(peer ident.PeerKey, kind DeliveryKind, now unixms.Time) (out []Delivery) {
-	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND "+unacked+" AND due > ? AND due < ? "+
-		"AND kind = ? AND sealed IS NULL ORDER BY leg DESC LIMIT 4", []any{peer[:], now, Held, int(kind)},
+// OpenDeliveries returns the newest deliveries of a kind to peer that were not sealed yet: their bodies may still
+// change.
+func (tx *Tx) OpenDeliveries(peer ident.PeerKey, kind DeliveryKind) (out []Delivery) {
+	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE peer = ? AND "+unacked+" AND due < ? "+
+		"AND kind = ? AND sealed IS NULL ORDER BY leg DESC LIMIT 4", []any{peer[:], Held, int(kind)},
 		func(s *sqlite3.Stmt) bool {
 			out = append(out, scanDelivery(s))
 			return true

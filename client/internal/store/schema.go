@@ -9,7 +9,7 @@ import (
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
-const schemaVersion = 23
+const schemaVersion = 24
 
 // schema creates and documents the tables of a new profile. Every change to it needs an equivalent migration.
 //
@@ -19,7 +19,7 @@ var schema string
 // migrations[v] upgrades version v to v+1.
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
-	schema19, messageCounts, messageTimes, schema22, schema23}
+	schema19, messageCounts, messageTimes, schema22, schema23, schema24 + recordSums}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -324,6 +324,16 @@ INSERT INTO messages_text (messages_text) VALUES ('delete-all');
 UPDATE messages_text_upto SET seq = 0;
 `
 
+// schema24 adds the messages that are queued on other devices, and queries for receipts.
+const schema24 = `
+CREATE TABLE queued_elsewhere (message BLOB PRIMARY KEY, device BLOB NOT NULL) WITHOUT ROWID;
+INSERT INTO queued_elsewhere SELECT id, zeroblob(16) FROM messages WHERE mine = 1 AND state = 1
+  AND NOT EXISTS (SELECT 1 FROM outbox WHERE message = id) ON CONFLICT DO NOTHING;
+CREATE TABLE receipt_queries (
+  message BLOB PRIMARY KEY, peer BLOB NOT NULL, due INTEGER NOT NULL, asked INTEGER NOT NULL
+) WITHOUT ROWID;
+`
+
 // timerWaits selects the unread messages whose timers start when they are read.
 const timerWaits = "mine = 0 AND expire_after > 0 AND expires_at = 0"
 
@@ -346,7 +356,7 @@ func (db *DB) migrate(version, want int) error {
 	}
 	script := strings.Join(migrations[version:want], "")
 	if version == 0 && want == schemaVersion {
-		script = schema + messageCounts + messageTimes // faster: most migrations reload the schema
+		script = schema + messageCounts + messageTimes + recordSums // faster: most migrations reload the schema
 	}
 	// Use a single transaction, so that a new profile syncs only once.
 	if err := db.conn.Exec(fmt.Sprintf("BEGIN IMMEDIATE;%sPRAGMA user_version=%d;COMMIT;", script,

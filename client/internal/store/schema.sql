@@ -181,6 +181,7 @@ CREATE TABLE links (
 -- Histories on their way to devices that joined, and from other devices. Messages from a history go below all
 -- that came here, so there is room for them below the first.
 INSERT INTO sqlite_sequence (name, seq) VALUES ('messages', 4294967296);
+-- The key of a repair, of which a device may get several at once, is its transfer ID instead of the device.
 CREATE TABLE history_out (
   device BLOB PRIMARY KEY, manifest BLOB NOT NULL, stage INTEGER NOT NULL
 ) WITHOUT ROWID;
@@ -281,3 +282,9 @@ CREATE TABLE usernames (
   valid INTEGER NOT NULL
 ) WITHOUT ROWID;
 CREATE TABLE name_offers (sender BLOB NOT NULL, name TEXT NOT NULL, seed BLOB NOT NULL, UNIQUE (sender, name));
+
+-- Own messages in the outboxes of other devices, and expired ones whose receipts may have expired: see unsent.go.
+CREATE TABLE queued_elsewhere (message BLOB PRIMARY KEY, device BLOB NOT NULL) WITHOUT ROWID;
+CREATE TABLE receipt_queries (
+  message BLOB PRIMARY KEY, peer BLOB NOT NULL, due INTEGER NOT NULL, asked INTEGER NOT NULL
+) WITHOUT ROWID;

@@ -64,7 +64,12 @@ func TestOldConversationsLoseWhatNobodyProved(t *testing.T) {
 			"TRIGGER message_counts_insert", "TRIGGER message_counts_delete", "TRIGGER message_counts_update",
 			"TABLE message_counts", "TRIGGER message_times_insert", "TRIGGER message_times_update",
 			"TRIGGER message_times_delete", "TABLE message_times", "TABLE journal", "TABLE undelivered",
-			"TABLE usernames", "TABLE name_offers"} {
+			"TABLE usernames", "TABLE name_offers", "TABLE queued_elsewhere", "TABLE receipt_queries",
+			"TRIGGER record_sums_message_insert", "TRIGGER record_sums_message_update",
+			"TRIGGER record_sums_message_delete", "TRIGGER record_sums_change_insert",
+			"TRIGGER record_sums_change_update", "TRIGGER record_sums_change_delete",
+			"TRIGGER record_sums_reaction_insert", "TRIGGER record_sums_reaction_update", "TABLE record_sums",
+			"INDEX changes_deletions"} {
 			tx.Exec("DROP " + later)
 		}
 		for _, later := range []string{"messages DROP COLUMN placed", "history_chunks DROP COLUMN files",

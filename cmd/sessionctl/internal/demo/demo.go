@@ -165,8 +165,6 @@ func (s *story) talk() error {
 		s.laptop); err != nil {
 		return err
 	}
-	s.note("The copy for Alice's other device is delayed by 0.5 to 5 s, so no node can match the two by " +
-		"time.")
 	if err := s.say(s.bob, s.phone, "Hello Alice, on all your devices.", s.phone, s.laptop); err != nil {
 		return err
 	}

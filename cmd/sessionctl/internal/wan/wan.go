@@ -24,6 +24,7 @@ var Scenarios = []Scenario{
 	commands,
 	backlog,
 	linking,
+	devices,
 	grouping,
 	files,
 	outage,

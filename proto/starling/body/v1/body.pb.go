@@ -120,6 +120,10 @@ const (
 	Receipt_KIND_UNSPECIFIED Receipt_Kind = 0
 	Receipt_KIND_DELIVERED   Receipt_Kind = 1
 	Receipt_KIND_READ        Receipt_Kind = 2
+	// The author of the messages asks for their receipts again, because the first ones may have expired.
+	Receipt_KIND_QUERY Receipt_Kind = 3
+	// Answers a query: the messages did not reach this device.
+	Receipt_KIND_MISSING Receipt_Kind = 4
 )
 
 // Enum value maps for Receipt_Kind.
@@ -128,11 +132,15 @@ var (
 		0: "KIND_UNSPECIFIED",
 		1: "KIND_DELIVERED",
 		2: "KIND_READ",
+		3: "KIND_QUERY",
+		4: "KIND_MISSING",
 	}
 	Receipt_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"KIND_DELIVERED":   1,
 		"KIND_READ":        2,
+		"KIND_QUERY":       3,
+		"KIND_MISSING":     4,
 	}
 )
 
@@ -2944,16 +2952,19 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"MessageRef\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\fR\tmessageId\x12\x16\n" +
-	"\x06author\x18\x02 \x01(\fR\x06author\"\xaf\x01\n" +
+	"\x06author\x18\x02 \x01(\fR\x06author\"\xd1\x01\n" +
 	"\aReceipt\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.starling.body.v1.Receipt.KindR\x04kind\x12\x1f\n" +
 	"\vmessage_ids\x18\x02 \x03(\fR\n" +
 	"messageIds\x12\x0e\n" +
-	"\x02at\x18\x03 \x01(\x03R\x02at\"?\n" +
+	"\x02at\x18\x03 \x01(\x03R\x02at\"a\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eKIND_DELIVERED\x10\x01\x12\r\n" +
-	"\tKIND_READ\x10\x02\"\xa9\x01\n" +
+	"\tKIND_READ\x10\x02\x12\x0e\n" +
+	"\n" +
+	"KIND_QUERY\x10\x03\x12\x10\n" +
+	"\fKIND_MISSING\x10\x04\"\xa9\x01\n" +
 	"\x05Timer\x120\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x1c.starling.body.v1.Timer.ModeR\x04mode\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\rR\aseconds\"T\n" +

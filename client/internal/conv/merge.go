@@ -1,0 +1,91 @@
+package conv
+
+import (
+	"cmp"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Merge combines the row m with another device's version of the same message, and reports whether m changed. The
+// result does not depend on the order of merges, so the devices converge.
+func (c *Conversations) Merge(tx *store.Tx, fx *core.Effects, m store.Message, other *store.Message) bool {
+	if m.Conversation != other.Conversation || m.Mine != other.Mine {
+		return false
+	}
+	was := m
+	if m.Mine {
+		mergeState(tx, &m, other, unixms.Of(fx.Now))
+	}
+	mergePosition(&m, other)
+	if m.Mine && m.MailboxSeq != 0 && !tx.Sending(&m) { // the group's mailbox has it
+		m.State, m.Cause = store.StateStored, ""
+		m.StoredAt = cmp.Or(m.StoredAt, other.StoredAt, unixms.Of(fx.Now))
+	}
+	moved := m.MailboxSeq != was.MailboxSeq || m.SentAt != was.SentAt || !m.Mine && m.StoredAt != was.StoredAt
+	if moved {
+		tx.SetPosition(&m)
+		c.ConversationChanged(fx, m.Conversation)
+	}
+	if m.State != was.State || m.Cause != was.Cause {
+		c.SaveState(tx, fx, &m)
+	}
+	return moved || m.State != was.State
+}
+
+// progress orders the states that one attempt to send a message passes through before a receipt arrives.
+var progress = map[store.State]int{store.StateQueued: 1, store.StateStored: 2, store.StateFailed: 3}
+
+// mergeState merges the delivery states of an own message. A receipt outranks all else. Otherwise the later attempt
+// counts, since resending gives a message a new time.
+func mergeState(tx *store.Tx, m, other *store.Message, now unixms.Time) {
+	switch {
+	case other.State == store.StateRead:
+		advanceState(m, store.ChangeRead, cmp.Or(other.ReadAt, now))
+	case other.State == store.StateDelivered:
+		advanceState(m, store.ChangeDelivered, cmp.Or(other.DeliveredAt, now))
+	case progress[m.State] == 0 || progress[other.State] == 0 || tx.Sending(m):
+	case other.SentAt > m.SentAt, other.SentAt == m.SentAt && progress[other.State] > progress[m.State]:
+		m.State, m.Cause, m.StoredAt = other.State, other.Cause, other.StoredAt
+	case other.SentAt == m.SentAt && other.State == m.State:
+		m.Cause = cmp.Or(m.Cause, other.Cause)
+	}
+}
+
+// mergePosition keeps the first position in the mailbox of a message that was stored twice, and its latest sending
+// time. Each device dates some notices itself, so the earliest time of a notice counts.
+func mergePosition(m, other *store.Message) {
+	earlier := cmp.Or(cmp.Compare(other.MailboxSeq, m.MailboxSeq), cmp.Compare(other.StoredAt, m.StoredAt)) < 0
+	if other.MailboxSeq != 0 && (m.MailboxSeq == 0 || earlier) {
+		m.MailboxSeq = other.MailboxSeq
+		if !m.Mine {
+			m.StoredAt = other.StoredAt
+		}
+	}
+	if m.Notice {
+		m.SentAt = min(m.SentAt, other.SentAt)
+	} else {
+		m.SentAt = max(m.SentAt, other.SentAt)
+	}
+}
+
+// Admit prepares a message from another device for insertion: it applies the stored changes and starts the timer if
+// the message was read. It returns false if the message was removed or cleared, has expired, or was sent while its
+// author was blocked.
+func (c *Conversations) Admit(tx *store.Tx, fx *core.Effects, m *store.Message) bool {
+	now := unixms.Of(fx.Now)
+	if !m.Mine && m.ExpireAfter != 0 && m.ExpiresAt == 0 {
+		c.startIfRead(m, now)
+	}
+	block := c.people.Block(m.Sender)
+	if m.ExpiresAt != 0 && m.ExpiresAt <= now || !m.Mine && block.Cuts() && block.Covers(m.StoredAt) ||
+		c.IsCleared(m) || !c.ApplyStoredChanges(tx, m) {
+		tx.DropChanges(m.ID, m.Sender)
+		return false
+	}
+	if m.ExpiresAt != 0 {
+		fx.Then(c.Timed.Fire)
+	}
+	return true
+}

@@ -1,0 +1,21 @@
+package core
+
+import (
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// DoubtLasts is how long a doubt covers later ones, and how long the other devices have to answer.
+const DoubtLasts = 30 * time.Second
+
+// Doubt records that the account's devices may have different records of their conversations, so that they soon
+// compare them. Without a doubt they do so once a day.
+func (c *Core) Doubt(tx *store.Tx, fx *Effects) {
+	now := unixms.Of(fx.Now)
+	if last := unixms.Time(tx.Number(store.MetaDoubtAt)); now < last || now.Sub(last) >= DoubtLasts {
+		tx.SetNumber(store.MetaDoubtAt, uint64(now))
+	}
+	fx.Then(c.Doubted.Fire)
+}

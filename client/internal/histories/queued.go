@@ -1,0 +1,69 @@
+package histories
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// The other devices show an own message as queued until they learn that it is stored. Only the device that has it in
+// its outbox can send it.
+
+// QueuedRecords returns the body of an account.CopyQueued for a message, or nil if it is no longer queued.
+func (c *Histories) QueuedRecords(id ident.MessageID) (records []byte, err error) {
+	err = c.core.View(func(tx *store.Tx) error {
+		if m, ok := tx.MessageOf(c.core.Me, id); ok && m.State == store.StateQueued && !m.Deleted {
+			p := history.NewPacker(history.MaxRecords)
+			c.packMessage(tx, p, &m)
+			records = p.Bytes()
+		}
+		return tx.Err()
+	})
+	return records, err
+}
+
+// applyQueued shows a message that another device is sending.
+func (c *Histories) applyQueued(tx *store.Tx, fx *core.Effects, records []byte, storedAt unixms.Time) error {
+	im := importer{c: c, tx: tx, fx: fx, storedAt: max(storedAt, 1)}
+	return im.run(records)
+}
+
+// orphans returns the messages that were queued on a device that has left the account.
+func (c *Histories) orphans(tx *store.Tx) (orphans []store.Message) {
+	siblings := c.siblings()
+	for _, q := range tx.AllQueuedElsewhere() {
+		active := slices.ContainsFunc(siblings, func(d account.Device) bool {
+			return d.ID == q.Device || q.Device == ident.DeviceID{}
+		})
+		if active {
+			continue
+		}
+		if m, ok := tx.MessageOf(c.core.Me, q.Message); ok && m.State == store.StateQueued && !tx.Sending(&m) {
+			orphans = append(orphans, m)
+		}
+	}
+	return orphans
+}
+
+// failOrphans marks the orphans as failed, so that the user can resend them.
+func (c *Histories) failOrphans(tx *store.Tx, fx *core.Effects) {
+	orphans := c.orphans(tx)
+	for _, m := range orphans {
+		m.State = store.StateFailed
+		m.Cause = conv.EncodeCause(fault.New(fault.Denied, "send message "+m.ID.Short(),
+			"it was queued on a device that was removed from the account: resend it"))
+		c.convs.SaveState(tx, fx, &m)
+	}
+	if len(orphans) > 0 {
+		fx.Emit(core.Event{Kind: core.EventNotice, Text: "messages that were queued on a removed device " +
+			"may not have been sent: they are marked as failed, and you can resend them"})
+	}
+	tx.PruneQueuedElsewhere()
+}

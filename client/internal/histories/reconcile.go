@@ -1,0 +1,297 @@
+package histories
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Each device sends the others a summary of its records, and they send it those that differ (repair.go). This file
+// decides when. Like the Trickle algorithm (RFC 6206), a device sends a summary soon after a reason for doubt
+// (core.Core.Doubt), and then at growing intervals of up to a day, but only if its records have changed.
+const (
+	firstInterval  = 15 * time.Second
+	intervalGrowth = 3
+	maxInterval    = 24 * time.Hour
+
+	// promptAnswer is the age up to which the answer to a summary asks for no further one.
+	promptAnswer = 2 * time.Minute
+	// transferPause is how long an incoming transfer may stand still before a summary is sent without its records.
+	transferPause = time.Minute
+	// syncTimeout keeps a group that cannot be read from stopping reconciliation.
+	syncTimeout = time.Minute
+)
+
+// schedule is the state of this device's summaries, stored as JSON under store.MetaSummary.
+type schedule struct {
+	SentAt   unixms.Time   `json:"sent_at"`
+	Root     uint64        `json:"root"` // of the records at SentAt
+	Next     unixms.Time   `json:"next"` // when to look for changes
+	Interval time.Duration `json:"interval"`
+	Doubt    unixms.Time   `json:"doubt"` // the last one that restarted the intervals
+	Asked    unixms.Time   `json:"asked"` // the time of a summary that awaits an answer, or 0
+	Force    bool          `json:"force"` // send at Next even if nothing has changed
+}
+
+// loadJSON reads a value that saveJSON stored. A missing or damaged one is zero, which only causes a comparison.
+func loadJSON[T any](tx *store.Tx, key string) (v T) {
+	if json.Unmarshal(tx.Meta(key), &v) != nil {
+		return *new(T)
+	}
+	return v
+}
+
+func saveJSON(tx *store.Tx, key string, v any) {
+	b, _ := json.Marshal(v) // the types hold only numbers and bytes
+	tx.SetMeta(key, b)
+}
+
+// loadSchedule returns the schedule, restarted if there is a new doubt.
+func loadSchedule(tx *store.Tx, now unixms.Time) schedule {
+	s := loadJSON[schedule](tx, store.MetaSummary)
+	if doubt := unixms.Time(tx.Number(store.MetaDoubtAt)); doubt != s.Doubt {
+		s.Doubt, s.Interval, s.Next, s.Force = doubt, firstInterval, doubt.Add(firstInterval), true
+	}
+	if s.Interval == 0 { // the first summary
+		s.Force = true
+	}
+	if s.Next.Sub(now) > maxInterval { // the clock was ahead
+		s.Next = now
+	}
+	return s
+}
+
+// RunReconciliation compares conversations with the account's other devices until ctx ends or the local store fails.
+// sync applies the mailboxes of the account and its groups.
+func (c *Histories) RunReconciliation(ctx context.Context, sync func(context.Context) error) error {
+	for delay := time.Duration(0); ctx.Err() == nil; {
+		doubted, summarized := c.core.Doubted.Watch(), c.summarized.Watch()
+		var wait time.Duration
+		err := c.reconcile(ctx, false)
+		if errors.Is(err, errSyncFirst) {
+			err = c.syncAndReconcile(ctx, sync)
+		}
+		if err == nil {
+			wait, err = c.untilDue()
+		}
+		if broken, ok := errors.AsType[*core.StoreError](err); ok && !core.IsDiskFull(err) {
+			return broken.Cause
+		}
+		if err != nil {
+			c.core.Log.Debug("conversations not compared", "error", err)
+			delay = retry.NextDelay(delay, err)
+			retry.Sleep(ctx, delay)
+			continue
+		}
+		delay = 0
+		t := time.NewTimer(min(wait, time.Hour)) // timers stop while the machine sleeps
+		select {
+		case <-t.C:
+		case <-doubted:
+		case <-summarized:
+		case <-ctx.Done():
+		}
+		t.Stop()
+	}
+	return ctx.Err()
+}
+
+func (c *Histories) syncAndReconcile(ctx context.Context, sync func(context.Context) error) error {
+	if err := c.core.WaitOnline(ctx); err != nil {
+		return err
+	}
+	limited, stop := context.WithTimeout(ctx, syncTimeout)
+	defer stop()
+	if err := sync(limited); err != nil {
+		// Only the own mailbox is needed: it has the deletions and clearings that this device must not undo.
+		if err := c.in.Sync(ctx); err != nil {
+			return err
+		}
+	}
+	return c.Reconcile(ctx)
+}
+
+// untilDue returns the time until Reconcile has something to do.
+func (c *Histories) untilDue() (wait time.Duration, err error) {
+	if c.core.Keys.CheckActive("") != nil {
+		return maxInterval, nil
+	}
+	now := c.core.NowMS()
+	due := now.Add(maxInterval)
+	err = c.core.View(func(tx *store.Tx) error {
+		if len(c.orphans(tx)) > 0 {
+			due = now
+		}
+		for _, d := range c.siblings() {
+			due = min(due, c.comparisonDue(tx, d.ID), c.summaryDue(tx, now))
+		}
+		return tx.Err()
+	})
+	return due.Sub(now), storeFailure(err)
+}
+
+func (c *Histories) summaryDue(tx *store.Tx, now unixms.Time) unixms.Time {
+	s := loadSchedule(tx, now)
+	due := s.Next
+	if s.Asked != 0 {
+		due = now
+	}
+	for _, h := range tx.HistoriesIn() {
+		if h.Stage < stageTaken { // a summary would ask for the records that are arriving
+			return max(due, unixms.Time(c.receivedAt.Load()).Add(transferPause))
+		}
+	}
+	return due
+}
+
+// Reconcile does what is due: it queues a summary, plans repairs for the other devices, and fails the messages that
+// were queued on a removed one. Call it after the mailboxes were applied.
+func (c *Histories) Reconcile(ctx context.Context) error { return c.reconcile(ctx, true) }
+
+var errSyncFirst = errors.New("the mailboxes must be applied first")
+
+// reconcile is Reconcile. Unless synced, it only moves on the schedule, and returns errSyncFirst if there is
+// anything to send. An idle device thus makes no request.
+func (c *Histories) reconcile(ctx context.Context, synced bool) error {
+	select {
+	case c.reconciling <- struct{}{}:
+		defer func() { <-c.reconciling }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if wait, err := c.untilDue(); err != nil || wait > 0 {
+		return err
+	}
+	done := true
+	err := c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		c.dropOldRepairs(tx)
+		if synced {
+			c.failOrphans(tx, fx)
+		}
+		done = len(c.orphans(tx)) == 0
+		if now := unixms.Of(fx.Now); done && c.core.Keys.ManyDevices() && c.summaryDue(tx, now) <= now {
+			done = c.summarize(tx, fx, synced)
+		}
+		return tx.Err()
+	})
+	for _, d := range c.siblings() {
+		if err == nil && done {
+			done, err = c.compare(d.ID, synced)
+		}
+	}
+	if err == nil && !done {
+		return errSyncFirst
+	}
+	return storeFailure(err)
+}
+
+// summarize queues a summary, unless it would repeat the last one without need. If one is needed and maySend is
+// false, it does nothing and returns false.
+func (c *Histories) summarize(tx *store.Tx, fx *core.Effects, maySend bool) (done bool) {
+	now := unixms.Of(fx.Now)
+	s := loadSchedule(tx, now)
+	summary := history.Summary{Device: c.core.Keys.Device(), Floor: c.floor(tx), At: now}
+	tx.RefreshSums(history.WindowStart(now))
+	summary.Extras = tx.SumExtras(summary.Floor)
+	root := summary.Extras
+	for _, span := range history.Spans(summary.Floor, now) {
+		sum := tx.Sum(span.From, span.To)
+		summary.Sums = append(summary.Sums, sum)
+		root += sum
+	}
+	scheduled := s.Next <= now
+	if scheduled && s.Force || root != s.Root || s.Asked > s.SentAt {
+		if !maySend {
+			return false
+		}
+		summary.Answer = !scheduled && now.Sub(s.Asked) < promptAnswer
+		tx.AddDelivery(&store.Delivery{Kind: store.DeliverySummary, Peer: c.core.Me.Key(), SentAt: now,
+			Body: summary.Encode()})
+		fx.Kick(c.core.Me)
+		s.SentAt, s.Root = now, root
+	}
+	if scheduled {
+		s.Force = false
+		s.Interval = min(max(s.Interval, firstInterval)*intervalGrowth, maxInterval)
+	}
+	if scheduled || s.Interval == maxInterval { // an answer serves as the daily summary
+		s.Next = now.Add(s.Interval)
+	}
+	s.Asked = 0
+	saveJSON(tx, store.MetaSummary, s)
+	return true
+}
+
+// applySummary stores another device's summary for the next comparison.
+func (c *Histories) applySummary(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
+	summary, err := history.DecodeSummary(body)
+	if err != nil || summary.At > storedAt.Add(maxAhead) {
+		return nil
+	}
+	if _, err := c.otherDevice("", summary.Device); err != nil {
+		return nil
+	}
+	s := loadSibling(tx, summary.Device)
+	if summary.At <= s.SummaryAt && s.SummaryAt <= storedAt {
+		return nil // the mailbox is being read again
+	}
+	s.Summary, s.SummaryAt, s.ComparedAt = body, summary.At, 0
+	saveJSON(tx, siblingKey(summary.Device), s)
+	if !summary.Answer {
+		own := loadSchedule(tx, unixms.Of(fx.Now))
+		own.Asked = max(own.Asked, summary.At)
+		saveJSON(tx, store.MetaSummary, own)
+	}
+	fx.Then(c.summarized.Fire)
+	return tx.Err()
+}
+
+// maxAhead is how far a summary's time may be ahead of the nodes' clocks.
+const maxAhead = 10 * time.Minute
+
+// linkMargin keeps the messages from just before a link below the floor, although clocks differ.
+const linkMargin = time.Second
+
+// floor returns the time from which this device is to have the account's records: its link, unless it was offered a
+// history, or created or recovered the account.
+func (c *Histories) floor(tx *store.Tx) unixms.Time {
+	me := c.core.Keys.Device()
+	if string(tx.Meta(store.MetaNoFloor)) == string(me[:]) {
+		return 0
+	}
+	for _, h := range tx.HistoriesIn() {
+		if m, err := history.DecodeManifest(h.Manifest); err == nil && !m.Repair && m.To == me {
+			return 0
+		}
+	}
+	return c.addedAt().Add(linkMargin)
+}
+
+// addedAt returns when this device joined the account.
+func (c *Histories) addedAt() (at unixms.Time) {
+	c.core.Keys.Read(func(s *account.State) {
+		d, _ := core.FindDevice(s, s.Device())
+		at = d.AddedAt
+	})
+	return at
+}
+
+// siblings returns the account's other devices.
+func (c *Histories) siblings() (others []account.Device) {
+	c.core.Keys.Read(func(s *account.State) {
+		for _, d := range s.Devices() {
+			if d.ID != s.Device() {
+				others = append(others, d)
+			}
+		}
+	})
+	return others
+}

@@ -1,0 +1,225 @@
+package histories
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/attachments"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// A repair is a transfer of the records of the spans in which another device's summary differs. That device may
+// never be online at the same time as this one. If it stays silent after a doubt, or for so long that its mail may
+// expire, it is therefore also sent the records since its last summary.
+const (
+	// silentFor is the age of a summary from which its device is sent newer records: half the life of mail.
+	silentFor = 7 * 24 * time.Hour
+	// resendAfter is when a span that still differs is sent again: half the life of a transfer. It also limits the
+	// cost of a difference that merging cannot remove.
+	resendAfter = history.TTL * time.Second / 2
+	// repairChunks limits the chunks of one repair, which must fit into the smallest mailbox at once.
+	repairChunks = 8
+)
+
+// sibling is what this device knows of another one's records, stored as JSON under siblingKey.
+type sibling struct {
+	Summary    []byte                 `json:"summary"`
+	SummaryAt  unixms.Time            `json:"summary_at"`
+	ComparedAt unixms.Time            `json:"compared_at"` // 0: the summary is new
+	Sent       map[uint64]unixms.Time `json:"sent"`        // when each difference was sent
+}
+
+func siblingKey(d ident.DeviceID) string { return store.MetaSibling + d.String() }
+
+func loadSibling(tx *store.Tx, d ident.DeviceID) sibling { return loadJSON[sibling](tx, siblingKey(d)) }
+
+// markSent records that a difference is sent now, and reports false if it was sent recently.
+func (s *sibling) markSent(from unixms.Time, own, theirs uint64, now unixms.Time) bool {
+	b := binary.BigEndian.AppendUint64(nil, uint64(from))
+	b = binary.BigEndian.AppendUint64(b, own)
+	hash := sha256.Sum256(binary.BigEndian.AppendUint64(b, theirs))
+	key := binary.BigEndian.Uint64(hash[:])
+	if _, sent := s.Sent[key]; sent {
+		return false
+	}
+	if s.Sent == nil {
+		s.Sent = map[uint64]unixms.Time{}
+	}
+	s.Sent[key] = now
+	return true
+}
+
+// comparisonDue returns when to compare this device's records with another one's summary.
+func (c *Histories) comparisonDue(tx *store.Tx, d ident.DeviceID) unixms.Time {
+	s := loadSibling(tx, d)
+	if s.Summary == nil { // it has just been linked, or runs a release without reconciliation
+		return math.MaxInt64
+	}
+	if s.ComparedAt == 0 {
+		return 0
+	}
+	due := max(s.SummaryAt.Add(silentFor), s.ComparedAt.Add(maxInterval))
+	doubt := unixms.Time(tx.Number(store.MetaDoubtAt))
+	if overdue := doubt.Add(core.DoubtLasts); s.SummaryAt < doubt && s.ComparedAt < overdue {
+		due = min(due, overdue)
+	}
+	return due
+}
+
+// compare plans the repairs for another device, if a comparison is due. If any are needed and maySend is false, it
+// does nothing and returns false.
+func (c *Histories) compare(d ident.DeviceID, maySend bool) (done bool, err error) {
+	var s sibling
+	var spans []history.Span
+	var refs []store.Ref
+	due := false
+	err = c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		now := unixms.Of(fx.Now)
+		due = c.comparisonDue(tx, d) <= now
+		if due {
+			s = loadSibling(tx, d)
+			spans, refs = s.differences(tx, now)
+		}
+		return tx.Err()
+	})
+	if err != nil || !due {
+		return true, err
+	}
+	if len(refs) > 0 && !maySend {
+		return false, nil
+	}
+	var files []attachments.LocalFile
+	if len(spans) > 0 {
+		files, err = c.files.Expiring(func(m *store.Message) bool {
+			return slices.ContainsFunc(spans, func(s history.Span) bool { return s.From <= m.Placed && m.Placed < s.To })
+		})
+		if err != nil {
+			return false, err
+		}
+	}
+	return true, c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		current := loadSibling(tx, d)
+		current.Sent = s.Sent
+		if current.SummaryAt == s.SummaryAt {
+			current.ComparedAt = unixms.Of(fx.Now)
+		}
+		saveJSON(tx, siblingKey(d), current)
+		return c.planRepairs(tx, fx, d, refs, files)
+	})
+}
+
+// differences returns the spans and records to send to the sibling, and marks them as sent.
+func (s *sibling) differences(tx *store.Tx, now unixms.Time) (spans []history.Span, refs []store.Ref) {
+	summary, err := history.DecodeSummary(s.Summary)
+	if err != nil {
+		return nil, nil
+	}
+	maps.DeleteFunc(s.Sent, func(_ uint64, at unixms.Time) bool { return now.Sub(at) >= resendAfter })
+	oldest := history.WindowStart(now)
+	tx.RefreshSums(oldest)
+	compare := func(span history.Span, theirs uint64) {
+		if span.From < oldest {
+			return
+		}
+		if own := tx.Sum(span.From, span.To); own != 0 && own != theirs && s.markSent(span.From, own, theirs, now) {
+			spans = append(spans, span)
+			refs = append(refs, tx.PlanSpan(span.From, span.To)...)
+		}
+	}
+	for i, span := range history.Spans(summary.Floor, summary.At) {
+		compare(span, summary.Sums[i])
+	}
+	unconfirmed := now.Add(-silentFor)
+	doubt := unixms.Time(tx.Number(store.MetaDoubtAt))
+	if overdue := doubt.Add(core.DoubtLasts); summary.At < doubt && overdue <= now {
+		unconfirmed = max(unconfirmed, overdue)
+	}
+	for _, span := range history.Spans(max(summary.Floor, summary.At, oldest), unconfirmed) {
+		compare(span, 0)
+	}
+	if own := tx.SumExtras(summary.Floor); own != summary.Extras && s.markSent(0, own, summary.Extras, now) {
+		refs = append(refs, tx.PlanExtras(summary.Floor)...)
+	}
+	return spans, refs
+}
+
+// planRepairs stores the transfers of records and files to another device.
+func (c *Histories) planRepairs(tx *store.Tx, fx *core.Effects, to ident.DeviceID, refs []store.Ref,
+	files []attachments.LocalFile) error {
+	if len(refs) == 0 {
+		return tx.Err()
+	}
+	for chunks := range slices.Chunk(chunksOf(refs), repairChunks) {
+		m, err := c.newManifest(to)
+		if err != nil {
+			return err
+		}
+		m.Repair = true
+		tx.AddHistoryOut(m.Transfer, m.Encode(), chunks)
+	}
+	if len(files) > 0 { // in a repair of their own, so that they delay no message
+		m, err := c.newManifest(to)
+		if err != nil {
+			return err
+		}
+		m.Repair = true
+		if chunks := c.planFiles(m, files); len(chunks) > 0 {
+			tx.AddHistoryOut(m.Transfer, m.Encode(), chunks)
+		}
+	}
+	fx.Then(c.added.Fire)
+	return tx.Err()
+}
+
+// dropOldRepairs deletes the rows of incoming repairs whose offers have expired, and so cannot arrive again.
+func (c *Histories) dropOldRepairs(tx *store.Tx) {
+	for _, h := range tx.HistoriesIn() {
+		if m, err := history.DecodeManifest(h.Manifest); err == nil && m.Repair && h.Stage == store.HistoryDone &&
+			c.core.NowMS()-h.ToldAt > history.TTL*1000 {
+			tx.DropHistoryIn(h.Transfer)
+		}
+	}
+}
+
+// onAdopted starts a comparison when the account's devices change.
+func (c *Histories) onAdopted(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+	for _, d := range a.Removed {
+		tx.DropMeta(siblingKey(d))
+	}
+	if len(a.Removed) > 0 {
+		return c.repairAgain(tx, fx)
+	}
+	if len(a.Added) > 0 {
+		c.core.Doubt(tx, fx)
+	}
+	return tx.Err()
+}
+
+// repairAgain starts a comparison that does not rely on earlier repairs: the nodes may have lost them, or their
+// recipients may have abandoned them.
+func (c *Histories) repairAgain(tx *store.Tx, fx *core.Effects) error {
+	for _, d := range c.siblings() {
+		s := loadSibling(tx, d.ID)
+		s.Sent = nil
+		saveJSON(tx, siblingKey(d.ID), s)
+	}
+	c.core.Doubt(tx, fx)
+	return tx.Err()
+}
+
+// removedSince reports whether a device was removed from the account after a time.
+func (c *Histories) removedSince(at unixms.Time) (removed bool) {
+	c.core.Keys.Read(func(s *account.State) {
+		removed = slices.ContainsFunc(s.Tombstones(), func(t account.Tombstone) bool { return t.At > at })
+	})
+	return removed
+}

@@ -1,0 +1,78 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+// comparisons counts the traffic of reconciliation on the networks that it wraps.
+type comparisons struct {
+	summaries, bytes, transfers atomic.Int64
+}
+
+type comparing struct {
+	client.Network
+	counts *comparisons
+}
+
+func (n comparing) Do(ctx context.Context, purpose string, m ident.MailboxID, b []byte,
+	sign client.SignFunc) (*envelope.Response, ident.Path, error) {
+	if purpose == client.PurposeHistory {
+		n.counts.transfers.Add(1)
+	}
+	if r, err := envelope.DecodeRequest(b); err == nil {
+		// Other copies have other TTLs.
+		if put, ok := r.Ops[0].(envelope.Store); ok && put.Namespace == envelope.Sync && put.TTL == history.TTL {
+			n.counts.summaries.Add(1)
+			n.counts.bytes.Add(int64(len(b)))
+		}
+	}
+	return n.Network.Do(ctx, purpose, m, b, sign)
+}
+
+func TestDevicesThatAgreeSendOnlyADailySummary(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		counts := &comparisons{}
+		watched := func(label string) client.Config {
+			cfg := config(t, cluster, label)
+			cfg.SetNetwork(func(n client.Network) client.Network { return comparing{n, counts} })
+			return cfg
+		}
+		phone, words := createWith(t, watched("phone"), "Alice")
+		laptop := linkWith(t, watched("laptop"), phone, words)
+		bob, _ := create(t, cluster, "Bob")
+		talk := func(days int) {
+			for i := range 6 * days {
+				text := fmt.Sprint(time.Now(), i)
+				phone.send(t, bob.id(), text)
+				bob.message(t, text)
+				bob.send(t, phone.id(), "re: "+text)
+				laptop.message(t, "re: "+text)
+				time.Sleep(4 * time.Hour)
+			}
+		}
+		talk(2) // the link is a doubt
+		counts.summaries.Store(0)
+		counts.bytes.Store(0)
+		counts.transfers.Store(0)
+		const days = 3
+		talk(days)
+		summaries, bytes, transfers := counts.summaries.Load(), counts.bytes.Load(), counts.transfers.Load()
+		t.Logf("%d summaries of %d bytes in %d days", summaries, bytes, days)
+		// Each summary is stored once and pushed to both devices.
+		if summaries < days || summaries > 2*(days+1) || 3*bytes > days*20_000 || transfers > 0 {
+			t.Errorf("got %d summaries of %d bytes and %d requests of transfers in %d days, want two summaries and "+
+				"at most 20 kB a day, and no transfer", summaries, bytes, transfers, days)
+		}
+	})
+}

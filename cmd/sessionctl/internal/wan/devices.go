@@ -1,0 +1,69 @@
+package wan
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/retry"
+)
+
+var devices = Scenario{
+	Name: "devices",
+	Rows: []Row{
+		{Name: "second_device", What: "a sent message, until the account's second device shows it", Floor: 10,
+			Wanted: 16},
+		{Name: "receive", What: "receive without a daemon, one message waiting, until it exits", Floor: 20, Wanted: 45},
+	},
+	Play: func(ctx context.Context, w *World) error {
+		return eachPair(pairs, func(first, second string) error {
+			a, b, err := w.Connected(ctx, first, second)
+			if err != nil {
+				return err
+			}
+			defer a.Stop()
+			b.Stop()
+			laptop := w.Profile(first + "-laptop")
+			if err := link(ctx, w, a, laptop); err != nil {
+				return err
+			}
+			if err := laptop.Start(ctx); err != nil {
+				return err
+			}
+			defer laptop.Stop()
+			// This also takes the message that Connected has sent, and fetches the keys that the link has changed.
+			if _, err := send(ctx, a.Service, b.ID, "stored"); err != nil {
+				return err
+			}
+			if _, err := b.Command(ctx, receiving(ctx, 2)); err != nil {
+				return err
+			}
+			for range 3 {
+				retry.Sleep(ctx, 2*time.Second)
+				if err := sendAndReceive(ctx, w, a, laptop, b); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	},
+}
+
+// sendAndReceive sends a text from a daemon, waits for it on the account's other device, and then runs "receive" as
+// its recipient.
+func sendAndReceive(ctx context.Context, w *World, from, sibling, to *User) error {
+	start := time.Now()
+	id, err := send(ctx, from.Service, to.ID, "stored")
+	if err != nil {
+		return err
+	}
+	shown, err := sibling.Arrived.Await(ctx, id)
+	if err != nil {
+		return err
+	}
+	w.RecordTime("second_device", shown.Sub(start))
+
+	start = time.Now()
+	_, err = to.Command(ctx, receiving(ctx, 1))
+	w.RecordTime("receive", time.Since(start))
+	return err
+}
