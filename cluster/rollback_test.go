@@ -271,6 +271,7 @@ func TestDirectoryGoesOnAfterARollback(t *testing.T) {
 			}
 		})
 		r.fork(t)
+		order(r, r.lagging, 60<<20) // the directory forks only once it has elected a leader
 		r.intact.start()
 		waitProblem(t, r.lagging.node, "directory: committed entries were lost")
 		time.Sleep(time.Minute)
