@@ -220,11 +220,11 @@ func TestOthersVouchForTheEntryItself(t *testing.T) {
 		digest := other.EntryDigest(index)
 		offer := consensus.Offer{Leader: replicas[0], Index: index,
 			Digest: func() [32]byte { return *digest }}
-		if err := asks.sup.CommittedElsewhere(1, replicas, offer); err != nil {
+		if err := asks.sup.AcceptedElsewhere(1, replicas, offer); err != nil {
 			t.Errorf("the entry that others have: %v", err)
 		}
 		offer.Digest = func() [32]byte { return [32]byte{1} }
-		if err := asks.sup.CommittedElsewhere(1, replicas, offer); !errors.Is(err, fault.Unavailable) {
+		if err := asks.sup.AcceptedElsewhere(1, replicas, offer); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("another entry in its place: got %v, want unavailable", err)
 		}
 	})

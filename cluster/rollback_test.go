@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -8,15 +9,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/consensus/liar"
 	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // rollback is a swarm in which lagging was down while intact and restored acknowledged lostMessages
@@ -244,34 +250,7 @@ func TestDirectoryGoesOnAfterARollback(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
-		order := func(r *rollback, n *testNode, quota uint64) {
-			t.Helper()
-			d, _ := n.node.Directory()
-			o := Order{Verb: Limit, Params: d.Params, Cluster: r.file.ID,
-				Serial: uint64(time.Now().UnixMilli())}
-			o.Params.QuotaBytes = quota
-			// The directory may still be electing a leader after a crash.
-			for began := time.Now(); ; time.Sleep(time.Second) {
-				err := n.node.Operate(t.Context(), SignOrder(signingKeyOf("admin"), o))
-				if err == nil {
-					break
-				}
-				if !errors.Is(err, fault.Unavailable) || time.Since(began) > time.Minute {
-					t.Fatal(err)
-				}
-			}
-			waitFor(t, n.node,
-				func(d *directory.Directory) bool { return d.Params.QuotaBytes == quota }, "the limit")
-			time.Sleep(time.Second)
-		}
-		r := newRollback(t, 3, func(r *rollback) {
-			time.Sleep(5 * time.Second)
-			for i := range uint64(10) {
-				order(r, r.intact, (40+i)<<20)
-			}
-		})
-		r.fork(t)
-		order(r, r.lagging, 60<<20) // the directory forks only once it has elected a leader
+		r := newDirectoryRollback(t)
 		r.intact.start()
 		waitProblem(t, r.lagging.node, "directory: committed entries were lost")
 		time.Sleep(time.Minute)
@@ -280,7 +259,144 @@ func TestDirectoryGoesOnAfterARollback(t *testing.T) {
 		}
 		r.restored.crash() // so that the rebuilt replicas have to vote
 		time.Sleep(10 * time.Second)
-		order(r, r.intact, 64<<20)
+		r.setQuota(t, r.intact, 64<<20)
+		r.box.sendUntilDone(t, r.intact.node, lostMessages+1)
+	})
+}
+
+// newDirectoryRollback returns a forked cluster whose intact node is down. That node's directory is of the
+// abandoned history, and has a higher version than the others'.
+func newDirectoryRollback(t *testing.T) *rollback {
+	t.Helper()
+	r := newRollback(t, 3, func(r *rollback) {
+		time.Sleep(5 * time.Second)
+		for i := range uint64(10) {
+			r.setQuota(t, r.intact, (40+i)<<20)
+		}
+	})
+	r.fork(t)
+	r.setQuota(t, r.lagging, 60<<20) // the directory forks only once it has elected a leader
+	return r
+}
+
+// setQuota orders a new quota at n, and waits until n's directory has it.
+func (c *testCluster) setQuota(t *testing.T, n *testNode, quota uint64) {
+	t.Helper()
+	d, _ := n.node.Directory()
+	o := Order{Verb: Limit, Params: d.Params, Cluster: c.file.ID, Serial: uint64(time.Now().UnixMilli())}
+	o.Params.QuotaBytes = quota
+	// The directory may still be electing a leader after a crash.
+	for began := time.Now(); ; time.Sleep(time.Second) {
+		err := n.node.Operate(t.Context(), SignOrder(signingKeyOf("admin"), o))
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, fault.Unavailable) || time.Since(began) > time.Minute {
+			t.Fatal(err)
+		}
+	}
+	waitFor(t, n.node, func(d *directory.Directory) bool { return d.Params.QuotaBytes == quota }, "the limit")
+	time.Sleep(time.Second)
+}
+
+// Nodes prefer the higher version, so an abandoned one must not outrank any that lists a rebuilt replica.
+func TestRebuiltReplicaIsListedAboveTheAbandonedDirectory(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		r := newDirectoryRollback(t)
+		r.intact.start()
+		abandoned, _ := r.intact.node.Directory()
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		for version := uint64(0); ; {
+			d, _, err := r.lagging.node.view.Wait(ctx, version)
+			if err != nil {
+				t.Fatalf("no directory lists the rebuilt replicas: %v", err)
+			}
+			version = d.Version
+			if e, _ := d.Node(r.intact.cfg.id()); e.ReplicaIncarnation(1) == 0 {
+				continue
+			}
+			if version <= abandoned.Version {
+				t.Errorf("version %d lists a rebuilt replica, want one above %d", version, abandoned.Version)
+			}
+			return
+		}
+	})
+}
+
+// A leader with an abandoned directory does not bring back a name that its group has replaced.
+func TestLeaderKeepsARebuiltReplicaThatItsDirectoryLacks(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		r := newRollback(t, 3, nil)
+		r.fork(t)
+		r.intact.start()
+		time.Sleep(time.Minute)
+		var abandoned []consensus.ServerID
+		for _, n := range r.nodes {
+			abandoned = append(abandoned, consensus.ServerID{Node: n.cfg.id()})
+		}
+		leader := r.replicasOf(r.box)[0].node
+		g := leader.swarms.Replica(1).Raft()
+		before, _, _ := g.Servers()
+		_, err := leader.sup.Reconfigure(t.Context(), 1, g, abandoned)
+		if after, _, _ := g.Servers(); !errors.Is(err, fault.Stale) || !slices.Equal(after, before) {
+			t.Errorf("got members %v, %v, want %v and a stale directory", after, err, before)
+		}
+	})
+}
+
+// One follower has seen the directory that justifies an entry, and the other has not. The leader and the first
+// are a majority that elects nobody without the entry, so the second accepts it before it is committed.
+func TestFollowerAcceptsTheEntryThatAMajorityHolds(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		leader, holder, doubter := c.nodes[0], c.nodes[1], c.nodes[2]
+		c.setQuota(t, holder, 40<<20)
+		config := holder.node.swarms.Replica(1).Store().Config()
+		c.setQuota(t, holder, 50<<20)
+		doubter.crash() // it forgets the earlier directory
+		doubter.start()
+		c.waitReady()
+		leader.crash()
+		time.Sleep(20 * time.Second)
+		synctest.Wait()
+
+		held := holder.node.swarms.Replica(1).Raft()
+		s, now := held.Stats(), unixms.Of(time.Now())
+		config.Stamp, config.Number = statemachine.Stamp{Time: now, Clock: now}, config.Number+2
+		a := liar.Append{Term: s.Term + laterTerms, Prev: s.LastIndex, PrevTerm: s.Term}
+		a.Entries = []liar.Entry{{Term: a.Term, Data: liar.Commands(statemachine.EncodeCommand(&config))}}
+		l := leader.lie(t, 1)
+		if ok, err := l.Append(nameOf(doubter.cfg.id()), a); ok || err == nil {
+			t.Fatalf("only the leader has the entry: got appended %v, %v, want it refused", ok, err)
+		}
+		for _, n := range []*testNode{holder, doubter} {
+			if ok, err := l.Append(nameOf(n.cfg.id()), a); !ok || err != nil {
+				t.Fatalf("node %s: got appended %v, %v, want it accepted", n.cfg.id().Short(), ok, err)
+			}
+		}
+
+		// Only the entry itself overrules a follower's directory.
+		nodes := []ident.NodeID{leader.cfg.id(), holder.cfg.id(), doubter.cfg.id()}
+		offer := consensus.Offer{Leader: nodes[0], Index: s.LastIndex + 1,
+			Digest: func() [32]byte { return *held.EntryDigest(s.LastIndex + 1) }}
+		if !doubter.node.sup.HeldByMajority(1, nodes, offer) {
+			t.Error("the entry does not count as held")
+		}
+		offer.Digest = func() [32]byte { return [32]byte{1} }
+		if doubter.node.sup.HeldByMajority(1, nodes, offer) {
+			t.Error("another entry in its place counts as held")
+		}
+		offer.Index, offer.Digest = 1, nil
+		if doubter.node.sup.HeldByMajority(1, nodes, offer) {
+			t.Error("an entry that cannot be compared counts as held")
+		}
 	})
 }
 

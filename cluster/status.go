@@ -221,10 +221,10 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 	return s
 }
 
-// addEntry adds the digest of an entry to the status of its group.
+// addEntry adds the digest of an entry, committed or not, to the status of its group.
 func (n *Node) addEntry(s *wire.NodeStatus, id ident.SwarmID, index uint64) {
 	i := slices.IndexFunc(s.Groups, func(g wire.GroupStatus) bool { return g.Group == id })
-	if i < 0 || index > s.Groups[i].Committed {
+	if i < 0 {
 		return
 	}
 	if r := n.swarms.Replica(id); r != nil {

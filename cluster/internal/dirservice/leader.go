@@ -22,6 +22,10 @@ const reissueEvery = time.Hour
 // maxLostVersions bounds how many versions the leader issues to overtake those lost in a rollback.
 const maxLostVersions = 100_000
 
+// isLost reports whether a signed version that a node has seen is one that the group, at its current version,
+// has lost in a rollback.
+func isLost(seen, current uint64) bool { return seen > current && seen-current < maxLostVersions }
+
 // lead bootstraps the cluster and renews the directory whenever this member leads.
 func (g *Replica) lead(ctx context.Context) {
 	var wg sync.WaitGroup
@@ -61,6 +65,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 	defer g.current.Store(false)
 	for lost := uint64(0); ctx.Err() == nil; {
 		var issued unixms.Time
+		viewed := g.svc.view.Changes()
 		seen := g.svc.view.Version() // read before the state, which is never older than the published version
 		var version uint64
 		var members []consensus.ServerID
@@ -93,7 +98,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 		ahead := issued.Time().Sub(now) > maxSkew // issued while clocks were wrong: clients would reject it
 		// After a rollback nodes have versions that the group has lost, and would ignore new ones up to
 		// those.
-		if seen > version && seen-version < maxLostVersions {
+		if isLost(seen, version) {
 			lost = seen
 		}
 		if version > 0 && (ahead || version <= lost || !due.After(now)) {
@@ -114,6 +119,7 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 				return
 			}
 		case <-changed:
+		case <-viewed:
 		case <-diskChanges:
 		case <-changes:
 			timer.Stop()

@@ -5,12 +5,16 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
+	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // Submit sends an encoded command to the directory's leader and returns the resulting version.
@@ -92,6 +96,9 @@ func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64,
 		if err := g.admit(c, q.Expect); err != nil {
 			return 0, err
 		}
+		if err := g.checkOvertaken(ctx, c); err != nil {
+			return 0, err
+		}
 		c.Now = unixms.Of(svc.now())
 	case *dirstate.Enroll:
 		return g.enroll(ctx, c)
@@ -150,6 +157,44 @@ func (g *Replica) admit(r *dirstate.Register, expect int) error {
 	}
 	if open && expect != founders && founders != 0 {
 		return ErrBootstrapMismatch(d.Node.ID, expect, g.svc.id, founders)
+	}
+	return nil
+}
+
+// checkOvertaken delays the registration of rebuilt replicas while their node has a version of the directory
+// that was lost in a rollback. The version that lists them must have a higher number than that one, or nodes
+// would replace it with the lost version, which has the replicas' former names. Errors: Unavailable.
+func (g *Replica) checkOvertaken(ctx context.Context, r *dirstate.Register) error {
+	d, err := dirstate.DecodeDescriptor(r.Descriptor)
+	if err != nil {
+		return err
+	}
+	renames := false
+	g.fsm.with(func(s *dirstate.State) {
+		e, listed := s.Node(d.Node.ID)
+		renames = listed && !slices.Equal(e.Rebuilt, d.Node.Rebuilt)
+	})
+	if !renames {
+		return nil
+	}
+	svc := g.svc
+	// The node has just returned, so the connection to it may be waiting to be dialed again. One that stays
+	// unreachable is registered all the same: its entry may have a new address.
+	ctx, cancel := context.WithTimeout(ctx, 2*peers.Timeout)
+	defer cancel()
+	for d.Node.ID != svc.id && ctx.Err() == nil {
+		if answers := svc.peers.Ask(ctx, []ident.NodeID{d.Node.ID}, wire.Peer.BriefStatus); len(answers) > 0 {
+			svc.peers.FetchNewer(ctx, answers)
+			break
+		}
+		retry.Wait(ctx, nil, 100*time.Millisecond)
+	}
+	seen := svc.view.Version()
+	var current uint64
+	g.fsm.with(func(s *dirstate.State) { current = s.Version() })
+	if isLost(seen, current) { // leadTerm overtakes it
+		return fault.New(fault.Unavailable, "register node "+d.Node.ID.Short(),
+			"the directory is at version %d and has yet to overtake the lost version %d", current, seen)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (g *Replica) Members(o consensus.Offer, had, want []consensus.Server) error
 func (g *Replica) confirmEntry(o consensus.Offer) (err error) {
 	for _, signers := range [][]ident.NodeID{g.svc.view.SignerNodes(), g.svc.view.SignedBy()} {
 		if slices.Contains(signers, o.Leader) {
-			if err = g.svc.sup.CommittedElsewhere(ident.DirectoryGroup, signers, o); err == nil {
+			if err = g.svc.sup.AcceptedElsewhere(ident.DirectoryGroup, signers, o); err == nil {
 				return nil
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -23,12 +24,16 @@ const (
 // wanted ones vote. more reports whether further steps are needed.
 //
 // A node that lost its data returns this way under its next incarnation, because a replica that has forgotten
-// its votes must not vote under its old name.
+// its votes must not vote under its old name. For the same reason Reconfigure fails with Stale if want has a
+// name that the group has already replaced: it then comes from a directory that was lost in a rollback.
 func (sv *Supervisor) Reconfigure(ctx context.Context, id ident.SwarmID, g *consensus.Group,
 	want []consensus.ServerID) (more bool, err error) {
 	have, version, err := g.Servers()
 	if err != nil {
 		return true, err
+	}
+	if err := checkIncarnations(have, want); err != nil {
+		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)
 	defer cancel()
@@ -61,6 +66,20 @@ func (sv *Supervisor) Reconfigure(ctx context.Context, id ident.SwarmID, g *cons
 		}
 	}
 	return false, nil
+}
+
+// checkIncarnations fails if a wanted member has an earlier incarnation than one that the group has.
+func checkIncarnations(have []consensus.Server, want []consensus.ServerID) error {
+	for _, w := range want {
+		for _, s := range have {
+			if s.ID.Node == w.Node && s.ID.Incarnation > w.Incarnation {
+				return fault.New(fault.Stale, "change members",
+					"the directory lists incarnation %d of node %s, the group has %d", w.Incarnation,
+					w.Node.Short(), s.ID.Incarnation)
+			}
+		}
+	}
+	return nil
 }
 
 // caughtUp reports whether a learner is close enough to the leader to be promoted.

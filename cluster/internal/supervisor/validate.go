@@ -29,30 +29,49 @@ func CheckMembers(listed []consensus.ServerID, had, want []consensus.Server) (un
 	return unknown, nil
 }
 
-// CommittedElsewhere requires that enough followers to form a majority with the leader have committed an
-// entry that this replica cannot validate itself. If they have compacted it, their position counts. Errors:
-// Unavailable.
-func (sv *Supervisor) CommittedElsewhere(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer) error {
-	have, need := 0, len(replicas)/2
-	for _, g := range sv.cfg.Peers.GroupStatuses(id, replicas, o.Leader,
-		func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
-			return p.StatusOfEntry(ctx, id, o.Index)
-		}) {
-		same := g.Entry == nil || o.Digest == nil || *g.Entry == o.Digest()
-		if g.Committed >= o.Index && same {
-			have++
-		}
-	}
-	if have < need {
+// AcceptedElsewhere requires that enough followers to form a majority with the leader have accepted an entry
+// that this replica cannot validate itself. The entry need not be committed, because that may take this
+// replica. If they have compacted it, their position counts. Errors: Unavailable.
+func (sv *Supervisor) AcceptedElsewhere(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer) error {
+	holding, past := sv.countAccepting(id, replicas, o)
+	if have, need := holding+past, len(replicas)/2; have < need {
 		return fault.New(fault.Unavailable, "ask other replicas",
 			"%d have entry %d, which this replica cannot validate, want %d", have, o.Index, need)
 	}
 	return nil
 }
 
+// HeldByMajority reports whether the leader and enough followers to form a majority have exactly the offered
+// entry. No leader can then be elected without it, so a replica must accept it even if its own directory
+// contradicts it: the others validated it against another version.
+func (sv *Supervisor) HeldByMajority(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer) bool {
+	holding, _ := sv.countAccepting(id, replicas, o)
+	return holding >= max(1, len(replicas)/2)
+}
+
+// countAccepting counts the other followers whose log holds the offered entry, and those that have committed
+// its index but cannot compare it.
+func (sv *Supervisor) countAccepting(id ident.SwarmID, replicas []ident.NodeID,
+	o consensus.Offer) (holding, past int) {
+	for _, g := range sv.cfg.Peers.GroupStatuses(id, replicas, o.Leader,
+		func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
+			return p.StatusOfEntry(ctx, id, o.Index)
+		}) {
+		switch {
+		case g.Entry != nil && o.Digest != nil:
+			if *g.Entry == o.Digest() {
+				holding++
+			}
+		case g.Committed >= o.Index:
+			past++
+		}
+	}
+	return holding, past
+}
+
 // ValidateTime calls check, which rejects a command for its timestamp, with the current time. Before a
 // rejection counts, it compares clocks again, since any of them may just have been set. It also accepts an
-// entry that other replicas have committed, which was made while clocks were wrong. It returns Unavailable
+// entry that other replicas have accepted, which was made while clocks were wrong. It returns Unavailable
 // while this node cannot tell whether its own clock is right.
 func (sv *Supervisor) ValidateTime(id ident.SwarmID, replicas []ident.NodeID, o consensus.Offer,
 	check func(now unixms.Time) error) (excused bool, err error) {
@@ -65,7 +84,7 @@ func (sv *Supervisor) ValidateTime(id ident.SwarmID, replicas []ident.NodeID, o 
 			return false, nil
 		}
 	}
-	if sv.CommittedElsewhere(id, replicas, o) == nil {
+	if sv.AcceptedElsewhere(id, replicas, o) == nil {
 		return true, nil
 	}
 	if _, known := sv.cfg.Clock.Offset(); !known {

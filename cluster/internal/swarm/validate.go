@@ -73,11 +73,14 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 	}
 	for _, d := range []*directory.Directory{d, j.svc.view.Earlier(got.DirectoryVersion)} {
 		if d == nil { // this node never saw that version
-			return j.svc.sup.CommittedElsewhere(j.id, j.replicas(), o)
+			return j.svc.sup.AcceptedElsewhere(j.id, j.replicas(), o)
 		}
 		if want, err := configOf(d, j.id); err == nil && got.Equivalent(&want) {
 			return nil
 		}
+	}
+	if j.svc.sup.HeldByMajority(j.id, j.replicas(), o) { // a rollback reuses version numbers
+		return nil
 	}
 	return fault.New(fault.Denied, op, "does not match version %d of the directory", got.DirectoryVersion)
 }
@@ -86,10 +89,12 @@ func (j *validator) configuration(o consensus.Offer, got *statemachine.Config) e
 func (j *validator) Members(o consensus.Offer, had, want []consensus.Server) error {
 	unknown, err := supervisor.CheckMembers(j.svc.membersOf(j.id), had, want)
 	switch {
+	case err != nil && j.svc.sup.HeldByMajority(j.id, j.replicas(), o):
+		return nil
 	case err != nil && j.svc.outdated(o.Leader):
 		return fault.Wrap(fault.Unavailable, "check members", err) // a newer directory may justify it
 	case err == nil && unknown:
-		return j.svc.sup.CommittedElsewhere(j.id, j.replicas(), o)
+		return j.svc.sup.AcceptedElsewhere(j.id, j.replicas(), o)
 	}
 	return err
 }
