@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"errors"
+	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -241,5 +242,31 @@ func TestLogSurvivesReopening(t *testing.T) {
 	}
 	if got := again.grown(); got < 50*(10<<10) {
 		t.Errorf("entries read at the start count as %d bytes, want all of them", got)
+	}
+}
+
+// The files of a log hold what is retained, what came since the last snapshot, and a partial segment at each end.
+func TestLogFilesReachAPlateau(t *testing.T) {
+	const entrySize, betweenSnapshots = 16 << 10, 8
+	s, cfg := openTestLog(t, nil)
+	limit := cfg.RetainBytes + markEvery + betweenSnapshots*entrySize + 2*int64(cfg.WALSegmentBytes+entrySize)
+	for index := uint64(1); index <= 4*uint64(limit)/entrySize; index++ {
+		if err := s.StoreLog(logEntry(index, entrySize)); err != nil {
+			t.Fatal(err)
+		}
+		if index%betweenSnapshots > 0 {
+			continue
+		}
+		files, err := filepath.Glob(filepath.Join(cfg.Dir, "log", "*.wal"))
+		if err != nil || len(files) == 0 {
+			t.Fatalf("got segments %v, %v", files, err)
+		}
+		if got := int64(len(files) * cfg.WALSegmentBytes); got > limit {
+			t.Fatalf("at entry %d: segments take %d bytes, want at most %d", index, got, limit)
+		}
+		s.addPoint(index, 1)
+		if err := s.DeleteRange(1, index-1); err != nil { // as after a snapshot
+			t.Fatal(err)
+		}
 	}
 }

@@ -45,6 +45,9 @@ type segment struct {
 	live  uint32 // bytes of the records that are pointed to
 }
 
+// isSparse reports whether less than share of the segment is live.
+func (s segment) isSparse(share float64) bool { return float64(s.live) < share*float64(s.size) }
+
 // segmentTable holds segments by number.
 type segmentTable map[uint32]segment
 

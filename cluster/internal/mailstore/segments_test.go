@@ -141,6 +141,25 @@ func TestDeletedMailGivesItsRoomBack(t *testing.T) {
 	}
 }
 
+// Idle accounts replace a few rows between any two flushes, so their segment always grows and is never full.
+func TestReplacedRowsDoNotAccumulate(t *testing.T) {
+	dir := t.TempDir()
+	s, err := mailstore.Open(dir, mailstore.Options{})
+	must(t, err)
+	defer s.Close()
+	rows := map[byte][]byte{0: rowOf(0, 0), 1: rowOf(1, 0), 2: rowOf(2, 0)}
+	change(t, s, rows)
+	for n := range byte(60) {
+		rows[2] = rowOf(n, 0)
+		change(t, s, map[byte][]byte{2: rows[2]})
+		// Three live rows are 30% of ten, and a flush adds one.
+		if got := filesOf(t, dir).inSegments(); got > 12*rowSize {
+			t.Fatalf("after %d flushes: segments have %d bytes, want at most %d", n+1, got, 12*rowSize)
+		}
+	}
+	wantRows(t, s, rows)
+}
+
 func TestSnapshotKeepsTheSegmentsThatItReads(t *testing.T) {
 	dir := t.TempDir()
 	s := openSmall(t, dir)

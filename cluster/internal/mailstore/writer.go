@@ -153,14 +153,15 @@ func (w *writer) append(key, stored []byte) (pointer, error) {
 	return p, err
 }
 
-// newest returns the segment that takes the next record of a class; 0: a new one.
+// newest returns the segment that takes the next record of a class; 0: a new one. A sparse segment takes no
+// more, because compact skips those that grow, and a quiet swarm needs years to fill one.
 func (w *writer) newest(class uint8) (newest uint32) {
 	for id, s := range w.after {
 		if s.class == class {
 			newest = max(newest, id)
 		}
 	}
-	if s := w.after[newest]; s.size >= w.segments.full || s.live == 0 {
+	if s := w.after[newest]; s.size >= w.segments.full || s.isSparse(sparseShare) {
 		return 0
 	}
 	return newest
@@ -193,7 +194,7 @@ func (w *writer) compact(share float64, budget int) (more bool, err error) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.before)) {
 		s := w.after[id]
-		if s.live == 0 || s.size != w.before[id].size || float64(s.live) >= share*float64(s.size) {
+		if s.live == 0 || s.size != w.before[id].size || !s.isSparse(share) {
 			continue
 		}
 		if budget <= 0 {
