@@ -41,6 +41,7 @@ func (c *Groups) recordKeysPresent(tx *store.Tx, g *group) error {
 	c.takeHandovers(tx, g)
 	c.setStay(tx, g.ID, me.Joined)
 	c.scheduleGroup(tx, g)
+	c.judgeReturns(tx, g.ID)
 	if err := c.recordMembership(tx, g, devicesync.GroupJoined, me.Joined); err != nil {
 		return err
 	}
@@ -271,6 +272,7 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	}
 	g.Keys, g.Request, g.Asked, g.Warning = nil, nil, false, ""
 	c.forgetKeys(tx, id)
+	tx.DropGroupWork(id)
 	c.save(tx, g)
 	return tx.Err()
 }

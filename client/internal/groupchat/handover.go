@@ -35,6 +35,7 @@ func (c *Groups) HandOver() error {
 			}
 			if g.state != nil && Status(g.Status) == Joined {
 				c.addHandover(tx, g)
+				c.shareReturns(tx, id)
 			}
 		}
 		return tx.Err()
@@ -51,7 +52,8 @@ func (c *Groups) addGroupCopy(tx *store.Tx, cp account.GroupCopy) int64 {
 	return leg.ID
 }
 
-// applyOwnCopy applies a handover or a request for keys from another device of the account.
+// applyOwnCopy applies a handover, a request for keys or a member's rejoin request from another device of the
+// account.
 func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
 	cp, err := account.DecodeGroupCopy(b)
 	if err != nil || cp.From == c.core.Keys.Device() {
@@ -64,6 +66,12 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 	c.WakeScheduler()
 	here := g != nil && g.state != nil && Status(g.Status) == Joined
 	switch {
+	case cp.Kind == account.GroupRejoin:
+		c.takeSharedReturn(tx, cp)
+		if here {
+			c.judgeReturns(tx, cp.Group)
+			c.changed(fx, cp.Group)
+		}
 	case cp.Kind == account.GroupAsk && here:
 		c.setTask(tx, cp.Group, taskAnswer, retry.Jitter(0, c.core.Tunables.GroupAnswer), nil)
 	case cp.Kind == account.GroupHandover && here:

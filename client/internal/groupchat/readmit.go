@@ -3,10 +3,13 @@ package groupchat
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"slices"
 	"time"
+
+	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -185,13 +188,46 @@ func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from iden
 	if !waits {
 		c.countWanted(tx, fx, g, from)
 	}
-	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskBack + from.String(), Due: store.Held})
 	err := c.askGroup(tx, store.GroupAsk{Group: g.ID, Kind: askReturn, Account: from, Body: request,
 		At: storedAt, Held: true})
-	c.setTask(tx, g.ID, taskJudge, 0, nil)
-	c.WakeScheduler()
+	c.judgeReturns(tx, g.ID)
 	c.changed(fx, g.ID)
 	return err
+}
+
+// judgeReturns schedules approveRejoins if there are rejoin requests, and notes that their senders await a
+// welcome.
+func (c *Groups) judgeReturns(tx *store.Tx, id ident.GroupID) {
+	for _, ask := range tx.GroupAsks(id) {
+		if ask.Kind == askReturn {
+			tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskBack + ask.Account.String(), Due: store.Held})
+			c.setTask(tx, id, taskJudge, 0, nil)
+			c.WakeScheduler()
+		}
+	}
+}
+
+// shareReturns queues the stored rejoin requests for the account's other devices. They came as direct messages,
+// which a device that is linked later cannot read.
+func (c *Groups) shareReturns(tx *store.Tx, id ident.GroupID) {
+	for _, ask := range tx.GroupAsks(id) {
+		if ask.Kind == askReturn {
+			at := binary.BigEndian.AppendUint64(nil, uint64(ask.At))
+			c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupRejoin, From: c.core.Keys.Device(), Group: id,
+				Body: slices.Concat(ask.Account[:], at, ask.Body)})
+		}
+	}
+}
+
+// takeSharedReturn stores a request from shareReturns. The device may not have entered the group yet.
+func (c *Groups) takeSharedReturn(tx *store.Tx, cp *account.GroupCopy) {
+	ask := store.GroupAsk{Group: cp.Group, Kind: askReturn, Held: true}
+	s := cryptobyte.String(cp.Body)
+	var at uint64
+	if s.CopyBytes(ask.Account[:]) && s.ReadUint64(&at) && !s.Empty() {
+		ask.At, ask.Body = unixms.Time(at), s
+		tx.AddGroupAsk(&ask)
+	}
 }
 
 // approveRejoins automatically approves the rejoin requests of accounts that were not recovered recently and
