@@ -23,12 +23,13 @@ const (
 	limitLostDevices   limit = "Lost devices"
 	limitFormerMember  limit = "Former member"
 	limitNoHistory     limit = "No history"
+	limitOldMessage    limit = "Old message"
 	limitSilentDevice  limit = "Silent device"
 	limitRejoin        limit = "Rejoin"
 )
 
 var limits = []limit{limitExpiry, limitRemovedSender, limitLostDevices, limitFormerMember, limitNoHistory,
-	limitSilentDevice, limitRejoin}
+	limitOldMessage, limitSilentDevice, limitRejoin}
 
 const (
 	// opportunity is how long a device must have been online before it is blamed for not sending or fetching.
@@ -37,6 +38,8 @@ const (
 	retention = 14 * day
 	// maxSilence is the 16 days after which a device is omitted, less the day to which its last visit is known.
 	maxSilence = 15 * day
+	// window is how far back devices compare their conversations.
+	window = 90 * day
 )
 
 // A transfer is a message, or a change to one, on its way through the nodes.
@@ -110,6 +113,14 @@ func couldFetch(d *device, t transfer, deadline time.Time) bool {
 func historyLimit(d *device, x *message) limit {
 	if d.noHistory && x.queued.Before(d.born) {
 		return limitNoHistory
+	}
+	return noLimit
+}
+
+// ageLimit returns the limit by which the devices of a may differ about x.
+func ageLimit(a *account, x *message) limit {
+	if len(a.devices) > 1 && time.Since(x.queued) >= window {
+		return limitOldMessage
 	}
 	return noLimit
 }

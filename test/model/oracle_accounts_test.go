@@ -90,6 +90,8 @@ func (o *oracle) compareMessage(x *message, d, e *device) (both bool) {
 	first, second := o.views[d].messages[x], o.views[e].messages[x]
 	switch {
 	case first == nil && second == nil:
+	case ageLimit(d.account, x) != noLimit:
+		return first != nil && second != nil
 	case first == nil:
 		o.missingOnSibling(x, d, e)
 		return false

@@ -76,7 +76,8 @@ func (o *oracle) judgeAccess(x *message, t transfer, d *device) {
 func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
 	for _, w := range x.deletions {
 		copied := transfer{w.by, peer{account: w.by.account}, sendingSpan(w.by, w.at)}
-		if w.by.account == d.account && transferLimit(copied, d.account) == noLimit {
+		if w.by.account == d.account && transferLimit(copied, d.account) == noLimit &&
+			(w.by == d || ageLimit(d.account, x) == noLimit) {
 			o.fail("undeleted", "%s shows %v, which %s deleted", d, x, w.by)
 			break
 		}
@@ -188,7 +189,7 @@ func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
 		return false
 	}
 	sinceWritten := transfer{t.from, t.to, span{w.at, t.stored.until}}
-	return entitled(sinceWritten, a) && transferLimit(t, a) == noLimit
+	return ageLimit(a, x) == noLimit && entitled(sinceWritten, a) && transferLimit(t, a) == noLimit
 }
 
 // judgeContent requires that accounts that are owed all changes of x show it alike, and as it was written.

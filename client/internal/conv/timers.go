@@ -224,7 +224,12 @@ func (c *Conversations) removeExpired() (next unixms.Time, err error) {
 	}
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, m := range tx.Expired(now) {
-			tx.RemoveForGood(&m, now)
+			if m.ExpireAfter != 0 { // its timer may not have started on another device
+				tx.RemoveForGood(&m, now)
+			} else {
+				tx.RemoveMessage(&m)
+				tx.DropChanges(m.ID, m.Sender)
+			}
 			m.Deleted, m.Text, m.Body = true, "", nil
 			c.EmitUpdate(tx, fx, m)
 		}

@@ -168,7 +168,7 @@ func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error
 			}
 			return sameAnswer(r, resp), nil
 		})
-	if err == nil {
+	if err == nil && !errors.Is(resp.Err(), fault.NotFound) { // device groups expire
 		err = resp.Err()
 	}
 	if err != nil {

@@ -191,7 +191,7 @@ func (c *Manager) create(ctx context.Context, root *account.Root, name string) e
 					return err
 				}
 			}
-			c.histories.NoteFirst(tx)
+			c.core.RemoveFloor(tx)
 			err := c.docs.RenewAccess(tx, fx)
 			delta = c.core.Docs.Delta()
 			return err

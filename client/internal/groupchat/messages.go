@@ -22,6 +22,9 @@ import (
 // errors.
 func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *groups.Message,
 	env envelope.Envelope) error {
+	if env.StoredAt < c.core.AddedAt() && c.core.Floor(tx) != 0 {
+		return tx.Err() // it comes with the history, unless that was withheld
+	}
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
 		tx.CorrectPosition(m.Sender, m.ID, env.Seq, env.StoredAt, content.Capped(m.SentAt, env.StoredAt))
 		return tx.Err()
@@ -99,28 +102,32 @@ func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Origi
 		Body: raw, SentAt: s.Stamp.At, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body),
 		HandedOut: own, StoredAt: env.StoredAt, MailboxSeq: env.Seq, Envelope: hash[:],
 		Mentioned: content.Mentions(body.GetText(), c.core.Me)}
+	expire := body.GetExpire()
+	if env.Seq > g.HeadSeq { // otherwise the group's timer may have been set after the message
+		expire = g.expire(expire)
+	}
 	if own {
 		m.State = store.StateStored
 		if old, ok := tx.MessageOf(s.By, m.ID); ok {
-			c.ownPlaced(tx, fx, g, old, &m, body.GetExpire())
+			c.ownPlaced(tx, fx, old, &m, expire)
 			return
 		}
 		c.convs.EndDraft(tx, m.Conversation, m.SentAt)
 	}
-	if c.convs.AddMessage(tx, fx, &m, g.expire(body.GetExpire())) {
+	if c.convs.AddMessage(tx, fx, &m, expire) {
 		c.convs.EmitMessage(tx, fx, m)
 	}
 }
 
 // ownPlaced records that a message sent by this device is stored in the group's mailbox. A queued message
 // keeps its state: its delivery is retried until the acknowledgement, which carries the path, arrives.
-func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, g *group, old store.Message, m *store.Message,
+func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, old store.Message, m *store.Message,
 	expire *bodyv1.Timer) {
 	if old.Conversation != m.Conversation {
 		return
 	}
 	old.MailboxSeq, old.Envelope, old.StoredAt = m.MailboxSeq, m.Envelope, m.StoredAt
-	c.convs.SetExpiry(&old, g.expire(expire), unixms.Of(fx.Now))
+	c.convs.SetExpiry(&old, expire, unixms.Of(fx.Now))
 	tx.SetMailboxPosition(&old)
 	if old.ExpiresAt != 0 {
 		fx.Then(c.convs.Timed.Fire)

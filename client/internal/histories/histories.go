@@ -192,17 +192,11 @@ func (c *Histories) otherDevice(op string, id ident.DeviceID) (d account.Device,
 	return d, nil
 }
 
-// NoteFirst records that this device created or recovered the account, so that no message is too old for it.
-func (c *Histories) NoteFirst(tx *store.Tx) {
-	me := c.core.Keys.Device()
-	tx.SetMeta(store.MetaNoFloor, me[:])
-}
-
 // NoteLost records that the device was recovered from the phrase alone, for EmitRecovered.
 func (c *Histories) NoteLost() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetNumber(store.MetaTellRecovered, 1)
-		c.NoteFirst(tx)
+		c.core.RemoveFloor(tx)
 		return nil
 	})
 }

@@ -198,7 +198,7 @@ func (c *Histories) reconcile(ctx context.Context, synced bool) error {
 func (c *Histories) summarize(tx *store.Tx, fx *core.Effects, maySend bool) (done bool) {
 	now := unixms.Of(fx.Now)
 	s := loadSchedule(tx, now)
-	summary := history.Summary{Device: c.core.Keys.Device(), Floor: c.floor(tx), At: now}
+	summary := history.Summary{Device: c.core.Keys.Device(), Floor: c.core.Floor(tx), At: now}
 	tx.RefreshSums(history.WindowStart(now))
 	summary.Extras = tx.SumExtras(summary.Floor)
 	root := summary.Extras
@@ -256,33 +256,6 @@ func (c *Histories) applySummary(tx *store.Tx, fx *core.Effects, body []byte, st
 
 // maxAhead is how far a summary's time may be ahead of the nodes' clocks.
 const maxAhead = 10 * time.Minute
-
-// linkMargin keeps the messages from just before a link below the floor, although clocks differ.
-const linkMargin = time.Second
-
-// floor returns the time from which this device is to have the account's records: its link, unless it was offered a
-// history, or created or recovered the account.
-func (c *Histories) floor(tx *store.Tx) unixms.Time {
-	me := c.core.Keys.Device()
-	if string(tx.Meta(store.MetaNoFloor)) == string(me[:]) {
-		return 0
-	}
-	for _, h := range tx.HistoriesIn() {
-		if m, err := history.DecodeManifest(h.Manifest); err == nil && !m.Repair && m.To == me {
-			return 0
-		}
-	}
-	return c.addedAt().Add(linkMargin)
-}
-
-// addedAt returns when this device joined the account.
-func (c *Histories) addedAt() (at unixms.Time) {
-	c.core.Keys.Read(func(s *account.State) {
-		d, _ := core.FindDevice(s, s.Device())
-		at = d.AddedAt
-	})
-	return at
-}
 
 // siblings returns the account's other devices.
 func (c *Histories) siblings() (others []account.Device) {

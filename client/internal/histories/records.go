@@ -157,7 +157,7 @@ func (im *importer) addMissed(m *store.Message) bool {
 	if m.Mine {
 		c.convs.EndDraft(im.tx, m.Conversation, m.SentAt)
 	}
-	if at < c.addedAt() {
+	if at < c.core.AddedAt() {
 		m.Seq = im.tx.HistoryFloor()
 		c.convs.ConversationChanged(im.fx, m.Conversation)
 		return im.tx.InsertHistory(m)

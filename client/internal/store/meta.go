@@ -22,6 +22,7 @@ const (
 	MetaUnchecked    = "witness/unchecked" // the witnesses from before the current connection
 	MetaRestoring    = "restoring"         // 1: the cluster was restored and may not know this device's keys
 	MetaAdminSets    = "witness/signers"   // 1 + the directory's AdminSet at the last check
+	MetaNoFloor      = "no_floor"          // the ID of this device, if it is to have messages from before it joined
 	MetaDoubtAt      = "doubt_at"          // when the devices last had a reason to differ; read by package histories
 	MetaRestoredAt   = "restored_at"       // when the last restore was detected
 
@@ -51,7 +52,6 @@ const (
 
 	// package histories
 	MetaTellRecovered = "tell_recovered" // 1: the user must be notified of the account's recovery
-	MetaNoFloor       = "no_floor"       // the ID of this device, if it created or recovered the account
 	MetaSummary       = "summary"        // when this device last sent a summary, and when it sends the next
 	MetaSibling       = "sibling/"       // prefix of what is known of another device's records
 )

@@ -324,11 +324,13 @@ INSERT INTO messages_text (messages_text) VALUES ('delete-all');
 UPDATE messages_text_upto SET seq = 0;
 `
 
-// schema24 adds the messages that are queued on other devices, and queries for receipts.
+// schema24 adds the messages that are queued on other devices, and queries for receipts. A device that was
+// offered a history, whose manifest names it after the version, has no floor.
 const schema24 = `
 CREATE TABLE queued_elsewhere (message BLOB PRIMARY KEY, device BLOB NOT NULL) WITHOUT ROWID;
 INSERT INTO queued_elsewhere SELECT id, zeroblob(16) FROM messages WHERE mine = 1 AND state = 1
   AND NOT EXISTS (SELECT 1 FROM outbox WHERE message = id) ON CONFLICT DO NOTHING;
+INSERT INTO meta SELECT 'no_floor', substr(manifest, 2, 16) FROM history_in ORDER BY told_at DESC LIMIT 1;
 CREATE TABLE receipt_queries (
   message BLOB PRIMARY KEY, peer BLOB NOT NULL, due INTEGER NOT NULL, asked INTEGER NOT NULL
 ) WITHOUT ROWID;
