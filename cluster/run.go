@@ -29,7 +29,7 @@ var errCrash = errors.New("crashed")
 // close it afterwards.
 //
 // Errors: Invalid (the nodes disagree about bootstrap_expect), Corrupt or Internal (a disk failed: the
-// process should exit), Unavailable (an address cannot be bound), ErrClone.
+// process should exit), Unavailable (an address cannot be bound), ErrClone, ErrOutgrown.
 func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	if n.started.Swap(true) {
 		return fault.New(fault.Internal, "run node", "it has already run")
@@ -137,6 +137,7 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip, mux *consensu
 			return err
 		}
 		g.Go(func() error { return n.watchClone(ctx) })
+		g.Go(func() error { return n.watchOutgrown(ctx) })
 		g.Go(func() error { return n.dir.Register(ctx) })
 		g.Go(func() error { return n.swarms.Host(ctx, n.updateConnections) })
 		return n.dir.Host(ctx, mux)

@@ -111,6 +111,10 @@ func runError(cfg node.Config, err error) error {
 	case errors.Is(err, node.ErrClone): // if it were restarted, it would take over when the original reboots
 		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "NET-109", Exit: cli.ExitDenied,
 			Try: []string{"swarmd join-token create   # on the operator's machine, to add a node"}}
+	case errors.Is(err, node.ErrOutgrown): // each restart would accept mail for a few seconds
+		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "NET-111", Exit: cli.ExitDenied,
+			Try: []string{"mv " + plain.Arg(cfg.DataDir) + " " + plain.Arg(cfg.DataDir+".old") +
+				"   # keep node.key, and start the node again"}}
 	case errors.Is(err, fault.Unauthenticated):
 		return &cli.Error{What: "join the cluster as " + cfg.Name, Cause: err, Code: "NET-107",
 			Exit: cli.ExitNetwork, Try: []string{

@@ -25,6 +25,9 @@ var ErrDisk = cluster.ErrDisk
 // ErrClone is in the chain of the error of a node whose key another running node uses.
 var ErrClone = cluster.ErrClone
 
+// ErrOutgrown is in the chain of the error of a node whose data is from before the cluster had other signers.
+var ErrOutgrown = cluster.ErrOutgrown
+
 // ErrKeyGone is in the chain of the error of a node whose key is missing. The key is the node's identity, so
 // without it the node must be replaced.
 var ErrKeyGone = errors.New("the node's key is missing: restore it from a backup, or replace the node")

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -90,6 +91,31 @@ func (g *Replica) Has(id ident.NodeID) bool {
 		}
 	}
 	return false
+}
+
+// LeadsAlone reports whether this replica is the group's only voter and has applied all earlier entries.
+func (g *Replica) LeadsAlone() bool {
+	return g.current.Load() && slices.Equal(supervisor.Voters(g.group), []ident.NodeID{g.svc.id})
+}
+
+// Missed reports whether this replica leads alone, although its group has issued a verified directory under
+// signers that it has not reached. The only voter has every entry unless it was rolled back. A newer set that has
+// signed nothing is no evidence, because the admin key can appoint one without the group.
+func (g *Replica) Missed(signed *directory.Signed) bool {
+	if !g.LeadsAlone() {
+		return false
+	}
+	d, err := signed.Decode()
+	if err != nil {
+		return false
+	}
+	set := g.svc.cfg.ClusterFile.SetOf(signed.Sets, d.Version)
+	if set == nil || set.Group != g.foundingSet {
+		return false
+	}
+	var reached uint32
+	g.fsm.with(func(s *dirstate.State) { reached = s.Signers().Number })
+	return set.Number > reached
 }
 
 // Admit checks whether a node may open a Raft connection to the directory's group. A peer that names an

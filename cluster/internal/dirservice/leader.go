@@ -73,6 +73,14 @@ func (g *Replica) leadTerm(ctx context.Context, changes <-chan struct{}) {
 			issued, version, members = s.IssuedAt(),
 				s.Version(), g.members(s)
 		})
+		if _, signed := g.svc.view.Current(); signed != nil && g.Missed(signed) {
+			// The node is about to stop. Until then, the other signers must not be offered this history.
+			select {
+			case <-changes:
+			case <-ctx.Done():
+			}
+			return
+		}
 		if !g.svc.view.IsSigner(g.svc.id) && len(members) > 0 && g.group.TransferLeadership(ctx) == nil {
 			return // the remaining signers remove this node
 		}
