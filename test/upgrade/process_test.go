@@ -175,7 +175,13 @@ func (l *lab) hasOnce(r release, profile string, texts []string) {
 
 func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 	testenv.Long(t)
-	old, current := build(t, SecondRelease), build(t, "")
+	for _, commit := range []string{SecondRelease, ThirdRelease} {
+		t.Run(commit, func(t *testing.T) { upgradeUnderLoad(t, commit) })
+	}
+}
+
+func upgradeUnderLoad(t *testing.T, commit string) {
+	old, current := build(t, commit), build(t, "")
 	l := newLab(t, old)
 	l.pair(old, "old", current, "new")
 	l.ok(old, "sessionctl", "-p", "old", "group", "create", "team", "new")
@@ -231,7 +237,8 @@ func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 		l.stop(n, syscall.SIGTERM)
 		l.start(current, n)
 		l.ready(current, n)
-		if s := status(n); i < 4 && !strings.Contains(s, "upgrade swarmd on node") {
+		olderProtocol := commit == SecondRelease
+		if s := status(n); olderProtocol && i < 4 && !strings.Contains(s, "upgrade swarmd on node") {
 			t.Errorf("status does not name the nodes that are left to upgrade:\n%s", s)
 		}
 	}
