@@ -21,6 +21,8 @@ func (c *call) forgetNick() {
 }
 
 func makeContacts(ctx context.Context, m *model, c *call) error {
+	c.device.account.trusts[c.other.account] = true
+	c.other.account.trusts[c.device.account] = true
 	return errors.Join(
 		addContact(ctx, m, &call{device: c.device, account: c.other.account}),
 		addContact(ctx, m, &call{device: c.other, account: c.device.account}))
@@ -41,6 +43,7 @@ func setNick(ctx context.Context, _ *model, c *call) error {
 }
 
 func removeContact(ctx context.Context, m *model, c *call) error {
+	delete(c.device.account.trusts, c.account)
 	c.forgetNick()
 	return m.clearing(ctx, c.device, peer{account: c.account}, c.contact().Remove)
 }
@@ -51,6 +54,7 @@ func acceptRequest(ctx context.Context, _ *model, c *call) error {
 }
 
 func declineRequest(ctx context.Context, m *model, c *call) error {
+	delete(c.device.account.trusts, c.account)
 	c.forgetNick()
 	return m.clearing(ctx, c.device, peer{account: c.account}, c.contact().Decline)
 }
@@ -61,6 +65,7 @@ func (m *model) hasBlocked(d *device, a *account) bool {
 }
 
 func block(ctx context.Context, _ *model, c *call) error {
+	delete(c.device.account.trusts, c.account)
 	if err := c.contact().Block(ctx); err != nil {
 		return err
 	}

@@ -21,6 +21,9 @@ func (m *model) compose(ctx context.Context, c *call) *message {
 	if row, err := c.device.Conversation(c.peer.id()).Get(ctx); err == nil {
 		x.timer = row.Timer
 	}
+	if g := c.peer.group; g != nil {
+		x.groupTimer = g.timer
+	}
 	if to := c.peer.account; to != nil {
 		unaware := filter(to.current(), func(d *device) bool { return !m.hasBlocked(d, c.device.account) })
 		x.blocked = len(unaware) == 0 && to.blockedSince(c.device.account, x.queued)
@@ -199,10 +202,17 @@ func markRead(ctx context.Context, _ *model, c *call) error {
 func setTimer(ctx context.Context, m *model, c *call) error {
 	// A scheduled message gets the timer that its sender knows when it is sent, so note the shortest.
 	for _, x := range m.messages {
-		waiting := x.scheduled && m.journal.storedBy(x).Equal(never)
+		unsent := m.journal.storedBy(x).Equal(never)
+		if unsent && x.to.group != nil && x.to == c.peer && c.duration > 0 {
+			x.groupTimer = min(cmp.Or(x.groupTimer, c.duration), c.duration)
+		}
+		waiting := x.scheduled && unsent
 		if waiting && x.conversation(c.device.account) == c.peer && c.duration > 0 {
 			x.timer.After = min(cmp.Or(x.timer.After, c.duration), c.duration)
 		}
+	}
+	if g := c.peer.group; g != nil {
+		g.timer = c.duration
 	}
 	afterRead := c.choice == "read" && c.duration > 0 && c.peer.group == nil
 	return c.conversation().SetTimer(ctx, client.Timer{After: c.duration, AfterRead: afterRead})

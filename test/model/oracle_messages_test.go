@@ -96,7 +96,8 @@ func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
 
 // mayBeGone reports whether a user's action or a timer may have removed x from a.
 func mayBeGone(x *message, a *account) bool {
-	expired := x.timer.After > 0 && time.Since(x.queued) >= x.timer.After
+	age := time.Since(x.queued)
+	expired := x.timer.After > 0 && age >= x.timer.After || x.groupTimer > 0 && age >= x.groupTimer
 	return x.cleared[a] || x.withdrawn || x.deletedForEveryone() || expired
 }
 
@@ -186,6 +187,9 @@ func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
 	// A change waits for its message, and is dropped from the queue together with it.
 	t.stored.until = later(t.stored.until, o.journal.storedBy(x))
 	if x.cleared[changer] || x.withdrawn && a != changer {
+		return false
+	}
+	if w.key == fieldPinned && x.to.group == nil && a != changer && !a.trusts[changer] {
 		return false
 	}
 	sinceWritten := transfer{t.from, t.to, span{w.at, t.stored.until}}
