@@ -14,7 +14,6 @@
 //   - a leader whose disk hangs (diskwatch.go), and writes after a failed fsync (logstore.go);
 //   - retention in bytes instead of entries (logstore.go, retention.go);
 //   - the cost of idle groups (quiescence.go);
-//   - an entry that followers reject although the leader needs them (withdraw.go);
 //   - faulty peers (validate.go, checkpoint.go, terms.go) and rolled-back disks (history.go).
 //
 // Failures are Unavailable with ErrNotLeader if nothing was proposed, and Unavailable with ErrOutcomeUnknown

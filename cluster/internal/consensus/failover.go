@@ -179,8 +179,8 @@ func (g *Group) startElection() {
 	})
 }
 
-// winsPreVote polls the voters and requires a majority. If unopposed is set, the leader is dead and is not
-// asked, and nobody may object. A rejected leader is asked, because it may withdraw its entries.
+// winsPreVote polls the voters other than the leader. It requires a majority and, if unopposed is set, no
+// objection.
 func (g *Group) winsPreVote(leader raft.ServerID, term uint64, unopposed bool) bool {
 	req := &raft.RequestPreVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.id()),
@@ -199,10 +199,10 @@ func (g *Group) winsPreVote(leader raft.ServerID, term uint64, unopposed bool) b
 			continue
 		}
 		voters++
-		switch {
-		case s.ID == g.id():
+		switch s.ID {
+		case g.id():
 			mayVote = true
-		case s.ID == leader && unopposed:
+		case leader:
 		default:
 			asked++
 			g.spawn(func() {
@@ -252,8 +252,8 @@ func (g *Group) lastEntry() (index, term uint64, err error) {
 	return index, last.Term, err
 }
 
-// answerPreVote answers a pre-vote if this replica knows that its leader is dead or has rejected it, or
-// withdraws entries. It returns nil to let Raft answer.
+// answerPreVote answers a pre-vote if this replica knows that its leader is dead or has rejected it. It
+// returns nil to let Raft answer.
 func (g *Group) answerPreVote(req *raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse {
 	g.mu.Lock()
 	gone := g.deadLeader
@@ -268,11 +268,6 @@ func (g *Group) answerPreVote(req *raft.RequestPreVoteRequest) *raft.RequestPreV
 	}
 	if g.raft.State() == raft.Candidate && req.Term <= resp.Term {
 		return resp // it voted for itself; Raft would promise its vote again, and nobody would win
-	}
-	if req.Term > resp.Term &&
-		g.withdrawsFor(raft.ServerID(req.ID), Position{req.LastLogTerm, req.LastLogIndex}) {
-		resp.Granted = true
-		return resp
 	}
 	if gone == "" {
 		return nil

@@ -60,8 +60,6 @@ type Group struct {
 
 	commits  commitFile
 	required atomic.Pointer[Position] // see RequireEntry
-	// The first entry that this replica wrote as the leader since it last followed one, or 0; see withdraw.go.
-	firstOwn atomic.Uint64
 
 	commands, entries atomic.Uint64
 	snapshotting      atomic.Bool
@@ -153,15 +151,15 @@ func (g *Group) open() (err error) {
 	}
 	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 10 * g.cfg.CommitTimeout,
 		committed: g.committedIn, busy: g.busy, bootstrap: g.bootstrap, preVote: g.answerPreVote,
-		validate: g.validate, withdraw: g.withdraw,
-		sent: g.sentSnapshot, onBadAnswer: g.recordBadAnswer, quiesced: g.quiesced,
+		validate: g.validate,
+		sent:     g.sentSnapshot, onBadAnswer: g.recordBadAnswer, quiesced: g.quiesced,
 		sendHeartbeat: g.sendHeartbeat,
 		adoptTerm:     func(term uint64) { g.spawn(func() { g.advanceTerm(term - 1) }) },
 		checkOwnLog:   g.checkCandidateLog})
 	g.state = &adapter{fsm: g.cfg.FSM, restored: g.restored, onUndecodable: g.skipUndecodable,
 		captured: g.captured,
 		halted:   g.log.isDamaged, onCheck: g.hashState, committed: g.commits.record}
-	g.log.early = g.beforeWrite
+	g.log.early = g.sendEarly
 	g.raft, err = raft.NewRaft(conf, g.state, g.log, g.log, g.snaps, g.trans)
 	if err != nil {
 		_ = g.trans.Close()
@@ -221,17 +219,14 @@ func (g *Group) committedIn(term uint64) (uint64, bool) {
 	return index, g.raft.CurrentTerm() == term
 }
 
-// beforeWrite records who wrote the entries. If this replica leads, it sends them to the followers meanwhile.
-func (g *Group) beforeWrite(entries []*raft.Log, own *writing) {
+// sendEarly sends entries to the followers while this replica writes them, if it leads.
+func (g *Group) sendEarly(entries []*raft.Log, own *writing) {
 	select {
 	case <-g.opened:
-		if g.raft.State() != raft.Leader {
-			g.firstOwn.Store(0)
-			return
+		if g.raft.State() == raft.Leader {
+			g.unquiesce()
+			g.trans.sendEarly(entries, own)
 		}
-		g.firstOwn.CompareAndSwap(0, entries[0].Index)
-		g.unquiesce()
-		g.trans.sendEarly(entries, own)
 	default:
 	}
 }

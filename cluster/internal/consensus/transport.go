@@ -54,8 +54,6 @@ type filters struct {
 	busy      func() bool // whether further entries follow soon
 	// answers a pre-vote; if it is nil or returns nil, Raft answers
 	preVote func(*raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse
-	// may change a vote request before Raft sees it, if not nil; see withdraw.go
-	withdraw func(*raft.RequestVoteRequest)
 	// returns why a call is rejected; nil accepts all calls
 	validate func(call any) error
 	// called with the result of sending a snapshot, if not nil
@@ -149,10 +147,6 @@ func (t *transport) receive(from *peerReader) {
 			if t.bootstrap.intercept(req) {
 				rpc.Respond(&raft.TimeoutNowResponse{}, nil)
 				continue
-			}
-		case *raft.RequestVoteRequest:
-			if t.withdraw != nil {
-				t.withdraw(req)
 			}
 		case *raft.RequestPreVoteRequest:
 			if t.preVote == nil {

@@ -16,7 +16,7 @@ import (
 // Raft trusts its leader, but these replicas have different operators and one may be faulty. A follower
 // therefore validates entries before it appends them, so that no majority can commit an invalid one. This
 // file checks the form of messages, and the Validator checks their contents. A leader is replaced once a
-// majority has rejected it (failover.go), or it cannot commit without those that have (withdraw.go).
+// majority has rejected it (failover.go).
 //
 // A leader can still make replicas diverge by sending different valid entries to different followers. Readers
 // compare replicas for that reason.
@@ -189,22 +189,18 @@ func (g *Group) validateLeader(id raft.ServerID, term uint64) error {
 		*w = leaderRecord{term: term, leader: id, refused: w.refused}
 	}
 	w.heard = time.Now()
-	g.firstOwn.Store(0) // this leader may count the entries as replicated here
 	return nil
 }
 
 // advanceTerm moves Raft to a new term, so that the leader must be elected again. It sends Raft a vote
-// request for an empty log, which raises the term and gets no vote. The channel receives Raft's answer,
-// unless the group closes first.
-func (g *Group) advanceTerm(term uint64) <-chan raft.RPCResponse {
-	answer := make(chan raft.RPCResponse, 1)
+// request for an empty log, which raises the term and gets no vote.
+func (g *Group) advanceTerm(term uint64) {
 	g.trans.deliver(raft.RPC{
 		Command: &raft.RequestVoteRequest{Term: term + 1, LeadershipTransfer: true,
 			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(g.id()),
 				Addr: []byte(g.id())}},
-		RespChan: answer,
+		RespChan: make(chan raft.RPCResponse, 1),
 	})
-	return answer
 }
 
 // recordAppend records that this replica accepts entries from a leader.
