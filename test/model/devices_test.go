@@ -148,7 +148,8 @@ func (m *model) noteConnections() {
 }
 
 func createAccount(ctx context.Context, m *model, c *call) (err error) {
-	a := &account{name: c.name, blocks: map[*account]*spans{}, trusts: map[*account]bool{}}
+	a := &account{name: c.name, blocks: map[*account]*spans{}, trusts: map[*account]bool{},
+		timers: map[*account]time.Duration{}}
 	d := m.newDevice(a, a.name+"1")
 	d.Client, a.phrase, err = client.Create(ctx, d.config, a.name)
 	if err != nil {

@@ -19,7 +19,8 @@ type account struct {
 	writes  []write // to facts of the account
 	// trusts holds the accounts that have been its contacts from the start. Pins from any other may be ignored.
 	trusts map[*account]bool
-	drafts []write // with the text as the value
+	timers map[*account]time.Duration // the shortest that either side has set
+	drafts []write                    // with the text as the value
 }
 
 // current returns the devices that have not been removed.
@@ -82,16 +83,16 @@ type message struct {
 	queued    time.Time // for a scheduled message, when it is due
 	scheduled bool
 	timer     client.Timer
-	// groupTimer is the shortest that members may apply, which its sender may not have known; 0: none.
-	groupTimer time.Duration
-	replyTo    string    // a label
-	file       string    // the contents of its file, or ""
-	uploaded   time.Time // when the file was first sent
-	blocked    bool      // all devices of the recipient had blocked the author when it was written
-	changes    []write
-	deletions  []write           // of the message in one account; only by and at are set
-	cleared    map[*account]bool // the account may have removed it with others
-	withdrawn  bool              // its author removed it before it was acknowledged
+	// unseenTimer is the shortest that may apply although its sender's device did not show it; 0: none.
+	unseenTimer time.Duration
+	replyTo     string    // a label
+	file        string    // the contents of its file, or ""
+	uploaded    time.Time // when the file was first sent
+	blocked     bool      // all devices of the recipient had blocked the author when it was written
+	changes     []write
+	deletions   []write           // of the message in one account; only by and at are set
+	cleared     map[*account]bool // the account may have removed it with others
+	withdrawn   bool              // its author removed it before it was acknowledged
 }
 
 func (x *message) ref() client.Ref { return client.Ref{Author: x.from.account.id, ID: x.id} }

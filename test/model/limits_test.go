@@ -150,13 +150,12 @@ func standingLimit(d *device) limit {
 	return noLimit
 }
 
-// rejoinLimit returns the limit by which a member's device may lack the group's keys. members holds the group
-// as each device with the keys shows it.
-func rejoinLimit(a *account, own client.Group, members []client.Group) limit {
+// rejoinLimit returns the limit by which a member's device may lack the group's keys. admins holds the group
+// as each admin's device that it can reach shows it.
+func rejoinLimit(a *account, own client.Group, admins []client.Group) limit {
 	if own.Status != client.GroupReturning {
 		return noLimit
 	}
-	admins := filter(members, func(v client.Group) bool { return v.Role == client.RoleAdmin })
 	if len(admins) == 0 || slices.ContainsFunc(admins, func(v client.Group) bool { return holds(v, a) }) {
 		return limitRejoin
 	}

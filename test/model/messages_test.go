@@ -20,9 +20,11 @@ func (m *model) compose(ctx context.Context, c *call) *message {
 	x := &message{label: c.name, from: c.device, to: c.peer, queued: time.Now(), cleared: map[*account]bool{}}
 	if row, err := c.device.Conversation(c.peer.id()).Get(ctx); err == nil {
 		x.timer = row.Timer
+	} else { // a conversation that was deleted is not listed
+		x.unseenTimer = c.device.account.timers[c.peer.account]
 	}
 	if g := c.peer.group; g != nil {
-		x.groupTimer = g.timer
+		x.unseenTimer = g.timer
 	}
 	if to := c.peer.account; to != nil {
 		unaware := filter(to.current(), func(d *device) bool { return !m.hasBlocked(d, c.device.account) })
@@ -204,7 +206,7 @@ func setTimer(ctx context.Context, m *model, c *call) error {
 	for _, x := range m.messages {
 		unsent := m.journal.storedBy(x).Equal(never)
 		if unsent && x.to.group != nil && x.to == c.peer && c.duration > 0 {
-			x.groupTimer = min(cmp.Or(x.groupTimer, c.duration), c.duration)
+			x.unseenTimer = min(cmp.Or(x.unseenTimer, c.duration), c.duration)
 		}
 		waiting := x.scheduled && unsent
 		if waiting && x.conversation(c.device.account) == c.peer && c.duration > 0 {
@@ -213,6 +215,9 @@ func setTimer(ctx context.Context, m *model, c *call) error {
 	}
 	if g := c.peer.group; g != nil {
 		g.timer = c.duration
+	} else if a, b := c.device.account, c.peer.account; c.duration > 0 {
+		a.timers[b] = min(cmp.Or(a.timers[b], c.duration), c.duration)
+		b.timers[a] = a.timers[b]
 	}
 	afterRead := c.choice == "read" && c.duration > 0 && c.peer.group == nil
 	return c.conversation().SetTimer(ctx, client.Timer{After: c.duration, AfterRead: afterRead})

@@ -53,11 +53,12 @@ func (o *oracle) judgeListing(d *device) {
 func (o *oracle) compareSiblings(d, e *device) {
 	v, w := o.views[d], o.views[e]
 
-	// Unread counts are compared only between equal conversations; a missing message is one finding.
+	// Unread counts and requests are compared only between equal conversations; a missing message is one finding.
 	unequal := map[string]bool{}
 	for _, x := range o.messages {
 		if !o.compareMessage(x, d, e) {
 			unequal[factUnread+x.conversation(d.account).String()] = true
+			unequal["request "+x.conversation(d.account).String()] = true
 		}
 	}
 

@@ -78,5 +78,17 @@ func (o *oracle) countsAsMember(g *group, a *account) bool {
 
 // awaitsRejoin reports whether d is excused from taking part in g, which may be nil.
 func (o *oracle) awaitsRejoin(d *device, g *group) bool {
-	return g != nil && rejoinLimit(d.account, o.views[d].groups[g], o.joinedViews(g)) != noLimit
+	if g == nil {
+		return false
+	}
+	// Requests and their answers are mail, which a block stops in both directions.
+	var admins []client.Group
+	for _, e := range o.members {
+		v := o.views[e].groups[g]
+		blocked := d.account.blockedSince(e.account, d.born) || e.account.blockedSince(d.account, d.born)
+		if v.Status == client.GroupJoined && v.Role == client.RoleAdmin && !blocked {
+			admins = append(admins, v)
+		}
+	}
+	return rejoinLimit(d.account, o.views[d].groups[g], admins) != noLimit
 }

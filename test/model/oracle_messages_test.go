@@ -97,7 +97,7 @@ func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
 // mayBeGone reports whether a user's action or a timer may have removed x from a.
 func mayBeGone(x *message, a *account) bool {
 	age := time.Since(x.queued)
-	expired := x.timer.After > 0 && age >= x.timer.After || x.groupTimer > 0 && age >= x.groupTimer
+	expired := x.timer.After > 0 && age >= x.timer.After || x.unseenTimer > 0 && age >= x.unseenTimer
 	return x.cleared[a] || x.withdrawn || x.deletedForEveryone() || expired
 }
 
