@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // slowClock is a network on which checking the time takes ten seconds. A device checks it for a group's daily
@@ -18,6 +19,20 @@ func (n slowClock) Times(ctx context.Context, want int,
 	known map[ident.NodeID]time.Time) (map[ident.NodeID]time.Time, error) {
 	time.Sleep(10 * time.Second)
 	return n.Network.Times(ctx, want, known)
+}
+
+// lateMail is a network that delivers the account's own mailbox an envelope per second, so that a device reads
+// a group's mailbox first and acts on each handover before it sees what follows.
+type lateMail struct{ client.Network }
+
+func (n lateMail) Subscribe(ctx context.Context, m ident.MailboxID, build func() []byte, sign client.SignFunc,
+	handle func(envelope.Envelope) error) error {
+	return n.Network.Subscribe(ctx, m, build, sign, func(e envelope.Envelope) error {
+		if e.Namespace < envelope.GroupLog {
+			retry.Sleep(ctx, time.Second)
+		}
+		return handle(e)
+	})
 }
 
 // Each history changes Bob's membership while his second device is off. The first is off when it returns.
@@ -40,6 +55,7 @@ func TestDeviceThatWasOffEndsWithItsSiblingsStatus(t *testing.T) {
 		for line, wrap := range map[string]func(client.Network) client.Network{
 			"fast": func(n client.Network) client.Network { return n },
 			"slow": func(n client.Network) client.Network { return slowClock{n} },
+			"late": func(n client.Network) client.Network { return lateMail{n} },
 		} {
 			t.Run(name+"/"+line, func(t *testing.T) {
 				inFakeTime(t, func(t *testing.T, cluster mailboxes) {
@@ -80,6 +96,52 @@ func TestDeviceThatWasOffEndsWithItsSiblingsStatus(t *testing.T) {
 			})
 		}
 	}
+}
+
+// noSync is a network on which a device cannot store anything for the account's other devices.
+type noSync struct{ client.Network }
+
+func (n noSync) Do(ctx context.Context, purpose string, m ident.MailboxID, b []byte,
+	sign client.SignFunc) (*envelope.Response, ident.Path, error) {
+	r, err := envelope.DecodeRequest(b)
+	if err != nil {
+		return nil, ident.Path{}, err
+	}
+	if put, ok := r.Ops[0].(envelope.Store); ok && put.Namespace == envelope.Sync {
+		return nil, ident.Path{}, errLost
+	}
+	return n.Network.Do(ctx, purpose, m, b, sign)
+}
+
+// The second device records the earlier removal after the first has left, but before the first could say so.
+func TestDepartureOutlastsAnEarlierRemovalThatIsRecordedLater(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, away := twoDevices(t, cluster, "Bob")
+		approve(t, alice, bob)
+		id := alice.group(t, "walkers").ID
+		alice.let(t, id, bob)
+		time.Sleep(time.Minute)
+		away.stop()
+		healthy := bob.cfg
+		bob.cfg.SetNetwork(func(n client.Network) client.Network { return noSync{n} })
+		bob = bob.reopen(t)
+		for _, step := range []string{"remove", "add", "leave"} {
+			changeMembership(t, step, id, alice, bob)
+			time.Sleep(time.Minute)
+		}
+		bob.stop()
+		away = away.reopen(t)
+		time.Sleep(time.Minute)
+		bob.cfg = healthy
+		bob = bob.reopen(t)
+		time.Sleep(5 * time.Minute)
+		for i, d := range []*device{bob, away} {
+			if g, err := d.Group(id).Get(t.Context()); err != nil || g.Status != client.GroupLeft {
+				t.Errorf("device %d: got status %q, %v, want left", i+1, g.Status, err)
+			}
+		}
+	})
 }
 
 func changeMembership(t *testing.T, step string, id ident.GroupID, admin, member *device) {

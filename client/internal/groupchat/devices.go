@@ -226,6 +226,12 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	if err != nil {
 		return err
 	}
+	stay, had := c.stay(tx, id)
+	if had && Status(g.Status) == Left && s.Joined <= stay &&
+		(s.Status == devicesync.GroupJoined || s.Status == devicesync.GroupRemoved) {
+		// The writer did not know of the departure, which looks like a removal in the group's log.
+		return c.recordMembership(tx, g, devicesync.GroupLeft, stay)
+	}
 	if g.state != nil {
 		return c.applyMembershipWithKeys(tx, fx, g, s)
 	}
@@ -239,7 +245,6 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	}
 	switch s.Status {
 	case devicesync.GroupJoined:
-		stay, _ := c.stay(tx, id)
 		switch {
 		case Status(g.Status) == Removed && s.Joined <= stay:
 			return nil // this device knows that the membership has ended
@@ -257,10 +262,6 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	case devicesync.GroupLeft:
 		g.Status = string(Left)
 	case devicesync.GroupRemoved:
-		if stay, ok := c.stay(tx, id); ok && stay == s.Joined && Status(g.Status) == Left {
-			// Another device saw an admin complete the departure.
-			return c.recordMembership(tx, g, devicesync.GroupLeft, stay)
-		}
 		g.Status = string(Removed)
 	case devicesync.GroupDisbanded:
 		g.Status, g.Invitation = string(Disbanded), nil // a disbanded group cannot be rejoined
@@ -282,10 +283,6 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 func (c *Groups) applyMembershipWithKeys(tx *store.Tx, fx *core.Effects, g *group,
 	s devicesync.Standing) error {
 	stay, ok := c.stay(tx, g.ID)
-	if ok && g.Leaving && s.Status == devicesync.GroupRemoved && s.Joined == stay {
-		// As in applyMembership; this device has not yet seen the commit that completed the departure.
-		return c.recordMembership(tx, g, devicesync.GroupLeft, stay)
-	}
 	if !ok || s.Status == devicesync.GroupJoined || g.Leaving || Status(g.Status) != Joined {
 		return nil
 	}

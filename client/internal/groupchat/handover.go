@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -177,7 +178,23 @@ func (c *Groups) applyHandover(ctx context.Context, h store.GroupHandover) error
 	if err != nil {
 		return err
 	}
+	if !c.recorded(h.Group, s) {
+		if err := w.hearFromDevices(ctx); err != nil {
+			return err
+		}
+	}
 	return c.enterHandedOver(h, s, place)
+}
+
+// recorded reports whether the groups document knows of the account's membership in s, or of a later one.
+func (c *Groups) recorded(id ident.GroupID, s *groups.State) (known bool) {
+	c.core.View(func(*store.Tx) error {
+		old, ok := c.membership(id)
+		me := s.Member(c.core.Me)
+		known = ok && me != nil && old.Status != devicesync.GroupDeclined && old.Joined >= me.Joined
+		return nil
+	})
+	return known
 }
 
 // ApplyHandovers makes one attempt to apply each stored handover.

@@ -216,7 +216,8 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 }
 
 // hearFromDevices applies what the account's other devices have stored. Call it before giving up a join: one
-// of them may have used the invitation.
+// of them may have used the invitation. Call it also before recording a status that may be outdated: in the
+// groups document the latest write wins, even if it is about an earlier membership.
 func (w *worker) hearFromDevices(ctx context.Context) error {
 	if !w.c.core.Keys.ManyDevices() {
 		return nil
