@@ -172,7 +172,7 @@ func TestMalformedGroupCopiesAreRefused(t *testing.T) {
 		"cut":                  hand[:len(hand)-1],
 		"bytes at the end":     append(bytes.Clone(ask), 0),
 		"a later version":      swap(hand, 0, 2),
-		"an unknown kind":      swap(hand, 1, 4),
+		"an unknown kind":      swap(hand, 1, 5),
 		"an account for group": swap(hand, 18, ident.AccountType),
 		"an ask with a body":   swap(hand, 1, byte(GroupAsk)),
 		"a handover of none":   swap(ask, 1, byte(GroupHandover)),

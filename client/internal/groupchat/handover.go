@@ -3,7 +3,10 @@ package groupchat
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
+
+	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -26,7 +29,7 @@ func (c *Groups) addHandover(tx *store.Tx, g *group) int64 {
 }
 
 // HandOver queues the keys of all groups for the account's other devices, so that a newly linked device need
-// not ask for them.
+// not ask for them, and the invitations and rejoin requests that await an answer.
 func (c *Groups) HandOver() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for _, id := range tx.GroupIDs() {
@@ -37,6 +40,9 @@ func (c *Groups) HandOver() error {
 			if g.state != nil && Status(g.Status) == Joined {
 				c.addHandover(tx, g)
 				c.shareReturns(tx, id)
+			}
+			if Status(g.Status) == Invited {
+				c.shareInvitation(tx, g)
 			}
 		}
 		return tx.Err()
@@ -53,8 +59,8 @@ func (c *Groups) addGroupCopy(tx *store.Tx, cp account.GroupCopy) int64 {
 	return leg.ID
 }
 
-// applyOwnCopy applies a handover, a request for keys or a member's rejoin request from another device of the
-// account.
+// applyOwnCopy applies a handover, a request for keys, an invitation or a member's rejoin request from another
+// device of the account.
 func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
 	cp, err := account.DecodeGroupCopy(b)
 	if err != nil || cp.From == c.core.Keys.Device() {
@@ -67,6 +73,8 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 	c.WakeScheduler()
 	here := g != nil && g.state != nil && Status(g.Status) == Joined
 	switch {
+	case cp.Kind == account.GroupInvited:
+		return c.takeSharedInvitation(tx, fx, cp)
 	case cp.Kind == account.GroupRejoin:
 		c.takeSharedReturn(tx, cp)
 		if here {
@@ -92,6 +100,35 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 		tx.AddGroupHandover(store.GroupHandover{Group: cp.Group, Body: cp.Body})
 	}
 	return tx.Err()
+}
+
+// shareInvitation queues g's invitation for the account's other devices. It came as a direct message, which a
+// device that is linked later cannot read.
+func (c *Groups) shareInvitation(tx *store.Tx, g *group) {
+	since := binary.BigEndian.AppendUint64(nil, uint64(g.Since))
+	c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupInvited, From: c.core.Keys.Device(), Group: g.ID,
+		Body: append(since, g.Invitation...)})
+}
+
+// takeSharedInvitation applies an invitation from shareInvitation. It is never accepted automatically: the
+// device that received it has left it to the user.
+func (c *Groups) takeSharedInvitation(tx *store.Tx, fx *core.Effects, cp *account.GroupCopy) error {
+	raw := cryptobyte.String(cp.Body)
+	var since uint64
+	if !raw.ReadUint64(&since) {
+		return nil
+	}
+	in, err := groups.DecodeInvitation(raw)
+	if err != nil || in.Group != cp.Group {
+		return nil
+	}
+	g, fresh, err := c.invited(tx, in, raw, trust(c.byContact(tx, raw)))
+	if err != nil || !fresh {
+		return err
+	}
+	g.Since = unixms.Time(since)
+	c.changed(fx, g.ID)
+	return c.holdInvitation(tx, fx, g, in)
 }
 
 // takeHandovers adds the leaf keys of the stored handovers to g's state, and drops all but those of other

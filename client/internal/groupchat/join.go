@@ -120,6 +120,11 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person
 		}
 		return c.askToJoin(tx, g, in)
 	}
+	return c.holdInvitation(tx, fx, g, in)
+}
+
+// holdInvitation leaves a fresh invitation for the user to answer.
+func (c *Groups) holdInvitation(tx *store.Tx, fx *core.Effects, g *group, in *groups.Invitation) error {
 	told := Status(g.Status) == Invited
 	if Status(g.Status) != Waiting { // a join in progress continues
 		g.Status, g.Warning = string(Invited), ""

@@ -193,7 +193,7 @@ func (c *Groups) groupEnded(tx *store.Tx, fx *core.Effects, g *group, how Status
 // groupInvited adds a notice of a pending invitation.
 func (c *Groups) groupInvited(tx *store.Tx, fx *core.Effects, g *group, in *groups.Invitation) error {
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_INVITED, By: in.Inviter[:], Members: [][]byte{c.core.Me[:]}}
-	c.notice(tx, fx, g, noticeID("invited", g.ID, in.Serial), n, unixms.Of(fx.Now), g.Cursor)
+	c.notice(tx, fx, g, noticeID("invited", g.ID, in.Serial), n, g.Since, g.Cursor)
 	return tx.Err()
 }
 
