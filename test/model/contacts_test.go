@@ -44,7 +44,7 @@ func setNick(ctx context.Context, _ *model, c *call) error {
 
 func removeContact(ctx context.Context, m *model, c *call) error {
 	delete(c.device.account.trusts, c.account)
-	c.forgetNick()
+	c.device.wrote(factNick+c.account.name, "") // a removal also drops a sibling's concurrent change
 	return m.clearing(ctx, c.device, peer{account: c.account}, c.contact().Remove)
 }
 

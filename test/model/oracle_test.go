@@ -125,7 +125,7 @@ func (m *model) probeFiles(o *oracle) {
 				got, err = io.ReadAll(r)
 				return errors.Join(err, r.Close())
 			})
-			if errors.Is(err, client.ErrNotFound) && fileLimit(x) != noLimit {
+			if errors.Is(err, client.ErrNotFound) && (fileLimit(x) != noLimit || x.deletedForEveryone()) {
 				continue
 			}
 			if err != nil || string(got) != x.file {
