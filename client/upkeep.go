@@ -50,7 +50,7 @@ func (c *Client) upkeepLoop(ctx context.Context) error {
 			c.core.Log.Debug("upkeep failed", "error", err)
 			delay = retry.NextDelay(delay, err)
 		} else {
-			delay = c.out.UntilAnswerDue(upkeepEvery)
+			delay = c.out.UntilQueryDue(upkeepEvery)
 		}
 		t := time.NewTimer(delay)
 		select {

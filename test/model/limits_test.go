@@ -38,6 +38,8 @@ const (
 	retention = 14 * day
 	// maxSilence is the 16 days after which a device is omitted, less the day to which its last visit is known.
 	maxSilence = 15 * day
+	// receiptMemory is how long a recipient can tell whether a message has arrived.
+	receiptMemory = 60 * day
 	// window is how far back devices compare their conversations.
 	window = 90 * day
 )
@@ -113,6 +115,15 @@ func couldFetch(d *device, t transfer, deadline time.Time) bool {
 func historyLimit(d *device, x *message) limit {
 	if d.noHistory && x.queued.Before(d.born) {
 		return limitNoHistory
+	}
+	return noLimit
+}
+
+// receiptLimit returns the limit by which x may count as failed although it arrived.
+func receiptLimit(x *message) limit {
+	age, to := time.Since(x.queued), x.to.account
+	if to != nil && age >= retention && (!to.trusts[x.from.account] || age >= receiptMemory) {
+		return limitExpiry
 	}
 	return noLimit
 }

@@ -98,6 +98,10 @@ func unschedule(ctx context.Context, _ *model, c *call) error {
 }
 
 func resend(ctx context.Context, _ *model, c *call) error {
+	// An edited message is resent with the conversation's present timer.
+	if x := c.message; x.to.account != nil {
+		x.unseenTimer = c.device.account.timers[x.to.account]
+	}
 	_, err := c.handle().Resend(ctx)
 	return err
 }

@@ -20,9 +20,9 @@ const (
 // gateHistories are played by every run of the tests.
 var gateHistories = []history{
 	{seed: 21, steps: defaultSteps, nodes: 1, classes: gateClasses},
-	{seed: 25, steps: defaultSteps, nodes: 1, classes: gateClasses},
-	{seed: 28, steps: defaultSteps, nodes: 1, classes: gateClasses},
-	{seed: 31, steps: defaultSteps, nodes: 1, classes: gateClasses},
+	{seed: 4, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
+	{seed: 8, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
+	{seed: 14, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
 	{seed: 27, steps: defaultSteps, nodes: 3, classes: gateClasses},
 	{seed: 29, steps: defaultSteps, nodes: 5, classes: gateClasses},
 }

@@ -172,7 +172,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		switch s := o.views[d].messages[x]; {
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
-		case s.state == client.StateFailed && arrived:
+		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit:
 			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && !mayFail:
 			o.fail("needless-failure", "%v is failed on %s: %v", x, d, s.cause)

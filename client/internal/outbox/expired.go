@@ -21,7 +21,8 @@ import (
 // they return and answer.
 const (
 	answerWithin = 2 * time.Minute // before a query counts as unanswered
-	askEvery     = time.Hour       // between checks whether an absent recipient has returned
+	// The checks whether an absent recipient has returned get rarer with the time since this device returned.
+	firstCheck, rarestCheck = time.Minute, time.Hour
 )
 
 // FailExpired marks the texts as failed that expired without a receipt, so that the user can resend them.
@@ -57,17 +58,15 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error { return o.ask(tx, fx, now, present) })
 }
 
-// OnAsked registers f to be called when a query was queued, after which UntilAnswerDue changes. Call it before Run.
+// OnAsked registers f to be called when queries were rescheduled, which changes UntilQueryDue. Call it before Run.
 func (o *Outbox) OnAsked(f func()) { o.asked = f }
 
-// UntilAnswerDue returns how long until FailExpired must run for an unanswered query, at most limit.
-func (o *Outbox) UntilAnswerDue(limit time.Duration) time.Duration {
+// UntilQueryDue returns how long until FailExpired must run for a query, at most limit.
+func (o *Outbox) UntilQueryDue(limit time.Duration) time.Duration {
 	now := o.core.NowMS()
 	o.core.View(func(tx *store.Tx) error { // FailExpired reports any error
 		for _, q := range tx.DueReceiptQueries(now.Add(limit)) {
-			if q.Asked {
-				limit = min(limit, max(q.Due.Sub(now), time.Second))
-			}
+			limit = min(limit, max(q.Due.Sub(now), time.Second))
 		}
 		return nil
 	})
@@ -118,17 +117,18 @@ func (o *Outbox) ask(tx *store.Tx, fx *core.Effects, now unixms.Time, present ma
 			tx.PutReceiptQuery(q)
 		default:
 			failed = append(failed, q.Message)
-			q.Due = now.Add(askEvery)
+			returned := unixms.Time(tx.Number(store.MetaReturnedAt))
+			q.Due = now.Add(min(max(now.Sub(returned), firstCheck), rarestCheck))
 			tx.PutReceiptQuery(q)
 		}
 	}
 	o.failUndelivered(tx, fx, failed, causeUnconfirmed)
+	fx.Then(o.asked)
 	for peer, ids := range ask {
 		if err := o.convs.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_QUERY, ids, now); err != nil {
 			return err
 		}
 		fx.Kick(peer)
-		fx.Then(o.asked)
 	}
 	return tx.Err()
 }
