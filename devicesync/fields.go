@@ -74,6 +74,7 @@ var (
 	GroupAdmins   = Field{Groups, 4, Set}    // account IDs to ask for a rejoin, at most MaxGroupAdmins
 	GroupSpare    = Field{Groups, 5, Latest} // secret recovery keys of a sole admin; empty: none
 	GroupKnown    = Field{Groups, 6, Latest} // its name when the account joined, or as the user set it
+	GroupPast     = Field{Groups, 7, Latest} // the first key generation after the last membership
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

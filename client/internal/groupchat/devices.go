@@ -159,7 +159,20 @@ func (c *Groups) recordDeparture(tx *store.Tx, fx *core.Effects, g *group) error
 			return err
 		}
 	}
+	if uint64(g.Past) > c.recordedPast(g.ID) {
+		if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupPast, string(g.ID[:]),
+			devicesync.Uint(uint64(g.Past))); err != nil {
+			return err
+		}
+	}
 	return c.core.SaveDocuments(tx)
+}
+
+// recordedPast returns the first generation after the account's last membership, or 0 if it is unknown. A device
+// that never had the keys learns it only from the groups document.
+func (c *Groups) recordedPast(id ident.GroupID) uint64 {
+	b, _ := c.core.Docs.Get(devicesync.GroupPast, string(id[:]))
+	return devicesync.AsUint(b)
 }
 
 func (c *Groups) setStay(tx *store.Tx, id ident.GroupID, joined uint64) {

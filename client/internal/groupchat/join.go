@@ -47,6 +47,8 @@ func (c *Groups) invited(tx *store.Tx, in *groups.Invitation, raw []byte,
 	switch {
 	case in.NotAfter <= c.core.NowMS() || in.Generation < g.Past || Status(g.Status) == Disbanded,
 		in.Bound && told && !follows(in, s),
+		// No admin would answer the request, so the join would wait forever.
+		!in.Door && uint64(in.Generation) < c.recordedPast(in.Group),
 		g.state != nil && in.Generation <= g.state.Generation(),
 		// The admins were already asked; only their invitations count.
 		Status(g.Status) == Returning && by == ofStranger &&
