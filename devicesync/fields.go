@@ -75,6 +75,7 @@ var (
 	GroupSpare    = Field{Groups, 5, Latest} // secret recovery keys of a sole admin; empty: none
 	GroupKnown    = Field{Groups, 6, Latest} // its name when the account joined, or as the user set it
 	GroupPast     = Field{Groups, 7, Latest} // the first key generation after the last membership
+	GroupVoid     = Field{Groups, 8, Latest} // SHA-256 of the last personal invitation whose join failed
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

@@ -251,6 +251,10 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	if Status(g.Status) == Disbanded {
 		return nil // disbanding is final
 	}
+	if Status(g.Status) == Invited && c.isVoid(id, g.Invitation) {
+		g.Status, g.Invitation = string(Removed), nil
+		c.save(tx, g)
+	}
 	in, err := groups.DecodeInvitation(g.Invitation)
 	invited := err == nil && follows(in, s) && (Status(g.Status) == Invited || Status(g.Status) == Waiting)
 	if invited && s.Status != devicesync.GroupJoined || c.reinvited(g) {

@@ -47,6 +47,7 @@ func (c *Groups) invited(tx *store.Tx, in *groups.Invitation, raw []byte,
 	switch {
 	case in.NotAfter <= c.core.NowMS() || in.Generation < g.Past || Status(g.Status) == Disbanded,
 		in.Bound && told && !follows(in, s),
+		c.isVoid(in.Group, raw),
 		// No admin would answer the request, so the join would wait forever.
 		!in.Door && uint64(in.Generation) < c.recordedPast(in.Group),
 		g.state != nil && in.Generation <= g.state.Generation(),
@@ -236,6 +237,9 @@ func (w *worker) hearFromDevices(ctx context.Context) error {
 
 // joinEnded abandons a join that no admin will answer.
 func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string) error {
+	if err := c.recordVoid(g); err != nil {
+		return err
+	}
 	g.Status, g.Invitation, g.Keys, g.Request, g.Asked = string(Removed), nil, nil, nil, false
 	g.Cause, g.Warning = why, ""
 	c.save(tx, g)
