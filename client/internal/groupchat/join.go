@@ -123,7 +123,15 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person
 		}
 		return c.askToJoin(tx, g, in)
 	}
-	return c.holdInvitation(tx, fx, g, in)
+	if err := c.holdInvitation(tx, fx, g, in); err != nil {
+		return err
+	}
+	// A device that was linked while the invitation was in transit cannot read it. Only the invitations of
+	// known admins are passed on, so that strangers cannot multiply their traffic.
+	if c.core.Keys.ManyDevices() && c.reinvited(g) {
+		c.shareInvitation(tx, g)
+	}
+	return tx.Err()
 }
 
 // holdInvitation leaves a fresh invitation for the user to answer.
