@@ -78,6 +78,8 @@ func pack(p *history.Packer, r history.Record) bool {
 		return p.Unsent(r)
 	case *history.Draft:
 		return p.Draft(r)
+	case *history.Offer:
+		return p.Offer(r)
 	}
 	return false
 }

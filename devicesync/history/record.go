@@ -19,6 +19,7 @@ const (
 	kindFiles    = 6
 	kindUnsent   = 7
 	kindDraft    = 8
+	kindOffer    = 9
 )
 
 // Limits of a record's fields.
@@ -247,7 +248,7 @@ func addText(b *cryptobyte.Builder, s string, most int) {
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(s)) })
 }
 
-// Record is a *Message, *Person, *Change, *Reaction, *Piece, *Files, *Unsent or *Draft.
+// Record is a *Message, *Person, *Change, *Reaction, *Piece, *Files, *Unsent, *Draft or *Offer.
 type Record interface{ decode(cryptobyte.String) bool }
 
 // Read calls f for each record of a chunk, in order, skipping unknown kinds. Byte slices in them alias
@@ -290,6 +291,8 @@ func newRecord(kind uint8) Record {
 		return new(Unsent)
 	case kindDraft:
 		return new(Draft)
+	case kindOffer:
+		return new(Offer)
 	}
 	return nil
 }

@@ -7,8 +7,11 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// maxCause limits the bytes of Unsent.Cause.
-const maxCause = 1_024
+// Limits in bytes of Unsent.Cause and Offer.Name.
+const (
+	maxCause    = 1_024
+	maxUsername = 255
+)
 
 // Unsent precedes the Message record of an own message that is queued or has failed.
 type Unsent struct {
@@ -22,6 +25,22 @@ type Draft struct {
 	Conversation string
 	At           unixms.Time
 	Text         string
+}
+
+// Offer is a username that another account offers to this one.
+type Offer struct {
+	From ident.AccountID
+	Seed [32]byte // of the key that controls the name until the offer is accepted
+	Name string
+}
+
+// Offer adds o and reports whether it fits.
+func (p *Packer) Offer(o *Offer) bool {
+	var b cryptobyte.Builder
+	b.AddBytes(o.From[:])
+	b.AddBytes(o.Seed[:])
+	addText(&b, o.Name, maxUsername)
+	return p.add(kindOffer, b.BytesOrPanic())
 }
 
 // Unsent adds u and reports whether it fits.
@@ -56,4 +75,8 @@ func (d *Draft) decode(s cryptobyte.String) bool {
 	}
 	d.Text = string(s)
 	return true
+}
+
+func (o *Offer) decode(s cryptobyte.String) bool {
+	return s.CopyBytes(o.From[:]) && s.CopyBytes(o.Seed[:]) && readText(&s, &o.Name, maxUsername) && s.Empty()
 }

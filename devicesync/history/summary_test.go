@@ -73,9 +73,11 @@ func TestStateRecordsSurviveEncoding(t *testing.T) {
 	p := history.NewPacker(history.MaxRecords)
 	p.Unsent(unsent)
 	p.Draft(draft)
+	offer := &history.Offer{From: ident.AccountID{4}, Seed: [32]byte{5}, Name: "kestrel"}
+	p.Offer(offer)
 	var got []history.Record
 	err := history.Read(p.Bytes(), func(r history.Record) { got = append(got, r) })
-	if want := []history.Record{unsent, draft}; err != nil || !reflect.DeepEqual(got, want) {
+	if want := []history.Record{unsent, draft, offer}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }

@@ -73,7 +73,10 @@ func (m *model) mend() {
 	m.faults.partitions = nil
 }
 
-func growCluster(m *model, _ *call) { m.world.Join(m.t) }
+func growCluster(m *model, _ *call) {
+	time.Sleep(10 * time.Second) // nodes that have just started have yet to elect the directory's leader
+	m.world.Join(m.t)
+}
 
 // withDevicesOff mends the cluster and runs f while no device runs.
 func (m *model) withDevicesOff(f func()) {

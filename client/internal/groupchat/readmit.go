@@ -255,7 +255,8 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 			return err
 		}
 		left := max(at.Add(recoveryDoubt).Sub(c.core.Net.Now()), from[id].Sub(c.core.NowMS()))
-		if held[id] = left > 0; left > 0 && (next == 0 || left < next) {
+		held[id] = left > 0
+		if left > 0 && (next == 0 || left < next) {
 			next = left
 		}
 	}

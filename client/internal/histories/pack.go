@@ -61,6 +61,14 @@ func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 		conversation := hex.EncodeToString(r.Account[:])
 		text, at := tx.Draft(conversation)
 		return p.Draft(&history.Draft{Conversation: conversation, At: at, Text: text})
+	case store.RefOffers:
+		for _, o := range tx.NameOffers() {
+			offer := history.Offer{From: o.Sender, Name: o.Name}
+			copy(offer.Seed[:], o.Seed)
+			if o.Sender == r.Account && !p.Offer(&offer) {
+				return false
+			}
+		}
 	case store.RefPeer:
 		return p.Person(historyPerson(tx.Peer(r.Account), tx.PeerEvents(r.Account)))
 	case store.RefChanges:

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
+	"github.com/starling-swarm/starling/internal/username"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -52,6 +53,10 @@ func (im *importer) run(records []byte) error {
 			im.reaction(rec)
 		case *history.Draft:
 			im.draft(rec)
+		case *history.Offer:
+			if name, err := username.Parse(rec.Name); err == nil {
+				im.tx.AddNameOffer(store.NameOffer{Sender: rec.From, Name: string(name), Seed: rec.Seed[:]})
+			}
 		}
 	})
 	if err != nil {

@@ -23,6 +23,7 @@ const (
 	RefChanges RefKind = 3 // the changes and reactions of message ID by Account
 	RefFile    RefKind = 4 // Size bytes of the sealed File, from At on
 	RefDraft   RefKind = 5 // the draft of the conversation with Account, which may be a group's ID
+	RefOffers  RefKind = 6 // the usernames that Account offers
 )
 
 // Ref identifies an item of the store to include in a history.
@@ -44,7 +45,7 @@ func encodeRefs(refs []Ref) (out []byte) {
 		switch r.Kind {
 		case RefMessage:
 			out = binary.BigEndian.AppendUint64(out, uint64(r.Seq))
-		case RefPeer, RefDraft:
+		case RefPeer, RefDraft, RefOffers:
 			out = append(out, r.Account[:]...)
 		case RefChanges:
 			out = append(append(out, r.ID[:]...), r.Account[:]...)
@@ -56,7 +57,8 @@ func encodeRefs(refs []Ref) (out []byte) {
 	return out
 }
 
-var refSizes = map[RefKind]int{RefMessage: 8, RefPeer: 33, RefChanges: 16 + 33, RefFile: 16 + 8 + 4, RefDraft: 33}
+var refSizes = map[RefKind]int{RefMessage: 8, RefPeer: 33, RefChanges: 16 + 33, RefFile: 16 + 8 + 4, RefDraft: 33,
+	RefOffers: 33}
 
 func decodeRefs(b []byte) (out []Ref, err error) {
 	bad := fault.New(fault.Corrupt, "read history plan", "malformed")
@@ -70,7 +72,7 @@ func decodeRefs(b []byte) (out []Ref, err error) {
 		switch r.Kind {
 		case RefMessage:
 			r.Seq = int64(binary.BigEndian.Uint64(p))
-		case RefPeer, RefDraft:
+		case RefPeer, RefDraft, RefOffers:
 			copy(r.Account[:], p)
 		case RefChanges:
 			copy(r.ID[:], p)
@@ -88,10 +90,10 @@ func decodeRefs(b []byte) (out []Ref, err error) {
 const recentOfEach = 20
 
 // PlanHistory returns everything that a new device lacks, in sending order: the newest message of each
-// conversation, the next few of each, the peers and drafts, and then the rest, newest first. conversations is their
+// conversation, the next few of each, the peers, drafts and offers of usernames, and then the rest, newest first. conversations is their
 // number, and top is the largest seq.
 func (tx *Tx) PlanHistory() (refs []Ref, messages, conversations int, top int64) {
-	changed, peers := tx.changedMessages(), tx.PlanExtras(0)
+	changed, peers := tx.changedMessages(), append(tx.PlanExtras(0), tx.planOffers()...)
 	var newest, older []Ref
 	var recent [][]Ref         // per conversation, without its newest message
 	places := map[string]int{} // index in recent
@@ -170,5 +172,15 @@ func (tx *Tx) planDrafts(since unixms.Time) (refs []Ref) {
 			refs = append(refs, r)
 			return true
 		})
+	return refs
+}
+
+func (tx *Tx) planOffers() (refs []Ref) {
+	tx.Query("SELECT sender, count(*) * 200 FROM name_offers GROUP BY sender", nil, func(s *sqlite3.Stmt) bool {
+		r := Ref{Kind: RefOffers, Size: s.ColumnInt(1)}
+		copy(r.Account[:], s.ColumnRawBlob(0))
+		refs = append(refs, r)
+		return true
+	})
 	return refs
 }
