@@ -245,3 +245,18 @@ func TestGuestReadsTheHistoryOfItsInvitation(t *testing.T) {
 		})
 	}
 }
+
+// An admin that did not get the answer to its commit proposes the change again.
+func TestCommittedInvitationIsNotProposedAgain(t *testing.T) {
+	eachForm(t, func(t *testing.T, form Form) {
+		b, alice := foundForm(t, 1, form)
+		ch, _, err := NewBoundInvite(rand.Reader, b.now.Add(time.Hour), 0, []ident.AccountID{accountOf(2)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.commit(t, alice, ch)
+		if _, err := alice.Propose(rand.Reader, b.now, ch); !errors.Is(err, fault.Exists) {
+			t.Errorf("got %v, want exists", err)
+		}
+	})
+}

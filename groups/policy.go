@@ -328,6 +328,10 @@ func (c *core) takeLeaves(all []LeafUpdate) error {
 
 // prune drops the obsolete parts of ch. If no addition remains, it returns the first one's error.
 func (c *core) prune(ch Change, at unixms.Time) (*Change, error) {
+	if _, err := c.findInvite(ch.Invite.Serial); ch.Kind == KindInvite && err == nil {
+		// The log would accept it in place of itself, but the nodes refuse keys that they already have.
+		return nil, nothing("invitation %d already exists", ch.Invite.Serial)
+	}
 	seen := map[ident.AccountID]bool{}
 	ch.Targets = slices.DeleteFunc(slices.Clone(ch.Targets), func(t Target) bool {
 		m := c.member(t.Account)
