@@ -341,3 +341,27 @@ type namedConn struct {
 }
 
 func (c namedConn) Peer() ident.NodeID { return c.id }
+
+// A client sends a message again, and distrusts the node that acknowledged it, if other replicas deny having it.
+func TestRestartedReplicaDoesNotDenyAnAcknowledgedEnvelope(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		m := newMailbox("alice")
+		replicas := c.replicasOf(m)
+		m.genesis(t, replicas[0].node)
+		m.send(t, replicas[0].node, 0)
+		for _, n := range replicas {
+			n.crash()
+		}
+		alone := replicas[1]
+		alone.start()
+		time.Sleep(5 * time.Second)
+		has := envelope.Has{Namespace: envelope.Inbox,
+			Hash: envelope.HashOf(m.id, envelope.Inbox, [envelope.KeySize]byte{}, body(0))}
+		if err := m.do(t, alone.node, m.own, 0, has).Err(); err != nil && !errors.Is(err, fault.Unavailable) {
+			t.Errorf("got %v, want the envelope or unavailable", err)
+		}
+	})
+}

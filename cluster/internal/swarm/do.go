@@ -135,7 +135,12 @@ func (r *Replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
 	if errors.Is(resp.Err(), fault.WrongSwarm) && !req.OwnWord() {
 		return nil
 	}
-	if leadership, _, _, _ := r.Role(); leadership != nil || req.OwnWord() {
+	leadership, _, known, _ := r.Role()
+	if req.OwnWord() && !known && mayBeOutdated(resp) {
+		// After a restart, the state lacks committed entries until a leader confirms them.
+		return r.svc.refusal(fault.New(fault.Unavailable, "handle request", "swarm %s has no leader", r.id)).Encode()
+	}
+	if leadership != nil || req.OwnWord() {
 		return resp.Encode()
 	}
 	if behind || mayBeOutdated(resp) {
