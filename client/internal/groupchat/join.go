@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -107,6 +108,9 @@ func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string)
 		return err
 	}
 	g.Status, g.Invitation, g.Keys, g.Request, g.Asked = string(Removed), nil, nil, nil, false
+	if s, _ := c.membership(g.ID); s.Status == devicesync.GroupLeft {
+		g.Status = string(Left) // as on the account's other devices
+	}
 	g.Cause, g.Warning = why, ""
 	c.save(tx, g)
 	fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID,

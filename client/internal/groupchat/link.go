@@ -103,6 +103,9 @@ func (g *group) roomForLink(now time.Time) error {
 var errOldLink = fault.New(fault.Denied, "join group",
 	"the link is older than the removal of this account: ask for a new one")
 
+var errStillLeaving = fault.New(fault.Denied, "join group",
+	"this account has left the group, and no admin has confirmed that yet: ask an admin for a new link")
+
 var errLinkClosed = fault.New(fault.NotFound, "make group link", "another admin closed the link immediately")
 
 // publishLink stores the invitation in the link's mailbox and saves the link's pin.
@@ -285,6 +288,8 @@ func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) 
 			// Replace any other pending invitation.
 			g.Invitation, g.Name, g.Since = raw, naming.Clean(in.Name), unixms.Of(fx.Now)
 			err = c.askToJoin(tx, g, in)
+		case g.Leaving:
+			return errStillLeaving
 		case g.lives():
 		case in.NotAfter <= unixms.Of(fx.Now):
 			return fault.New(fault.NotFound, "join group", "the link has expired: ask for a new one")

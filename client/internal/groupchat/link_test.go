@@ -43,6 +43,20 @@ func TestClosedLinkLeadsNowhere(t *testing.T) {
 	})
 }
 
+func TestJoinIsRefusedUntilTheDepartureIsConfirmed(t *testing.T) {
+	testenv.Slow(t)
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		link := alice.link(t, id, 1, 0)
+		alice.kill()
+		ok(t, "leave", bob.Leave(patient(t), id))
+		if _, err := bob.JoinLink(patient(t), link.Link); !errors.Is(err, errStillLeaving) {
+			t.Errorf("got %v, want %v", err, errStillLeaving)
+		}
+	})
+}
+
 func TestUsedUpLinkIsCleared(t *testing.T) {
 	testenv.Slow(t)
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {

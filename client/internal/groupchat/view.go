@@ -59,7 +59,7 @@ func (c *Groups) viewGroup(tx *store.Tx, g *group) View {
 			}
 		}
 	}
-	if out.Status == Removed {
+	if out.Status == Removed || out.Status == Left {
 		out.Cause = g.Cause
 	}
 	asks := tx.GroupAsks(g.ID)
