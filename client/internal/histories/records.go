@@ -155,6 +155,9 @@ func (im *importer) addMissed(m *store.Message) bool {
 	if at < history.WindowStart(now) { // its deletion may be forgotten
 		return false
 	}
+	if m.Mine && m.State == store.StateQueued && at < c.core.Floor(im.tx) { // no repair would report its failure
+		return false
+	}
 	if peer, err := ident.ParseAccountID(m.Conversation); err == nil && !m.Mine && peer != c.core.Me {
 		p, _ := c.people.Get(im.tx, peer) // an unknown account is not approved
 		m.Request = !p.Approved
