@@ -98,7 +98,7 @@ func (m *model) watch(ctx context.Context, d *device, events *client.Subscriptio
 		case e.Kind == client.EventMessage && e.Message != nil:
 			m.journal.noteMessage(d, e.Message)
 		case e.Kind == client.EventState && e.Receipt != nil:
-			m.journal.noteState(e.Receipt.ID, e.Receipt.State)
+			m.journal.noteState(d, e.Receipt.ID, e.Receipt.State)
 		case e.Kind == client.EventNotice:
 			m.trace("    notice on %s: %s", d, e.Text)
 			m.journal.noteNotice(d, e.Text)

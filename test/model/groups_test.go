@@ -140,6 +140,7 @@ func leaveGroup(ctx context.Context, m *model, c *call) error {
 	done, err := s.depart(func() error { return c.groupHandle().Leave(ctx) })
 	if done {
 		s.leaving = true
+		s.left = write{by: c.device, at: time.Now()}
 		s.commits = max(s.commits, commits)
 	}
 	return err

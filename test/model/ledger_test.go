@@ -143,6 +143,7 @@ type membership struct {
 	certain  spans // it was a member, and is owed the messages
 	possible spans // it may have been a member, or was granted the history
 	leaving  bool  // it has left, and the group may not have committed that yet
+	left     write // the last departure; only by and at are set
 	// unknown is set by a change that timed out. Such a change is durable and takes effect at any later time.
 	unknown bool
 	// commits is the length of the group's log at the last change. Devices that know less are out of date.
@@ -153,10 +154,11 @@ type membership struct {
 
 // A journal collects what devices report in the background.
 type journal struct {
-	mu      sync.Mutex
-	stored  map[client.MessageID]time.Time
-	shown   map[sighting]bool
-	notices map[*device][]string
+	mu        sync.Mutex
+	stored    map[client.MessageID]time.Time
+	shown     map[sighting]bool
+	sawStored map[sighting]bool
+	notices   map[*device][]string
 }
 
 type sighting struct {
@@ -166,23 +168,34 @@ type sighting struct {
 
 func newJournal() *journal {
 	return &journal{
-		stored:  map[client.MessageID]time.Time{},
-		shown:   map[sighting]bool{},
-		notices: map[*device][]string{},
+		stored:    map[client.MessageID]time.Time{},
+		shown:     map[sighting]bool{},
+		sawStored: map[sighting]bool{},
+		notices:   map[*device][]string{},
 	}
 }
 
-func (j *journal) noteState(id client.MessageID, state client.State) {
+func (j *journal) noteState(d *device, id client.MessageID, state client.State) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	_, known := j.stored[id]
-	if !known && state != client.StateQueued && state != client.StateFailed {
+	if state == client.StateQueued || state == client.StateFailed {
+		return
+	}
+	j.sawStored[sighting{d, id}] = true
+	if _, known := j.stored[id]; !known {
 		j.stored[id] = time.Now()
 	}
 }
 
+// acknowledged reports whether the device that sent x has seen it stored. Its recipients may have it earlier.
+func (j *journal) acknowledged(x *message) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.sawStored[sighting{x.from, x.id}]
+}
+
 func (j *journal) noteMessage(d *device, msg *client.Message) {
-	j.noteState(msg.ID, msg.State)
+	j.noteState(d, msg.ID, msg.State)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.shown[sighting{d, msg.ID}] = true

@@ -277,6 +277,22 @@ func standingLimit(d *device) limit {
 	return noLimit
 }
 
+// departureLife is how long the nodes keep a member's notice that it leaves.
+const departureLife = 30 * day
+
+// departureLimit returns the limit by which a group may still list an account that has left it. views holds the
+// group as each device shows it that has its keys.
+func departureLimit(s *membership, views []client.Group) limit {
+	if s.left.by == nil || s.certain.isOpen() {
+		return noLimit
+	}
+	hasAdmin := slices.ContainsFunc(views, func(v client.Group) bool { return v.Role == client.RoleAdmin })
+	if !hasAdmin || s.left.by.removed() && time.Since(s.left.at) >= departureLife {
+		return limitFormerMember
+	}
+	return noLimit
+}
+
 // knowsAdmin reports whether d's account must have learned of an admin's promotion. After a recovery, that takes an
 // earlier device that had the opportunity.
 func knowsAdmin(d *device, admin *membership) bool {

@@ -16,6 +16,7 @@ func (o *oracle) judgeGroup(g *group) {
 		switch {
 		case joined && !s.possible.isOpen():
 			o.fail("group-intruder", "%s is in %s, which its account has left or never joined", d, g.name)
+		case v.Status == client.GroupLeft && departureLimit(s, o.joinedViews(g)) != noLimit:
 		case !joined && (s.certain.isOpen() || o.countsAsMember(g, d.account)) && !o.awaitsRejoin(d, g):
 			o.fail("group-limbo", "%s is a member of %s, but shows %q (%s)", d, g.name, v.Status, v.Cause)
 		}
