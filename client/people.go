@@ -2,13 +2,13 @@ package client
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
-	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -30,10 +30,10 @@ func (h ContactHandle) Get(ctx context.Context) (out Contact, err error) {
 	if err := ctx.Err(); err != nil {
 		return out, err
 	}
-	if err := account.CheckID(id); err != nil {
-		return out, err
-	}
 	err = c.core.View(func(tx *store.Tx) error {
+		if _, err := c.people.Get(tx, id); errors.Is(err, fault.NotFound) { // it validates an ID only once
+			return err
+		}
 		out = c.contact(tx, id)
 		known := len(tx.Peer(id).Chain) > 0 || tx.Peer(id).Name != ""
 		for _, f := range []devicesync.Field{devicesync.ContactApproved, devicesync.ContactBlocked,

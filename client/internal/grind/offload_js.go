@@ -34,14 +34,10 @@ func offload(job string, args ...any) []byte {
 // Batch is the most messages to process between two calls of Yield.
 const Batch = 32
 
-// Yield lets the worker handle events, such as the user's requests, if it has not done so for a while.
+// Yield lets the worker handle events, such as the user's requests, and lets other goroutines finish their work.
 func Yield() {
-	pause := js.Global().Get("pause")
-	if pause.Type() != js.TypeFunction {
-		return
-	}
-	turn := pause.Invoke()
-	if !turn.Truthy() {
+	yield := js.Global().Get("yieldToOthers")
+	if yield.Type() != js.TypeFunction {
 		return
 	}
 	turned := make(chan struct{})
@@ -50,6 +46,6 @@ func Yield() {
 		return nil
 	})
 	defer done.Release()
-	turn.Call("then", done)
+	yield.Invoke().Call("then", done)
 	<-turned
 }

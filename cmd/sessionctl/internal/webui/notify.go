@@ -74,10 +74,24 @@ func (a *account) worded(conversation, kind, text string, stranger bool) (n noti
 // recentCall is the age up to which a group call is worth joining.
 const recentCall = 5 * time.Minute
 
+// announces reports whether a message in a conversation could be read aloud or notified. It saves the lookups for each
+// message of a backlog.
+func (s *Server) announces(conversation string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lastUsed != nil && s.lastUsed.showing() == conversation {
+		return true
+	}
+	if s.bestTab(func(p presence) bool { return p.focused }) != nil {
+		return false
+	}
+	return s.cfg.Desktop != nil || s.bestTab(func(p presence) bool { return p.canNotify }) != nil
+}
+
 // announce tells the user of another's message, of a missed call, or of a group call.
 func (a *account) announce(m *client.Message) {
 	peer, err := ident.ParsePeer(m.Conversation)
-	if m.Mine || m.From == a.me || err != nil {
+	if m.Mine || m.From == a.me || err != nil || !a.srv.announces(m.Conversation) {
 		return
 	}
 	from := a.nameIn(a.ctx, m.Conversation, m.From)

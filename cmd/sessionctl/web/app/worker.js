@@ -43,19 +43,32 @@ scope.host = {
 // a turn.
 const sliceMs = 40;
 let turned = 0;
+let waitingTurns = 0;
 
-function pause() {
-  if (performance.now() - turned < sliceMs) return undefined;
+/** @returns {Promise<void>} */
+function turn() {
   const {port1, port2} = new MessageChannel(); // timers are throttled in the background
   port2.postMessage(null);
+  waitingTurns++;
   return new Promise((resolve) => port1.onmessage = () => {
+    waitingTurns--;
     turned = performance.now();
     port1.close();
-    resolve(undefined);
+    resolve();
   });
 }
 
-scope.pause = pause;
+const pause = () => performance.now() - turned < sliceMs ? undefined : turn();
+
+/** Limits how long a transfer, which always has more work, can delay incoming messages. */
+const maxYieldedTurns = 8;
+
+// Waits until other work has finished. Rendering takes dozens of transactions, and would otherwise wait for a batch
+// of messages before each.
+scope.yieldToOthers = async () => {
+  await turn();
+  for (let i = 0; i < maxYieldedTurns && waitingTurns > 0; i++) await turn();
+};
 
 /** @type {Worker[]} */
 const idleGrinders = [];
