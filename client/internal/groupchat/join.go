@@ -161,7 +161,7 @@ func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 			}
 		}
 	}
-	return nil
+	return w.endIfWithdrawn(ctx, in, len(batch))
 }
 
 const (

@@ -1,0 +1,65 @@
+package groupchat
+
+import (
+	"context"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// Admins do not answer a join request whose invitation was withdrawn, and the nodes still accept an invitee's
+// requests. An invitation that allows a self-join can read the log, which shows the withdrawal.
+
+// endIfWithdrawn abandons a join request if one of the last n commits of w.log has withdrawn its invitation.
+func (w *worker) endIfWithdrawn(ctx context.Context, in *groups.Invitation, n int) error {
+	log := w.log.commits
+	for i := max(0, len(log)-n); in.Door && i < len(log); i++ {
+		c, err := envelope.DecodeCommit(log[i].Body)
+		if err != nil || c.Kind != groups.KindRevokeInvite || c.Index <= in.HeadIndex {
+			continue
+		}
+		denied, err := w.deniesJoin(ctx, in, log[:i+1])
+		if err != nil {
+			return err
+		}
+		if !denied {
+			continue
+		}
+		return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+			g, err := w.c.get(tx, w.id)
+			if err != nil || Status(g.Status) != Waiting || !g.by(in) {
+				return orNoGroup(err)
+			}
+			return w.c.joinEnded(tx, fx, g, "the invitation was withdrawn")
+		})
+	}
+	return nil
+}
+
+// deniesJoin reports whether a self-join at the end of log would have been denied. A single node could cause that by
+// returning a wrong slot, so several must agree.
+func (w *worker) deniesJoin(ctx context.Context, in *groups.Invitation, log []envelope.Envelope) (bool, error) {
+	keys, err := groups.NewKeys(cryptoRand)
+	if err != nil {
+		return false, err
+	}
+	k := &joinAttempt{selfJoin: &selfJoin{log: log}, in: in, ticket: in.DoorTicket(w.c.core.Me, keys)}
+	at := min(w.c.core.NowMS(), in.NotAfter).Time() // a later commit may have admitted the account before the expiry
+	for range slotWitnesses {
+		places := k.slots()
+		slot, _, err := w.nextJoinSlot(ctx, k, &places)
+		if err != nil || slot == nil {
+			return false, err
+		}
+		_, _, err = k.shared.Join(cryptoRand, at, w.c.core.Cluster.ID, k.ticket, in, nil, bodies(log), slot)
+		if !errors.Is(err, fault.Denied) {
+			return false, nil
+		}
+		w.c.core.Net.Elsewhere(w.mailbox)
+	}
+	return true, nil
+}
