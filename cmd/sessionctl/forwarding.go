@@ -57,7 +57,8 @@ var anyProxyCommands = []string{"daemon", "daemon status", "daemon stop", "net s
 
 func isForwardable(cmd *cobra.Command) bool {
 	noun, _, _ := strings.Cut(commandName(cmd), " ")
-	joins := commandName(cmd) == "device link" && cmd.Flags().NArg() == 0
+	showsCode, _ := cmd.Flags().GetBool("qr")
+	joins := commandName(cmd) == "device link" && cmd.Flags().NArg() == 0 && !showsCode
 	if noun == "desktop" || noun == "profile" {
 		return commandName(cmd) == "desktop run" || commandName(cmd) == "profile export"
 	}

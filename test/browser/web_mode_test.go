@@ -71,7 +71,12 @@ func (u *user) linkTo(open func(link string) *page) *page {
 	must(u.t, pairing.Start())
 	u.t.Cleanup(func() { _ = pairing.Process.Kill() }) // it has ended, unless the test has failed
 	lines := bufio.NewReader(shown)
-	p := open((&process{lines: lines}).next(u.t)["web_link"].(string))
+	first := (&process{lines: lines}).next(u.t)
+	link, ok := first["web_link"].(string)
+	if !ok {
+		u.t.Fatalf("device link: got %v, want a web link", first)
+	}
+	p := open(link)
 	p.awaits("Add Starling to your home screen")
 	p.press("Continue in this browser")
 	rest, _ := io.ReadAll(lines)

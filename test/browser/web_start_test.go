@@ -132,6 +132,7 @@ func TestCommandLineLinksAPhoneInAPrivateCluster(t *testing.T) {
 	s := newSite(t, node.EmbeddedConfig{Nodes: 1, InviteOnly: true})
 	alice := s.user("Alice")
 	alice.run("send", alice.id, "A note from before")
+	alice.start("daemon", "run", "--json").next(t) // as the desktop app does all day
 	alice.linkTo(newPhone(t, android).visit).sees("A note from before")
 }
 
