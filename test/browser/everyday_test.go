@@ -106,6 +106,10 @@ func TestBackAndReloadStayInTheApp(t *testing.T) {
 	back()
 	p.seesNo("Only you see it")
 	p.do(chromedp.Reload())
+	if *webMode { // its client restarts, and knows the places only while it runs
+		p.sees("Welcome, Alice")
+		p.press("Bob", "Chat menu", "Details")
+	}
 	p.sees("Safety number")
 	if state := eval[string](p, "JSON.stringify(history.state) + location"); strings.Contains(state, bob.id[2:20]) {
 		t.Errorf("the browser's history names the conversation: %s", state)
