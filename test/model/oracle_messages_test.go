@@ -179,6 +179,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 			continue
 		}
 		switch s := o.views[d].messages[x]; {
+		case s.state == client.StateQueued && ageLimit(author, x) != noLimit && o.missedOutcome(x, d):
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit && o.resentLimit(t) == noLimit:
@@ -187,6 +188,14 @@ func (o *oracle) judgeState(x *message, t transfer) {
 			o.fail("needless-failure", "%v is failed on %s: %v", x, d, s.cause)
 		}
 	}
+}
+
+// missedOutcome reports whether a sibling of d has sent x and no longer shows it as queued.
+func (o *oracle) missedOutcome(x *message, d *device) bool {
+	return slices.ContainsFunc(o.devicesOf(d.account), func(e *device) bool {
+		sender := e != d && (e == x.from || x.scheduled)
+		return sender && (!o.views[e].readable(x) || o.views[e].messages[x].state != client.StateQueued)
+	})
 }
 
 // changeIsDue reports whether a must have applied a change of x.

@@ -83,6 +83,7 @@ func takeBackup(m *model, c *call) {
 				m.noteRollback(taken)
 				m.gatherDevices()
 			case nodes >= 3: // with fewer, the founder is the only signer and refuses to run
+				time.Sleep(time.Minute) // nodes that have just joined become signers
 				m.replaceTreeOfFirstNode(data, image)
 			}
 		}
