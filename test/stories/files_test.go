@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -67,6 +68,31 @@ func TestFileReachesEveryDevice(t *testing.T) {
 		alice.sends(t, bob.id(), "holiday.bin", file)
 		for _, d := range []*device{bob, laptop, phone} {
 			d.saves(t, "holiday.bin", file)
+		}
+	})
+}
+
+// A player opens a voice message while the download that began on its arrival completes.
+func TestFileOpensWhileItsDownloadCompletes(t *testing.T) {
+	testenv.Slow(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		for i := range 30 {
+			name := fmt.Sprint(i, ".bin")
+			alice.sends(t, bob.id(), name, noise(1, 1000))
+			file := bob.gets(t, name).Attachments[0]
+			var readers sync.WaitGroup
+			for range 8 {
+				readers.Go(func() {
+					in, err := bob.SeekAttachment(t.Context(), file)
+					if err != nil {
+						t.Errorf("open %s: %v", name, err)
+						return
+					}
+					in.Close()
+				})
+			}
+			readers.Wait()
 		}
 	})
 }
