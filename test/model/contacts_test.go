@@ -74,6 +74,8 @@ func block(ctx context.Context, _ *model, c *call) error {
 		blocks[c.account] = new(spans)
 	}
 	blocks[c.account].set(true)
+	own := c.device.account
+	own.blockings = append(own.blockings, write{by: c.device, at: time.Now(), key: c.account.name})
 	return nil
 }
 

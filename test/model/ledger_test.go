@@ -21,8 +21,9 @@ type account struct {
 	trusts map[*account]bool
 	timers map[*account]time.Duration // the shortest that either side has set
 	// reckless is set if its user changes devices although a restore is not settled.
-	reckless bool
-	drafts   []write // with the text as the value
+	reckless  bool
+	drafts    []write // with the text as the value
+	blockings []write // with the blocked account's name as the key
 }
 
 // current returns the devices that have not been removed.

@@ -153,6 +153,16 @@ func writeLimit(d *device, at time.Time) limit {
 	return noLimit
 }
 
+// blockLimit returns the limit by which d may never have learned of the block that applied to x.
+func blockLimit(d *device, x *message) limit {
+	for _, w := range slices.Backward(d.account.blockings) {
+		if w.key == x.from.account.name && w.at.Before(x.queued) && d.born.After(x.queued) {
+			return writeLimit(w.by, w.at)
+		}
+	}
+	return noLimit
+}
+
 // attemptTime is how long a device keeps trying to store a message before it checks again that it may.
 const attemptTime = 20 * time.Second
 

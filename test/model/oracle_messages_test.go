@@ -61,7 +61,7 @@ func (o *oracle) judgeAccess(x *message, t transfer, d *device) {
 	switch {
 	case !x.involves(d.account):
 		o.fail("leak", "%s shows %v", d, x)
-	case x.blocked:
+	case x.blocked && blockLimit(d, x) == noLimit:
 		o.fail("leak-blocked", "%s shows %v from a blocked account", d, x)
 	case !x.scheduled && t.stored.from.After(x.from.removedAt) && o.undoneLimit(x.from.removedAt, t) == noLimit &&
 		attemptLimit(x, t) == noLimit:
