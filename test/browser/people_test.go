@@ -13,6 +13,8 @@ func TestPeopleAreNotConfused(t *testing.T) {
 	testenv.Long(t)
 	alice, bob := friends(t)
 	carol, stranger := newUser(t, "Carol"), newUser(t, "Stranger")
+	p := alice.open() // each device notes the renames that it sees
+	p.sees("hello")
 	name := "bob" + bob.id[2:10]
 	bob.run("account", "rename", name)
 	bob.run("send", alice.id, "I have a new name")
@@ -20,7 +22,6 @@ func TestPeopleAreNotConfused(t *testing.T) {
 	alice.run("contact", "add", carol.id)
 	carol.run("contact", "add", alice.id)
 	carol.run("send", alice.id, "Carol here")
-	p := alice.open()
 	p.sees("Carol here", "I have a new name")
 
 	// A contact's name is not looked up as a username, in a chat or in a group.
