@@ -59,7 +59,6 @@ func (c *Attachments) locate(ctx context.Context, f *bodyv1.Attachment) string {
 	c.mu.Lock()
 	known := c.holders[id] == ref
 	c.mu.Unlock()
-	partial := exists(c.partPath(id))
 	switch {
 	case exists(c.path(ref)):
 		return c.path(ref)
@@ -77,8 +76,6 @@ func (c *Attachments) locate(ctx context.Context, f *bodyv1.Attachment) string {
 			return c.partPath(id)
 		}
 		return c.locate(ctx, f) // another reader has just renamed it
-	case partial && !exists(c.partPath(id)): // its download has just renamed it
-		return c.locate(ctx, f)
 	}
 	return ""
 }
@@ -88,12 +85,6 @@ func (c *Attachments) complete(from string, f *bodyv1.Attachment) (string, error
 	ref, id := referenceOf(f), idOf(keyOf(f))
 	c.naming.Lock()
 	defer c.naming.Unlock()
-	c.mu.Lock()
-	known := c.holders[id] == ref
-	c.mu.Unlock()
-	if known && exists(c.path(id)) && !exists(from) { // a reader and the download both found it complete
-		return c.path(id), nil
-	}
 	if exists(c.path(id)) {
 		return c.path(ref), safefile.Rename(from, c.path(ref))
 	}

@@ -28,6 +28,10 @@ func (c *Attachments) OpenSeeker(ctx context.Context, message ident.MessageID,
 		if err != nil {
 			return nil, err
 		}
+		// A download that has other readers may not have given the file its final name yet.
+		if err := c.await(ctx, message, f); err != nil {
+			return nil, err
+		}
 	}
 	in, err := os.Open(c.locate(ctx, f))
 	if err != nil {
