@@ -42,7 +42,7 @@ func TestFirstStartToFirstMessage(t *testing.T) {
 	p.press("Create account")
 
 	p.sees("Save your recovery phrase")
-	words := eval[[]string](p, `[...document.querySelectorAll('li')].map((li) => li.textContent)`)
+	words := eval[[]string](p, `[...document.querySelectorAll('#start li')].map((li) => li.textContent)`)
 	p.screen("phrase")
 	p.press("I have written them down")
 	p.sees("Word number")
