@@ -287,8 +287,8 @@ func standingLimit(d *device) limit {
 	return noLimit
 }
 
-// departureLife is how long the nodes keep a member's notice that it leaves.
-const departureLife = 30 * day
+// leaveTTL is the time to live of a leave request on the nodes.
+const leaveTTL = 30 * day
 
 // departureLimit returns the limit by which a group may still list an account that has left it. views holds the
 // group as each device shows it that has its keys.
@@ -297,7 +297,7 @@ func departureLimit(s *membership, views []client.Group) limit {
 		return noLimit
 	}
 	hasAdmin := slices.ContainsFunc(views, func(v client.Group) bool { return v.Role == client.RoleAdmin })
-	if !hasAdmin || s.left.by.removed() && time.Since(s.left.at) >= departureLife {
+	if !hasAdmin || s.left.by.removed() && time.Since(s.left.at) >= leaveTTL {
 		return limitFormerMember
 	}
 	return noLimit
