@@ -1,7 +1,6 @@
 package groupchat
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 
@@ -211,110 +210,6 @@ func (c *Groups) QueueErase(tx *store.Tx, id ident.GroupID, m *store.Message) {
 			SentAt: c.core.NowMS(),
 			Body:   m.Envelope})
 	}
-}
-
-// deliver stores a message in a group's mailbox. If a newer generation has started, it catches up with the
-// log and encrypts the message again under the same ID.
-func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
-	return c.toGroup(ctx, &leg, func(tx *store.Tx, g *group) (envelope.Op, account.Signer, error) {
-		if err := c.checkRepaired(tx, g); err != nil {
-			return nil, nil, err
-		}
-		leg.Sealed = tx.DeliverySealed(leg.ID) // a rebase discards it
-		if leg.Sealed == nil || leg.Certs != uint64(g.state.Generation()) ||
-			core.SealExpired(leg, c.core.Net.Now()) {
-			s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
-			if err != nil {
-				return nil, nil, err
-			}
-			leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
-			tx.SealDelivery(leg.ID, leg.Sealed, leg.Certs)
-		}
-		tx.DropGroupTasks(g.ID, taskQuiet) // the message may be stored long before it is read back
-		generation := g.state.Generation()
-		put := envelope.Store{Namespace: envelope.GroupMail, TTL: mailTTL, IfGeneration: &generation,
-			Body: leg.Sealed}
-		c.markForPush(&put, g.ID, leg.Body)
-		return put, seedKey{g.state.WriteKey()}, nil
-	})
-}
-
-// deliverErase deletes a message from a group's mailbox, if this account is still a moderator.
-func (c *Groups) deliverErase(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
-	if len(leg.Body) != len(envelope.Hash{}) {
-		return path, fault.New(fault.Invalid, "delete from group", "hash of %d bytes", len(leg.Body))
-	}
-	path, err = c.toGroup(ctx, &leg, func(tx *store.Tx, g *group) (envelope.Op, account.Signer, error) {
-		seed, ok := g.state.ModerateKey()
-		if !ok {
-			return nil, nil, fault.New(fault.Denied, "delete from group", "this account is no longer a "+
-				"moderator")
-		}
-		return envelope.Delete{Namespace: envelope.GroupMail,
-			Hashes: []envelope.Hash{envelope.Hash(leg.Body)}}, seedKey{seed}, nil
-	})
-	if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) {
-		return path, nil // left to other moderators, or already deleted
-	}
-	return path, err
-}
-
-// toGroup sends a request with the group's newest keys. Errors: Denied (this account is not a member),
-// Unavailable (it has no keys yet).
-func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*store.Tx, *group) (envelope.Op,
-	account.Signer, error)) (path ident.Path, err error) {
-	id := ident.GroupID(leg.Peer)
-	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
-	if err != nil {
-		return path, err
-	}
-	for range 8 {
-		var op envelope.Op
-		var key account.Signer
-		var refused error
-		err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-			op, key, refused = c.buildForGroup(tx, id, build)
-			return tx.Err()
-		})
-		if err == nil {
-			err = refused
-		}
-		if err != nil {
-			return path, err
-		}
-		_, path, err = c.core.Request(ctx, core.PurposeSend, &envelope.Request{Mailbox: mailbox,
-			Ops: []envelope.Op{op}}, key)
-		if !core.Superseded(err) && !core.IsGone(err) {
-			return path, err
-		}
-		if err := c.catchUp(ctx, id); err != nil {
-			return path, err
-		}
-	}
-	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "the group's keys keep changing")
-}
-
-func (c *Groups) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store.Tx, *group) (envelope.Op,
-	account.Signer, error)) (envelope.Op, account.Signer, error) {
-	g, err := c.get(tx, id)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := g.mayWrite("send to group"); err != nil {
-		return nil, nil, err
-	}
-	switch {
-	case g.selfJoining():
-		return nil, nil, fault.New(fault.Unavailable, "send to group",
-			"this account is about to join; the message stays queued")
-	case Status(g.Status) == Waiting:
-		return nil, nil, fault.New(fault.Unavailable, "send to group",
-			"no admin has admitted this account yet; the message stays queued")
-	case !g.opens():
-		return nil, nil, fault.New(fault.Unavailable, "send to group",
-			"this device does not have the group's keys yet; the message stays queued")
-	}
-	return build(tx, g)
 }
 
 // ApplySentCopy applies an account-private change that another device made to a group conversation.
