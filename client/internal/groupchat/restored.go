@@ -125,6 +125,7 @@ func (c *Groups) compareLogs(ctx context.Context, e store.GroupTask) error {
 		}
 		if err != nil {
 			c.core.Log.Debug("group log not compared", "error", err)
+			settled = false // the notes to the admins may remain to be repeated
 		}
 	} else {
 		c.kick(e.Group)
