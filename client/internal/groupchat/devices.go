@@ -159,9 +159,13 @@ func (c *Groups) recordDeparture(tx *store.Tx, fx *core.Effects, g *group) error
 			return err
 		}
 	}
-	if uint64(g.Past) > c.recordedPast(g.ID) {
+	past := g.Past
+	if g.Leaving { // the commit that confirms the departure begins this generation or a later one
+		past = g.state.Generation() + 1
+	}
+	if uint64(past) > c.recordedPast(g.ID) {
 		if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupPast, string(g.ID[:]),
-			devicesync.Uint(uint64(g.Past))); err != nil {
+			devicesync.Uint(uint64(past))); err != nil {
 			return err
 		}
 	}
@@ -258,7 +262,12 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	}
 	in, err := groups.DecodeInvitation(g.Invitation)
 	invited := err == nil && follows(in, s) && (Status(g.Status) == Invited || Status(g.Status) == Waiting)
-	if invited && s.Status != devicesync.GroupJoined || c.reinvited(g) {
+	byLink := invited && Status(g.Status) == Waiting && !in.Bound && !in.Door
+	if byLink && uint64(in.Generation) < c.recordedPast(id) {
+		return c.joinEnded(tx, fx, g, errOldLink.Detail)
+	}
+	refused := byLink && had && s.Joined <= stay // see returnRefused
+	if invited && s.Status != devicesync.GroupJoined || c.reinvited(g) || refused {
 		return nil // the invitation is newer than the ended membership
 	}
 	switch s.Status {

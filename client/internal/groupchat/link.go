@@ -281,6 +281,8 @@ func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) 
 		switch {
 		case err != nil:
 			return err
+		case fresh && !in.Door && Status(g.Status) == Returning:
+			err = c.askInviter(tx, g, in)
 		case fresh || Status(g.Status) == Invited || g.Status == Declined && g.Invitation != nil ||
 			g.asksAt(in),
 			// If this join is not allowed, the log will show why.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -79,6 +81,24 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 		c.setReturnTask(tx, e.Group, next, returnAgain+retry.Jitter(0, time.Hour))
 		return tx.Err()
 	})
+}
+
+// askInviter handles a link that the user opens while the account may still be a member. Admins ignore a member's
+// join request, so the account asks to rejoin, also of the link's creator. It keeps the link in case it was removed.
+func (c *Groups) askInviter(tx *store.Tx, g *group, in *groups.Invitation) error {
+	c.save(tx, g)
+	if in.Inviter == c.core.Me {
+		return tx.Err()
+	}
+	err := c.core.Docs.Add(devicesync.GroupAdmins, string(g.ID[:]), in.Inviter[:])
+	if err != nil && !errors.Is(err, fault.Limited) {
+		return err
+	}
+	if _, asked := tx.GroupTask(g.ID, taskAsked); asked { // otherwise the first request is still to come
+		c.setReturnTask(tx, g.ID, taskReturn, 0)
+		c.WakeScheduler()
+	}
+	return c.core.SaveDocuments(tx)
 }
 
 // setReturnTask schedules taskReturn or taskSpare.
@@ -210,6 +230,9 @@ func (c *Groups) returnRefused(tx *store.Tx, fx *core.Effects, g *group, joined 
 	c.changed(fx, g.ID)
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_REMOVED, Members: [][]byte{c.core.Me[:]}}
 	c.notice(tx, fx, g, noticeID("end", g.ID, joined), n, c.core.NowMS(), g.Cursor)
+	if in, err := groups.DecodeInvitation(g.Invitation); err == nil && !in.Bound { // see askInviter
+		return c.askToJoin(tx, g, in)
+	}
 	return tx.Err()
 }
 
