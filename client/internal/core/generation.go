@@ -124,7 +124,7 @@ func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
 	var body []byte
 	if made := c.making.Load(); made != nil && made.G == g && c.fits(g, made.Group) {
 		body = made.Group
-	} else if body, err = c.readGroup(ctx, g); err != nil {
+	} else if body, err = c.findGroup(ctx, g); err != nil {
 		return false, err
 	}
 	if err := c.journalGeneration(g, body); err != nil {
@@ -167,6 +167,25 @@ func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
 func (c *Core) fits(g ident.Generation, body []byte) (fits bool) {
 	c.Keys.Read(func(s *account.State) { fits = s.Fits(g, body) })
 	return fits
+}
+
+// findGroup is readGroup, except that it fails if the nodes lack the generation's certificate too. A restore has then
+// undone the generation since this device read of it, and the missing group does not mean that it was revoked.
+func (c *Core) findGroup(ctx context.Context, g ident.Generation) ([]byte, error) {
+	body, err := c.readGroup(ctx, g)
+	if body != nil || err != nil {
+		return body, err
+	}
+	certs, err := c.ReadCerts(ctx, 0, 0)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range account.OpenCerts(c.Me, certs) {
+		if l.Cert.G >= g {
+			return c.readGroup(ctx, g) // another device may have just stored both again
+		}
+	}
+	return nil, errAwaitsKeys
 }
 
 // readGroup returns a generation's device group, or nil if there is none. A second replica must confirm the
