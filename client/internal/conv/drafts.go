@@ -26,8 +26,25 @@ func (c *Conversations) MergeDraft(tx *store.Tx, fx *core.Effects, conversation,
 	if !tx.SetDraft(conversation, text, at) {
 		return false
 	}
+	if text != "" {
+		c.endSentDraft(tx, conversation, at)
+	}
 	c.ConversationChanged(fx, conversation)
 	return true
+}
+
+// recentMessages bounds the search for the message that ended a draft.
+const recentMessages = 100
+
+// endSentDraft clears the draft of a time if the account has sent a message since. A group message takes another route
+// than the draft that it ends, and can arrive first.
+func (c *Conversations) endSentDraft(tx *store.Tx, conversation string, at unixms.Time) {
+	recent, _ := tx.Messages(store.Query{Conversation: conversation, Newest: true, Limit: recentMessages}) // see tx.Err
+	for _, m := range recent {
+		if m.Mine && !m.Notice && m.SentAt > at {
+			c.EndDraft(tx, conversation, m.SentAt)
+		}
+	}
 }
 
 // EndDraft clears a conversation's draft, unless it is newer than the message sent at sentAt.
