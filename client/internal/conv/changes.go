@@ -160,7 +160,7 @@ func (c *Conversations) ApplyStoredChanges(tx *store.Tx, m *store.Message) bool 
 // reports whether a row was added.
 func (c *Conversations) AddMessage(tx *store.Tx, fx *core.Effects, m *store.Message,
 	expire *bodyv1.Timer) bool {
-	if c.IsCleared(m) || !c.SetExpiry(m, expire, unixms.Of(fx.Now)) {
+	if c.IsCleared(m) || c.KeepCleared(tx, fx, m) || !c.SetExpiry(m, expire, unixms.Of(fx.Now)) {
 		if _, ok := tx.MessageOf(m.Sender, m.ID); !ok {
 			tx.NoteGone(m)
 		}

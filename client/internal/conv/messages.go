@@ -244,7 +244,11 @@ func (c *Conversations) Duplicate(tx *store.Tx, fx *core.Effects, m *store.Messa
 // has.
 func (c *Conversations) KeepCleared(tx *store.Tx, fx *core.Effects, m *store.Message) bool {
 	_, clearedAt := c.cleared(m.Conversation)
-	if m.Sender == c.core.Me || m.SentAt > latest(clearedAt) || c.IsCleared(m) || !tx.IsGone(m.ID, m.Sender, m.Conversation) {
+	if m.Sender == c.core.Me || clearedAt == 0 || c.IsCleared(m) || !tx.IsGone(m.ID, m.Sender, m.Conversation) {
+		return false
+	}
+	// A message that its sender has resent has a new time.
+	if m.SentAt > latest(clearedAt) && !tx.GoneArrivedBy(m, latest(clearedAt)) {
 		return false
 	}
 	if _, shown := tx.MessageOf(m.Sender, m.ID); shown { // a mark of its deletion

@@ -70,6 +70,16 @@ func (tx *Tx) dropContent(message ident.MessageID, author ident.AccountID, conve
 	tx.Exec("DELETE FROM reactions WHERE "+which, message[:], author[:], conversation)
 }
 
+// GoneArrivedBy reports whether NoteGone has recorded m as a message that had arrived by a time.
+func (tx *Tx) GoneArrivedBy(m *Message, at unixms.Time) (found bool) {
+	tx.Query("SELECT 1 FROM gone WHERE message = ? AND author = ? AND at <= ?", []any{m.ID[:], m.Sender[:], at},
+		func(*sqlite3.Stmt) bool {
+			found = true
+			return false
+		})
+	return found
+}
+
 // IsGone reports whether a message was deleted, removed, cleared or has expired.
 func (tx *Tx) IsGone(message ident.MessageID, author ident.AccountID, conversation string) (gone bool) {
 	tx.Query("SELECT 1 FROM changes WHERE message = ?1 AND author = ?2 AND conversation = ?3 AND "+isDeletion+
