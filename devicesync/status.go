@@ -53,19 +53,19 @@ func (r *Replica) RemovedBy(doc Doc, subject string) ident.DeviceID {
 	return r.removedAt(subjectKey{doc, subject}).Device
 }
 
-// ChangedOnlyBy reports whether a device gave all Latest fields of a subject their values.
-func (r *Replica) ChangedOnlyBy(device ident.DeviceID, doc Doc, subject string) bool {
+// Writers returns the devices that gave the Latest fields of a subject their values.
+func (r *Replica) Writers(doc Doc, subject string) (devices []ident.DeviceID) {
 	s := r.subjects[subjectKey{doc, subject}]
 	if s == nil {
-		return true
+		return nil
 	}
 	for _, e := range slices.Concat(s.settled, s.dirty) {
 		if e.key.field.Shape != Latest {
 			continue
 		}
-		if current := r.read(e.key); current != nil && current.clock.Device != device {
-			return false
+		if current := r.read(e.key); current != nil && !slices.Contains(devices, current.clock.Device) {
+			devices = append(devices, current.clock.Device)
 		}
 	}
-	return true
+	return devices
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -117,7 +118,7 @@ func (c *Syncer) ApplyDelta(tx *store.Tx, fx *core.Effects, delta []byte, e enve
 
 // afterRemoval resolves local changes to a contact that another device removed. If this device has written to
 // the contact since, it is approved again. Other changes are dropped, unless the device that removed the contact
-// made them afterwards.
+// has changed it again.
 func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) error {
 	id := p.Account
 	if _, ok := c.core.Docs.Get(devicesync.ContactApproved, string(id[:])); ok || c.people.Blocked(id) {
@@ -132,7 +133,8 @@ func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) e
 	}
 	remover := c.core.Docs.RemovedBy(devicesync.Contacts, string(id[:]))
 	for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations} {
-		if c.core.Docs.ChangedOnlyBy(remover, doc, string(id[:])) {
+		writers := c.core.Docs.Writers(doc, string(id[:]))
+		if len(writers) == 0 || slices.Contains(writers, remover) {
 			continue
 		}
 		if err := c.core.Docs.Remove(now, doc, string(id[:])); err != nil {
@@ -179,6 +181,9 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 			}
 			if b := c.people.Block(id); b.Cuts() && tx.ForgetSince(id, b.From, b.Until) > 0 {
 				c.convs.ConversationChanged(fx, id.String())
+			}
+			if err := c.groups.DropBlocked(tx, fx, id); err != nil {
+				return err
 			}
 			fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 		}

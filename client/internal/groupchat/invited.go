@@ -102,7 +102,7 @@ func (c *Groups) supersedes(tx *store.Tx, g *group, in *groups.Invitation, by tr
 // applyInvitation applies a received invitation. One from an approved contact is accepted automatically, up
 // to a rate limit; any other waits for the user.
 func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person, from ident.AccountID,
-	raw []byte) error {
+	raw []byte, storedAt unixms.Time) error {
 	in, err := groups.DecodeInvitation(raw)
 	if err != nil || from == c.core.Me || from != in.Inviter {
 		return nil
@@ -111,7 +111,7 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person
 	if err != nil || !fresh {
 		return err
 	}
-	g.Since = unixms.Of(fx.Now)
+	g.Since = min(storedAt, unixms.Of(fx.Now))
 	c.changed(fx, g.ID)
 	_, stranded := tx.GroupTask(g.ID, taskStranded)
 	readmitted := stranded && slices.Contains(c.groupAdmins(g.ID), from)
@@ -167,5 +167,5 @@ func (c *Groups) answerLate(tx *store.Tx, fx *core.Effects, g *group) error {
 	if err != nil {
 		return nil // invalid account ID
 	}
-	return c.applyInvitation(tx, fx, p, in.Inviter, raw)
+	return c.applyInvitation(tx, fx, p, in.Inviter, raw, unixms.Of(fx.Now))
 }

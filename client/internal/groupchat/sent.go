@@ -144,5 +144,5 @@ func (c *Groups) handleInvitationMail(tx *store.Tx, fx *core.Effects, m *inbox.M
 	if m.From.Approved {
 		fx.Delivered(m.Sender, m.ID)
 	}
-	return c.applyInvitation(tx, fx, m.From, m.Sender, b.GetInvitation())
+	return c.applyInvitation(tx, fx, m.From, m.Sender, b.GetInvitation(), m.Envelope.StoredAt)
 }

@@ -66,6 +66,30 @@ func (c *Groups) boundWaiting(tx *store.Tx, fx *core.Effects, came *group) error
 	return tx.Err()
 }
 
+// DropBlocked drops the unanswered invitations that an account sent while another device had blocked it.
+func (c *Groups) DropBlocked(tx *store.Tx, fx *core.Effects, from ident.AccountID) error {
+	block := c.people.Block(from)
+	if !block.Cuts() {
+		return nil
+	}
+	for _, id := range tx.GroupIDs() {
+		g, err := c.get(tx, id)
+		if err != nil || Status(g.Status) != Invited || !block.Covers(g.Since) {
+			continue
+		}
+		if in, err := groups.DecodeInvitation(g.Invitation); err != nil || in.Inviter != from {
+			continue
+		}
+		if err := c.forgetInvitation(tx, fx, g); err != nil {
+			return err
+		}
+		if err := c.applyMembership(tx, fx, id); err != nil { // the status from before the invitation
+			return err
+		}
+	}
+	return tx.Err()
+}
+
 // forgetInvitation drops an invitation. If the account was never a member, it also deletes the group, and the
 // conversation if that holds only notices.
 func (c *Groups) forgetInvitation(tx *store.Tx, fx *core.Effects, g *group) error {
