@@ -54,6 +54,7 @@ func (s *membership) admit(from time.Time, err error) {
 		return
 	}
 	s.possible = append(s.possible, span{from, never})
+	s.admitted = time.Now()
 	s.leaving = false
 	s.unknown = s.unknown || err != nil
 }
@@ -164,6 +165,7 @@ func joinByLink(ctx context.Context, _ *model, c *call) error {
 }
 
 func acceptInvitation(ctx context.Context, _ *model, c *call) error {
+	c.group.member(c.device.account).admitted = time.Now()
 	return c.groupHandle().Accept(ctx)
 }
 

@@ -149,6 +149,8 @@ type membership struct {
 	unknown bool
 	// commits is the length of the group's log at the last change. Devices that know less are out of date.
 	commits uint64
+	// admitted is when it was last invited, or last tried to join.
+	admitted time.Time
 	// promoted is when it was last made an admin; zero for the group's creator.
 	promoted time.Time
 }
@@ -158,7 +160,7 @@ type journal struct {
 	mu        sync.Mutex
 	stored    map[client.MessageID]time.Time
 	shown     map[sighting]bool
-	sawStored map[sighting]bool
+	sawStored map[sighting]time.Time
 	notices   map[*device][]string
 }
 
@@ -171,7 +173,7 @@ func newJournal() *journal {
 	return &journal{
 		stored:    map[client.MessageID]time.Time{},
 		shown:     map[sighting]bool{},
-		sawStored: map[sighting]bool{},
+		sawStored: map[sighting]time.Time{},
 		notices:   map[*device][]string{},
 	}
 }
@@ -182,14 +184,16 @@ func (j *journal) noteState(d *device, id client.MessageID, state client.State) 
 	if state == client.StateQueued || state == client.StateFailed {
 		return
 	}
-	j.sawStored[sighting{d, id}] = true
+	if _, known := j.sawStored[sighting{d, id}]; !known {
+		j.sawStored[sighting{d, id}] = time.Now()
+	}
 	if _, known := j.stored[id]; !known {
 		j.stored[id] = time.Now()
 	}
 }
 
-// acknowledged reports whether the device that sent x has seen it stored. Its recipients may have it earlier.
-func (j *journal) acknowledged(x *message) bool {
+// acknowledgedAt returns when the device that sent x saw it stored, or zero. Its recipients may have it earlier.
+func (j *journal) acknowledgedAt(x *message) time.Time {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.sawStored[sighting{x.from, x.id}]

@@ -174,6 +174,22 @@ func attemptLimit(x *message, t transfer) limit {
 	return noLimit
 }
 
+// groupRetention is how long nodes keep group messages.
+const groupRetention = 30 * day
+
+// repetitionLimit returns the limit by which x was stored a second time when it was acknowledged: its sender had
+// missed the first acknowledgement, and the nodes had dropped the message since.
+func repetitionLimit(x *message, stored, acknowledged time.Time) limit {
+	kept := retention
+	if x.to.group != nil {
+		kept = groupRetention
+	}
+	if acknowledged.Sub(stored) >= kept {
+		return limitExpiry
+	}
+	return noLimit
+}
+
 // transferLimit returns the limit by which all devices of a may lack t.
 func transferLimit(t transfer, a *account) limit {
 	if t.from.account == a && !t.from.removed() {
@@ -299,6 +315,23 @@ func departureLimit(s *membership, views []client.Group) limit {
 	hasAdmin := slices.ContainsFunc(views, func(v client.Group) bool { return v.Role == client.RoleAdmin })
 	if !hasAdmin || s.left.by.removed() && time.Since(s.left.at) >= leaveTTL {
 		return limitFormerMember
+	}
+	return noLimit
+}
+
+// joinLimit returns the limit by which an account that shows a status may not know that it has joined g.
+func (m *model) joinLimit(a *account, g *group, status client.GroupStatus) limit {
+	if status == client.GroupWaiting || status == client.GroupReturning {
+		return noLimit
+	}
+	admitted := g.member(a).admitted
+	for _, d := range a.devices {
+		if d.Client == nil || d.removedAt.Before(admitted) || writeLimit(d, admitted) == noLimit {
+			continue
+		}
+		if m.groupOn(d, g).Status == client.GroupJoined && !g.member(a).certain.isOpen() {
+			return limitRemovedSender
+		}
 	}
 	return noLimit
 }

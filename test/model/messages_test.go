@@ -162,7 +162,7 @@ func deleteMessage(ctx context.Context, m *model, c *call) error {
 
 // noteWithdrawal records that a has removed x, which keeps its own message from being sent if it still waits.
 func (m *model) noteWithdrawal(x *message, a *account) {
-	if x.from.account == a && (!m.journal.acknowledged(x) || m.mayRepeat(x)) {
+	if x.from.account == a && (m.journal.acknowledgedAt(x).IsZero() || m.mayRepeat(x)) {
 		x.withdrawn = true
 	}
 }

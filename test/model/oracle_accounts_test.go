@@ -64,6 +64,10 @@ func (o *oracle) compareSiblings(d, e *device) {
 		}
 	}
 
+	for _, g := range o.groups {
+		unequal["group "+g.name] = o.missesRefusal(d, e, g) || o.missesRefusal(e, d, g)
+	}
+
 	keys := maps.Clone(v.facts)
 	maps.Copy(keys, w.facts)
 	for _, key := range sortedKeys(keys) {
@@ -103,7 +107,7 @@ func (o *oracle) compareMessage(x *message, d, e *device) (both bool) {
 	case belowFloor(x, d, e) && (first != nil && second != nil || o.resentLimit(o.transferOf(x)) != noLimit):
 		return false
 	case ageLimit(d.account, x) != noLimit:
-		return first != nil && second != nil
+		return first != nil && second != nil && o.views[d].readable(x) == o.views[e].readable(x)
 	case first == nil:
 		o.missingOnSibling(x, d, e)
 		return false

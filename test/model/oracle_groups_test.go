@@ -17,6 +17,7 @@ func (o *oracle) judgeGroup(g *group) {
 		case joined && !s.possible.isOpen():
 			o.fail("group-intruder", "%s is in %s, which its account has left or never joined", d, g.name)
 		case v.Status == client.GroupLeft && departureLimit(s, o.joinedViews(g)) != noLimit:
+		case !joined && o.joinLimit(d.account, g, v.Status) != noLimit:
 		case !joined && (s.certain.isOpen() || o.countsAsMember(g, d.account)) && !o.awaitsRejoin(d, g):
 			o.fail("group-limbo", "%s is a member of %s, but shows %q (%s)", d, g.name, v.Status, v.Cause)
 		}
@@ -75,6 +76,11 @@ func (o *oracle) countsAsMember(g *group, a *account) bool {
 		}
 	}
 	return false
+}
+
+// missesRefusal reports whether d cannot learn from an admin, as its sibling has, that its account was removed.
+func (o *oracle) missesRefusal(d, sibling *device, g *group) bool {
+	return o.views[sibling].groups[g].Status == client.GroupRemoved && o.awaitsRejoin(d, g)
 }
 
 // awaitsRejoin reports whether d is excused from taking part in g, which may be nil.

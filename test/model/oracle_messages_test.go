@@ -29,6 +29,9 @@ func (o *oracle) transferOf(x *message) transfer {
 		stored.from = x.queued // any device of the account may send it
 	}
 	stored.from = earlier(stored.from, stored.until)
+	if at := o.journal.acknowledgedAt(x); repetitionLimit(x, stored.until, at) != noLimit {
+		stored.until = at
+	}
 	return transfer{x.from, x.to, storedAgain(x.from, stored)}
 }
 
