@@ -139,9 +139,11 @@ func leaveGroup(ctx context.Context, m *model, c *call) error {
 	s := c.group.member(c.device.account)
 	commits := m.groupOn(c.device, c.group).Commits
 	done, err := s.depart(func() error { return c.groupHandle().Leave(ctx) })
+	if !rejected(err) { // a departure that timed out stays queued
+		s.left = write{by: c.device, at: time.Now()}
+	}
 	if done {
 		s.leaving = true
-		s.left = write{by: c.device, at: time.Now()}
 		s.commits = max(s.commits, commits)
 	}
 	return err
