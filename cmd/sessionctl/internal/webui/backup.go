@@ -121,7 +121,7 @@ func (s *Server) importProfile(r *http.Request) error {
 	return s.openOrAsk()
 }
 
-// resume makes this copy of the profile the device. The client must start again for that.
+// resume makes this copy of the profile the device, and opens it again so that all pages load it anew.
 func (s *Server) resume(k *call) error {
 	if err := s.checkOwned(); err != nil {
 		return err
