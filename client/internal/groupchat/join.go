@@ -243,8 +243,12 @@ func (w *worker) entered(s *groups.State, log []envelope.Envelope) error {
 		g.HeadSeq = log[index-1].Seq
 		w.c.save(tx, g)
 		w.c.changed(fx, w.id)
+		asked, pending := tx.GroupTask(w.id, taskAsked)
 		if err := w.c.entered(tx, g); err != nil {
 			return err
+		}
+		if pending { // see askedKeys
+			tx.SetGroupTask(asked)
 		}
 		w.c.setTask(tx, w.id, taskInvitation, invitationLife, invitation)
 		if leaves {

@@ -201,8 +201,8 @@ func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 // askedKeys returns the keys of this device's rejoin request while an admin may still grant it, or nil.
 //
 // One admin's refusal does not end that: it may have seen only the removal with which another admin began the rejoin.
-// Nor does the rejoin of another device of the account: if this device's request is granted after it, these keys are
-// the only ones that work.
+// Nor does a join, or the rejoin of another device of the account: if this device's request is granted after it, these
+// keys are the only ones that work.
 func askedKeys(tx *store.Tx, g *group) []byte {
 	status := Status(g.Status)
 	if g.state == nil && g.Keys != nil && (status == Returning || status == Removed) {
