@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -255,10 +254,9 @@ func noteRemoval(c *call, err error) error {
 func recoverAccount(ctx context.Context, m *model, c *call) (err error) {
 	for _, g := range m.groups {
 		g.member(c.account).certain.set(false) // the new device has to rejoin
-		isAdmin := func(d *device) bool { return m.groupOn(d, g).Role == client.RoleAdmin }
-		if slices.ContainsFunc(c.account.current(), isAdmin) {
-			m.faults.backedUp = time.Time{} // no device may be left that can repeat the group's changes
-		}
+	}
+	if m.isAdmin(c.account) {
+		m.faults.backedUp = time.Time{} // no device may be left that can repeat the group's changes
 	}
 	d := m.newDevice(c.account, c.name)
 	d.Client, _, err = client.Restore(ctx, d.config, c.account.phrase, client.RestoreOptions{NoWait: true})

@@ -112,7 +112,9 @@ func deviceParam(fits func(*call, *device) bool) param {
 
 var (
 	otherAccount     = accountParam(func(_ *model, c *call, a *account) bool { return a != c.device.account })
-	reachableAccount = accountParam(func(m *model, _ *call, _ *account) bool { return m.faults.none() })
+	reachableAccount = accountParam(func(m *model, _ *call, a *account) bool {
+		return m.faults.none() && !m.mayRepairGroups(a)
+	})
 
 	requester = accountParam(func(m *model, c *call, a *account) bool {
 		row, err := c.device.Conversation(a.id).Get(m.t.Context())

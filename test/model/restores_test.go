@@ -143,6 +143,31 @@ func (m *model) warned(ctx context.Context, d *device) bool {
 	return err != nil || slices.ContainsFunc(list.Devices, func(e client.Device) bool { return e.Awaited })
 }
 
+// isAdmin reports whether a device of a shows it as an admin of any group.
+func (m *model) isAdmin(a *account) bool {
+	for _, g := range m.groups {
+		if slices.ContainsFunc(a.current(), func(d *device) bool { return m.groupOn(d, g).Role == client.RoleAdmin }) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayRepairGroups reports whether the devices of a may have yet to repeat group changes that a restore has undone.
+func (m *model) mayRepairGroups(a *account) bool {
+	if len(m.rollbacks) == 0 || !m.isAdmin(a) {
+		return false
+	}
+	lost := m.rollbacks[len(m.rollbacks)-1].lost
+	needed := opportunity
+	if slices.ContainsFunc(a.devices, func(d *device) bool { return d.removed() && d.removedAt.After(lost.from) }) {
+		needed = replayTime
+	}
+	return slices.ContainsFunc(a.current(), func(d *device) bool {
+		return d.online.heldFor(needed, lost.until).After(time.Now())
+	})
+}
+
 // ignoreWarnings makes the user of a device confirm every change.
 func ignoreWarnings(_ *model, c *call) { c.device.account.reckless = true }
 
