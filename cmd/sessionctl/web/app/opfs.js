@@ -64,16 +64,25 @@ class Volume {
     this.table = {version: 0, next: 1, names: {'/': directory, '/tmp': directory}};
     /** @type {SyncHandle[]} the first is never the only one with the current table */
     this.slots = [];
-    /** @type {Map<number, SyncHandle>} of all files that have a name or a descriptor */
+    /** @type {Map<number, SyncHandle>} of the files in use only: a profile can have thousands */
     this.handles = new Map();
+    /** @type {Map<number, Promise<unknown>>} the handles that are being acquired */
+    this.acquiring = new Map();
+    /** @type {Map<number, number>} of the files whose handles were closed */
+    this.sizes = new Map();
+    /** @type {Map<number, number>} when files were last written, in Unix milliseconds */
+    this.modified = new Map();
     /** @type {Map<number, Descriptor>} */
     this.descriptors = new Map();
     this.nextDescriptor = 3;
   }
 
-  /** @param {string | number} name */
-  async acquire(name) {
-    const file = await this.root.getFileHandle(String(name), {create: true});
+  /**
+   * @param {string | number} name
+   * @param {{create: boolean}} options
+   */
+  async acquire(name, options) {
+    const file = await this.root.getFileHandle(String(name), options);
     for (let attempt = 0; ; attempt++) {
       try {
         return await file.createSyncAccessHandle();
@@ -86,12 +95,25 @@ class Volume {
     }
   }
 
+  /**
+   * Acquires the handle of a stored file.
+   * @param {number} inode
+   */
+  async attach(inode) {
+    if (!this.modified.has(inode)) {
+      const file = await this.root.getFileHandle(String(inode), {create: false});
+      // It fails while a worker that has ended still holds the file.
+      this.modified.set(inode, await file.getFile().then((f) => f.lastModified, () => Date.now()));
+    }
+    this.handles.set(inode, await this.acquire(inode, {create: false}));
+  }
+
   async load() {
     const stored = [];
     for await (const name of this.root.keys()) {
       if (/^\d+$/.test(name)) stored.push(Number(name));
     }
-    for (const name of slotNames) this.slots.push(await this.acquire(name));
+    for (const name of slotNames) this.slots.push(await this.acquire(name, {create: true}));
     const [first, second] = this.slots.map(readTable);
     if (first && (!second || first.version > second.version)) {
       this.table = first;
@@ -103,8 +125,7 @@ class Volume {
     }
     const named = new Set(Object.values(this.table.names));
     for (const inode of stored) {
-      if (named.has(inode)) this.handles.set(inode, await this.acquire(inode));
-      else await this.root.removeEntry(String(inode)); // left by a crash
+      if (!named.has(inode)) await this.root.removeEntry(String(inode)); // left by a crash
     }
   }
 
@@ -153,28 +174,54 @@ class Volume {
     this.commit((names) => names[clean(path)] = inode);
   }
 
-  /** @param {string} path */
-  async create(path) {
+  /**
+   * Calls use while the file at path has a handle, and returns its result or a promise of it.
+   * @param {string} path
+   * @param {() => unknown} use
+   * @returns {unknown}
+   */
+  withHandle(path, use) {
+    const inode = this.find(path);
+    if (inode === directory || this.handles.has(inode)) return use();
+    const acquired = this.acquiring.get(inode) || this.attach(inode).finally(() => this.acquiring.delete(inode));
+    this.acquiring.set(inode, acquired);
+    // By then, path may name another file.
+    return acquired.then(() => this.withHandle(path, use)).finally(() => this.collect(inode));
+  }
+
+  /**
+   * Is withHandle for a new file.
+   * @param {string} path
+   * @param {() => unknown} use
+   */
+  async create(path, use) {
     if (this.table.version === 0) this.commit(() => {}); // files without a table would look like damage
     const inode = this.table.next++;
-    this.handles.set(inode, await this.acquire(inode));
+    this.handles.set(inode, await this.acquire(inode, {create: true}));
     try {
       this.add(path, inode);
+      return use();
     } finally {
       await this.collect(inode);
     }
   }
 
   /**
-   * Deletes a file that has neither a name nor a descriptor.
+   * Closes the handle of a file that has no descriptor, and deletes the file if it has no name either.
    * @param {number | undefined} inode
    */
   collect(inode) {
-    const handle = inode && this.handles.get(inode);
-    if (!handle || Object.values(this.table.names).includes(inode) ||
-      [...this.descriptors.values()].some((d) => d.inode === inode)) return undefined;
+    if (!inode || this.acquiring.has(inode)) return undefined;
+    if ([...this.descriptors.values()].some((d) => d.inode === inode)) return undefined;
+    const handle = this.handles.get(inode);
     this.handles.delete(inode);
-    handle.close();
+    if (handle) {
+      this.sizes.set(inode, handle.getSize());
+      handle.close();
+    }
+    if (Object.values(this.table.names).includes(inode)) return undefined;
+    this.sizes.delete(inode);
+    this.modified.delete(inode);
     return this.root.removeEntry(String(inode)).catch(() => {}); // the next start tries again
   }
 
@@ -191,9 +238,10 @@ class Volume {
   /** @param {number} inode */
   describe(inode) {
     const isDirectory = inode === directory;
+    const handle = this.handles.get(inode);
     return {dev: 0, ino: inode, mode: isDirectory ? 0o40700 : 0o100600, nlink: 1, uid: 0, gid: 0, rdev: 0,
-      size: isDirectory ? 0 : this.contents(inode).getSize(), blksize: 4096, blocks: 0, atimeMs: 0,
-      mtimeMs: Date.now(), ctimeMs: 0, isDirectory: () => isDirectory};
+      size: handle ? handle.getSize() : this.sizes.get(inode) || 0, blksize: 4096, blocks: 0, atimeMs: 0,
+      mtimeMs: this.modified.get(inode) || Date.now(), ctimeMs: 0, isDirectory: () => isDirectory};
   }
 }
 
@@ -212,11 +260,15 @@ function callsOf(v) {
     return v.nextDescriptor++;
   };
   /** @type {(path: string) => unknown} */
-  const stat = (path) => v.describe(v.find(path));
+  const stat = (path) => {
+    const describe = () => v.describe(v.find(path));
+    return v.sizes.has(v.find(path)) ? describe() : v.withHandle(path, describe);
+  };
   return {
     open(path, mode) {
       const create = mode & flags.O_CREAT && (mode & flags.O_EXCL || !(clean(path) in v.table.names));
-      return create ? v.create(path).then(() => openExisting(path, mode)) : openExisting(path, mode);
+      const open = () => openExisting(path, mode);
+      return create ? v.create(path, open) : v.withHandle(path, open);
     },
     close(fd) {
       const {inode} = v.descriptor(fd);
@@ -232,6 +284,7 @@ function callsOf(v) {
     write(fd, bytes, offset, length, at) {
       const d = v.descriptor(fd);
       const file = v.contents(d.inode);
+      v.modified.set(d.inode, Date.now());
       if (d.append) d.at = file.getSize();
       writeAll(file, bytes.subarray(offset, offset + length), at === null ? d.at : at);
       if (at === null) d.at += length;
@@ -242,7 +295,7 @@ function callsOf(v) {
       if (inode !== directory) v.contents(inode).flush();
     },
     ftruncate: (fd, size) => v.contents(v.descriptor(fd).inode).truncate(size),
-    truncate: (path, size) => v.contents(v.find(path)).truncate(size),
+    truncate: (path, size) => v.withHandle(path, () => v.contents(v.find(path)).truncate(size)),
     fstat: (fd) => v.describe(v.descriptor(fd).inode),
     stat,
     lstat: stat,

@@ -10,7 +10,10 @@ interface SyncHandle {
 
 interface PrivateDirectory {
   keys(): AsyncIterable<string>;
-  getFileHandle(name: string, options: {create: boolean}): Promise<{createSyncAccessHandle(): Promise<SyncHandle>}>;
+  getFileHandle(name: string, options: {create: boolean}): Promise<{
+    createSyncAccessHandle(): Promise<SyncHandle>;
+    getFile(): Promise<{lastModified: number}>;
+  }>;
   removeEntry(name: string): Promise<void>;
 }
 

@@ -64,8 +64,27 @@ async function crash(root, steps, unflushed) {
   return root.steps < 0 ? after : null;
 }
 
+/** Checks that only the files in use have handles, also if calls overlap. */
+async function checkHandles() {
+  const before = new MemoryDirectory();
+  const writer = await open(before);
+  for (const name of ['a', 'b', 'c']) await writer.replace(`/${name}`, `text ${name}`);
+  const root = before.reopen(false);
+  root.lastModified = 1000;
+  const fs = await open(root);
+  const handles = [root.locked.size];
+  const [first, second, stat, replaced] = await Promise.all([fs.read('/a'), fs.read('/a'), fs.call('stat', '/a'),
+    fs.read('/b'), fs.call('rename', '/c', '/b')]);
+  handles.push(root.locked.size);
+  const closed = await fs.call('stat', '/a');
+  const got = [first, second, stat.size, closed.size, stat.mtimeMs, replaced, handles, root.files.size].join('; ');
+  const want = 'text a; text a; 6; 6; 1000; text c; 2,2; 4';
+  if (got !== want) throw new Error(`overlapping calls: got ${got}, want ${want}`);
+}
+
 /** Returns the number of crashes that it has tried. */
 export async function check() {
+  await checkHandles();
   let tried = 0;
   for (const unflushed of [false, true]) {
     for (let first = 0, once; (once = await crash(new MemoryDirectory(), first, unflushed)); first++) {

@@ -10,6 +10,10 @@ export class MemoryDirectory {
     /** The number of changes after which the power fails. The last write is torn. */
     this.steps = Infinity;
     this.full = false;
+    /** The time of the last change that all files report. */
+    this.lastModified = Date.now();
+    /** @type {Set<MemoryFile>} the files that have a handle */
+    this.locked = new Set();
   }
 
   /** @param {number} steps */
@@ -50,7 +54,7 @@ export class MemoryDirectory {
     const file = this.files.get(name) || {data: new Uint8Array(), size: 0, flushed: null};
     if (!this.files.has(name)) this.step();
     this.files.set(name, file);
-    return {createSyncAccessHandle: async () => this.handleOf(file)};
+    return {createSyncAccessHandle: async () => this.handleOf(file), getFile: async () => this};
   }
 
   /**
@@ -58,6 +62,8 @@ export class MemoryDirectory {
    * @returns {SyncHandle}
    */
   handleOf(file) {
+    if (this.locked.has(file)) throw new Error('the file already has a handle');
+    this.locked.add(file);
     const resize = (/** @type {number} */ size) => {
       if (size > file.size && this.full) throw new DOMException('full', 'QuotaExceededError');
       if (size > file.data.length) {
@@ -90,7 +96,7 @@ export class MemoryDirectory {
         this.step();
         if (this.keepsFlushed) file.flushed = file.data.slice(0, file.size);
       },
-      close() {},
+      close: () => this.locked.delete(file),
     };
   }
 }
