@@ -348,6 +348,11 @@ func (c *Groups) leave(tx *store.Tx, g *group, status Status) {
 	}
 	c.saveState(tx, g)
 	tx.DropGroupWork(g.ID)
+	c.cancelChanges(tx, g)
+}
+
+// cancelChanges fails the pending changes of a group of which the account is no longer a member.
+func (c *Groups) cancelChanges(tx *store.Tx, g *group) {
 	for _, ch := range tx.GroupChanges(g.ID) {
 		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", "this account is no longer a member"))
 	}

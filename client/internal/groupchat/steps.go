@@ -293,6 +293,7 @@ func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 			return err
 		}
 		g.Status, g.Leaving = string(Left), true
+		w.c.cancelChanges(tx, g)
 		w.c.save(tx, g)
 		w.c.changed(fx, w.id)
 		if err := w.c.groupEnded(tx, fx, g, Left,
