@@ -195,9 +195,11 @@ func (c *Core) renew(ctx context.Context) error {
 			witness := envelope.Envelope{Namespace: envelope.Vault, Key: account.FenceKey(p.device),
 				Body: slices.Clone(p.next[:]), StoredAt: resp.Clock}
 			if len(p.acked) >= maxAcked { // see storeToken
-				p.acked = nil
+				p.confirm(p.next)
+			} else {
+				p.acked = append(p.acked, p.next)
 			}
-			p.head, p.acked, p.next = resp.Results[0].Seq, append(p.acked, p.next), token{}
+			p.head, p.next = resp.Results[0].Seq, token{}
 			if fresh {
 				p.state = fenceOurs
 			}
@@ -296,7 +298,8 @@ func (c *Core) resolveTokenConflict(ctx context.Context, p fenceRecord, challeng
 		p.next = token{}
 		return c.saveFenceRecord(p)
 	case p.knows(there), p.state == fenceTakeOver, challenged && !there.firm():
-		p.acked, p.next = []token{there}, token{}
+		p.confirm(there)
+		p.next = token{}
 		return c.saveFenceRecord(p)
 	}
 	return c.markDisplaced("store")

@@ -38,6 +38,17 @@ const maxAcked = 8
 
 func (p fenceRecord) knows(t token) bool { return t == p.next || slices.Contains(p.acked, t) }
 
+// confirm records that two replicas have t. The earlier tokens are then recognized by their position, unless t does not
+// state one: the removal of a device deletes all tokens, and the next replaces none.
+func (p *fenceRecord) confirm(t token) {
+	if t.follows(1) {
+		p.acked = nil
+	}
+	if !slices.Contains(p.acked, t) {
+		p.acked = append(p.acked, t)
+	}
+}
+
 const (
 	fenceOurs     = 0
 	fenceLost     = 1 // another copy of the profile holds the device
