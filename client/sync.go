@@ -65,6 +65,9 @@ func (c *Client) syncWith(ctx context.Context, catchUp func(context.Context, gro
 	if err := c.out.FailExpired(ctx, func(context.Context) error { return nil }); err != nil {
 		return err
 	}
+	if err := c.docs.RepeatRemovals(ctx); err != nil {
+		return err
+	}
 	c.names.CatchUp(ctx)
 	c.groups.ApplyHandovers(ctx)
 	beside.Wait()

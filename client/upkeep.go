@@ -98,7 +98,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	for _, task := range []func(context.Context) error{
 		c.in.NoteOnline, c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
 		c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
-		c.docs.CatchUp, c.docs.PublishAccess, c.docs.SnapshotIfDue, c.devices.RotateIfDue,
+		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.SnapshotIfDue, c.devices.RotateIfDue,
 		c.devices.EraseSeeds, c.devices.CheckQuota,
 		func(ctx context.Context) error { return c.out.FailExpired(ctx, c.in.Sync) },
 	} {

@@ -4,10 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
-	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -114,34 +112,6 @@ func (c *Syncer) ApplyDelta(tx *store.Tx, fx *core.Effects, delta []byte, e enve
 	}
 	tx.AddDelta(c.deltaOf(e.Seq, e.Body, e.StoredAt))
 	return c.ApplyMerged(tx, fx, touched)
-}
-
-// afterRemoval resolves local changes to a contact that another device removed. If this device has written to
-// the contact since, it is approved again. Other changes are dropped, unless the device that removed the contact
-// has changed it again.
-func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) error {
-	id := p.Account
-	if _, ok := c.core.Docs.Get(devicesync.ContactApproved, string(id[:])); ok || c.people.Blocked(id) {
-		return nil // added or blocked since
-	}
-	if _, sentAt := tx.NewestOf(id.String()); uint64(sentAt) > c.core.Docs.Number(devicesync.ConvClearedAt,
-		string(id[:])) {
-		p.Approved = false
-		_, err := c.people.Approve(tx, p, now)
-		c.people.Save(tx, *p)
-		return err
-	}
-	remover := c.core.Docs.RemovedBy(devicesync.Contacts, string(id[:]))
-	for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations} {
-		writers := c.core.Docs.Writers(doc, string(id[:]))
-		if len(writers) == 0 || slices.Contains(writers, remover) {
-			continue
-		}
-		if err := c.core.Docs.Remove(now, doc, string(id[:])); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // ApplyMerged saves the result of a merge and updates the rows that depend on it.

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Syncer synchronizes the documents of one device.
@@ -23,6 +24,8 @@ type Syncer struct {
 
 	wakeUpkeep      func()
 	scheduleChanged func()
+
+	removals []ident.AccountID // for RepeatRemovals; used only inside transactions
 }
 
 // New returns a Syncer. It calls wakeUpkeep when SnapshotIfDue or PublishAccess has work, and scheduleChanged
