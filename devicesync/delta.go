@@ -261,15 +261,27 @@ func (r *Replica) MergeSnapshot(part []byte, storedAt unixms.Time) ([]Touched, e
 	return r.merge(entries, storedAt+maxAheadMS), nil
 }
 
+// raisedAfter reports whether a subject's Highest fields show a change after its removal at a time.
+func (r *Replica) raisedAfter(k subjectKey, removed unixms.Time) bool {
+	switch k.doc {
+	case Contacts:
+		return UnpackTimer(r.Number(ContactTimer, k.name)).Mode != TimerOff // a removal turns it off
+	case Conversations:
+		return max(r.Number(ConvReadAt, k.name), r.Number(ConvClearedAt, k.name)) > uint64(removed)
+	}
+	return false
+}
+
 // Collect drops acknowledged tombstones older than 45 days, with the remaining fields of their subjects. By
-// then every message that those fields' sequence numbers refer to has expired.
+// then every message that those fields' sequence numbers refer to has expired. A subject that was used after its
+// removal keeps its fields.
 func (r *Replica) Collect(now unixms.Time) {
 	for k, s := range r.subjects {
 		t := get(s.settled, tombKey(k))
 		if t == nil || t.clock.Wall > now-tombLifeMS {
 			continue
 		}
-		back := r.exists(k)
+		back := r.exists(k) || r.raisedAfter(k, t.clock.Wall)
 		s.settled = slices.DeleteFunc(s.settled, func(e entry) bool {
 			return e.key.field.Shape == tombstone || !back
 		})
