@@ -278,11 +278,14 @@ func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error
 func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) (out View, err error) {
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, fresh, err := c.invited(tx, in, raw, ofTrusted, c.core.NowMS())
+		if fresh && Status(g.Status) == Returning {
+			err = c.noteInviter(tx, in)
+		}
 		switch {
 		case err != nil:
 			return err
 		case fresh && !in.Door && Status(g.Status) == Returning:
-			err = c.askInviter(tx, g, in)
+			c.rejoinInstead(tx, g)
 		case fresh || Status(g.Status) == Invited || g.Status == Declined && g.Invitation != nil ||
 			g.asksAt(in),
 			// If this join is not allowed, the log will show why.

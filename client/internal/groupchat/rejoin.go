@@ -83,22 +83,26 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// askInviter handles a link that the user opens while the account may still be a member. Admins ignore a member's
-// join request, so the account asks to rejoin, also of the link's creator. It keeps the link in case it was removed.
-func (c *Groups) askInviter(tx *store.Tx, g *group, in *groups.Invitation) error {
-	c.save(tx, g)
+// noteInviter adds the creator of a link that the user has opened to the admins whom the account can ask to rejoin.
+func (c *Groups) noteInviter(tx *store.Tx, in *groups.Invitation) error {
 	if in.Inviter == c.core.Me {
-		return tx.Err()
+		return nil
 	}
-	err := c.core.Docs.Add(devicesync.GroupAdmins, string(g.ID[:]), in.Inviter[:])
+	err := c.core.Docs.Add(devicesync.GroupAdmins, string(in.Group[:]), in.Inviter[:])
 	if err != nil && !errors.Is(err, fault.Limited) {
 		return err
 	}
+	return c.core.SaveDocuments(tx)
+}
+
+// rejoinInstead handles a link that needs an admin while the account may still be a member. Admins ignore a member's
+// join request, so the account asks to rejoin. It keeps the link in case it was removed.
+func (c *Groups) rejoinInstead(tx *store.Tx, g *group) {
+	c.save(tx, g)
 	if _, asked := tx.GroupTask(g.ID, taskAsked); asked { // otherwise the first request is still to come
 		c.setReturnTask(tx, g.ID, taskReturn, 0)
 		c.WakeScheduler()
 	}
-	return c.core.SaveDocuments(tx)
 }
 
 // setReturnTask schedules taskReturn or taskSpare.
@@ -230,7 +234,7 @@ func (c *Groups) returnRefused(tx *store.Tx, fx *core.Effects, g *group, joined 
 	c.changed(fx, g.ID)
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_REMOVED, Members: [][]byte{c.core.Me[:]}}
 	c.notice(tx, fx, g, noticeID("end", g.ID, joined), n, c.core.NowMS(), g.Cursor)
-	if in, err := groups.DecodeInvitation(g.Invitation); err == nil && !in.Bound { // see askInviter
+	if in, err := groups.DecodeInvitation(g.Invitation); err == nil && !in.Bound { // see rejoinInstead
 		return c.askToJoin(tx, g, in)
 	}
 	return tx.Err()

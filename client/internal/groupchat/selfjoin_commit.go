@@ -155,7 +155,8 @@ func (w *worker) finishCanceledJoin() error {
 
 // awaitKeys makes this device request the group's keys, because another device of the account joined.
 func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group) error {
-	g.Status, g.Invitation, g.Keys, g.Cause = string(Returning), nil, nil, ""
+	asked, _ := tx.GroupTask(g.ID, taskAsked) // a request to rejoin may still be pending
+	g.Status, g.Invitation, g.Keys, g.Cause = string(Returning), nil, asked.Note, ""
 	g.Warning = "the account is already in the group, and this device is waiting for its keys: if no other " +
 		"device of the account has them, an admin must remove the account first"
 	c.save(tx, g)
