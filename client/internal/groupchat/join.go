@@ -59,6 +59,13 @@ func (w *worker) ask(ctx context.Context, g store.Group) error {
 	if err != nil {
 		return core.WrapStoreError(err)
 	}
+	old, err := w.mayPredateRemoval(ctx, in)
+	if err != nil {
+		return err
+	}
+	if old {
+		return w.endJoin("the link may be older than the removal of this account: ask for a new one")
+	}
 	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: requestTTL, Body: g.Request}
 	_, _, err = w.c.request(ctx, w.id, seedKey{in.RequestSigner()}, put)
 	gone := errors.Is(err, fault.Stale) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) &&

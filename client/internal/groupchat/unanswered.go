@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -38,6 +39,32 @@ func (w *worker) endIfWithdrawn(ctx context.Context, in *groups.Invitation, n in
 		})
 	}
 	return nil
+}
+
+// mayPredateRemoval reports whether admins may ignore a link because they removed the account after making it. An
+// account that was removed while it had no keys cannot tell which of the log's removals was its own.
+func (w *worker) mayPredateRemoval(ctx context.Context, in *groups.Invitation) (bool, error) {
+	unknown := false
+	err := w.c.core.View(func(*store.Tx) error {
+		s, _ := w.c.membership(w.id)
+		unknown = s.Status == devicesync.GroupJoined ||
+			s.Status == devicesync.GroupRemoved && s.Joined > 0 && w.c.recordedPast(w.id) == 0
+		return nil
+	})
+	if err != nil || !unknown || in.Bound || in.Door {
+		return false, err
+	}
+	log, err := w.fetchLog(ctx, seedKey{in.ReadKey()}, 0, 0)
+	if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) {
+		return false, nil // the request will fail with the cause
+	}
+	for _, e := range log {
+		c, err := envelope.DecodeCommit(e.Body)
+		if err == nil && c.Kind == groups.KindRemove && c.Index > in.HeadIndex {
+			return true, nil
+		}
+	}
+	return false, err
 }
 
 // deniesJoin reports whether a self-join at the end of log would have been denied. A single node could cause that by
