@@ -103,8 +103,18 @@ func (m *model) observe(d *device) *view {
 	for _, g := range m.groups {
 		v.groups[g] = m.groupOn(d, g)
 		setFact(v.facts, "group "+g.name, m.describeGroup(v.groups[g]))
+		if v.groups[g].Status == client.GroupJoined { // its conversation is not listed while it is cleared and empty
+			setFact(v.facts, "timer "+g.name, describeTimer(v.groups[g].Timer))
+		}
 	}
 	return v
+}
+
+func describeTimer(t client.Timer) string {
+	if t.After == 0 {
+		return ""
+	}
+	return fmt.Sprint(t.After, " after-read=", t.AfterRead)
 }
 
 func (m *model) observeConversations(d *device, v *view) {
@@ -122,8 +132,8 @@ func (m *model) observeConversations(d *device, v *view) {
 		if row.Unread > 0 {
 			v.facts[factUnread+name] = fmt.Sprint(row.Unread)
 		}
-		if row.Timer.After > 0 && (row.Status == "" || row.Status == client.GroupJoined) {
-			v.facts["timer "+name] = fmt.Sprint(row.Timer.After, " after-read=", row.Timer.AfterRead)
+		if row.Status == "" {
+			setFact(v.facts, "timer "+name, describeTimer(row.Timer))
 		}
 		for _, msg := range m.messagesOn(d, client.Filter{Conversation: row.ID}) {
 			if x := m.messageWithID(msg.ID); x != nil {
