@@ -2,11 +2,15 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/store"
 )
+
+// idleRetry bounds the backoff of deliveries while a caller waits for them.
+const idleRetry = 30 * time.Second
 
 // Idle returns once all deliveries are acknowledged, all document changes are stored, no group change is
 // pending, and the messages that other devices of the account lack are stored for them. It does not wait for the
@@ -15,6 +19,8 @@ func (c *Client) Idle(ctx context.Context) error {
 	if err := c.storeLostDataNow(ctx); err != nil {
 		return err
 	}
+	retries := time.NewTicker(idleRetry)
+	defer retries.Stop()
 	for {
 		gone, moved := c.out.Removed.Watch(), c.groups.Moved.Watch()
 		busy := 0
@@ -37,6 +43,8 @@ func (c *Client) Idle(ctx context.Context) error {
 		select {
 		case <-gone:
 		case <-moved:
+		case <-retries.C:
+			c.out.KickAll()
 		case <-ctx.Done():
 			return ctx.Err()
 		}
