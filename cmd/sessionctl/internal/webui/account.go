@@ -39,6 +39,7 @@ type account struct {
 	prefetch chan client.Attachment
 
 	phone       phone
+	burst       burst
 	progressDue atomic.Bool // a redraw for transfers is scheduled
 
 	mu       sync.Mutex
@@ -58,6 +59,7 @@ func newAccount(s *Server, c *client.Client) *account {
 	a := &account{srv: s, c: c, me: c.Account().ID,
 		prefetch: make(chan client.Attachment, 256), typing: map[string]time.Time{},
 		pictures: map[string][]byte{}, names: map[string]namesakes{}, places: map[place]string{}, usedAt: time.Now()}
+	a.burst.redraw = s.redraw
 	a.ctx, a.cancel = context.WithCancel(s.ctx)
 	a.events = s.cfg.Service.Interactive(service.Unattended{}).Subscribe(a.ctx)
 	return a
@@ -140,13 +142,16 @@ func (a *account) apply(e client.Event) {
 		clear(a.names)
 	}
 	a.mu.Unlock()
-	a.srv.each(func(t *tab) {
-		if conversation != "" && conversation != t.showing() {
-			t.invalidate(parts &^ thread)
-		} else {
-			t.invalidate(parts)
-		}
-	})
+	// The state of the connection is cheap to draw, and explains what follows.
+	if parts == frame || !a.burst.defers() {
+		a.srv.each(func(t *tab) {
+			if conversation != "" && conversation != t.showing() {
+				t.invalidate(parts &^ thread)
+			} else {
+				t.invalidate(parts)
+			}
+		})
+	}
 	switch m := e.Message; {
 	case m != nil && (e.Kind == client.EventMessage || e.Kind == client.EventNotice):
 		a.arrived(m)
