@@ -39,6 +39,8 @@ type tale struct {
 
 // begin makes a node lie from now on, and returns how often it did when it is made to end.
 func (l *oneLiar) begin(m ident.MailboxID, lie tale) (end func() int) {
+	// A client may change replicas after a new generation. If it did so after this call, it would never meet the liar.
+	synctest.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mailbox, l.node, l.lie, l.told, l.left = m, ident.NodeID{}, lie, 0, false
