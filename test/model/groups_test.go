@@ -98,6 +98,7 @@ func createGroup(ctx context.Context, m *model, c *call) error {
 		return err
 	}
 	g := &group{name: c.name, id: v.ID, members: map[*account]*membership{}}
+	g.created = write{by: c.device, at: time.Now()}
 	g.member(c.device.account).admit(time.Now(), nil)
 	g.member(c.device.account).certain.set(true)
 	m.groups = append(m.groups, g)

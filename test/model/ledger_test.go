@@ -125,6 +125,7 @@ func (x *message) deletedForEveryone() bool {
 type group struct {
 	name     string
 	id       client.GroupID
+	created  write // only by and at are set
 	link     string
 	linkFrom time.Time // the start of the history that the link grants
 	members  map[*account]*membership

@@ -324,6 +324,9 @@ func (m *model) joinLimit(a *account, g *group, status client.GroupStatus) limit
 	if status == client.GroupWaiting || status == client.GroupReturning {
 		return noLimit
 	}
+	if status == "" && g.created.by.account == a && writeLimit(g.created.by, g.created.at) != noLimit {
+		return limitRemovedSender
+	}
 	admitted := g.member(a).admitted
 	for _, d := range a.devices {
 		if d.Client == nil || d.removedAt.Before(admitted) || writeLimit(d, admitted) == noLimit {
