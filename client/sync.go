@@ -56,7 +56,7 @@ func (c *Client) syncWith(ctx context.Context, catchUp func(context.Context, gro
 	if err := c.in.Sync(ctx); err != nil {
 		return err
 	}
-	if err := c.in.NoteOnline(ctx); err != nil {
+	if err := c.noteOnline(ctx); err != nil {
 		return err
 	}
 	if err := c.storeLostDataNow(ctx); err != nil {

@@ -96,7 +96,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	// A failing task does not stop the others.
 	var failed error
 	for _, task := range []func(context.Context) error{
-		c.in.NoteOnline, c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
+		c.noteOnline, c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
 		c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
 		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.SnapshotIfDue, c.devices.RotateIfDue,
 		c.devices.EraseSeeds, c.devices.CheckQuota,
@@ -131,4 +131,8 @@ func (c *Client) noteMail(n int) {
 		c.mail.Store(0)
 		c.upkeep.wake()
 	}
+}
+
+func (c *Client) noteOnline(context.Context) error {
+	return c.in.NoteOnline(c.groups.AskForInvitations)
 }

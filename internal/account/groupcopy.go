@@ -18,6 +18,7 @@ const (
 	GroupAsk      GroupCopyKind = 2 // a device has no keys and asks for a handover; Body is empty
 	GroupRejoin   GroupCopyKind = 3 // Body: a member's rejoin request that awaits the account's answer
 	GroupInvited  GroupCopyKind = 4 // Body: an invitation that awaits the account's answer
+	GroupMissed   GroupCopyKind = 5 // a device asks for the invitations to all groups; Body is empty
 )
 
 // MaxGroupCopy is the largest body of a GroupCopy.
@@ -54,7 +55,8 @@ func DecodeGroupCopy(p []byte) (*GroupCopy, error) {
 		!s.CopyBytes(c.From[:]) || !s.CopyBytes(c.Group[:]) ||
 		!s.ReadUint16LengthPrefixed(&body) || !s.Empty() || len(body) > MaxGroupCopy ||
 		c.Group[0] != ident.GroupType ||
-		c.Kind < GroupHandover || c.Kind > GroupInvited || (c.Kind == GroupAsk) != (len(body) == 0) {
+		c.Kind < GroupHandover || c.Kind > GroupMissed ||
+		(c.Kind == GroupAsk || c.Kind == GroupMissed) != (len(body) == 0) {
 		return nil, fault.New(fault.Corrupt, "read group copy", "malformed")
 	}
 	c.Body = slices.Clone(body)

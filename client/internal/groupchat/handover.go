@@ -3,10 +3,7 @@ package groupchat
 import (
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
-
-	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -41,11 +38,8 @@ func (c *Groups) HandOver() error {
 				c.addHandover(tx, g)
 				c.shareReturns(tx, id)
 			}
-			if Status(g.Status) == Invited {
-				c.shareInvitation(tx, g)
-			}
 		}
-		return tx.Err()
+		return c.shareInvitations(tx)
 	})
 }
 
@@ -59,8 +53,7 @@ func (c *Groups) addGroupCopy(tx *store.Tx, cp account.GroupCopy) int64 {
 	return leg.ID
 }
 
-// applyOwnCopy applies a handover, a request for keys, an invitation or a member's rejoin request from another
-// device of the account.
+// applyOwnCopy applies an account.GroupCopy from another device of the account.
 func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
 	cp, err := account.DecodeGroupCopy(b)
 	if err != nil || cp.From == c.core.Keys.Device() {
@@ -73,6 +66,8 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 	c.WakeScheduler()
 	here := g != nil && g.state != nil && Status(g.Status) == Joined
 	switch {
+	case cp.Kind == account.GroupMissed:
+		return c.shareInvitations(tx)
 	case cp.Kind == account.GroupInvited:
 		return c.takeSharedInvitation(tx, fx, cp)
 	case cp.Kind == account.GroupRejoin:
@@ -100,35 +95,6 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 		tx.AddGroupHandover(store.GroupHandover{Group: cp.Group, Body: cp.Body})
 	}
 	return tx.Err()
-}
-
-// shareInvitation queues g's invitation for the account's other devices. It came as a direct message, which a
-// device that is linked later cannot read.
-func (c *Groups) shareInvitation(tx *store.Tx, g *group) {
-	since := binary.BigEndian.AppendUint64(nil, uint64(g.Since))
-	c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupInvited, From: c.core.Keys.Device(), Group: g.ID,
-		Body: append(since, g.Invitation...)})
-}
-
-// takeSharedInvitation applies an invitation from shareInvitation. It is never accepted automatically: the
-// device that received it has left it to the user, and shows it even after it has expired.
-func (c *Groups) takeSharedInvitation(tx *store.Tx, fx *core.Effects, cp *account.GroupCopy) error {
-	raw := cryptobyte.String(cp.Body)
-	var since uint64
-	if !raw.ReadUint64(&since) {
-		return nil
-	}
-	in, err := groups.DecodeInvitation(raw)
-	if err != nil || in.Group != cp.Group {
-		return nil
-	}
-	g, fresh, err := c.invited(tx, in, raw, trust(c.byContact(tx, raw)), unixms.Time(since))
-	if err != nil || !fresh {
-		return err
-	}
-	g.Since = unixms.Time(since)
-	c.changed(fx, g.ID)
-	return c.holdInvitation(tx, fx, g, in)
 }
 
 // takeHandovers adds the leaf keys of the stored handovers to g's state, and drops all but those of other
@@ -222,6 +188,11 @@ func (c *Groups) applyHandover(ctx context.Context, h store.GroupHandover) error
 	switch fault.KindOf(err) {
 	case fault.Denied, fault.NotFound, fault.Corrupt, fault.Unauthenticated:
 		c.core.Log.Debug("handover is unusable", "error", err)
+		if h.Welcome {
+			if err := c.resumeRejoin(h.Group); err != nil {
+				return err
+			}
+		}
 		return c.dropHandover(h)
 	}
 	if err != nil {

@@ -212,7 +212,7 @@ func askedKeys(tx *store.Tx, g *group) []byte {
 	if g.state == nil && g.Keys != nil && (status == Returning || status == Removed) {
 		return g.Keys
 	}
-	if g.Leaving || status != Joined && status != Returning && status != Removed {
+	if g.Leaving || status != Joined && status != Returning && status != Removed && status != Waiting {
 		return nil
 	}
 	asked, _ := tx.GroupTask(g.ID, taskAsked)
@@ -238,6 +238,29 @@ func (c *Groups) returnRefused(tx *store.Tx, fx *core.Effects, g *group, joined 
 		return c.askToJoin(tx, g, in)
 	}
 	return tx.Err()
+}
+
+// resumeRejoin undoes returnRefused after a welcome for keys that this device lacks. The welcome shows that the
+// removal only began a rejoin, with the keys of an earlier request.
+func (c *Groups) resumeRejoin(id ident.GroupID) error {
+	return c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		g, err := c.get(tx, id)
+		if err != nil {
+			return orNoGroup(err)
+		}
+		s, _ := c.membership(id)
+		refused := Status(g.Status) == Removed || Status(g.Status) == Waiting && !g.selfJoining() && !c.reinvited(g)
+		if g.state != nil || s.Status != devicesync.GroupJoined || !refused {
+			return nil
+		}
+		g.Keys = askedKeys(tx, g)
+		g.Status, g.Request, g.Asked, g.Cause = string(Returning), nil, false, ""
+		c.save(tx, g)
+		c.changed(fx, id)
+		c.askAgain(tx, id)
+		c.WakeScheduler()
+		return tx.Err()
+	})
 }
 
 // reinvited reports whether an admin has invited the account since the membership in the groups document began,

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // TestDeviceThatLostItsStateReturnsByItself: no recovery casts doubt on it. A role does not come back.
@@ -85,6 +86,43 @@ func TestMemberWithoutKeysLearnsOfItsRemoval(t *testing.T) {
 			t.Errorf("after a restart: got %s, warning %q, %v, want removed", g.Status, g.Warning, err)
 		}
 		alice.let(t, id, bob)
+	})
+}
+
+// An admin's device refuses a request that arrives between the two commits of a rejoin with earlier keys.
+func TestWelcomeForEarlierKeysUndoesARefusal(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		bob.idle(t)
+		bob.loseGroup(id)
+		keys, err := groups.NewKeys(rand.Reader)
+		ok(t, "make keys", err)
+		ok(t, "ask", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			g, err := bob.get(tx, id)
+			if err == nil {
+				g.Status, g.Keys = string(Returning), keys.Marshal()
+				bob.save(tx, g)
+			}
+			return err
+		}))
+		answer := func(send func(*store.Tx, *group, ident.AccountID) error) {
+			ok(t, "answer", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+				g, err := alice.get(tx, id)
+				if err != nil {
+					return err
+				}
+				return send(tx, g, bob.id())
+			}))
+		}
+		answer(func(tx *store.Tx, g *group, to ident.AccountID) error {
+			return alice.sendGroupControl(tx, to, &bodyv1.GroupReturn{GroupId: id[:], Ended: g.state.Member(to).Joined})
+		})
+		bob.in(t, id, "the refusal", status(Removed))
+		answer(alice.welcome)
+		bob.in(t, id, "it is back", status(Joined))
+		alice.say(t, id, "welcome back")
+		bob.message(t, "welcome back")
 	})
 }
 

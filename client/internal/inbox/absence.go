@@ -1,7 +1,6 @@
 package inbox
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -12,9 +11,9 @@ import (
 )
 
 // NoteOnline records that the device is online. If it was away for so long that envelopes may have expired unread, it
-// makes the devices compare their conversations, and tells the user. An only device needs no notice: the senders of
-// expired mail are told.
-func (c *Inbox) NoteOnline(context.Context) error {
+// makes the devices compare their conversations, calls askDevices, and tells the user. An only device needs neither:
+// the senders of expired mail are told.
+func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
 	if c.core.NowMS().Sub(unixms.Time(c.core.Number(store.MetaOnlineAt))).Abs() < time.Hour {
 		return nil
 	}
@@ -28,6 +27,7 @@ func (c *Inbox) NoteOnline(context.Context) error {
 		tx.SetNumber(store.MetaReturnedAt, uint64(now))
 		c.core.Doubt(tx, fx)
 		if c.core.Keys.ManyDevices() {
+			askDevices(tx)
 			fx.Emit(core.Event{Kind: core.EventNotice, Text: fmt.Sprintf("this device was offline for %d days, "+
 				"and messages expire after %d: your other devices send it those that they have when they are online",
 				away/(24*time.Hour), content.MailTTL/(24*3600))})

@@ -1,0 +1,64 @@
+package groupchat
+
+import (
+	"encoding/binary"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// AskForInvitations asks the account's other devices for the invitations that await an answer. The nodes may have
+// dropped them while this device was offline.
+func (c *Groups) AskForInvitations(tx *store.Tx) {
+	c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupMissed, From: c.core.Keys.Device(),
+		Group: ident.GroupID{ident.GroupType}})
+}
+
+// shareInvitations calls shareInvitation for each invitation that awaits an answer.
+func (c *Groups) shareInvitations(tx *store.Tx) error {
+	for _, id := range tx.GroupIDs() {
+		g, err := c.get(tx, id)
+		if err != nil {
+			return err
+		}
+		if Status(g.Status) == Invited {
+			c.shareInvitation(tx, g)
+		}
+	}
+	return tx.Err()
+}
+
+// shareInvitation queues g's invitation for the account's other devices. It came as a direct message, which a
+// device that is linked later cannot read.
+func (c *Groups) shareInvitation(tx *store.Tx, g *group) {
+	since := binary.BigEndian.AppendUint64(nil, uint64(g.Since))
+	c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupInvited, From: c.core.Keys.Device(), Group: g.ID,
+		Body: append(since, g.Invitation...)})
+}
+
+// takeSharedInvitation applies an invitation from shareInvitation. It is never accepted automatically: the
+// device that received it has left it to the user, and shows it even after it has expired.
+func (c *Groups) takeSharedInvitation(tx *store.Tx, fx *core.Effects, cp *account.GroupCopy) error {
+	raw := cryptobyte.String(cp.Body)
+	var since uint64
+	if !raw.ReadUint64(&since) {
+		return nil
+	}
+	in, err := groups.DecodeInvitation(raw)
+	if err != nil || in.Group != cp.Group {
+		return nil
+	}
+	g, fresh, err := c.invited(tx, in, raw, trust(c.byContact(tx, raw)), unixms.Time(since))
+	if err != nil || !fresh {
+		return err
+	}
+	g.Since = unixms.Time(since)
+	c.changed(fx, g.ID)
+	return c.holdInvitation(tx, fx, g, in)
+}
