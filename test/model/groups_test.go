@@ -67,6 +67,8 @@ func (m *model) noteMemberships() {
 			case s.unknown || !s.possible.isOpen():
 			case s.leaving:
 				m.noteDeparture(g, a)
+			case m.lostKeysLimit(a, g) != noLimit:
+				s.certain.set(false)
 			case !s.certain.isOpen():
 				s.certain.set(slices.ContainsFunc(a.current(), func(d *device) bool {
 					v := m.groupOn(d, g)

@@ -354,6 +354,15 @@ func knowsAdmin(d *device, admin *membership) bool {
 	})
 }
 
+// lostKeysLimit returns the limit by which a neither reads nor writes in g: only removed devices have its keys.
+func (m *model) lostKeysLimit(a *account, g *group) limit {
+	mayHaveKeys := func(d *device) bool { return m.groupOn(d, g).Status != client.GroupReturning }
+	if slices.ContainsFunc(a.devices, (*device).removed) && !slices.ContainsFunc(a.current(), mayHaveKeys) {
+		return limitRejoin
+	}
+	return noLimit
+}
+
 // rejoinLimit returns the limit by which a member's device may lack the group's keys. admins holds the group
 // as each admin's device that it can reach shows it.
 func rejoinLimit(a *account, own client.Group, admins []client.Group) limit {

@@ -30,6 +30,8 @@ import (
 type group struct {
 	store.Group
 	state *groups.State // nil: no keys
+	// welcomed is the head of the newest welcome that resumeRejoin acted on. It is not stored.
+	welcomed uint64
 }
 
 // Groups synchronizes an account's closed groups with their mailboxes. Each group has a worker that follows

@@ -236,5 +236,10 @@ func (w *worker) watchSubscription(ctx context.Context, h *lease, p subscription
 // applyBatch applies envelopes in order. Each commit ends a segment, since later envelopes need the new
 // state.
 func (w *worker) applyBatch(ctx context.Context, batch []envelope.Envelope) error {
+	if slices.ContainsFunc(batch, func(e envelope.Envelope) bool { return e.Namespace == envelope.GroupLog }) {
+		if err := w.fetchSpares(ctx); err != nil {
+			return err
+		}
+	}
 	return core.InSegments(ctx, batch, envelope.GroupLog, w.applyMessages, w.applyCommit)
 }

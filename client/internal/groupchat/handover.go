@@ -138,6 +138,17 @@ func (c *Groups) askDevices(e store.GroupTask) error {
 	})
 }
 
+// stopAwaitingDevices shortens the wait that askDevices began, after the account's other devices were removed.
+func (c *Groups) stopAwaitingDevices(tx *store.Tx, id ident.GroupID) {
+	for _, kind := range []string{taskSpare, taskReturn} {
+		if e, ok := tx.GroupTask(id, kind); ok {
+			e.Due = min(e.Due, c.core.NowMS().Add(c.core.Tunables.GroupAlone))
+			tx.SetGroupTask(e)
+			c.WakeScheduler()
+		}
+	}
+}
+
 // addKeyRequest queues a request to the account's other devices for a group's keys.
 func (c *Groups) addKeyRequest(tx *store.Tx, id ident.GroupID) {
 	c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupAsk, From: c.core.Keys.Device(), Group: id})
@@ -189,7 +200,7 @@ func (c *Groups) applyHandover(ctx context.Context, h store.GroupHandover) error
 	case fault.Denied, fault.NotFound, fault.Corrupt, fault.Unauthenticated:
 		c.core.Log.Debug("handover is unusable", "error", err)
 		if h.Welcome {
-			if err := c.resumeRejoin(h.Group); err != nil {
+			if err := c.resumeRejoin(h.Group, given.index); err != nil {
 				return err
 			}
 		}

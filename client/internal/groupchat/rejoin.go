@@ -240,20 +240,21 @@ func (c *Groups) returnRefused(tx *store.Tx, fx *core.Effects, g *group, joined 
 	return tx.Err()
 }
 
-// resumeRejoin undoes returnRefused after a welcome for keys that this device lacks. The welcome shows that the
-// removal only began a rejoin, with the keys of an earlier request.
-func (c *Groups) resumeRejoin(id ident.GroupID) error {
+// resumeRejoin asks again after a welcome for keys that this device lacks, once for each head of the log. An admin
+// has granted another request, and has dropped this device's as outdated, or refused it between the two commits.
+func (c *Groups) resumeRejoin(id ident.GroupID, head uint64) error {
 	return c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := c.get(tx, id)
 		if err != nil {
 			return orNoGroup(err)
 		}
 		s, _ := c.membership(id)
-		refused := Status(g.Status) == Removed || Status(g.Status) == Waiting && !g.selfJoining() && !c.reinvited(g)
-		if g.state != nil || s.Status != devicesync.GroupJoined || !refused {
-			return nil
+		asked := askedKeys(tx, g)
+		if g.state != nil || asked == nil || s.Status != devicesync.GroupJoined || head <= g.welcomed ||
+			g.selfJoining() || c.reinvited(g) {
+			return tx.Err()
 		}
-		g.Keys = askedKeys(tx, g)
+		g.Keys, g.welcomed = asked, head
 		g.Status, g.Request, g.Asked, g.Cause = string(Returning), nil, false, ""
 		c.save(tx, g)
 		c.changed(fx, id)
@@ -310,6 +311,8 @@ func (c *Groups) renewAsks(tx *store.Tx) error {
 			return err
 		}
 		switch {
+		case g.Keys == nil && Status(g.Status) == Returning && !c.core.Keys.ManyDevices():
+			c.stopAwaitingDevices(tx, id)
 		case g.Keys == nil:
 		case Status(g.Status) == Returning:
 			c.setReturnTask(tx, id, taskReturn, 0)

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
@@ -16,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // A group's only admin has no one to ask if its devices are lost. The groups document, which the phrase
@@ -32,11 +34,37 @@ const (
 // of a later generation are kept: another device is ahead, or a commit is in flight.
 func (c *Groups) writeSpare(id ident.GroupID, generation ident.GroupGeneration, want []byte) error {
 	old, _ := c.core.Docs.Get(devicesync.GroupSpare, string(id[:]))
-	if all := c.spares(id); len(all) > 0 && all[0].Generation() > generation ||
-		len(want) > 0 && bytes.HasPrefix(old, want) {
+	if c.hasLaterSpare(id, generation) || len(want) > 0 && bytes.HasPrefix(old, want) {
 		return nil
 	}
 	return c.setSpare(id, want)
+}
+
+func (c *Groups) hasLaterSpare(id ident.GroupID, than ident.GroupGeneration) bool {
+	all := c.spares(id)
+	return len(all) > 0 && all[0].Generation() > than
+}
+
+// fetchSpares applies what the account's other devices have stored, if this device is an admin's and has just returned
+// from an absence in which their handovers could expire. It may then be unable to follow the log to its end, and must not
+// overwrite the current spare keys with those of an earlier generation.
+func (w *worker) fetchSpares(ctx context.Context) error {
+	needed := false
+	err := w.c.core.View(func(tx *store.Tx) error {
+		g, err := w.c.get(tx, w.id)
+		now := w.c.core.NowMS()
+		online, returned := unixms.Time(tx.Number(store.MetaOnlineAt)), unixms.Time(tx.Number(store.MetaReturnedAt))
+		wasAway := online != 0 && now.Sub(online) >= content.MailTTL*time.Second || now.Sub(returned) < time.Hour
+		needed = err == nil && g.admin() && wasAway
+		return orNoGroup(err)
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	if !needed {
+		return nil
+	}
+	return w.c.hearFromDevices(ctx)
 }
 
 func (c *Groups) setSpare(id ident.GroupID, value []byte) error {
@@ -52,6 +80,9 @@ func (c *Groups) spareAhead(tx *store.Tx, g *group, p *groups.Proposal) error {
 	if commit, err := envelope.DecodeCommit(p.Commit); err != nil ||
 		commit.Generation == g.state.Generation() {
 		return err
+	}
+	if c.hasLaterSpare(g.ID, g.state.Generation()) && !c.core.SuspectsRestore(tx) {
+		return nil // this device lags behind the log, so the commit will fail
 	}
 	after := g.state.Clone()
 	at, _, err := after.Needs(p.Commit)

@@ -55,7 +55,10 @@ func (w *worker) runChanges(ctx context.Context) error {
 			}
 		}
 		w.c.pool.hurry(w.id)
-		err = t.run(ctx)
+		err = w.fetchSpares(ctx)
+		if err == nil {
+			err = t.run(ctx)
+		}
 		switch {
 		case storeFailure(err) != nil:
 			return err
