@@ -3,6 +3,7 @@ package browser
 import (
 	"bytes"
 	"crypto/rand"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -190,6 +191,8 @@ func TestPhoneHasTheOtherFeatures(t *testing.T) {
 	p.back()
 	for _, name := range []string{"Profile", "Privacy", "Notifications", "Calls", "Appearance", "Devices", "Network", "Security"} {
 		p.press(name)
+		p.until(fmt.Sprintf(`[...document.querySelectorAll('.tabs [aria-current]')].some(
+			e => e.textContent === %q && e.getBoundingClientRect().right <= innerWidth)`, name))
 		p.phoneScreen("settings-" + name)
 	}
 	p.press("Set a password")
