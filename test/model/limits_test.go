@@ -43,6 +43,10 @@ const (
 	maxSilence = 15 * day
 	// receiptMemory is how long a recipient can tell whether a message has arrived.
 	receiptMemory = 60 * day
+	// linkMargin is how long after a link a message still counts as history, because clocks differ.
+	linkMargin = time.Second
+	// rejoinInterval is the longest time after which a member repeats its request to rejoin.
+	rejoinInterval = 25 * time.Hour
 	// window is how far back devices compare their conversations.
 	window = 90 * day
 )
@@ -234,7 +238,7 @@ func couldFetch(d *device, t transfer, deadline time.Time) bool {
 
 // historyLimit returns the limit by which d may lack x although a sibling has it.
 func historyLimit(d *device, x *message) limit {
-	if d.noHistory && x.queued.Before(d.born) {
+	if d.noHistory && x.queued.Before(d.born.Add(linkMargin)) {
 		return limitNoHistory
 	}
 	return noLimit
@@ -267,7 +271,7 @@ func resendLimit(x *message) limit {
 
 // draftLimit returns the limit by which d may lack a draft that a sibling has.
 func draftLimit(d *device, text string) limit {
-	before := func(w write) bool { return w.value == text && w.at.Before(d.born) }
+	before := func(w write) bool { return w.value == text && w.at.Before(d.born.Add(linkMargin)) }
 	if d.noHistory && slices.ContainsFunc(d.account.drafts, before) {
 		return limitNoHistory
 	}
@@ -339,13 +343,25 @@ func (m *model) joinLimit(a *account, g *group, status client.GroupStatus) limit
 	return noLimit
 }
 
+// root returns the device that created or recovered the account, and from which d descends by links.
+func (d *device) root() *device {
+	for d.parent != nil {
+		d = d.parent
+	}
+	return d
+}
+
+// mayHaveLostRequest reports whether d's last request to rejoin may have been lost in a recovery of an admin's account.
+func mayHaveLostRequest(admin, d *device) bool {
+	recovered := admin.root()
+	return recovered != admin.account.devices[0] && recovered.born.After(d.root().born) &&
+		time.Since(recovered.born) < rejoinInterval
+}
+
 // knowsAdmin reports whether d's account must have learned of an admin's promotion. After a recovery, that takes an
 // earlier device that had the opportunity.
 func knowsAdmin(d *device, admin *membership) bool {
-	recovered := d
-	for recovered.parent != nil {
-		recovered = recovered.parent
-	}
+	recovered := d.root()
 	if recovered == d.account.devices[0] || admin.promoted.IsZero() {
 		return true
 	}
