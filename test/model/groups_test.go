@@ -193,6 +193,9 @@ func setRole(ctx context.Context, _ *model, c *call) error {
 	if client.GroupRole(c.choice) == client.RoleAdmin {
 		c.group.member(c.account).promoted = time.Now()
 	}
+	if client.GroupRole(c.choice) == client.RoleMember {
+		c.group.member(c.account).demoted = time.Now()
+	}
 	return c.groupHandle().SetRole(ctx, c.account.id, client.GroupRole(c.choice))
 }
 

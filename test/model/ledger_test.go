@@ -154,6 +154,8 @@ type membership struct {
 	admitted time.Time
 	// promoted is when it was last made an admin; zero for the group's creator.
 	promoted time.Time
+	// demoted is when it was last made an ordinary member.
+	demoted time.Time
 }
 
 // A journal collects what devices report in the background.

@@ -218,6 +218,15 @@ func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
 		o.readmissionLimit(t, a) == noLimit
 }
 
+// racesDemotion reports whether a change of x may have been stored after a demotion that its device did not know of.
+func racesDemotion(x *message, w write) bool {
+	if x.to.group == nil {
+		return false
+	}
+	at := x.to.group.member(w.by.account).demoted
+	return !at.IsZero() && at.Before(sendingSpan(w.by, w.at).until) && w.at.Before(w.by.online.heldFor(opportunity, at))
+}
+
 // judgeContent requires that accounts that are owed all changes of x show it alike, and as it was written.
 func (o *oracle) judgeContent(x *message) {
 	want := map[string]string{fieldText: x.label, fieldReply: x.replyTo, fieldFiles: ""}
@@ -228,7 +237,9 @@ func (o *oracle) judgeContent(x *message) {
 		delete(want, w.key)
 	}
 	for key, w := range settledValues(x.changes) {
-		want[key] = w.value
+		if key != fieldPinned || !racesDemotion(x, w) {
+			want[key] = w.value
+		}
 	}
 
 	versions := map[string][]*device{}

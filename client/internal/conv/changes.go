@@ -247,3 +247,17 @@ func (c *Conversations) pin(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.
 		c.EmitUpdate(tx, fx, m)
 	}
 }
+
+// RevertPin applies the opposite of an own pin that the other members ignore, and reports whether it had been applied.
+func (c *Conversations) RevertPin(tx *store.Tx, fx *core.Effects, s Origin, p *bodyv1.Pin) bool {
+	ref := p.GetMessage()
+	for _, ch := range tx.Changes(ident.MessageID(ref.GetMessageId()), ident.AccountID(ref.GetAuthor())) {
+		if ch.Kind == store.ChangePin && ch.Change == s.Stamp.Change {
+			s.Stamp, s.Moderates = store.Stamp{At: ch.At + 1}, true
+			c.pin(tx, fx, s, &bodyv1.Pin{Message: ref, Remove: !p.GetRemove()})
+			c.core.Doubt(tx, fx)
+			return true
+		}
+	}
+	return false
+}

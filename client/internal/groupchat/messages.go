@@ -60,6 +60,11 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 	s := conv.Origin{By: m.Sender, Conversation: g.ID.String(),
 		Stamp: store.Stamp{At: content.Capped(m.SentAt,
 			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender)}
+	if pin := body.GetPin(); pin != nil && s.By == c.core.Me && !s.Moderates && env.Seq > g.HeadSeq {
+		if c.convs.RevertPin(tx, fx, s, pin) {
+			c.emitNotice(fx, g, "a change to the pinned messages was undone: this account is no longer a moderator")
+		}
+	}
 	if c.convs.ApplyChange(tx, fx, s, body, m.Body) {
 		return tx.Err()
 	}
