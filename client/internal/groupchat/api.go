@@ -249,6 +249,9 @@ func (c *Groups) Remove(ctx context.Context, id ident.GroupID, how Removal,
 		case withdrawn: // invitees have the current generation's keys
 			out = append(out, wantChange(groups.Change{Kind: groups.KindRekey}))
 		}
+		if l := lostOf(tx, id); l != nil {
+			out = append(out, l.bans(g.state, accounts)...)
+		}
 		if len(out) == 0 {
 			return nil, fault.New(fault.NotFound, "remove from group", "none of them is a member or invited")
 		}

@@ -21,6 +21,7 @@ type pendingChange struct {
 	Leave      bool                  `json:",omitempty"` // instead of Change: ask the admins for removal
 	Revoke     uint64                `json:",omitempty"` // instead of Change: capability serial to revoke
 	Refused    int                   `json:",omitempty"` // number of rejections by the nodes
+	KeepBans   bool                  `json:",omitempty"` // the invitation repeats a lost one, and lifts no ban
 	// Rejoining lists the targets of a removal whose membership a rejoin has replaced in the meantime.
 	Rejoining []ident.AccountID `json:",omitempty"`
 }
@@ -56,6 +57,9 @@ func (w *pendingChange) on(s *groups.State) (groups.Change, error) {
 		return groups.Change{Kind: groups.KindInfo, Info: w.Info.on(s.Info())}, nil
 	}
 	ch, err := groups.DecodeChange(w.Change)
+	if err == nil && w.KeepBans {
+		return withoutBanned(s, ch)
+	}
 	if err == nil && len(w.Rejoining) > 0 {
 		return followRejoins(s, ch, w.Rejoining), nil
 	}

@@ -125,7 +125,7 @@ func (c *Groups) noteLost(tx *store.Tx, id ident.GroupID, l *lostChanges) error 
 	c.setTask(tx, id, taskLost, core.RestoreWindow, note)
 	c.setTask(tx, id, taskRedo, 0, nil)
 	c.WakeScheduler()
-	return tx.Err()
+	return c.banRemovedGuests(tx, id, l.Added)
 }
 
 // lostOf returns the changes that noteLost stored, or nil.
@@ -282,29 +282,4 @@ func (l *lostChanges) settings(s *groups.State) (out []pendingChange) {
 		out = append(out, pendingChange{Info: &info})
 	}
 	return out
-}
-
-// lostInvitations returns invitations for the accounts whose admission was lost, except those that the nodes' log
-// has admitted, removed or banned since.
-func (c *Groups) lostInvitations(l *lostChanges, s *groups.State) (out []pendingChange, err error) {
-	byHistory := map[uint16][]ident.AccountID{}
-	for _, a := range l.Added {
-		m := s.Member(a.Account)
-		invited := slices.ContainsFunc(s.Invites(), func(in groups.Invite) bool {
-			return in.Commit > l.Common && slices.Contains(in.Accounts(), a.Account)
-		})
-		if m != nil && m.Joined > l.Common || invited || s.LastMembership(a.Account) > l.Common ||
-			slices.Contains(s.Banned(), a.Account) || a.Account == s.Self() {
-			continue
-		}
-		byHistory[a.History] = append(byHistory[a.History], a.Account)
-	}
-	for days, accounts := range byHistory {
-		some, err := c.wantInvitations(days, accounts)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, some...)
-	}
-	return out, nil
 }

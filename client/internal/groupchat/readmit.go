@@ -157,7 +157,7 @@ func (c *Groups) refuseReturns(tx *store.Tx, g *group, removed []ident.AccountID
 
 // refuseReturn tells an account that asked to rejoin that it was removed. Without keys it cannot find that out.
 func (c *Groups) refuseReturn(tx *store.Tx, g *group, id ident.AccountID) error {
-	return c.sendGroupControl(tx, id, &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: g.state.LastMembership(id)})
+	return c.sendGroupControl(tx, id, &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: endedMembership(tx, g, id)})
 }
 
 // welcome sends a readmitted account the data that locates its slot.

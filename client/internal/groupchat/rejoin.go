@@ -182,7 +182,7 @@ func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 		return c.returnAsked(tx, fx, g, from, r.GetRequest(), m.Envelope.StoredAt)
 	case len(r.GetRequest()) > 0 && g.state == nil && Status(g.Status) == Returning:
 		keepReturn(tx, g.ID, from, r.GetRequest(), m.Envelope.StoredAt)
-	case len(r.GetRequest()) > 0 && g.opens() && g.state.Member(from) == nil && g.state.WasMember(from):
+	case len(r.GetRequest()) > 0 && g.opens() && g.state.Member(from) == nil && endedMembership(tx, g, from) != 0:
 		return c.refuseReturn(tx, g, from)
 	case askedKeys(tx, g) == nil || !slices.Contains(c.groupAdmins(g.ID), from):
 	case r.GetEnded() != 0:
