@@ -198,17 +198,19 @@ func (w *worker) trySelfJoin(ctx context.Context) error {
 		waits = w.c.awaitsReplay(tx, last.StoredAt)
 		return nil
 	})
-	if waits { // the join could take the place of a lost commit
-		why = fault.New(fault.Unavailable, "join group", "the cluster was restored: an admin has to admit the account")
-	} else if newest, err := envelope.DecodeCommit(last.Body); slot != nil && !k.canceled && err == nil &&
-		newest.Generation == generation {
+	newest, err := envelope.DecodeCommit(last.Body)
+	if slot != nil && !k.canceled && err == nil && newest.Generation == generation {
 		var p *groups.Proposal
 		var write private.Key
-		if p, write, why = k.shared.Join(cryptoRand, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
-			k.credential, bodies(k.log), slot); why == nil {
+		p, write, why = k.shared.Join(cryptoRand, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
+			k.credential, bodies(k.log), slot)
+		if why == nil && !waits { // otherwise the join could take the place of a lost commit
 			defer w.followEarly(k)()
 			return w.storeJoin(ctx, k, p, write, slot)
 		}
+	}
+	if waits && !errors.Is(why, fault.Denied) { // admins would ignore the request for a join that is denied
+		why = fault.New(fault.Unavailable, "join group", "the cluster was restored: an admin has to admit the account")
 	}
 	for slot != nil { // an earlier attempt may have been committed
 		if s, err := k.shared.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in, bodies(k.log),
