@@ -16,6 +16,8 @@ type Admission struct {
 	Since uint64
 	// LostRole is the role that a rejoin took from the account, or 0.
 	LostRole Role
+	// Replaces is Member.Joined of the membership that a rejoin replaced, or 0.
+	Replaces uint64
 }
 
 // Admission describes the account's admission. It is valid right after Enter.
@@ -47,6 +49,7 @@ func (s *State) noteAdmission(r *replayed, c *commit, all *secret) {
 	switch {
 	case err != nil: // a rejoin uses no invitation
 		r.admission.Since = 0
+		r.admission.Replaces = ch.Adds[i].Replaces
 		if r.role > Plain {
 			r.admission.LostRole = r.role
 		}

@@ -191,6 +191,49 @@ func TestReturnRenewsAMemberAndNeverReadmits(t *testing.T) {
 	}
 }
 
+func TestKeptDaysOpenOnlyTheReplacedMembership(t *testing.T) {
+	b, alice := found(t, 1)
+	bob := b.add(t, alice, 2)
+	seal := func() []byte {
+		blob, err := alice.Seal(rand.Reader, b.now, [16]byte{1}, []byte("text"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return blob
+	}
+	before := seal()
+	again := newUser(t, 2)
+	remove, add, err := alice.OpenReturn(again.id, NewReturn(b.group, again.id, again.keys, []byte("credential")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.commit(t, alice, remove)
+	between := seal()
+	b.commit(t, alice, Change{Kind: KindRekey})
+	b.commit(t, alice, add)
+	b.enter(t, again)
+	if got, want := again.Admission().Replaces, bob.Member(bob.id).Joined; got != want {
+		t.Errorf("replaced membership: got %d, want %d", got, want)
+	}
+	if _, err := again.Open(before); !errors.Is(err, fault.Denied) {
+		t.Errorf("without the old keys: got %v, want denied", err)
+	}
+
+	again.KeepDays(bob.State, Day(b.now))
+	s, err := Unmarshal(again.Marshal())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, blob := range map[string][]byte{"old": before, "new": seal()} {
+		if _, err := s.Open(blob); err != nil {
+			t.Errorf("%s membership: %v", name, err)
+		}
+	}
+	if _, err := s.Open(between); !errors.Is(err, fault.Denied) {
+		t.Errorf("between the memberships: got %v, want denied", err)
+	}
+}
+
 // The addition would be void, so the removal would end the membership for good.
 func TestReturnWithReplacedKeysIsNotOpened(t *testing.T) {
 	b, alice := foundForm(t, 1, FormOwn)

@@ -62,8 +62,16 @@ func (s *State) resumeAt(now time.Time, cluster ident.ClusterID, log [][]byte, o
 	if err != nil {
 		return nil, err
 	}
-	past := s.Clone().chains
-	past[len(past)-1].retire(o.day)
-	out.chains = slices.Concat(past[max(0, len(past)+1-maxChains):], out.chains)
+	out.KeepDays(s, o.day)
 	return out, nil
+}
+
+// KeepDays adds to s the day keys that old, an earlier state of the same account, has of the generations before those
+// of s. ended is the day on which the generation of old ended. old is not modified.
+func (s *State) KeepDays(old *State, ended uint32) {
+	past := old.Clone().chains
+	past[len(past)-1].retire(ended)
+	past = slices.DeleteFunc(past, func(c chain) bool { return c.g >= s.chains[0].g })
+	all := slices.Concat(past, s.chains)
+	s.chains = all[max(0, len(all)-maxChains):]
 }

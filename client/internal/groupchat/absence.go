@@ -71,6 +71,46 @@ func (w *worker) resume(ctx context.Context, key account.Signer) error {
 	})
 }
 
+// keepUnfetched prepares the newly entered s to replace the state of a device that was away while a sibling rejoined.
+// Only the old state decrypts the messages that the device has not fetched, and only s can fetch them, so s gets the
+// old day keys and cursor.
+func (w *worker) keepUnfetched(ctx context.Context, s *groups.State, place *placed) error {
+	var old *groups.State
+	var cursor envelope.Seq
+	err := w.c.core.View(func(tx *store.Tx) error {
+		g, err := w.c.get(tx, w.id)
+		stay, ok := w.c.stay(tx, w.id)
+		if err == nil && g.opens() && ok && stay == s.Admission().Replaces {
+			old, cursor = g.state.Clone(), g.Cursor
+		}
+		return orNoGroup(err)
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	if old == nil {
+		return nil
+	}
+	key := seedKey{s.ReadKey()}
+	log, err := w.fetchLog(ctx, key, cursor, place.headSeq)
+	if err != nil {
+		return err
+	}
+	for _, e := range log {
+		wish := slotRequestOf(old, e.Body)
+		slot, err := w.slot(ctx, wish, key)
+		if err != nil {
+			return err
+		}
+		if wish.fresh && slot == nil || old.Apply(w.c.core.Net.Now(), e.Body, slot) != nil {
+			s.KeepDays(old, e.StoredAt.Day())
+			place.cursor = min(place.cursor, cursor)
+			break
+		}
+	}
+	return nil
+}
+
 // markCurrent records when this device last had all of a group's messages.
 func markCurrent(tx *store.Tx, id ident.GroupID, at unixms.Time) {
 	tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskCurrent, Due: store.Held,

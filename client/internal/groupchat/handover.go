@@ -214,6 +214,9 @@ func (c *Groups) applyHandover(ctx context.Context, h store.GroupHandover) error
 			return err
 		}
 	}
+	if err := w.keepUnfetched(ctx, s, &place); err != nil {
+		return err
+	}
 	return c.enterHandedOver(h, s, place)
 }
 
