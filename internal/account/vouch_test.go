@@ -152,6 +152,22 @@ func TestFrozenVouch(t *testing.T) {
 	}
 }
 
+func TestFrozenKindsOfGroupCopies(t *testing.T) {
+	from, group := ident.DeviceID{9}, ident.GroupID{ident.GroupType}
+	for number, want := range map[byte]GroupCopy{
+		2: {Kind: GroupAsk},
+		3: {Kind: GroupRejoin, Body: []byte("request")},
+		4: {Kind: GroupInvited, Body: []byte("invitation")},
+		5: {Kind: GroupMissed},
+	} {
+		b := bytes.Join([][]byte{{1, number}, from[:], group[:], {0, byte(len(want.Body))}, want.Body}, nil)
+		got, err := DecodeGroupCopy(b)
+		if err != nil || got.Kind != want.Kind || !bytes.Equal(got.Body, want.Body) {
+			t.Errorf("kind %d: got %+v, %v; want %+v", number, got, err, want)
+		}
+	}
+}
+
 func TestMalformedGroupCopiesAreRefused(t *testing.T) {
 	group := ident.GroupID{ident.GroupType, 8}
 	hand := (&GroupCopy{Kind: GroupHandover, Group: group, Body: []byte("keys")}).Encode()
@@ -172,7 +188,7 @@ func TestMalformedGroupCopiesAreRefused(t *testing.T) {
 		"cut":                  hand[:len(hand)-1],
 		"bytes at the end":     append(bytes.Clone(ask), 0),
 		"a later version":      swap(hand, 0, 2),
-		"an unknown kind":      swap(hand, 1, 5),
+		"an unknown kind":      swap(hand, 1, 255),
 		"an account for group": swap(hand, 18, ident.AccountType),
 		"an ask with a body":   swap(hand, 1, byte(GroupAsk)),
 		"a handover of none":   swap(ask, 1, byte(GroupHandover)),
