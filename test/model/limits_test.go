@@ -262,8 +262,9 @@ func ageLimit(a *account, x *message) limit {
 }
 
 // resendLimit returns the limit by which x may return after a deletion.
-func resendLimit(x *message) limit {
-	if x.resent.Sub(x.queued) >= window {
+func (m *model) resendLimit(x *message, t transfer) limit {
+	afterRestore := m.resentLimit(t) != noLimit && sendingSpan(x.from, x.queued).until.Sub(x.queued) >= window
+	if x.resent.Sub(x.queued) >= window || afterRestore {
 		return limitOldMessage
 	}
 	return noLimit

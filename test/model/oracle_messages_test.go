@@ -85,7 +85,7 @@ func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
 	for _, w := range x.deletions {
 		copied := transfer{w.by, peer{account: w.by.account}, sendingSpan(w.by, w.at)}
 		if w.by.account == d.account && transferLimit(copied, d.account) == noLimit &&
-			(w.by == d || ageLimit(d.account, x) == noLimit) && resendLimit(x) == noLimit {
+			(w.by == d || ageLimit(d.account, x) == noLimit) && o.resendLimit(x, t) == noLimit {
 			o.fail("undeleted", "%s shows %v, which %s deleted", d, x, w.by)
 			break
 		}
