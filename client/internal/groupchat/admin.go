@@ -176,6 +176,10 @@ func (c *Groups) applyAdminNote(tx *store.Tx, fx *core.Effects, g *group, e enve
 // answer makes one attempt to grant the pending requests. Departures are batched into one commit, admissions
 // into another.
 func (w *worker) answer(ctx context.Context) error {
+	// A removed device would blame the requests for its own failures, and delete them.
+	if err := w.c.checkMayStore(ctx); err != nil {
+		return err
+	}
 	var t *attempt
 	rest := false
 	var a *answers

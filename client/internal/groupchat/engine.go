@@ -193,6 +193,7 @@ type worker struct {
 
 	lost     int         // races lost in a row; runChanges owns this and the following fields
 	recent   []time.Time // times of this device's latest commits
+	askedAt  time.Time   // when the join request was last stored
 	selfJoin *selfJoin   // nil: no self-join in progress
 	backoffs map[int64]backoff
 	renewal  [32]byte // hash of the commit that started a generation for the next admission

@@ -1,6 +1,7 @@
 package groupchat
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -19,6 +20,9 @@ import (
 
 // requestTTL is how long a request to join waits for an admin, in seconds.
 const requestTTL = 14 * 24 * 3600
+
+// requestAgain is how often an unanswered request is stored again. That renews it, and reveals the end of its invitation.
+const requestAgain = time.Hour
 
 // askToJoin prepares a join, with a request if the invitation needs one; the group's worker does the rest. A
 // repeated request uses the same keys, so that either one can be granted.
@@ -53,48 +57,86 @@ func (g *group) joinKeys() (*groups.Keys, error) {
 	return groups.NewKeys(rand.Reader)
 }
 
-// ask stores the join request. The answer is a key slot stored with a commit.
-func (w *worker) ask(ctx context.Context, g store.Group) error {
-	in, err := groups.DecodeInvitation(g.Invitation)
+// ask stores the join request, or renews it. The answer is a key slot stored with a commit.
+func (w *worker) ask(ctx context.Context, row store.Group) error {
+	in, err := groups.DecodeInvitation(row.Invitation)
 	if err != nil {
 		return core.WrapStoreError(err)
 	}
-	old, err := w.mayPredateRemoval(ctx, in)
+	if !row.Asked {
+		old, err := w.mayPredateRemoval(ctx, in)
+		if err != nil {
+			return err
+		}
+		if old {
+			return w.endJoin("the link may be older than the removal of this account: ask for a new one")
+		}
+	}
+	gone, err := w.storeRequest(ctx, in, row.Request)
 	if err != nil {
 		return err
 	}
-	if old {
-		return w.endJoin("the link may be older than the removal of this account: ask for a new one")
-	}
-	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: requestTTL, Body: g.Request}
-	_, _, err = w.c.request(ctx, w.id, seedKey{in.RequestSigner()}, put)
-	gone := errors.Is(err, fault.Stale) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied) &&
-		w.c.core.NowMS() >= in.NotAfter
-	if err != nil && !gone || errors.Is(err, fault.NotFound) && w.c.mayBeLost(ctx) {
-		return err
-	}
 	if gone {
+		if err := w.enterIfAdmitted(ctx); err != nil {
+			return err
+		}
 		if err := w.c.hearFromDevices(ctx); err != nil {
 			return err
 		}
 	}
-	terr := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+	w.askedAt = time.Now()
+	return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.get(tx, w.id)
-		if err != nil || Status(g.Status) != Waiting {
+		if err != nil || Status(g.Status) != Waiting || !bytes.Equal(g.Request, row.Request) {
 			return err
 		}
-		if gone { // revoked or expired
+		if gone {
 			return w.c.joinEnded(tx, fx, g, "the invitation was revoked or has expired")
 		}
-		g.Asked = true
-		w.c.save(tx, g)
-		w.c.changed(fx, w.id)
+		if !row.Asked {
+			g.Asked = true
+			w.c.save(tx, g)
+			w.c.changed(fx, w.id)
+		}
 		return tx.Err()
 	})
-	if terr != nil {
-		return terr
+}
+
+// storeRequest stores a join request, and reports whether its invitation was revoked or has expired. A single
+// node could claim that, so several must agree.
+func (w *worker) storeRequest(ctx context.Context, in *groups.Invitation, request []byte) (gone bool, err error) {
+	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: requestTTL, Body: request}
+	for range slotWitnesses {
+		_, _, err := w.c.request(ctx, w.id, seedKey{in.RequestSigner()}, put)
+		expired := errors.Is(err, fault.Denied) && w.c.core.NowMS() >= in.NotAfter
+		unknown := errors.Is(err, fault.NotFound) && !w.c.mayBeLost(ctx)
+		if !expired && !unknown && !errors.Is(err, fault.Stale) {
+			return false, err
+		}
+		w.c.core.Net.Elsewhere(w.mailbox)
 	}
-	return nil
+	return true, nil
+}
+
+// enterIfAdmitted enters the group if an admin has granted a request with the keys of the pending join. Call it before
+// discarding those keys: the follow loop may not have read the admission.
+func (w *worker) enterIfAdmitted(ctx context.Context) error {
+	in, ticket, err := w.joining()
+	if err != nil || ticket == nil {
+		return err
+	}
+	log, err := w.fetchLog(ctx, seedKey{in.ReadKey()}, 0, 0)
+	if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	slot, err := w.findAdmission(ctx, in, ticket, log, len(log))
+	if err != nil || slot == nil {
+		return err
+	}
+	return w.enter(ctx, in, ticket, log, slot)
 }
 
 // hearFromDevices applies what the account's other devices have stored. Call it before giving up a join: one
@@ -133,7 +175,6 @@ func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 	if err != nil || ticket == nil {
 		return err
 	}
-	var places []groups.Locator
 	for _, e := range batch {
 		c, err := envelope.DecodeCommit(e.Body)
 		if err != nil {
@@ -149,6 +190,26 @@ func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 		if c.Kind == envelope.CommitDisband {
 			return w.endJoin("the group was disbanded")
 		}
+	}
+	slot, err := w.findAdmission(ctx, in, ticket, w.log.commits, len(batch))
+	if err != nil {
+		return err
+	}
+	if slot != nil {
+		return w.enter(ctx, in, ticket, w.log.commits, slot)
+	}
+	return w.endIfWithdrawn(ctx, in, len(batch))
+}
+
+// findAdmission returns the slot that one of the last n commits of log has for a join request, or nil.
+func (w *worker) findAdmission(ctx context.Context, in *groups.Invitation, ticket *groups.Ticket,
+	log []envelope.Envelope, n int) ([]byte, error) {
+	var places []groups.Locator
+	for _, e := range log[max(0, len(log)-n):] {
+		c, err := envelope.DecodeCommit(e.Body)
+		if err != nil {
+			return nil, w.refuse(err)
+		}
 		if at, ok := ticket.Locator(e.Body); ok && c.Index > in.HeadIndex && !slices.Contains(places, at) {
 			places = append(places, at)
 		}
@@ -161,14 +222,14 @@ func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 		for _, at := range places {
 			slot, err := w.fetchSlot(ctx, seedKey{in.ReadKey()}, at)
 			if err != nil {
-				return err
+				return nil, err
 			}
-			if carrierOf(w.log.commits, slot) >= 0 { // a slot can arrive before its commit
-				return w.enter(ctx, in, ticket, w.log.commits, slot)
+			if carrierOf(log, slot) >= 0 { // a slot can arrive before its commit
+				return slot, nil
 			}
 		}
 	}
-	return w.endIfWithdrawn(ctx, in, len(batch))
+	return nil, nil
 }
 
 const (

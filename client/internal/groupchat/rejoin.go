@@ -44,6 +44,9 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 	c.ApplyHandovers(ctx)
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskReturn)
+		if err := c.recordLostJoin(g); err != nil {
+			return err
+		}
 		if s, ok := c.membership(e.Group); g.state != nil || !ok || s.Status != devicesync.GroupJoined ||
 			c.reinvited(g) {
 			return tx.Err()
@@ -83,7 +86,19 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// noteInviter adds the creator of a link that the user has opened to the admins whom the account can ask to rejoin.
+// recordLostJoin records a membership that the log shows but the groups document lacks, because the device that
+// joined was lost at once. The commit that began it stays unknown.
+func (c *Groups) recordLostJoin(g *group) error {
+	if _, recorded := c.membership(g.ID); recorded || Status(g.Status) != Returning {
+		return nil
+	}
+	now, subject := c.core.NowMS(), string(g.ID[:])
+	joined := devicesync.Standing{Status: devicesync.GroupJoined}
+	return errors.Join(c.core.Docs.Set(now, devicesync.GroupStanding, subject, joined.Pack()),
+		c.core.Docs.Set(now, devicesync.GroupName, subject, devicesync.Text(g.Name)))
+}
+
+// noteInviter adds the creator of an accepted invitation to the admins whom the account can ask to rejoin.
 func (c *Groups) noteInviter(tx *store.Tx, in *groups.Invitation) error {
 	if in.Inviter == c.core.Me {
 		return nil

@@ -221,6 +221,11 @@ func (w *worker) trySelfJoin(ctx context.Context) error {
 			return err
 		}
 	}
+	if errors.Is(why, fault.Exists) { // the account may have asked by a link before it was invited
+		if err := w.enterIfAdmitted(ctx); err != nil {
+			return err
+		}
+	}
 	if err := w.c.hearFromDevices(ctx); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ type step struct {
 	over bool // the group was deleted; nothing else is set
 	run  func(context.Context) error
 	wait time.Duration
-	// time until a change in backoff or a warning is due; 0: none
+	// time until a change in backoff, a join request or a warning is due; 0: none
 	again time.Duration
 }
 
@@ -102,8 +102,11 @@ func (w *worker) nextStep() (t step, err error) {
 			return err
 		}
 		next, again := w.nextChange(tx.GroupChanges(w.id))
+		askIn := requestAgain - time.Since(w.askedAt)
 		switch {
-		case Status(g.Status) == Waiting && !g.Asked && g.Request != nil:
+		case Status(g.Status) == Waiting && g.Asked && askIn > 0:
+			again = askIn
+		case Status(g.Status) == Waiting && g.Request != nil:
 			row := g.Group
 			t.run = func(ctx context.Context) error { return w.ask(ctx, row) }
 		case g.selfJoining(), g.cancelsJoin():
