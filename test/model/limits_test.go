@@ -334,10 +334,12 @@ func (m *model) joinLimit(a *account, g *group, status client.GroupStatus) limit
 	}
 	admitted := g.member(a).admitted
 	for _, d := range a.devices {
-		if d.Client == nil || d.removedAt.Before(admitted) || writeLimit(d, admitted) == noLimit {
+		if d.Client == nil || !d.removed() || g.member(a).certain.isOpen() {
 			continue
 		}
-		if m.groupOn(d, g).Status == client.GroupJoined && !g.member(a).certain.isOpen() {
+		shown := m.groupOn(d, g).Status
+		unshared := !d.removedAt.Before(admitted) && writeLimit(d, admitted) != noLimit
+		if shown == client.GroupWaiting || shown == client.GroupJoined && unshared {
 			return limitRemovedSender
 		}
 	}
