@@ -142,6 +142,17 @@ func (sh *Shared) Join(rng io.Reader, now time.Time, cluster ident.ClusterID, t 
 	return p, write.key(), err
 }
 
+// A MemberError is the error of kind Exists that Join returns to a member.
+type MemberError struct {
+	Joined uint64 // the index of the commit that admitted it
+	cause  error
+}
+
+func (e *MemberError) Error() string { return e.cause.Error() }
+
+// Unwrap returns the error that carries the kind.
+func (e *MemberError) Unwrap() error { return e.cause }
+
 func (sh *Shared) join(rng io.Reader, now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation,
 	credential []byte, log [][]byte, slot []byte) (*Proposal, secret, error) {
 	none := secret{}
@@ -180,6 +191,9 @@ func (sh *Shared) join(rng io.Reader, now time.Time, cluster ident.ClusterID, t 
 		return nil, none, err
 	}
 	p, err := s.letIn(rng, now, end, r.last.core, o.grant, in, t.leaves[1], credential)
+	if m := r.last.core.member(t.self); m != nil && fault.KindOf(err) == fault.Exists {
+		err = &MemberError{Joined: m.Joined, cause: err}
+	}
 	return p, o.write(), err
 }
 

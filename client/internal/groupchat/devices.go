@@ -193,7 +193,7 @@ func (c *Groups) stay(tx *store.Tx, id ident.GroupID) (joined uint64, ok bool) {
 // may belong to a later membership; the scheduler drops them if they do not.
 func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
 	tx.DropGroupTasks(id, taskAsk, taskAnswer, taskSpare, taskReturn, taskJudge, taskLeaf,
-		taskUrgent, taskRekey, taskReinvite, taskRest, taskErase, taskCompare, taskRedo, taskLost, taskInvitation)
+		taskUrgent, taskRekey, taskReinvite, taskRest, taskErase, taskCompare, taskRedo, taskLost, taskInvitation, taskFound)
 	for _, l := range tx.GroupLinks(id) {
 		tx.DropGroupLink(id, l.Serial)
 	}
@@ -255,6 +255,9 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	}
 	if Status(g.Status) == Disbanded {
 		return nil // disbanding is final
+	}
+	if c.unrecordedJoin(tx, g) != 0 {
+		return nil // the document is about an earlier membership
 	}
 	if Status(g.Status) == Invited && c.isVoid(id, g.Invitation) {
 		g.Status, g.Invitation = string(Removed), nil

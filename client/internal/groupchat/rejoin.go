@@ -44,7 +44,7 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 	c.ApplyHandovers(ctx)
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskReturn)
-		if err := c.recordLostJoin(g); err != nil {
+		if err := c.recordFoundJoin(tx, g); err != nil {
 			return err
 		}
 		if s, ok := c.membership(e.Group); g.state != nil || !ok || s.Status != devicesync.GroupJoined ||
@@ -84,18 +84,6 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 		c.setReturnTask(tx, e.Group, next, returnAgain+retry.Jitter(0, time.Hour))
 		return tx.Err()
 	})
-}
-
-// recordLostJoin records a membership that the log shows but the groups document lacks, because the device that
-// joined was lost at once. The commit that began it stays unknown.
-func (c *Groups) recordLostJoin(g *group) error {
-	if _, recorded := c.membership(g.ID); recorded || Status(g.Status) != Returning {
-		return nil
-	}
-	now, subject := c.core.NowMS(), string(g.ID[:])
-	joined := devicesync.Standing{Status: devicesync.GroupJoined}
-	return errors.Join(c.core.Docs.Set(now, devicesync.GroupStanding, subject, joined.Pack()),
-		c.core.Docs.Set(now, devicesync.GroupName, subject, devicesync.Text(g.Name)))
 }
 
 // noteInviter adds the creator of an accepted invitation to the admins whom the account can ask to rejoin.

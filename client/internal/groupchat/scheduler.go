@@ -59,6 +59,8 @@ const (
 	taskStay = "stay" // marker: Note is the index of the commit that admitted this account
 	// marker, followed by an account: Note is the delivery state of its invitation (sent.go)
 	taskSent = "sent/"
+	// marker: Note is the index of the commit that admitted this account with a sibling's keys (found_join.go)
+	taskFound = "found"
 	// marker: the current generation has no messages (admit.go)
 	taskQuiet = "quiet"
 	// marker: Note is when this device last had all of the group's messages (absence.go)

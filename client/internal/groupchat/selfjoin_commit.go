@@ -112,7 +112,10 @@ func (w *worker) joinRefused(k *joinAttempt, why error) error {
 		}
 		switch fault.KindOf(why) {
 		case fault.Exists:
-			return w.c.awaitKeys(tx, fx, g, k.in)
+			if err := w.c.awaitKeys(tx, fx, g); err != nil {
+				return err
+			}
+			return w.c.noteFoundJoin(tx, g, k.in, why)
 		case fault.Denied:
 			return w.c.joinEnded(tx, fx, g, reasonOf(why))
 		}
@@ -154,7 +157,7 @@ func (w *worker) finishCanceledJoin() error {
 }
 
 // awaitKeys makes this device request the group's keys, because another device of the account joined.
-func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group, in *groups.Invitation) error {
+func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group) error {
 	asked, _ := tx.GroupTask(g.ID, taskAsked) // a request to rejoin may still be pending
 	g.Status, g.Invitation, g.Keys, g.Cause = string(Returning), nil, asked.Note, ""
 	g.Warning = "the account is already in the group, and this device is waiting for its keys: if no other " +
@@ -162,9 +165,6 @@ func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group, in *groups.
 	c.save(tx, g)
 	c.addTask(tx, g.ID, taskAsk, c.core.Tunables.GroupAsk)
 	c.changed(fx, g.ID)
-	if _, recorded := c.membership(g.ID); !recorded { // see recordLostJoin
-		return c.noteInviter(tx, in)
-	}
 	return tx.Err()
 }
 
