@@ -39,6 +39,13 @@ operator user revoke carol --reason "left the club"
 as alice contact add "${id[bob]}" --nick bob
 as bob contact add "${id[alice]}" --nick alice
 as bob name claim bobby
+for name in offered declined; do
+  as bob name claim $name --hidden
+  as bob name transfer $name alice
+done
+as alice sync pull
+as alice name release declined
+as alice --json name list | jq -r '[.names[].name] | join(" ")' >alice.names
 SESSIONCTL_CLUSTER=$PWD/cluster/node-1/cluster.json link_device alice lost
 lost=$(jq -r .device_id ../lost.json)
 as alice device revoke "$lost" --lost --words-file alice.words

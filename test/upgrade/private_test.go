@@ -94,6 +94,14 @@ func (w *world) checkPrivateCluster(cfg node.Config) {
 	w.getsOnce("alice", alice, "waiting")
 	w.getsOnce("alice", alice, "waiting in the team")
 
+	if w.has("alice.names") {
+		names, err := alice.Usernames(w.ctx())
+		w.must(err)
+		if len(names) != 1 || names[0].Name != w.text("alice.names") || names[0].State != client.UsernameOffered {
+			w.Errorf("Alice's usernames: got %+v, want only the offer that she has not declined", names)
+		}
+	}
+
 	invited := w.config("dave")
 	invited.Invitation = w.text("dave.link")
 	dave, _, err := client.Create(w.ctx(), invited, "dave")
