@@ -299,7 +299,7 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	case devicesync.GroupDisbanded:
 		g.Status, g.Invitation = string(Disbanded), nil // a disbanded group cannot be rejoined
 	case devicesync.GroupDeclined:
-		if Status(g.Status) != Invited && g.Status != "" {
+		if g.lives() || g.Status == Declined {
 			return nil
 		}
 		g.Status = Declined

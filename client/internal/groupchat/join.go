@@ -157,7 +157,8 @@ func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string)
 		return err
 	}
 	g.Status, g.Invitation, g.Keys, g.Request, g.Asked = string(Removed), nil, nil, nil, false
-	if s, _ := c.membership(g.ID); s.Status == devicesync.GroupLeft {
+	s, _ := c.membership(g.ID)
+	if s.Status == devicesync.GroupLeft {
 		g.Status = string(Left) // as on the account's other devices
 	}
 	g.Cause, g.Warning = why, ""
@@ -165,7 +166,10 @@ func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string)
 	fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID,
 		Text: "group " + g.Name + ": cannot join: " + why})
 	c.changed(fx, g.ID)
-	return c.recordDeparture(tx, fx, g)
+	if err := c.recordDeparture(tx, fx, g); err != nil || s.Status != devicesync.GroupDeclined {
+		return err
+	}
+	return c.applyMembership(tx, fx, g.ID)
 }
 
 // applyLogWhileJoining reads the log, from its first commit, of a group that the account asked to join, and
