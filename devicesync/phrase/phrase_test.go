@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode"
 
 	"pgregory.net/rapid"
 
@@ -126,9 +127,16 @@ func FuzzDecode(f *testing.F) {
 		f.Add(k.phrase)
 	}
 	f.Add("abandon abandon")
+	f.Add(strings.Repeat("abandon, ", 23) + "art.")
 	f.Fuzz(func(t *testing.T, s string) {
 		e, err := Decode(s)
-		if err == nil && Encode(e) != strings.Join(strings.Fields(strings.ToLower(s)), " ") {
+		got := strings.Fields(Encode(e))
+		want := strings.FieldsFunc(strings.ToLower(s), func(r rune) bool { return !unicode.IsLetter(r) })
+		if strings.ContainsAny(s, "0123456789") { // numbers can reorder the words
+			slices.Sort(got)
+			slices.Sort(want)
+		}
+		if err == nil && !slices.Equal(got, want) {
 			t.Errorf("%q is not what its entropy encodes to", s)
 		}
 		if err != nil && !errors.Is(err, fault.Invalid) {
