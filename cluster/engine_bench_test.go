@@ -58,7 +58,7 @@ func BenchmarkSubscribers(b *testing.B) {
 	var counter atomic.Uint64
 	for _, subscribers := range []int{1, 10, 100} {
 		b.Run(fmt.Sprint(subscribers), func(b *testing.B) {
-			m := newMailbox(b.Name())
+			m := newMailbox(fmt.Sprint(b.Name(), counter.Load())) // an empty one for each -count
 			replicas := c.replicasOf(m)
 			leader, follower := replicas[0].node, replicas[1].node
 			m.genesis(b, leader)

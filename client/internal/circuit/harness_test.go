@@ -167,6 +167,10 @@ func (c *testCluster) start(n *testNode) {
 	conns := map[ident.NodeID]*grpc.ClientConn{}
 	cfg := onionrouter.Config{
 		Self: n.id, Dir: filepath.Join(n.dir, "onion"), Directory: c, NoRelay: n.idle,
+		Admit: func(ctx context.Context, _ []byte) (func() bool, error) {
+			rpc.Admit(ctx) // as a node does; the listener allows an address few circuits until then
+			return func() bool { return true }, nil
+		},
 		DialPeer: func(ctx context.Context, id ident.NodeID) (grpc.ClientConnInterface, error) {
 			c.mu.Lock()
 			refuse, mute := n.refuse, n.mute
