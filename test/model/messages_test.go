@@ -220,12 +220,14 @@ func setTimer(ctx context.Context, m *model, c *call) error {
 			x.timer.After = min(cmp.Or(x.timer.After, c.duration), c.duration)
 		}
 	}
-	if g := c.peer.group; g != nil {
-		g.timer = c.duration
-	} else if a, b := c.device.account, c.peer.account; c.duration > 0 {
+	if a, b := c.device.account, c.peer.account; b != nil && c.duration > 0 {
 		a.timers[b] = min(cmp.Or(a.timers[b], c.duration), c.duration)
 		b.timers[a] = a.timers[b]
 	}
 	afterRead := c.choice == "read" && c.duration > 0 && c.peer.group == nil
-	return c.conversation().SetTimer(ctx, client.Timer{After: c.duration, AfterRead: afterRead})
+	err := c.conversation().SetTimer(ctx, client.Timer{After: c.duration, AfterRead: afterRead})
+	if g := c.peer.group; g != nil && !rejected(err) {
+		g.timer = c.duration
+	}
+	return err
 }
