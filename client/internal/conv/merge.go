@@ -84,6 +84,10 @@ func (c *Conversations) Admit(tx *store.Tx, fx *core.Effects, m *store.Message) 
 		tx.NoteGone(m)
 		return false
 	}
+	// The record of a queued message lacks a timer that its group set meanwhile, and can arrive after that has run out.
+	if m.State == store.StateQueued && m.Mine && !m.Deleted && tx.IsGone(m.ID, m.Sender, m.Conversation) {
+		return false
+	}
 	if m.ExpiresAt != 0 {
 		fx.Then(c.Timed.Fire)
 	}
