@@ -21,8 +21,9 @@ import (
 // requestTTL is how long a request to join waits for an admin, in seconds.
 const requestTTL = 14 * 24 * 3600
 
-// requestAgain is how often an unanswered request is stored again. That renews it, and reveals the end of its invitation.
-const requestAgain = time.Hour
+// requestInterval is the interval at which a pending join request is resent, to extend its TTL and to detect a revoked
+// or expired invitation.
+const requestInterval = time.Hour
 
 // askToJoin prepares a join, with a request if the invitation needs one; the group's worker does the rest. A
 // repeated request uses the same keys, so that either one can be granted.

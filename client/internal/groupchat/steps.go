@@ -102,7 +102,7 @@ func (w *worker) nextStep() (t step, err error) {
 			return err
 		}
 		next, again := w.nextChange(tx.GroupChanges(w.id))
-		askIn := requestAgain - time.Since(w.askedAt)
+		askIn := requestInterval - time.Since(w.askedAt)
 		switch {
 		case Status(g.Status) == Waiting && g.Asked && askIn > 0:
 			again = askIn
