@@ -231,7 +231,8 @@ func upgradeUnderLoad(t *testing.T, commit string) {
 		stdout, _, _ := l.run(current, "swarmd", "status", "--config", l.config(n))
 		return stdout
 	}
-	for i, n := range testenv.Rand(t).Perm(5) {
+	order := testenv.Rand(t).Perm(5)
+	for i, n := range order {
 		n++
 		underLoad()
 		t.Logf("upgrading node %d", n)
@@ -255,10 +256,11 @@ func upgradeUnderLoad(t *testing.T, commit string) {
 	l.hasOnce(current, "old", append(sent[0], sent[1]...))
 	l.until("status has no problems", func() bool { return strings.Contains(status(1), "no problems") })
 
-	l.stop(1, syscall.SIGTERM)
-	data := filepath.Join(filepath.Dir(l.config(1)), "data")
+	last := order[4] + 1 // the earlier release would reject the first node's web settings before it reads the data
+	l.stop(last, syscall.SIGTERM)
+	data := filepath.Join(filepath.Dir(l.config(last)), "data")
 	before := Hashes(t, data)
-	_, stderr, exit := l.run(old, "swarmd", "run", "--config", l.config(1))
+	_, stderr, exit := l.run(old, "swarmd", "run", "--config", l.config(last))
 	if exit != 4 || !maps.Equal(before, Hashes(t, data)) {
 		t.Errorf("the earlier release exits %d on upgraded data, want 4 and no change: %s", exit, stderr)
 	}
