@@ -231,18 +231,25 @@ func (c *Groups) recorded(id ident.GroupID, s *groups.State) (known bool) {
 	return known
 }
 
-// ApplyHandovers makes one attempt to apply each stored handover.
-func (c *Groups) ApplyHandovers(ctx context.Context) {
+// ApplyHandovers makes one attempt to apply each stored handover. It returns the errors of the groups for which a
+// sibling's handover awaits a retry. Welcomes are left out, because their senders can make them fail indefinitely.
+func (c *Groups) ApplyHandovers(ctx context.Context) map[ident.GroupID]error {
 	var all []store.GroupHandover
 	c.core.View(func(tx *store.Tx) error {
 		all = tx.GroupHandovers()
 		return nil
 	})
+	waiting := map[ident.GroupID]error{}
 	for _, h := range all {
-		if err := c.applyHandover(ctx, h); err != nil {
+		err := c.applyHandover(ctx, h)
+		if err != nil {
 			c.core.Log.Debug("handover waits", "error", err) // the scheduler retries it
 		}
+		if errors.Is(err, fault.Unavailable) && !h.Welcome {
+			waiting[h.Group] = err
+		}
 	}
+	return waiting
 }
 
 // ticketOf returns the keys in a handover, or false if the handover is unusable.

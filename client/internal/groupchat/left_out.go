@@ -26,7 +26,10 @@ func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish slotRequ
 	if err := w.c.hearFromDevices(ctx); err != nil {
 		return err
 	}
-	w.c.ApplyHandovers(ctx) // before the keys are erased: see keepUnfetched
+	waiting := w.c.ApplyHandovers(ctx) // before the keys are erased: see keepUnfetched
+	if err := waiting[w.id]; err != nil {
+		return err
+	}
 	never, err := w.neverHad(ctx, e, wish, key)
 	switch {
 	case err != nil:

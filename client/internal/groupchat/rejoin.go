@@ -41,7 +41,10 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 	if err := c.hearFromDevices(ctx); err != nil {
 		return err
 	}
-	c.ApplyHandovers(ctx)
+	waiting := c.ApplyHandovers(ctx)
+	if err := waiting[e.Group]; err != nil {
+		return err
+	}
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskReturn)
 		if err := c.recordFoundJoin(tx, g); err != nil {
