@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -31,7 +32,20 @@ func (c *Conversations) Merge(tx *store.Tx, fx *core.Effects, m store.Message, o
 	if m.State != was.State || m.Cause != was.Cause {
 		c.SaveState(tx, fx, &m)
 	}
+	if isProvisional(&was) && other.MailboxSeq != 0 && other.ExpiresAt != 0 {
+		m.ExpiresAt = other.ExpiresAt
+		tx.SetMailboxPosition(&m)
+		fx.Then(c.Timed.Fire)
+	}
 	return moved || m.State != was.State
+}
+
+// isProvisional reports whether m is an own message whose expiry may be unknown. No timer runs while it is queued, and a
+// timer that its group set meanwhile applies only once it is read back from the group's mailbox.
+func isProvisional(m *store.Message) bool {
+	_, err := ident.ParseGroupID(m.Conversation)
+	inGroup := err == nil
+	return m.Mine && (m.State == store.StateQueued || inGroup && m.MailboxSeq == 0)
 }
 
 // progress orders the states that one attempt to send a message passes through before a receipt arrives.
@@ -84,8 +98,8 @@ func (c *Conversations) Admit(tx *store.Tx, fx *core.Effects, m *store.Message) 
 		tx.NoteGone(m)
 		return false
 	}
-	// The record of a queued message lacks a timer that its group set meanwhile, and can arrive after that has run out.
-	if m.State == store.StateQueued && m.Mine && !m.Deleted && tx.IsGone(m.ID, m.Sender, m.Conversation) {
+	// A record without an expiry can arrive after its message has expired.
+	if isProvisional(m) && !m.Deleted && tx.IsGone(m.ID, m.Sender, m.Conversation) {
 		return false
 	}
 	if m.ExpiresAt != 0 {
