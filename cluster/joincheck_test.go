@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,6 +78,16 @@ func TestJoinIsRefusedWithItsCauseAndKeepsTheToken(t *testing.T) {
 		c.network.Heal()
 		if _, err := Join(t.Context(), n.cfg, conn); err != nil {
 			t.Errorf("with the same token: %v", err)
+		}
+
+		// The others fail to connect until the node runs. Commands need its name as soon as it does.
+		_ = peer.Close()
+		time.Sleep(2 * time.Second)
+		n.cfg.Name = "friend"
+		n.start()
+		nodes := founder.node.Status(t.Context()).Nodes
+		if !slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Name == "friend" && s.Reachable }) {
+			t.Error("the status lacks the name of the new node")
 		}
 	})
 }

@@ -78,8 +78,8 @@ type Problem struct {
 	Try  string
 }
 
-// Status polls the other nodes for at most two seconds and combines their answers. It polls lagging nodes
-// twice, and tries the nodes' ports.
+// Status polls the other nodes for at most two seconds and combines their answers. It first waits as long for nodes
+// that have just joined, polls lagging nodes twice, and tries the nodes' ports.
 func (n *Node) Status(ctx context.Context) Status {
 	own := n.ownStatus()
 	s := Status{Node: n.id, Cluster: n.cfg.ClusterFile.Name, DirectoryVersion: own.DirectoryVersion,
@@ -92,6 +92,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		return s
 	}
 	s.ValidUntil, s.Params, s.Moving = d.ValidUntil.Time(), d.Params, d.Moving
+	n.peers.AwaitNew(ctx, dirview.ActiveNodes(d))
 	limited, cancel := context.WithTimeout(ctx, peers.Timeout)
 	answers := n.peers.Ask(limited, dirview.ActiveNodes(d), wire.Peer.Status)
 	cancel()

@@ -70,6 +70,14 @@ func (c *Cache) Record(d *directory.Directory, id ident.NodeID, s *wire.NodeStat
 	}
 }
 
+// has reports whether a node has ever answered.
+func (c *Cache) has(id ident.NodeID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, ok := c.peers[id]
+	return ok
+}
+
 // Name returns the name that a node reported last, or "".
 func (c *Cache) Name(id ident.NodeID) string {
 	c.mu.Lock()

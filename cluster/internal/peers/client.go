@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -101,6 +102,21 @@ func (c *Client) Warm(d *directory.Directory) {
 			if conn, err := c.Conn(id); err == nil {
 				conn.Connect()
 			}
+		}
+	}
+}
+
+// AwaitNew waits at most Timeout for connections to the nodes that have never answered. A node is admitted before it
+// runs, so the first attempts to connect fail, and calls fail at once until the next attempt.
+func (c *Client) AwaitNew(ctx context.Context, nodes []ident.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	for _, id := range nodes {
+		if id == c.cfg.Self || c.cfg.Cache.has(id) {
+			continue
+		}
+		if conn, err := c.Conn(id); err == nil {
+			conn.WaitForStateChange(ctx, connectivity.TransientFailure)
 		}
 	}
 }
