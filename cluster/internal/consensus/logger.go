@@ -2,9 +2,12 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log"
 	"log/slog"
+	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,6 +41,9 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	if level < hclog.Warn || !l.to.Enabled(context.Background(), slog.LevelWarn) {
 		return
 	}
+	if slices.ContainsFunc(args, isStopError) {
+		return
+	}
 	now := time.Now()
 	l.seen.mu.Lock()
 	last, ok := l.seen.last[msg]
@@ -51,6 +57,13 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	}
 	attrs := append([]any{"event", msg}, l.args...)
 	l.to.Warn("raft", append(attrs, args...)...)
+}
+
+// isStopError reports whether arg is an error that this node causes by closing its log or a connection. A log that has
+// stopped because of a failed write has reported that failure.
+func isStopError(arg any) bool {
+	err, ok := arg.(error)
+	return ok && (errors.Is(err, errStopped) || errors.Is(err, net.ErrClosed))
 }
 
 func (l *logger) Trace(string, ...any)             {}
