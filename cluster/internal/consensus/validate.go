@@ -115,6 +115,11 @@ func (g *Group) validate(call any) error {
 		if g.cfg.Disk.Room().Level == disk.Out {
 			return disk.NoRoom(g.op("append entries to")) // before Raft touches the log
 		}
+		// An honest leader's replicator can outlive its term and read entries of the next.
+		if last := c.Entries[len(c.Entries)-1]; last != nil && last.Term > c.Term {
+			return g.recordVerdict(raft.ServerID(c.ID), c.Term, fault.New(fault.Unavailable,
+				g.op("append entries to"), "entry %d has term %d, want at most %d", last.Index, last.Term, c.Term))
+		}
 		good, err := g.validateEntries(c)
 		if fault.KindOf(err) == fault.Unavailable {
 			g.appendPrefix(c, good)

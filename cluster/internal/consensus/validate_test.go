@@ -191,3 +191,25 @@ func TestLiarDoesNotHoldATerm(t *testing.T) {
 		m.fsm.waitFor(t, "last")
 	})
 }
+
+func TestLeaderIsBlamedForEntriesOfALaterTermOnlyIfItPersists(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, never)
+		c.propose("first")
+		c.converge("first")
+		leader := c.leader()
+		follower := others(c, leader)[0]
+		s := leader.group.Stats()
+		late := liar.Append{Term: s.Term, Prev: s.LastIndex, PrevTerm: leader.lastTerm(),
+			Entries: []liar.Entry{{Term: s.Term + 1, Data: liar.Commands([]byte("later"))}}}
+		for _, want := range []bool{false, true} {
+			if ok, err := leader.lie().Append(follower.id.String(), late); ok || err == nil {
+				t.Fatalf("got appended %v, %v, want it refused", ok, err)
+			}
+			if got := follower.group.distrusts(leader.group.id()); got != want {
+				t.Fatalf("got distrust %v, want %v", got, want)
+			}
+			time.Sleep(undecidedLimit)
+		}
+	})
+}
