@@ -23,6 +23,10 @@ func (c *Conversations) MergeDraft(tx *store.Tx, fx *core.Effects, conversation,
 	if _, err := ident.ParsePeer(conversation); err != nil || len(text) > content.MaxText {
 		return false
 	}
+	// A device without history would never learn of the draft or message that replaced this one before its link.
+	if text != "" && at < c.core.AddedAt() && c.core.Floor(tx) != 0 {
+		return false
+	}
 	if !tx.SetDraft(conversation, text, at) {
 		return false
 	}
