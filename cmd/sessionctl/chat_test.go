@@ -66,7 +66,10 @@ func (term *shell) sitAt(screen *cvt.Emulator, play func(context.Context, *os.Fi
 	term.t.Cleanup(func() {
 		stop()
 		<-s.ended
-		_, _, _ = tty.Close(), keys.Close(), s.screen.Close()
+		// The garbage collector closes tty. If input arrives while bubbletea quits, it does not wait for its
+		// reader, whose calls of tty.Fd would race with Close.
+		_ = keys.Close()
+		_ = s.screen.Close()
 	})
 	return s
 }
