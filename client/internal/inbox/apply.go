@@ -15,6 +15,7 @@ import (
 // apply applies one opened envelope to the store. Undecryptable and malformed envelopes are dropped, so any
 // error is a store error.
 func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
+	c.reverify(tx, o)
 	switch {
 	case o.err != nil:
 		c.unopened(tx, fx, o)

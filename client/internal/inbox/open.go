@@ -13,12 +13,13 @@ import (
 
 // opened is one envelope after decryption.
 type opened struct {
-	env  envelope.Envelope
-	in   *account.Incoming // set for inbox mail
-	kind account.CopyKind  // set for a copy
-	copy []byte
-	doc  []byte // set for a delta
-	err  error
+	env   envelope.Envelope
+	trial *account.Trial    // set for inbox mail
+	in    *account.Incoming // set for inbox mail that opens
+	kind  account.CopyKind  // set for a copy
+	copy  []byte
+	doc   []byte // set for a delta
+	err   error
 }
 
 // open decrypts envelopes. Messages are decrypted in parallel, without holding a lock that Send needs. It
@@ -30,7 +31,8 @@ func (c *Inbox) open(all []opened) error {
 		for i := range all {
 			switch o := &all[i]; o.env.Namespace {
 			case envelope.Inbox:
-				mail, trials = append(mail, o), append(trials, s.Trial(o.env))
+				o.trial = s.Trial(o.env)
+				mail, trials = append(mail, o), append(trials, o.trial)
 			case envelope.Sync:
 				o.openSync(s)
 			}
@@ -44,12 +46,25 @@ func (c *Inbox) open(all []opened) error {
 		// The sender's ID is inside the envelope, so Finish looks up chains through a callback. The store's lock
 		// is always taken before the keyring's.
 		c.core.Keys.Read(func(s *account.State) {
-			for i, o := range mail {
-				o.in, o.err = s.Finish(trials[i], c.chains(tx, nil))
+			for _, o := range mail {
+				o.in, o.err = s.Finish(o.trial, c.chains(tx, nil))
 			}
 		})
 		return nil
 	})
+}
+
+// reverify authenticates unverified mail again if its sender's certificates have arrived since it was opened, for
+// example with an earlier envelope of the same batch. Nothing else would verify the mail of a stranger.
+func (c *Inbox) reverify(tx *store.Tx, o *opened) {
+	if o.err != nil || o.in == nil || o.in.Verified || o.in.Link != nil {
+		return
+	}
+	p, err := c.people.Get(tx, o.in.Sender)
+	if err != nil || p.Certs == nil || o.in.Chain != nil && o.in.Chain.G() >= p.Certs.G() {
+		return
+	}
+	c.core.Keys.Read(func(s *account.State) { o.in, o.err = s.Finish(o.trial, c.chains(tx, p.Certs)) })
 }
 
 // decrypt splits the trials among the processors, and runs the first share on the calling goroutine.
