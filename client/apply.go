@@ -54,7 +54,10 @@ func (c *Client) applySentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedA
 	c.convs.EndDraft(tx, m.Conversation, sentAt)
 	if old, ok := tx.MessageOf(m.Sender, m.ID); ok { // it was shown as queued, or is being resent
 		c.convs.Merge(tx, fx, old, &m)
-	} else if c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
+		return tx.Err()
+	}
+	// A device that was offline can store a copy long after the message, encrypted for the devices of that time.
+	if !c.core.Withheld(tx, sentAt) && c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
 		c.convs.EmitMessage(tx, fx, m)
 	}
 	return tx.Err()

@@ -89,6 +89,26 @@ func TestUnansweredCallsAreMissed(t *testing.T) {
 	})
 }
 
+func TestDeviceWithoutHistoryIgnoresALateCallRecord(t *testing.T) {
+	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
+		laptop := alice.link(t, w, "laptop")
+		time.Sleep(5 * time.Second)
+		out := laptop.calls(t, bob.id())
+		bob.rings(t)
+		w.Net.Partition("laptop")
+		laptop.writes(t, alice.id(), "a note") // the record waits behind it, and is encrypted after the link
+		time.Sleep(10 * time.Second)
+		out.Hangup()
+		time.Sleep(2 * time.Minute)
+		alice.KeepHistory(true)
+		phone := alice.link(t, w, "phone")
+		w.Net.Heal()
+		time.Sleep(2 * time.Minute)
+		haveRows(t, bob.id(), []string{"Outgoing voice call, no answer"}, alice, laptop)
+		haveRows(t, bob.id(), nil, phone)
+	})
+}
+
 func TestBusyDeviceStopsItsSiblings(t *testing.T) {
 	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		carol := create(t, w, "carol")

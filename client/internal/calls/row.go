@@ -37,7 +37,7 @@ type row struct {
 	seq        envelope.Seq // in the conversation's mailbox; 0: unknown
 	record     *bodyv1.CallRecord
 	timer      *bodyv1.Timer // of a group
-	updateOnly bool          // another account cannot claim that this one has called
+	updateOnly bool          // the call is withheld history, or another account claims that this one has called
 }
 
 func (c *Call) record(outcome bodyv1.CallRecord_Outcome) *bodyv1.CallRecord {
@@ -133,7 +133,7 @@ func (e *Calls) handleCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Ti
 		return nil
 	}
 	e.saveRow(tx, fx, row{id: sent.ID, peer: ident.AccountID(sent.To), caller: ident.AccountID(n.GetBy()),
-		record: n.GetCall()}, false)
+		record: n.GetCall(), updateOnly: e.core.Withheld(tx, sent.SentAt)}, false)
 	fx.Then(func() {
 		e.locked(func() { // the caller normally stops the ringing sooner, unless it has died
 			if c := e.current; c != nil && c.id == sent.ID && c.state() == call.Ringing {

@@ -24,7 +24,7 @@ func (c *Conversations) MergeDraft(tx *store.Tx, fx *core.Effects, conversation,
 		return false
 	}
 	// A device without history would never learn of the draft or message that replaced this one before its link.
-	if text != "" && at < c.core.AddedAt() && c.core.Floor(tx) != 0 {
+	if text != "" && c.core.Withheld(tx, at) {
 		return false
 	}
 	if !tx.SetDraft(conversation, text, at) {

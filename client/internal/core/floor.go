@@ -21,6 +21,11 @@ func (c *Core) Floor(tx *store.Tx) unixms.Time {
 	return c.AddedAt().Add(linkMargin)
 }
 
+// Withheld reports whether a time is before this device's link, and the device was offered no history.
+func (c *Core) Withheld(tx *store.Tx, at unixms.Time) bool {
+	return at < c.AddedAt() && c.Floor(tx) != 0
+}
+
 // RemoveFloor records that no message is too old for this device: it created or recovered the account, or was offered
 // a history.
 func (c *Core) RemoveFloor(tx *store.Tx) {

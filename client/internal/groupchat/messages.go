@@ -27,7 +27,7 @@ const provisionalNameAt unixms.Time = 1
 // errors.
 func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *groups.Message,
 	env envelope.Envelope) error {
-	if env.StoredAt < c.core.AddedAt() && c.core.Floor(tx) != 0 {
+	if c.core.Withheld(tx, env.StoredAt) {
 		return tx.Err() // it comes with the history, unless that was withheld
 	}
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
