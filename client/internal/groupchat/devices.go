@@ -192,7 +192,7 @@ func (c *Groups) stay(tx *store.Tx, id ident.GroupID) (joined uint64, ok bool) {
 // forgetKeys erases a group's key material, except for its state, which leave erases, and its handovers. Those
 // may belong to a later membership; the scheduler drops them if they do not.
 func (c *Groups) forgetKeys(tx *store.Tx, id ident.GroupID) {
-	tx.DropGroupTasks(id, taskAsk, taskAnswer, taskSpare, taskReturn, taskJudge, taskLeaf,
+	tx.DropGroupTasks(id, taskAsk, taskAnswer, taskSpare, taskReturn, taskJudge, taskLeaf, taskReserve,
 		taskUrgent, taskRekey, taskReinvite, taskRest, taskErase, taskCompare, taskRedo, taskLost, taskInvitation, taskFound)
 	for _, l := range tx.GroupLinks(id) {
 		tx.DropGroupLink(id, l.Serial)
@@ -266,7 +266,7 @@ func (c *Groups) applyMembership(tx *store.Tx, fx *core.Effects, id ident.GroupI
 	in, err := groups.DecodeInvitation(g.Invitation)
 	invited := err == nil && follows(in, s) && (Status(g.Status) == Invited || Status(g.Status) == Waiting)
 	byLink := invited && Status(g.Status) == Waiting && !in.Bound && !in.Door
-	if byLink && uint64(in.Generation) < c.recordedPast(id) {
+	if byLink && c.adminsIgnore(in) {
 		return c.joinEnded(tx, fx, g, errOldLink.Detail)
 	}
 	refused := byLink && had && s.Joined <= stay // see returnRefused

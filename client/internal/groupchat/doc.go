@@ -18,7 +18,7 @@
 //	admin.go, requests.go                        requests to the admins
 //	admit.go, history.go                         which messages a new member can read
 //	invite.go, sent.go, link.go                  invitations and their delivery
-//	invited.go, join.go                          received invitations, and joining
+//	invited.go, join.go, reserve.go              received invitations, and joining
 //	selfjoin.go, selfjoin_commit.go              joining without an admin
 //	send.go, messages.go, notices.go             messages, and notices made from commits
 //	scheduler.go, schedule.go, urgent.go         timed tasks and key rotation

@@ -69,7 +69,7 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 	case cp.Kind == account.GroupMissed:
 		return c.shareInvitations(tx)
 	case cp.Kind == account.GroupInvited:
-		return c.takeSharedInvitation(tx, fx, cp)
+		return c.applyPackedInvitation(tx, fx, cp.Group, cp.Body)
 	case cp.Kind == account.GroupRejoin:
 		c.takeSharedReturn(tx, cp)
 		if here {

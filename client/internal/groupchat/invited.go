@@ -47,8 +47,7 @@ func (c *Groups) invited(tx *store.Tx, in *groups.Invitation, raw []byte,
 	case in.NotAfter <= at || in.Generation < g.Past || Status(g.Status) == Disbanded,
 		in.Bound && told && !follows(in, s),
 		c.isVoid(in.Group, raw),
-		// No admin would answer the request, so the join would wait forever.
-		!in.Door && uint64(in.Generation) < c.recordedPast(in.Group),
+		c.adminsIgnore(in),
 		g.state != nil && in.Generation <= g.state.Generation(),
 		// The admins were already asked; only their invitations count.
 		Status(g.Status) == Returning && by == ofStranger &&
@@ -63,6 +62,12 @@ func (c *Groups) invited(tx *store.Tx, in *groups.Invitation, raw []byte,
 	}
 	g.Invitation, g.Name = raw, naming.Clean(in.Name)
 	return g, true, nil
+}
+
+// adminsIgnore reports whether an invitation needs an admin and predates the end of the account's last membership. A
+// join with it would wait forever.
+func (c *Groups) adminsIgnore(in *groups.Invitation) bool {
+	return !in.Door && uint64(in.Generation) < c.recordedPast(in.Group)
 }
 
 // follows reports whether an invitation is newer than the status s from the groups document. It compares log

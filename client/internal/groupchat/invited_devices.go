@@ -37,21 +37,25 @@ func (c *Groups) shareInvitations(tx *store.Tx) error {
 // shareInvitation queues g's invitation for the account's other devices. It came as a direct message, which a
 // device that is linked later cannot read.
 func (c *Groups) shareInvitation(tx *store.Tx, g *group) {
-	since := binary.BigEndian.AppendUint64(nil, uint64(g.Since))
 	c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupInvited, From: c.core.Keys.Device(), Group: g.ID,
-		Body: append(since, g.Invitation...)})
+		Body: g.packInvitation()})
 }
 
-// takeSharedInvitation applies an invitation from shareInvitation. It is never accepted automatically: the
+// packInvitation returns arrival u64 | invitation.
+func (g *group) packInvitation() []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(g.Since)), g.Invitation...)
+}
+
+// applyPackedInvitation applies the result of packInvitation. It is never accepted automatically: the
 // device that received it has left it to the user, and shows it even after it has expired.
-func (c *Groups) takeSharedInvitation(tx *store.Tx, fx *core.Effects, cp *account.GroupCopy) error {
-	raw := cryptobyte.String(cp.Body)
+func (c *Groups) applyPackedInvitation(tx *store.Tx, fx *core.Effects, id ident.GroupID, packed []byte) error {
+	raw := cryptobyte.String(packed)
 	var since uint64
 	if !raw.ReadUint64(&since) {
 		return nil
 	}
 	in, err := groups.DecodeInvitation(raw)
-	if err != nil || in.Group != cp.Group {
+	if err != nil || in.Group != id {
 		return nil
 	}
 	g, fresh, err := c.invited(tx, in, raw, trust(c.byContact(tx, raw)), unixms.Time(since))

@@ -157,6 +157,7 @@ func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string)
 	if err := c.recordVoid(g); err != nil {
 		return err
 	}
+	reserved := reservedInvitation(tx, g)
 	g.Status, g.Invitation, g.Keys, g.Request, g.Asked = string(Removed), nil, nil, nil, false
 	s, _ := c.membership(g.ID)
 	if s.Status == devicesync.GroupLeft {
@@ -167,10 +168,18 @@ func (c *Groups) joinEnded(tx *store.Tx, fx *core.Effects, g *group, why string)
 	fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID,
 		Text: "group " + g.Name + ": cannot join: " + why})
 	c.changed(fx, g.ID)
-	if err := c.recordDeparture(tx, fx, g); err != nil || s.Status != devicesync.GroupDeclined {
+	if err := c.recordDeparture(tx, fx, g); err != nil {
 		return err
 	}
-	return c.applyMembership(tx, fx, g.ID)
+	if s.Status == devicesync.GroupDeclined {
+		if err := c.applyMembership(tx, fx, g.ID); err != nil {
+			return err
+		}
+	}
+	if reserved == nil {
+		return nil
+	}
+	return c.applyPackedInvitation(tx, fx, g.ID, reserved)
 }
 
 // applyLogWhileJoining reads the log, from its first commit, of a group that the account asked to join, and

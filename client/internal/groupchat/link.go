@@ -103,6 +103,9 @@ func (g *group) roomForLink(now time.Time) error {
 var errOldLink = fault.New(fault.Denied, "join group",
 	"the link is older than the removal of this account: ask for a new one")
 
+var errInvitedSinceLink = fault.New(fault.Denied, "join group",
+	"the link is older than the removal of this account: accept the invitation to the group instead")
+
 var errStillLeaving = fault.New(fault.Denied, "join group",
 	"this account has left the group, and no admin has confirmed that yet: ask an admin for a new link")
 
@@ -277,15 +280,21 @@ func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error
 // joinBy joins a group with the invitation fetched from a link.
 func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) (out View, err error) {
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		c.reserveInvitation(tx, in.Group)
 		g, fresh, err := c.invited(tx, in, raw, ofTrusted, c.core.NowMS())
 		if fresh && Status(g.Status) == Returning {
 			err = c.noteInviter(tx, in)
 		}
+		outdated := c.adminsIgnore(in)
 		switch {
 		case err != nil:
 			return err
 		case fresh && !in.Door && Status(g.Status) == Returning:
 			c.rejoinInstead(tx, g)
+		case outdated && Status(g.Status) == Invited:
+			return errInvitedSinceLink
+		case outdated && g.Status == Declined:
+			return errOldLink
 		case fresh || Status(g.Status) == Invited || g.Status == Declined && g.Invitation != nil ||
 			g.asksAt(in),
 			// If this join is not allowed, the log will show why.

@@ -61,6 +61,8 @@ const (
 	taskSent = "sent/"
 	// marker: Note is the index of the commit that admitted this account with a sibling's keys (found_join.go)
 	taskFound = "found"
+	// marker: Note is the unanswered invitation that a join by link has replaced (reserve.go)
+	taskReserve = "reserve"
 	// marker: the current generation has no messages (admit.go)
 	taskQuiet = "quiet"
 	// marker: Note is when this device last had all of the group's messages (absence.go)
