@@ -253,6 +253,15 @@ func receiptLimit(x *message) limit {
 	return noLimit
 }
 
+// scheduleLimit returns the limit by which d may send a scheduled group message again, without the keys to see that
+// it has arrived: a recovery excluded its sender before that took it off the schedule.
+func scheduleLimit(x *message, t transfer, d *device) limit {
+	if x.scheduled && x.to.group != nil && d.root() != x.from.root() {
+		return writeLimit(x.from, t.stored.from)
+	}
+	return noLimit
+}
+
 // ageLimit returns the limit by which the devices of a may differ about x.
 func ageLimit(a *account, x *message) limit {
 	if len(a.devices) > 1 && time.Since(x.queued) >= window {
@@ -362,13 +371,16 @@ func mayHaveLostRequest(admin, d *device) bool {
 }
 
 // knowsAdmin reports whether d's account must have learned of an admin's promotion. After a recovery, that takes an
-// earlier device that had the opportunity.
-func knowsAdmin(d *device, admin *membership) bool {
+// earlier device that had the opportunity, and was not itself waiting for the keys of g.
+func (m *model) knowsAdmin(d *device, g *group, admin *membership) bool {
 	recovered := d.root()
 	if recovered == d.account.devices[0] || admin.promoted.IsZero() {
 		return true
 	}
 	return slices.ContainsFunc(d.account.devices, func(e *device) bool {
+		if e.Client != nil && m.groupOn(e, g).Status == client.GroupReturning {
+			return false
+		}
 		return e.online.heldFor(opportunity, admin.promoted).Before(recovered.born)
 	})
 }

@@ -100,7 +100,7 @@ func (o *oracle) awaitsRejoin(d *device, g *group) bool {
 			admins = nil
 			break
 		}
-		if knowsAdmin(d, g.member(e.account)) && !mayHaveLostRequest(e, d) {
+		if o.knowsAdmin(d, g, g.member(e.account)) && !mayHaveLostRequest(e, d) {
 			admins = append(admins, v)
 		}
 	}

@@ -185,6 +185,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateQueued && ageLimit(author, x) != noLimit && o.missedOutcome(x, d):
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
+		case s.state == client.StateFailed && scheduleLimit(x, t, d) != noLimit:
 		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit && o.resentLimit(t) == noLimit:
 			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && !mayFail:
