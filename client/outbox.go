@@ -27,10 +27,9 @@ func (c *Client) Idle(ctx context.Context) error {
 		err := c.core.View(func(tx *store.Tx) error {
 			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + tx.CountGroupChanges() + c.countDue(tx)
 			busy -= tx.CountAwaitingAdmission()
-			if c.core.Quiet() {
-				round := core.NextRound(c.core.NowMS())
-				busy -= tx.CountDeliveries(round) - tx.CountDeliveries(round-1)
-			}
+			// What was queued in quiet mode waits for its round even if the mode has been turned off since.
+			round := core.NextRound(c.core.NowMS())
+			busy -= tx.CountDeliveries(round) - tx.CountDeliveries(round-1)
 			return nil
 		})
 		if err != nil {

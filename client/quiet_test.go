@@ -64,6 +64,27 @@ func untilRound() time.Duration {
 	return time.Until(time.Now().Truncate(core.QuietPeriod).Add(core.QuietPeriod))
 }
 
+func TestIdleDoesNotWaitForTheRoundAfterQuietMode(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		phone, tablet := twoDevices(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		befriend(t, phone, bob)
+		must(t, phone.Set(t.Context(), "quiet", true))
+		time.Sleep(untilRound() + time.Second)
+		phone.send(t, bob.id(), "hello")
+		must(t, phone.Idle(patient(t)))
+
+		must(t, phone.Set(t.Context(), "quiet", false))
+		began := time.Now()
+		must(t, phone.Idle(patient(t)))
+		if waited := time.Since(began); waited > time.Minute {
+			t.Errorf("Idle took %v of fake time, want no wait for the round", waited)
+		}
+		time.Sleep(untilRound())
+		tablet.message(t, "hello")
+	})
+}
+
 func TestQuietMessageCausesNoOtherWrite(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		var log nodeLog
