@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chromedp/cdproto/backgroundservice"
 	cdpbrowser "github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/runtime"
@@ -91,6 +93,9 @@ func (f *pushPhone) watch() {
 	f.t.Cleanup(cancel)
 	f.outside = &page{f.browser, ctx}
 	f.outside.do(chromedp.Navigate(f.site.web.URL() + "/licenses.txt"))
+	call(f.outside, backgroundservice.SetRecording, backgroundservice.SetRecordingParams{Service: "notifications",
+		ShouldRecord: true})
+	call(f.outside, backgroundservice.StartObserving, backgroundservice.StartObservingParams{Service: "notifications"})
 	updates := chromedp.Events(f.outside.ctx, serviceworker.WorkerRegistrationUpdated)
 	call(f.outside, serviceworker.Enable, cdp.Empty{})
 	for e, err := range updates {
@@ -119,8 +124,21 @@ func next[T any](p *page, what string, from <-chan T) (v T) {
 // deliver passes the next push message to the service worker, and waits until that shows a text.
 func (f *pushPhone) deliver(text string) {
 	f.t.Helper()
+	message := next(f.outside, "push message", f.messages)
+	ctx, cancel := context.WithTimeout(f.outside.ctx, patience)
+	defer cancel()
+	events := chromedp.Events(ctx, backgroundservice.BackgroundServiceEventReceived)
 	call(f.outside, serviceworker.DeliverPushMessage, serviceworker.DeliverPushMessageParams{Origin: f.site.web.URL(),
-		RegistrationID: f.worker, Data: string(next(f.outside, "push message", f.messages).Payload)})
+		RegistrationID: f.worker, Data: string(message.Payload)})
+	// Chromium may forget a notification if getNotifications runs while showNotification is in progress.
+	for e, err := range events {
+		if err != nil {
+			f.t.Fatalf("wait for the notification %q: %v", text, err)
+		}
+		if e.BackgroundServiceEvent.EventName == "Notification displayed" {
+			break
+		}
+	}
 	f.shows(text)
 }
 
