@@ -246,7 +246,7 @@ func (n *Network) enrollAt(ctx context.Context, change []byte, skip []ident.Node
 	if err != nil {
 		return ident.NodeID{}, err
 	}
-	p, err := n.connectGuard(ctx, skip...)
+	p, err := n.connectGuard(ctx, ident.NodeID{}, skip...)
 	if err != nil {
 		return ident.NodeID{}, err
 	}

@@ -5,12 +5,36 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
+
+// A browser can dial only the nodes with a web endpoint, which may be as few as here.
+func TestAskOfTheOnlyLiveGuardDoesNotHang(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		c := five(t)
+		live, dead := c.nodes[3], c.nodes[4]
+		c.publish(func(d *directory.Directory) {
+			for i, node := range d.Nodes {
+				if node.ID != live.id && node.ID != dead.id {
+					d.Nodes[i].ClientAddrs = nil
+				}
+			}
+		})
+		own := c.mailboxIn(1, 1)
+		n, _ := c.connect(t.TempDir(), own, nil)
+		c.crash(dead)
+		ctx := within(t)
+		_, err := n.Ask(ctx, own, storeOf(own, "hello"), unsigned, c.nodes[2].id, dead.id)
+		if !errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
+			t.Errorf("got %v, want Unavailable before the deadline, so that the caller can try the others again", err)
+		}
+	})
+}
 
 func TestAskEndsAtAnotherReplica(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {

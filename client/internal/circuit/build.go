@@ -66,7 +66,7 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, err
 // plan waits for a directory and a guard, and chooses a path. It avoids guard and skip if there are
 // alternatives.
 func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...nodeRole) (*plan, error) {
-	p, err := n.connectGuard(ctx, append([]ident.NodeID{guard, k.storage}, n.refusers()...)...)
+	p, err := n.connectGuard(ctx, k.storage, append([]ident.NodeID{guard, k.storage}, n.refusers()...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -100,8 +100,10 @@ func (n *Network) pickGuard(v *view, own []ident.NodeID, period uint32,
 }
 
 // connectGuard returns the guard that pickGuard chooses with its connection. While the client's line is down it
-// waits.
-func (n *Network) connectGuard(ctx context.Context, skip ...ident.NodeID) (*plan, error) {
+// waits. It stops skipping lastResort, which may be zero, once the other guards have proved unreachable: the
+// caller can then use it or fail, instead of waiting for a dead node.
+func (n *Network) connectGuard(ctx context.Context, lastResort ident.NodeID, skip ...ident.NodeID) (*plan, error) {
+	dead := map[ident.NodeID]bool{}
 	for pause := time.Duration(0); ; pause = retry.Double(pause, retryMin, retryMax) {
 		v, err := n.current(ctx)
 		if err != nil {
@@ -113,9 +115,16 @@ func (n *Network) connectGuard(ctx context.Context, skip ...ident.NodeID) (*plan
 			n.refetch()
 			return nil, err
 		}
+		if i := slices.Index(skip, lastResort); dead[g.id] && i >= 0 && !lastResort.IsZero() {
+			skip, lastResort = slices.Concat(skip[:i], skip[i+1:]), ident.NodeID{}
+			continue
+		}
 		if conn, err := n.reach(ctx, g); err != errReplan {
 			return &plan{view: v, guard: g, main: conn, conn: conn}, err
 		}
+		n.mu.Lock()
+		dead[g.id] = time.Now().Before(n.penalties[g.id].until)
+		n.mu.Unlock()
 		sleep(ctx, pause) // all guards may be dead
 	}
 }
