@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 // visitWith opens a link in a browser that a script has changed.
@@ -81,6 +82,8 @@ func TestPhoneIsLinkedByScanningAndFollowsLinks(t *testing.T) {
 	testenv.Long(t)
 	needBrowser(t)
 	s := newSite(t, node.EmbeddedConfig{Nodes: 5})
+	// Two guards must outlast the crash, because a guard that is a replica can be reached only through another.
+	must(t, s.SetWeb(t.Context(), 0, webgate.Config{Host: "127.0.0.1", Port: testenv.Ports(t, 1), NoApp: true}))
 	alice, bob, carol := s.user("Alice"), s.user("Bob"), s.user("Carol")
 	alice.run("contact", "add", bob.json("account", "show")["web_link"].(string))
 	bob.run("contact", "add", alice.id)
@@ -103,7 +106,7 @@ func TestPhoneIsLinkedByScanningAndFollowsLinks(t *testing.T) {
 	alice.run("device", "rename", "Android phone (browser)", "Pocket")
 	alice.eventually("Pocket (browser)", "device", "list")
 
-	// The app starts and works through the other endpoint while the node that served it is down.
+	// The app starts and works through the other endpoints while the node that served it is down.
 	must(t, s.Crash(s.serving))
 	p.reload("From before the phone")
 	bob.run("send", alice.id, "Still there?")
