@@ -23,7 +23,9 @@ const (
 	// Random loss is below that, and is no reason to stop the video.
 	congestedDelay = 150 * time.Millisecond
 	congestedLoss  = 0.3
-	lossSample     = 25 // datagrams
+	// These are large enough that a run of bad luck at 10% loss does not look like congestion.
+	lossSample   = 60 // datagrams
+	lostStatuses = 5  // in a row
 )
 
 // observations holds the state that a link has observed.
@@ -164,7 +166,7 @@ func (l *link) Congested() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// A status that is stuck in a queue makes the peer hold the one before it.
-	held := time.Duration(l.status.Held)*time.Millisecond - 3*tickEvery
+	held := time.Duration(l.status.Held)*time.Millisecond - lostStatuses*tickEvery
 	return l.lossy || l.minRTT != 0 && l.stats.RTT+max(held, 0) > l.minRTT+congestedDelay
 }
 
