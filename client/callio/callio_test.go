@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -102,6 +103,20 @@ func TestJitterBufferOrdersAndConceals(t *testing.T) {
 	}
 	if got := speech.Similarity(said, play(packets), time.Second); got[0] < 0.9 {
 		t.Errorf("with a tenth lost: got the similarity %.2f, want at least 0.9", got)
+	}
+}
+
+func TestSpeechSurvivesRandomLoss(t *testing.T) {
+	said := speech.Synthesize(20*time.Second, 1)
+	packets := packetsOf(t, Samples(said))
+	random := rand.New(rand.NewPCG(1, 1))
+	for i := range packets {
+		if random.Float64() < 0.1 {
+			packets[i].Data = nil
+		}
+	}
+	if got := speech.Similarity(said, play(packets), time.Second); slices.Min(got) < 0.85 {
+		t.Errorf("got the similarities %.2f, want all above 0.85", got)
 	}
 }
 

@@ -119,7 +119,17 @@ func TestCallSurvivesBadNetworks(t *testing.T) {
 
 		w.Net.Shape(memnet.Quality{Delay: link, Jitter: link, Loss: 0.1}, "alice")
 		video := shows(t, 6, out, in)
-		understood(t, 6*time.Second, out, in)
+		// Scheduling decides which packets are lost, and now and then a quarter of those in one window are.
+		// TestSpeechSurvivesRandomLoss in callio checks each window, with a fixed pattern of loss.
+		scores := hear(t, 30*time.Second, out, in)[0]
+		t.Logf("similarity %.2f", scores)
+		mean := 0.0
+		for _, score := range scores {
+			mean += score / float64(len(scores))
+		}
+		if mean < 0.9 {
+			t.Errorf("with 10%% loss: got the similarities %.2f, want a mean of at least 0.9", scores)
+		}
 		if share := video(); share < 0.5 {
 			t.Errorf("with 10%% loss: got %.2f of the frames, want most", share)
 		}
@@ -143,6 +153,27 @@ func TestCallSurvivesBadNetworks(t *testing.T) {
 		<-in.Done()
 		out, in = alice.talksTo(t, bob)
 		understood(t, 2*time.Second, out, in)
+	})
+}
+
+// The listener's jitter buffer shrinks between key frames that are seconds apart, so it cannot absorb a burst.
+func TestRareKeyFramesDoNotInterruptSpeechOnANarrowPath(t *testing.T) {
+	const link = 10 * time.Millisecond
+	withCallers(t, 3, link, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
+		out, in := alice.talksTo(t, bob)
+		time.Sleep(time.Second) // to measure the round trip of the idle path
+		w.Net.Shape(memnet.Quality{Delay: link, Rate: memnet.Mbit / 4}, "alice")
+		shows(t, 4, out, in)()
+		time.Sleep(3 * time.Second) // for the path's queue to drain
+
+		_, frames := film(t, 1)
+		for _, after := range []time.Duration{time.Second, 5 * time.Second, 9 * time.Second} {
+			time.AfterFunc(after, func() { out.WriteVideo(frames[0]) })
+		}
+		understood(t, 12*time.Second, out, in)
+		if got := len(in.Video()); got < 2 {
+			t.Errorf("got %d of 3 key frames, want all but the last", got)
+		}
 	})
 }
 

@@ -5,6 +5,10 @@ import "time"
 const (
 	minVideoRate = 2_000 // bytes a second
 	growth       = 0.03  // of the rate, each second
+	// Packets are paced a little above the permitted rate, so that no backlog builds up, and at no less than
+	// minPace, so that a key frame is still current when it arrives.
+	paceFactor = 1.1
+	minPace    = 8_000 // bytes a second
 )
 
 // A governor keeps video from crowding out audio. The endpoint has no encoder whose quality it could lower,
@@ -42,4 +46,12 @@ func (g *governor) admit(now time.Time, size int, key, congested bool) (admitted
 		g.budget -= float64(size)
 	}
 	return true, false
+}
+
+// gap returns the time to leave between a packet of the given size and the next.
+func (g *governor) gap(size int) time.Duration {
+	if g.rate == 0 {
+		return 0
+	}
+	return time.Duration(float64(size) / max(paceFactor*g.rate, minPace) * float64(time.Second))
 }

@@ -58,6 +58,7 @@ type session struct {
 	mux          ice.UDPMux
 	pc           *webrtc.PeerConnection
 	audio, video *webrtc.TrackLocalStaticRTP
+	pacer        pacer
 	connected    atomic.Bool
 	videoSource  atomic.Uint32
 	feedback     sync.WaitGroup
@@ -117,6 +118,7 @@ func newSession(e *Endpoint, link call.Link) (*session, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, op, errors.Join(err, s.Close()))
 	}
+	s.pacer.write = s.video.WriteRTP
 	s.pc.OnTrack(s.readTrack)
 	s.pc.OnConnectionStateChange(func(state webrtc.PeerConnectionState) {
 		if state == webrtc.PeerConnectionStateConnected {
@@ -166,6 +168,7 @@ func (s *session) Accept(_ context.Context, answer string) error {
 // Close implements call.Session.
 func (s *session) Close() error {
 	s.endpoint.remove(s)
+	s.pacer.stop()
 	defer s.feedback.Wait()
 	return errors.Join(s.pc.GracefulClose(), s.mux.Close())
 }

@@ -53,7 +53,7 @@ func (s *session) writeVideo(frame []byte) {
 		header := rtp.Header{Version: 2, SequenceNumber: s.videoSeq,
 			Timestamp: ticks(now.Sub(s.opened), vp8Codec),
 			Marker:    i == len(payloads)-1}
-		_ = s.video.WriteRTP(&rtp.Packet{Header: header, Payload: payload})
+		s.pacer.send(&rtp.Packet{Header: header, Payload: payload}, s.governor.gap(len(payload)))
 	}
 }
 
