@@ -202,6 +202,19 @@ func (j *journal) acknowledgedAt(x *message) time.Time {
 	return j.sawStored[sighting{x.from, x.id}]
 }
 
+// firstToSeeStored returns which of the devices first reported x as stored, or nil.
+func (j *journal) firstToSeeStored(x *message, devices []*device) (first *device) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	earliest := never
+	for _, d := range devices {
+		if at, ok := j.sawStored[sighting{d, x.id}]; ok && at.Before(earliest) {
+			first, earliest = d, at
+		}
+	}
+	return first
+}
+
 func (j *journal) noteMessage(d *device, msg *client.Message) {
 	j.noteState(d, msg.ID, msg.State)
 	j.mu.Lock()

@@ -86,6 +86,26 @@ func TestOracleRejectsFalsifiedViews(t *testing.T) {
 	}
 }
 
+// The scheduling device could fetch the copy, so the removal of the sender is no excuse.
+func TestOracleRequiresAScheduledMessageThatASiblingSent(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	out := withModel(t, 1, func(m *model) {
+		m.playText(`account A; account B; contacts A1 B1; link A1 A2 history; sleep 10s
+schedule A2 B m1 20s; sleep 2s; off A2; sleep 4m
+on A2; sleep 2m; revoke A2 A1; check`)
+		s := scene{m.newOracle()}
+		s.drop("A2", "m1")
+		delete(s.journal.shown, sighting{s.deviceNamed("A2"), s.messageNamed("m1").id})
+		if got := s.judge(); !hasKind(got, "lost") {
+			m.t.Errorf("got %v, want a finding of the kind lost", got)
+		}
+	})
+	if len(out.findings) > 0 {
+		t.Errorf("before the falsification: got %v, want no finding", out.findings)
+	}
+}
+
 // The client is used behind the ledger's back, so the devices really lose a message and leak another.
 func TestCheckFindsTamperedProfiles(t *testing.T) {
 	testenv.Slow(t)

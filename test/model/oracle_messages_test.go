@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -33,6 +34,14 @@ func (o *oracle) transferOf(x *message) transfer {
 		stored.until = at
 	}
 	return transfer{x.from, x.to, storedAgain(x.from, stored)}
+}
+
+// senderOf returns the device that sent x. That is a sibling if x was scheduled on a device that never showed it.
+func (o *oracle) senderOf(x *message) *device {
+	if !x.scheduled || o.journal.everShown(x, []*device{x.from}) {
+		return x.from
+	}
+	return cmp.Or(o.journal.firstToSeeStored(x, x.from.account.devices), x.from)
 }
 
 // entitled reports whether the users' own actions leave a in the audience of t for certain. Blocking
@@ -139,6 +148,7 @@ func (o *oracle) judgeArrival(x *message, t transfer, a *account) {
 	if !entitled(t, a) || o.senderIsTold(x) && a != x.from.account || o.lostLimit(x, t, a) != noLimit {
 		return
 	}
+	t.from = o.senderOf(x)
 	switch transferLimit(t, a) {
 	case noLimit:
 		o.fail("lost", "%v was acknowledged and is on no device of %s", x, a.name)
