@@ -16,8 +16,8 @@ const PurposeCheck = "check"
 // besides, and returns its response as a second opinion. Each replica is tried once, those with a circuit
 // first and the rest in random order; sign is called for each attempt.
 //
-// Errors: NotFound (the swarm has no other replica), Unavailable (none responded before ctx ended), or those
-// of Do.
+// Errors: NotFound (the swarm has no other replica), Unavailable (none responded before ctx ended, or the mailbox
+// has moved), or those of Do.
 func (n *Network) Ask(ctx context.Context, mailbox ident.MailboxID, request []byte, sign SignFunc,
 	besides ...ident.NodeID) (*envelope.Response, error) {
 	v, err := n.current(ctx)
@@ -44,6 +44,9 @@ func (n *Network) Ask(ctx context.Context, mailbox ident.MailboxID, request []by
 		if !retryable(err) || ctx.Err() != nil {
 			break
 		}
+	}
+	if fault.KindOf(err) == fault.WrongSwarm { // a newer directory is being fetched
+		err = fault.Wrap(fault.Unavailable, "ask another replica", err)
 	}
 	return nil, err
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -61,6 +62,21 @@ func TestAskEndsAtAnotherReplica(t *testing.T) {
 		if _, err := n.Ask(within(t), peer, storeOf(peer, "hello"), sign, known...); !errors.Is(err,
 			fault.NotFound) {
 			t.Errorf("got %v with no replica left, want not found", err)
+		}
+	})
+}
+
+// Callers retry after Unavailable, and take any other error for a replica's refusal.
+func TestAskOfAMovedMailboxCanBeRetried(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		n, m, _ := clientOfMovedMailbox(t)
+		_, err := n.Ask(within(t), m, storeOf(m, "x"), unsigned)
+		if err != nil && fault.KindOf(err) != fault.Unavailable {
+			t.Errorf("with the old directory: got %v of the kind %v, want Unavailable", err, fault.KindOf(err))
+		}
+		time.Sleep(10 * time.Second)
+		if _, err := n.Ask(within(t), m, storeOf(m, "x"), unsigned); err != nil {
+			t.Errorf("retry: %v", err)
 		}
 	})
 }

@@ -14,28 +14,35 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
+// clientOfMovedMailbox returns a client, a mailbox that has moved to another swarm without its knowledge, and the
+// new directory.
+func clientOfMovedMailbox(t *testing.T) (*Network, ident.MailboxID, *directory.Directory) {
+	c := startCluster(t, 6, []int{0, 1, 2}, []int{3, 4, 5})
+	m := c.mailboxIn(1, 1)
+	n, _ := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
+	if err := n.Prepare(within(t), "send", m); err != nil {
+		t.Fatal(err)
+	}
+	// The slots of the second swarm move to the first.
+	c.publish(func(d *directory.Directory) {
+		d.Slots = []directory.SlotRange{{First: 0, Last: ident.SlotCount - 1, Swarm: 1, Config: 2}}
+		d.Swarms = d.Swarms[:1]
+	})
+	d, _ := c.Current()
+	c.boxes.answer = func(node ident.NodeID, _ *envelope.Request) *envelope.Response {
+		if slices.Contains(d.Swarms[0].Replicas, node) {
+			return nil
+		}
+		return &envelope.Response{Failed: 0,
+			Results: []envelope.Result{{Err: &fault.Error{Kind: fault.WrongSwarm, Version: d.Version}}}}
+	}
+	return n, m, d
+}
+
 func TestWrongSwarmFetchesANewerDirectory(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Bubble(t, func(t *testing.T) {
-		c := startCluster(t, 6, []int{0, 1, 2}, []int{3, 4, 5})
-		m := c.mailboxIn(1, 1)
-		n, _ := c.connect(t.TempDir(), c.mailboxIn(0, 1), nil)
-		if err := n.Prepare(within(t), "send", m); err != nil {
-			t.Fatal(err)
-		}
-		// The slots of the second swarm move to the first.
-		c.publish(func(d *directory.Directory) {
-			d.Slots = []directory.SlotRange{{First: 0, Last: ident.SlotCount - 1, Swarm: 1, Config: 2}}
-			d.Swarms = d.Swarms[:1]
-		})
-		d, _ := c.Current()
-		c.boxes.answer = func(node ident.NodeID, _ *envelope.Request) *envelope.Response {
-			if slices.Contains(d.Swarms[0].Replicas, node) {
-				return nil
-			}
-			return &envelope.Response{Failed: 0,
-				Results: []envelope.Result{{Err: &fault.Error{Kind: fault.WrongSwarm, Version: d.Version}}}}
-		}
+		n, m, d := clientOfMovedMailbox(t)
 		if _, _, err := n.Do(within(t), "send", m, storeOf(m, "x"), unsigned); err != nil {
 			t.Fatal(err)
 		}
