@@ -105,3 +105,26 @@ func TestLongMessagesAndHistoriesCrossASlowLine(t *testing.T) {
 		}
 	})
 }
+
+// The receiver takes the line for fast, so it requests all chunks at once and builds parallel circuits, whose
+// responses queue behind the chunks. Only some paths get parallel circuits, hence the several receivers.
+func TestDownloadOnALineThatBecameSlowRepeatsNoChunk(t *testing.T) {
+	testenv.Slow(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+		const size, most = 500_000, 600_000
+		alice, file := create(t, w, "alice"), noise(1, size)
+		for i := range 6 {
+			host := fmt.Sprint("receiver-", i)
+			receiver := create(t, w, host)
+			alice.sends(t, receiver.id(), "file.bin", file)
+			m := receiver.gets(t, "file.bin")
+			w.Net.Shape(memnet.Quality{Delay: 20 * time.Millisecond, Rate: memnet.Mbit / 15}, host)
+			_, before := w.Net.Host(host).Traffic()
+			receiver.savesOf(t, m, "file.bin", file)
+			if _, after := w.Net.Host(host).Traffic(); after-before > most {
+				t.Errorf("%s: received %d bytes for a file of %d, want at most %d", host, after-before, size, most)
+			}
+			receiver.stop()
+		}
+	})
+}

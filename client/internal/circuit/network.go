@@ -283,14 +283,14 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 	if err != nil {
 		return nil, nil, err
 	}
-	limited, cancel := stall.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
 	if t != nil && k.storage.IsZero() {
 		var done func()
-		c, done = n.spread(limited, k, c)
+		c, done = n.spread(ctx, k, c)
 		defer done()
 		n.probeQueue(c.via.main)
 	}
+	limited, cancel := stall.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
 	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.Now()), envelope.LabelRequest, request)
 	b, err := c.do(limited, signed.Encode())
 	n.line.end(t, len(b), err == nil)

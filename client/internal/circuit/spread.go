@@ -46,7 +46,7 @@ func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *ope
 	n.mu.Unlock()
 	c = first
 	if bestKey.parallel > 0 {
-		if other, err := n.fill(ctx, bestKey, best); err == nil {
+		if other, err := n.fillParallel(ctx, bestKey, best); err == nil {
 			c = other
 		}
 	}
@@ -55,6 +55,17 @@ func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *ope
 		defer n.mu.Unlock()
 		best.load--
 	}
+}
+
+// fillParallel is like fill, but gives up after attemptTimeout. The wait does not count against the timeouts of ctx:
+// the circuit may be queued behind other transfers, and the request then needs its time on the first one.
+func (n *Network) fillParallel(ctx context.Context, k key, s *slot) (*openCircuit, error) {
+	wait := timeoutExtension{ctx: ctx, since: time.Now()}
+	wait.set(attemptTimeout)
+	defer wait.end()
+	limited, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	return n.fill(limited, k, s)
 }
 
 // circuitsLocked counts the circuits that are established or being built.
