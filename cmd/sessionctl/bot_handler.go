@@ -35,7 +35,8 @@ func (a *app) handlerOf(hook sessionapi.KeptHook) bot.Handler[json.RawMessage] {
 		if hook.Exec != "" {
 			cmd := exec.CommandContext(ctx, "sh", "-c", hook.Exec)
 			cmd.Dir, cmd.Stdout, cmd.Stderr = hook.Dir, out, a.Err
-			cmd.Stdin = io.MultiReader(bytes.NewReader(event), strings.NewReader("\n"))
+			// One write, so that concurrent commands which append their input to a file keep their lines apart.
+			cmd.Stdin = strings.NewReader(string(event) + "\n")
 			cmd.WaitDelay = time.Second // for its children, which can keep the output open
 			err = cmd.Run()
 		} else {

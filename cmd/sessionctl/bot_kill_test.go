@@ -10,7 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -46,10 +46,12 @@ func handled(t *testing.T, file string) (n int, by map[string][]string) {
 	by = map[string][]string{}
 	for line := range bytes.Lines(b) {
 		var m struct{ Conversation, Text string }
-		if json.Unmarshal(line, &m) == nil {
-			by[m.Conversation] = append(by[m.Conversation], m.Text)
-			n++
+		if err := json.Unmarshal(line, &m); err != nil {
+			t.Errorf("the command logged %q, want one event on each line: %v", line, err)
+			continue
 		}
+		by[m.Conversation] = append(by[m.Conversation], m.Text)
+		n++
 	}
 	return n, by
 }
@@ -150,7 +152,8 @@ func TestBotSurvivesKills(t *testing.T) {
 		for at, text := range texts {
 			var k int
 			if _, err := fmt.Sscan(text, &k); err != nil || k > first {
-				t.Fatalf("%s: %q came behind %s", u.Name, text, strings.Join(texts[max(0, at-3):at], ", "))
+				t.Fatalf("%s: got %q at index %d, want %d, which is at index %d", u.Name, text, at, first,
+					slices.Index(texts, fmt.Sprint(first)))
 			}
 			first = max(first, k+1)
 		}
