@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/stall"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // A member's credential is its account's vouch for its signing key in the group. An admin verifies it against
@@ -32,10 +33,13 @@ type vouches struct {
 	mu     sync.Mutex
 	wanted map[vouchKey]bool // members whose certificates must be fetched
 	found  map[vouchKey]bool // results to be stored
+	// profiles holds the newest profile of each wanted member, who sends it only once.
+	profiles map[vouchKey]*bodyv1.Profile
 }
 
 func (v *vouches) init() {
 	v.wanted, v.found = map[vouchKey]bool{}, map[vouchKey]bool{}
+	v.profiles = map[vouchKey]*bodyv1.Profile{}
 }
 
 func (v *vouches) want(k vouchKey) {
@@ -48,6 +52,23 @@ func (v *vouches) note(k vouchKey, good bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.found[k] = good
+}
+
+func (v *vouches) holdProfile(k vouchKey, profile *bodyv1.Profile) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if profile.GetChangedAt() > v.profiles[k].GetChangedAt() {
+		v.profiles[k] = profile
+	}
+}
+
+// takeProfile removes and returns the profile that is held for a member, or nil.
+func (v *vouches) takeProfile(k vouchKey) *bodyv1.Profile {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	profile := v.profiles[k]
+	delete(v.profiles, k)
+	return profile
 }
 
 // drain empties one of the maps and returns its contents.
@@ -210,6 +231,7 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 // recheckMember verifies a member again after its certificates were fetched.
 func (c *Groups) recheckMember(k vouchKey) error {
 	err := c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		profile := c.scheduler.takeProfile(k)
 		g, err := c.get(tx, k.group)
 		if err != nil || g.state == nil {
 			return orNoGroup(err)
@@ -233,6 +255,7 @@ func (c *Groups) recheckMember(k vouchKey) error {
 		if !good {
 			return c.forged(tx, fx, g, k.account)
 		}
+		c.memberProfile(tx, fx, g, k.account, profile, true)
 		return c.groupVerified(tx, fx, g, k.account)
 	})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -42,6 +43,11 @@ func TestImpostorIsRemoved(t *testing.T) {
 						t.Errorf("%v are banned, want nobody", g.Banned)
 					}
 				}
+				p, err := bob.people.Lookup(carol.id())
+				ok(t, "look up Carol", err)
+				if p.NameAt > provisionalNameAt {
+					t.Errorf("the impostor's profile was accepted: Carol is named %q", p.Name)
+				}
 				bob.say(t, id, "after it")
 				alice.message(t, "after it")
 				for _, m := range alice.messages(t, id) {
@@ -70,7 +76,8 @@ func (d *device) joinAs(ctx context.Context, t testing.TB, text string, as ident
 	w, k, keys := d.knockAs(t, invitation, as)
 	s, err := w.joinAs(ctx, k, as, keys, generation)
 	ok(t, "join as somebody else", err)
-	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Text{Text: &bodyv1.Text{Text: "it is me"}}})
+	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Text{Text: &bodyv1.Text{Text: "it is me"}},
+		Profile: &bodyv1.Profile{Name: "Impostor", ChangedAt: time.Now().UnixMilli()}})
 	if err != nil {
 		t.Fatal(err)
 	}

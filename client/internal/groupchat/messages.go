@@ -48,15 +48,7 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 	if c.people.Block(m.Sender).Covers(env.StoredAt) && !moderation {
 		return tx.Err()
 	}
-	if p, err := c.people.Get(tx, m.Sender); err == nil {
-		switch name := body.GetProfile().GetName(); {
-		case verified:
-			c.people.LearnProfile(tx, fx, &p, body.GetProfile())
-		case p.Name == "" && name != "": // provisional, until a verified message gives the name
-			p.Name, p.NameAt = naming.Clean(name), provisionalNameAt
-			c.people.Save(tx, p)
-		}
-	}
+	c.memberProfile(tx, fx, g, m.Sender, body.GetProfile(), verified)
 	s := conv.Origin{By: m.Sender, Conversation: g.ID.String(),
 		Stamp: store.Stamp{At: content.Capped(m.SentAt,
 			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender)}
@@ -82,6 +74,29 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 		c.groupRow(tx, fx, g, s, body, m.Body, env, verified)
 	}
 	return tx.Err()
+}
+
+// memberProfile applies a member's profile, which may be nil, or holds it until the member is verified.
+func (c *Groups) memberProfile(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID,
+	profile *bodyv1.Profile, verified bool) {
+	if profile == nil {
+		return
+	}
+	p, err := c.people.Get(tx, id)
+	if err != nil {
+		return
+	}
+	if verified {
+		c.people.LearnProfile(tx, fx, &p, profile)
+		return
+	}
+	if m := g.state.Member(id); m != nil {
+		c.scheduler.holdProfile(vouchKey{g.ID, id, m.Joined}, profile)
+	}
+	if name := profile.GetName(); p.Name == "" && name != "" {
+		p.Name, p.NameAt = naming.Clean(name), provisionalNameAt
+		c.people.Save(tx, p)
+	}
 }
 
 // verifyMember reports whether a member's account is known to vouch for its signing key. An error means that
