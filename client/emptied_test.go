@@ -12,47 +12,68 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// emptied is a network whose nodes, as long as it is on, push nothing of what devices of an account share but
-// that there is something.
+// emptied is a network whose nodes, while it is on, push the envelopes that an account's devices share without
+// their bodies, or skip them.
 type emptied struct {
 	client.Network
-	on *atomic.Bool
+	on   *atomic.Bool
+	skip bool
 }
 
 func (n emptied) Subscribe(ctx context.Context, m ident.MailboxID, build func() []byte, sign client.SignFunc,
 	handle func(envelope.Envelope) error) error {
 	return n.Network.Subscribe(ctx, m, build, sign, func(e envelope.Envelope) error {
 		if n.on.Load() && e.Namespace == envelope.Sync {
+			if n.skip {
+				return nil
+			}
 			e.Body = nil
 		}
 		return handle(e)
 	})
 }
 
-// TestChangeThatWasPushedEmptyIsInTheSnapshot: the device reads its mailbox again once another replica has
-// told it, and by then the change is in a snapshot and nowhere else.
+// Another replica disagrees with the push, so the device reads its mailbox and the snapshot again.
 func TestChangeThatWasPushedEmptyIsInTheSnapshot(t *testing.T) {
+	testMissedChange(t, emptied{}, 5*time.Minute)
+}
+
+// A subscription that lags never sees a delta that a snapshot has replaced. The hourly upkeep reads the snapshot.
+func TestChangeThatWasNeverPushedIsInTheSnapshot(t *testing.T) {
+	testMissedChange(t, emptied{skip: true}, time.Hour)
+}
+
+// testMissedChange requires that a device learns of a change that net withholds and a snapshot then replaces.
+func testMissedChange(t *testing.T, net emptied, within time.Duration) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		bob, _ := create(t, m, "Bob")
 		cfg := config(t, m, "alice-1")
-		lies := new(atomic.Bool)
-		cfg.SetNetwork(func(inner client.Network) client.Network { return emptied{inner, lies} })
+		net.on = new(atomic.Bool)
+		cfg.SetNetwork(func(inner client.Network) client.Network {
+			net.Network = inner
+			return net
+		})
 		alice, words := createWith(t, cfg, "Alice")
 		_, err := alice.AddContact(patient(t), bob.id(), "bob")
 		must(t, err)
 		other := link(t, m, alice, words, "alice-2")
+		must(t, other.Idle(patient(t)))
+		time.Sleep(10 * time.Minute) // the devices have finished comparing their conversations
+		net.on.Store(true)
+		must(t, other.Contact(bob.id()).SetNick(patient(t), "bobby"))
+		must(t, other.Idle(patient(t)))
+		synctest.Wait()
+		net.on.Store(false)
+
+		// Snapshots are enabled only now, or one could delete the delta before it is pushed.
 		other.stop()
 		other.cfg.SnapshotEvery(1)
 		other = start(t, other.cfg)
-		must(t, other.Idle(patient(t)))
-		time.Sleep(time.Minute) // both follow the mailbox again
-		lies.Store(true)
-		must(t, other.Contact(bob.id()).SetNick(patient(t), "bobby"))
-		must(t, other.Idle(patient(t)))
-		synctest.Wait() // it was pushed
 		must(t, other.Round(patient(t)))
-		lies.Store(false)
-		time.Sleep(5 * time.Minute)
+		if !other.HasSnapshot() || alice.contact(t, bob.id()).Nick != "bob" {
+			t.Fatal("no snapshot was written, or the first device had the change before it")
+		}
+		time.Sleep(within)
 		if got := alice.contact(t, bob.id()).Nick; got != "bobby" {
 			t.Errorf("the first device calls Bob %q, want bobby", got)
 		}
