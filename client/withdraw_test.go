@@ -148,6 +148,58 @@ func TestMessageOfAnUnacknowledgedBatchIsDeletedAtTheRecipient(t *testing.T) {
 	})
 }
 
+// lateAcks is a network that, while it is on, delays the response to each stored message and then returns err.
+type lateAcks struct {
+	client.Network
+	on  *atomic.Bool
+	err error
+}
+
+func (n lateAcks) Do(ctx context.Context, purpose string, m ident.MailboxID, request []byte,
+	sign client.SignFunc) (*envelope.Response, ident.Path, error) {
+	resp, path, err := n.Network.Do(ctx, purpose, m, request, sign)
+	if err != nil || !n.on.Load() {
+		return resp, path, err
+	}
+	r, err := envelope.DecodeRequest(request)
+	if err != nil {
+		return nil, path, err
+	}
+	if _, ok := inboxStore(r); !ok {
+		return resp, path, nil
+	}
+	time.Sleep(15 * time.Second)
+	return resp, path, n.err
+}
+
+// The receipt shows the message as delivered, so deleting it here must not delete it there.
+func TestDeliveredMessageIsNotRetractedForLackOfAnAcknowledgement(t *testing.T) {
+	for name, outcome := range map[string]error{"lost": errLost, "late": nil} {
+		t.Run(name, func(t *testing.T) {
+			inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+				bob, _ := create(t, cluster, "Bob")
+				cfg, late := config(t, cluster, "alice-1"), new(atomic.Bool)
+				cfg.SetNetwork(func(inner client.Network) client.Network { return lateAcks{inner, late, outcome} })
+				alice, _ := createWith(t, cfg, "Alice")
+				befriend(t, alice, bob)
+				must(t, alice.Idle(patient(t)))
+				late.Store(true)
+				sent := alice.send(t, bob.id(), "kept")
+				alice.until(t, "receipt", func() bool {
+					got, ok := alice.only(t, sent.ID)
+					return ok && got.State == client.StateDelivered
+				})
+				_, err := alice.Message(client.Ref{Author: alice.id(), ID: sent.ID}).Delete(patient(t))
+				must(t, err)
+				late.Store(false)
+				time.Sleep(time.Minute)
+				must(t, alice.Idle(patient(t)))
+				bob.has(t, alice.id(), "hello", "hi", "kept")
+			})
+		})
+	}
+}
+
 // lose takes the answer to the store of each message away, after telling stored.
 func lose(stored chan<- struct{}) func(string, *envelope.Request, *envelope.Response) error {
 	return func(_ string, r *envelope.Request, _ *envelope.Response) error {

@@ -57,8 +57,10 @@ func mergeState(tx *store.Tx, m, other *store.Message, now unixms.Time) {
 	switch {
 	case other.State == store.StateRead:
 		advanceState(m, store.ChangeRead, cmp.Or(other.ReadAt, now))
+		tx.NoteReceipt(m.ID)
 	case other.State == store.StateDelivered:
 		advanceState(m, store.ChangeDelivered, cmp.Or(other.DeliveredAt, now))
+		tx.NoteReceipt(m.ID)
 	case progress[m.State] == 0 || progress[other.State] == 0 || tx.Sending(m):
 	case other.SentAt > m.SentAt, other.SentAt == m.SentAt && progress[other.State] > progress[m.State]:
 		m.State, m.Cause, m.StoredAt = other.State, other.Cause, other.StoredAt

@@ -99,6 +99,7 @@ func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.
 		case m.Conversation != from.String():
 			continue
 		case advanceState(&m, reached, now):
+			tx.NoteReceipt(id)
 			c.SaveState(tx, fx, &m)
 		}
 		known = append(known, id)

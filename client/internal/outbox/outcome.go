@@ -32,6 +32,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 	replicas int) error {
 	m, ok := tx.MessageOf(o.core.Me, leg.Message)
 	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.DeliveryMessage // the receipt arrived first
+	withdrawn := !ok && isUnsent(leg) && tx.NeverAcked(leg.ID)                 // it was deleted during the attempt
 	if !delivered {
 		o.track(tx, leg, fx.Now)
 	}
@@ -43,7 +44,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 	if done := o.deliverers[leg.Kind].Done; done != nil {
 		done(tx, leg)
 	}
-	if !ok && isUnsent(leg) { // it was deleted in the meantime
+	if withdrawn {
 		if err := o.retract(tx, fx, leg); err != nil {
 			return err
 		}

@@ -119,7 +119,7 @@ func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 	return nil
 }
 
-// isUnsent reports whether a delivery carries a text that no node has acknowledged yet. After an
+// isUnsent reports whether a delivery carries a text that nobody has acknowledged yet. After an
 // acknowledgement, the text's row may be missing just because it has expired.
 func isUnsent(leg store.Delivery) bool {
 	if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryGroup ||
@@ -133,6 +133,9 @@ func isUnsent(leg store.Delivery) bool {
 // If an earlier attempt may have stored it, the recipients are sent a deletion.
 func (o *Outbox) withdraw(leg store.Delivery) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if !tx.NeverAcked(leg.ID) { // a receipt has arrived since leg was read
+			return tx.Err()
+		}
 		tried := leg.Attempts != 0
 		tx.DropDelivery(leg.ID)
 		fx.Then(o.Removed.Fire)

@@ -56,7 +56,7 @@ type Delivery struct {
 	Certs    uint64 // head of the certificate log that Sealed was made for
 	Due      unixms.Time
 	Attempts int          // that failed; -1: none did, but it was sent in a batch
-	AckedBy  ident.NodeID // the storage node that acknowledged it last; zero: none did
+	AckedBy  ident.NodeID // the storage node that acknowledged it last, or see NoteReceipt; zero: nobody did
 }
 
 // AddDelivery appends l to the outbox and sets its ID.
@@ -251,6 +251,22 @@ func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (legs []Delivery, at unix
 // ResendDelivery makes an acknowledged delivery due again. It keeps AckedBy.
 func (tx *Tx) ResendDelivery(id int64, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ? WHERE leg = ?", due, id)
+}
+
+// NoteReceipt records the recipient's key as the acknowledger of a message that no node has acknowledged yet. The
+// delivery stays due, because only a node's acknowledgement gives the message its path.
+func (tx *Tx) NoteReceipt(message ident.MessageID) {
+	tx.Exec("UPDATE outbox SET acked_by = substr(peer, 2) WHERE message = ? AND kind = ? AND acked_by IS NULL",
+		message[:], int(DeliveryMessage))
+}
+
+// NeverAcked reports whether a delivery exists and neither a node nor its recipient has acknowledged it.
+func (tx *Tx) NeverAcked(id int64) (never bool) {
+	tx.Query("SELECT 1 FROM outbox WHERE leg = ? AND acked_by IS NULL", []any{id}, func(*sqlite3.Stmt) bool {
+		never = true
+		return false
+	})
+	return never
 }
 
 // DropDelivered removes the acknowledged delivery of a message that its recipient has.

@@ -115,7 +115,7 @@ CREATE TABLE outbox (
   certs     INTEGER NOT NULL DEFAULT 0,
   due       INTEGER NOT NULL,    -- not before; Unix milliseconds
   attempts  INTEGER NOT NULL DEFAULT 0,
-  acked_by  BLOB                 -- the storage node that acknowledged it
+  acked_by  BLOB                 -- the storage node that acknowledged it, or else the recipient
 );
 -- Deliveries are as large as messages.
 CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE due <= 4611686018427387904; -- toLeave
