@@ -49,6 +49,9 @@ func refused(t *testing.T, m mailboxes) (alice, bob *device, set func(func(size 
 	return alice.reopen(t), bob, set
 }
 
+var errInboxFull = &fault.Error{Kind: fault.Limited, Op: "check quota", Detail: "the inbox is full",
+	RetryAfter: 10 * time.Minute}
+
 // TestFullMailboxLetsShortMessagesPass sends long and short texts into a mailbox that has little room left.
 func TestFullMailboxLetsShortMessagesPass(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
@@ -57,8 +60,7 @@ func TestFullMailboxLetsShortMessagesPass(t *testing.T) {
 			if size < 4000 {
 				return nil
 			}
-			return &fault.Error{Kind: fault.Limited, Op: "check quota", Detail: "the inbox is full",
-				RetryAfter: 10 * time.Minute}
+			return errInboxFull
 		})
 		long := strings.Repeat("x", 20_000)
 		first := alice.send(t, bob.id(), "first"+long)
@@ -84,6 +86,36 @@ func TestFullMailboxLetsShortMessagesPass(t *testing.T) {
 		bob.message(t, "second"+long)
 		time.Sleep(15 * time.Minute)
 		bob.message(t, "first"+long)
+	})
+}
+
+// The outbox is busy from the refusal until after the resend, so it still has the refusal cached.
+func TestResendIsTriedAlthoughTheMailboxWasJustFull(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, bob, set := refused(t, m)
+		must(t, alice.Idle(patient(t)))
+		set(func(size int) error {
+			time.Sleep(2 * time.Second)
+			if size < 4000 {
+				return nil
+			}
+			return errInboxFull
+		})
+		text := strings.Repeat("x", 5000)
+		long := alice.send(t, bob.id(), text)
+		time.Sleep(time.Second)
+		alice.send(t, bob.id(), "short")
+		if _, err := alice.Wait(patient(t), long.ID, client.StateStored); !errors.Is(err, fault.Limited) {
+			t.Fatalf("got %v, want limited", err)
+		}
+		time.Sleep(time.Second)
+		set(func(int) error { return nil })
+		_, err := alice.Message(client.Ref{Author: alice.id(), ID: long.ID}).Resend(patient(t))
+		must(t, err)
+		time.Sleep(time.Minute)
+		if got, _ := alice.only(t, long.ID); got.State != client.StateDelivered {
+			t.Errorf("got %s (%v), want delivered", got.State, got.Cause)
+		}
 	})
 }
 

@@ -44,7 +44,7 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 		}
 		fx.Kick(peer)
 		if m.State == store.StateQueued {
-			tx.HurryDeliveries(m.ID, unixms.Of(fx.Now))
+			c.out.RetryNow(tx, m.ID, unixms.Of(fx.Now))
 			sent = Sent{ID: m.ID, Conversation: m.Conversation, QueuedAt: m.SentAt.Time(), Existed: true}
 			return tx.Err()
 		}

@@ -59,7 +59,8 @@ type Outbox struct {
 
 	asked func() // see OnAsked
 
-	lockstep atomic.Int64 // pipelining is off until this time, in Unix nanoseconds
+	lockstep atomic.Int64  // pipelining is off until this time, in Unix nanoseconds
+	retries  atomic.Uint64 // calls of RetryNow
 
 	Removed notify.Broadcast // fires when a delivery leaves the queue
 	failed  chan error       // a failure of the local store, which ends Run
@@ -174,6 +175,13 @@ func (o *Outbox) KickAll() {
 	}
 }
 
+// RetryNow makes a queued message due, and has it tried even if its mailbox has just been found full. The caller
+// kicks the worker.
+func (o *Outbox) RetryNow(tx *store.Tx, id ident.MessageID, now unixms.Time) {
+	tx.HurryDeliveries(id, now)
+	o.retries.Add(1) // before the commit, so that a worker which reads the delivery also sees this
+}
+
 // retire unregisters a worker, unless it has a pending kick, and reports whether it did.
 func (o *Outbox) retire(peer ident.PeerKey, wake chan struct{}) bool {
 	o.mu.Lock()
@@ -199,11 +207,16 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 	delay := time.Duration(0)
 	var full *mailboxFull // smallest refusal since the last pause, or nil
 	alone := 0            // deliveries to try individually because their batch failed
+	retries := o.retries.Load()
 	for ctx.Err() == nil {
 		legs, at, err := o.next(peer, full == nil && alone == 0)
 		if err != nil {
 			o.fail(err)
 			return
+		}
+		if n := o.retries.Load(); n != retries {
+			retries = n
+			full = nil
 		}
 		ok := len(legs) > 0
 		switch {
