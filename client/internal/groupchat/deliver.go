@@ -3,6 +3,7 @@ package groupchat
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -10,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // deliver stores a message in a group's mailbox. If a newer generation has started, it catches up with the
@@ -111,6 +113,7 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*s
 	if err != nil {
 		return path, err
 	}
+	awaited := false
 	for range 8 {
 		var op envelope.Op
 		var key account.Signer
@@ -119,6 +122,13 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*s
 			op, key, refused = c.buildForGroup(tx, id, build)
 			return tx.Err()
 		})
+		if err == nil && errors.Is(refused, fault.Denied) && !awaited {
+			awaited = true
+			if err := c.awaitWelcome(ctx, id); err != nil {
+				return path, err
+			}
+			continue
+		}
 		if err == nil {
 			err = refused
 		}
@@ -135,6 +145,38 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*s
 		}
 	}
 	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "the group's keys keep changing")
+}
+
+// welcomeWait is how long an admin may take from the removal that begins a rejoin to the welcome.
+const welcomeWait = 10 * time.Second
+
+// awaitWelcome gives this device's rejoin request, if there is one, time to undo a removal. Otherwise the removal that
+// begins the rejoin would fail the messages that were queued for its end.
+func (c *Groups) awaitWelcome(ctx context.Context, id ident.GroupID) error {
+	timeout := time.After(welcomeWait)
+	for {
+		moved := c.Moved.Watch()
+		pending := false
+		err := c.core.View(func(tx *store.Tx) error {
+			g, err := c.get(tx, id)
+			pending = err == nil && Status(g.Status) == Removed && askedKeys(tx, g) != nil
+			return err
+		})
+		if err != nil || !pending {
+			return err
+		}
+		select {
+		case <-moved:
+		case <-timeout:
+			stall.Extend(ctx, welcomeWait)
+			if err := c.syncOwn(ctx); err != nil {
+				return fault.Wrap(fault.Unavailable, "send to group", err)
+			}
+			return c.ApplyHandovers(ctx)[id]
+		case <-ctx.Done():
+			return fault.Wrap(fault.Unavailable, "send to group", ctx.Err())
+		}
+	}
 }
 
 func (c *Groups) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store.Tx, *group) (envelope.Op,
