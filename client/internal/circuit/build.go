@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -133,11 +134,14 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		copy(*f, packet)
 		err = stream.Send(f)
 	}
+	measureLine := sync.OnceFunc(func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		p.queued.Store(int64(n.line.noteCreate(time.Since(sent), n.making)))
+	})
 	n.spawn(func() { // time that the packet spends on the client's line counts against no node
 		if n.responds(waiting, p.guard, p.conn) {
-			n.mu.Lock()
-			p.queued.Store(int64(n.line.noteCreate(time.Since(sent), n.making)))
-			n.mu.Unlock()
+			measureLine()
 			close(p.arrived)
 			if sleep(waiting, patience+n.line.delay()) && n.responds(waiting, p.guard, p.conn) {
 				cancel()
@@ -180,6 +184,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	n.clock.fromHops(answers)
 	n.recordClocks(p.path, answers)
 	n.guardWorked(p.guard)
+	measureLine() // if the ping is still queued, the line needs at least this long
 	p.took = time.Since(sent)
 	n.setPatience(slowness * p.took)
 	n.built.Store(int64(max(p.took, 1)))

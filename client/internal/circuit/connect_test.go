@@ -78,6 +78,33 @@ func TestOutagesOfTheClientKeepItsGuard(t *testing.T) {
 	}
 }
 
+// The ping that measures the line can queue behind other create packets until after the response. If that time
+// counted as the path's, a slow line would get the window of a long, fast one.
+func TestQueueOnASlowLineIsNotTakenForDistance(t *testing.T) {
+	bubble(t, func(t *testing.T, network *memnet.Network, over func(*Config)) {
+		c := startClusterOn(t, network, 5, []int{0, 1, 2}, []int{2, 3, 4})
+		c.connectPeers()
+		network.Shape(memnet.Quality{Delay: 20 * time.Millisecond, Rate: 8_000}, "client")
+		n, stop := c.connect(t.TempDir(), c.mailboxIn(0, 1), over)
+		defer stop()
+		m := c.mailboxIn(1, 1)
+		timed(t, n, "first", m)
+		var builds sync.WaitGroup
+		for i := range 3 {
+			builds.Go(func() {
+				time.Sleep(time.Duration(i) * 100 * time.Millisecond)
+				built, err := n.circuit(within(t), n.keyFor(fmt.Sprint(i), m))
+				if err != nil {
+					t.Error(err)
+				} else if got := built.trip(); got > time.Second {
+					t.Errorf("circuit %d: got a round trip of %v, want at most 1s", i, got)
+				}
+			})
+		}
+		builds.Wait()
+	})
+}
+
 func TestSlowLinesBuildEachCircuitOnce(t *testing.T) {
 	testenv.Slow(t)
 	ms := time.Millisecond
