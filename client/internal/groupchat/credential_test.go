@@ -3,7 +3,9 @@ package groupchat
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -11,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 func TestOnlyTheNewestGenerationAdmits(t *testing.T) {
@@ -51,6 +54,36 @@ func TestOnlyTheNewestGenerationAdmits(t *testing.T) {
 		if err := alice.judgeNewcomer(id, stranger.id(), sign, fresh); !errors.Is(err, fault.NotFound) {
 			t.Errorf("of an account that is not known: got %v, want NotFound", err)
 		}
+	})
+}
+
+func TestPictureIsHeldUntilTheMemberIsVerified(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		synctest.Wait()
+		profile := &bodyv1.Profile{ChangedAt: int64(bob.core.NowMS()) + 1,
+			Picture: &bodyv1.Attachment{Preview: []byte("smile")}}
+		var member vouchKey
+		ok(t, "receive profile", alice.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+			g, err := alice.get(tx, id)
+			if err != nil {
+				return err
+			}
+			member = vouchKey{id, bob.id(), g.state.Member(bob.id()).Joined}
+			alice.memberProfile(tx, fx, g, bob.id(), profile, false)
+			if got := tx.Picture(bob.id()); len(got) != 0 {
+				t.Errorf("before the check: got picture %q, want none", got)
+			}
+			return tx.Err()
+		}))
+		ok(t, "check member", alice.recheckMember(member))
+		ok(t, "read picture", alice.core.View(func(tx *store.Tx) error {
+			if got := string(tx.Picture(bob.id())); got != "smile" {
+				t.Errorf("after the check: got picture %q, want smile", got)
+			}
+			return tx.Err()
+		}))
 	})
 }
 

@@ -26,6 +26,7 @@ func TestDeliveriesAreFoundWithoutAFullScan(t *testing.T) {
 		tx.HurryDeliveries(id, 1)
 		tx.ReleaseDeliveries(id, DeliveryCopy, 1)
 		tx.DropDraftDeliveries(id)
+		tx.NoteReceipt(id)
 		tx.DropDelivered(id)
 		tx.DropHeld(id)
 		return tx.Err()
@@ -47,6 +48,31 @@ func TestDeliveriesAreFoundWithoutAFullScan(t *testing.T) {
 				}
 				return true
 			})
+		}
+		return tx.Err()
+	}))
+}
+
+// The value exists only between a receipt and a node's acknowledgement, so no recorded profile has one.
+func TestFrozenAcknowledgementByRecipient(t *testing.T) {
+	const key = "0102030405060708090A0B0C0D0E0F101112131415161718191A1B1C1D1E1F20"
+	must(t, fresh(t).Update(func(tx *Tx) error {
+		frozen, noted := Delivery{Kind: DeliveryMessage}, Delivery{Kind: DeliveryMessage, Message: ident.MessageID{1}}
+		tx.AddDelivery(&frozen)
+		tx.Exec("UPDATE outbox SET acked_by = x'" + key + "'")
+		tx.AddDelivery(&noted)
+		tx.Exec("UPDATE outbox SET peer = x'05" + key + "'")
+		if tx.NeverAcked(frozen.ID) || !tx.HasDelivery(frozen.ID) {
+			t.Error("the stored row is not read as acknowledged and still due")
+		}
+		tx.NoteReceipt(noted.Message)
+		var got string
+		tx.Query("SELECT hex(acked_by) FROM outbox WHERE leg = ?", []any{noted.ID}, func(s *sqlite3.Stmt) bool {
+			got = s.ColumnText(0)
+			return false
+		})
+		if got != key {
+			t.Errorf("got acked_by %q, want %q", got, key)
 		}
 		return tx.Err()
 	}))
