@@ -47,6 +47,9 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 	if err != nil {
 		return out, err
 	}
+	if err := c.core.Keys.CheckActive("create group"); err != nil {
+		return out, err
+	}
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return out, err
 	}
@@ -118,67 +121,6 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 		return View{}, err
 	}
 	return out, nil
-}
-
-// changer is the role that a group change requires.
-type changer int
-
-const (
-	byAdmin changer = iota
-	byMember
-	// byAdminAtHead is for changes that depend on who is a member. A removal or a role names one membership, and
-	// would do nothing if the account had been added again in a part of the log that this device has not read.
-	byAdminAtHead
-)
-
-// changeGroup queues the changes that plan returns and waits until they are in the log. plan runs in a
-// transaction. Errors: Denied (this account lacks the role), those of plan, Unavailable, ctx's.
-func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, plan func(tx *store.Tx,
-	g *group) ([]pendingChange, error)) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if by == byAdminAtHead {
-		c.tryCatchUp(ctx, id)
-	}
-	var rows []int64
-	err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		g, err := c.get(tx, id)
-		if err != nil {
-			return err
-		}
-		switch {
-		case g.state == nil || Status(g.Status) != Joined:
-			return fault.New(fault.Denied, "change group",
-				"this account is not a member, or this device lacks the group's keys")
-		case by != byMember && !g.state.Admin():
-			return fault.New(fault.Denied, "change group",
-				"this account is not an admin of the group: ask an admin")
-		}
-		all, err := plan(tx, g)
-		if err != nil {
-			return err
-		}
-		for _, w := range all {
-			n, err := c.queuePending(tx, id, w)
-			if err != nil {
-				return err
-			}
-			rows = append(rows, n)
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	c.kick(id)
-	var first error
-	for _, n := range rows {
-		if err := c.waitChange(ctx, id, n); err != nil && first == nil {
-			first = err
-		}
-	}
-	return first
 }
 
 // Add invites accounts, lifting any ban and replacing any earlier invitation. history is how many days of
@@ -340,7 +282,10 @@ func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
 
 func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *core.Effects, *group,
 	*groups.Invitation) error) error {
-	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+	if err := c.core.Keys.CheckActive("answer invitation"); err != nil {
+		return err
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := c.get(tx, id)
 		if err != nil {
 			return err
@@ -355,10 +300,6 @@ func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *core.Effe
 		c.changed(fx, id)
 		return f(tx, fx, g, in)
 	})
-	if err != nil {
-		return err
-	}
-	return nil
 }
 
 // Approve approves an account's held request to join or rejoin. Errors: Denied (not an admin), NotFound.

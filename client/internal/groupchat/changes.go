@@ -128,6 +128,71 @@ func (w *pendingChange) pending() (out []Pending) {
 	return out
 }
 
+// changer is the role that a group change requires.
+type changer int
+
+const (
+	byAdmin changer = iota
+	byMember
+	// byAdminAtHead is for changes that depend on who is a member. A removal or a role names one membership, and
+	// would do nothing if the account had been added again in a part of the log that this device has not read.
+	byAdminAtHead
+)
+
+// changeGroup queues the changes that plan returns and waits until they are in the log. plan runs in a
+// transaction. Errors: Denied (this account lacks the role, or this device was revoked), those of plan,
+// Unavailable, ctx's.
+func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, plan func(tx *store.Tx,
+	g *group) ([]pendingChange, error)) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := c.core.Keys.CheckActive("change group"); err != nil {
+		return err
+	}
+	if by == byAdminAtHead {
+		c.tryCatchUp(ctx, id)
+	}
+	var rows []int64
+	err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		g, err := c.get(tx, id)
+		if err != nil {
+			return err
+		}
+		switch {
+		case g.state == nil || Status(g.Status) != Joined:
+			return fault.New(fault.Denied, "change group",
+				"this account is not a member, or this device lacks the group's keys")
+		case by != byMember && !g.state.Admin():
+			return fault.New(fault.Denied, "change group",
+				"this account is not an admin of the group: ask an admin")
+		}
+		all, err := plan(tx, g)
+		if err != nil {
+			return err
+		}
+		for _, w := range all {
+			n, err := c.queuePending(tx, id, w)
+			if err != nil {
+				return err
+			}
+			rows = append(rows, n)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	c.kick(id)
+	var first error
+	for _, n := range rows {
+		if err := c.waitChange(ctx, id, n); err != nil && first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
 // waitChange waits until change n is in the log, or returns the reason why it was abandoned. It returns
 // Unavailable as soon as the cluster is unreachable; the change then stays queued, as it does when ctx ends.
 func (c *Groups) waitChange(ctx context.Context, id ident.GroupID, n int64) error {
@@ -148,6 +213,9 @@ func (c *Groups) waitChange(ctx context.Context, id ident.GroupID, n int64) erro
 		}
 		if !waits {
 			return c.outcome(n)
+		}
+		if err := c.core.Keys.CheckActive("change group"); err != nil {
+			return err
 		}
 		if lags {
 			return errLagging

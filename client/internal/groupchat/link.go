@@ -267,6 +267,9 @@ func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error
 	if err != nil {
 		return out, err
 	}
+	if err := c.core.Keys.CheckActive("join group"); err != nil {
+		return out, err
+	}
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return out, err
 	}

@@ -253,6 +253,9 @@ func (c *Groups) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out View,
 		case !waits:
 			return out, nil
 		}
+		if err := c.core.Keys.CheckActive("join group"); err != nil {
+			return out, err
+		}
 		if _, cause := c.core.Link.Get(); cause != nil {
 			return out, cause
 		}

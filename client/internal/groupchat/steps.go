@@ -65,6 +65,9 @@ func (w *worker) runChanges(ctx context.Context) error {
 		case ctx.Err() != nil:
 		case err != nil:
 			w.c.core.Log.Debug("group change failed", "error", err)
+			if w.c.core.Keys.CheckActive("change group") != nil {
+				w.c.Moved.Fire() // the waiters return that error
+			}
 			delay = retry.NextDelay(delay, err)
 			w.sleepUntilWoken(ctx, delay)
 		default:
