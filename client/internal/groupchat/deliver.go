@@ -124,7 +124,7 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*s
 		})
 		if err == nil && errors.Is(refused, fault.Denied) && !awaited {
 			awaited = true
-			if err := c.awaitWelcome(ctx, id); err != nil {
+			if err := c.awaitRejoin(ctx, id); err != nil {
 				return path, err
 			}
 			continue
@@ -147,32 +147,41 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*s
 	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "the group's keys keep changing")
 }
 
-// welcomeWait is how long an admin may take from the removal that begins a rejoin to the welcome.
-const welcomeWait = 10 * time.Second
+// rejoinWait is how long a rejoin may take from the removal that begins it until each device has the new keys.
+const rejoinWait = 10 * time.Second
 
-// awaitWelcome gives this device's rejoin request, if there is one, time to undo a removal. Otherwise the removal that
-// begins the rejoin would fail the messages that were queued for its end.
-func (c *Groups) awaitWelcome(ctx context.Context, id ident.GroupID) error {
-	timeout := time.After(welcomeWait)
-	for {
+// awaitRejoin gives a rejoin time to undo the account's removal, which would otherwise fail the queued messages. A
+// device cannot read the commit that removes it, and does not know whether a sibling has asked to rejoin.
+func (c *Groups) awaitRejoin(ctx context.Context, id ident.GroupID) error {
+	timeout := time.After(rejoinWait)
+	for waited := false; ; {
 		moved := c.Moved.Watch()
-		pending := false
+		possible := false
 		err := c.core.View(func(tx *store.Tx) error {
 			g, err := c.get(tx, id)
-			pending = err == nil && Status(g.Status) == Removed && askedKeys(tx, g) != nil
-			return err
+			if err != nil || Status(g.Status) != Removed {
+				return err
+			}
+			if waited {
+				g.removalStands = true
+			}
+			possible = !g.removalStands && (c.core.Keys.ManyDevices() || askedKeys(tx, g) != nil)
+			return nil
 		})
-		if err != nil || !pending {
+		if err != nil || !possible {
 			return err
 		}
 		select {
 		case <-moved:
 		case <-timeout:
-			stall.Extend(ctx, welcomeWait)
+			stall.Extend(ctx, rejoinWait)
 			if err := c.syncOwn(ctx); err != nil {
-				return fault.Wrap(fault.Unavailable, "send to group", err)
+				return err
 			}
-			return c.ApplyHandovers(ctx)[id]
+			if err := c.ApplyHandovers(ctx)[id]; err != nil {
+				return err
+			}
+			waited = true
 		case <-ctx.Done():
 			return fault.Wrap(fault.Unavailable, "send to group", ctx.Err())
 		}

@@ -38,6 +38,7 @@ func (c *Groups) recordKeysPresent(tx *store.Tx, g *group) error {
 		return tx.Err() // the follow loop will detect the removal
 	}
 	tx.DropGroupTasks(g.ID)
+	g.removalStands = false
 	c.takeHandovers(tx, g)
 	c.setStay(tx, g.ID, me.Joined)
 	c.scheduleGroup(tx, g)

@@ -32,6 +32,8 @@ type group struct {
 	state *groups.State // nil: no keys
 	// welcomed is the head of the newest welcome that resumeRejoin acted on. It is not stored.
 	welcomed uint64
+	// removalStands is set once awaitRejoin has timed out, so that only one message waits. It is not stored.
+	removalStands bool
 }
 
 // Groups synchronizes an account's closed groups with their mailboxes. Each group has a worker that follows
