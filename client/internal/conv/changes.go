@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -24,6 +25,10 @@ type Origin struct {
 	Stamp        store.Stamp
 	InGroup      bool // not a direct conversation
 	Moderates    bool // By may change the messages of others
+
+	// The position of a change from another account in the mailbox.
+	MailboxSeq envelope.Seq
+	StoredAt   unixms.Time
 }
 
 func (c *Conversations) reaction(tx *store.Tx, fx *core.Effects, s Origin, r *bodyv1.Reaction) {
@@ -43,7 +48,9 @@ func (c *Conversations) reaction(tx *store.Tx, fx *core.Effects, s Origin, r *bo
 func (c *Conversations) edit(tx *store.Tx, fx *core.Effects, s Origin, body *bodyv1.Body, raw []byte) {
 	ref := Ref{s.By, ident.MessageID(body.GetEdit().GetMessageId())}
 	if _, ok := tx.MessageOf(ref.Author, ref.ID); !ok {
-		if _, clearedAt := c.cleared(s.Conversation); s.Stamp.At <= clearedAt {
+		position := store.Message{Conversation: s.Conversation, Mine: s.By == c.core.Me, SentAt: s.Stamp.At,
+			MailboxSeq: s.MailboxSeq, StoredAt: s.StoredAt}
+		if c.IsCleared(&position) {
 			return
 		}
 		if t := TimerOfBody(body.GetExpire()); t.After > 0 && !t.AfterRead {

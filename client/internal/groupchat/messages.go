@@ -49,7 +49,7 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 		return tx.Err()
 	}
 	c.memberProfile(tx, fx, g, m.Sender, body.GetProfile(), verified)
-	s := conv.Origin{By: m.Sender, Conversation: g.ID.String(),
+	s := conv.Origin{By: m.Sender, Conversation: g.ID.String(), MailboxSeq: env.Seq, StoredAt: env.StoredAt,
 		Stamp: store.Stamp{At: content.Capped(m.SentAt,
 			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender)}
 	if pin := body.GetPin(); pin != nil && s.By == c.core.Me && !s.Moderates && env.Seq > g.HeadSeq {

@@ -23,7 +23,7 @@ func ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
 // or a kind that only a later version can show.
 func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	p, body, env := in.From, in.Body, in.Envelope
-	s := conv.Origin{By: in.Sender, Conversation: in.Sender.String(),
+	s := conv.Origin{By: in.Sender, Conversation: in.Sender.String(), MailboxSeq: env.Seq, StoredAt: env.StoredAt,
 		Stamp: store.Stamp{At: content.Capped(in.SentAt, env.StoredAt), Change: in.ID}}
 	if c.convs.ApplyChange(tx, fx, s, body, in.Incoming.Body) {
 		return tx.Err()
