@@ -183,6 +183,12 @@ func (c *Histories) reconcile(ctx context.Context, synced bool) error {
 		return tx.Err()
 	})
 	for _, d := range c.siblings() {
+		if err == nil && done && c.missedOffer(d.ID) {
+			if !synced {
+				return errSyncFirst
+			}
+			c.sendAgain(ctx, d.ID)
+		}
 		if err == nil && done {
 			done, err = c.compare(d.ID, synced)
 		}

@@ -104,6 +104,15 @@ type sending struct {
 
 func (s *sending) run(ctx context.Context, w *worker) error {
 	s.worker = w
+	if !s.m.Repair && s.c.overAge(s.m) && s.c.core.Keys.CheckActive("send history") == nil {
+		// The recipient may have been revoked, and messages deleted, while this device was offline.
+		if err := s.c.in.Sync(ctx); err != nil {
+			return err
+		}
+		if s.c.sendAgain(ctx, s.m.To) {
+			return nil
+		}
+	}
 	if s.obsolete() {
 		return s.drop(ctx)
 	}

@@ -1,0 +1,39 @@
+package histories
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// A device that has seen no offer behaves as if it was linked without history, so no repair sends it the earlier
+// messages. A history that expires before it arrives is therefore sent again.
+
+// missedOffer reports whether a device's summary shows that its history expired before it saw the offer.
+func (c *Histories) missedOffer(d ident.DeviceID) (missed bool) {
+	_ = c.core.View(func(tx *store.Tx) error { // the comparison that follows reports a failure
+		summary, err := history.DecodeSummary(loadSibling(tx, d).Summary)
+		if err != nil || summary.Floor == 0 {
+			return nil
+		}
+		for _, h := range tx.HistoriesOut() {
+			if m, err := history.DecodeManifest(h.Manifest); err == nil && h.Device == d {
+				missed = summary.At.Sub(m.MadeAt) > history.TTL*time.Second
+			}
+		}
+		return nil
+	})
+	return missed
+}
+
+// sendAgain replaces the expired history of a device with a new one, and reports whether it did.
+func (c *Histories) sendAgain(ctx context.Context, to ident.DeviceID) bool {
+	err := c.Send(context.WithoutCancel(ctx), to)
+	if err != nil {
+		c.core.Log.Debug("expired history not sent again", "error", err)
+	}
+	return err == nil
+}

@@ -1,0 +1,28 @@
+package model
+
+import (
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+// A script cannot stop a device between its link and the offer, so the history is sent separately.
+func TestExpiredHistoryIsSentAgain(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for name, before := range map[string]string{"unsent": "off A1; off A2", "unread": "off A2"} {
+		t.Run(name, func(t *testing.T) {
+			out := withModel(t, 1, func(m *model) {
+				m.playText(`account A; account B; contacts A1 B1; send B1 A old; sleep 10s
+link A1 A2 no-history; link A1 A3 no-history; sleep 10s; ` + before)
+				from, to := m.deviceNamed("A1"), m.deviceNamed("A2")
+				m.must("send history", from.Device(to.Account().Device).SendHistory(m.t.Context()))
+				to.noHistory, to.tooOld = false, nil
+				m.playText("sleep 1m; downtime 31d; check; expect A2 has old; expect A3 lacks old")
+			})
+			if len(out.findings) > 0 {
+				t.Errorf("got %v, want no finding", out.findings)
+			}
+		})
+	}
+}
