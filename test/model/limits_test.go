@@ -244,6 +244,16 @@ func historyLimit(d *device, x *message) limit {
 	return noLimit
 }
 
+// hiddenLimit returns the limit by which d may hide a conversation that a notice has shown again on its sibling.
+func (o *oracle) hiddenLimit(d, sibling *device, fact string) limit {
+	conversation, ok := strings.CutPrefix(fact, "hidden ")
+	last := o.views[sibling].lastAt[conversation]
+	if ok && d.noHistory && o.views[d].facts[fact] != "" && !last.IsZero() && last.Before(d.born.Add(linkMargin)) {
+		return limitNoHistory
+	}
+	return noLimit
+}
+
 // receiptLimit returns the limit by which x may count as failed although it arrived.
 func receiptLimit(x *message) limit {
 	age, to := time.Since(x.queued), x.to.account

@@ -75,6 +75,9 @@ func (o *oracle) compareSiblings(d, e *device) {
 			w.facts[key] == "" && draftLimit(e, v.facts[key]) != noLimit) {
 			continue
 		}
+		if o.hiddenLimit(d, e, key) != noLimit || o.hiddenLimit(e, d, key) != noLimit {
+			continue
+		}
 		if v.facts[key] != w.facts[key] && !unequal[key] {
 			o.fail("diverged-"+firstWord(key), "%s is %q on %s and %q on %s", key, v.facts[key], d, w.facts[key], e)
 		}

@@ -53,6 +53,7 @@ var falsifications = map[string]func(s scene){
 	"diverged-state":    func(s scene) { s.shown("A2", "first").state = client.StateStored },
 	"diverged-content":  func(s scene) { s.shown("A2", "first").fields[fieldPinned] = yes },
 	"diverged-unread":   func(s scene) { s.view("A2").facts[factUnread+"B"] = "7" },
+	"diverged-hidden":   func(s scene) { s.view("A2").facts["hidden B"] = yes },
 	"forgotten-setting": func(s scene) { s.view("A1").facts[factSetting+"typing"] = yes },
 	"wrong-text":        func(s scene) { s.shown("B1", "second").fields[fieldText] = "second" },
 	"accounts-disagree": func(s scene) { s.shown("B1", "first").fields[fieldPinned] = yes },

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 )
@@ -43,6 +44,7 @@ type view struct {
 	order    map[string][]*message // by conversation, with duplicates
 	unknown  []string              // texts that nobody sent
 	groups   map[*group]client.Group
+	lastAt   map[string]time.Time // of the newest message or notice, by conversation
 }
 
 // shown is a message on a device.
@@ -96,6 +98,7 @@ func (m *model) observe(d *device) *view {
 		messages: map[*message]*shown{},
 		order:    map[string][]*message{},
 		groups:   map[*group]client.Group{},
+		lastAt:   map[string]time.Time{},
 	}
 	m.observeConversations(d, v)
 	m.observeContacts(d, v)
@@ -122,6 +125,7 @@ func (m *model) observeConversations(d *device, v *view) {
 	m.must("list conversations of "+d.name, err)
 	for _, row := range rows {
 		name := m.nameOf(row.ID)
+		v.lastAt[name] = row.LastAt
 		setFact(v.facts, "draft "+name, row.Draft)
 		setFact(v.facts, "request "+name, flag(row.Request))
 		setFact(v.facts, "archived "+name, flag(row.Archived))
