@@ -19,11 +19,12 @@ func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 		return fault.New(fault.Invalid, op, "the picture has %d bytes, want at most %d", len(picture),
 			MaxPreview)
 	}
-	return c.changeDocuments(ctx, op, c.core.Me, func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
+	return c.changeDocuments(ctx, op, c.core.Me, func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		if err := c.core.Docs.Set(now, devicesync.ProfilePicture, "", picture); err != nil {
 			return err
 		}
 		c.docs.NoteProfile(tx)
+		fx.Emit(core.Event{Kind: core.EventAccount, Text: devicesync.Profile.String()})
 		return tx.Err()
 	})
 }

@@ -56,8 +56,9 @@ func (c *Client) Settings(ctx context.Context) (out []Setting, err error) {
 func (c *Client) Set(ctx context.Context, name string, on bool) error {
 	for _, s := range settings {
 		if s.name == name {
-			return c.changeDocuments(ctx, "change setting", c.core.Me, func(_ *store.Tx, _ *core.Effects,
+			return c.changeDocuments(ctx, "change setting", c.core.Me, func(_ *store.Tx, fx *core.Effects,
 				now unixms.Time) error {
+				fx.Emit(core.Event{Kind: core.EventAccount, Text: devicesync.Settings.String()})
 				return c.core.Docs.Set(now, s.field, "", devicesync.Bool(on))
 			})
 		}
@@ -81,8 +82,9 @@ func (c *Client) Rename(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return c.changeDocuments(ctx, "rename account", c.core.Me, func(tx *store.Tx, _ *core.Effects,
+	return c.changeDocuments(ctx, "rename account", c.core.Me, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
+		fx.Emit(core.Event{Kind: core.EventAccount, Text: devicesync.Profile.String()})
 		return c.docs.SetName(tx, name, now)
 	})
 }
