@@ -147,7 +147,7 @@ func (c *Groups) toGroup(ctx context.Context, leg *store.Delivery, build func(*s
 	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "the group's keys keep changing")
 }
 
-// rejoinWait is how long a rejoin may take from the removal that begins it until each device has the new keys.
+// rejoinWait is the timeout for receiving new group keys after a removal.
 const rejoinWait = 10 * time.Second
 
 // awaitRejoin gives a rejoin time to undo the account's removal, which would otherwise fail the queued messages. A
