@@ -17,7 +17,7 @@ import (
 // deliver stores a message in a group's mailbox. If a newer generation has started, it catches up with the
 // log and encrypts the message again under the same ID.
 func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
-	checked := false
+	checked, restored := false, false
 	build := func(tx *store.Tx, g *group) (envelope.Op, account.Signer, error) {
 		if err := c.checkRepaired(tx, g); err != nil {
 			return nil, nil, err
@@ -26,6 +26,7 @@ func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Pa
 		if leg.Sealed == nil || leg.Certs != uint64(g.state.Generation()) ||
 			core.SealExpired(leg, c.core.Net.Now()) {
 			if !checked && c.mayBeStored(tx, g, leg) {
+				restored = c.core.SuspectsRestore(tx)
 				return nil, nil, errMayBeStored
 			}
 			s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
@@ -43,24 +44,40 @@ func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Pa
 		return put, seedKey{g.state.WriteKey()}, nil
 	}
 	path, err = c.toGroup(ctx, &leg, build)
-	if !errors.Is(err, errMayBeStored) {
-		return path, err
+	if errors.Is(err, errMayBeStored) {
+		if restored {
+			// Other members may have left the generation of a stored message behind, so it is encrypted again.
+			// A removal has to be known first, because only the old ciphertext can then be looked up.
+			if err := c.catchUp(ctx, ident.GroupID(leg.Peer)); err != nil {
+				return path, err
+			}
+		} else if path, stored, err := c.findStored(ctx, leg); stored || err != nil {
+			return path, err
+		}
+		checked = true
+		path, err = c.toGroup(ctx, &leg, build)
 	}
-	path, stored, err := c.findStored(ctx, leg)
-	if stored || err != nil {
-		return path, err
+	if errors.Is(err, fault.Denied) && unacknowledged(leg) {
+		// An earlier attempt may have stored the message, which a former member cannot read back.
+		path, stored, err := c.findStored(ctx, leg)
+		if stored || err != nil && !core.IsGone(err) {
+			return path, err
+		}
 	}
-	checked = true
-	return c.toGroup(ctx, &leg, build)
+	return path, err
 }
 
 var errMayBeStored = errors.New("an earlier attempt may have stored the message")
 
+// unacknowledged reports whether a delivery was encrypted for an attempt and no node has acknowledged it.
+func unacknowledged(leg store.Delivery) bool {
+	return leg.Sealed != nil && leg.AckedBy == (ident.NodeID{})
+}
+
 // mayBeStored reports whether only the acknowledgement of an earlier attempt may be missing. A stored message must
-// not be encrypted again, or members that were added since could read it. After a restore it has to be: its
-// generation may be one that the other members have left behind.
+// not be encrypted again, or members that were added since could read it.
 func (c *Groups) mayBeStored(tx *store.Tx, g *group, leg store.Delivery) bool {
-	if leg.Sealed == nil || leg.AckedBy != (ident.NodeID{}) || c.core.SuspectsRestore(tx) {
+	if !unacknowledged(leg) {
 		return false
 	}
 	// This device has read all messages of past generations.
