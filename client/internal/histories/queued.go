@@ -58,7 +58,7 @@ func (c *Histories) failOrphans(tx *store.Tx, fx *core.Effects) {
 	for _, m := range orphans {
 		m.State = store.StateFailed
 		m.Cause = conv.EncodeCause(fault.New(fault.Denied, "send message "+m.ID.Short(),
-			"it was queued on a device that was removed from the account: resend it"))
+			"it was queued on a device that was removed from the account, and may not have been sent: resend it"))
 		c.convs.SaveState(tx, fx, &m)
 	}
 	if len(orphans) > 0 {
