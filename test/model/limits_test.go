@@ -260,6 +260,23 @@ func receiptLimit(x *message) limit {
 	if to != nil && age >= retention && (!to.trusts[x.from.account] || age >= receiptMemory) {
 		return limitExpiry
 	}
+	if to != nil && !to.trusts[x.from.account] { // no receipt replaces the copy that the siblings lack
+		return writeLimit(x.from, x.queued)
+	}
+	return noLimit
+}
+
+// unverifiedLimit returns the limit by which a shows x as an unverified request: only a removed device had the
+// certificates of its sender.
+func (o *oracle) unverifiedLimit(x *message, a *account) limit {
+	if x.to.account != a || a.trusts[x.from.account] || !slices.ContainsFunc(a.devices, (*device).removed) {
+		return noLimit
+	}
+	for _, d := range o.devicesOf(a) {
+		if o.views[d].claimed[x.from.account.name].After(x.queued) {
+			return limitLostDevices
+		}
+	}
 	return noLimit
 }
 

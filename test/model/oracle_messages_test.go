@@ -148,6 +148,9 @@ func (o *oracle) judgeArrival(x *message, t transfer, a *account) {
 	if !entitled(t, a) || o.senderIsTold(x) && a != x.from.account || o.lostLimit(x, t, a) != noLimit {
 		return
 	}
+	if o.unverifiedLimit(x, a) != noLimit {
+		return
+	}
 	t.from = o.senderOf(x)
 	switch transferLimit(t, a) {
 	case noLimit:

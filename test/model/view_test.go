@@ -45,6 +45,7 @@ type view struct {
 	unknown  []string              // texts that nobody sent
 	groups   map[*group]client.Group
 	lastAt   map[string]time.Time // of the newest message or notice, by conversation
+	claimed  map[string]time.Time // arrival of the newest unverified message, by claimed sender
 }
 
 // shown is a message on a device.
@@ -99,6 +100,7 @@ func (m *model) observe(d *device) *view {
 		order:    map[string][]*message{},
 		groups:   map[*group]client.Group{},
 		lastAt:   map[string]time.Time{},
+		claimed:  m.unverifiedRequests(d),
 	}
 	m.observeConversations(d, v)
 	m.observeContacts(d, v)
@@ -111,6 +113,18 @@ func (m *model) observe(d *device) *view {
 		}
 	}
 	return v
+}
+
+func (m *model) unverifiedRequests(d *device) map[string]time.Time {
+	requests, err := d.Requests(m.t.Context())
+	m.must("list requests of "+d.name, err)
+	newest := map[string]time.Time{}
+	for _, r := range requests {
+		if r.Claimed {
+			newest[m.nameOf(r.Last.From.String())] = r.Last.ReceivedAt
+		}
+	}
+	return newest
 }
 
 func describeTimer(t client.Timer) string {
