@@ -278,6 +278,13 @@ func NoteStorage(ctx context.Context, by *ident.NodeID) context.Context {
 	return context.WithValue(ctx, noted{}, by)
 }
 
+// SetStorage records node as the last storage node that was tried, if ctx comes from NoteStorage.
+func SetStorage(ctx context.Context, node ident.NodeID) {
+	if by, ok := ctx.Value(noted{}).(*ident.NodeID); ok {
+		*by = node
+	}
+}
+
 // Noting wraps sign to record the storage node that it signs for. After a response, that is the responder.
 func Noting(sign SignFunc, node *ident.NodeID) SignFunc {
 	return Observing(sign, func(to ident.NodeID) { *node = to })

@@ -58,9 +58,12 @@ func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Pa
 		path, err = c.toGroup(ctx, &leg, build)
 	}
 	if errors.Is(err, fault.Denied) && unacknowledged(leg) {
-		// An earlier attempt may have stored the message, which a former member cannot read back.
-		path, stored, err := c.findStored(ctx, leg)
+		// An earlier attempt may have stored the message, which a former member cannot read back. The outbox
+		// must not attribute the refusal to the node that is asked, or it would wait for a second one.
+		var asked ident.NodeID
+		path, stored, err := c.findStored(core.NoteStorage(ctx, &asked), leg)
 		if stored || err != nil && !core.IsGone(err) {
+			core.SetStorage(ctx, asked)
 			return path, err
 		}
 	}
