@@ -191,6 +191,9 @@ func (h ConversationHandle) Clear(ctx context.Context) error {
 	return c.changeDocuments(ctx, "clear conversation", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
 		fx.Kick(peer) // cancel the queued messages
+		if err := c.keepGroupListed(tx, peer, now); err != nil {
+			return err
+		}
 		return c.clear(tx, peer, now)
 	})
 }

@@ -80,7 +80,6 @@ func (c *Client) ListConversations(ctx context.Context, f ConversationFilter) ([
 				break
 			}
 			v, listed := c.conversationOf(tx, best.peer)
-			listed = listed || c.core.Docs.Has(devicesync.Conversations, conv.SubjectOfPeer(best.peer))
 			if listed && (f.Hidden || !v.Hidden) {
 				i, _ := slices.BinarySearchFunc(out, v.place(), func(o Conversation, p place) int {
 					return inListOrder(o.place(), p)
@@ -155,11 +154,9 @@ func (v *Conversation) lastAt() time.Time {
 func (c *Client) conversationOf(tx *store.Tx, peer ident.Peer) (Conversation, bool) {
 	id := peer.String()
 	row, ok := tx.Conversation(id, c.convs.ReadUpTo(tx, id))
-	switch peer := peer.(type) {
-	case ident.AccountID:
-		ok = ok || c.core.Docs.Has(devicesync.Conversations, conv.SubjectOfPeer(peer))
-	case ident.GroupID:
-		ok = ok || c.groups.IsOpen(tx, peer)
+	ok = ok || c.core.Docs.Has(devicesync.Conversations, conv.SubjectOfPeer(peer))
+	if group, isGroup := peer.(ident.GroupID); isGroup {
+		ok = ok || c.groups.IsOpen(tx, group)
 	}
 	row.ID = id
 	v := c.conversation(tx, row)
@@ -297,6 +294,17 @@ func (c *Client) cursorOf(tx *store.Tx, peer ident.Peer) envelope.Seq {
 		return n
 	}
 	return max(t.From, 1)
+}
+
+// keepGroupListed gives a joined group an entry in the documents, as a direct conversation has from its start.
+// A cleared conversation without one counts as deleted.
+func (c *Client) keepGroupListed(tx *store.Tx, peer ident.Peer, now unixms.Time) error {
+	v, listed := c.conversationOf(tx, peer)
+	if !listed || v.Status != GroupJoined {
+		return nil
+	}
+	started := devicesync.Uint(uint64(unixms.Of(v.StartedAt)))
+	return c.core.Docs.Set(now, devicesync.ConvStartedAt, conv.SubjectOfPeer(peer), started)
 }
 
 // clear removes a conversation's messages. The cutoff is a mailbox position rather than a time, so that a

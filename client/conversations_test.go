@@ -1,8 +1,10 @@
 package client_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -37,5 +39,32 @@ func TestFirstConversationsAreThoseOfTheWholeList(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+func TestClearedGroupIsListedUntilItIsDeleted(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, words := create(t, cluster, "Alice")
+		phone := link(t, cluster, alice, words, "phone")
+		id := alice.group(t, "walkers").ID
+		expect := func(when string, listed bool) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			for i, d := range []*device{alice, phone} {
+				rows, err := d.Conversations(t.Context())
+				must(t, err)
+				_, err = d.Conversation(id).Get(t.Context())
+				if (len(rows) == 1) != listed || errors.Is(err, client.ErrNotFound) == listed {
+					t.Errorf("device %d %s: got %d rows and %v from Get, want listed=%t", i, when, len(rows), err, listed)
+				}
+			}
+		}
+		expect("at first", true)
+		must(t, alice.Conversation(id).Clear(patient(t)))
+		expect("after clearing", true)
+		must(t, phone.Conversation(id).Delete(patient(t)))
+		expect("after deleting", false)
+		must(t, alice.Conversation(id).Clear(patient(t)))
+		expect("after clearing the deleted chat", false)
 	})
 }

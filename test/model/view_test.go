@@ -108,7 +108,7 @@ func (m *model) observe(d *device) *view {
 	for _, g := range m.groups {
 		v.groups[g] = m.groupOn(d, g)
 		setFact(v.facts, "group "+g.name, m.describeGroup(v.groups[g]))
-		if v.groups[g].Status == client.GroupJoined { // its conversation is not listed while it is cleared and empty
+		if v.groups[g].Status == client.GroupJoined { // its conversation is not listed while it is deleted and empty
 			setFact(v.facts, "timer "+g.name, describeTimer(v.groups[g].Timer))
 		}
 	}
