@@ -260,6 +260,9 @@ func receiptLimit(x *message) limit {
 	if to != nil && age >= retention && (!to.trusts[x.from.account] || age >= receiptMemory) {
 		return limitExpiry
 	}
+	if to != nil && age >= retention && x.from.account.blockedSince(to, x.queued.Add(retention)) {
+		return limitExpiry // a blocked account is not asked to repeat an expired receipt
+	}
 	if to != nil && !to.trusts[x.from.account] { // no receipt replaces the copy that the siblings lack
 		return writeLimit(x.from, x.queued)
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 // A text that expires without a receipt has failed. But receipts expire too, so a device that was away for that long
-// first asks the recipient whether the text arrived. If the recipient is away as well, the text counts as failed until
-// they return and answer.
+// first asks the recipient whether the text arrived. If the recipient is away as well, or is blocked, the text counts
+// as failed until they can be asked and answer.
 const (
 	answerWithin = 2 * time.Minute // before a query counts as unanswered
 	// The checks whether an absent recipient has returned get rarer with the time since this device returned.
@@ -39,14 +39,19 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 		return err
 	}
 	var queries []store.ReceiptQuery
+	present := map[ident.AccountID]bool{}
 	if err := o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		o.failOrQuery(tx, fx, now)
 		queries = tx.DueReceiptQueries(now)
+		for _, q := range queries {
+			if o.people.Blocked(q.Peer) {
+				present[q.Peer] = false
+			}
+		}
 		return tx.Err()
 	}); err != nil || len(queries) == 0 {
 		return err
 	}
-	present := map[ident.AccountID]bool{}
 	for _, q := range queries {
 		if _, checked := present[q.Peer]; !checked && !q.Asked {
 			present[q.Peer] = o.hasDayKey(ctx, q.Peer)
