@@ -105,7 +105,7 @@ func (c *Manager) awaitAnswer(ctx context.Context, j *account.Joiner,
 			_ = retry.Sleep(ctx, time.Second)
 		}
 		if err == nil {
-			err = box.Subscribe(ctx, c.core, 0, func(e envelope.Envelope) error {
+			err = box.Subscribe(ctx, c.core, 0, func() {}, func(e envelope.Envelope) error {
 				if e.Key != account.AnswerKey {
 					return nil
 				}

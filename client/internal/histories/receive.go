@@ -158,9 +158,14 @@ func (r *receiving) follow(ctx context.Context) error {
 	var subscription sync.WaitGroup
 	defer subscription.Wait()
 	defer stop()
-	cursor := r.h.Cursor
+	cursor, patience, began := r.h.Cursor, r.patience, time.Now()
+	stalled := time.NewTimer(maxPatience)
+	defer stalled.Stop()
+	// The wait for the first chunk starts with the request, and allows for a line as slow as it was for the circuit.
+	// Giving up too early is costly: the chunks in flight are dropped and sent again.
+	sending := func() { stalled.Reset(patience + time.Since(began)) }
 	subscription.Go(func() {
-		ended <- boxOf(r.m).Subscribe(watch, r.c.core, cursor, func(e envelope.Envelope) error {
+		ended <- boxOf(r.m).Subscribe(watch, r.c.core, cursor, sending, func(e envelope.Envelope) error {
 			select {
 			case chunks <- e:
 				return nil
@@ -170,8 +175,7 @@ func (r *receiving) follow(ctx context.Context) error {
 		})
 	})
 	added := r.c.added.Watch()
-	stalled, latest := time.NewTimer(r.patience), time.Now()
-	defer stalled.Stop()
+	latest := began
 	for {
 		var idle <-chan time.Time
 		if len(r.stale) > 0 {

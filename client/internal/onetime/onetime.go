@@ -178,13 +178,17 @@ func (b Box) Empty(ctx context.Context, c *core.Core) error {
 	return err
 }
 
-// Subscribe calls handle for each blob after cursor, until ctx or the subscription ends or handle fails. Errors:
-// as for core.Network.Subscribe, and handle's.
-func (b Box) Subscribe(ctx context.Context, c *core.Core, cursor envelope.Seq,
+// Subscribe calls handle for each blob after cursor, until ctx or the subscription ends or handle fails. It calls
+// sending once it has a circuit for the request. Errors: as for core.Network.Subscribe, and handle's.
+func (b Box) Subscribe(ctx context.Context, c *core.Core, cursor envelope.Seq, sending func(),
 	handle func(envelope.Envelope) error) error {
 	sub := envelope.Subscribe{Mailbox: b.Mailbox, Authority: b.Authority.Public(),
 		Namespaces: []envelope.Namespace{envelope.Blobs}, Cursor: cursor}
-	return c.Net.Subscribe(ctx, b.Mailbox, sub.Encode, core.SignWith(b.Authority), handle)
+	build := func() []byte {
+		sending()
+		return sub.Encode()
+	}
+	return c.Net.Subscribe(ctx, b.Mailbox, build, core.SignWith(b.Authority), handle)
 }
 
 // write makes an idempotent change and returns the replica that acknowledged it. A refusal counts only if a
