@@ -35,22 +35,55 @@ var diskHarms = []harm{
 	{"has a full disk", false, func(t *testing.T, p *procs, i int, _ *rand.Rand) func() {
 		return p.disks[i].fill(t)
 	}},
-	{"has a disk that hangs", false, func(t *testing.T, p *procs, i int, _ *rand.Rand) func() {
-		return p.disks[i].freeze(t)
-	}},
-	{"has a disk that hangs until it gives up", false,
-		func(t *testing.T, p *procs, i int, _ *rand.Rand) func() {
-			thaw := p.disks[i].freeze(t)
-			time.Sleep(35 * time.Second) // it writes something every ten
-			return func() {
-				thaw()
-				var ended *exec.ExitError
-				if err := p.node[i].Wait(); !errors.As(err, &ended) || ended.ExitCode() != 7 {
-					t.Errorf("node %d ended with %v, want exit code 7; its log: %s", i+1, err, p.log(i))
-				}
-				p.run(t, i)
-			}
-		}},
+	{"has a disk that hangs", false, freezeBriefly},
+	{"has a disk that hangs until it gives up", false, freezeUntilExit},
+}
+
+// freezeBriefly freezes a node's disk for less than the 20 s after which the node exits, however long the
+// other fault of the round takes.
+func freezeBriefly(t *testing.T, p *procs, i int, _ *rand.Rand) (undo func()) {
+	thaw := p.disks[i].freeze(t)
+	timer := time.AfterFunc(12*time.Second, thaw)
+	return func() {
+		timer.Stop()
+		thaw()
+	}
+}
+
+// freezeUntilExit freezes a node's disk until the node reports that it exits for that reason.
+func freezeUntilExit(t *testing.T, p *procs, i int, _ *rand.Rand) (undo func()) {
+	reports := func() int { return strings.Count(p.wholeLog(i), "[STO-103]") }
+	before := reports()
+	thaw := p.disks[i].freeze(t)
+	// The load may miss this node's swarms, and an idle node writes only every 15 minutes. All nodes are
+	// signers, so each has to write a join token to its log.
+	created := false
+	waitFor(t, fmt.Sprintf("node %d to give up on its disk", i+1), func() error {
+		if reports() > before {
+			return nil
+		}
+		if !created {
+			create := exec.Command(p.swarmd, "join-token", "create", "--for", "10s", "--config", p.config(i))
+			created = create.Run() == nil
+		}
+		return fmt.Errorf("its log: %s", p.log(i))
+	})
+	return func() {
+		thaw()
+		if code := awaitExit(p.node[i]); code != 7 {
+			t.Errorf("node %d ended with exit code %d, want 7; its log: %s", i+1, code, p.log(i))
+		}
+		p.run(t, i)
+	}
+}
+
+// awaitExit waits for a process that is expected to exit. One that keeps running is made to print its
+// goroutines and exit with code 2.
+func awaitExit(cmd *exec.Cmd) int {
+	timer := time.AfterFunc(patience, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) })
+	defer timer.Stop()
+	_ = cmd.Wait() // the exit code is the result
+	return cmd.ProcessState.ExitCode()
 }
 
 var harms = []harm{
@@ -132,9 +165,8 @@ var harms = []harm{
 					return exec.Command(p.swarmd, "health", "--ready", "--config", config).Run()
 				})
 				p.operate(t, i, "node", "remove", filepath.Base(dir))
-				var ended *exec.ExitError
-				if err := cmd.Wait(); !errors.As(err, &ended) || ended.ExitCode() != 3 {
-					t.Errorf("the node that was removed ended with %v, want exit code 3: %s", err, out)
+				if code := awaitExit(cmd); code != 3 {
+					t.Errorf("the node that was removed ended with exit code %d, want 3: %s", code, out)
 				}
 			}
 		}},

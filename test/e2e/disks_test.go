@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 )
 
@@ -62,10 +63,15 @@ func (d *disk) fill(t *testing.T) (empty func()) {
 	}
 }
 
-// freeze lets no write end until thaw.
+// freeze blocks all writes until the first call of thaw, which may come from any goroutine.
 func (d *disk) freeze(t *testing.T) (thaw func()) {
 	t.Helper()
 	mustRun(t, "", nil, "fsfreeze", "-f", d.dir)
-	t.Cleanup(func() { _ = exec.Command("fsfreeze", "-u", d.dir).Run() }) // or nobody can end the node
-	return func() { mustRun(t, "", nil, "fsfreeze", "-u", d.dir) }
+	thaw = sync.OnceFunc(func() {
+		if out, err := exec.Command("fsfreeze", "-u", d.dir).CombinedOutput(); err != nil {
+			t.Errorf("thaw %s: %v: %s", d.dir, err, out)
+		}
+	})
+	t.Cleanup(thaw) // a process that is blocked on the disk cannot be stopped
+	return thaw
 }

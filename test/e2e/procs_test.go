@@ -95,8 +95,14 @@ func (p *procs) stop(t *testing.T, i int) {
 }
 
 func (p *procs) log(i int) string {
+	body := p.wholeLog(i)
+	return body[max(0, len(body)-4096):]
+}
+
+// wholeLog returns what a node has logged in all its runs.
+func (p *procs) wholeLog(i int) string {
 	body, _ := os.ReadFile(filepath.Join(p.dir, fmt.Sprintf("node-%d.log", i+1)))
-	return string(body[max(0, len(body)-4096):])
+	return string(body)
 }
 
 // ready asks the node until it says that it serves.
