@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -47,6 +48,7 @@ func TestRenamesAndTimersAreRecordedUntilTheChatIsCleared(t *testing.T) {
 
 // stores reports whether a text is anywhere in the device's profile.
 func (d *device) stores(t *testing.T, text string) bool {
+	synctest.Wait() // the device may be writing
 	return slices.ContainsFunc(client.Scan(t, d.cfg.Dir), func(b []byte) bool { return bytes.Contains(b, []byte(text)) })
 }
 

@@ -46,7 +46,12 @@ func createUntil(t *testing.T, cfg client.Config, n int) (killed, failed string)
 	defer cancel()
 	f := &fuse{writes: n, blow: func() {
 		killed = t.TempDir()
-		if err := os.CopyFS(killed, os.DirFS(cfg.Dir)); err != nil {
+		// Connections write from their own goroutines, so Create may be writing the profile.
+		files, err := snapshot(os.DirFS(cfg.Dir))
+		if err == nil {
+			err = os.CopyFS(killed, files)
+		}
+		if err != nil {
 			t.Error(err)
 		}
 		cancel()
@@ -61,7 +66,8 @@ func createUntil(t *testing.T, cfg client.Config, n int) (killed, failed string)
 	}
 	c, _, err := client.Create(ctx, cfg, "first try")
 	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.blow = func() {} // closing connections can still write after the test has removed the profile
+	f.mu.Unlock()
 	if err == nil {
 		must(t, "close", c.Close())
 		return "", ""
