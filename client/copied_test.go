@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -19,13 +20,13 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-// copied runs a copy of the device's profile, as it is on disk now.
-func (d *device) copied(t testing.TB) *device {
+// copyProfile copies the device's profile, as it is on disk now, and returns the configuration of the copy.
+func (d *device) copyProfile(t testing.TB) client.Config {
 	t.Helper()
 	synctest.Wait() // it may be writing
 	cfg := d.cfg
 	cfg.Dir = copyDir(t, d.cfg.Dir)
-	return start(t, cfg)
+	return cfg
 }
 
 func start(t testing.TB, cfg client.Config) *device {
@@ -71,13 +72,15 @@ func TestCopiedProfileIsOneDevice(t *testing.T) {
 				if !running {
 					alice.stop()
 				}
-				second := alice.copied(t)
+				cfg := alice.copyProfile(t)
 				if !running {
 					alice = alice.reopen(t)
 					must(t, alice.stored(t, bob, "the first goes on"))
 				}
+				// The copy starts last: it would take the device if it finished interrupted upkeep first.
+				second := start(t, cfg)
 				var err error
-				for i := 0; err == nil && i < 2; i++ { // its second write is stopped at the latest
+				for i := 0; err == nil && i < 2; i++ { // the first write may precede the fence notice
 					err = second.stored(t, bob, fmt.Sprint("from the copy ", i))
 					time.Sleep(5 * time.Second)
 				}
@@ -95,11 +98,44 @@ func TestCopiedProfileIsOneDevice(t *testing.T) {
 	}
 }
 
-// linkCopy makes the copy of a device's profile a device of its own: what is in it stays, what it could not
-// send leaves.
+// TestInterruptedUpkeepGivesTheDeviceToTheCopyThatRunsFirst copies a profile that has yet to publish its access key.
+// Nothing distinguishes the original from the copy, so either takes the device without sending a message.
+func TestInterruptedUpkeepGivesTheDeviceToTheCopyThatRunsFirst(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		net := &tapped{}
+		net.tap(func(_ string, r *envelope.Request, _ *envelope.Response) error {
+			if get, ok := r.Ops[0].(envelope.Retrieve); ok && slices.Contains(get.Namespaces, envelope.Access) {
+				return errLost
+			}
+			return nil
+		})
+		alice := createTapped(t, m, "Alice", net)
+		bob, _ := create(t, m, "Bob")
+		must(t, alice.stored(t, bob, "before"))
+		must(t, alice.Idle(patient(t)))
+		alice.stop()
+		dir := alice.cfg.Dir
+		alice.cfg = config(t, m, "Alice-1") // two running clients cannot share the tapped network
+		alice.cfg.Dir = dir
+
+		second := start(t, alice.copyProfile(t))
+		time.Sleep(time.Minute)
+		second.stop()
+
+		alice = alice.reopen(t)
+		if err := alice.stored(t, bob, "too late"); !errors.Is(err, fault.Denied) {
+			t.Fatalf("the original: got %v, want denied", err)
+		}
+		linkCopy(t, second.reopen(t), alice, bob)
+	})
+}
+
+// linkCopy links second, a displaced copy of first, as a separate device. It checks that both devices and Bob then have
+// the messages of both copies, including those that second could not send.
 func linkCopy(t *testing.T, first, second, bob *device) {
 	t.Helper()
 	kept := second.allTexts(t)
+	maps.Copy(kept, first.allTexts(t))
 	was := second.Account().Device
 	second.stop()
 	linked := linkByInviteWith(t, second.cfg, first)
@@ -113,7 +149,7 @@ func linkCopy(t *testing.T, first, second, bob *device) {
 	there, got, here := linked.allTexts(t), bob.allTexts(t), first.allTexts(t)
 	for text := range kept {
 		if !there[text] {
-			t.Errorf("the copy has lost %q", text)
+			t.Errorf("the linked device lacks %q", text)
 		}
 		if !got[text] {
 			t.Errorf("Bob never got %q", text)
@@ -135,7 +171,7 @@ func TestReturningDeviceDetectsThatItsCopyTookOver(t *testing.T) {
 		bob, _ := create(t, m, "Bob")
 		must(t, alice.stored(t, bob, "before"))
 		alice.stop()
-		moved := alice.copied(t)
+		moved := start(t, alice.copyProfile(t))
 		for range 4 {
 			must(t, moved.stored(t, bob, time.Now().String()))
 			time.Sleep(2 * 24 * time.Hour)
@@ -165,8 +201,7 @@ func TestBackupOfALostDeviceResumes(t *testing.T) {
 		bob, _ := create(t, m, "Bob")
 		must(t, alice.stored(t, bob, "before"))
 		alice.stop()
-		cfg := alice.cfg
-		cfg.Dir = copyDir(t, alice.cfg.Dir)
+		cfg := alice.copyProfile(t)
 		alice = alice.reopen(t)
 		must(t, alice.stored(t, bob, "since"))
 		backup := start(t, cfg)
@@ -184,15 +219,42 @@ func TestBackupOfALostDeviceResumes(t *testing.T) {
 		if waits && !bob.allTexts(t)["waits"] {
 			t.Error("what the backup could not send did not leave")
 		}
-		// The original was not lost: it learns of it at its second write at the latest, and does not fight.
-		err = alice.stored(t, bob, "I am here")
-		if err == nil {
-			err = alice.stored(t, bob, "I am still here")
-		}
-		if !errors.Is(err, fault.Denied) {
+		// The original was not lost. It yields as soon as it has processed the fence notice.
+		synctest.Wait()
+		if err := alice.stored(t, bob, "I am here"); !errors.Is(err, fault.Denied) {
 			t.Errorf("the original: got %v, want denied", err)
 		}
 		must(t, backup.stored(t, bob, "still goes on"))
+	})
+}
+
+// A running device cannot know that it was replaced until the fence notice arrives.
+func TestMessagesSentBeforeALateFenceNoticeAreKept(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, _ := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		alice.stop()
+		cfg := alice.copyProfile(t)
+		undelayed := alice.cfg
+		alice.cfg.SetNetwork(func(inner client.Network) client.Network { return lateMail{inner} })
+		alice = alice.reopen(t)
+		must(t, alice.stored(t, bob, "before"))
+		time.Sleep(time.Minute)
+
+		c, err := client.Open(cfg)
+		must(t, err)
+		must(t, c.Resume())
+		backup := run(t, c, cfg)
+		for i := range 3 {
+			must(t, backup.stored(t, bob, fmt.Sprint("from the backup ", i)))
+			must(t, alice.stored(t, bob, fmt.Sprint("from the original ", i)))
+		}
+		time.Sleep(time.Minute)
+		if err := alice.stored(t, bob, "after the notice"); !errors.Is(err, fault.Denied) {
+			t.Fatalf("the original: got %v, want denied", err)
+		}
+		alice.cfg = undelayed
+		linkCopy(t, backup, alice, bob)
 	})
 }
 
@@ -202,8 +264,7 @@ func TestRunningCopyResumes(t *testing.T) {
 		bob, _ := create(t, m, "Bob")
 		must(t, alice.stored(t, bob, "before"))
 		alice.stop()
-		cfg := alice.cfg
-		cfg.Dir = copyDir(t, alice.cfg.Dir)
+		cfg := alice.copyProfile(t)
 		alice = alice.reopen(t)
 		must(t, alice.stored(t, bob, "since"))
 		alice.stop()
@@ -295,7 +356,7 @@ func TestCopyLearnsLateThatItWasTheDevice(t *testing.T) {
 		must(t, alice.Idle(patient(t)))
 		first := alice.cfg
 		alice.cfg.SetNetwork(func(inner client.Network) client.Network { return slowly{inner} })
-		second := alice.copied(t)
+		second := start(t, alice.copyProfile(t))
 		alice.cfg = first
 		if err := second.stored(t, bob, "from the copy"); !errors.Is(err, fault.Denied) {
 			t.Errorf("the copy: got %v, want denied", err)
