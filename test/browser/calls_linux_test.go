@@ -106,8 +106,33 @@ func (u *user) phone(wav, peer string) *page {
 	return p
 }
 
-// hears returns the next 4 s of what the newest connection plays.
-func (p *page) hears() []float32 {
+// hears returns 4 s of what the newest connection plays at normal speed. After a stall of the machine the browser's
+// jitter buffer catches up by playing faster, which speech.Similarity cannot align. Lost audio causes no retry, and the
+// last recording is returned if the speed never settles.
+func (p *page) hears() (heard []float32) {
+	const frame = 960 // the 20 ms that speech.Similarity compares at a time
+	for range 5 {
+		before := p.stretchedSamples()
+		heard = p.recordPlayback()
+		stretched := p.stretchedSamples() - before
+		if stretched <= frame {
+			break
+		}
+		p.t.Logf("the jitter buffer added or removed %d samples during the recording", stretched)
+	}
+	return heard
+}
+
+// stretchedSamples returns how many samples the newest connection has added or removed to adjust its delay.
+func (p *page) stretchedSamples() int {
+	return eval[int](p, `connections.at(-1).getReceivers()[0].getStats().then((report) => {
+		const audio = [...report.values()].find((s) => s.type === 'inbound-rtp');
+		return audio ? audio.removedSamplesForAcceleration + audio.insertedSamplesForDeceleration : 0;
+	})`)
+}
+
+// recordPlayback returns the next 4 s of what the newest connection plays.
+func (p *page) recordPlayback() []float32 {
 	pcm, err := base64.StdEncoding.DecodeString(eval[string](p, `(async () => {
 		const track = connections.at(-1).getReceivers()[0].track.clone();
 		const out = new Int16Array(4 * 48000 + 4800);
@@ -210,7 +235,7 @@ func TestCallBetweenBrowserAndCommand(t *testing.T) {
 		film)
 	a.press("Video call")
 	a.connected()
-	a.hears() // both jitter buffers settle
+	a.recordPlayback() // both jitter buffers settle
 	understood(t, "in the browser", a.hears(), said)
 	a.press("Hang up")
 	if got := answer.next(t)["reason"]; got != "hung_up" {
@@ -277,7 +302,7 @@ func TestGroupCallAndTestCallInBrowser(t *testing.T) {
 	a.press("Camera")
 	a.decodes(1)
 	a.press("Camera")
-	a.hears()
+	a.recordPlayback()
 	understood(t, "the echo", a.hears(), said)
 	a.screen("call-test")
 }
