@@ -106,9 +106,9 @@ func (u *user) phone(wav, peer string) *page {
 	return p
 }
 
-// hears returns 4 s of what the newest connection plays at normal speed. After a stall of the machine the browser's
-// jitter buffer catches up by playing faster, which speech.Similarity cannot align. Lost audio causes no retry, and the
-// last recording is returned if the speed never settles.
+// hears records 4 s of received audio. It retries if the jitter buffer changed the playback speed, as it does after a
+// stall, because speech.Similarity cannot align such audio. Packet loss causes no retry. If the speed never settles,
+// hears returns the last recording.
 func (p *page) hears() (heard []float32) {
 	const frame = 960 // the 20 ms that speech.Similarity compares at a time
 	for range 5 {
@@ -131,7 +131,7 @@ func (p *page) stretchedSamples() int {
 	})`)
 }
 
-// recordPlayback returns the next 4 s of what the newest connection plays.
+// recordPlayback records 4 s of audio from the newest peer connection.
 func (p *page) recordPlayback() []float32 {
 	pcm, err := base64.StdEncoding.DecodeString(eval[string](p, `(async () => {
 		const track = connections.at(-1).getReceivers()[0].track.clone();

@@ -286,6 +286,8 @@ func (p *page) click(role, name string) {
 // menuOf opens the menu of the newest message with a text.
 func (p *page) menuOf(text string) {
 	p.t.Helper()
+	// The preview in the chat list has the same text and can be rendered before the message.
+	p.until(fmt.Sprintf(`document.querySelector('#main').innerText.includes(%q)`, text))
 	p.clickWith(input.MouseButtonRight, "StaticText", text)
 }
 
