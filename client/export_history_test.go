@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -86,4 +87,15 @@ func (c *Client) Grow(n int) error {
 		}
 		return err
 	})
+}
+
+// HistoryRecipients returns the devices for which the documents name the sender of a history.
+func (c *Client) HistoryRecipients() (devices []ident.DeviceID, err error) {
+	err = c.core.View(func(*store.Tx) error {
+		for _, subject := range c.core.Docs.Subjects(devicesync.Histories) {
+			devices = append(devices, ident.DeviceID([]byte(subject)))
+		}
+		return nil
+	})
+	return devices, err
 }

@@ -276,3 +276,21 @@ func TestRecoveredDeviceReportsMissingHistory(t *testing.T) {
 		})
 	})
 }
+
+func TestLinkRecordsTheHistorySenderAndDropsRevokedDevices(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		first, words := create(t, cluster, "Alice")
+		revoked := link(t, cluster, first, words, "revoked")
+		must(t, first.Device(revoked.Account().Device).Revoke(patient(t)))
+		last := link(t, cluster, first, words, "last")
+		first.stop()
+
+		must(t, last.SyncToHeads(patient(t)))
+		got, err := last.HistoryRecipients()
+		must(t, err)
+		if want := last.Account().Device; len(got) != 1 || got[0] != want {
+			t.Errorf("recipients: got %v, want only %v", got, want)
+		}
+	})
+}

@@ -18,6 +18,7 @@ const (
 	Names         Doc = 6 // subject: a username, with confusable characters unified
 	Scheduled     Doc = 7 // subject: message ID, 16 bytes
 	Push          Doc = 8 // subject: device ID, 16 bytes, or account ID, 33 bytes
+	Histories     Doc = 9 // subject: device ID, 16 bytes
 )
 
 // Shape determines how two values of a field merge.
@@ -90,6 +91,8 @@ var (
 
 	PushSubscription = Field{Push, 1, Latest} // of a device's browser; empty: ended
 	PushTagKey       = Field{Push, 2, Latest} // of a muted or blocked account
+
+	HistorySender = Field{Histories, 1, Latest} // the ID of the device that sends the subject its history
 
 	SettingReceipts = Field{Settings, 1, Latest}
 	SettingTyping   = Field{Settings, 2, Latest}

@@ -9,10 +9,11 @@ import (
 )
 
 // Docs are the documents of this version, in order of their numbers.
-var Docs = []Doc{Profile, Contacts, Conversations, Groups, Settings, Names, Scheduled, Push}
+var Docs = []Doc{Profile, Contacts, Conversations, Groups, Settings, Names, Scheduled, Push, Histories}
 
 var docNames = [...]string{Profile: "profile", Contacts: "contacts", Conversations: "conversations",
-	Groups: "groups", Settings: "settings", Names: "names", Scheduled: "scheduled", Push: "push"}
+	Groups: "groups", Settings: "settings", Names: "names", Scheduled: "scheduled", Push: "push",
+	Histories: "histories"}
 
 // String returns the document's name, "unknown" for one of a later version.
 func (d Doc) String() string {

@@ -26,8 +26,8 @@ func (c *Core) Withheld(tx *store.Tx, at unixms.Time) bool {
 	return at < c.AddedAt() && c.Floor(tx) != 0
 }
 
-// RemoveFloor records that no message is too old for this device: it created or recovered the account, or was offered
-// a history.
+// RemoveFloor records that no message is too old for this device: it created or recovered the account, or another
+// device began to send it a history.
 func (c *Core) RemoveFloor(tx *store.Tx) {
 	me := c.Keys.Device()
 	tx.SetMeta(store.MetaNoFloor, me[:])

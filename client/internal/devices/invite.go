@@ -161,5 +161,6 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 	if err := c.answer(core.Fenced(ctx), i, offer); err != nil {
 		return id, err
 	}
+	c.flushAfterLink(ctx)
 	return offer.Device, nil
 }

@@ -142,5 +142,6 @@ func (c *Manager) Approve(ctx context.Context, code string) (id ident.DeviceID, 
 	}); err != nil {
 		return id, err
 	}
+	c.flushAfterLink(ctx)
 	return req.Device, nil
 }

@@ -204,6 +204,13 @@ func (c *Histories) reconcile(ctx context.Context, synced bool) error {
 func (c *Histories) summarize(tx *store.Tx, fx *core.Effects, maySend bool) (done bool) {
 	now := unixms.Of(fx.Now)
 	s := loadSchedule(tx, now)
+	if c.awaitsRemovedSender(tx) {
+		if !maySend {
+			return false
+		}
+		c.core.RemoveFloor(tx)
+		s.Next, s.Force = now, true
+	}
 	summary := history.Summary{Device: c.core.Keys.Device(), Floor: c.core.Floor(tx), At: now}
 	tx.RefreshSums(history.WindowStart(now))
 	summary.Extras = tx.SumExtras(summary.Floor)

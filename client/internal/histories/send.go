@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Stages of an outgoing history.
@@ -44,7 +45,10 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 		return err
 	}
 	var t *core.Transfer
-	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) (err error) {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) (err error) {
+		if err := c.recordSender(tx, to, unixms.Of(fx.Now)); err != nil {
+			return err
+		}
 		for _, h := range tx.HistoriesOut() {
 			m, err := history.DecodeManifest(h.Manifest)
 			if err == nil && h.Device == to && h.Stage != store.HistoryDone && !c.overAge(m) {
