@@ -58,25 +58,55 @@ type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
-// TestDamagedFileIsNotSaved flips a bit of a file on the disk: no name appears, and what was there stays.
+// uploadedFile sends a file to another account, and waits until the nodes have it.
+func uploadedFile(t *testing.T, cluster mailboxes, d *device, text string) client.Attachment {
+	t.Helper()
+	bob, _ := create(t, cluster, "bob")
+	sent, err := d.Send(patient(t), bob.id(), client.Outgoing{Files: []client.File{
+		{Name: "a.txt", Data: strings.NewReader(text)}}})
+	must(t, err)
+	must(t, d.Idle(patient(t)))
+	m, err := d.Messages(patient(t), client.Filter{ID: &sent.ID})
+	must(t, err)
+	return m[0].Attachments[0]
+}
+
+// damageFile flips a bit of the only file in the profile of d.
+func damageFile(t *testing.T, d *device) {
+	t.Helper()
+	sealed, err := filepath.Glob(filepath.Join(d.cfg.Dir, "files", "*"))
+	must(t, err)
+	b, err := os.ReadFile(sealed[0])
+	must(t, err)
+	b[7] ^= 1
+	must(t, os.WriteFile(sealed[0], b, 0o600))
+}
+
+func TestDamagedFileIsDownloadedAgain(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "alice")
+		file := uploadedFile(t, cluster, alice, "the original")
+		damageFile(t, alice)
+		path, err := alice.SaveAttachment(patient(t), file, t.TempDir())
+		must(t, err)
+		if got, err := os.ReadFile(path); err != nil || string(got) != "the original" {
+			t.Errorf("got %q, %v, want the original", got, err)
+		}
+	})
+}
+
 func TestDamagedFileIsNotSaved(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
 		alice, _ := create(t, cluster, "alice")
-		sent, err := alice.Send(patient(t), alice.Account().ID, client.Outgoing{Files: []client.File{
-			{Name: "a.txt", Data: strings.NewReader("what was sent")}}})
-		must(t, err)
-		m, err := alice.Messages(patient(t), client.Filter{ID: &sent.ID})
-		must(t, err)
-		sealed, err := filepath.Glob(filepath.Join(alice.cfg.Dir, "files", "*"))
-		must(t, err)
-		b, err := os.ReadFile(sealed[0])
-		must(t, err)
-		b[7] ^= 1
-		must(t, os.WriteFile(sealed[0], b, 0o600))
+		file := uploadedFile(t, cluster, alice, "the original")
+		// The client caches this validation, so it finds the damage only while saving.
+		if !alice.HasAttachment(patient(t), file) {
+			t.Fatal("the profile lacks the file")
+		}
+		damageFile(t, alice)
 		dir := t.TempDir()
 		must(t, os.WriteFile(filepath.Join(dir, "a.txt"), []byte("mine"), 0o600))
-		if _, err := alice.SaveAttachment(patient(t), m[0].Attachments[0], dir); !errors.Is(err,
-			client.ErrCorrupt) {
+		if _, err := alice.SaveAttachment(patient(t), file, dir); !errors.Is(err, client.ErrCorrupt) {
 			t.Errorf("got %v, want Corrupt", err)
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
