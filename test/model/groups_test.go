@@ -67,7 +67,7 @@ func (m *model) noteMemberships() {
 			case s.unknown || !s.possible.isOpen():
 			case s.leaving:
 				m.noteDeparture(g, a)
-			case m.lostKeysLimit(a, g) != noLimit:
+			case m.lostKeysLimit(a, g) != noLimit, m.unsharedJoinLimit(a, g) != noLimit:
 				s.certain.set(false)
 			case !s.certain.isOpen():
 				s.certain.set(slices.ContainsFunc(a.current(), func(d *device) bool {
@@ -164,8 +164,11 @@ func publishLink(ctx context.Context, _ *model, c *call) error {
 }
 
 func joinByLink(ctx context.Context, _ *model, c *call) error {
-	_, err := c.device.JoinGroup(ctx, c.group.link)
+	v, err := c.device.JoinGroup(ctx, c.group.link)
 	c.group.member(c.device.account).admit(c.group.linkFrom, err)
+	if err == nil && v.Status == client.GroupJoined {
+		c.group.member(c.device.account).joined = write{by: c.device, at: time.Now()}
+	}
 	return err
 }
 

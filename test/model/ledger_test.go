@@ -145,6 +145,7 @@ type membership struct {
 	certain  spans // it was a member, and is owed the messages
 	possible spans // it may have been a member, or was granted the history
 	leaving  bool  // it has left, and the group may not have committed that yet
+	joined   write // the last join by a link; only by and at are set
 	left     write // the last departure; only by and at are set
 	// unknown is set by a change that timed out. Such a change is durable and takes effect at any later time.
 	unknown bool

@@ -382,7 +382,18 @@ func (m *model) joinLimit(a *account, g *group, status client.GroupStatus) limit
 			return limitRemovedSender
 		}
 	}
-	return noLimit
+	return m.unsharedJoinLimit(a, g)
+}
+
+// unsharedJoinLimit returns the limit by which no device of a knows g: the one that joined by a link was removed
+// before it could tell its siblings.
+func (m *model) unsharedJoinLimit(a *account, g *group) limit {
+	joined := g.member(a).joined
+	knows := func(d *device) bool { return m.groupOn(d, g).Status != "" }
+	if joined.by == nil || !joined.by.removed() || slices.ContainsFunc(a.current(), knows) {
+		return noLimit
+	}
+	return writeLimit(joined.by, joined.at)
 }
 
 // root returns the device that created or recovered the account, and from which d descends by links.

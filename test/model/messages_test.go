@@ -153,9 +153,11 @@ func deleteForEveryone(ctx context.Context, m *model, c *call) error {
 }
 
 func deleteMessage(ctx context.Context, m *model, c *call) error {
+	shown := m.messagesOn(c.device, client.Filter{ID: &c.message.id})
 	if _, err := c.handle().Delete(ctx); err != nil {
 		return err
 	}
+	m.noteScheduledWithdrawals(shown)
 	m.noteDeletion(c.message, c.device)
 	return nil
 }
@@ -164,6 +166,16 @@ func deleteMessage(ctx context.Context, m *model, c *call) error {
 func (m *model) noteWithdrawal(x *message, a *account) {
 	if x.from.account == a && (m.journal.acknowledgedAt(x).IsZero() || m.mayRepeat(x)) {
 		x.withdrawn = true
+	}
+}
+
+// noteScheduledWithdrawals records the scheduled messages that a device showed as queued when it removed them.
+// Every device sends an overdue message, so it may be a sender that has not seen the message stored.
+func (m *model) noteScheduledWithdrawals(removed []client.Message) {
+	for _, msg := range removed {
+		if x := m.messageWithID(msg.ID); x != nil && x.scheduled && msg.State == client.StateQueued {
+			x.withdrawn = true
+		}
 	}
 }
 
@@ -189,6 +201,7 @@ func (m *model) clearing(ctx context.Context, d *device, p peer, operation func(
 			m.noteWithdrawal(x, d.account)
 		}
 	}
+	m.noteScheduledWithdrawals(shown)
 	for _, msg := range shown {
 		if x := m.messageWithID(msg.ID); x != nil {
 			m.noteDeletion(x, d)
