@@ -37,6 +37,25 @@ func TestFixtureKeepsItsContactChanges(t *testing.T) {
 	})
 }
 
+// Alice's first device sent the laptop its history. Dave has one device.
+func TestFixtureKeepsItsHistorySenders(t *testing.T) {
+	inFixture(t, "history-senders", func(w *world) {
+		versions := map[string]string{}
+		for _, name := range []string{"alice", "laptop", "dave"} {
+			status, err := w.open(name).SyncStatus(w.ctx())
+			w.must(err)
+			for _, doc := range status.Documents {
+				if doc.Name == "histories" {
+					versions[name] = doc.Version
+				}
+			}
+		}
+		if versions["alice"] == "" || versions["laptop"] != versions["alice"] || versions["dave"] != "" {
+			w.Errorf("got the document versions %q, want the same one on Alice's devices and none on Dave's", versions)
+		}
+	})
+}
+
 func talkOn(w *world) {
 	if w.has("dave.age") {
 		w.importExport("dave")
