@@ -26,6 +26,17 @@ func (c *Groups) noteFoundJoin(tx *store.Tx, g *group, in *groups.Invitation, re
 	return c.noteInviter(tx, in)
 }
 
+// leftFoundJoin reports whether the account has left the membership because of which a self-join was refused. The
+// log lists it until an admin confirms the departure, but no sibling will send its keys.
+func (c *Groups) leftFoundJoin(g *group, refusal error) bool {
+	var member *groups.MemberError
+	if !errors.As(refusal, &member) {
+		return false
+	}
+	s, _ := c.membership(g.ID)
+	return s.Status == devicesync.GroupLeft && s.Joined >= member.Joined
+}
+
 // unrecordedJoin returns the commit that began a membership of which the groups document does not know, or 0.
 func (c *Groups) unrecordedJoin(tx *store.Tx, g *group) uint64 {
 	if Status(g.Status) != Returning {

@@ -112,6 +112,9 @@ func (w *worker) joinRefused(k *joinAttempt, why error) error {
 		}
 		switch fault.KindOf(why) {
 		case fault.Exists:
+			if w.c.leftFoundJoin(g, why) {
+				return w.c.joinEnded(tx, fx, g, errStillLeaving.Detail)
+			}
 			if err := w.c.awaitKeys(tx, fx, g); err != nil {
 				return err
 			}
