@@ -256,6 +256,17 @@ func (c *Groups) forgetChange(tx *store.Tx, ch store.GroupChange, cause error) (
 	return c.waiters[ch.N] > 0
 }
 
+// forgetSentChanges drops the changes whose commit may be stored, when the membership ends before this device has
+// read the rest of the log. Reporting them as denied would claim that they had no effect.
+func (c *Groups) forgetSentChanges(tx *store.Tx, g *group) {
+	for _, ch := range tx.GroupChanges(g.ID) {
+		if ch.Tried != [32]byte{} {
+			c.forgetChange(tx, ch, fault.New(fault.Unavailable, "change group",
+				"this account's membership ended while the change was being sent: ask a member whether it was applied"))
+		}
+	}
+}
+
 // giveUp drops a change that can never succeed. If it has no waiter, the user gets a notice.
 func (c *Groups) giveUp(tx *store.Tx, fx *core.Effects, g *group, ch store.GroupChange, cause error) {
 	if !c.forgetChange(tx, ch, cause) {

@@ -335,6 +335,7 @@ func (c *Groups) applyMembershipWithKeys(tx *store.Tx, fx *core.Effects, g *grou
 			return err
 		}
 	}
+	c.forgetSentChanges(tx, g)
 	c.leave(tx, g, how)
 	c.forgetKeys(tx, g.ID)
 	return c.answerLate(tx, fx, g)
