@@ -17,8 +17,10 @@ import (
 // uses its own gRPC stream, as clients do. That also reaches nodes of an earlier version, and fails as soon as
 // gRPC knows that a node is down.
 const (
-	linkWait  = 100 * time.Millisecond // how long circuits wait for a link that is being dialed
-	linkRetry = 2 * time.Second        // pause between two dials
+	// Circuits wait this long for a link that is being dialed, which suffices between nearby nodes. Clients take
+	// the wait for part of the path's round trip, so a longer one would make their uploads queue on slow lines.
+	linkWait  = 10 * time.Millisecond
+	linkRetry = 2 * time.Second // pause between two dials
 	// After a link times out, circuits to that node fail at once for this long, or until there is a new link.
 	// gRPC takes that long to notice the failure itself.
 	linkSilent = 15 * time.Second

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -47,4 +48,22 @@ func TestNodeWithoutLinksIsReachedAllTheSame(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Clients size their windows by the time that a circuit takes to build. On a line of 1 Mbit/s, 100 ms too much keeps
+// another chunk queued in front of every message.
+func TestDialingLinksBarelyDelaysACircuit(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		n := startNet(t, 4, func(_ int, c *Config) {
+			c.DialLink = func(ctx context.Context, _ ident.NodeID) (net.Conn, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+		})
+		began := time.Now()
+		n.mustCreate(0, 1, 2, 3)
+		if got, limit := time.Since(began), 30*time.Millisecond; got > limit {
+			t.Errorf("got a circuit after %v of fake time, want at most %v", got, limit)
+		}
+	})
 }
