@@ -50,9 +50,14 @@ func (o *Outbox) Purge(running bool) error {
 			tx.DropDelivery(leg.ID)
 			fx.Then(func() { o.Kick(leg.Peer) }) // a retraction may be queued
 			m, ok := tx.MessageOf(o.core.Me, leg.Message)
-			if ok && m.Deleted && m.State == store.StateQueued && m.Conversation == o.core.Me.String() {
+			if !ok || !m.Deleted {
+				continue
+			}
+			if m.State == store.StateQueued && m.Conversation == o.core.Me.String() {
 				tx.RemoveForGood(&m, o.core.NowMS()) // a note that will never be stored
 				o.core.Doubt(tx, fx)
+			} else if leg.Kind == store.DeliveryCopy {
+				o.core.Doubt(tx, fx) // without the copy, the other devices have no message to mark as deleted
 			}
 		}
 		fx.Then(o.Removed.Fire)
