@@ -186,15 +186,13 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 			c.scheduler.want(k)
 			continue
 		}
-		fctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
-		ferr := c.people.Fetch(fctx, k.account, 0)
-		stop()
+		confirmed, ferr := c.fetchMemberChain(ctx, k)
 		if ferr != nil && !core.IsGone(ferr) {
 			c.scheduler.want(k)
 			err = ferr
 			continue
 		}
-		if serr := c.recheckMember(k); serr != nil {
+		if serr := c.recheckMember(k, confirmed); serr != nil {
 			return serr
 		}
 	}
@@ -228,8 +226,42 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 	return err
 }
 
-// recheckMember verifies a member again after its certificates were fetched.
-func (c *Groups) recheckMember(k vouchKey) error {
+// fetchMemberChain fetches a member's certificates. If they end before the generation of its credential, it fetches
+// them again, and reports that they are confirmed to be the newest: one outdated answer must not remove a member.
+func (c *Groups) fetchMemberChain(ctx context.Context, k vouchKey) (confirmed bool, err error) {
+	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
+	defer stop()
+	if err := c.people.Fetch(ctx, k.account, 0); err != nil {
+		return false, err
+	}
+	ahead := false
+	err = c.core.View(func(tx *store.Tx) error {
+		g, err := c.get(tx, k.group)
+		if err != nil || g.state == nil {
+			return orNoGroup(err)
+		}
+		if m := g.state.Member(k.account); m != nil {
+			chain, _, _ := c.groupChain(tx, k.account) // recheckMember handles the error
+			ahead = farAhead(chain, m)
+		}
+		return nil
+	})
+	if err != nil || !ahead {
+		return false, err
+	}
+	err = c.people.FetchCurrent(ctx, k.account)
+	return err == nil, err
+}
+
+// farAhead reports whether a member's credential is of a generation that its account cannot have. The account may be
+// one generation ahead of its newest certificate on the nodes, but not two.
+func farAhead(chain *account.Chain, m *groups.Member) bool {
+	generation, err := account.VouchGeneration(m.Credential)
+	return chain != nil && err == nil && generation > chain.G()+1
+}
+
+// recheckMember verifies a member again after fetchMemberChain.
+func (c *Groups) recheckMember(k vouchKey, confirmed bool) error {
 	err := c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		profile := c.scheduler.takeProfile(k)
 		g, err := c.get(tx, k.group)
@@ -242,9 +274,7 @@ func (c *Groups) recheckMember(k vouchKey) error {
 		}
 		chain, current, err := c.groupChain(tx, k.account)
 		good, known := vouched(chain, k.group, m)
-		// The account may be one generation ahead of the fetched chain, but not two.
-		if v, verr := account.VouchGeneration(m.Credential); !known && current && verr == nil &&
-			v > chain.G()+1 {
+		if current && confirmed && farAhead(chain, m) {
 			known = true
 		}
 		if err != nil || !known {

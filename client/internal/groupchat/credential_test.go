@@ -77,7 +77,7 @@ func TestPictureIsHeldUntilTheMemberIsVerified(t *testing.T) {
 			}
 			return tx.Err()
 		}))
-		ok(t, "check member", alice.recheckMember(member))
+		ok(t, "check member", alice.recheckMember(member, false))
 		ok(t, "read picture", alice.core.View(func(tx *store.Tx) error {
 			if got := string(tx.Picture(bob.id())); got != "smile" {
 				t.Errorf("after the check: got picture %q, want smile", got)

@@ -4,11 +4,16 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -121,4 +126,62 @@ func (w *worker) joinAs(ctx context.Context, k *joinAttempt, as ident.AccountID,
 	}
 	return groups.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
 		append(bodies(k.log), p.Commit), slot)
+}
+
+func TestWithheldCertificatesRemoveNoMember(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		net := new(withholding)
+		cfg := configure(t, m)
+		cfg.wrap = func(inner core.Network) core.Network {
+			net.Network = inner
+			return net
+		}
+		alice, bob := createWith(t, cfg), create(t, m)
+		id, link := alice.open(t, "club", 5)
+		synctest.Wait()
+		ok(t, "read Bob's first certificate", alice.people.Fetch(patient(t), bob.id(), 0))
+		bob.renew(t)
+		bob.renew(t)
+
+		net.on.Store(true)
+		bob.walkIn(t, link)
+		time.Sleep(time.Minute)
+		net.on.Store(false)
+		time.Sleep(5 * time.Minute)
+
+		ok(t, "read group", alice.core.View(func(tx *store.Tx) error {
+			g, err := alice.get(tx, id)
+			if err != nil {
+				return err
+			}
+			member := g.state.Member(bob.id())
+			if member == nil {
+				return errors.New("the member was removed")
+			}
+			if good, _ := tx.GroupVouched(id, bob.id(), member.Joined); !good {
+				t.Error("got an unverified member, want it verified once the certificates are served")
+			}
+			return tx.Err()
+		}))
+	})
+}
+
+// withholding is a network on which the first replica can omit all certificates. The others answer correctly.
+type withholding struct {
+	core.Network
+	on atomic.Bool
+}
+
+func (n *withholding) Do(ctx context.Context, purpose string, m ident.MailboxID, b []byte,
+	sign core.SignFunc) (*envelope.Response, ident.Path, error) {
+	resp, path, err := n.Network.Do(ctx, purpose, m, b, sign)
+	if err != nil || !n.on.Load() {
+		return resp, path, err
+	}
+	for i := range resp.Results {
+		r := &resp.Results[i]
+		r.Envelopes = slices.DeleteFunc(r.Envelopes,
+			func(e envelope.Envelope) bool { return e.Namespace == envelope.Certs })
+	}
+	return resp, path, nil
 }

@@ -184,6 +184,27 @@ func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.
 	return errors.Join(err, c.lookForContest(ctx, id))
 }
 
+// FetchCurrent updates the certificates of an account for a caller that acts on the absence of newer ones. Fetch
+// accepts the answer of a single replica, which may lag or lie. Here the swarm's leader answers and a second replica
+// confirms. Errors: NotFound (the account has no mailbox here), Unavailable.
+func (c *People) FetchCurrent(ctx context.Context, id ident.AccountID) error {
+	p, err := c.Lookup(id)
+	if err != nil {
+		return err
+	}
+	// Only the leader may report that a record is missing, and no account has one for day 0.
+	missing := envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(0)}
+	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
+		Namespaces: []envelope.Namespace{envelope.Certs}, After: p.CertsHead, MinSeq: p.CertsHead,
+		Extra: []envelope.Op{missing}})
+	if err != nil || len(certs) == 0 {
+		return err
+	}
+	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		return c.learnPerson(tx, fx, id, public{Certs: certs, Head: certs[len(certs)-1].Seq, Now: c.core.Net.Now()})
+	})
+}
+
 // public holds the records of a mailbox that anyone with the account ID can read.
 type public struct {
 	Certs []envelope.Envelope
