@@ -1,41 +1,47 @@
 package groupchat
 
 import (
-	"context"
 	"errors"
-	"sync/atomic"
+	"sync"
 	"testing"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
 func TestStoredChangeIsNotDeniedWhenASiblingLeaves(t *testing.T) {
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
-		var armed atomic.Bool
-		stored := make(chan struct{})
-		cfg := configure(t, m)
-		cfg.pace.CommitHook = func(ctx context.Context, at string) {
-			if at == "stored" && armed.Swap(false) {
-				close(stored)
-				<-ctx.Done()
-			}
-		}
-		alice, bob := createWith(t, cfg), create(t, m)
+		alice, net := refused(t, m)
+		bob := create(t, m)
 		id, link := alice.open(t, "club", 5)
 		bob.walkIn(t, link)
 		alice.in(t, id, "Bob has joined", members(2))
 		alice.idle(t)
 
-		armed.Store(true)
+		// The departure arrives while the commit is in flight, before the subscription can deliver the commit.
+		sent, merged := make(chan struct{}), make(chan struct{})
+		pause := sync.OnceFunc(func() {
+			close(sent)
+			<-merged
+		})
+		net.refuse(func(r *envelope.Request) error {
+			for _, op := range r.Ops {
+				if put, ok := op.(envelope.Store); ok && put.Namespace == envelope.GroupLog {
+					pause()
+				}
+			}
+			return nil
+		})
 		result := make(chan error, 1)
 		go func() { result <- alice.Remove(patient(t), id, Remove, bob.id()) }()
-		<-stored
+		<-sent
 		alice.mergeDeparture(t, id)
+		close(merged)
 
 		if err := <-result; !errors.Is(err, fault.Unavailable) {
 			t.Errorf("got %v, want an unknown outcome", err)
