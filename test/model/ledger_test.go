@@ -89,6 +89,7 @@ type message struct {
 	// unseenTimer is the shortest that may apply although its sender's device did not show it; 0: none.
 	unseenTimer time.Duration
 	resent      time.Time // when it was last resent; zero: never
+	resentBy    *device
 	replyTo     string    // a label
 	file        string    // the contents of its file, or ""
 	uploaded    time.Time // when the file was first sent

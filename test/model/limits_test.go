@@ -300,6 +300,14 @@ func ageLimit(a *account, x *message) limit {
 	return noLimit
 }
 
+// missedResendLimit returns the limit by which d may not know that a sibling has resent x.
+func missedResendLimit(x *message, d *device) limit {
+	if x.resentBy != nil && x.resentBy != d && time.Since(x.resent) >= window {
+		return limitOldMessage
+	}
+	return noLimit
+}
+
 // resendLimit returns the limit by which x may return after a deletion.
 func (m *model) resendLimit(x *message, t transfer) limit {
 	afterRestore := m.resentLimit(t) != noLimit && sendingSpan(x.from, x.queued).until.Sub(x.queued) >= window

@@ -104,7 +104,7 @@ func resend(ctx context.Context, _ *model, c *call) error {
 	if x := c.message; x.to.account != nil {
 		x.unseenTimer = c.device.account.timers[x.to.account]
 	}
-	c.message.resent = time.Now()
+	c.message.resent, c.message.resentBy = time.Now(), c.device
 	_, err := c.handle().Resend(ctx)
 	return err
 }

@@ -199,6 +199,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && scheduleLimit(x, t, d) != noLimit:
+		case s.state == client.StateFailed && missedResendLimit(x, d) != noLimit:
 		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit && o.resentLimit(t) == noLimit:
 			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && !mayFail:
@@ -210,7 +211,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 // missedOutcome reports whether a sibling of d has sent x and no longer shows it as queued.
 func (o *oracle) missedOutcome(x *message, d *device) bool {
 	return slices.ContainsFunc(o.devicesOf(d.account), func(e *device) bool {
-		sender := e != d && (e == x.from || x.scheduled)
+		sender := e != d && (e == x.from || e == x.resentBy || x.scheduled)
 		return sender && (!o.views[e].readable(x) || o.views[e].messages[x].state != client.StateQueued)
 	})
 }
