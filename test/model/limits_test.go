@@ -244,6 +244,16 @@ func historyLimit(d *device, x *message) limit {
 	return noLimit
 }
 
+// missedChangeLimit returns the limit by which d may lack a change of x that its siblings have: they send it no
+// repairs for messages from before its link.
+func missedChangeLimit(d *device, x *message, w write) limit {
+	t := transfer{w.by, x.conversation(w.by.account), sendingSpan(w.by, w.at)}
+	if w.by == d || couldFetch(d, t, t.stored.from.Add(retention)) {
+		return noLimit
+	}
+	return historyLimit(d, x)
+}
+
 // hiddenLimit returns the limit by which d may hide a conversation that a notice has shown again on its sibling.
 func (o *oracle) hiddenLimit(d, sibling *device, fact string) limit {
 	conversation, ok := strings.CutPrefix(fact, "hidden ")

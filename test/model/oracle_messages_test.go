@@ -259,7 +259,9 @@ func (o *oracle) judgeContent(x *message) {
 
 	versions := map[string][]*device{}
 	for _, d := range o.members {
-		excused := slices.ContainsFunc(x.changes, func(w write) bool { return !o.changeIsDue(x, w, d.account) })
+		excused := slices.ContainsFunc(x.changes, func(w write) bool {
+			return !o.changeIsDue(x, w, d.account) || missedChangeLimit(d, x, w) != noLimit
+		})
 		if excused || x.deletedForEveryone() || !o.views[d].readable(x) {
 			continue
 		}
