@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -98,4 +99,31 @@ func (c *Client) HistoryRecipients() (devices []ident.DeviceID, err error) {
 		return nil
 	})
 	return devices, err
+}
+
+// ShowQueuedFrom adds a message that is queued on a sibling, as a repair does.
+func (c *Client) ShowQueuedFrom(sibling *Client, id ident.MessageID) error {
+	var m store.Message
+	err := sibling.core.View(func(tx *store.Tx) error {
+		m, _ = tx.MessageOf(c.core.Me, id)
+		return tx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if !c.convs.Admit(tx, fx, &m) || !tx.AddMessage(&m) {
+			return fmt.Errorf("message %s was not added", id.Short())
+		}
+		return tx.Err()
+	})
+}
+
+// ApplyReceipt applies a delivery receipt that the nodes stored at a time.
+func (c *Client) ApplyReceipt(from ident.AccountID, id ident.MessageID, storedAt time.Time) error {
+	r := &bodyv1.Receipt{Kind: bodyv1.Receipt_KIND_DELIVERED, MessageIds: [][]byte{id[:]}}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		c.convs.ApplyReceipt(tx, fx, from, r, unixms.Of(storedAt))
+		return tx.Err()
+	})
 }

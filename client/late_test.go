@@ -43,6 +43,47 @@ func TestTimerRunsFromWhenItIsStored(t *testing.T) {
 	})
 }
 
+// The sending device stays offline, so only the receipt tells its sibling that the message was stored.
+func TestReceiptStartsTheTimerOnASibling(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		var gate atomic.Bool
+		phone, tablet, bob := couple(t, m, &gate)
+		gate.Store(false)
+		const timer = 3 * time.Hour
+		for _, tt := range []struct {
+			name           string
+			early          bool          // the receipt arrives before the queued message
+			stored, starts time.Duration // after sending: the receipt's time, and the start of the timer
+		}{
+			{"early receipt", true, time.Minute, time.Minute},
+			{"receipt fetched late", false, time.Minute, time.Minute},
+			{"receipt dated before the message", false, -2 * time.Hour, 0},
+			{"receipt dated in the future", false, 2 * time.Hour, time.Hour},
+		} {
+			s, err := phone.Send(t.Context(), bob.id(), client.Outgoing{Text: tt.name,
+				Expire: &client.Timer{After: timer}})
+			must(t, err)
+			time.Sleep(time.Hour)
+			if tt.early {
+				must(t, tablet.ApplyReceipt(bob.id(), s.ID, s.QueuedAt.Add(tt.stored)))
+			}
+			must(t, tablet.ShowQueuedFrom(phone.Client, s.ID))
+			if !tt.early {
+				must(t, tablet.ApplyReceipt(bob.id(), s.ID, s.QueuedAt.Add(tt.stored)))
+			}
+			want := s.QueuedAt.Add(tt.starts + timer)
+			if got, _ := tablet.only(t, s.ID); got.ExpiresAt.Sub(want).Abs() > time.Second {
+				t.Errorf("%s: got the expiry %v, want %v", tt.name, got.ExpiresAt, want)
+			}
+			time.Sleep(time.Until(want) + time.Minute)
+			if _, ok := tablet.only(t, s.ID); ok {
+				t.Errorf("%s: the message has not disappeared", tt.name)
+			}
+		}
+	})
+}
+
 // TestMessageReadAndRemovedElsewhereIsNotAnnounced: a device was away while another one read messages that disappear a
 // while after that.
 func TestMessageReadAndRemovedElsewhereIsNotAnnounced(t *testing.T) {

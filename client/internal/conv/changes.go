@@ -148,7 +148,7 @@ func (c *Conversations) ApplyStoredChanges(tx *store.Tx, m *store.Message) bool 
 			return false
 		case ch.Kind == store.ChangeDelivered, ch.Kind == store.ChangeRead:
 			if m.Mine {
-				advanceState(m, ch.Kind, ch.At)
+				advanceState(m, ch.Kind, ch.At, ch.At)
 			}
 		case ch.Kind == store.ChangeDelete:
 			m.Deleted, m.HandedOut, m.Text, m.Body = true, true, "", nil

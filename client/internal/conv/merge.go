@@ -56,10 +56,10 @@ var progress = map[store.State]int{store.StateQueued: 1, store.StateStored: 2, s
 func mergeState(tx *store.Tx, m, other *store.Message, now unixms.Time) {
 	switch {
 	case other.State == store.StateRead:
-		advanceState(m, store.ChangeRead, cmp.Or(other.ReadAt, now))
+		advanceState(m, store.ChangeRead, cmp.Or(other.ReadAt, now), cmp.Or(other.StoredAt, now))
 		tx.NoteReceipt(m.ID)
 	case other.State == store.StateDelivered:
-		advanceState(m, store.ChangeDelivered, cmp.Or(other.DeliveredAt, now))
+		advanceState(m, store.ChangeDelivered, cmp.Or(other.DeliveredAt, now), cmp.Or(other.StoredAt, now))
 		tx.NoteReceipt(m.ID)
 	case progress[m.State] == 0 || progress[other.State] == 0 || tx.Sending(m):
 	case other.SentAt > m.SentAt, other.SentAt == m.SentAt && progress[other.State] > progress[m.State]:
@@ -103,6 +103,9 @@ func (c *Conversations) Admit(tx *store.Tx, fx *core.Effects, m *store.Message) 
 	// A record without an expiry can arrive after its message has expired.
 	if isProvisional(m) && !m.Deleted && tx.IsGone(m.ID, m.Sender, m.Conversation) {
 		return false
+	}
+	if m.Mine { // the receipt of a queued message may have arrived first
+		startIfStored(m)
 	}
 	if m.ExpiresAt != 0 {
 		fx.Then(c.Timed.Fire)

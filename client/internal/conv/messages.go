@@ -40,12 +40,7 @@ func (c *Conversations) EmitUpdate(tx *store.Tx, fx *core.Effects, m store.Messa
 // SaveState saves the delivery state of an outgoing message and emits an event. The message's timer starts when
 // the cluster has stored it.
 func (c *Conversations) SaveState(tx *store.Tx, fx *core.Effects, m *store.Message) {
-	switch {
-	case m.ExpireAfter == 0:
-	case m.StoredAt == 0:
-		m.ExpiresAt = 0
-	case m.ExpiresAt == 0:
-		m.ExpiresAt = m.StoredAt + 1000*unixms.Time(m.ExpireAfter)
+	if startIfStored(m) {
 		fx.Then(c.Timed.Fire)
 	}
 	tx.SaveMessage(m)

@@ -1,6 +1,7 @@
 package conv
 
 import (
+	"cmp"
 	"crypto/rand"
 	"slices"
 
@@ -77,10 +78,12 @@ func (c *Conversations) confirmRequests(tx *store.Tx, from ident.AccountID, now 
 }
 
 // ApplyReceipt applies a delivery or read receipt, and returns the IDs in it of messages that were sent to from.
-// A receipt that arrives before the copy of another device's message is stored until the copy does.
+// storedAt is when the nodes stored the receipt. One that arrives before the copy of another device's message is
+// stored until the copy does.
 func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.AccountID,
-	r *bodyv1.Receipt) (known []ident.MessageID) {
+	r *bodyv1.Receipt, storedAt unixms.Time) (known []ident.MessageID) {
 	now, reached := unixms.Of(fx.Now), store.ChangeDelivered
+	storedAt = min(cmp.Or(storedAt, now), now)
 	switch r.GetKind() {
 	case bodyv1.Receipt_KIND_DELIVERED:
 	case bodyv1.Receipt_KIND_READ:
@@ -94,11 +97,11 @@ func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.
 		switch {
 		case !ok:
 			tx.AddEarlyReceipt(store.Change{Message: id, Author: c.core.Me, Kind: reached,
-				Conversation: from.String(), Stamp: store.Stamp{At: now}})
+				Conversation: from.String(), Stamp: store.Stamp{At: storedAt}})
 			continue
 		case m.Conversation != from.String():
 			continue
-		case advanceState(&m, reached, now):
+		case advanceState(&m, reached, now, storedAt):
 			tx.NoteReceipt(id)
 			c.SaveState(tx, fx, &m)
 		}
@@ -107,8 +110,9 @@ func (c *Conversations) ApplyReceipt(tx *store.Tx, fx *core.Effects, from ident.
 	return known
 }
 
-// advanceState marks an outgoing message as delivered or read, and reports whether its state changed.
-func advanceState(m *store.Message, kind store.ChangeKind, at unixms.Time) bool {
+// advanceState marks an outgoing message as delivered or read, and reports whether its state changed. storedBy is the
+// latest time at which the nodes can have stored the message.
+func advanceState(m *store.Message, kind store.ChangeKind, at, storedBy unixms.Time) bool {
 	if m.ReadAt != 0 || kind == store.ChangeDelivered && m.DeliveredAt != 0 {
 		return false
 	}
@@ -116,10 +120,11 @@ func advanceState(m *store.Message, kind store.ChangeKind, at unixms.Time) bool 
 	if kind == store.ChangeRead {
 		m.ReadAt, m.State = at, store.StateRead
 	}
-	for _, before := range []*unixms.Time{&m.DeliveredAt, &m.StoredAt} {
-		if *before == 0 { // another device sent it, or the acknowledgement is still in flight
-			*before = at
-		}
+	if m.DeliveredAt == 0 {
+		m.DeliveredAt = at
+	}
+	if m.StoredAt == 0 { // another device sent it, or the acknowledgement is still in flight
+		m.StoredAt = max(storedBy, m.SentAt)
 	}
 	return true
 }

@@ -133,6 +133,19 @@ func (c *Conversations) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.
 	return m.ExpiresAt == 0 || m.ExpiresAt > now
 }
 
+// startIfStored makes the timer of an own message run only while it is stored, and reports whether it has started it.
+func startIfStored(m *store.Message) bool {
+	switch {
+	case m.ExpireAfter == 0:
+	case m.StoredAt == 0:
+		m.ExpiresAt = 0
+	case m.ExpiresAt == 0:
+		m.ExpiresAt = m.StoredAt + 1000*unixms.Time(m.ExpireAfter)
+		return true
+	}
+	return false
+}
+
 // startIfRead starts the after-read timer of a received message if the account has read it.
 func (c *Conversations) startIfRead(m *store.Message, now unixms.Time) {
 	if upTo, at := c.read(m.Conversation); m.MailboxSeq <= upTo && m.StoredAt <= at {

@@ -112,7 +112,7 @@ func (c *Inbox) handleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 		rest = c.hidden(tx, fx, m.Sender, rest)
 	}
 	r.MessageIds = append(shown, rest...)
-	for _, id := range c.convs.ApplyReceipt(tx, fx, m.Sender, r) {
+	for _, id := range c.convs.ApplyReceipt(tx, fx, m.Sender, r, m.Envelope.StoredAt) {
 		tx.DropDelivered(id)
 	}
 	return tx.Err()
