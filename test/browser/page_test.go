@@ -301,6 +301,9 @@ func (p *page) fill(name, text string) {
 	call(p, dom.Focus, dom.FocusParams{BackendNodeID: p.find(role, name)})
 	eval[bool](p, "document.activeElement.select(), true")
 	call(p, input.InsertText, input.InsertTextParams{Text: text})
+	if role == "searchbox" {
+		p.settle() // the results move controls that the next click may already have located
+	}
 }
 
 func (p *page) keys(keys string, modifiers ...kb.Modifier) {
