@@ -21,8 +21,11 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
+// reactionMarker has 11 bytes, because the 4 of a single emoji also occur in ciphertext by chance.
+const reactionMarker = "🧑\u200d🚀"
+
 // markers are planted in each kind of content. The text's is one piece of the search index.
-var markers = []string{"鿠鿡鿢", "ZEDITED", "ZDRAFT", "ZFILENAME", "ZPREVIEW", "ZTITLE", "ZPICTURE", "🦖"}
+var markers = []string{"鿠鿡鿢", "ZEDITED", "ZDRAFT", "ZFILENAME", "ZPREVIEW", "ZTITLE", "ZPICTURE", reactionMarker}
 
 // remains returns the markers that the files of a profile hold once they are decrypted, and "file" if it has a
 // cached attachment.
@@ -129,7 +132,7 @@ func TestDeletedContentLeavesEveryProfile(t *testing.T) {
 						s.peerOf[phone], s.peerOf[bob] = id, id
 					}
 					s.ref = phone.plant(t, s.peerOf[phone], tt.timer, true)
-					_, err := bob.Message(s.ref).React(t.Context(), "🦖")
+					_, err := bob.Message(s.ref).React(t.Context(), reactionMarker)
 					must(t, err)
 					_, err = bob.Send(t.Context(), s.peerOf[bob], client.Outgoing{Text: "reply", ReplyTo: &s.ref.ID})
 					must(t, err)
