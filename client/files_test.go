@@ -6,11 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // TestFilesThatCannotBeSent: nothing of them is kept, and nothing is in the conversation.
@@ -142,6 +145,30 @@ func TestPlayedIsKnownOnAllDevices(t *testing.T) {
 		must(t, alice.Idle(patient(t)))
 		if played(alice) {
 			t.Error("the sender knows, too")
+		}
+	})
+}
+
+// On an account's only device, a note to self has no delivery that Idle could count.
+func TestIdleWaitsForTheFileOfANoteToSelf(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		var gate atomic.Bool
+		gate.Store(true)
+		alice, _ := create(t, m, "Alice")
+		alice = alice.behind(t, &gate)
+		must(t, alice.Idle(patient(t)))
+		gate.Store(false)
+		sent, err := alice.Send(t.Context(), alice.id(), client.Outgoing{Files: []client.File{
+			{Name: "note.txt", Data: strings.NewReader("note")}}})
+		must(t, err)
+		time.AfterFunc(time.Second, func() { gate.Store(true) })
+		must(t, alice.Idle(patient(t)))
+		if got, _ := alice.only(t, sent.ID); got.State != client.StateStored {
+			t.Errorf("after Idle: got the state %v, want stored", got.State)
+		}
+		if waited := time.Since(sent.QueuedAt); waited > 20*time.Second {
+			t.Errorf("Idle returned after %v of fake time, want it to return when the upload ends", waited)
 		}
 	})
 }

@@ -26,6 +26,7 @@ func (c *Client) Idle(ctx context.Context) error {
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
 			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + tx.CountGroupChanges() + c.countDue(tx)
+			busy += tx.CountUploadingNotes(c.core.Me) // without siblings, they have no delivery
 			busy -= tx.CountAwaitingAdmission()
 			// What was queued in quiet mode waits for its round even if the mode has been turned off since.
 			round := core.NextRound(c.core.NowMS())

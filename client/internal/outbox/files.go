@@ -16,6 +16,7 @@ func (o *Outbox) Release(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
 		return
 	}
 	fx.Then(func() { _ = o.kickWaiting() }) // a store error also stops the workers
+	fx.Then(o.Removed.Fire)
 	now := unixms.Of(fx.Now)
 	if tx.ReleaseDeliveries(id, store.DeliveryMessage, now) ||
 		tx.ReleaseDeliveries(id, store.DeliveryGroup, now) {
@@ -40,5 +41,6 @@ func (o *Outbox) NoteWait(tx *store.Tx, fx *core.Effects, id ident.MessageID, ca
 // Fail marks a message as failed because its files cannot be uploaded.
 func (o *Outbox) Fail(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause error) {
 	tx.DropHeld(id)
+	fx.Then(o.Removed.Fire)
 	o.noteAttempt(tx, fx, store.Delivery{Message: id}, store.StateFailed, cause)
 }

@@ -62,7 +62,7 @@ type Outbox struct {
 	lockstep atomic.Int64  // pipelining is off until this time, in Unix nanoseconds
 	retries  atomic.Uint64 // calls of RetryNow
 
-	Removed notify.Broadcast // fires when a delivery leaves the queue
+	Removed notify.Broadcast // fires when a delivery leaves the queue, or a message stops waiting for its files
 	failed  chan error       // a failure of the local store, which ends Run
 }
 

@@ -87,6 +87,22 @@ func (tx *Tx) FilesWait(message ident.MessageID) (waits bool) {
 	return waits
 }
 
+// CountUploadingNotes returns the number of queued notes to self that wait for a file.
+func (tx *Tx) CountUploadingNotes(me ident.AccountID) (n int) {
+	var waiting []ident.MessageID
+	tx.Query("SELECT DISTINCT message FROM sent_file_uses JOIN sent_files USING (file) WHERE stored_at = 0", nil,
+		func(s *sqlite3.Stmt) bool {
+			waiting = append(waiting, ident.MessageID(s.ColumnRawBlob(0)))
+			return true
+		})
+	for _, id := range waiting {
+		if m, ok := tx.MessageOf(me, id); ok && m.Conversation == me.String() && m.State == StateQueued && !m.Deleted {
+			n++
+		}
+	}
+	return n
+}
+
 // SaveSentFile stores the progress of an upload.
 func (tx *Tx) SaveSentFile(f SentFile) {
 	tx.Exec("UPDATE sent_files SET ttl = ?, stored = ?, begun_at = ?, stored_at = ? WHERE file = ?", int64(f.TTL),
