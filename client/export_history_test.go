@@ -115,6 +115,26 @@ func (c *Client) ShowQueuedFrom(sibling *Client, id ident.MessageID) error {
 		if !c.convs.Admit(tx, fx, &m) || !tx.AddMessage(&m) {
 			return fmt.Errorf("message %s was not added", id.Short())
 		}
+		tx.SetQueuedElsewhere(store.QueuedElsewhere{Message: id, Device: sibling.core.Keys.Device()})
+		return tx.Err()
+	})
+}
+
+// MergeFrom merges a sibling's version of an own message, as a repair does.
+func (c *Client) MergeFrom(sibling *Client, id ident.MessageID) error {
+	var theirs store.Message
+	err := sibling.core.View(func(tx *store.Tx) error {
+		theirs, _ = tx.MessageOf(c.core.Me, id)
+		return tx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		m, ok := tx.MessageOf(c.core.Me, id)
+		if !ok || !c.convs.Merge(tx, fx, m, &theirs) {
+			return fmt.Errorf("message %s was not changed", id.Short())
+		}
 		return tx.Err()
 	})
 }

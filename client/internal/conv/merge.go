@@ -29,7 +29,10 @@ func (c *Conversations) Merge(tx *store.Tx, fx *core.Effects, m store.Message, o
 		tx.SetPosition(&m)
 		c.ConversationChanged(fx, m.Conversation)
 	}
-	if m.State != was.State || m.Cause != was.Cause {
+	if m.Mine && m.MailboxSeq == 0 && !tx.Sending(&m) {
+		c.mergeTimer(fx, &m, other, m.SentAt > was.SentAt)
+	}
+	if m.State != was.State || m.Cause != was.Cause || m.ExpiresAt != was.ExpiresAt {
 		c.SaveState(tx, fx, &m)
 	}
 	if isProvisional(&was) && other.MailboxSeq != 0 && other.ExpiresAt != 0 {
@@ -66,6 +69,18 @@ func mergeState(tx *store.Tx, m, other *store.Message, now unixms.Time) {
 		m.State, m.Cause, m.StoredAt = other.State, other.Cause, other.StoredAt
 	case other.SentAt == m.SentAt && other.State == m.State:
 		m.Cause = cmp.Or(m.Cause, other.Cause)
+	}
+}
+
+// mergeTimer updates the timer of an own message whose state is merged. resent reports whether other is a later
+// attempt to send it.
+func (c *Conversations) mergeTimer(fx *core.Effects, m, other *store.Message, resent bool) {
+	switch {
+	case m.State == store.StateFailed && m.StoredAt == 0 && m.SentAt == other.SentAt:
+		m.ExpiresAt = cmp.Or(m.ExpiresAt, other.ExpiresAt)
+		fx.Then(c.Timed.Fire)
+	case resent && m.StoredAt != 0:
+		c.RestartTimer(fx, m, min(max(m.StoredAt, other.StoredAt), unixms.Of(fx.Now)))
 	}
 }
 

@@ -133,10 +133,20 @@ func (c *Conversations) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.
 	return m.ExpiresAt == 0 || m.ExpiresAt > now
 }
 
-// startIfStored makes the timer of an own message run only while it is stored, and reports whether it has started it.
+// RestartTimer makes an own disappearing message last for at least its timer from start.
+func (c *Conversations) RestartTimer(fx *core.Effects, m *store.Message, start unixms.Time) {
+	if m.ExpireAfter != 0 {
+		m.ExpiresAt = max(m.ExpiresAt, start+1000*unixms.Time(m.ExpireAfter))
+		fx.Then(c.Timed.Fire)
+	}
+}
+
+// startIfStored starts the timer of an own message that is stored, and reports whether it has. It stops the timer of
+// one that is queued again.
 func startIfStored(m *store.Message) bool {
 	switch {
 	case m.ExpireAfter == 0:
+	case m.StoredAt == 0 && m.State == store.StateFailed: // it has a timer if a removed device may have stored it
 	case m.StoredAt == 0:
 		m.ExpiresAt = 0
 	case m.ExpiresAt == 0:

@@ -52,13 +52,15 @@ func (c *Histories) orphans(tx *store.Tx) (orphans []store.Message) {
 	return orphans
 }
 
-// failOrphans marks the orphans as failed, so that the user can resend them.
+// failOrphans marks the orphans as failed, so that the user can resend them. It starts their timers, because they may
+// have arrived, and no acknowledgement will follow.
 func (c *Histories) failOrphans(tx *store.Tx, fx *core.Effects) {
 	orphans := c.orphans(tx)
 	for _, m := range orphans {
 		m.State = store.StateFailed
 		m.Cause = conv.EncodeCause(fault.New(fault.Denied, "send message "+m.ID.Short(),
 			"it was queued on a device that was removed from the account, and may not have been sent: resend it"))
+		c.convs.RestartTimer(fx, &m, unixms.Of(fx.Now))
 		c.convs.SaveState(tx, fx, &m)
 	}
 	if len(orphans) > 0 {
