@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -231,4 +232,13 @@ func (c *Client) SweepWhile(ctx context.Context, change func()) error {
 	keep := c.docs.KeepAfterSnapshot(0)
 	change()
 	return c.docs.Sweep(ctx, keep, envelope.Devices, envelope.Days)
+}
+
+// HasTombstone reports whether the shared documents record the removal of a contact.
+func (c *Client) HasTombstone(id ident.AccountID) (has bool) {
+	c.core.View(func(*store.Tx) error {
+		has = c.core.Docs.RemovedBy(devicesync.Contacts, string(id[:])) != ident.DeviceID{}
+		return nil
+	})
+	return has
 }

@@ -99,7 +99,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		c.noteOnline, c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
 		c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
 		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.SnapshotIfDue, c.devices.RotateIfDue,
-		c.devices.EraseSeeds, c.devices.CheckQuota,
+		c.devices.EraseSeeds, c.devices.CollectTombstones, c.devices.CheckQuota,
 		func(ctx context.Context) error { return c.out.FailExpired(ctx, c.in.Sync) },
 	} {
 		failed = errors.Join(failed, task(ctx))
@@ -109,7 +109,6 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	}
 	return errors.Join(failed, c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		c.core.NoteTime(tx, c.core.EstimatedTime())
-		c.core.Docs.Collect(unixms.Of(c.core.EstimatedTime()))
 		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-core.SeenFor)))
 		// Deletions must outlast the window in which devices compare their records.
 		tx.ForgetChanges(history.WindowStart(c.core.NowMS()).Add(-24 * time.Hour))
@@ -121,7 +120,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 				Text: "messages from before this device was linked are available only if another device " +
 					"sends its history"})
 		}
-		return c.core.SaveDocuments(tx)
+		return tx.Err()
 	}))
 }
 

@@ -31,7 +31,7 @@ const maxPacked = 4 * MaxDelta
 const maxAheadMS = 10 * 60_000
 
 // tombLifeMS is the lifetime of a tombstone. It exceeds the longest time that a device can be offline and stay in its
-// account.
+// account while the cluster runs.
 const tombLifeMS = 45 * 86_400_000
 
 func encodeEntries(version uint8, entries []entry) []byte {

@@ -85,3 +85,24 @@ func silenceEnd(tx *store.Tx, t time.Time) time.Time {
 	}
 	return end.Add(-outageAt(tx, end))
 }
+
+// CollectTombstones drops the tombstones of the shared documents that no device can still lack. Their age counts only
+// up to the time that all devices have fetched, and without a recent outage: after it, one device has a silence window
+// to store an old removal, and the others have another to fetch it.
+func (c *Manager) CollectTombstones(context.Context) error {
+	acked, err := c.ackedTime()
+	if err != nil || acked.IsZero() {
+		return err
+	}
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		end := unixms.Of(acked)
+		if issued := unixms.Time(tx.Number(metaSeenIssued)); issued != 0 {
+			end = min(end, issued) // a later outage is not recorded yet
+		}
+		if end.Sub(unixms.Time(tx.Number(metaOutageEnd))) < 2*silenceWindow {
+			end -= unixms.Time(tx.Number(metaOutage))
+		}
+		c.core.Docs.Collect(end)
+		return c.core.SaveDocuments(tx)
+	})
+}
