@@ -69,7 +69,7 @@ type Group struct {
 	Links       []GroupLink    // open invitations by link
 	Pending     []GroupPending // this device's pending changes, and requests that an admin must answer
 	Banned      []ident.AccountID
-	Invitation  *GroupInvitation // of GroupInvited and GroupWaiting
+	Invitation  *GroupInvitation // of GroupInvited and GroupWaiting; nil if another device asked to join
 	Cause       string           // why a join failed, or ""
 	// Warning describes a problem with the group's log or mailbox, or is empty. It is published once as an
 	// EventNotice and cleared when the problem ends.

@@ -78,6 +78,7 @@ var (
 	GroupKnown    = Field{Groups, 6, Latest} // its name when the account joined, or as the user set it
 	GroupPast     = Field{Groups, 7, Latest} // the first key generation after the last membership
 	GroupVoid     = Field{Groups, 8, Latest} // SHA-256 of the last personal invitation whose join failed
+	GroupAsking   = Field{Groups, 9, Set}    // the devices with a request to join, encoded by package client
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

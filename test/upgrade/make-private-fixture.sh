@@ -51,10 +51,15 @@ lost=$(jq -r .device_id ../lost.json)
 as alice device revoke "$lost" --lost --words-file alice.words
 as alice group create team bob
 as bob sync pull
+as bob group create choir
+as bob group link choir | grep -o 'starling:group/[^ ]*' >choir.link
+SESSIONCTL_CLUSTER=$PWD/cluster/node-1/cluster.json link_device alice asking
 as bob send alice "waiting"
 as bob send team "waiting in the team"
 
 if [ -x ../bin/subscribe ]; then subscribe home/profiles/bob >bob.endpoint; fi
+as asking group join "$(cat choir.link)"
+as asking sync push
 operator backup save club.backup
 kill "$node"
 wait "$node"

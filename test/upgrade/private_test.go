@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -99,6 +100,16 @@ func (w *world) checkPrivateCluster(cfg node.Config) {
 		w.must(err)
 		if len(names) != 1 || names[0].Name != w.text("alice.names") || names[0].State != client.UsernameOffered {
 			w.Errorf("Alice's usernames: got %+v, want only the offer that she has not declined", names)
+		}
+	}
+
+	if w.has("choir.link") {
+		w.must(alice.SyncToHeads(w.ctx()))
+		all, err := alice.Groups(w.ctx())
+		w.must(err)
+		asked := func(g client.Group) bool { return g.Name == "choir" && g.Status == client.GroupWaiting }
+		if !slices.ContainsFunc(all, asked) {
+			w.Errorf("Alice's groups: got %+v, want the one that her other device has asked to join", all)
 		}
 	}
 

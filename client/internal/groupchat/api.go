@@ -254,7 +254,15 @@ func (c *Groups) Accept(ctx context.Context, id ident.GroupID) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return c.answerInvitation(id, func(tx *store.Tx, _ *core.Effects, g *group, in *groups.Invitation) error {
+	if err := c.core.Keys.CheckActive("answer invitation"); err != nil {
+		return err
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		g, in, err := c.pendingInvitation(tx, id)
+		if err != nil {
+			return err
+		}
+		c.changed(fx, id)
 		return c.askToJoin(tx, g, in)
 	})
 }
@@ -265,41 +273,48 @@ func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return c.answerInvitation(id, func(tx *store.Tx, fx *core.Effects, g *group, in *groups.Invitation) error {
-		if !g.selfJoining() {
-			g.Keys = nil
-		}
-		g.Status, g.Request, g.Asked = Declined, nil, false
-		c.save(tx, g)
-		if in.Bound {
-			if err := c.sendDeclined(tx, in); err != nil {
-				return err
-			}
-		}
-		return c.recordDeparture(tx, fx, g)
-	})
-}
-
-func (c *Groups) answerInvitation(id ident.GroupID, f func(*store.Tx, *core.Effects, *group,
-	*groups.Invitation) error) error {
 	if err := c.core.Keys.CheckActive("answer invitation"); err != nil {
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := c.get(tx, id)
-		if err != nil {
-			return err
+		if _, onSibling := c.viewSiblingJoin(tx, id); !onSibling {
+			if err := c.decline(tx, fx, id); err != nil {
+				return err
+			}
 		}
-		if Status(g.Status) != Invited && Status(g.Status) != Waiting {
-			return fault.New(fault.NotFound, "answer invitation", "the group has no pending invitation")
-		}
-		in, err := groups.DecodeInvitation(g.Invitation)
-		if err != nil {
-			return err
-		}
-		c.changed(fx, id)
-		return f(tx, fx, g, in)
+		return c.cancelSiblingJoins(tx, fx, id)
 	})
+}
+
+func (c *Groups) decline(tx *store.Tx, fx *core.Effects, id ident.GroupID) error {
+	g, in, err := c.pendingInvitation(tx, id)
+	if err != nil {
+		return err
+	}
+	if !g.selfJoining() {
+		g.Keys = nil
+	}
+	g.Status, g.Request, g.Asked = Declined, nil, false
+	c.save(tx, g)
+	if in.Bound {
+		if err := c.sendDeclined(tx, in); err != nil {
+			return err
+		}
+	}
+	return c.recordDeparture(tx, fx, g)
+}
+
+// pendingInvitation returns a group that the account is invited to or asks to join, and its invitation.
+func (c *Groups) pendingInvitation(tx *store.Tx, id ident.GroupID) (*group, *groups.Invitation, error) {
+	g, err := c.get(tx, id)
+	if err != nil {
+		return nil, nil, err
+	}
+	if Status(g.Status) != Invited && Status(g.Status) != Waiting {
+		return nil, nil, fault.New(fault.NotFound, "answer invitation", "the group has no pending invitation")
+	}
+	in, err := groups.DecodeInvitation(g.Invitation)
+	return g, in, err
 }
 
 // Approve approves an account's held request to join or rejoin. Errors: Denied (not an admin), NotFound.

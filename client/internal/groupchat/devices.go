@@ -43,6 +43,9 @@ func (c *Groups) recordKeysPresent(tx *store.Tx, g *group) error {
 	c.setStay(tx, g.ID, me.Joined)
 	c.scheduleGroup(tx, g)
 	c.judgeReturns(tx, g.ID)
+	if err := c.dropJoinMarks(g.ID); err != nil {
+		return err
+	}
 	if err := c.recordMembership(tx, g, devicesync.GroupJoined, me.Joined); err != nil {
 		return err
 	}
@@ -223,7 +226,7 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) e
 
 // Merged updates a group after another device changed the groups document.
 func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
-	if err := c.applyMembership(tx, fx, id); err != nil {
+	if err := errors.Join(c.applyMembership(tx, fx, id), c.applyJoinMarks(tx, fx, id)); err != nil {
 		c.core.Log.Error("group not synchronized", "error", err)
 	}
 	c.changed(fx, id)

@@ -307,6 +307,9 @@ func (c *Groups) save(tx *store.Tx, g *group) {
 	}
 	tx.SaveGroup(&g.Group)
 	c.known[g.ID] = g
+	if err := c.shareJoin(tx, g); err != nil {
+		c.core.Log.Error("join request not shared", "error", err)
+	}
 }
 
 // saveState writes a group and its secret state.

@@ -81,6 +81,10 @@ func (g *group) expire(own *bodyv1.Timer) *bodyv1.Timer {
 // Queue stores a group message and queues its delivery.
 func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	m conv.Outgoing) (sent conv.Sent, err error) {
+	if _, ok := c.viewSiblingJoin(tx, id); ok {
+		return sent, fault.New(fault.Denied, "send message",
+			"another device has asked to join the group: wait until an admin admits this account")
+	}
 	g, err := c.get(tx, id)
 	if err != nil {
 		return sent, err

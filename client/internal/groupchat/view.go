@@ -136,6 +136,10 @@ func (c *Groups) View(ctx context.Context, id ident.GroupID) (out View, err erro
 		return out, err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
+		if v, ok := c.viewSiblingJoin(tx, id); ok {
+			out = v
+			return nil
+		}
 		g, err := c.get(tx, id)
 		if err != nil {
 			return err
@@ -155,12 +159,22 @@ func (c *Groups) All(ctx context.Context) (out []View, err error) {
 		return nil, err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
+		listed := map[ident.GroupID]bool{}
+		for _, subject := range c.core.Docs.Subjects(devicesync.Groups) {
+			if len(subject) != len(ident.GroupID{}) {
+				continue
+			}
+			if v, ok := c.viewSiblingJoin(tx, ident.GroupID([]byte(subject))); ok {
+				out = append(out, v)
+				listed[v.ID] = true
+			}
+		}
 		for _, id := range tx.GroupIDs() {
 			g, err := c.get(tx, id)
 			if err != nil {
 				return err
 			}
-			if g.Status != Declined {
+			if g.Status != Declined && !listed[id] {
 				out = append(out, c.viewGroup(tx, g))
 			}
 		}
