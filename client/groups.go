@@ -248,7 +248,8 @@ func (g GroupHandle) Rekey(ctx context.Context) error { return g.c.groups.Rekey(
 func (g GroupHandle) Accept(ctx context.Context) error { return g.c.groups.Accept(ctx, g.id) }
 
 // Decline discards an invitation and notifies its sender. A join in progress is undone, if necessary by
-// leaving. Errors: NotFound (no open invitation).
+// leaving. A request to the admins is no longer renewed, but they can still grant one that the nodes have stored.
+// Errors: NotFound (no open invitation).
 func (g GroupHandle) Decline(ctx context.Context) error { return g.c.groups.Decline(ctx, g.id) }
 
 // Approve grants a request to join or rejoin. Errors: Denied (not an admin), NotFound.
