@@ -133,9 +133,11 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, p people.Person
 	if err := c.holdInvitation(tx, fx, g, in); err != nil {
 		return err
 	}
-	// A device that was linked while the invitation was in transit cannot read it. Only the invitations of
-	// known admins are passed on, so that strangers cannot multiply their traffic.
-	if c.core.Keys.ManyDevices() && c.reinvited(g) {
+	// A device that was linked while the invitation was in transit cannot read it, and one that lacks the
+	// certificates that this device has fetched may be unable to verify it. Other invitations are not passed on, so
+	// that strangers cannot multiply their traffic.
+	fetched := !p.Approved && p.CertsHead != 0
+	if c.core.Keys.ManyDevices() && (c.reinvited(g) || fetched) {
 		c.shareInvitation(tx, g)
 	}
 	return tx.Err()

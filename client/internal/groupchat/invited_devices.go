@@ -58,6 +58,9 @@ func (c *Groups) applyPackedInvitation(tx *store.Tx, fx *core.Effects, id ident.
 	if err != nil || in.Group != id {
 		return nil
 	}
+	if block := c.people.Block(in.Inviter); block.Cuts() && block.Covers(unixms.Time(since)) {
+		return nil // the sibling had not seen the block yet
+	}
 	g, fresh, err := c.invited(tx, in, raw, trust(c.byContact(tx, raw)), unixms.Time(since))
 	if err != nil || !fresh {
 		return err
