@@ -206,7 +206,7 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 		}
 		name := "node " + l.node.Short()
 		p := Problem{Try: "swarmd node show " + l.node.Short()}
-		switch applied, known := peers.AppliedIn(a, l.group); {
+		switch g, known := peers.GroupIn(a, l.group); {
 		case l.group == 0 && a.DirectoryVersion < l.want:
 			p.What = fmt.Sprintf("%s has version %d of the directory, others have %d: it may route "+
 				"requests to the wrong swarm",
@@ -215,9 +215,9 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 			continue
 		case !known && len(a.Problems) == 0:
 			p.What = fmt.Sprintf("%s is running, but its replica of swarm %s is not", name, l.group)
-		case known && applied < l.want:
+		case known && g.Applied < l.want:
 			p.What = fmt.Sprintf("%s: its replica of swarm %s is %d entries behind and is not catching "+
-				"up: its disk or network is too slow", name, l.group, l.want-applied)
+				"up: its disk or network is too slow", name, l.group, l.want-g.Applied)
 		default:
 			continue
 		}

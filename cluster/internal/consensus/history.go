@@ -55,6 +55,9 @@ func (g *Group) Committed() uint64 {
 	return max(applied, g.raft.CommitIndex(), g.commits.opened)
 }
 
+// CommittedAtOpen returns a lower bound of the index that the FSM had applied before the replica was opened.
+func (g *Group) CommittedAtOpen() uint64 { return g.commits.opened }
+
 // EntryTerm returns the term of an entry in this replica's log, or 0 if the log does not have it.
 func (g *Group) EntryTerm(index uint64) uint64 {
 	var l raft.Log

@@ -89,14 +89,14 @@ func (c *Client) AllHaveVersion(ctx context.Context, nodes []ident.NodeID, versi
 	return true
 }
 
-// AppliedIn returns the applied index of a swarm's replica in a node's status, which may be nil.
-func AppliedIn(a *wire.NodeStatus, id ident.SwarmID) (applied uint64, known bool) {
+// GroupIn returns the report on a group in a node's status, which may be nil.
+func GroupIn(a *wire.NodeStatus, id ident.SwarmID) (g wire.GroupStatus, known bool) {
 	if a == nil {
-		return 0, false
+		return g, false
 	}
 	i := slices.IndexFunc(a.Groups, func(g wire.GroupStatus) bool { return g.Group == id })
 	if i < 0 {
-		return 0, false
+		return g, false
 	}
-	return a.Groups[i].Applied, true
+	return a.Groups[i], true
 }

@@ -122,12 +122,13 @@ func (r *Replica) serves(m ident.MailboxID) bool {
 }
 
 // read serves a request from this replica's own state. It returns nil if the leader should answer: the
-// replica lags, is being rebuilt, or is a follower that would reject the request. A request for this
-// replica's own answer is always served.
+// replica lags, is not fit to answer, or is a follower that would reject the request. A request for this
+// replica's own answer is served or refused, but never left to the leader.
 func (r *Replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
-	if r.svc.sup.IsDegraded(r.id) {
+	leadership, _, known, _ := r.Role()
+	if err := r.checkReadable(leadership != nil); err != nil {
 		if req.OwnWord() {
-			return r.svc.refusal(errRebuilt(r.id)).Encode()
+			return r.svc.refusal(err).Encode()
 		}
 		return nil
 	}
@@ -135,9 +136,8 @@ func (r *Replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
 	if errors.Is(resp.Err(), fault.WrongSwarm) && !req.OwnWord() {
 		return nil
 	}
-	leadership, _, known, _ := r.Role()
 	if req.OwnWord() && !known && mayBeOutdated(resp) {
-		// After a restart, the state lacks committed entries until a leader confirms them.
+		// The others may have gone on without this replica.
 		return r.svc.refusal(fault.New(fault.Unavailable, "handle request", "swarm %s has no leader", r.id)).Encode()
 	}
 	if leadership != nil || req.OwnWord() {
@@ -147,6 +147,20 @@ func (r *Replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
 		return nil
 	}
 	return resp.Encode()
+}
+
+// checkReadable returns Unavailable if the state may lack what the swarm acknowledged before this replica was
+// opened. A kill loses the memtable, and the swarm may have gone on meanwhile, so an empty answer would be false.
+// A replica that has caught up once keeps answering without a leader, so that users can fetch their mail.
+func (r *Replica) checkReadable(leads bool) error {
+	switch {
+	case r.svc.sup.IsDegraded(r.id):
+		return errRebuilt(r.id)
+	case !leads && !r.CaughtUp():
+		return fault.New(fault.Unavailable, "handle request", "this node's replica of swarm %s has not caught up yet",
+			r.id)
+	}
+	return nil
 }
 
 // mayBeOutdated reports whether a rejection could be caused by a lagging state.

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// catchUp waits until the replica leads or has applied everything that its leader had when first asked. The
-// node is not ready before that.
+// catchUp waits until the replica leads or has applied everything that its leader had when first asked. Until
+// then the node is not ready, and the replica answers no reads.
 func (r *Replica) catchUp(ctx context.Context) {
 	var target uint64
 	var by ident.NodeID // the leader that reported the target
@@ -20,8 +20,9 @@ func (r *Replica) catchUp(ctx context.Context) {
 			limited, cancel := context.WithTimeout(ctx, peers.Timeout)
 			a := r.svc.peers.Ask(limited, []ident.NodeID{leader}, wire.Peer.BriefStatus)[leader]
 			cancel()
-			if applied, ok := peers.AppliedIn(a, r.id); ok {
-				target, by = applied, leader
+			// A leader that does not serve yet may be replaying its own log.
+			if g, ok := peers.GroupIn(a, r.id); ok && g.Leads {
+				target, by = max(g.Applied, r.group.CommittedAtOpen()), leader
 			}
 		}
 		if applied, _ := r.store.Applied(); leadership != nil || known && leader == by && applied >= target {
