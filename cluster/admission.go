@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -90,4 +91,9 @@ func (n *Node) Roster(ctx context.Context) *admission.Roster {
 func (n *Node) ClusterFile() *directory.ClusterFile {
 	d, _ := n.view.Current()
 	return n.cfg.ClusterFile.Current(d, n.id)
+}
+
+// StoredClusterFile is Node.ClusterFile for a node that is stopped. dir is its data directory.
+func StoredClusterFile(file *directory.ClusterFile, dir string) *directory.ClusterFile {
+	return file.Current(storedDirectory(dir), ident.NodeID{})
 }

@@ -112,8 +112,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.dialer = rpc.NewPeerDialer(identity, cfg.Faults.Dial)
 	n.peers = peers.New(peers.Config{Self: n.id, Dialer: n.dialer, Addr: n.addrOf, View: v,
-		Cache:  n.peerCache,
-		Logger: cfg.Logger})
+		Cache: n.peerCache, Logger: cfg.Logger, Neighbours: n.neighbours.ids})
 	n.clock = clock.New(clock.Config{Self: n.id, Wall: cfg.wallClock, View: v, Peers: n.peers})
 	n.sup, err = supervisor.New(supervisor.Config{Self: n.id, Identity: cfg.Identity,
 		Incarnation: cfg.Incarnation, Dir: cfg.Dir, BootstrapExpect: cfg.BootstrapExpect,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -34,11 +33,6 @@ func (c *testCluster) add(ticket private.Key) *testNode {
 	n.cfg.BootstrapExpect, n.cfg.Faults = 0, n.faults
 	n.cfg.Dir = filepath.Join(c.t.TempDir(), fmt.Sprint("node", i))
 	n.cfg.PeerAddr, n.cfg.ClientAddrs, n.cfg.GossipBind = peer, []string{peer}, n.gossip
-	if c.nodes[0].node == nil { // like a real node, it asks any node for the directory
-		if err := errors.Join(os.Mkdir(n.cfg.Dir, 0o700), Claim(n.cfg.Dir, false)); err != nil {
-			c.t.Fatal(err)
-		}
-	}
 	for _, other := range c.nodes[:i] { // the founders may have left
 		if other.node != nil && !slices.Contains(n.cfg.Join, other.gossip) {
 			n.cfg.Join = append(slices.Clip(n.cfg.Join), other.gossip)

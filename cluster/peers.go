@@ -3,9 +3,11 @@ package cluster
 import (
 	"context"
 	"net"
+	"slices"
 
 	"google.golang.org/grpc"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -69,6 +71,36 @@ func (n *Node) addrOf(id ident.NodeID) (string, error) {
 		return g.peerAddr, nil
 	}
 	return "", fault.New(fault.Unavailable, "dial node "+id.Short(), "address is not known")
+}
+
+// gossipAddrs returns the gossip addresses of the other nodes in the directory, as far as they are known. The
+// machines in Config.Join may all have been replaced, and a node that has lost its data knows no others: it learns of
+// the cluster only when one of them calls.
+func (n *Node) gossipAddrs() map[ident.NodeID]string {
+	d, _ := n.view.Current()
+	if d == nil {
+		return nil
+	}
+	addrs := make(map[ident.NodeID]string)
+	for _, id := range dirview.ActiveNodes(d) {
+		if addr := n.peerCache.GossipAddr(id); addr != "" {
+			addrs[id] = addr
+		}
+	}
+	return addrs
+}
+
+// GossipSeeds returns the gossip addresses at which a new node finds the cluster: this node's, and then those of the
+// others that are running.
+func (n *Node) GossipSeeds() []string {
+	var others []string
+	for id, addr := range n.gossipAddrs() {
+		if g, ok := n.neighbours.get(id); ok && g.alive {
+			others = append(others, addr)
+		}
+	}
+	slices.Sort(others)
+	return append([]string{n.cfg.GossipAdvertise}, others...)
 }
 
 // DialPeer returns the shared connection to another node's peer listener. The caller must not close it. Calls

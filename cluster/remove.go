@@ -83,12 +83,20 @@ func takeRemovalStep(ctx context.Context, at Remover, admin private.SigningKey, 
 
 // WasRemoved reports whether the data directory dir records that its node was removed.
 func WasRemoved(dir string, id ident.NodeID) bool {
+	return isRemoved(storedDirectory(dir), id)
+}
+
+// storedDirectory returns the directory in the data directory dir without verifying it, or nil if none can be read.
+func storedDirectory(dir string) *directory.Directory {
 	signed, err := dirview.Read(filepath.Join(dir, viewFile))
 	if err != nil || signed == nil {
-		return false
+		return nil
 	}
 	d, err := signed.Decode()
-	return err == nil && isRemoved(d, id)
+	if err != nil {
+		return nil
+	}
+	return d
 }
 
 // isRemoved reports whether d, which may be nil, lists a node as removed.

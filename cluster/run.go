@@ -60,7 +60,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 	gossiper, err := gossip.New(gossip.Config{
 		Node: n.id, Bind: n.cfg.GossipBind, Advertise: n.cfg.GossipAdvertise, Secret: n.cfg.Secret,
 		Meta: n.meta(), HostOf: hostInMeta,
-		Join: n.cfg.Join, Switch: n.cfg.Faults, Logger: n.cfg.Logger,
+		Join: n.cfg.Join, Expected: n.gossipAddrs, Switch: n.cfg.Faults, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return err

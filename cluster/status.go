@@ -197,14 +197,13 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 		s.Problems = append(s.Problems, n.sup.SalvageProblems()...)
 		s.DiskBytes, s.FreeBytes = diskBytes(n.cfg.Dir), n.disk.Room().Free
 	}
-	s.GossipAddr = n.cfg.GossipAdvertise
 	s.Problems = append(s.Problems, n.cloneProblems()...)
 	return s
 }
 
 // briefStatus is ownStatus without the expensive fields. Nodes poll it frequently.
 func (n *Node) briefStatus() *wire.NodeStatus {
-	s := &wire.NodeStatus{Name: n.cfg.Name,
+	s := &wire.NodeStatus{Name: n.cfg.Name, GossipAddr: n.cfg.GossipAdvertise,
 		DirectoryVersion: n.view.Version(), Now: n.cfg.wallClock(), Instance: n.instance}
 	if err := n.disk.Hung(); err != nil { // the calls below could block on the disk
 		s.Problems = []string{err.Error() + ", other nodes took over: check dmesg for disk errors"}

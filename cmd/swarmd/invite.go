@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -53,7 +54,7 @@ In a cluster that requires invitations, it serves to restore an account or link 
 	return c
 }
 
-// link asks the node, which knows the cluster's current nodes. If it is stopped, its cluster file serves.
+// link asks the node, which knows the cluster's current nodes. If it is stopped, its files serve.
 func (a *app) link(ctx context.Context, t target) (directory.Link, error) {
 	admin, err := a.admin(t)
 	if err != nil {
@@ -73,7 +74,7 @@ func (a *app) link(ctx context.Context, t target) (directory.Link, error) {
 	if err != nil {
 		return directory.Link{}, err
 	}
-	return file.Link(), nil
+	return cluster.StoredClusterFile(file, loaded.Config.DataDir).Link(), nil
 }
 
 func (a *app) inviteCommand() *cobra.Command {

@@ -303,10 +303,10 @@ func ParseLink(s string) (l Link, err error) {
 
 // Current returns f with the live nodes of d as its bootstrap nodes, beginning with first and then those that
 // browsers can reach. The file of a cluster that grows lists only the founder, which may be down or gone. Other files
-// are returned unchanged, unless a node has a web endpoint.
+// are returned unchanged, unless one of their nodes is gone or has moved, or a node has a web endpoint.
 func (f *ClusterFile) Current(d *Directory, first ident.NodeID) *ClusterFile {
 	hasWeb := func(n Node) bool { return len(WebAddrs(n.ClientAddrs)) > 0 }
-	if d == nil || !d.Params.Grows() && !slices.ContainsFunc(d.Nodes, hasWeb) {
+	if d == nil || !d.Params.Grows() && !slices.ContainsFunc(d.Nodes, hasWeb) && !f.outdated(d) {
 		return f
 	}
 	out := *f
@@ -327,6 +327,16 @@ func (f *ClusterFile) Current(d *Directory, first ident.NodeID) *ClusterFile {
 		return f
 	}
 	return &out
+}
+
+// outdated reports whether a bootstrap node of f is not alive in d at one of the addresses that f gives. Until the
+// cluster has swarms, its founders are still registering.
+func (f *ClusterFile) outdated(d *Directory) bool {
+	return len(d.Swarms) > 0 && slices.ContainsFunc(f.Bootstrap, func(b Bootstrap) bool {
+		n, listed := d.Node(b.NodeID)
+		return !listed || n.State != Alive ||
+			!slices.ContainsFunc(b.ClientAddrs, func(addr string) bool { return slices.Contains(n.ClientAddrs, addr) })
+	})
 }
 
 // Accept checks that f is the cluster file that the link names. Errors: Denied (it is another cluster's), and

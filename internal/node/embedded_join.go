@@ -10,29 +10,33 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/netfault"
-	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Join adds a node to the running cluster, as an operator does with a join token, and returns its number once
 // it is ready. host is its network in a cluster that has Hosts, nil in one on loopback.
 func (e *Embedded) Join(ctx context.Context, host Host) (int, error) {
-	ticket := private.KeyOf([32]byte{1, byte(len(e.all()))}) // predictable, but the cluster is local
-	err := e.Submit(ctx, cluster.Order{Verb: cluster.Admit, Ticket: cluster.Ticket{
-		Key: ticket.Signing().Public(), Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}})
+	_, c, _, err := e.operator()
 	if err != nil {
 		return 0, err
 	}
-	first := e.member(max(0, slices.IndexFunc(e.all(), func(m *member) bool { return m.run() != nil })))
+	token, err := newJoinToken(introduce(c), time.Now().Add(time.Hour))
+	if err != nil {
+		return 0, err
+	}
+	err = e.Submit(ctx, cluster.Order{Verb: cluster.Admit, Ticket: cluster.Ticket{
+		Key: token.Ticket.Signing().Public(), Until: token.Until, Nodes: 1}})
+	if err != nil {
+		return 0, err
+	}
 	e.mu.Lock()
 	i := len(e.members)
 	plan := Plan{Out: e.dir}
 	j := Joining{Site: Site{Out: plan.NodeDir(i + 1), Host: "127.0.0.1", embedded: true},
-		Token: &JoinToken{Ticket: ticket, Gossip: []string{first.cfg.Advertise.Gossip}}}
+		Token: token, File: e.file}
 	if host != nil {
 		j.Host, j.Port = host.IP(), clientPort
 	}
-	m, err := e.newcomer(j, host)
+	m, err := e.newcomer(ctx, j, host)
 	if err == nil {
 		e.members = append(e.members, m)
 	}
@@ -46,12 +50,16 @@ func (e *Embedded) Join(ctx context.Context, host Host) (int, error) {
 	return i, m.waitReady(ctx)
 }
 
-func (e *Embedded) newcomer(j Joining, host Host) (*member, error) {
+func (e *Embedded) newcomer(ctx context.Context, j Joining, host Host) (*member, error) {
 	c, err := j.config()
 	if err != nil {
 		return nil, err
 	}
-	if err := newcomer(j.Out, c, e.file, j.Token); err != nil {
+	file, err := j.clusterFile(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := newcomer(j.Out, c, file, j.Token); err != nil {
 		return nil, err
 	}
 	var under netfault.Network

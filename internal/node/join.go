@@ -9,6 +9,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -137,12 +138,7 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 	if err := j.Token.checkExpiry(); err != nil {
 		return "", false, err
 	}
-	file := j.File
-	if file == nil {
-		file, err = rpc.FollowLink(ctx, j.Token.Link, nil)
-	} else {
-		err = j.Token.Link.Accept(file)
-	}
+	file, err := j.clusterFile(ctx)
 	if err != nil {
 		return "", false, err
 	}
@@ -168,6 +164,29 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 		return "", false, err
 	}
 	return config, true, newcomer(j.Out, c, file, j.Token)
+}
+
+// clusterFile fetches the cluster file, or checks the given one. That may list only nodes that are gone, so it gets
+// the token's nodes first.
+func (j *Joining) clusterFile(ctx context.Context) (*directory.ClusterFile, error) {
+	link := j.Token.Link
+	if j.File == nil {
+		return rpc.FollowLink(ctx, link, nil)
+	}
+	if err := link.Accept(j.File); err != nil {
+		return nil, err
+	}
+	file := *j.File
+	file.Bootstrap = slices.Clone(link.Bootstrap)
+	for _, b := range j.File.Bootstrap {
+		known := slices.ContainsFunc(link.Bootstrap, func(l directory.Bootstrap) bool {
+			return l.NodeID == b.NodeID && slices.Equal(l.ClientAddrs, b.ClientAddrs)
+		})
+		if !known && len(file.Bootstrap) < directory.MaxBootstrap {
+			file.Bootstrap = append(file.Bootstrap, b)
+		}
+	}
+	return &file, nil
 }
 
 // vacantData fails if another node has left its keys or data. The files that an interrupted Join wrote do not count.

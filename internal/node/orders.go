@@ -85,7 +85,7 @@ func (p *parts) handleOrders(mux *http.ServeMux) {
 		answer(w, out, err)
 	})
 	mux.HandleFunc("GET /v1/introduction", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, p.introduce(), nil)
+		answer(w, introduce(p.cluster), nil)
 	})
 }
 
@@ -105,11 +105,10 @@ func idText(id ident.NodeID) string {
 }
 
 // introduce returns the cluster's introduction. This node is listed first because it is known to be running.
-func (p *parts) introduce() introduction {
-	n := p.node
-	gossip := append([]string{n.cfg.Advertise.Gossip}, n.cfg.Join...)
-	return introduction{Cluster: n.file.ID, Gossip: gossip[:min(len(gossip), maxTokenGossip)],
-		Node: n.id, Link: p.cluster.ClusterFile().Link().String()}
+func introduce(c *cluster.Node) introduction {
+	file, gossip := c.ClusterFile(), c.GossipSeeds()
+	return introduction{Cluster: file.ID, Gossip: gossip[:min(len(gossip), maxTokenGossip)],
+		Node: c.ID(), Link: file.Link().String()}
 }
 
 // orderTimes issues strictly increasing order serials from the clock. The directory rejects a serial that is

@@ -3,8 +3,8 @@
 //
 // New validates a Config and opens the sockets, and Run gossips until its context ends. Members lists every
 // node seen in this run with its opaque metadata, and Changes signals updates. Silent nodes are retried at
-// their last address and at those of Config.Join, which are resolved on every attempt, so a partition heals
-// by itself.
+// their last address and at those of Config.Join and Config.Expected, which are resolved on every attempt, so a
+// partition heals by itself.
 //
 // All traffic is encrypted under a key derived from the cluster secret. The package wraps
 // hashicorp/memberlist. Key and names: docs/formats.md, section 8.
@@ -47,6 +47,8 @@ type Config struct {
 	Meta      []byte        // the metadata that this node announces, at most MaxMeta bytes
 	Join      []string      // host:port of other nodes; its own address among them does no harm
 	Rejoin    time.Duration // interval between attempts to rejoin missing nodes (2 s)
+	// Expected, if not nil, returns host:port of further nodes. Each is sought for as long as it is not alive.
+	Expected func() map[ident.NodeID]string
 	// HostOf, if not nil, returns the host name in a member's metadata, for its other address family.
 	HostOf func(meta []byte) string
 	Switch *netfault.Switch

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -158,15 +159,20 @@ func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist, advertis
 func (g *Gossip) missing(ctx context.Context, self netip.AddrPort) []string {
 	var wanted []string
 	here := map[string]bool{self.String(): true, g.Addr(): true}
+	expected := make(map[ident.NodeID]string)
+	if g.cfg.Expected != nil {
+		maps.Copy(expected, g.cfg.Expected())
+	}
 	for _, m := range g.Members() {
 		switch {
 		case m.State == Alive:
 			here[m.Addr] = true
+			delete(expected, m.Node)
 		case time.Since(m.Since) < seekGone:
 			wanted = append(wanted, m.Addr)
 		}
 	}
-	for _, name := range g.cfg.Join {
+	for _, name := range slices.AppendSeq(slices.Clone(g.cfg.Join), maps.Values(expected)) {
 		addrs, err := resolve(ctx, name)
 		if err != nil {
 			continue // a container that is down has no name

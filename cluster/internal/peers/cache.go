@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -22,7 +23,7 @@ const (
 	CacheInterval = 10 * time.Second
 )
 
-// Cache remembers the names and receipts in other nodes' status answers, across restarts.
+// Cache remembers the names, gossip addresses and receipts in other nodes' status answers, across restarts.
 type Cache struct {
 	path  string
 	dirty chan struct{}
@@ -33,6 +34,7 @@ type Cache struct {
 
 type cachedPeer struct {
 	Name     string            `json:"name"`
+	Gossip   string            `json:"gossip,omitempty"`
 	Receipts map[uint32][]byte `json:"receipts,omitempty"` // by group
 }
 
@@ -51,8 +53,9 @@ func (c *Cache) Record(d *directory.Directory, id ident.NodeID, s *wire.NodeStat
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[id]
-	changed := p.Name != s.Name
-	p.Name = s.Name
+	gossip := cmp.Or(s.GossipAddr, p.Gossip) // earlier releases leave it out of a brief status
+	changed := p.Name != s.Name || p.Gossip != gossip
+	p.Name, p.Gossip = s.Name, gossip
 	if p.Receipts == nil {
 		p.Receipts = make(map[uint32][]byte)
 	}
@@ -83,6 +86,13 @@ func (c *Cache) Name(id ident.NodeID) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.peers[id].Name
+}
+
+// GossipAddr returns the gossip address that a node reported last, or "".
+func (c *Cache) GossipAddr(id ident.NodeID) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peers[id].Gossip
 }
 
 // Receipts returns the newest receipt of each of a node's replicas.

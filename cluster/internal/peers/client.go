@@ -28,6 +28,8 @@ type Config struct {
 	View   *dirview.View
 	Cache  *Cache // updated from every status answer
 	Logger *slog.Logger
+
+	Neighbours func() []ident.NodeID // returns the nodes that gossip sees
 }
 
 // Client calls other nodes, over one connection for each. It is safe for concurrent use.

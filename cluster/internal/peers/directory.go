@@ -1,12 +1,14 @@
 package peers
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -55,7 +57,8 @@ func (c *Client) DirectoryOf(ctx context.Context, id ident.NodeID) (found *direc
 const followFor = 5 * time.Minute
 
 // Follow watches the directory of one peer after another until ctx ends. It rotates through the signers or
-// through all nodes. The latter finds the signers again if they changed while this node was down.
+// through all nodes. The latter finds the signers if they have changed since the cluster was founded, or while this
+// node was down.
 func (c *Client) Follow(ctx context.Context, all bool) {
 	var pause time.Duration
 	at := int(c.cfg.Self[0])
@@ -63,31 +66,49 @@ func (c *Client) Follow(ctx context.Context, all bool) {
 		at++ // start at a different node than the loop over the signers
 	}
 	for ; ctx.Err() == nil; at++ {
-		nodes := c.cfg.View.SignerNodes()
-		if d, _ := c.cfg.View.Current(); all && d != nil {
-			for i := range d.Nodes {
-				if id := d.Nodes[i].ID; d.Nodes[i].State != directory.Removed && !slices.Contains(nodes, id) {
-					nodes = append(nodes, id)
-				}
-			}
+		viewed, before := c.cfg.View.Changes(), c.cfg.View.Version()
+		nodes, period := c.cfg.View.SignerNodes(), followFor
+		if all {
+			nodes = c.sources()
+		}
+		if all && before == 0 {
+			period = Timeout // the peer may have no directory either
 		}
 		nodes = slices.DeleteFunc(nodes, func(id ident.NodeID) bool { return id == c.cfg.Self })
-		if len(nodes) == 0 { // this node is the only signer
-			retry.Wait(ctx, c.cfg.View.Changes(), followFor)
+		switch {
+		case len(nodes) > 0:
+			if c.watch(ctx, nodes[at%len(nodes)], period) {
+				pause = 0
+			}
+		case before > 0 || !all: // this node is the only signer
+			retry.Wait(ctx, viewed, followFor)
 			continue
 		}
-		id, before := nodes[at%len(nodes)], c.cfg.View.Version()
-		limited, end := context.WithTimeout(ctx, followFor)
-		p, err := c.Peer(id)
-		if err == nil {
-			err = p.Watch(limited, before, c.cfg.View.Adopt)
-		}
-		if c.cfg.View.Version() > before || limited.Err() != nil {
-			pause = 0
-		}
-		end()
-		c.cfg.Logger.Debug("directory watch ended", "node", id.Short(), "err", err)
 		pause = retry.Double(pause, 20*time.Millisecond, 2*time.Second)
 		retry.Wait(ctx, nil, pause)
 	}
+}
+
+// sources returns all nodes that may have a newer directory. Those that gossip sees count too, because every node
+// that the cluster file or an old directory names may be gone. What they send is verified like any directory.
+func (c *Client) sources() (nodes []ident.NodeID) {
+	if d, _ := c.cfg.View.Current(); d != nil {
+		nodes = slices.Concat(c.cfg.View.SignerNodes(), dirview.ActiveNodes(d))
+	}
+	nodes = append(nodes, c.cfg.Neighbours()...)
+	slices.SortFunc(nodes, func(a, b ident.NodeID) int { return bytes.Compare(a[:], b[:]) })
+	return slices.Compact(nodes)
+}
+
+// watch adopts a node's directories for a period. It reports whether the node sent a newer one or kept the stream open.
+func (c *Client) watch(ctx context.Context, id ident.NodeID, period time.Duration) bool {
+	ctx, end := context.WithTimeout(ctx, period)
+	defer end()
+	before := c.cfg.View.Version()
+	p, err := c.Peer(id)
+	if err == nil {
+		err = p.Watch(ctx, before, c.cfg.View.Adopt)
+	}
+	c.cfg.Logger.Debug("directory watch ended", "node", id.Short(), "err", err)
+	return c.cfg.View.Version() > before || ctx.Err() != nil
 }

@@ -82,7 +82,7 @@ func (sv *Supervisor) pollDirectories(ctx context.Context, blank chan<- int) {
 		if !reported && time.Since(began) > pollWarnAfter {
 			reported = true
 			sv.cfg.Logger.Warn("the data directory is empty, and no reachable node knows the cluster: "+
-				"start the other nodes",
+				"start the other nodes, or add the gossip address of one to the setting join",
 				"answer", count-1)
 		}
 		retry.Wait(ctx, nil, pause)
