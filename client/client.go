@@ -70,6 +70,9 @@ type Config struct {
 	// DeviceLink is a link from [Client.NewDeviceLink], with which Join finds the device that shows it. See
 	// [Config.WithLink].
 	DeviceLink string
+	// OnFailure, if set, gets one line about each message that the client could not decode or apply, as does Logger. The
+	// line has none of the message's content. OnFailure must not call the Client. See [Message.Unsupported].
+	OnFailure func(text string)
 	// Password unlocks a profile that has one; see SetPassword.
 	Password string
 	Label    string           // the device's name on other devices; "": the host name
@@ -203,7 +206,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 		return nil, err
 	}
 	k, err := core.New(core.Config{Profile: p, Cluster: cluster, Account: id, Keys: keys,
-		Label: label, Logger: cfg.Logger,
+		Label: label, Logger: cfg.Logger, OnFailure: cfg.OnFailure,
 		Tunables: cfg.tunables, Patience: cfg.Patience, Clock: cfg.Clock, Wall: cfg.wall, Dial: route.dial,
 		DialUDP: route.dialUDP, ProxyError: route.proxyError,
 		Network: cfg.network})

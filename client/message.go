@@ -57,7 +57,7 @@ type Message struct {
 	Mine          bool
 	Request       bool // the sender is not approved
 	Unverified    bool // in a group: the sender's key is not verified yet
-	Unsupported   bool // a kind of message that this version cannot show
+	Unsupported   bool // this version cannot show it: its kind is unknown, or it could not be decoded
 	Text          string
 	SentAt        time.Time // by the sender's clock
 	StoredAt      time.Time // when the mailbox stored a received message; zero: unknown
@@ -82,6 +82,14 @@ type Message struct {
 	Automatic   bool // the sender marked it as a reply written by a program
 	// set for a group event or a call; Text describes it
 	Notice *Notice
+}
+
+// Placeholder returns what to show in place of a message that cannot be shown: an Unsupported message with the same
+// identity, times and state, and with nothing that its sender wrote.
+func (m Message) Placeholder() Message {
+	return Message{Seq: m.Seq, ID: m.ID, Conversation: m.Conversation, From: m.From, Mine: m.Mine, Request: m.Request,
+		Unverified: m.Unverified, Unsupported: true, SentAt: m.SentAt, StoredAt: m.StoredAt, ReceivedAt: m.ReceivedAt,
+		Deleted: m.Deleted, IDReused: m.IDReused, State: m.State, ExpiresAt: m.ExpiresAt, HandedOut: m.HandedOut}
 }
 
 // Reaction is one person's emoji on a message.
@@ -199,14 +207,24 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 	tx.Reactions(r.ID, r.Sender, r.Conversation, func(sender ident.AccountID, emoji string) {
 		m.Reactions = append(m.Reactions, Reaction{Emoji: emoji, From: sender})
 	})
-	body, ok := content.DecodeBody(r.Body)
-	if !ok {
-		return m
+	if !c.core.Failures.Try("read message "+r.ID.Short(), func() { c.addBody(tx, &m, r.Body) }) {
+		return m.Placeholder()
 	}
-	m.Attachments = attachmentsOf(&m, content.Attachments(body))
+	return m
+}
+
+// addBody fills in the fields of m that its body determines.
+func (c *Client) addBody(tx *store.Tx, m *Message, raw []byte) {
+	body, ok := content.DecodeBody(raw)
+	if !ok {
+		c.core.Failures.Note("read message "+m.ID.Short(), "its body is malformed")
+		m.Unsupported = m.Text == ""
+		return
+	}
+	m.Attachments = attachmentsOf(m, content.Attachments(body))
 	m.ReplyToAuthor = content.ReplyToAuthor(body)
-	m.Played = !r.Mine && slices.ContainsFunc(m.Attachments, func(a Attachment) bool { return len(a.Waveform) > 0 }) &&
-		tx.Played(r.ID, r.Sender)
+	m.Played = !m.Mine && slices.ContainsFunc(m.Attachments, func(a Attachment) bool { return len(a.Waveform) > 0 }) &&
+		tx.Played(m.ID, m.From)
 	switch k := body.GetKind().(type) {
 	case *bodyv1.Body_Text:
 		m.Mentions, m.Link, m.Automatic = content.Mentioned(k.Text), linkOf(k.Text), k.Text.GetAutomatic()
@@ -219,5 +237,4 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 	default:
 		m.Unsupported = true
 	}
-	return m
 }

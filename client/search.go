@@ -52,7 +52,7 @@ func (c *Client) Search(ctx context.Context, s Search) (out []Message, err error
 		return nil, err
 	}
 	q := store.Search{Text: s.Text, Exact: s.Exact, Conversation: s.Conversation, Sender: s.From, Limit: s.Limit,
-		FileNames: fileNames}
+		FileNames: c.fileNames}
 	if !s.Since.IsZero() {
 		q.Since = unixms.Of(s.Since)
 	}
@@ -74,12 +74,14 @@ func (c *Client) Search(ctx context.Context, s Search) (out []Message, err error
 	return out, err
 }
 
-func fileNames(m *store.Message) (names string) {
-	if body, ok := content.DecodeBody(m.Body); ok {
-		for _, f := range content.Attachments(body) {
-			names += content.SafeName(f.GetName()) + "\n"
+func (c *Client) fileNames(m *store.Message) (names string) {
+	c.core.Failures.Try("search message "+m.ID.Short(), func() {
+		if body, ok := content.DecodeBody(m.Body); ok {
+			for _, f := range content.Attachments(body) {
+				names += content.SafeName(f.GetName()) + "\n"
+			}
 		}
-	}
+	})
 	return names
 }
 

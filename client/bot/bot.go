@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -44,7 +45,7 @@ type Log[T any] interface {
 	SetAside(ctx context.Context, seq int64, cause error) error
 }
 
-// Handler returns the answer to a message, "" for none.
+// Handler returns the answer to a message, "" for none. If it panics, the message is set aside at once.
 type Handler[T any] func(ctx context.Context, message T) (answer string, err error)
 
 // Tries is how many times a message is tried before it is set aside. The pauses between the tries add up to
@@ -163,7 +164,8 @@ func (b *bot[T]) process(ctx context.Context, it Item[T]) bool {
 	}
 }
 
-// try handles an event once. final reports that its answer was refused, as in a group that the bot has left.
+// try handles an event once. final reports that the handler panicked, or that its answer was refused, as in a group
+// that the bot has left.
 func (b *bot[T]) try(ctx context.Context, it Item[T]) (final bool, err error) {
 	select {
 	case b.slots <- struct{}{}:
@@ -171,7 +173,14 @@ func (b *bot[T]) try(ctx context.Context, it Item[T]) (final bool, err error) {
 		return false, ctx.Err()
 	}
 	defer func() { <-b.slots }()
-	answer, err := b.handle(ctx, it.Message)
+	var answer string
+	err = contain.Run(func() (err error) {
+		answer, err = b.handle(ctx, it.Message)
+		return err
+	})
+	if _, panicked := errors.AsType[*contain.Panic](err); panicked {
+		return true, err
+	}
 	if err == nil && !plain.Blank(answer) {
 		err = b.log.Answer(ctx, it, answer)
 		final = errors.Is(err, fault.Denied) || errors.Is(err, fault.Invalid)

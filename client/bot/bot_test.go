@@ -139,3 +139,20 @@ func TestRefusedAnswersHoldUpNoOtherConversation(t *testing.T) {
 		}
 	})
 }
+
+func TestPanicOfTheHandlerSetsOnlyItsMessageAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(3, "a")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_ = Run(ctx, m, func(_ context.Context, text string) (string, error) { // it ends with ctx
+			if text == m.items[1].Message {
+				panic(text)
+			}
+			return text, nil
+		})
+		if len(m.answers) != 2 || !slices.Equal(m.aside, []int64{2}) || m.acked != 3 {
+			t.Errorf("got the answers %q, %v set aside and %d acknowledged, want two, [2] and 3", m.answers, m.aside, m.acked)
+		}
+	})
+}

@@ -109,6 +109,13 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 		return err
 	}
 	a.LongRunning, a.OnEvent = true, nil // chat shows alerts itself
+	var failures notes                   // they would disturb the screen, so they are printed when it has closed
+	o.Failures, a.OnFailure = a.Failures(), failures.add
+	defer func() {
+		for _, text := range failures.drain() {
+			a.Warn("%s", text)
+		}
+	}()
 	a.Start(ctx, c)
 	stop, err := a.host()
 	defer stop()

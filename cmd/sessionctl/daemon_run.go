@@ -139,7 +139,7 @@ func (a *app) serveHTTP(ctx context.Context, addr string) (stop func(), err erro
 	if err != nil {
 		return nil, cli.Fail("daemon run --http", err)
 	}
-	srv := &http.Server{Handler: a.server().HTTP(ctx), ReadHeaderTimeout: 10 * time.Second}
+	srv := &http.Server{Handler: a.Failures().Handler(a.server().HTTP(ctx)), ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = srv.Serve(l) }()
 	a.Say("http://%s/ accepts requests with a token", l.Addr())
 	return func() {

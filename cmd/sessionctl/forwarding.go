@@ -97,7 +97,7 @@ func (a *app) warnNoSocket(err error) {
 }
 
 func (a *app) server() *daemon.Server {
-	return &daemon.Server{Service: a.newService(a.daemonProcess()),
+	return &daemon.Server{Service: a.newService(a.daemonProcess()), Failures: a.Failures(),
 		Execute: func(ctx context.Context, cmd daemon.Command) int { return a.fork(cmd).run(ctx, cmd.Line.Args) }}
 }
 

@@ -14,10 +14,10 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"syscall"
 
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
@@ -40,14 +40,14 @@ func (a *app) run(ctx context.Context, args []string) (code int) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	a.args, a.Fail = args, fail
-	defer func() {
-		// Go exits with code 2 after a panic, which would look like a usage error.
-		if p := recover(); p != nil {
-			code = cli.Report(a.Err, a.JSON, fault.New(fault.Internal, "sessionctl", "%v\n%s",
-				p, debug.Stack()))
-		}
-	}()
-	defer a.Close()
-	defer func() { a.stopNotes() }()
-	return cli.Main(ctx, a.rootCommand(), args, a.In, a.Out, a.Err)
+	err := contain.Run(func() error {
+		defer a.Close()
+		defer func() { a.stopNotes() }()
+		code = cli.Main(ctx, a.rootCommand(), args, a.In, a.Out, a.Err)
+		return nil
+	})
+	if err != nil { // Go exits with code 2 after a panic, which would look like a usage error
+		return cli.Report(a.Err, a.JSON, fault.New(fault.Internal, "sessionctl", "%v", err))
+	}
+	return code
 }

@@ -50,7 +50,9 @@ func (a *app) screen() picture.Screen {
 // drawSmall draws a picture that is embedded in a message or a profile.
 func (a *app) drawSmall(w io.Writer, b []byte, box image.Point) {
 	if len(b) > 0 {
-		cli.NewOutput(w).DrawPicture(a.screen().Paint(b, box, picture.MaxSmall))
+		a.Failures().Try("draw a picture", func() {
+			cli.NewOutput(w).DrawPicture(a.screen().Paint(b, box, picture.MaxSmall))
+		})
 	}
 }
 

@@ -21,9 +21,22 @@ func (a *app) writeMessage(w io.Writer, st render.Style, m client.Message) {
 	if m.Notice != nil {
 		a.groups.Forget() // names may have changed
 	}
-	view.WriteMessage(w, st, m, a.placeOf(m), a.now())
-	view.WriteAttachments(w, st, m, a.drawPreviews(m))
-	view.WriteReactions(w, st, m, a.displayName)
+	a.tryWriting(w, st, m, func() {
+		view.WriteMessage(w, st, m, a.placeOf(m), a.now())
+		view.WriteAttachments(w, st, m, a.drawPreviews(m))
+		view.WriteReactions(w, st, m, a.displayName)
+	})
+}
+
+// tryWriting calls write, which prints m or a change of it. If that fails, it prints a placeholder.
+func (a *app) tryWriting(w io.Writer, st render.Style, m client.Message, write func()) {
+	if !a.Failures().Try("print message "+m.ID.Short(), write) {
+		view.WriteMessage(w, st, m.Placeholder(), view.Place{}, a.now())
+	}
+}
+
+func (a *app) writeChange(w io.Writer, st render.Style, e client.Event) {
+	a.tryWriting(w, st, *e.Message, func() { view.WriteChange(w, st, e, a.placeOf(*e.Message), a.displayName, a.now()) })
 }
 
 func (a *app) writeMessages(w io.Writer, st render.Style, all []client.Message) {
@@ -41,7 +54,7 @@ func (a *app) printMessage(m client.Message) error {
 // printChange prints an edit, a deletion or a reaction.
 func (a *app) printChange(e client.Event) error {
 	return a.Answer("message.changed", sessionapi.MessageChangeOf(e), func(w io.Writer, st render.Style) {
-		view.WriteChange(w, st, e, a.placeOf(*e.Message), a.displayName, a.now())
+		a.writeChange(w, st, e)
 	})
 }
 
@@ -49,7 +62,7 @@ func (a *app) printChange(e client.Event) error {
 func (a *app) writeEvent(w io.Writer, st render.Style, e client.Event) {
 	switch {
 	case e.Kind == client.EventUpdate:
-		view.WriteChange(w, st, e, a.placeOf(*e.Message), a.displayName, a.now())
+		a.writeChange(w, st, e)
 	case e.Message != nil:
 		a.writeMessage(w, st, *e.Message)
 	default:

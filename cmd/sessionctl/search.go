@@ -39,7 +39,7 @@ matches, oldest first, each with the command that shows its context.`,
 			}
 			return show(a, cmd, found, err, func(w io.Writer, st render.Style, found []client.Message) {
 				for _, m := range found {
-					view.WriteMessage(w, st, m, a.placeOf(m), a.now())
+					a.tryWriting(w, st, m, func() { view.WriteMessage(w, st, m, a.placeOf(m), a.now()) })
 					fmt.Fprintln(w, "  "+st.Dim("· "+a.Self()+" log --around "+sessionapi.ShortRef(m)))
 				}
 			})

@@ -14,6 +14,7 @@ type Message struct {
 	FromName     string       `json:"from_name"`
 	Request      bool         `json:"request" jsonschema:"the author is not a contact"`
 	Unverified   bool         `json:"unverified,omitempty" jsonschema:"the author's key is not checked yet"`
+	Unsupported  bool         `json:"unsupported,omitempty" jsonschema:"this version cannot show its content"`
 	Text         string       `json:"text" jsonschema:"empty if it is deleted or has only files"`
 	SentAt       Millis       `json:"sent_at"`
 	ReceivedAt   Millis       `json:"received_at"`
@@ -111,7 +112,7 @@ func MessageOf(m client.Message) Message {
 		Deleted:   m.Deleted,
 		Reactions: []Reaction{}, Attachments: []Attachment{}, Cursor: m.Seq,
 		Mentions: accountStrings(m.Mentions), MentionsMe: m.MentionsMe, Notice: noticeOf(m.Notice),
-		Automatic: m.Automatic,
+		Automatic: m.Automatic, Unsupported: m.Unsupported,
 	}
 	if m.Link != nil {
 		d.Link = &Link{URL: m.Link.URL, Title: m.Link.Title, About: m.Link.About}

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/crypto/acme"
 
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/webapp"
@@ -85,7 +86,8 @@ func (g *Gate) Serve(ctx context.Context, l net.Listener) error {
 			NextProtos: []string{"http/1.1", acme.ALPNProto}})
 		watching.Go(func() { g.watchCertificate(ctx) })
 	}
-	server := &http.Server{Handler: http.HandlerFunc(g.serveHTTP), MaxHeaderBytes: 16 << 10,
+	failures := contain.NewLog(func(text string) { g.env.Logger.Error("web request failed", "error", text) })
+	server := &http.Server{Handler: failures.Handler(http.HandlerFunc(g.serveHTTP)), MaxHeaderBytes: 16 << 10,
 		ReadTimeout: requestTimeout, WriteTimeout: downloadTimeout, IdleTimeout: idleTimeout,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {

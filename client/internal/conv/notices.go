@@ -77,7 +77,9 @@ func (c *Conversations) TextOf(tx *store.Tx, m *store.Message) string {
 	if !ok {
 		return m.Text
 	}
-	return c.NoticeText(tx, NoticeOf(body.GetNotice()))
+	text := ""
+	c.core.Failures.Try("read message "+m.ID.Short(), func() { text = c.NoticeText(tx, NoticeOf(body.GetNotice())) })
+	return text
 }
 
 // NoticeText renders a notice as a sentence.

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -71,13 +72,15 @@ const SeenFor = 60 * 24 * time.Hour
 
 // Config configures a Core.
 type Config struct {
-	Profile  *Profile
-	Cluster  *directory.ClusterFile
-	Account  ident.AccountID // zero: not known yet, see SetAccount
-	Keys     *Keyring        // nil: the device has none yet
-	Label    string          // name of a new device, as other devices show it
-	Logger   *slog.Logger
-	Tunables *Tunables
+	Profile *Profile
+	Cluster *directory.ClusterFile
+	Account ident.AccountID // zero: not known yet, see SetAccount
+	Keys    *Keyring        // nil: the device has none yet
+	Label   string          // name of a new device, as other devices show it
+	Logger  *slog.Logger
+	// OnFailure is client.Config.OnFailure.
+	OnFailure func(text string)
+	Tunables  *Tunables
 	// how long the cluster may be silent; 0: Tunables.Unreachable
 	Patience time.Duration
 	Clock    func() time.Time // this machine's clock
@@ -102,6 +105,7 @@ type Core struct {
 	Net      Network
 	Link     LinkState
 	Log      *slog.Logger
+	Failures *contain.Log // of single messages
 	Tunables *Tunables
 	Label    string           // name of a new device
 	Moved    notify.Broadcast // the cursor of the own mailbox moved
@@ -109,9 +113,10 @@ type Core struct {
 	Doubted  notify.Broadcast // see Doubt
 
 	cfg     Config
-	lastDay atomic.Uint64 // generation<<32 | day of the last Advance
-	full    atomic.Bool   // the last transaction found the disk full
-	own     chan struct{} // serializes catch-ups of the account's certificates
+	panics  map[position]int // see Contain; guarded like Docs
+	lastDay atomic.Uint64    // generation<<32 | day of the last Advance
+	full    atomic.Bool      // the last transaction found the disk full
+	own     chan struct{}    // serializes catch-ups of the account's certificates
 	fence   fence
 	restore restoreCheck
 	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for
@@ -138,11 +143,17 @@ type hooks struct {
 // New returns a Core and its network. It starts no goroutines.
 func New(cfg Config) (*Core, error) {
 	c := &Core{Label: cfg.Label, Cluster: cfg.Cluster, Profile: cfg.Profile, Keys: cfg.Keys, Log: cfg.Logger,
-		Tunables: cfg.Tunables, cfg: cfg, own: make(chan struct{}, 1), fence: newFence()}
+		Tunables: cfg.Tunables, cfg: cfg, own: make(chan struct{}, 1), fence: newFence(), panics: map[position]int{}}
 	c.restore.turn, c.restore.woken = make(chan struct{}, 1), make(chan struct{}, 1)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
+	c.Failures = contain.NewLog(func(text string) {
+		c.Log.Error("message not processed", "error", text)
+		if cfg.OnFailure != nil {
+			cfg.OnFailure(text)
+		}
+	})
 	if c.Tunables == nil {
 		c.Tunables = &DefaultTunables
 	}
@@ -255,7 +266,12 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 			forget()
 		}
 		if c.Keys != nil { // documents exist only with keys
-			err = errors.Join(err, c.loadDocuments())
+			if loadErr := c.loadDocuments(); loadErr != nil {
+				err = errors.Join(err, loadErr)
+			}
+		}
+		if err == errRepeat {
+			return c.transact(run, f)
 		}
 		c.noteDisk(err)
 		return err

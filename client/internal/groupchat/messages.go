@@ -27,6 +27,16 @@ const provisionalNameAt unixms.Time = 1
 // errors.
 func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *groups.Message,
 	env envelope.Envelope) error {
+	return c.convs.ApplyBody(g.ID, env, m.Body, func(body *bodyv1.Body, raw []byte) error {
+		kept := *m
+		kept.Body = raw
+		return c.groupBody(tx, fx, g, &kept, body, env)
+	})
+}
+
+// groupBody is groupMessage with the decoded body, which is nil if it is to be dropped.
+func (c *Groups) groupBody(tx *store.Tx, fx *core.Effects, g *group, m *groups.Message, body *bodyv1.Body,
+	env envelope.Envelope) error {
 	if c.core.Withheld(tx, env.StoredAt) {
 		return tx.Err() // it comes with the history, unless that was withheld
 	}
@@ -35,8 +45,7 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 			MailboxSeq: env.Seq, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt)})
 		return tx.Err()
 	}
-	body, ok := content.DecodeBody(m.Body)
-	if !ok {
+	if body == nil {
 		return tx.Err()
 	}
 	verified, err := c.verifyMember(tx, fx, g, m.Sender)
@@ -69,7 +78,10 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 		*bodyv1.Body_CallSignal, *bodyv1.Body_Contest, *bodyv1.Body_Invited,
 		*bodyv1.Body_GroupInvitation, *bodyv1.Body_GroupReturn:
 		// These have no meaning in a group.
-	case nil: // only a new member's profile
+	case nil:
+		if content.IsPlaceholder(body) { // otherwise it has only a new member's profile
+			c.groupRow(tx, fx, g, s, body, m.Body, env, verified)
+		}
 	default:
 		c.groupRow(tx, fx, g, s, body, m.Body, env, verified)
 	}

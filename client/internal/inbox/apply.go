@@ -12,8 +12,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// apply applies one opened envelope to the store. Undecryptable and malformed envelopes are dropped, so any
-// error is a store error.
+// apply applies one opened envelope to the store. Undecryptable envelopes are dropped, and malformed ones are
+// dropped or leave a placeholder, so any error ends the transaction.
 func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 	c.reverify(tx, o)
 	switch {
@@ -34,7 +34,7 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 		return c.handlers.delta(tx, fx, o.doc, o.env)
 	}
 	if take := c.handlers.copies[o.kind]; take != nil {
-		return take(tx, fx, o.copy, o.env.StoredAt)
+		return c.core.Contain(c.core.Me, o.env, func() error { return take(tx, fx, o.copy, o.env.StoredAt) })
 	}
 	return nil // a kind from another version
 }
@@ -60,6 +60,15 @@ func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 
 // applyMail applies a message from another account, or from this account to itself.
 func (c *Inbox) applyMail(tx *store.Tx, fx *core.Effects, o *opened) error {
+	return c.convs.ApplyBody(c.core.Me, o.env, o.in.Body, func(body *bodyv1.Body, raw []byte) error {
+		in := *o.in
+		in.Body = raw
+		return c.applyBody(tx, fx, &opened{env: o.env, in: &in}, body)
+	})
+}
+
+// applyBody is applyMail with the decoded body, which is nil if it is to be dropped.
+func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv1.Body) error {
 	in := o.in
 	p, err := c.people.Get(tx, in.Sender)
 	if err != nil {
@@ -79,11 +88,10 @@ func (c *Inbox) applyMail(tx *store.Tx, fx *core.Effects, o *opened) error {
 		}
 		c.people.LearnSender(tx, fx, &p, in)
 	}
-	body, ok := content.DecodeBody(in.Body)
 	if in.Verified { // also of a blocked sender, whose next message then causes no notification
 		c.people.LearnTagKey(tx, in.Sender, body.GetTagKey())
 	}
-	if !ok {
+	if body == nil {
 		return tx.Err()
 	}
 	m := &Mail{Incoming: in, From: p, Body: body, Envelope: o.env}

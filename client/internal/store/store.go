@@ -250,14 +250,16 @@ func (tx *Tx) Query(sql string, args []any, row func(*sqlite3.Stmt) bool) {
 	if s == nil {
 		return
 	}
+	defer func() { // even if row panics: the statement is used again
+		err := s.Err()
+		if rerr := s.Reset(); err == nil {
+			err = rerr
+		}
+		if err != nil {
+			tx.err = tx.db.fail(err)
+		}
+	}()
 	for s.Step() && row(s) {
-	}
-	err := s.Err()
-	if rerr := s.Reset(); err == nil {
-		err = rerr
-	}
-	if err != nil {
-		tx.err = tx.db.fail(err)
 	}
 }
 

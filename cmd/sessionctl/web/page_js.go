@@ -79,7 +79,7 @@ func serveFetch(ctx context.Context, h http.Handler, v js.Value) {
 		r.Header.Add(headers.Index(i).Index(0).String(), headers.Index(i).Index(1).String())
 	}
 	defer func() {
-		if p := recover(); p == http.ErrAbortHandler {
+		if p := recover(); p == http.ErrAbortHandler { // the handler turns all its panics into this one
 			e.Call("interrupt")
 		} else if p != nil {
 			panic(p)

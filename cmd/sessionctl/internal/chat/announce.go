@@ -44,7 +44,9 @@ func (m *Model) ring(what, from string, request bool) tea.Cmd {
 			case s.Name == "notify" && s.Value == "new":
 				out += ansi.Notify("Starling: a new " + what)
 			case s.Name == "notify" && s.Value == "name":
-				out += ansi.Notify("Starling: a " + what + " from " + refs.Say(from))
+				m.failures.Try("announce a "+what, func() {
+					out += ansi.Notify("Starling: a " + what + " from " + refs.Say(from))
+				})
 			}
 		}
 		if out == "" {

@@ -64,7 +64,9 @@ func (m *Model) showAlert(e client.Event) tea.Cmd {
 		return nil
 	}
 	return func() tea.Msg {
-		if text := m.alert(e); text != "" {
+		text := ""
+		m.failures.Try("announce an event", func() { text = m.alert(e) })
+		if text != "" {
 			return noteMsg(text)
 		}
 		return nil

@@ -158,7 +158,9 @@ func (m *Model) searchMenu(here string) *menu {
 				for _, f := range hit.Attachments {
 					text += " " + f.Name
 				}
-				out = append(out, row{left: who + ": " + excerpt(text, typed),
+				shown := "a message that cannot be shown"
+				m.failures.Try("show found message "+hit.ID.Short(), func() { shown = m.screen.line(excerpt(text, typed)) })
+				out = append(out, row{left: who + ": " + shown,
 					right:  when(hit.SentAt, now),
 					choose: func() tea.Cmd { return m.open(hit.Conversation, hit.Seq) }})
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -145,12 +146,18 @@ func when(t, now time.Time) string {
 const perRow = 2
 
 // view returns height lines.
-func (l *list) view(s screen, theme Theme, now time.Time, width, height int, focus bool) (lines []string) {
+func (l *list) view(failures *contain.Log, s screen, theme Theme, now time.Time, width, height int,
+	focus bool) (lines []string) {
 	room := max(height/perRow, 1)
 	at := max(l.index(l.at), 0)
 	l.top = max(min(l.top, at, len(l.rows)-room), at-room+1, 0)
 	for i := l.top; i < min(l.top+room, len(l.rows)); i++ {
-		lines = append(lines, l.row(s, theme, now, &l.rows[i], width, focus)...)
+		v := l.rows[i]
+		draw := func() { lines = append(lines, l.row(s, theme, now, &v, width, focus)...) }
+		if !failures.Try("draw a conversation in the list", draw) {
+			v.Name, v.LastText, v.Draft = "", "cannot be shown", ""
+			draw()
+		}
 	}
 	if len(l.rows) == 0 && l.read {
 		lines = append(lines, "", s.fit(" No conversations.", width), "",

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -31,12 +32,21 @@ type painter struct {
 	chosen int64                         // seq of the message that keys act on
 	fresh  int64                         // seq of the first that is new
 
-	picture func(client.Attachment) tea.Image // its preview and how large it is; the zero Image: none
+	picture  func(client.Attachment) tea.Image // its preview and how large it is; the zero Image: none
+	failures *contain.Log
 }
 
 // message returns a message's lines and the pictures that cover its blank lines. before is the previous
-// message, or nil.
+// message, or nil. A message that cannot be drawn gets a placeholder.
 func (p *painter) message(before, m *client.Message) (lines []string, pictures []tea.Image) {
+	if p.failures.Try("draw message "+m.ID.Short(), func() { lines, pictures = p.draw(before, m) }) {
+		return lines, pictures
+	}
+	placeholder := m.Placeholder()
+	return p.draw(before, &placeholder)
+}
+
+func (p *painter) draw(before, m *client.Message) (lines []string, pictures []tea.Image) {
 	date := func(m *client.Message) string { return m.SentAt.In(p.now.Location()).Format(time.DateOnly) }
 	day := before == nil || date(before) != date(m)
 	if day {
@@ -50,12 +60,14 @@ func (p *painter) message(before, m *client.Message) (lines []string, pictures [
 			paintDim)...), nil
 	}
 	marks := p.marks(m)
-	if day || len(marks) > 0 || m.Seq == p.fresh || before.Notice != nil || before.From != m.From ||
+	if day || len(marks) > 0 || m.Unsupported || m.Seq == p.fresh || before.Notice != nil || before.From != m.From ||
 		m.SentAt.Sub(before.SentAt) > togetherFor {
 		lines = append(lines, p.heading(m, marks))
 	}
 	if m.ReplyTo != nil {
-		lines = append(lines, p.remark("↳", p.quote(answered(*m)), paintDim)[0])
+		quote := "a message that cannot be shown"
+		p.failures.Try("quote message "+m.ReplyTo.Short(), func() { quote = p.quote(answered(*m)) })
+		lines = append(lines, p.remark("↳", quote, paintDim)[0])
 	}
 	body := p.text(m.Text, p.width-gutter)
 	switch {
@@ -63,7 +75,7 @@ func (p *painter) message(before, m *client.Message) (lines []string, pictures [
 		body = nil
 	case m.Unsupported:
 		body = nil
-		lines = append(lines, p.remark("·", "a newer version of Starling can show this", paintWarning)...)
+		lines = append(lines, p.remark("·", "this version of Starling cannot show this message", paintWarning)...)
 	case m.Text == "" && len(m.Attachments) > 0:
 		body = nil
 	}
@@ -177,6 +189,8 @@ func (p *painter) quote(ref client.Ref) string {
 		return "an unavailable message"
 	case m.Deleted:
 		return "a deleted message"
+	case m.Unsupported:
+		return "a message that cannot be shown"
 	}
 	name := refs.Say(m.FromName)
 	if m.Mine {

@@ -9,6 +9,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -27,6 +28,8 @@ type Options struct {
 	Execute func(ctx context.Context, args []string) (output string, exit int)
 	// Picture decodes a preview, or returns nil. If it is nil, no previews are shown.
 	Picture func(preview []byte) image.Image
+	// Failures gets the failures to draw or announce a message. It can be nil.
+	Failures *contain.Log
 }
 
 // pane is the part of the screen that has the focus.
@@ -50,6 +53,7 @@ type Model struct {
 	picture  func(preview []byte) image.Image
 	pictures map[string]image.Image // decoded previews, by attachment ID
 	cells    tea.ImageSupportMsg    // the terminal's cell size
+	failures *contain.Log
 	now      func() time.Time
 	after    func(time.Duration, tea.Msg) tea.Cmd
 
@@ -84,7 +88,7 @@ type Model struct {
 // New returns the chat for a service, which it calls with ctx.
 func New(ctx context.Context, svc Service, o Options) *Model {
 	m := &Model{ctx: ctx, svc: svc, first: o.Conversation, dir: o.Dir, note: o.Note,
-		keys: o.Keys, theme: o.Theme,
+		keys: o.Keys, theme: o.Theme, failures: o.Failures,
 		now: o.Now, alert: o.Alert, execute: o.Execute, picture: o.Picture, screen: screen{ascii: o.ASCII},
 		pictures: map[string]image.Image{}, typists: map[ident.AccountID]time.Time{}, drafts: map[string]string{}}
 	if m.keys == nil {

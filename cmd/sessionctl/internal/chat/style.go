@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 
@@ -55,8 +56,9 @@ func (s screen) width(text string) int { return s.method.StringWidth(text) }
 // fit makes a line exactly width cells wide; one that is too long ends with an ellipsis.
 func (s screen) fit(line string, width int) string {
 	n := s.width(line)
-	if n > width {
-		line = s.method.Truncate(line, max(width, 0), "…")
+	// Truncate counts fewer cells than width does in some scripts.
+	for limit := max(width, 0); n > width && limit >= 0; limit-- {
+		line = s.method.Truncate(line, limit, "…")
 		n = s.width(line)
 	}
 	return line + strings.Repeat(" ", max(width-n, 0))
@@ -83,7 +85,21 @@ func (s screen) line(text string) string { return s.splitEmoji(render.Printable(
 // text makes what others wrote safe, and breaks it into lines of at most width cells.
 func (s screen) text(text string, width int) []string {
 	text = strings.ReplaceAll(s.splitEmoji(render.PrintableText(text)), "\t", "    ")
-	return strings.Split(s.method.Wrap(text, max(width, 1), ""), "\n")
+	var lines []string
+	for line := range strings.SplitSeq(s.method.Wrap(text, max(width, 1), ""), "\n") {
+		lines = append(lines, s.broken(line, width)...)
+	}
+	return lines
+}
+
+// broken breaks a line that Wrap has left too long, as it does after some hyphens and in some scripts.
+func (s screen) broken(line string, width int) []string {
+	tooLong := func(piece string) bool { return s.width(piece) > width }
+	pieces := []string{line}
+	for limit := width; limit > 0 && slices.ContainsFunc(pieces, tooLong); limit-- {
+		pieces = strings.Split(s.method.Hardwrap(line, limit, true), "\n")
+	}
+	return pieces
 }
 
 // splitEmoji splits joined emoji unless the terminal reports that it joins them. Terminals disagree on their

@@ -78,7 +78,7 @@ func (m *Model) threadHeight() int {
 func (m *Model) painter() *painter {
 	return &painter{screen: m.screen, theme: m.theme, now: m.now(), me: m.account().ID,
 		width: m.threadWidth(), quoted: m.thread.quoted, chosen: m.thread.chosen,
-		fresh: m.thread.fresh, picture: m.preview}
+		fresh: m.thread.fresh, picture: m.preview, failures: m.failures}
 }
 
 // How much of the terminal a preview takes, in cells.
@@ -155,7 +155,7 @@ func (m *Model) title() string {
 }
 
 func (m *Model) listLines(width, height int) []string {
-	return exactly(m.list.view(m.screen, m.theme, m.now(), width, height, m.focus == inList && m.menu == nil),
+	return exactly(m.list.view(m.failures, m.screen, m.theme, m.now(), width, height, m.focus == inList && m.menu == nil),
 		height)
 }
 

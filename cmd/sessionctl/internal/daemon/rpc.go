@@ -14,6 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -41,6 +42,8 @@ type Server struct {
 	Service Service
 	// Execute runs a forwarded command line and returns its exit code. It is called concurrently.
 	Execute func(ctx context.Context, cmd Command) int
+	// Failures gets the panics of methods. It can be nil.
+	Failures *contain.Log
 }
 
 // A handler answers one valid request.
@@ -160,12 +163,15 @@ func (s *Server) call(ctx, caller context.Context, req *jrpc2.ParsedRequest,
 // callSafely turns a panic into an error, so that one call cannot end the daemon.
 func (s *Server) callSafely(ctx context.Context, m *service.Method, params json.RawMessage,
 	token *sessionapi.Token) (out service.Outcome, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fault.New(fault.Internal, "call "+m.Name, "%v", p)
-		}
-	}()
-	return s.Service.Call(ctx, m, params, token)
+	err = contain.Run(func() (err error) {
+		out, err = s.Service.Call(ctx, m, params, token)
+		return err
+	})
+	if p, ok := errors.AsType[*contain.Panic](err); ok {
+		s.Failures.Note("call "+m.Name, p.Error())
+		return out, fault.New(fault.Internal, "call "+m.Name, "%v", p)
+	}
+	return out, err
 }
 
 // replyError converts an error. Its code is the exit code that the command would have.

@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/plain"
@@ -39,6 +40,7 @@ type Conversation struct {
 	Zone     *time.Location   // nil: time.Local
 	Called   func(ident.AccountID) string
 	Picture  func(ident.AccountID) []byte // an account's avatar; empty if it has none
+	Failures *contain.Log                 // of messages that are exported as placeholders; can be nil
 
 	// Save stores an attachment in dir and returns its path, or "" if it is unavailable. If Save is nil,
 	// attachments are only named.
@@ -80,17 +82,27 @@ const filesDir = "files"
 
 func writeJSON(w io.Writer, v Conversation) error {
 	for _, m := range v.Messages {
-		line := sessionapi.ExportedMessage{Message: sessionapi.MessageOf(m)}
-		for _, f := range m.Attachments {
-			if v.Save != nil {
-				line.Files = append(line.Files, v.save(f).Path)
+		var line sessionapi.ExportedMessage
+		v.convert(m, func(m client.Message) {
+			line = sessionapi.ExportedMessage{Message: sessionapi.MessageOf(m)}
+			for _, f := range m.Attachments {
+				if v.Save != nil {
+					line.Files = append(line.Files, v.save(f).Path)
+				}
 			}
-		}
+		})
 		if err := cli.WriteJSON(w, "message", line); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// convert calls f with m and, if that fails, again with its placeholder.
+func (v Conversation) convert(m client.Message, f func(client.Message)) {
+	if !v.Failures.Try("export message "+m.ID.Short(), func() { f(m) }) {
+		f(m.Placeholder())
+	}
 }
 
 // save stores an attachment. The result is empty if it is unavailable.
@@ -145,39 +157,45 @@ func keptText(s string) string {
 func (v Conversation) entries() (out []entry) {
 	day := ""
 	for _, m := range v.Messages {
-		at := m.SentAt.In(v.zone())
-		e := entry{Message: m, Time: at.Format("15:04"), Who: render.Printable(v.Called(m.From)),
-			Text: keptText(m.Text)}
-		if d := at.Format("Monday, 2 January 2006"); d != day {
+		var e entry
+		v.convert(m, func(m client.Message) { e = v.entry(m) })
+		if d := m.SentAt.In(v.zone()).Format("Monday, 2 January 2006"); d != day {
 			day, e.Day = d, d
-		}
-		for _, mark := range []struct {
-			on   bool
-			text string
-		}{{m.Request, "request"}, {m.Unverified, "unverified"}, {m.Edited, "edited"}, {m.Deleted, "deleted"}} {
-			if mark.on {
-				e.Marks = append(e.Marks, mark.text)
-			}
-		}
-		if l := m.Link; l != nil {
-			e.Page = &link{URL: render.Printable(l.URL), Title: render.Printable(l.Title),
-				About: render.Printable(l.About)}
-			if !m.Request && !m.Unverified { // pictures from strangers are never shown
-				e.Page.Picture = inline(l.Picture)
-			}
-		}
-		for _, f := range m.Attachments {
-			if file := v.save(f); file.Path != "" {
-				e.Saved = append(e.Saved, file)
-			}
-			e.Marks = append(e.Marks, fmt.Sprintf("file %s, %d bytes", refs.Say(render.Printable(f.Name)), f.Size))
-		}
-		for _, r := range m.Reactions {
-			e.Marks = append(e.Marks, render.Printable(r.Emoji+" "+v.Called(r.From)))
 		}
 		out = append(out, e)
 	}
 	return out
+}
+
+func (v Conversation) entry(m client.Message) entry {
+	e := entry{Message: m, Time: m.SentAt.In(v.zone()).Format("15:04"), Who: render.Printable(v.Called(m.From)),
+		Text: keptText(m.Text)}
+	for _, mark := range []struct {
+		on   bool
+		text string
+	}{{m.Request, "request"}, {m.Unverified, "unverified"}, {m.Edited, "edited"}, {m.Deleted, "deleted"},
+		{m.Unsupported, "cannot be shown"}} {
+		if mark.on {
+			e.Marks = append(e.Marks, mark.text)
+		}
+	}
+	if l := m.Link; l != nil {
+		e.Page = &link{URL: render.Printable(l.URL), Title: render.Printable(l.Title),
+			About: render.Printable(l.About)}
+		if !m.Request && !m.Unverified { // pictures from strangers are never shown
+			e.Page.Picture = inline(l.Picture)
+		}
+	}
+	for _, f := range m.Attachments {
+		if file := v.save(f); file.Path != "" {
+			e.Saved = append(e.Saved, file)
+		}
+		e.Marks = append(e.Marks, fmt.Sprintf("file %s, %d bytes", refs.Say(render.Printable(f.Name)), f.Size))
+	}
+	for _, r := range m.Reactions {
+		e.Marks = append(e.Marks, render.Printable(r.Emoji+" "+v.Called(r.From)))
+	}
+	return e
 }
 
 //go:embed page.html

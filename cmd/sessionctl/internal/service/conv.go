@@ -225,6 +225,7 @@ func (s *Service) Export(ctx context.Context,
 // exportable returns a conversation's messages, with the names and pictures of their authors.
 func (s *Service) exportable(ctx context.Context, c *client.Client, id ident.Peer) (v export.Conversation, err error) {
 	v = export.Conversation{Name: refs.PeerLabel(ctx, c, id), Called: refs.Names(ctx, c), Zone: s.cfg.Zone,
+		Failures: s.sess.Failures(),
 		Picture: func(id ident.AccountID) []byte {
 			b, _ := c.Contact(id).Picture(ctx) // the page works without it
 			return b

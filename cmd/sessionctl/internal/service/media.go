@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webpage"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -168,7 +169,11 @@ func (s *Service) previewLink(ctx context.Context, text string) *client.Link {
 		read = webpage.Reader{Proxy: s.sess.Client.Proxy()}.Read
 	}
 	stop := s.ui.Waiting("fetching the link preview")
-	page, err := read(ctx, link)
+	var page webpage.Page
+	err := contain.Run(func() (err error) {
+		page, err = read(ctx, link)
+		return err
+	})
 	stop()
 	if err != nil {
 		s.ui.Warn("no link preview: %v", err)

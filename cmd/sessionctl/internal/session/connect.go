@@ -35,7 +35,7 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 			case e.Kind == client.EventDisk && !s.LongRunning:
 				s.fail(e.Cause)
 			case s.OnEvent != nil:
-				s.OnEvent(ctx, c, e)
+				s.Failures().Try("announce an event", func() { s.OnEvent(ctx, c, e) })
 			}
 		}
 	}()

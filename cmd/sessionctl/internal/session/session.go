@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
@@ -63,6 +65,8 @@ type Session struct {
 	Report  Reporter      // must be set before the first call that waits
 	OnEvent func(context.Context, *client.Client,
 		client.Event) // receives every event of the running client; can be nil
+	// OnFailure gets the lines of Failures; nil: they are warnings of Report.
+	OnFailure func(text string)
 	// BeforeRun, if set, delays the client's network and background work until it returns.
 	BeforeRun func(context.Context)
 	// Fail, if set, cancels the command when the client stops or the disk is full.
@@ -88,6 +92,23 @@ type Session struct {
 	synced   bool         // this session has fetched
 	stale    error        // why fetching failed
 	waited   stopwatch    // time spent under a Deadline
+
+	failuresOnce sync.Once
+	failures     *contain.Log
+}
+
+// Failures returns the log for failures that affect only one message or request.
+func (s *Session) Failures() *contain.Log {
+	s.failuresOnce.Do(func() { s.failures = contain.NewLog(s.reportFailure) })
+	return s.failures
+}
+
+func (s *Session) reportFailure(text string) {
+	if s.OnFailure != nil {
+		s.OnFailure(text)
+	} else {
+		s.Report.Warn("%s", text)
+	}
 }
 
 // Fork returns a forwarded session for one command on the running client of s.
@@ -203,7 +224,8 @@ func (s *Session) followPasted(ctx context.Context, cfg client.Config, pasted st
 
 // config returns the client configuration of an existing profile.
 func (s *Session) config() client.Config {
-	cfg := client.Config{Dir: s.ProfileDir(), Logger: s.Logger, Proxy: s.Proxy, Getenv: s.Getenv, Dial: s.Dial}
+	cfg := client.Config{Dir: s.ProfileDir(), Logger: s.Logger, Proxy: s.Proxy, Getenv: s.Getenv, Dial: s.Dial,
+		OnFailure: s.reportFailure}
 	if s.Timeout > 0 {
 		cfg.Patience = s.Timeout + patienceBeyond
 	}

@@ -57,6 +57,7 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 		{m.Unverified, "unverified", st.Yellow},
 		{m.Edited, "edited", st.Dim},
 		{m.Deleted, "deleted", st.Dim},
+		{m.Unsupported, "cannot be shown", st.Yellow},
 	}
 	if m.ReplyTo != nil {
 		marks = append(marks, mark{true, "to #" + m.ReplyTo.Short(), st.Dim})
@@ -77,7 +78,7 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 			before += render.Width(k.text) + len(" ()")
 		}
 	}
-	if !m.Deleted {
+	if !m.Deleted && !m.Unsupported {
 		text := written(w, m.Text, before+len(": "))
 		if len(m.Mentions) > 0 {
 			text = refs.Highlight(text, where.of(m.Mentions), st.Cyan)

@@ -70,14 +70,14 @@ func (a *account) run() {
 	a.users.Go(a.lockWhenIdle)
 	a.users.Go(func() {
 		for e := range a.events {
-			a.apply(e)
+			a.srv.failures.Try("announce an event", func() { a.apply(e) })
 		}
 	})
 	a.users.Go(func() {
 		for {
 			select {
 			case f := <-a.prefetch:
-				a.download(f)
+				a.srv.failures.Try("download a file", func() { a.download(f) })
 			case <-a.ctx.Done():
 				return
 			}

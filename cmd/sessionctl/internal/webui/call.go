@@ -2,9 +2,11 @@ package webui
 
 import (
 	"context"
+	"errors"
 	"net/url"
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
@@ -74,8 +76,12 @@ func (t *tab) dispatch(r request) {
 	if change := viewActions[r.Do]; change != nil {
 		k, done := t.begin(t.ctx, r.Args)
 		defer done()
+		var err error
 		if k.account != nil || r.Do == "start.step" || r.Do == "presence" {
-			change(k, &t.view)
+			err = t.srv.attempt(r.Do, func() error {
+				change(k, &t.view)
+				return nil
+			})
 		}
 		switch r.Do {
 		case "used", "emoji", "presence":
@@ -84,7 +90,7 @@ func (t *tab) dispatch(r request) {
 		default:
 			t.invalidate(everything)
 		}
-		finish(nil)
+		finish(err)
 		return
 	}
 	generation := t.view.generation
@@ -94,9 +100,11 @@ func (t *tab) dispatch(r request) {
 		var err error
 		if action := profileActions[r.Do]; action != nil {
 			done()
-			err = t.srv.runProfileAction(&call{tab: t, ctx: t.ctx, args: r.Args}, action)
+			err = t.srv.attempt(r.Do, func() error {
+				return t.srv.runProfileAction(&call{tab: t, ctx: t.ctx, args: r.Args}, action)
+			})
 		} else {
-			err = runAction(k, r.Do)
+			err = t.srv.attempt(r.Do, func() error { return runAction(k, r.Do) })
 			done()
 		}
 		t.post(func() {
@@ -118,6 +126,16 @@ func (t *tab) dispatch(r request) {
 	default:
 		finish(fault.New(fault.Limited, "", "too many messages are waiting; try again"))
 	}
+}
+
+// attempt runs an action. A panic fails only that action.
+func (s *Server) attempt(name string, action func() error) error {
+	err := contain.Run(action)
+	if p, ok := errors.AsType[*contain.Panic](err); ok {
+		s.failures.Note("action "+name, p.Error())
+		return fault.New(fault.Internal, "", "that failed because of an error in Starling")
+	}
+	return err
 }
 
 func runAction(k *call, name string) error {

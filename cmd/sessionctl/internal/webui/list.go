@@ -28,6 +28,13 @@ type listRow struct {
 	Seq              int64 // of the message that was found
 }
 
+// substitute implements replaceable.
+func (r *listRow) substitute() any {
+	s := &listRow{When: r.When, Text: unsupported, Selected: r.Selected, Seq: r.Seq}
+	s.ID, s.Title, s.Avatar, s.Unread = r.ID, r.Title, r.Avatar, r.Unread
+	return s
+}
+
 func folderOf(v *client.Conversation) string {
 	switch {
 	case v.Request || v.Status == client.GroupInvited:
@@ -88,7 +95,7 @@ func (p *page) list() (out []fragment) {
 		for _, r := range claims {
 			shown++
 			out = append(out, fragment{"claim" + r.Contact.ID.String(), "list-claim",
-				map[string]any{"Person": p.Person(r.Contact.ID), "Text": summary(&r.Last)}})
+				map[string]any{"Person": p.Person(r.Contact.ID), "Text": p.summary(&r.Last)}})
 		}
 	}
 	if shown == 0 {
@@ -106,13 +113,15 @@ func (p *page) listRow(v client.Conversation) *listRow {
 	p.describeChat(&row.chat, v)
 	if last, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: v.ID, Newest: true,
 		Limit: 1}); len(last) > 0 {
-		p.describeLast(row, &last[0])
+		if !p.srv.failures.Try("preview message "+last[0].ID.Short(), func() { p.describeLast(row, &last[0]) }) {
+			row.Text = unsupported
+		}
 	}
 	return row
 }
 
 func (p *page) describeLast(row *listRow, m *client.Message) {
-	row.Text = summary(m)
+	row.Text = p.summary(m)
 	switch {
 	case m.Notice != nil:
 		row.Text = p.noticeText(m)
@@ -160,8 +169,10 @@ func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 	}
 	for _, m := range slices.Backward(hits) {
 		v := byID[m.Conversation]
-		row := &listRow{When: p.brief(m.SentAt), Seq: m.Seq,
-			Found: highlight(excerpt(summary(&m), withoutMarkup(m.Text), p.Search), p.Search)}
+		row := &listRow{When: p.brief(m.SentAt), Seq: m.Seq, Found: []hit{{Text: unsupported}}}
+		p.srv.failures.Try("show found message "+m.ID.Short(), func() {
+			row.Found = highlight(excerpt(summaryOf(&m), withoutMarkup(m.Text), p.Search), p.Search)
+		})
 		p.describeChat(&row.chat, client.Conversation{ID: m.Conversation, Type: v.Type, Name: v.Name})
 		if m.Mine || v.Type == "group" {
 			row.Author = p.nameIn(p.ctx, m.Conversation, m.From)

@@ -58,7 +58,10 @@ func findLinks(text string) (found []atom) {
 			add(at[0], at[1])
 		} else if before, _ := utf8.DecodeLastRuneInString(text[:at[0]]); !strings.ContainsRune("@./-", before) {
 			rest := text[at[0]:min(len(text), at[0]+maxAddress)]
-			add(at[0], at[0]+webpage.FindLinks(scheme + rest)[0][1]-len(scheme))
+			// An address that ends in "://" is no link, and a later one in rest is not this one.
+			if links := webpage.FindLinks(scheme + rest); len(links) > 0 && links[0][0] == 0 {
+				add(at[0], at[0]+links[0][1]-len(scheme))
+			}
 		}
 	}
 	return found

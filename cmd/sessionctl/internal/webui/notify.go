@@ -95,7 +95,7 @@ func (a *account) announce(m *client.Message) {
 		return
 	}
 	from := a.nameIn(a.ctx, m.Conversation, m.From)
-	kind, text := "New message", from+": "+summary(m)
+	kind, text := "New message", from+": "+a.summary(m)
 	if m.Notice != nil {
 		switch c := m.Notice.Call; {
 		case c != nil && c.Missed():

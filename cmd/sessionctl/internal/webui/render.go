@@ -2,14 +2,17 @@ package webui
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
 	"html/template"
 	"net/url"
+	"regexp"
 	"slices"
 	"sync"
 
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -51,6 +54,11 @@ type fragment struct {
 	data          any
 }
 
+// replaceable is the data of a fragment that must not vanish if its template fails.
+type replaceable interface {
+	substitute() any // data for the same template that has no text from others
+}
+
 type sentFragment struct {
 	key string
 	sum uint64
@@ -89,7 +97,7 @@ func (t *tab) render(dirty parts) (patches []patch) {
 		return patches
 	}
 	if dirty&thread != 0 {
-		put("rows", p.rows()...)
+		t.srv.failures.Try("render the conversation", func() { put("rows", p.rows()...) })
 	}
 	if dirty&frame != 0 {
 		put("start")
@@ -105,7 +113,7 @@ func (t *tab) render(dirty parts) (patches []patch) {
 		t.command("state", p.state())
 	}
 	if dirty&list != 0 {
-		put("list", p.list()...)
+		t.srv.failures.Try("render the list", func() { put("list", p.list()...) })
 	}
 	return patches
 }
@@ -120,11 +128,11 @@ func (t *tab) diff(container string, fragments []fragment) (p patch, changed boo
 	var now []sentFragment
 	var buf bytes.Buffer
 	for _, f := range fragments {
-		buf.Reset()
-		if err := templates().ExecuteTemplate(&buf, f.template, f.data); err != nil {
-			if !errors.Is(err, fault.NotFound) && !errors.Is(err, context.Canceled) {
-				t.srv.cfg.Session.Report.Warn("template not rendered: %v", err)
-			}
+		ok := t.execute(&buf, f.template, f.data)
+		if data, can := f.data.(replaceable); can && !ok {
+			ok = t.execute(&buf, f.template, data.substitute())
+		}
+		if !ok {
 			continue
 		}
 		html := bytes.TrimSpace(buf.Bytes())
@@ -140,4 +148,23 @@ func (t *tab) diff(container string, fragments []fragment) (p patch, changed boo
 	sent, known := t.sent[container]
 	t.sent[container] = now
 	return p, !known || !slices.Equal(now, sent)
+}
+
+// templatePlace matches the file and position with which the error of a template begins. The rest of the error can quote
+// a message.
+var templatePlace = regexp.MustCompile(`^template: \w+\.html:\d+:\d+`)
+
+// execute replaces the content of buf with the output of a template, and reports whether that succeeded.
+func (t *tab) execute(buf *bytes.Buffer, name string, data any) bool {
+	buf.Reset()
+	err := contain.Run(func() error { return templates().ExecuteTemplate(buf, name, data) })
+	if err == nil || errors.Is(err, fault.NotFound) || errors.Is(err, context.Canceled) {
+		return err == nil
+	}
+	cause := cmp.Or(templatePlace.FindString(err.Error()), name)
+	if p, ok := errors.AsType[*contain.Panic](err); ok {
+		cause = p.Error()
+	}
+	t.srv.failures.Note("template not rendered", cause)
+	return false
 }

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/notify"
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
@@ -42,6 +43,7 @@ type Config struct {
 // A Server serves one profile on one port of the loopback addresses.
 type Server struct {
 	cfg       Config
+	failures  *contain.Log
 	listeners []net.Listener
 	ctx       context.Context // of Serve
 	sockets   sync.WaitGroup
@@ -63,7 +65,7 @@ type Server struct {
 
 // New returns a Server for a listener on 127.0.0.1, and one on the same port of ::1 if the machine has that.
 func New(cfg Config, listeners ...net.Listener) *Server {
-	return &Server{cfg: cfg, listeners: listeners, codes: map[string]time.Time{}, pageKey: rand.Text(),
+	return &Server{cfg: cfg, failures: cfg.Session.Failures(), listeners: listeners, codes: map[string]time.Time{}, pageKey: rand.Text(),
 		tabs: map[string]*tab{}}
 }
 
@@ -84,7 +86,7 @@ func (s *Server) Serve(ctx context.Context, ready func()) error {
 	}
 	srv := &http.Server{Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second,
 		BaseContext: func(net.Listener) context.Context { return ctx },
-		ErrorLog:    slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)}
+		ErrorLog:    slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)} // the handler reports its own panics
 	defer context.AfterFunc(ctx, func() { srv.Close() })()
 	ready()
 	ended := make(chan error, len(s.listeners))
@@ -115,7 +117,7 @@ func (s *Server) handler() http.Handler {
 	mux.HandleFunc("POST /private", s.servePrivate)
 	mux.HandleFunc("GET /socket", s.serveSocket)
 	s.handleFiles(mux)
-	protected := http.NewCrossOriginProtection().Handler(mux)
+	protected := s.failures.Handler(http.NewCrossOriginProtection().Handler(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Content-Security-Policy", pagePolicy)

@@ -238,7 +238,9 @@ func (t *tab) runPosted() {
 func (t *tab) flush(p parts) error {
 	var u sessionapi.PageUpdate
 	if p != 0 {
-		u.Patches = t.render(p)
+		if !t.srv.failures.Try("render the page", func() { u.Patches = t.render(p) }) {
+			clear(t.sent) // it lists fragments that the page did not get
+		}
 	}
 	if u.Commands, t.commands = t.commands, nil; len(u.Patches)+len(u.Commands) == 0 {
 		return nil

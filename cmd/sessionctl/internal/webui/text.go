@@ -58,14 +58,23 @@ func hostOf(link string) string {
 	return host
 }
 
-// summary returns a message as one short line.
-func summary(m *client.Message) string {
+// unsupported is the summary of a message that cannot be shown.
+const unsupported = "This message cannot be shown"
+
+// summary returns a message as one short line, or a placeholder if that fails.
+func (a *account) summary(m *client.Message) string {
+	line := unsupported
+	a.srv.failures.Try("summarize message "+m.ID.Short(), func() { line = summaryOf(m) })
+	return line
+}
+
+func summaryOf(m *client.Message) string {
 	text := shorten(oneLine(withoutMarkup(m.Text)))
 	switch {
 	case m.Deleted:
 		return "This message was deleted"
 	case m.Unsupported:
-		return "Unsupported message"
+		return unsupported
 	case len(m.Attachments) == 0:
 		return text
 	}

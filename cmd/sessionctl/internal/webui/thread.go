@@ -24,6 +24,7 @@ const sameBurst = 5 * time.Minute
 // bubble is a message in the thread.
 type bubble struct {
 	*client.Message
+	page                 *page
 	Ref, Author, Problem string
 	Time                 template.HTML
 	Event                string // the sentence of a notice
@@ -141,8 +142,35 @@ func (p *page) rows() (out []fragment) {
 	return out
 }
 
-func (p *page) bubble(m *client.Message, transfers []client.FileTransfer) *bubble {
-	b := &bubble{Message: m, Ref: m.Ref().String(), Time: p.Clock(m.SentAt),
+// bubble returns the bubble of a message, or its placeholder if that fails.
+func (p *page) bubble(m *client.Message, transfers []client.FileTransfer) (b *bubble) {
+	if p.srv.failures.Try("render message "+m.ID.Short(), func() { b = p.fullBubble(m, transfers) }) {
+		return b
+	}
+	return p.placeholder(m)
+}
+
+// placeholder returns a bubble without any of the message's content, which can be selected and deleted.
+func (p *page) placeholder(m *client.Message) *bubble {
+	bare := m.Placeholder()
+	b := &bubble{Message: &bare, page: p, Ref: m.Ref().String(), Time: p.Clock(m.SentAt),
+		Author: refs.ShortAccount(m.From), Color: colorOf(m.From.String()), Sending: -1}
+	p.srv.failures.Try("name the author of message "+m.ID.Short(), func() { b.Author = p.Name(m.From) })
+	if p.Current != nil && p.Current.Group != nil && !m.Mine {
+		b.Avatar = &avatar{Icon: "person", Color: b.Color}
+	}
+	return b
+}
+
+// substitute implements replaceable.
+func (b *bubble) substitute() any {
+	s := b.page.placeholder(b.Message)
+	s.First, s.Last, s.Selecting, s.Selected = b.First, b.Last, b.Selecting, b.Selected
+	return s
+}
+
+func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *bubble {
+	b := &bubble{Message: m, page: p, Ref: m.Ref().String(), Time: p.Clock(m.SentAt),
 		Author: p.Name(m.From), Color: colorOf(m.From.String()), Sending: -1}
 	if m.Conversation[:2] != m.From.String()[:2] && !m.Mine { // a group's ID has another prefix
 		a := p.Avatar(m.From.String(), b.Author)
@@ -171,7 +199,7 @@ func (p *page) bubble(m *client.Message, transfers []client.FileTransfer) *bubbl
 		b.Quote = &quote{Text: "Original message not found"}
 		if found, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: m.Conversation, ID: m.ReplyTo,
 			From: m.ReplyToAuthor, Limit: 1}); len(found) > 0 {
-			b.Quote = &quote{p.Name(found[0].From), summary(&found[0]), found[0].Seq}
+			b.Quote = &quote{p.Name(found[0].From), p.summary(&found[0]), found[0].Seq}
 		}
 	}
 	if m.Link != nil && len(m.Link.Picture) > 0 {
@@ -239,7 +267,7 @@ func (p *page) Message(ref string) (*bubble, error) {
 }
 
 // Summary returns the message in one line.
-func (b *bubble) Summary() string { return summary(b.Message) }
+func (b *bubble) Summary() string { return b.page.summary(b.Message) }
 
 // Reacted reports whether the account has reacted with an emoji.
 func (b *bubble) Reacted(emoji string) bool {

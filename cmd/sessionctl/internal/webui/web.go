@@ -20,7 +20,7 @@ func (s *Server) Start(ctx context.Context) (http.Handler, error) {
 	s.ctx = ctx
 	mux := http.NewServeMux()
 	s.handleFiles(mux)
-	return mux, s.openAtStart()
+	return s.failures.Handler(mux), s.openAtStart()
 }
 
 // ServePage serves the page that owns the worker, until it disconnects.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -24,7 +25,7 @@ func (fixedAddr) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1
 
 func TestLaunchCodeExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := New(Config{Name: "name"}, fixedAddr{})
+		s := New(Config{Name: "name", Session: &session.Session{}}, fixedAddr{})
 		for wait, admitted := range map[time.Duration]bool{119 * time.Second: true,
 			121 * time.Second: false} {
 			origin, code, _ := strings.Cut(s.Launch().Private, "#")
