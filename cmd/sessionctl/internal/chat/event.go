@@ -173,11 +173,11 @@ func (m *Model) applyWindow(w windowMsg) tea.Cmd {
 	return m.markRead()
 }
 
-// watched returns the conversation whose end is visible while the terminal has the focus, or "".
+// watched returns the conversation whose end is visible while the user is present, or "".
 func (m *Model) watched() string {
 	_, one := m.columns()
 	hidden := m.menu != nil || one && m.focus == inList
-	if m.away || hidden || m.thread.bottom != 0 || m.thread.newer {
+	if !m.attended() || hidden || m.thread.bottom != 0 || m.thread.newer {
 		return ""
 	}
 	return m.thread.id

@@ -77,8 +77,9 @@ type Model struct {
 	noteFades bool               // the next key removes the note
 	warnings  []string           // of operations that have not ended yet
 	online    bool
-	offline   string // why, once that is known
-	away      bool   // the terminal does not have the focus
+	offline   string    // why, once that is known
+	away      bool      // the terminal does not have the focus
+	inputAt   time.Time // of the last input, or of the start
 	typists   map[ident.AccountID]time.Time
 	jobs      []job // the first one is running
 	quitting  bool
@@ -100,6 +101,7 @@ func New(ctx context.Context, svc Service, o Options) *Model {
 	if m.now == nil {
 		m.now = time.Now
 	}
+	m.inputAt = m.now().Round(0)
 	m.after = func(d time.Duration, msg tea.Msg) tea.Cmd {
 		return tea.Tick(d, func(time.Time) tea.Msg { return msg })
 	}
@@ -159,6 +161,15 @@ func (m *Model) done(msg doneMsg) tea.Cmd {
 
 // Update implements tea.Model.
 func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	if !m.isInput(msg) {
+		return m.update(msg)
+	}
+	read := m.noteInput() // first, because the input may change what is on the screen
+	_, cmd := m.update(msg)
+	return m, tea.Batch(read, cmd)
+}
+
+func (m *Model) update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
 		m.width, m.height = msg.Width, msg.Height

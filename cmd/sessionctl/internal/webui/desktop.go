@@ -27,14 +27,17 @@ type Desktop interface {
 }
 
 // presence is what a tab can do to get the user's attention.
-type presence struct{ focused, canNotify, canPlay bool }
+type presence struct {
+	focused, canNotify, canPlay bool
+	attended                    bool // it has the focus and had input recently
+}
 
 // notePresence records what the page reports after each change. Only the tab with the focus counts as used.
 func (k *call) notePresence(*view) {
 	on := func(name string) bool { return k.args.Get(name) != "" }
 	s := k.tab.srv
 	s.mu.Lock()
-	k.tab.presence = presence{on("focused"), on("notify"), on("play")}
+	k.tab.presence = presence{focused: on("focused"), canNotify: on("notify"), canPlay: on("play"), attended: on("attended")}
 	if on("focused") {
 		s.lastUsed = k.tab
 	}

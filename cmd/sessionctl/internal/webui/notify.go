@@ -26,7 +26,7 @@ const callTag = "call"
 func (a *account) notify(n notification) {
 	s := a.srv
 	s.mu.Lock()
-	watched := s.bestTab(func(p presence) bool { return p.focused }) != nil
+	watched := s.bestTab(func(p presence) bool { return p.attended }) != nil
 	able := s.bestTab(func(p presence) bool { return p.canNotify })
 	s.mu.Unlock()
 	switch {
@@ -82,7 +82,7 @@ func (s *Server) announces(conversation string) bool {
 	if s.lastUsed != nil && s.lastUsed.showing() == conversation {
 		return true
 	}
-	if s.bestTab(func(p presence) bool { return p.focused }) != nil {
+	if s.bestTab(func(p presence) bool { return p.attended }) != nil {
 		return false
 	}
 	return s.cfg.Desktop != nil || s.bestTab(func(p presence) bool { return p.canNotify }) != nil

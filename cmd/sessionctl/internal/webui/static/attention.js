@@ -2,6 +2,7 @@
 import {mayPlay} from './calls-sound.js';
 import {local} from './controls.js';
 import {byId, toast} from './dom.js';
+import {isAttended, noteInput, onAttendance} from './presence.js';
 import {on, request, tab} from './socket.js';
 import {transport} from './transport.js';
 
@@ -34,12 +35,14 @@ function reportPresence() {
   document.body.dataset.notifications = permission();
   document.body.toggleAttribute('data-silent', Boolean(tab.state.ringsOnlyHere) && !mayPlay());
   const flag = (/** @type {boolean} */ on) => on ? '1' : '';
-  const now = {focused: flag(document.hasFocus()), notify: flag(permission() === 'granted'), play: flag(mayPlay())};
+  const now = {focused: flag(document.hasFocus()), attended: flag(isAttended()),
+    notify: flag(permission() === 'granted'), play: flag(mayPlay())};
   if (JSON.stringify(now) !== reported) request('presence', now);
   reported = JSON.stringify(now);
 }
 
 for (const name of ['focus', 'blur', 'click', 'keyup']) addEventListener(name, reportPresence);
+onAttendance(reportPresence);
 on('hello', () => reported = '');
 on('state', ({screen}) => {
   if (screen !== 'ended') reportPresence();
@@ -88,7 +91,9 @@ on('notify', (/** @type {{Tag: string, Conversation: string, Title: string, Body
   if (permission() !== 'granted') return;
   const kind = n.Urgent ? 'call' : 'message';
   const options = {body: n.Body, tag: kind, icon: '/static/logo.svg', requireInteraction: n.Urgent};
-  const remove = transport.notify(n.Title, options, () => request('open', {peer: n.Conversation}));
+  const remove = transport.notify(n.Title, options, () => {
+    request('open', {peer: n.Conversation}).then(noteInput); // the chat that was open before is not seen
+  });
   shown.set(kind, {tag: n.Tag, remove});
 });
 

@@ -1,5 +1,6 @@
 // Keeps the thread still while it changes, loads more of it, and marks it as read.
 import {all, byId} from './dom.js';
+import {isAttended, onAttendance} from './presence.js';
 import {on, request, tab} from './socket.js';
 
 const scroller = byId('scroller');
@@ -67,8 +68,7 @@ function lastSeen() {
 
 async function markRead() {
   const {peer, unread, marked, canWrite, type} = tab.state;
-  const seen = document.hasFocus() && !document.hidden && !byId('dialog').firstChild &&
-    document.body.dataset.call !== 'full';
+  const seen = isAttended() && !byId('dialog').firstChild && document.body.dataset.call !== 'full';
   if (marking || !seen || !(unread || marked) || !canWrite && type !== 'group') return;
   const message = following ? '' : lastSeen();
   if (!following && (!message || message === markedUpTo)) return;
@@ -110,8 +110,7 @@ on('patched', () => {
 
 scroller.addEventListener('scroll', settle, {passive: true});
 toEnd.addEventListener('click', () => request('open', {peer: tab.state.peer, end: '1'}));
-addEventListener('focus', markRead);
-document.addEventListener('visibilitychange', markRead);
+onAttendance(markRead);
 
 // The composer grows, the window is resized, or a panel opens.
 const resized = new ResizeObserver(() => {
