@@ -72,6 +72,9 @@ type JoinOptions struct {
 // [Client.LinkDevice] on another device, and waits for the answer until ctx ends. A later call continues with
 // the same invitation. A profile that was revoked or copied joins as a new device and keeps its history.
 //
+// With Config.DeviceLink, the device joins the account of whoever made the link, so ask the user first. Cancelling ctx
+// then discards the invitation, which the link's author could otherwise answer during a later call.
+//
 // Errors: Exists (the directory holds a working account), Denied (another account than the profile's
 // answered), Unavailable.
 func Join(ctx context.Context, cfg Config, o JoinOptions) (*Client, error) {
@@ -94,7 +97,7 @@ func Join(ctx context.Context, cfg Config, o JoinOptions) (*Client, error) {
 	switch {
 	case err == nil:
 		return c, nil
-	case old == nil && !shown:
+	case old == nil && (!shown || cfg.DeviceLink != "" && errors.Is(ctx.Err(), context.Canceled)):
 		return nil, errors.Join(err, devices.Abandon(p))
 	}
 	return nil, errors.Join(err, p.Close())

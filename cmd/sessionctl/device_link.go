@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -16,8 +17,26 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
+const deviceLinkEffect = "A device link adds this device to the account of whoever made the link, who can then " +
+	"read everything that is written here."
+
+// refuseDeviceLink returns an error if a text that should lead to a cluster is a device link.
+func (a *app) refuseDeviceLink(text string) error {
+	if !client.IsDeviceLink(refs.LinkIn(text)) {
+		return nil
+	}
+	return &cli.Error{What: "this is a device link, not an invitation", Code: "KEY-110", Exit: cli.ExitDenied,
+		List: []string{deviceLinkEffect, "If somebody sent it to you, do not use it, and ask for an invitation.",
+			"If you made it yourself, pass it to \"" + a.Self() + " device link\"."}}
+}
+
 // join runs on the new device of "device link". link is the device link that it has scanned, or "".
 func (a *app) join(cmd *cobra.Command, link string) error {
+	if link != "" {
+		if err := a.Agree(deviceLinkEffect + " Did you make it yourself, on another device of yours?"); err != nil {
+			return err
+		}
+	}
 	cfg, err := a.ConfigFor(cmd.Context(), link)
 	if err != nil {
 		return err
@@ -43,6 +62,9 @@ func (a *app) join(cmd *cobra.Command, link string) error {
 	}}
 	err = a.svc.JoinAccount(ctx, cfg, o)
 	stop()
+	if link != "" && errors.Is(err, context.Canceled) {
+		return cli.Fail("device link: this device was not linked", err)
+	}
 	if err != nil {
 		return a.joinError(err)
 	}

@@ -62,6 +62,9 @@ func (a *app) configFor(cmd *cobra.Command, invite string) (client.Config, error
 	if cmd.Flags().Changed("invite") && strings.TrimSpace(invite) == "" {
 		return client.Config{}, cli.Usage("--invite is empty: give the invitation's link")
 	}
+	if err := a.refuseDeviceLink(invite); err != nil {
+		return client.Config{}, err
+	}
 	cfg, err := a.ConfigFor(cmd.Context(), invite)
 	if err == nil && invite != "" && cmd.Flags().Changed("cluster") {
 		cfg.Cluster, err = a.ClusterFile(cmd.Context()) // the client refuses another cluster's invitation

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 )
@@ -48,4 +52,30 @@ func TestInvitationLeadsIntoAPrivateCluster(t *testing.T) {
 	alice.sees("such a device")
 	alice.press("no", enter)
 	alice.sees(fmt.Sprint("starling:", account["account_id"]), "● online")
+}
+
+func TestDeviceLinkIsNotTakenForAnInvitation(t *testing.T) {
+	testCluster(t)
+	pairing, err := account.NewPairing(bytes.NewReader(make([]byte, 16)), shared.cluster.ClusterFile().Link())
+	if err != nil {
+		t.Fatal(err)
+	}
+	link := pairing.Text()
+	term := &shell{t: t, home: t.TempDir()}
+	if code, _, errs := term.try("init", "--invite", "Join us: "+link); code != 4 ||
+		!strings.Contains(errs, "not an invitation") {
+		t.Errorf("got exit code %d and %s; want 4 and an explanation", code, errs)
+	}
+	guided := term.sit(300, 30)
+	guided.sees("Paste your invitation")
+	guided.press(link, enter)
+	guided.sees("not an invitation", "read everything")
+
+	asked := term.sit(300, 30, "device", "link", link)
+	asked.sees("read everything", "[y/N]")
+	asked.press(enter)
+	asked.sees("not confirmed")
+	if left, _ := os.ReadDir(filepath.Join(term.home, "profiles")); len(left) > 0 {
+		t.Errorf("got the profiles %v, want none", left)
+	}
 }

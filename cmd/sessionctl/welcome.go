@@ -132,6 +132,9 @@ func (a *asker) noteInvitation(typed string) {
 
 // useCluster makes the cluster of a link, a file or a context the current context.
 func (a *app) useCluster(ctx context.Context, typed string) error {
+	if err := a.refuseDeviceLink(typed); err != nil {
+		return err
+	}
 	cf, err := a.LoadCluster(ctx, typed)
 	if err != nil {
 		return cli.Fail("read cluster", err)
@@ -153,6 +156,9 @@ func (a *app) makeAccount(cmd *cobra.Command, ask *asker) (created bool, err err
 	ctx, usual := cmd.Context(), ""
 	if me, err := user.Current(); err == nil {
 		usual = me.Username
+	}
+	if l, err := admission.ParseLink(ask.invitation); err == nil && l.Token != nil {
+		a.Say("If you create an account, the person who invited you becomes your contact and sees your name.")
 	}
 	a.Say("\nIf you already have an account, type /link to use it here too, or /restore to enter its " +
 		"recovery phrase.")
@@ -207,7 +213,8 @@ func (a *app) guidedCreate(ctx context.Context, ask *asker, name string) error {
 				return err
 			}
 			ask.invitation = refs.LinkIn(ask.invitation)
-			if _, err = admission.ParseLink(ask.invitation); err == nil {
+			_, err = admission.ParseLink(ask.invitation)
+			if err = cmp.Or(a.refuseDeviceLink(ask.invitation), err); err == nil {
 				break
 			}
 		}

@@ -184,6 +184,8 @@ func TestGroupsAreManaged(t *testing.T) {
 	c.press("New chat")
 	c.fill("Username, link or account ID", link)
 	c.press("Find")
+	c.sees("Join this group?")
+	c.press("Join")
 	c.say("I am in")
 	a.sees("I am in", "3 members")
 

@@ -78,7 +78,7 @@ func (u *user) linkTo(open func(link string) *page) *page {
 	}
 	p := open(link)
 	p.awaits("Add Starling to your home screen")
-	p.press("Continue in this browser")
+	p.press("Continue in this browser", "I made this link: add this device")
 	rest, _ := io.ReadAll(lines)
 	if err := pairing.Wait(); err != nil {
 		u.t.Fatalf("device link: %v\n%s", err, rest)

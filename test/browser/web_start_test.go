@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testenv"
@@ -96,6 +97,10 @@ func TestPhoneIsLinkedByScanningAndFollowsLinks(t *testing.T) {
 	p := newPhone(t, android).visit(eval[string](computer, `document.querySelector('dialog code').textContent`))
 	p.awaits("Add Starling to your home screen")
 	p.press("Continue in this browser")
+	p.sees("This link is not an invitation")
+	p.phoneScreen("offer")
+	computer.sees("Waiting for the new device")
+	p.press("I made this link: add this device")
 	p.sees("Confirm on your other device")
 	p.phoneScreen("pair")
 	computer.sees(eval[string](p, `document.querySelector('.code').textContent`), "Android phone (browser)")
@@ -127,6 +132,23 @@ func TestPhoneIsLinkedByScanningAndFollowsLinks(t *testing.T) {
 	p.press("Join")
 	p.write("Hello walkers")
 	bob.eventually("Hello walkers", "log", "Walkers")
+}
+
+func TestDeviceLinkSentAsAnInvitationIsDeclined(t *testing.T) {
+	testenv.Long(t)
+	needBrowser(t)
+	s := newSite(t, node.EmbeddedConfig{Nodes: 1})
+	computer := s.user("Mallory").openDesktop()
+	computer.press("Settings", "Devices", "Link a phone")
+	computer.sees("Waiting for the new device")
+	p := newPhone(t, android).visit(eval[string](computer, `document.querySelector('dialog code').textContent`))
+	p.awaits("Add Starling to your home screen")
+	p.press("Continue in this browser")
+	p.sees("They can then read everything")
+	p.keys(kb.Enter) // the button that has the focus declines
+	p.find("textbox", "Invitation link")
+	p.until(`localStorage.getItem('starling-link') === null`)
+	computer.sees("Waiting for the new device")
 }
 
 func TestCommandLineLinksAPhoneInAPrivateCluster(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -18,8 +19,7 @@ const (
 	maxLinkPieces = 64 // mail programs wrap long links and put quotation marks before the pieces
 )
 
-// LinkIn returns the first valid invitation, cluster link, group link or contact link in a pasted text. Without one
-// it returns the text, trimmed.
+// LinkIn returns the first link in a pasted text that IsLink accepts. Without one it returns the text, trimmed.
 func LinkIn(text string) string {
 	for _, at := range linkStart.FindAllStringIndex(text, maxLinkStarts) {
 		pieces := strings.Fields(text[at[0]:])
@@ -32,13 +32,14 @@ func LinkIn(text string) string {
 	return strings.TrimSpace(text)
 }
 
-// IsLink reports whether s is a complete invitation, cluster link, group link or contact link.
+// IsLink reports whether s is a complete invitation, cluster link, device link, group link or contact link.
 func IsLink(s string) bool {
 	_, notInvitation := admission.ParseLink(s)
 	_, notCluster := directory.ParseLink(s)
+	_, notDevice := account.ParsePairing(s)
 	_, notGroup := groups.ParseLink(s)
 	_, isContact := ContactLink(s)
-	return notInvitation == nil || notCluster == nil || notGroup == nil || isContact
+	return notInvitation == nil || notCluster == nil || notDevice == nil || notGroup == nil || isContact
 }
 
 // ContactLink returns the account of a contact link.

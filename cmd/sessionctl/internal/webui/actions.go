@@ -35,7 +35,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"conv.expire": op((*svc).SetTimer), "conv.clear": op((*svc).Clear),
 		"conv.unread": leaving(op((*svc).MarkUnread)), "conv.delete": leaving(all(op((*svc).Clear), op((*svc).Hide))),
 
-		"write": (*call).write, "nick": op((*svc).SetNick), "safety": (*call).safety,
+		"link.accept": (*call).acceptLink,
+		"write":       (*call).write, "nick": op((*svc).SetNick), "safety": (*call).safety,
 		"block": op((*svc).Block), "unblock": op((*svc).Unblock), "accept": op((*svc).AcceptRequest),
 		"decline": leaving(op((*svc).DeclineRequest)), "contact.remove": leaving(op((*svc).RemoveContact)),
 
@@ -196,11 +197,18 @@ func (k *call) markPlayed() error {
 	return err
 }
 
-// write opens the conversation with whomever the user typed: a contact, a username, an ID, a link or a group link.
+// write opens the conversation with whomever the user typed: a contact, a username or an ID. For a link it asks first.
 func (k *call) write() error {
 	typed := refs.LinkIn(k.args.Get("name"))
 	if client.IsClusterLink(typed) {
 		return cli.Usage("this link is for people without an account, and you have one")
+	}
+	if opensChat(typed) {
+		k.showDialog("link", url.Values{"link": {typed}})
+		return nil
+	}
+	if refs.IsGroupLink(typed) {
+		return cli.Usage(brokenLink)
 	}
 	if isBareName(typed) {
 		known, err := k.known(typed)
@@ -212,13 +220,11 @@ func (k *call) write() error {
 		}
 		typed = "@" + typed
 	}
-	if refs.IsGroupLink(typed) {
-		g, err := k.svc.JoinGroup(k.ctx, sessionapi.GroupJoinRequest{Link: typed})
-		if err == nil {
-			k.show(g.ID.String())
-		}
-		return err
-	}
+	return k.writeTo(typed)
+}
+
+// writeTo opens the conversation with a username, an ID or a contact link, and adds a stranger to the contacts.
+func (k *call) writeTo(typed string) error {
 	peer, err := k.svc.FindPeer(k.ctx, typed)
 	if moved, ok := errors.AsType[*client.UsernameChangedError](err); ok {
 		k.showDialog("moved", url.Values{"name": {moved.Name}, "was": {moved.Pinned.String()},

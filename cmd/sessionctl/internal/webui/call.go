@@ -98,7 +98,10 @@ func (t *tab) dispatch(r request) {
 		// A message that was typed is sent even if its tab closes.
 		k, done := t.begin(t.srv.ctx, r.Args)
 		var err error
-		if action := profileActions[r.Do]; action != nil {
+		if r.Do == "follow" {
+			done()
+			err = t.srv.attempt(r.Do, func() error { return t.srv.follow(&call{tab: t, ctx: t.ctx, args: r.Args}) })
+		} else if action := profileActions[r.Do]; action != nil {
 			done()
 			err = t.srv.attempt(r.Do, func() error {
 				return t.srv.runProfileAction(&call{tab: t, ctx: t.ctx, args: r.Args}, action)

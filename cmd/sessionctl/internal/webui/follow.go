@@ -3,19 +3,35 @@ package webui
 import (
 	"context"
 	"net/url"
-	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// follow handles a link with which the app was opened. Any site can cause that, so with an account it only asks.
+// Anybody can send a link, and any site can open one. A link therefore only leads to a screen that says what it does,
+// and a button on that screen does it.
+
+var errBusy = cli.Usage("the link was not used; finish this step or go back, and then open it again")
+
+// follow handles a link with which the app was opened. Unlike the profileActions, it interrupts nothing.
 func (s *Server) follow(k *call) error {
 	link := ident.Pasted(k.args.Get("link"))
-	switch {
-	case s.cfg.Session.Client == nil:
-		return s.chooseCluster(k)
+	if !s.takesLinks() { // another action may hold the lock for as long as it waits for a device
+		return errBusy
+	}
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	switch hasAccount := s.cfg.Session.Client != nil; {
+	case !s.takesLinks():
+		return errBusy
+	case !hasAccount && opensChat(link):
+		return cli.Usage("this link leads to a chat; set up your account first, and then open it again")
+	case !hasAccount:
+		return s.chooseCluster(&call{ctx: k.ctx, args: url.Values{"link": {link}}})
 	case client.IsDeviceLink(link):
 		return cli.Usage("this device already has an account, so it cannot be linked to another")
 	case client.IsClusterLink(link):
@@ -28,43 +44,62 @@ func (s *Server) follow(k *call) error {
 	return nil
 }
 
-// pairingCheck is how soon a wait for a new device ends after its dialog is closed.
-const pairingCheck = 3 * time.Second
+// takesLinks reports whether the profile is open, or its setup has not begun.
+func (s *Server) takesLinks() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.account != nil || s.start.Step == "cluster" || s.start.Step == "choose"
+}
 
-// pairDevice shows a link for a new device to scan, and then asks whether to link the device that has opened it.
-func (k *call) pairDevice() error {
-	link, err := k.svc.NewDeviceLink(k.ctx)
+// showOffer asks whether to use a device link. Nothing is sent meanwhile.
+func (s *Server) showOffer(link string) error {
+	if !refs.IsLink(link) {
+		return cli.Usage(brokenLink)
+	}
+	s.setStart(func(st *start) {
+		st.Back = "cluster"
+		if st.Step == "choose" {
+			st.Back = "choose"
+		}
+		st.Step, st.Offer = "offer", link
+	})
+	return nil
+}
+
+// acceptOffer uses the device link that the user has agreed to.
+func (s *Server) acceptOffer(k *call) error {
+	s.mu.Lock()
+	shown := s.start
+	s.mu.Unlock()
+	if shown.Step != "offer" || shown.Offer != k.args.Get("link") {
+		return cli.Usage("the link was not used; open it again")
+	}
+	paired, err := s.cfg.Session.ConfigFor(k.ctx, shown.Offer)
 	if err != nil {
 		return err
 	}
-	k.showDialog("pair", url.Values{"link": {link}})
-	ctx, cancel := context.WithCancel(k.ctx)
-	shows := func(v *view) bool { return v.Dialog == "pair" && v.DialogArgs.Get("link") == link }
-	k.users.Go(func() {
-		for check := time.Tick(pairingCheck); ctx.Err() == nil; {
-			select {
-			case <-check:
-				k.then(func(v *view) {
-					if !shows(v) {
-						cancel()
-					}
-				})
-			case <-ctx.Done():
-			}
-		}
-	})
-	defer cancel()
-	found, err := k.svc.AwaitDevice(ctx, link)
-	if ctx.Err() != nil {
-		return nil
+	// The other screens must not inherit the link if the user goes back.
+	plain := paired
+	plain.DeviceLink = ""
+	s.setStart(func(st *start) { st.config, st.Cluster, st.Back = plain, plain.Cluster.Name, "cluster" })
+	return s.makeAccount(func(ctx context.Context, _ client.Config) error { return s.join(ctx, paired) })
+}
+
+// HasInviter reports whether a new account becomes the contact of the user who made its invitation.
+func (st start) HasInviter() bool {
+	l, err := admission.ParseLink(st.config.Invitation)
+	return err == nil && l.Token != nil
+}
+
+// acceptLink joins the group or opens the chat of a link that the user has agreed to.
+func (k *call) acceptLink() error {
+	link := k.args.Get("link")
+	if !refs.IsGroupLink(link) {
+		return k.writeTo(link)
 	}
-	k.then(func(v *view) {
-		if shows(v) && err == nil {
-			v.openDialog("pair-confirm", url.Values{"label": {found.Label}, "code": {found.Invitation},
-				"check": {found.Code}})
-		} else if shows(v) {
-			v.openDialog("", nil)
-		}
-	})
+	g, err := k.svc.JoinGroup(k.ctx, sessionapi.GroupJoinRequest{Link: link})
+	if err == nil {
+		k.show(g.ID.String())
+	}
 	return err
 }

@@ -25,6 +25,8 @@ type start struct {
 	Cluster string // name of the chosen cluster
 	Proxy   string // chosen on the first screen, with its password masked
 	Code    string // what the user must enter on another device
+	Offer   string // a device link that waits for the user's consent
+	Back    string // the step to which declining the Offer leads
 
 	config client.Config
 	cancel context.CancelFunc // ends a wait for another device
@@ -105,9 +107,9 @@ var profileActions = map[string]func(*Server, *call) error{
 	"start.create":  (*Server).create,
 	"start.restore": (*Server).restore,
 	"start.link":    (*Server).link,
+	"start.pair":    (*Server).acceptOffer,
 	"start.anew":    (*Server).startAnew,
 	"relink":        (*Server).relink,
-	"follow":        (*Server).follow,
 	"quit":          (*Server).quit,
 	"unlock":        (*Server).unlock,
 	"lock":          (*Server).lock,
@@ -135,6 +137,9 @@ func (s *Server) goToStep(step string) {
 	s.setStart(func(st *start) {
 		if st.config.Cluster != nil && (step == "cluster" || step == "choose" || step == "create" ||
 			step == "restore") {
+			st.Step = step
+		}
+		if st.Step == "offer" && step == st.Back {
 			st.Step = step
 		}
 		if st.Step == "cluster" && step == "import" || st.Step == "import" && step == "cluster" {
@@ -168,6 +173,7 @@ func (s *Server) chooseProxy(k *call) error {
 	return nil
 }
 
+// chooseCluster leads to the screen that says what a link does. It stores nothing.
 func (s *Server) chooseCluster(k *call) error {
 	if err := s.chooseProxy(k); err != nil {
 		return err
@@ -176,12 +182,12 @@ func (s *Server) chooseCluster(k *call) error {
 	if !client.IsClusterLink(link) {
 		return cli.Usage("paste the whole link; it begins with starling:invite/ or starling:cluster/")
 	}
+	if client.IsDeviceLink(link) {
+		return s.showOffer(link)
+	}
 	cfg, err := s.cfg.Session.ConfigFor(k.ctx, link)
 	if err == nil {
 		s.setStart(func(st *start) { *st = start{Step: "choose", Cluster: cfg.Cluster.Name, Proxy: st.Proxy, config: cfg} })
-	}
-	if err == nil && cfg.DeviceLink != "" {
-		return s.link(k)
 	}
 	return err
 }

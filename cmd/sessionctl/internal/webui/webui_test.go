@@ -68,7 +68,8 @@ func TestTemplatesNameOnlyWhatExists(t *testing.T) {
 		}
 	}
 	check(`(?:data-do="|request\(')([\w.]+)["']`, func(name string) bool {
-		return actions[name] != nil || viewActions[name] != nil || profileActions[name] != nil || pushActions[name] != nil
+		return actions[name] != nil || viewActions[name] != nil || profileActions[name] != nil || pushActions[name] != nil ||
+			name == "follow"
 	})
 	check(`data-do="dialog" data-name="([\w-]+)"`,
 		func(name string) bool { return templates().Lookup("dialog-"+name) != nil })

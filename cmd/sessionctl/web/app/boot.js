@@ -121,6 +121,7 @@ function onState({screen, step}) {
   if (seen === 'new' && !before) return welcome();
   show('');
   if (seen === 'new') markAccount(false);
+  if (seen === 'new' && (before === 'offer' || before === 'pair')) forgetLink(); // the user has declined it
   if (!['main', 'phrase', 'locked'].includes(seen)) return;
   markAccount(true);
   if (!document.body.dataset.persistent) protectStorage();
