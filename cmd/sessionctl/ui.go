@@ -188,6 +188,7 @@ func (a *app) launchAgain(ctx context.Context, open bool) error {
 	if err != nil {
 		return err
 	}
+	w.server = a.web
 	if !a.openBrowser(w, at) {
 		w.Quit()
 	}

@@ -23,17 +23,43 @@ type window struct {
 // handoverTime is how long a browser has to start. The launch code lasts as long.
 const handoverTime = 2 * time.Minute
 
-// OpenWindow implements webui.Desktop.
+// OpenWindow implements webui.Desktop. If the browser cannot resolve the page's name, a second window follows.
 func (w *window) OpenWindow(at webui.Launch) error {
+	if w.server.NeedsFallback() {
+		return w.openFallback()
+	}
+	began := time.Now()
+	return w.open(at.Private, func() {
+		if !w.server.NameFails(w.ctx, began) {
+			return
+		}
+		if err := w.openFallback(); err != nil {
+			w.app.Warn("open the window at 127.0.0.1: %v", err)
+		}
+	})
+}
+
+func (w *window) openFallback() error {
+	address, err := w.server.LaunchFallback()
+	if err != nil {
+		return err
+	}
+	return w.open(address, func() {})
+}
+
+// open shows an address in a new window, and calls left in the background once the browser has left for it.
+func (w *window) open(secret string, left func()) error {
 	ctx, cancel := context.WithTimeout(w.ctx, handoverTime)
-	address, serve, err := desktop.Handover(ctx, at.Private, w.app.uiFile(".html"))
+	address, serve, err := desktop.Handover(ctx, secret, w.app.uiFile(".html"))
 	if err != nil {
 		cancel()
 		return err
 	}
 	w.background.Go(func() {
 		defer cancel()
-		serve()
+		if serve() {
+			left()
+		}
 	})
 	return w.App.OpenWindow(w.ctx, address)
 }

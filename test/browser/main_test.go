@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"testing"
 	"time"
@@ -162,6 +163,9 @@ type process struct {
 	stop  func()
 }
 
+// containedFailure matches the report of a failure that the client has survived.
+var containedFailure = regexp.MustCompile(`template not rendered|internal error \(`)
+
 func (u *user) start(args ...string) *process {
 	u.t.Helper()
 	var stderr bytes.Buffer
@@ -175,7 +179,7 @@ func (u *user) start(args ...string) *process {
 		_ = p.Process.Signal(os.Interrupt)
 		kill := time.AfterFunc(patience, func() { _ = p.Process.Kill() })
 		defer kill.Stop()
-		if err := p.Wait(); err != nil || bytes.Contains(stderr.Bytes(), []byte("template not rendered")) {
+		if err := p.Wait(); err != nil || containedFailure.Match(stderr.Bytes()) {
 			u.t.Errorf("sessionctl %q: %v\n%s", args, err, &stderr)
 		}
 	})

@@ -4,12 +4,17 @@ package desktop
 
 import (
 	"bytes"
+	"context"
+	"encoding/xml"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -64,7 +69,11 @@ func TestHandoverRedirectsThisUserOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	var serving sync.WaitGroup
-	serving.Go(serve)
+	serving.Go(func() {
+		if !serve() {
+			t.Error("the use was not reported")
+		}
+	})
 	location := func(url string) string {
 		request, _ := http.NewRequest("GET", url, nil)
 		response, err := new(http.Transport).RoundTrip(request)
@@ -90,6 +99,51 @@ func TestHandoverRedirectsThisUserOnce(t *testing.T) {
 	serving.Wait()
 	if got := location(address); got != "" {
 		t.Errorf("a second request got %s", got)
+	}
+}
+
+func TestHandoverFileReportsThatItWasRead(t *testing.T) {
+	testenv.Long(t)
+	for _, read := range []bool{true, false} {
+		l, err := net.Listen("tcp4", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		path := filepath.Join(t.TempDir(), "page.html")
+		_, serve, err := handOverByFile(ctx, l, "http://name.localhost:1/#code", path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		used := make(chan bool)
+		go func() { used <- serve() }()
+		page, _ := os.ReadFile(path)
+		if read {
+			request, _ := http.NewRequest("GET", string(regexp.MustCompile(`src="(.*)"`).FindSubmatch(page)[1]), nil)
+			if response, err := new(http.Transport).RoundTrip(request); err != nil || response.Body.Close() != nil {
+				t.Fatalf("load the picture: %v", err)
+			}
+		} else {
+			cancel()
+		}
+		if got := <-used; got != read {
+			t.Errorf("read %t: got used %t", read, got)
+		}
+		cancel()
+	}
+}
+
+// deploy/package.sh copies the same file into the release's bundle.
+func TestBundleStartsWithoutRosetta(t *testing.T) {
+	var info struct {
+		Keys          []string `xml:"dict>key"`
+		Architectures []string `xml:"dict>array>string"`
+	}
+	if err := xml.Unmarshal(bundleInfo, &info); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Contains(info.Keys, "LSArchitecturePriority") || !slices.Equal(info.Architectures, []string{"arm64", "x86_64"}) {
+		t.Errorf("got %v, want LSArchitecturePriority with arm64 before x86_64", info)
 	}
 }
 

@@ -21,9 +21,26 @@ const launchCodeLife = 2 * time.Minute
 func (s *Server) Launch() Launch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	code := s.newCode()
+	return Launch{"http://" + s.privateHost() + "/#" + code, "http://" + s.loopbackHost() + "/#" + code}
+}
+
+// newCode returns a new launch code. The caller holds s.mu.
+func (s *Server) newCode() string {
 	code := rand.Text()
 	s.codes[code] = time.Now().Add(launchCodeLife)
-	return Launch{"http://" + s.privateHost() + "/#" + code, "http://" + s.loopbackHost() + "/#" + code}
+	return code
+}
+
+// admitHost reports whether host is one of the page's, and records a request for its name.
+func (s *Server) admitHost(host string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if host == s.privateHost() {
+		s.fallback.namedAt = time.Now()
+		return true
+	}
+	return host == s.loopbackHost() || host != "" && host == s.fallback.host
 }
 
 func (s *Server) loopbackHost() string { return s.listeners[0].Addr().String() }

@@ -46,6 +46,7 @@ type Server struct {
 	failures  *contain.Log
 	listeners []net.Listener
 	ctx       context.Context // of Serve
+	web       *http.Server    // of Serve
 	sockets   sync.WaitGroup
 
 	presenceChanged notify.Broadcast // of a tab, or the set of tabs
@@ -55,7 +56,8 @@ type Server struct {
 	mu          sync.Mutex
 	codes       map[string]time.Time // unused launch codes, and when they expire
 	pageKey     string
-	privateUsed bool            // a browser has been admitted at the private address
+	privateUsed bool // a browser has been admitted at the private address
+	fallback    fallback
 	tabs        map[string]*tab // by the key in their file URLs
 	lastUsed    *tab
 	errand      *errand  // waits for a window
@@ -87,6 +89,7 @@ func (s *Server) Serve(ctx context.Context, ready func()) error {
 	srv := &http.Server{Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)} // the handler reports its own panics
+	s.web = srv
 	defer context.AfterFunc(ctx, func() { srv.Close() })()
 	ready()
 	ended := make(chan error, len(s.listeners))
@@ -127,7 +130,7 @@ func (s *Server) handler() http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		switch {
-		case r.Host != s.loopbackHost() && r.Host != s.privateHost(): // prevents DNS rebinding
+		case !s.admitHost(r.Host): // prevents DNS rebinding
 			http.Error(w, "open http://"+s.loopbackHost()+"/", http.StatusForbidden)
 		case r.Header.Get("Service-Worker") == "script":
 			evictWorker(w)
@@ -171,6 +174,7 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain")
 	if time.Now().Before(s.codes[string(code)]) {
 		s.privateUsed = s.privateUsed || r.Host == s.privateHost()
+		s.fallback.used = s.fallback.used || r.Host == s.fallback.host
 		_, _ = io.WriteString(w, s.pageKey)
 	}
 	delete(s.codes, string(code))
