@@ -26,3 +26,12 @@ func (c *Client) PanicAtMallory() {
 		return nil
 	})
 }
+
+// SendGroupBody sends a body to a group as it is.
+func (c *Client) SendGroupBody(to ident.GroupID, body *bodyv1.Body) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		fx.Kick(to)
+		_, err := c.groups.QueueChange(tx, to, store.Stamp{At: c.core.NowMS(), Change: ident.MessageID{1}}, body)
+		return err
+	})
+}

@@ -86,3 +86,17 @@ func TestMessageThatCannotBeAppliedLeavesAPlaceholder(t *testing.T) {
 		}
 	})
 }
+
+func TestMalformedGroupMessageLeavesAPlaceholder(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		all, id := band(t, m, "Alice", "Bob")
+		truncated := &bodyv1.Body{}
+		truncated.ProtoReflect().SetUnknown([]byte{0xff})
+		ok(t, "send", all[0].SendGroupBody(id, truncated))
+		all[0].send(t, id, "after")
+		all[1].next(t, "a placeholder", func(e client.Event) bool {
+			return e.Message != nil && e.Message.Unsupported && e.Message.Text == ""
+		})
+		all[1].message(t, "after")
+	})
+}
