@@ -17,9 +17,10 @@ type Copy struct {
 	Swarm     ident.SwarmID
 	Aside     bool   // the copy was set aside as damaged
 	Entry     uint64 // the last index in its log; for a damaged copy, the applied index
+	Term      uint64 // of that entry; a copy with a higher term is better than a longer one
 	Mailboxes uint64 // as of the last flush, like Envelopes; the log may hold more
 	Envelopes uint64
-	Others    []ReplicaStatus // the last index of each other replica that answers
+	Others    []ReplicaStatus // the end of the log of each other replica that answers
 }
 
 // AcceptCopy restarts a swarm that has no leader from this node's copy. The other replicas are rebuilt from
@@ -45,14 +46,15 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 	if err != nil {
 		return nil, err
 	}
-	c := &Copy{Swarm: id, Aside: left.Aside, Entry: left.Entry, Mailboxes: left.Mailboxes,
+	c := &Copy{Swarm: id, Aside: left.Aside, Entry: left.Entry, Term: left.Term, Mailboxes: left.Mailboxes,
 		Envelopes: left.Envelopes}
 	d, _ := n.view.Current()
 	w, _ := d.Swarm(id)
-	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	asking, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	for _, s := range groupStatus(id, w.Replicas,
-		n.peers.Ask(ctx, w.Replicas, wire.Peer.BriefStatus)).Replicas {
+	others := groupStatus(id, w.Replicas, n.peers.Ask(asking, w.Replicas, wire.Peer.BriefStatus))
+	_ = n.askLastTerms(ctx, &others) // the operator sees a term that is not known
+	for _, s := range others.Replicas {
 		if s.Node != n.id {
 			c.Others = append(c.Others, s)
 		}

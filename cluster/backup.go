@@ -147,18 +147,13 @@ func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Ba
 		b.add(w.ID, sum, r, func() { _ = r.Close() })
 		return nil
 	}
-	statuses := n.peers.GroupStatuses(w.ID, w.Members(), ident.NodeID{}, wire.Peer.BriefStatus)
-	var leader ident.NodeID
-	for id, g := range statuses {
-		if g.Leads {
-			leader = id
-		}
-	}
+	asking, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	answers := n.peers.Ask(asking, w.Members(), wire.Peer.BriefStatus)
+	leader := groupStatus(w.ID, w.Members(), answers).Leader
 	if leader.IsZero() {
-		if local != nil {
-			statuses[n.id] = wire.GroupStatus{Last: local.Raft().Stats().LastIndex}
-		}
-		return n.addLastCopy(ctx, p, w, statuses, b)
+		answers[n.id] = n.briefStatus()
+		return n.addLastCopy(ctx, p, w, groupStatus(w.ID, w.Members(), answers), b)
 	}
 	peer, err := n.peers.Peer(leader)
 	if err != nil {
@@ -192,34 +187,33 @@ func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Ba
 		leader.Short())
 }
 
-// addLastCopy adds the longest log of a swarm that has lost its majority. statuses has the replicas that answer.
-func (n *Node) addLastCopy(ctx context.Context, p Permit, w *directory.Swarm,
-	statuses map[ident.NodeID]wire.GroupStatus, b *Backup) error {
-	var best ident.NodeID
+// addLastCopy adds the best log of a swarm that has lost its majority.
+func (n *Node) addLastCopy(ctx context.Context, p Permit, w *directory.Swarm, status SwarmStatus, b *Backup) error {
+	if err := n.askLastTerms(ctx, &status); err != nil {
+		return err
+	}
 	copies := 0
-	for id, g := range statuses {
-		if g.Last > 0 && slices.Contains(w.Replicas, id) {
+	for _, r := range status.Replicas {
+		if r.Last > 0 && slices.Contains(w.Replicas, r.Node) {
 			copies++
 		}
-		if g.Last > statuses[best].Last {
-			best = id
-		}
 	}
+	best := status.bestCopy()
 	switch {
-	case best.IsZero():
+	case best.Last == 0:
 		return fault.New(fault.Unavailable, "", "no node that answers has a copy of it")
 	case copies > len(w.Replicas)/2:
 		return fault.New(fault.Unavailable, "", "it has no leader")
 	}
 	b.Behind = append(b.Behind, w.ID)
-	if best == n.id {
+	if best.Node == n.id {
 		sum, state, err := n.leaderSnapshot(ctx, n.id, w.ID, p)
 		if err == nil {
 			b.add(w.ID, sum, state, func() { _ = state.Close() })
 		}
 		return err
 	}
-	peer, err := n.peers.Peer(best)
+	peer, err := n.peers.Peer(best.Node)
 	if err != nil {
 		return err
 	}

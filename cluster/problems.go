@@ -105,20 +105,17 @@ func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.Signer
 // copy to continue from.
 func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) {
 	var empty []string
-	var best ReplicaStatus
 	for _, r := range w.Replicas {
 		e, listed := d.Node(r.Node)
 		if r.Known && r.Last == 0 && listed && e.ReplicaIncarnation(w.ID) != e.Incarnation<<16 {
 			empty = append(empty, r.Node.Short())
-		} else if r.Last > best.Last {
-			best = r
 		}
 	}
 	if !w.Leader.IsZero() || len(w.Replicas)-len(empty) > len(w.Replicas)/2 {
 		return p, false
 	}
 	left := "no other node has a copy"
-	if best.Last > 0 {
+	if best := w.bestCopy(); best.Last > 0 {
 		left = "node " + best.Node.Short() + " has the log up to entry " + strconv.FormatUint(best.Last, 10)
 	}
 	return Problem{What: "swarm " + w.ID.String() + " rejects writes: most of its replicas, on " +

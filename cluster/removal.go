@@ -60,7 +60,7 @@ type removalView struct {
 // nothing.
 //
 // Errors: NotFound (a node is not listed), Invalid (the cluster would not work afterwards; with fault.ErrVersion if
-// nodes must be upgraded first), Unavailable (no directory).
+// nodes must be upgraded first), Unavailable (no directory, or a node has stopped answering).
 func (n *Node) PlanRemoval(ctx context.Context, r Removal) (*RemovalPlan, error) {
 	v, err := n.viewForRemoval(ctx, r)
 	if err != nil {
@@ -80,6 +80,9 @@ func (n *Node) PlanRemoval(ctx context.Context, r Removal) (*RemovalPlan, error)
 	if !r.Lost {
 		v.addShrinkStep(p)
 		return p, nil
+	}
+	if err := n.checkRestarts(ctx, v, p.Restarted); err != nil {
+		return nil, err
 	}
 	signers := v.signers.Nodes()
 	switch {
@@ -223,6 +226,25 @@ func (v *removalView) checkSurvivors() error {
 		if hasSlots && !hasCopy && v.hasPending(w.Members()) {
 			return fault.New(fault.Invalid, opRemove, "no remaining node has a copy of swarm %s: start one of its "+
 				"nodes, or restore a backup", w.ID)
+		}
+	}
+	return nil
+}
+
+// checkRestarts refuses a removal after which a swarm would continue from the log of an older term. That happens if
+// one of its replicas runs an earlier release, because all of them then choose the longest log.
+func (n *Node) checkRestarts(ctx context.Context, v *removalView, swarms []ident.SwarmID) error {
+	for _, id := range swarms {
+		w, _ := v.d.Swarm(id)
+		status := groupStatus(id, w.Members(), v.answers)
+		chosen := status.bestCopy().Node
+		if err := n.askLastTerms(ctx, &status); err != nil {
+			return err
+		}
+		if best := status.bestCopy(); status.replica(chosen).LastTerm < best.LastTerm {
+			return fault.New(fault.Invalid, opRemove, "nodes of an earlier release would continue swarm %s from a "+
+				"copy that may lack mail: upgrade them, or first run swarmd swarm accept %s --yes on node %s",
+				id, id, best.Node.Short())
 		}
 	}
 	return nil

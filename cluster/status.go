@@ -70,6 +70,8 @@ type ReplicaStatus struct {
 	Applied uint64 // position in the swarm's log
 	Last    uint64 // the last index in its log; 0 if it is empty
 	Lag     uint64 // behind the furthest replica
+
+	LastTerm uint64 // of the entry Last, while the swarm has no leader; 0 if it is not known
 }
 
 // Problem describes something that needs an operator's attention, and a command to run.
@@ -123,6 +125,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	for i := range d.Swarms {
 		sw := &d.Swarms[i]
 		w := groupStatus(sw.ID, sw.Members(), answers)
+		if w.Leader.IsZero() {
+			_ = n.askLastTerms(ctx, &w) // without the terms, the longest log is suggested
+		}
 		w.Config, w.Joining, w.Leaving = sw.Config, sw.Joining, sw.Leaving
 		for _, r := range d.Slots {
 			if r.Swarm == w.ID {
@@ -165,7 +170,8 @@ func groupStatus(id ident.SwarmID, members []ident.NodeID,
 			if i := slices.IndexFunc(a.Groups,
 				func(g wire.GroupStatus) bool { return g.Group == id }); i >= 0 {
 				g := a.Groups[i]
-				r.Known, r.Leads, r.Applied, r.Last = true, g.Leads, g.Applied, g.Last
+				r.Known, r.Leads, r.Applied = true, g.Leads, g.Applied
+				r.Last, r.LastTerm = g.Last, g.LastTerm
 				furthest = max(furthest, g.Applied)
 				if g.Leads {
 					w.Leader = node

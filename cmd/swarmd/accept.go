@@ -25,8 +25,8 @@ no majority knows which writes were acknowledged, and the swarm rejects writes u
 nodes return or you run this command.
 
 Run it with --dry-run on each node that has a copy, then with --yes on the node with the
-highest entry. The other replicas are rebuilt from that copy. Mail that the copy lacks is
-lost.`,
+highest term and, of several, the highest entry. The other replicas are rebuilt from that
+copy. Mail that the copy lacks is lost.`,
 		Args:    cobra.ExactArgs(1),
 		Example: "  swarmd swarm accept 2 --dry-run --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -71,9 +71,8 @@ func copyText(c *node.SwarmCopy, dryRun bool) string {
 	if c.Damaged {
 		state = "damaged and set aside; its readable part will be used"
 	}
-	fmt.Fprintf(&b, "copy       %s\nentry      %d\nmailboxes  %d\nenvelopes  %d\n", state, c.Entry,
-		c.Mailboxes,
-		c.Envelopes)
+	fmt.Fprintf(&b, "copy       %s\nterm       %s\nentry      %d\nmailboxes  %d\nenvelopes  %d\n", state,
+		termText(c.Term), c.Entry, c.Mailboxes, c.Envelopes)
 	for _, o := range c.Others {
 		switch {
 		case !o.Answered:
@@ -81,7 +80,7 @@ func copyText(c *node.SwarmCopy, dryRun bool) string {
 		case o.Entry == 0:
 			fmt.Fprintf(&b, "other      node %s has no data, or has set its copy aside\n", o.Node.Short())
 		default:
-			fmt.Fprintf(&b, "other      node %s is at entry %d\n", o.Node.Short(), o.Entry)
+			fmt.Fprintf(&b, "other      node %s is at entry %d, term %s\n", o.Node.Short(), o.Entry, termText(o.Term))
 		}
 	}
 	if dryRun {
@@ -92,4 +91,11 @@ func copyText(c *node.SwarmCopy, dryRun bool) string {
 			c.Swarm)
 	}
 	return b.String()
+}
+
+func termText(term uint64) string {
+	if term == 0 {
+		return "unknown"
+	}
+	return strconv.FormatUint(term, 10)
 }

@@ -20,6 +20,7 @@ type SwarmCopy struct {
 	Swarm     ident.SwarmID `json:"swarm"`
 	Damaged   bool          `json:"damaged"` // it was set aside; its readable part is used
 	Entry     uint64        `json:"entry"`   // log index of its mailboxes
+	Term      uint64        `json:"term"`    // of that entry
 	Mailboxes uint64        `json:"mailboxes"`
 	Envelopes uint64        `json:"envelopes"`
 	Others    []OtherCopy   `json:"others"`
@@ -30,6 +31,7 @@ type OtherCopy struct {
 	Node     ident.NodeID `json:"node"`
 	Answered bool         `json:"answered"`
 	Entry    uint64       `json:"entry"`
+	Term     uint64       `json:"term"` // of that entry; 0 if it is not known
 }
 
 func (p *parts) acceptCopy(w http.ResponseWriter, r *http.Request) {
@@ -43,10 +45,10 @@ func (p *parts) acceptCopy(w http.ResponseWriter, r *http.Request) {
 		answer(w, nil, err)
 		return
 	}
-	out := SwarmCopy{Swarm: c.Swarm, Damaged: c.Aside, Entry: c.Entry, Mailboxes: c.Mailboxes,
+	out := SwarmCopy{Swarm: c.Swarm, Damaged: c.Aside, Entry: c.Entry, Term: c.Term, Mailboxes: c.Mailboxes,
 		Envelopes: c.Envelopes, Others: []OtherCopy{}}
 	for _, o := range c.Others {
-		out.Others = append(out.Others, OtherCopy{Node: o.Node, Answered: o.Known, Entry: o.Last})
+		out.Others = append(out.Others, OtherCopy{Node: o.Node, Answered: o.Known, Entry: o.Last, Term: o.LastTerm})
 	}
 	answer(w, out, nil)
 }

@@ -265,6 +265,7 @@ type GroupStatus struct {
 	Leader             ident.NodeID // zero: none known
 	Applied, Committed uint64
 	Last               uint64          // the newest entry that it has; 0: it is empty
+	LastTerm           uint64          // term of that entry; 0: it knows a leader, or its version does not say
 	Snapshot           *SnapshotStatus // nil: the node's version has none to compare
 	Full               bool            // its disk is full
 	Tight              bool            // its disk has no space for more files
@@ -315,7 +316,7 @@ func StatusProto(s *NodeStatus) *pb.StatusResponse {
 		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes}
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
-			Last: g.Last, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
+			Last: g.Last, LastTerm: g.LastTerm, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
 			EntryTerm: g.EntryTerm, Receipt: g.Receipt}
 		if !g.Leader.IsZero() {
 			m.LeaderNode = g.Leader[:]
@@ -348,7 +349,7 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 	for _, m := range p.GetGroups() {
 		g := GroupStatus{Group: ident.SwarmID(m.GetGroup()), Leads: m.GetLeader(), Applied: m.GetApplied(),
 			Last: m.GetLast(), Committed: m.GetCommitted(), Full: m.GetFull(), Tight: m.GetTight(),
-			EntryTerm: m.GetEntryTerm()}
+			LastTerm: m.GetLastTerm(), EntryTerm: m.GetEntryTerm()}
 		if b := m.GetReceipt(); len(b) == ReceiptSize {
 			g.Receipt = b
 		} else if len(b) > 0 {

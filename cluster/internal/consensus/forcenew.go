@@ -107,8 +107,10 @@ func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err erro
 	if readable, err = readIntactEntries(filepath.Join(g.cfg.Dir, "log")); err != nil {
 		return nil, err
 	}
-	applied, _ := a.fsm.Applied()
-	for l := readable[applied+1]; l != nil && l.Index <= limit; l = readable[l.Index+1] {
+	// The files may still hold the end of a tail that a later leader overwrote. Terms never decrease in a log.
+	applied, term := a.fsm.Applied()
+	for l := readable[applied+1]; l != nil && l.Index <= limit && l.Term >= term; l = readable[l.Index+1] {
+		term = l.Term
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration { // the entry types that Raft applies
 			a.Apply(l)
 			a.release() // a held checkpoint would block a store that has to grow

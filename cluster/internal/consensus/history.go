@@ -67,6 +67,15 @@ func (g *Group) EntryTerm(index uint64) uint64 {
 	return l.Term
 }
 
+// LastPosition returns the end of this replica's log or snapshot. The term is 0 if the entry cannot be read.
+func (g *Group) LastPosition() Position {
+	index := g.raft.LastIndex()
+	if snapshot := g.Snapshot(); snapshot.Index == index {
+		return Position{Term: snapshot.Term, Index: index}
+	}
+	return Position{Term: g.EntryTerm(index), Index: index}
+}
+
 // Unapplied yields the commands that are committed but not in the FSM, newest entry first. After a kill,
 // these are the commands that the FSM had not made durable.
 func (g *Group) Unapplied(yield func(command []byte) bool) {

@@ -3,6 +3,7 @@ package consensus
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -268,5 +269,34 @@ func TestLogFilesReachAPlateau(t *testing.T) {
 		if err := s.DeleteRange(1, index-1); err != nil { // as after a snapshot
 			t.Fatal(err)
 		}
+	}
+}
+
+// A deleted tail stays in its segment file, where the entries beyond the new end are still intact.
+func TestOverwrittenTailIsNotReplayed(t *testing.T) {
+	s, cfg := openTestLog(t, nil)
+	store := func(index, term uint64, command string) {
+		data, err := encodeEntry([][]byte{[]byte(command)})
+		if err == nil {
+			err = s.StoreLog(&raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: data})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	store(1, 1, "committed")
+	store(2, 1, "abandoned")
+	store(3, 1, "abandoned")
+	if err := s.DeleteRange(2, 3); err != nil {
+		t.Fatal(err)
+	}
+	store(2, 2, "later")
+	fsm := newListFSM()
+	cfg.FSM = fsm
+	if _, err := ReplayLog(cfg, true); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fsm.commands(), []string{"committed", "later"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -90,8 +90,11 @@ func (sv *Supervisor) GroupStatus(id ident.SwarmID, g *consensus.Group,
 		problems = append(problems, name+": "+err.Error())
 	}
 	st := g.Stats()
+	last := consensus.Position{Index: st.LastIndex}
+	if st.Leader.IsZero() { // only then are logs compared, and the term costs a read of the entry
+		last = g.LastPosition()
+	}
 	return wire.GroupStatus{Group: statusGroup(id), Leads: g.IsLeader(), Leader: st.Leader,
-		Applied:   st.Applied,
-		Committed: st.CommitIndex, Last: st.LastIndex, Snapshot: snapshotStatus(g), State: stateStatus(g),
-		Receipt: sv.issueReceipt(id, fsm)}, problems
+		Applied: st.Applied, Committed: st.CommitIndex, Last: last.Index, LastTerm: last.Term,
+		Snapshot: snapshotStatus(g), State: stateStatus(g), Receipt: sv.issueReceipt(id, fsm)}, problems
 }

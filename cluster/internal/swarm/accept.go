@@ -15,8 +15,8 @@ import (
 
 // Copy describes the data that a node still has of a swarm. See cluster.Copy.
 type Copy struct {
-	Aside                       bool // the copy was set aside as damaged
-	Entry, Mailboxes, Envelopes uint64
+	Aside                             bool // the copy was set aside as damaged
+	Term, Entry, Mailboxes, Envelopes uint64
 }
 
 // Accept asks the supervisor to make this replica the only member of its swarm. It reports false if the
@@ -32,7 +32,8 @@ func (r *Replica) Accept() bool {
 
 // CopyOf describes this node's replica of a swarm or, during a rebuild, its damaged copy.
 func (svc *Service) CopyOf(r *Replica) (*Copy, error) {
-	store, c := r.store, &Copy{Entry: r.group.Stats().LastIndex}
+	last := r.group.LastPosition()
+	store, c := r.store, &Copy{Term: last.Term, Entry: last.Index}
 	if k, _ := svc.sup.Meta().Get(r.id); k.Rebuilding() {
 		aside := svc.sup.LastDamagedCopy(r.id)
 		if aside == "" {
@@ -48,7 +49,7 @@ func (svc *Service) CopyOf(r *Replica) (*Copy, error) {
 			return nil, err
 		}
 		defer store.Close()
-		c.Entry, _ = store.Applied()
+		c.Entry, c.Term = store.Applied()
 	}
 	st, err := store.Stats()
 	c.Mailboxes, c.Envelopes = st.Mailboxes, st.Envelopes

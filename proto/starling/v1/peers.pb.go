@@ -1072,7 +1072,10 @@ type GroupStatus struct {
 	EntryTerm uint64 `protobuf:"varint,12,opt,name=entry_term,json=entryTerm,proto3" json:"entry_term,omitempty"`
 	// The position that the replica has applied, authenticated with a key that only its node has. Peers return it, so
 	// that the node notices when its disk is rolled back (docs/formats.md, section 8).
-	Receipt       []byte `protobuf:"bytes,13,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	Receipt []byte `protobuf:"bytes,13,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	// Term of the entry that last names, from a replica that knows no leader. Zero on nodes of an earlier version, which
+	// give it only as entry_term.
+	LastTerm      uint64 `protobuf:"varint,14,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1196,6 +1199,13 @@ func (x *GroupStatus) GetReceipt() []byte {
 		return x.Receipt
 	}
 	return nil
+}
+
+func (x *GroupStatus) GetLastTerm() uint64 {
+	if x != nil {
+		return x.LastTerm
+	}
+	return 0
 }
 
 // SnapshotStatus says what a replica's state was after an entry of its log. Replicas that are in order agree.
@@ -1894,7 +1904,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"gossipAddr\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\n" +
-	" \x01(\x04R\tfreeBytes\"\x8d\x03\n" +
+	" \x01(\x04R\tfreeBytes\"\xaa\x03\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
@@ -1911,7 +1921,8 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x05tight\x18\v \x01(\bR\x05tight\x12\x1d\n" +
 	"\n" +
 	"entry_term\x18\f \x01(\x04R\tentryTerm\x12\x18\n" +
-	"\areceipt\x18\r \x01(\fR\areceipt\"f\n" +
+	"\areceipt\x18\r \x01(\fR\areceipt\x12\x1b\n" +
+	"\tlast_term\x18\x0e \x01(\x04R\blastTerm\"f\n" +
 	"\x0eSnapshotStatus\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
