@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -32,6 +33,8 @@ type Status struct {
 	Caveats          []string // what the cluster is too small to provide
 	ShortestPath     int      // distinct relays that clients need
 	Users            int      // in the roster, and not revoked
+
+	LastBackup unixms.Time // the newest that a node which answers has recorded; 0: none
 }
 
 // NodeStatus is one node in a Status.
@@ -101,7 +104,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	answers[n.id] = own
 	s.Caveats, s.ShortestPath = d.Caveats(), d.ShortestPath()
 	s.addPorts(n.checkPorts(ctx, d, answers))
-	s.Users = n.dir.Roster().Admitted()
+	s.Users, s.LastBackup = n.dir.Roster().Admitted(), lastBackup(answers, n.now())
 	for i := range d.Nodes {
 		e := &d.Nodes[i]
 		ns := NodeStatus{
@@ -202,6 +205,7 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 		s.Problems = append(s.Problems, resourceProblems(os.DirFS("/"))...)
 		s.Problems = append(s.Problems, n.sup.SalvageProblems()...)
 		s.DiskBytes, s.FreeBytes = diskBytes(n.cfg.Dir), n.disk.Room().Free
+		s.LastBackup = n.BackupRecord().SavedAt
 	}
 	s.Problems = append(s.Problems, n.cloneProblems()...)
 	return s

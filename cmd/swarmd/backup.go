@@ -14,6 +14,7 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/backup"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -41,8 +42,9 @@ func (a *app) backupSave() *cobra.Command {
 		Long: `Saves everything that the cluster acknowledged before the command began. Of a swarm that
 has lost its majority it saves the best remaining copy, and warns that it may be behind.
 
-Without --recipient or --passphrase-file, the backup is encrypted to backup.key beside the
-admin key, which is created if it is missing. Keep a copy of that key on another machine.`,
+Without --recipient or --passphrase-file, the backup is encrypted to backup.pub beside the
+admin key. The first backup creates that file and its private key, backup.key. Move
+backup.key to another machine: saving does not need it.`,
 		Example: `  swarmd backup save club.backup
   swarmd backup save - --recipient age1... > club.backup`,
 		RunE: func(cmd *cobra.Command, args []string) error { return v.saveBackup(cmd, &keys, args[0]) },
@@ -51,7 +53,8 @@ admin key, which is created if it is missing. Keep a copy of that key on another
 	c.Flags().StringArrayVar(&keys.recipients, "recipient", nil,
 		"encrypt to this age public `KEY`; repeatable")
 	keys.passphraseFlag(c)
-	c.MarkFlagsMutuallyExclusive("recipient", "passphrase-file")
+	c.Flags().BoolVar(&keys.renew, "new-key", false, "create a new "+backupKeyFile+", if the old one is lost")
+	c.MarkFlagsMutuallyExclusive("recipient", "passphrase-file", "new-key")
 	return c
 }
 
@@ -73,8 +76,12 @@ func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string
 	} else if err := checkReplaceable(path); err != nil {
 		return cli.Fail("save backup", err)
 	}
-	keys.file = filepath.Join(filepath.Dir(v.keyFile()), backupKeyFile)
-	to, err := keys.encryptTo(cmd.ErrOrStderr())
+	to, err := keys.chosenRecipients()
+	byDefault := err == nil && len(to) == 0
+	if byDefault {
+		pair := backupKeyPair{dir: filepath.Dir(v.keyFile()), notes: cmd.ErrOrStderr()}
+		to, err = pair.recipients(keys.renew, func() (string, error) { return signOfAKey(cmd.Context(), admin, path) })
+	}
 	if err != nil {
 		return err
 	}
@@ -112,6 +119,10 @@ func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: swarm %s has no majority; its copy in this backup may be behind\n",
 			plain.Line(id))
 	}
+	if err := admin.RecordBackup(cmd.Context(), cluster.BackupRecord{SavedAt: h.SavedAt, HasKey: byDefault}); err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the backup is complete, but the status will not show it: %s\n",
+			plain.Line(err.Error()))
+	}
 	return v.a.describeBackup(report, "save", h, "saved")
 }
 
@@ -123,9 +134,11 @@ func (a *app) giveToCaller(f *os.File) {
 	}
 }
 
+// ageHeader begins every backup.
+const ageHeader = "age-encryption.org/"
+
 // checkReplaceable lets a backup replace only an earlier one.
 func checkReplaceable(path string) error {
-	const ageHeader = "age-encryption.org/"
 	info, err := os.Stat(path)
 	if err != nil {
 		_, err := os.Stat(filepath.Dir(path))
@@ -346,7 +359,7 @@ func (a *app) restore(cmd *cobra.Command, site *siteFlags, keys *backupKeys, f *
 	} else if err != nil {
 		return site.explain(err)
 	}
-	if err := errors.Join(keys.keep(site.Out), site.handOver()); err != nil {
+	if err := errors.Join(keys.keep(site.Out, ids), site.handOver()); err != nil {
 		return err
 	}
 	link, moved := made.Cluster.Link().String(), !slices.Equal(made.Config.Advertise.Client, h.ClientAddrs)

@@ -3,9 +3,6 @@ package main
 import (
 	"bytes"
 	"errors"
-	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,8 +15,6 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-const backupKeyFile = "backup.key"
-
 // scryptWork makes a passphrase cost 128 MiB, half of age's default, so that a small machine can restore.
 const scryptWork = 17
 
@@ -28,6 +23,7 @@ type backupKeys struct {
 	recipients []string
 	passphrase string // a file
 	file       string // of age identities
+	renew      bool   // replace the default key
 	config     string // of the node beside whose admin key file lies by default
 }
 
@@ -62,20 +58,20 @@ func (k *backupKeys) readPassphrase() (string, error) {
 	return line, nil
 }
 
-func (k *backupKeys) readIdentities() ([]age.Identity, error) {
-	b, err := readSmall(k.file)
+func readIdentities(path string) ([]age.Identity, error) {
+	b, err := readSmall(path)
 	if err != nil {
 		return nil, cli.Fail("read the backup key", err)
 	}
 	ids, err := age.ParseIdentities(bytes.NewReader(b))
 	if err != nil { // its text may quote a secret
-		return nil, cli.Fail("read the backup key "+k.file, errors.New("it is not a file of age keys"))
+		return nil, cli.Fail("read the backup key "+path, errors.New("it is not a file of age keys"))
 	}
 	return ids, nil
 }
 
-// encryptTo returns the recipients of a new backup. It creates k.file if that is needed and missing.
-func (k *backupKeys) encryptTo(notes io.Writer) (to []age.Recipient, err error) {
+// chosenRecipients returns the recipients that the flags name, or none.
+func (k *backupKeys) chosenRecipients() (to []age.Recipient, err error) {
 	if len(k.recipients) > 0 {
 		if to, err = age.ParseRecipients(strings.NewReader(strings.Join(k.recipients, "\n"))); err != nil {
 			return nil, cli.Usage("--recipient: want an age public key, which begins with age1")
@@ -94,27 +90,7 @@ func (k *backupKeys) encryptTo(notes io.Writer) (to []age.Recipient, err error) 
 		r.SetWorkFactor(scryptWork)
 		return []age.Recipient{r}, nil
 	}
-	if _, err := os.Lstat(k.file); errors.Is(err, fs.ErrNotExist) {
-		id, err := age.GenerateHybridIdentity()
-		if err == nil {
-			err = safefile.Replace(k.file, []byte(id.String()+"\n"))
-		}
-		if err != nil {
-			return nil, cli.Fail("create the backup key", err)
-		}
-		fmt.Fprintf(notes, "Created %s. Copy it to another machine now: no backup can be read without it.\n",
-			k.file)
-	}
-	ids, err := k.readIdentities()
-	for _, id := range ids {
-		switch id := id.(type) {
-		case *age.HybridIdentity:
-			to = append(to, id.Recipient())
-		case *age.X25519Identity:
-			to = append(to, id.Recipient())
-		}
-	}
-	return to, err
+	return nil, nil
 }
 
 // identities returns the keys that may open the backup at path.
@@ -142,19 +118,22 @@ func (k *backupKeys) identities(a *app, path string) ([]age.Identity, error) {
 			Cause: errors.New("its key was not found; give --identity or --passphrase-file"),
 			Needs: []string{"--identity", backupKeyFile}}
 	}
-	return k.readIdentities()
+	return readIdentities(k.file)
 }
 
-// keep copies the key of a restored backup to dir, so that the next backup uses the same one. A key under
-// another name may be a personal one, and stays where it is.
-func (k *backupKeys) keep(dir string) error {
-	to := filepath.Join(dir, backupKeyFile)
-	if _, err := os.Lstat(to); err == nil || filepath.Base(k.file) != backupKeyFile {
+// keep makes the next backup in dir use the keys that have opened a restored one. A private key under another name
+// than the default may be a personal one, and stays where it is.
+func (k *backupKeys) keep(dir string, ids []age.Identity) error {
+	pair, public := backupKeyPair{dir: dir}, publicKeys(ids)
+	if len(public) == 0 || exists(pair.private()) || exists(pair.public()) {
 		return nil
+	}
+	if err := pair.writePublic(public); err != nil || filepath.Base(k.file) != backupKeyFile {
+		return err
 	}
 	b, err := readSmall(k.file)
 	if err != nil {
 		return err
 	}
-	return safefile.Replace(to, b)
+	return safefile.Replace(pair.private(), b)
 }

@@ -168,7 +168,8 @@ func parseOwner(s string) (uid, gid int, err error) {
 func chownTree(dir string, uid, gid int) error {
 	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		// A node that is broken into must not get these.
-		if name := filepath.Base(path); err != nil || name == node.AdminKeyFile || name == backupKeyFile {
+		name := filepath.Base(path)
+		if err != nil || name == node.AdminKeyFile || name == backupKeyFile || name == backupPublicFile {
 			return err
 		}
 		return os.Lchown(path, uid, gid)

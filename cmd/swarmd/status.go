@@ -158,8 +158,8 @@ func printStatus(w io.Writer, s *node.Status) error {
 		ready = "NOT READY: " + s.NotReady
 	}
 	fmt.Fprintf(w, "cluster %s, node %s (%s): %s\n", s.Cluster, s.Name, node.Short(s.Node), ready)
-	fmt.Fprintf(w, "directory version %d, up %s, %s on disk; %s\n\n", s.DirectoryVersion, s.Uptime(),
-		s.Disk(), s.Admission())
+	fmt.Fprintf(w, "directory version %d, up %s, %s on disk; %s\n%s\n\n", s.DirectoryVersion, s.Uptime(),
+		s.Disk(), s.Admission(), s.Backup())
 	if err := printNodes(w, s); err != nil {
 		return err
 	}

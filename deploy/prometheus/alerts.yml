@@ -59,6 +59,14 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has under 1 GB free, or fills within a day"
           remedy: Free space, or lower file-bytes and file-days with "swarmd limit set".
+      # The metric exists once a backup has been saved.
+      - alert: StarlingBackupOld
+        expr: min by (job) (swarmd_backup_age_seconds) > 8 * 24 * 3600
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup is {{ $value | humanizeDuration }} old"
+          remedy: Run "swarmd backup save", and check the job that should have.
       - alert: StarlingProblems
         expr: max by (job) (swarmd_problems) > 0
         for: 30m

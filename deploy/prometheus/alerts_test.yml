@@ -13,6 +13,7 @@ tests:
       - {series: 'swarmd_directory_valid_seconds{job="swarmd", instance="a"}', values: 83000x60 40000x60}
       - {series: 'swarmd_swarm_lag_entries{job="swarmd", instance="a", swarm="1"}', values: 3x60 50000x60}
       - {series: 'swarmd_disk_free_bytes{job="swarmd", instance="a"}', values: 2e10x60 5e8x60}
+      - {series: 'swarmd_backup_age_seconds{job="swarmd", instance="a"}', values: 86400x60 700000x60}
       - {series: 'swarmd_problems{job="swarmd", instance="a"}', values: 0x60 2x60}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 60m, exp_samples: []}
@@ -27,4 +28,5 @@ tests:
           - {labels: '{alertname="StarlingDirectoryNotRenewed"}', value: 1}
           - {labels: '{alertname="StarlingReplicaLags"}', value: 1}
           - {labels: '{alertname="StarlingDiskFilling"}', value: 1}
+          - {labels: '{alertname="StarlingBackupOld"}', value: 1}
           - {labels: '{alertname="StarlingProblems"}', value: 1}

@@ -33,7 +33,8 @@ var realTimeInGate = map[string][]string{
 		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection", "TestGuide",
 		"TestDocumentedCommandsParse"},
 	"cmd/swarmd": {"TestScripts", "TestCheckDiskReportsDamageOfAStoppedNode",
-		"TestFounderInvitesBacksUpAndRestores", "TestOperatorEnablesTheWebApp"},
+		"TestFounderInvitesBacksUpAndRestores", "TestOperatorEnablesTheWebApp",
+		"TestSavedKeyOpensEveryLaterBackup"},
 
 	// These run the go command.
 	"internal/account": {"TestKnownAnswersOfTheHPKESuite"},

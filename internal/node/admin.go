@@ -41,7 +41,7 @@ func (p *parts) serveAdmin(ctx context.Context) error {
 	p.handleOrders(mux)
 	p.handleUsers(mux)
 	p.handleWeb(mux)
-	mux.HandleFunc("POST /v1/backup", p.sendBackup)
+	p.handleBackups(mux)
 	mux.HandleFunc("POST /v1/check", p.checkDisk)
 	mux.HandleFunc("POST /v1/swarms/accept", p.acceptCopy)
 	mux.HandleFunc("POST /v1/removal", p.planRemoval)

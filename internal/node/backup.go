@@ -47,6 +47,33 @@ func (n *Node) openBackup(ctx context.Context, permit cluster.Permit) (io.Reader
 	return io.MultiReader(stream...), b, nil
 }
 
+func (p *parts) handleBackups(mux *http.ServeMux) {
+	mux.HandleFunc("POST /v1/backup", p.sendBackup)
+	mux.HandleFunc("GET /v1/backup/record", func(w http.ResponseWriter, _ *http.Request) {
+		answer(w, p.cluster.BackupRecord(), nil)
+	})
+	mux.HandleFunc("POST /v1/backup/record", func(w http.ResponseWriter, r *http.Request) {
+		var record cluster.BackupRecord
+		err := readJSON(w, r, &record)
+		if err == nil {
+			err = p.cluster.RecordBackup(record)
+		}
+		answer(w, struct{}{}, err)
+	})
+}
+
+// BackupRecord returns what the node knows of the backups that were saved through it. Errors: Unavailable (no node
+// answers), Invalid (it runs an earlier release).
+func (a *Admin) BackupRecord(ctx context.Context) (r cluster.BackupRecord, err error) {
+	err = a.ask(ctx, http.MethodGet, "backup/record", nil, &r)
+	return r, err
+}
+
+// RecordBackup tells the node that a backup is complete. Errors: those of BackupRecord.
+func (a *Admin) RecordBackup(ctx context.Context, r cluster.BackupRecord) error {
+	return a.ask(ctx, http.MethodPost, "backup/record", r, new(struct{}))
+}
+
 func (p *parts) sendBackup(w http.ResponseWriter, r *http.Request) {
 	var permit cluster.Permit
 	if err := readJSON(w, r, &permit); err != nil {

@@ -47,6 +47,7 @@ var (
 	descUsers     = desc("users", "users that the cluster knows and has not revoked")
 	descFree      = desc("disk_free_bytes", "bytes that are free on the disk of the data directory")
 	descBlocked   = desc("blocked_ports", "ports of running nodes that other nodes cannot reach")
+	descBackupAge = desc("backup_age_seconds", "time since the last backup; absent if none is recorded")
 	descBuildInfo = desc("build_info", "version of this binary", "version", "go")
 )
 
@@ -66,7 +67,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descReady, descVersion, descValid, descNodes, descHosted,
 		descLeader, descLeads,
 		descApplied, descLag, descDisk, descProblems, descCircuits, descCreates, descBuildInfo,
-		descCalls, descCallBytes, descCallDrops, descUsers, descFree, descBlocked, descPushes} {
+		descCalls, descCallBytes, descCallDrops, descUsers, descFree, descBlocked, descPushes, descBackupAge} {
 		ch <- d
 	}
 }
@@ -102,6 +103,9 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(descBlocked, float64(s.Blocked))
 	if s.ValidUntil != 0 {
 		gauge(descValid, time.Until(time.UnixMilli(s.ValidUntil)).Seconds())
+	}
+	if s.BackupAgeMS != nil {
+		gauge(descBackupAge, float64(*s.BackupAgeMS)/1000)
 	}
 	type class struct{ state, reachable string }
 	classes := make(map[class]int)

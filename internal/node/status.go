@@ -41,6 +41,10 @@ type Status struct {
 	Ports   []PortCheck `json:"ports"`
 	Blocked int         `json:"blocked_ports"` // on running nodes
 
+	// The newest backup that a node which answers has recorded. Both are absent if there is none.
+	LastBackup  int64  `json:"last_backup,omitempty"`
+	BackupAgeMS *int64 `json:"backup_age_ms,omitempty"`
+
 	Web *webgate.State `json:"web,omitempty"` // this node's web endpoint
 }
 
@@ -137,6 +141,9 @@ func (n *Node) Status(ctx context.Context) Status {
 		return s
 	}
 	s.add(c.Status(ctx))
+	if s.LastBackup != 0 {
+		s.BackupAgeMS = new(max(0, c.Now().UnixMilli()-s.LastBackup))
+	}
 	s.Web = n.endpoint.Load().state()
 	if s.Web != nil && s.Web.Problem != "" {
 		s.Problems = append(s.Problems, StatusProblem{"web endpoint " + s.Web.URL + ": " + s.Web.Problem,
@@ -167,6 +174,7 @@ var shows = regexp.MustCompile(`^(status|web status|(node|swarm|signer) (list|sh
 
 func (s *Status) add(c cluster.Status) {
 	s.DirectoryVersion, s.DiskBytes = c.DirectoryVersion, c.DiskBytes
+	s.LastBackup = int64(c.LastBackup)
 	s.Users, s.Blocked, s.Caveats = c.Users, c.Blocked, append(s.Caveats, c.Caveats...)
 	for _, p := range c.Ports {
 		s.Ports = append(s.Ports, PortCheck{idText(p.Node), idText(p.From), p.Addr, p.Protocol, p.Purpose,
@@ -371,6 +379,23 @@ func (s Status) Admission() string {
 		return users + ", by invitation only"
 	}
 	return users + ", open to anyone who has the link"
+}
+
+// Backup describes the age of the last backup.
+func (s Status) Backup() string {
+	if s.BackupAgeMS == nil {
+		return "no backup is recorded"
+	}
+	age := time.Duration(*s.BackupAgeMS) * time.Millisecond
+	switch {
+	case age < 2*time.Minute:
+		return "last backup just now"
+	case age < 2*time.Hour:
+		return fmt.Sprintf("last backup %d minutes ago", age/time.Minute)
+	case age < 48*time.Hour:
+		return fmt.Sprintf("last backup %d hours ago", age/time.Hour)
+	}
+	return fmt.Sprintf("last backup %d days ago", age/(24*time.Hour))
 }
 
 // Free returns the free space on the node's disk, or "-".

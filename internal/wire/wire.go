@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
@@ -256,6 +257,8 @@ type NodeStatus struct {
 	CallerReceipts   [][]byte // the caller's own receipts, each of ReceiptSize bytes
 	GossipAddr       string   // empty before protocol 3
 	FreeBytes        uint64   // of its disk; 0: unknown
+
+	LastBackup unixms.Time // of those saved through this node; 0: none
 }
 
 // GroupStatus is a node's view of one group that it hosts.
@@ -313,7 +316,7 @@ func readSnapshot(p *pb.SnapshotStatus) (*SnapshotStatus, error) {
 func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	p := &pb.StatusResponse{Name: clip(s.Name, MaxNodeName), DirectoryVersion: s.DirectoryVersion,
 		DiskBytes: s.DiskBytes, NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts,
-		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes}
+		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes, LastBackupMs: int64(s.LastBackup)}
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
 			Last: g.Last, LastTerm: g.LastTerm, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
@@ -342,7 +345,8 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 	}
 	s := &NodeStatus{Name: p.GetName(), DirectoryVersion: p.GetDirectoryVersion(), DiskBytes: p.GetDiskBytes(),
 		Now: time.UnixMilli(p.GetNowMs()), Problems: p.GetProblems(), Instance: p.GetInstance(),
-		CallerReceipts: p.GetCallerReceipts(), GossipAddr: p.GetGossipAddr(), FreeBytes: p.GetFreeBytes()}
+		CallerReceipts: p.GetCallerReceipts(), GossipAddr: p.GetGossipAddr(), FreeBytes: p.GetFreeBytes(),
+		LastBackup: unixms.Time(p.GetLastBackupMs())}
 	if slices.ContainsFunc(s.CallerReceipts, func(r []byte) bool { return len(r) != ReceiptSize }) {
 		return nil, bad("status has a malformed receipt")
 	}

@@ -939,7 +939,9 @@ type StatusResponse struct {
 	// The address at which other nodes reach this node's gossip; empty before protocol 3.
 	GossipAddr string `protobuf:"bytes,9,opt,name=gossip_addr,json=gossipAddr,proto3" json:"gossip_addr,omitempty"`
 	// Bytes that are free on the disk of the data directory; 0 if unknown.
-	FreeBytes     uint64 `protobuf:"varint,10,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	FreeBytes uint64 `protobuf:"varint,10,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	// When the newest backup that was saved through this node began, Unix milliseconds; 0 if none is recorded.
+	LastBackupMs  int64 `protobuf:"varint,11,opt,name=last_backup_ms,json=lastBackupMs,proto3" json:"last_backup_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1040,6 +1042,13 @@ func (x *StatusResponse) GetGossipAddr() string {
 func (x *StatusResponse) GetFreeBytes() uint64 {
 	if x != nil {
 		return x.FreeBytes
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetLastBackupMs() int64 {
+	if x != nil {
+		return x.LastBackupMs
 	}
 	return 0
 }
@@ -1889,7 +1898,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\x04R\binstance\x12\x1b\n" +
-	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\"\xda\x02\n" +
+	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\"\x80\x03\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x11directory_version\x18\x01 \x01(\x04R\x10directoryVersion\x12\x1d\n" +
 	"\n" +
@@ -1904,7 +1913,8 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"gossipAddr\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\n" +
-	" \x01(\x04R\tfreeBytes\"\xaa\x03\n" +
+	" \x01(\x04R\tfreeBytes\x12$\n" +
+	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\"\xaa\x03\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
