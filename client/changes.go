@@ -102,8 +102,12 @@ func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 			}
 		}
 		old.Text = text
+		edited, err := content.Fit(old)
+		if err != nil {
+			return nil, err
+		}
 		return &bodyv1.Body{Kind: &bodyv1.Body_Edit{Edit: &bodyv1.Edit{MessageId: h.ref.ID[:],
-			Text: old}}, Expire: expire}, nil
+			Text: edited}}, Expire: expire}, nil
 	})
 }
 

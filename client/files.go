@@ -91,6 +91,11 @@ func (c *Client) checkFiles(m *Outgoing) error {
 		return fault.New(fault.Invalid, op, "retention of %.3g days, want 1 minute to %d days (the limit "+
 			"of this cluster)", m.Keep.Hours()/24, days)
 	}
+	for _, a := range m.Forward {
+		if a.file == nil {
+			return fault.New(fault.Invalid, op, "%q is not a file of a message, so it cannot be forwarded", a.Name)
+		}
+	}
 	for _, f := range m.Files {
 		switch limit := c.files.Limit(); {
 		case f.Data == nil:

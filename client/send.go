@@ -37,7 +37,7 @@ type Outgoing struct {
 	Mentions []ident.AccountID
 
 	Files   []File       // uploaded before the message is sent
-	Forward []Attachment // files of other messages; at most MaxFiles in all
+	Forward []Attachment // files of other messages; at most MaxFiles in all, whose previews are shrunk to fit
 	// Keep is how long nodes keep Files, from a minute to the cluster's limit. 0 means as long as the
 	// message, 14 days.
 	Keep time.Duration
@@ -233,6 +233,10 @@ func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte
 			return nil, err
 		}
 		text.Quote = q
+	}
+	text, err := content.Fit(text)
+	if err != nil {
+		return nil, err
 	}
 	b := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.convs.ExpireOf(p.Account,
 		(*conv.Timer)(m.Expire))}

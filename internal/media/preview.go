@@ -21,6 +21,8 @@ const (
 	// MaxPreview is the size of the largest preview in bytes.
 	MaxPreview = 8 << 10
 
+	// previewSide is the length of a preview's longer side in pixels, unless it has to be smaller.
+	previewSide = 192
 	// maxDecoded admits a JPEG of 200 megapixels, or a progressive JPEG or a PNG of 50.
 	maxDecoded = 384 << 20
 )
@@ -28,7 +30,6 @@ const (
 // Preview returns a picture's size in pixels as it is shown, and a small JPEG of it. A picture with more than
 // most pixels has no preview, and one that cannot be read has no size either.
 func Preview(b []byte, most int) (width, height int, small []byte) {
-	const side = 192
 	p, ok := inspect(b)
 	if !ok {
 		return 0, 0, nil
@@ -37,15 +38,36 @@ func Preview(b []byte, most int) (width, height int, small []byte) {
 	if p.orientation >= 5 {
 		width, height = height, width
 	}
-	img, err := p.decode(side, most)
-	for n := side; err == nil && n >= side/8; n /= 2 {
+	img, err := p.decode(previewSide, most)
+	if err != nil {
+		return width, height, nil
+	}
+	return width, height, encodeWithin(img, MaxPreview)
+}
+
+// Shrink returns a preview with at most size bytes: the given one if it fits, or else a smaller copy. It returns nil if
+// there is none. The preview may be untrusted.
+func Shrink(preview []byte, size int) []byte {
+	if len(preview) <= size {
+		return preview
+	}
+	img, err := Shown(preview, previewSide, 1<<20)
+	if err != nil {
+		return nil
+	}
+	return encodeWithin(img, size)
+}
+
+// encodeWithin returns the largest JPEG of img with at most size bytes, or nil.
+func encodeWithin(img image.Image, size int) []byte {
+	for side := previewSide; side >= previewSide/8; side = side * 5 / 6 {
 		var out bytes.Buffer
-		if jpeg.Encode(&out, scaled(img, n, draw.BiLinear), &jpeg.Options{Quality: 60}) == nil &&
-			out.Len() <= MaxPreview {
-			return width, height, out.Bytes()
+		err := jpeg.Encode(&out, scaled(img, side, draw.BiLinear), &jpeg.Options{Quality: 60})
+		if err == nil && out.Len() <= size {
+			return out.Bytes()
 		}
 	}
-	return width, height, nil
+	return nil
 }
 
 // Shown returns a picture upright and on white, scaled down until its longer side has at most side pixels. It

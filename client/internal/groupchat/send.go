@@ -99,6 +99,10 @@ func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 			return sent, err
 		}
 	}
+	text, err = content.Fit(text)
+	if err != nil {
+		return sent, err
+	}
 	var expire *bodyv1.Timer
 	if m.Expire != nil && m.Expire.After > 0 {
 		expire = m.Expire.Body()
