@@ -3,6 +3,7 @@ package browser
 import (
 	"bytes"
 	"crypto/rand"
+	"fmt"
 	"image"
 	"image/png"
 	"os"
@@ -127,4 +128,23 @@ func TestVoiceMessagesInteroperateWithTheCommandLine(t *testing.T) {
 	p.press("Pause voice message")
 	p.screen("voice")
 	alice.eventually(`"played":true`, "log", bob.id, "--json")
+}
+
+func TestManyPicturesAreSentAsSeveralAlbums(t *testing.T) {
+	testenv.Long(t)
+	alice, bob := friends(t)
+	a, b := alice.open(), bob.open()
+	a.press("Bob", "Attach files")
+	b.press("Alice")
+	var paths []string
+	for i := range 40 {
+		paths = append(paths, picture(t, fmt.Sprintf("%02d.png", i), 300+i, 200))
+	}
+	a.attach(paths...)
+	a.until(`document.querySelectorAll('.staged').length === 40`)
+	a.say("the holiday")
+	b.sees("the holiday")
+	b.until(`[...document.querySelectorAll('.msg')].map((m) => m.querySelectorAll('.picture').length)
+		.filter(Boolean).join() === '32,8'`)
+	b.screen("albums")
 }

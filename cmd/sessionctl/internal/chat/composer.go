@@ -153,9 +153,13 @@ func (m *Model) typed(msg tea.Msg) tea.Cmd {
 func (m *Model) send() tea.Cmd {
 	typed, id, w := strings.TrimRight(m.write.Value(), " \n"), m.thread.id, &m.write
 	files, replyTo := w.files, w.replyTo
-	undo := func() {
-		if m.thread.id == id && w.Value() == "" && w.files == nil && w.edits == nil {
-			w.files, w.replyTo = files, replyTo
+	undo := func(filesSent int) {
+		if m.thread.id != id || w.Value() != "" || w.files != nil || w.edits != nil {
+			return
+		}
+		w.files = files[filesSent:]
+		if filesSent == 0 {
+			w.replyTo = replyTo
 			w.SetValue(typed)
 		}
 	}
@@ -171,7 +175,7 @@ func (m *Model) send() tea.Cmd {
 		var args []string
 		if args, r.Text = CommandIn(typed, id); args != nil {
 			w.Reset()
-			return tea.Batch(m.saveDraft(), m.runCommand(args, undo))
+			return tea.Batch(m.saveDraft(), m.runCommand(args, func() { undo(0) }))
 		}
 	}
 	if replyTo != nil {
@@ -188,17 +192,31 @@ func (m *Model) send() tea.Cmd {
 	return cmd
 }
 
-// submit sends a message. undo is called only if it was not queued, so that it cannot be sent twice.
-func (m *Model) submit(r sessionapi.SendRequest, undo func()) tea.Cmd {
-	queued := false
+// submit sends a message, and further ones for the files that do not fit into it. After a failure, undo restores only
+// the part that was not queued, so that nothing is sent twice.
+func (m *Model) submit(r sessionapi.SendRequest, undo func(filesSent int)) tea.Cmd {
+	queued, filesSent := false, 0
 	send := func(ctx context.Context) (outcome, error) {
-		sent, err := m.svc.Send(ctx, r)
-		queued = len(sent) > 0
-		return outcome{}, err
+		for !queued {
+			part := r
+			if filesSent > 0 {
+				part = sessionapi.SendRequest{To: r.To}
+			}
+			part.Files = r.Files[filesSent:min(filesSent+client.MaxFiles, len(r.Files))]
+			sent, err := m.svc.Send(ctx, part)
+			if len(sent) > 0 {
+				filesSent += len(part.Files)
+				queued = filesSent == len(r.Files)
+			}
+			if err != nil || len(sent) == 0 {
+				return outcome{}, err
+			}
+		}
+		return outcome{}, nil
 	}
 	failed := func(error) {
 		if !queued {
-			undo()
+			undo(filesSent)
 		}
 	}
 	if r.Files != nil { // reading them must not delay other messages

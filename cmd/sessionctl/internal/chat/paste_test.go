@@ -1,6 +1,8 @@
 package chat
 
 import (
+	"errors"
+	"fmt"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -114,4 +116,21 @@ func TestUncleanFilesNeedConsent(t *testing.T) {
 	if d.write.Value() != "" || d.write.files != nil {
 		t.Errorf("after agreeing: got %q and %q, want an empty composer", d.write.Value(), d.write.files)
 	}
+}
+
+func TestManyFilesAreSplitIntoMessages(t *testing.T) {
+	var paths []string
+	for i := range 2*client.MaxFiles + 1 {
+		paths = append(paths, fmt.Sprintf("/%d.jpg", i))
+	}
+	d := newTester(t, busy(), Options{Conversation: bob.String()}, 80, 30)
+	d.tell(filesMsg(paths))
+	d.acct.failSent = errors.New("no answer")
+	d.press("holiday", "enter")
+	if d.write.Value() != "" || !slices.Equal(d.write.files, paths[32:]) {
+		t.Fatalf("after a failure: got %q and %q, want only the files that were not queued", d.write.Value(), d.write.files)
+	}
+	d.acct.failSent = nil
+	d.press("enter")
+	d.did("send holiday + "+strings.Join(paths[:32], " + "), "send  + "+strings.Join(paths[32:64], " + "), "send  + "+paths[64])
 }

@@ -10,7 +10,7 @@ import {transport} from './transport.js';
 let staged = [];
 let stagedChanged = () => {};
 
-const maxFiles = 32;
+const maxAlbumFiles = 32;
 const maxAlbumBytes = 48 << 20;
 
 /** @param {() => void} handler called when the open conversation's files change */
@@ -68,16 +68,13 @@ function stage(files) {
   const {peer, canWrite, fileLimit = Infinity} = tab.state;
   if (!peer || !canWrite || !files) return;
   for (const file of Array.from(files)) {
-    if (waiting().length === maxFiles) {
-      toast(`You can send ${maxFiles} files at once`);
-      break;
-    }
     if (file.size > fileLimit) {
       toast(`${file.name} is larger than ${Math.floor(fileLimit / 2 ** 20)} MiB`);
       continue;
     }
     const remove = element('button', {'class': 'icon', 'aria-label': `Remove ${file.name}`}, '×');
-    const face = isPicture(file) ? element('img', {src: URL.createObjectURL(file), alt: file.name}) :
+    const face = isPicture(file) ?
+      element('img', {loading: 'lazy', src: URL.createObjectURL(file), alt: file.name}) :
       element('bdi', {class: 'name'}, file.name);
     /** @type {Staged} */
     const entry = {file, peer, tile: element('div', {class: 'staged'}, face, remove), frame: firstFrame(file)};
@@ -115,20 +112,38 @@ export function upload(args, files, watch) {
 }
 
 /**
- * Sends the waiting pictures as one message, and every other file as its own. The first carries the text.
+ * Divides files into messages: pictures into albums, in their order, and every other file into its own.
+ * @param {Staged[]} entries
+ * @returns {Staged[][]}
+ */
+function intoMessages(entries) {
+  /** @type {Staged[][]} */
+  const messages = [];
+  /** @type {Staged[]} */
+  let album = [];
+  for (const entry of entries) {
+    if (!isPicture(entry.file)) {
+      messages.push([entry]);
+      continue;
+    }
+    const bytes = album.reduce((sum, s) => sum + s.file.size, entry.file.size);
+    if (album.length === 0 || album.length === maxAlbumFiles || bytes > maxAlbumBytes) {
+      album = [];
+      messages.push(album);
+    }
+    album.push(entry);
+  }
+  return messages;
+}
+
+/**
+ * Sends the waiting files. The first message carries the text.
  * @param {import('./socket.js').Args} args
  * @returns {Promise<string>} an error's text if the first was not sent, or ''
  */
 export async function sendStaged(args) {
-  /** @type {Staged[][]} */
-  const messages = [];
-  for (const entry of waiting()) {
-    const album = messages.find((m) => isPicture(m[0].file) && isPicture(entry.file) &&
-      m.reduce((sum, s) => sum + s.file.size, entry.file.size) <= maxAlbumBytes);
-    if (album) album.push(entry);
-    else messages.push([entry]);
-    entry.cancel = () => unstage([entry]);
-  }
+  const messages = intoMessages(waiting());
+  for (const entry of messages.flat()) entry.cancel = () => unstage([entry]);
   show();
   let first = true;
   for (const message of messages) {
