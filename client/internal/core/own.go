@@ -66,7 +66,7 @@ func (c *Core) OwnKey(ctx context.Context, ns envelope.Namespace, key [envelope.
 	return only(resp), nil
 }
 
-// OwnRead reads namespaces of the own mailbox from the beginning, as Read does. It restarts if the account's
+// OwnRead reads the current contents of namespaces of the own mailbox, as Read does. It restarts if the account's
 // generation changes.
 func (c *Core) OwnRead(ctx context.Context, take func([]envelope.Envelope) error,
 	namespaces ...envelope.Namespace) error {
@@ -76,7 +76,7 @@ func (c *Core) OwnRead(ctx context.Context, take func([]envelope.Envelope) error
 			return err
 		}
 		_, err = c.Read(ctx, Range{Purpose: PurposeInbox, Mailbox: c.Mailbox, Namespaces: namespaces,
-			Key: key}, take)
+			Key: key, Current: true}, take)
 		return err
 	})
 }

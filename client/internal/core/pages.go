@@ -23,7 +23,10 @@ type Range struct {
 	// MinSeq is an unverified hint of a sequence number that the mailbox has reached; 0: none. Lagging
 	// replicas get reachTimeout to catch up.
 	MinSeq envelope.Seq
-	Extra  []envelope.Op // sent with the first page; the results are not confirmed
+	// Current is for callers that act on the absence of an envelope. The swarm's leader answers, and a second replica
+	// confirms even an empty page. Two other replicas could lag alike, such as after a restart.
+	Current bool
+	Extra   []envelope.Op // sent with the first page; the results are not confirmed
 	// Peek, if set, sees each non-empty page before it is confirmed. The page may be forged.
 	Peek func([]envelope.Envelope)
 
@@ -35,14 +38,14 @@ const reachTimeout = 2 * time.Second
 
 // Read passes the pages of a range to take in order and returns the results of s.Extra. A second replica
 // confirms each page, so that a single node cannot invent, withhold, reorder or renumber envelopes. An empty
-// result is trusted without confirmation if After is not 0 and MinSeq is 0: a caller that misses something
-// learns of it from a later rejection.
+// result is trusted without confirmation if After is set but neither MinSeq nor Current: a caller that misses
+// something learns of it from a later rejection.
 //
 // Errors: NotFound (there is no such mailbox), Unavailable (no replica responds, or no two agree), those of
 // Request, and take's.
 func (c *Core) Read(ctx context.Context, s Range,
 	take func([]envelope.Envelope) error) (beside []envelope.Result, err error) {
-	s.doubtful = s.doubtful || s.MinSeq > 0
+	s.doubtful = s.doubtful || s.MinSeq > 0 || s.Current
 	for {
 		page, rest, err := c.page(ctx, &s)
 		if err != nil {
@@ -69,6 +72,10 @@ func (c *Core) page(ctx context.Context, s *Range) (page envelope.Result, beside
 	err error) {
 	r := &envelope.Request{Mailbox: s.Mailbox, MinSeq: s.MinSeq, Mode: envelope.Each,
 		Ops: append([]envelope.Op{envelope.Retrieve{Namespaces: s.Namespaces, After: s.After}}, s.Extra...)}
+	if s.Current {
+		// Only the leader may report that a record is missing, and no mailbox has one for day 0.
+		r.Ops = append(r.Ops, envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(0)})
+	}
 	var early *SecondOpinion
 	if s.After == 0 || s.doubtful { // even an empty page needs a proof, and most ranges have only one page
 		ctx, early = c.AskAlongside(ctx, s.Purpose, &envelope.Request{Mailbox: s.Mailbox, Mode: envelope.Each,
@@ -98,7 +105,7 @@ func (c *Core) page(ctx context.Context, s *Range) (page envelope.Result, beside
 	if page = resp.Results[0]; page.Err != nil {
 		return page, nil, page.Err
 	}
-	return page, resp.Results[1:], nil
+	return page, resp.Results[1 : 1+len(s.Extra)], nil
 }
 
 // digest returns the operation that requests the digest of the whole range.

@@ -182,7 +182,7 @@ func (c *Manager) storeLinkRequest(ctx context.Context, root *account.Root,
 
 // ownRecipient returns the own account's public records, as a sender sees them.
 func (c *Manager) ownRecipient(ctx context.Context) (to account.Recipient, head envelope.Seq, err error) {
-	pub, err := c.people.FetchPublic(ctx, core.PurposeInbox, c.core.Mailbox, 0, 0)
+	pub, err := c.people.FetchPublic(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox})
 	if err != nil {
 		return to, 0, err
 	}

@@ -46,16 +46,17 @@ func (c *Syncer) PublishAccess(ctx context.Context) error {
 	}
 	put := envelope.Store{Namespace: envelope.Access, Key: envelope.AccessEntry(want), Body: want[:]}
 	_, err = c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
-		have, _, err := c.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{
-			envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Access}}}})
+		old := envelope.Delete{Namespace: envelope.Access}
+		err := c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
+			for i := range page {
+				if page[i].Key != put.Key {
+					old.Hashes = append(old.Hashes, c.hashOf(&page[i]))
+				}
+			}
+			return nil
+		}, envelope.Access)
 		if err != nil {
 			return nil, err
-		}
-		old := envelope.Delete{Namespace: envelope.Access}
-		for _, e := range have.Results[0].Envelopes {
-			if e.Key != put.Key {
-				old.Hashes = append(old.Hashes, envelope.HashOf(c.core.Mailbox, e.Namespace, e.Key, e.Body))
-			}
 		}
 		if len(old.Hashes) == 0 {
 			return &envelope.Request{Ops: []envelope.Op{put}}, nil

@@ -349,7 +349,7 @@ func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.T
 		return at, err
 	}
 	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
-		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead})
+		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead, Current: true})
 	for _, e := range certs {
 		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {
 			if l.Cert.Kind == account.CertRecover {

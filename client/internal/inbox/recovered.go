@@ -35,7 +35,7 @@ func (c *Inbox) fetchReplacedCerts(ctx context.Context, id ident.AccountID) ([]a
 	if err != nil || !needed {
 		return nil, err
 	}
-	public, err := c.people.FetchPublic(ctx, core.PurposeFetch, p.Mailbox(), 0, 0)
+	public, err := c.people.FetchPublic(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(), Current: true})
 	if core.IsGone(err) {
 		return nil, nil
 	}

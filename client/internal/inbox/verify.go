@@ -132,23 +132,39 @@ func (c *Inbox) verify(ctx context.Context, id ident.AccountID, room chan struct
 	}
 }
 
-// fetchCerts fetches an account's certificates, confirmed by two replicas, and applies or drops its held mail.
+// fetchCerts fetches an account's certificates and applies its held mail. It drops mail as forged only after a second
+// read, from the swarm's leader, has not verified it either.
 func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool, left int, err error) {
 	p, err := c.people.Lookup(id)
 	if err != nil {
 		return false, 0, err
 	}
-	within, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
+	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
-	err = c.people.Fetch(within, id, p.CertsHead)
+	err = c.people.Fetch(ctx, id, p.CertsHead)
 	if err != nil && !core.IsGone(err) {
 		return false, 0, err
 	}
-	log, err := c.fetchReplacedCerts(within, id)
+	proven, left, err = c.applyHeld(ctx, id, 0)
+	if err != nil || left == 0 {
+		return proven, left, err
+	}
+	before := unixms.Of(c.core.Net.Now().Add(-settled))
+	err = c.people.FetchCurrent(ctx, id)
+	if err != nil && !core.IsGone(err) {
+		return proven, left, err
+	}
+	provenNow, left, err := c.applyHeld(ctx, id, before)
+	return proven || provenNow, left, err
+}
+
+// applyHeld runs applyVerified with the stored certificates of an account.
+func (c *Inbox) applyHeld(ctx context.Context, id ident.AccountID, before unixms.Time) (proven bool, left int,
+	err error) {
+	log, err := c.fetchReplacedCerts(ctx, id)
 	if err != nil {
 		return false, 0, err
 	}
-	before := unixms.Of(c.core.Net.Now().Add(-settled))
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		proven, left, err = c.applyVerified(tx, fx, id, nil, log, before)
 		if err != nil {
@@ -157,6 +173,12 @@ func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool
 		return c.queueReceipts(tx, fx)
 	})
 	return proven, left, err
+}
+
+// mayAwaitReplay reports whether a restore of the cluster may have undone the certificates of mail that was stored at a
+// time. Its sender then stores them again.
+func (c *Inbox) mayAwaitReplay(tx *store.Tx, storedAt unixms.Time) bool {
+	return storedAt < c.core.SuspectedAt(tx) && c.core.SuspectsRestore(tx)
 }
 
 // applyVerified applies the held mail of an account that chain verifies, or the stored chain if chain is nil.
@@ -178,7 +200,7 @@ func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID
 		switch {
 		case fault.KindOf(o.err) == fault.NotFound:
 			tx.DropUnverifiedEnvelope(e.Seq)
-		case o.err == nil && !o.in.Verified && e.StoredAt >= before:
+		case o.err == nil && !o.in.Verified && (e.StoredAt >= before || c.mayAwaitReplay(tx, e.StoredAt)):
 			left++
 		default:
 			tx.DropUnverified(e.Seq)

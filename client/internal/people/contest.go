@@ -70,7 +70,7 @@ func (c *People) RefreshCerts(ctx context.Context) error {
 		return err
 	}
 	for _, l := range looks {
-		if err := c.Fetch(ctx, l.Account, 0); err != nil && !core.IsGone(err) {
+		if err := c.FetchCurrent(ctx, l.Account); err != nil && !core.IsGone(err) {
 			return err
 		}
 		err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {

@@ -153,16 +153,25 @@ func (c *People) SealFor(p *Person, m account.Outgoing, now time.Time) (blob []b
 // Fetch updates the certificates and the day key of an account. minSeq is a sequence number that a node reported
 // for the mailbox; it need not exist. Errors: NotFound (the account has no mailbox here), Unavailable.
 func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.Seq) error {
+	return c.fetch(ctx, id, core.Range{MinSeq: minSeq})
+}
+
+// FetchCurrent is Fetch for a caller that acts on the absence of newer certificates. See core.Range.Current.
+func (c *People) FetchCurrent(ctx context.Context, id ident.AccountID) error {
+	return c.fetch(ctx, id, core.Range{Current: true})
+}
+
+func (c *People) fetch(ctx context.Context, id ident.AccountID, r core.Range) error {
 	p, err := c.Lookup(id)
 	if err != nil {
 		return err
 	}
-	after := p.CertsHead
-	public, err := c.FetchPublic(ctx, core.PurposeFetch, p.Mailbox(), after, minSeq)
-	if err == nil && after > 0 && len(public.Certs) == 0 && minSeq != 0 && minSeq != after {
+	r.Purpose, r.Mailbox, r.After = core.PurposeFetch, p.Mailbox(), p.CertsHead
+	public, err := c.FetchPublic(ctx, r)
+	if err == nil && r.After > 0 && len(public.Certs) == 0 && r.MinSeq != 0 && r.MinSeq != r.After {
 		// A store reported a different head than the cached one, which may be wrong.
-		after = 0
-		public, err = c.FetchPublic(ctx, core.PurposeFetch, p.Mailbox(), after, 0)
+		r.After, r.MinSeq = 0, 0
+		public, err = c.FetchPublic(ctx, r)
 	}
 	if core.IsGone(err) {
 		return fault.New(fault.NotFound, "look up "+core.Short(id), "no such account in cluster %q",
@@ -184,27 +193,6 @@ func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.
 	return errors.Join(err, c.lookForContest(ctx, id))
 }
 
-// FetchCurrent updates the certificates of an account for a caller that acts on the absence of newer ones. Fetch
-// accepts the answer of a single replica, which may lag or lie. Here the swarm's leader answers and a second replica
-// confirms. Errors: NotFound (the account has no mailbox here), Unavailable.
-func (c *People) FetchCurrent(ctx context.Context, id ident.AccountID) error {
-	p, err := c.Lookup(id)
-	if err != nil {
-		return err
-	}
-	// Only the leader may report that a record is missing, and no account has one for day 0.
-	missing := envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(0)}
-	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
-		Namespaces: []envelope.Namespace{envelope.Certs}, After: p.CertsHead, MinSeq: p.CertsHead,
-		Extra: []envelope.Op{missing}})
-	if err != nil || len(certs) == 0 {
-		return err
-	}
-	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		return c.learnPerson(tx, fx, id, public{Certs: certs, Head: certs[len(certs)-1].Seq, Now: c.core.Net.Now()})
-	})
-}
-
 // public holds the records of a mailbox that anyone with the account ID can read.
 type public struct {
 	Certs []envelope.Envelope
@@ -213,17 +201,17 @@ type public struct {
 	Now   time.Time
 }
 
-// FetchPublic reads the certificates after a sequence number, and the day records of today and yesterday.
-// Errors: NotFound (there is no such mailbox), Unavailable.
-func (c *People) FetchPublic(ctx context.Context, purpose string, mailbox ident.MailboxID, after,
-	minSeq envelope.Seq) (public, error) {
-	out := public{Head: after, Now: c.core.Net.Now()}
+// FetchPublic reads the certificates in r, and the day records of today and yesterday. It sets r.Namespaces and
+// r.Extra. Errors: NotFound (there is no such mailbox), Unavailable.
+func (c *People) FetchPublic(ctx context.Context, r core.Range) (public, error) {
+	out := public{Head: r.After, Now: c.core.Net.Now()}
 	today := account.Day(out.Now)
-	certs, days, err := c.core.ReadAll(ctx, core.Range{Purpose: purpose, Mailbox: mailbox,
-		Namespaces: []envelope.Namespace{envelope.Certs}, After: after, MinSeq: minSeq, Extra: []envelope.Op{
-			envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(today)},
-			envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(today - 1)},
-		}})
+	r.Namespaces = []envelope.Namespace{envelope.Certs}
+	r.Extra = []envelope.Op{
+		envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(today)},
+		envelope.RetrieveKey{Namespace: envelope.Days, Key: account.DayKey(today - 1)},
+	}
+	certs, days, err := c.core.ReadAll(ctx, r)
 	if err != nil {
 		return out, err
 	}

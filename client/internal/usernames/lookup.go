@@ -68,7 +68,7 @@ func (n *Names) Lookup(ctx context.Context, name username.Name) (*username.Recor
 	return e.record, nil
 }
 
-// read returns a name's entry as two replicas agree on it. Holders and strangers send the same unsigned
+// read returns a name's current entry as two replicas agree on it. Holders and strangers send the same unsigned
 // requests, so replicas cannot lie to strangers alone. minSeq is as in core.Range.
 func (n *Names) read(ctx context.Context, name username.Name, minSeq envelope.Seq) (e entry, err error) {
 	keys := n.keysOf(name)
@@ -91,7 +91,7 @@ func (n *Names) read(ctx context.Context, name username.Name, minSeq envelope.Se
 		}
 	}
 	all, _, err := n.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: keys.Mailbox,
-		Namespaces: []envelope.Namespace{envelope.Name}, MinSeq: minSeq, Peek: peek})
+		Namespaces: []envelope.Namespace{envelope.Name}, MinSeq: minSeq, Current: true, Peek: peek})
 	switch {
 	case ctx.Err() != nil:
 		return e, context.Cause(ctx)
@@ -109,7 +109,8 @@ func (n *Names) read(ctx context.Context, name username.Name, minSeq envelope.Se
 		e.record = r
 		return e, nil
 	}
-	public, err := n.people.FetchPublic(ctx, core.PurposeFetch, n.mailboxOf(r.Account), 0, 0)
+	public, err := n.people.FetchPublic(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: n.mailboxOf(r.Account),
+		Current: true})
 	if err != nil && !errors.Is(err, fault.NotFound) {
 		return e, err
 	}
