@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -144,6 +145,18 @@ func (c *Client) ApplyReceipt(from ident.AccountID, id ident.MessageID, storedAt
 	r := &bodyv1.Receipt{Kind: bodyv1.Receipt_KIND_DELIVERED, MessageIds: [][]byte{id[:]}}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		c.convs.ApplyReceipt(tx, fx, from, r, unixms.Of(storedAt))
+		return tx.Err()
+	})
+}
+
+// AskForEverything sends a summary without a floor or any record, as a device of release a7eee73 does after an offer.
+func (c *Client) AskForEverything() error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		s := history.Summary{Device: c.core.Keys.Device(), At: c.core.NowMS()}
+		s.Sums = make([]uint64, len(history.Spans(0, s.At)))
+		tx.AddDelivery(&store.Delivery{Kind: store.DeliverySummary, Peer: c.core.Me.Key(), SentAt: s.At,
+			Body: s.Encode()})
+		fx.Kick(c.core.Me)
 		return tx.Err()
 	})
 }

@@ -24,8 +24,8 @@ type HistoryTransfer struct {
 	MadeAt time.Time
 }
 
-// KeepHistory stops this client from automatically sending its history to the devices that it links.
-// DeviceHandle.SendHistory still works.
+// KeepHistory stops this client from automatically sending its history to the devices that it links. No device then
+// sends earlier messages to them, or to the devices that they link. DeviceHandle.SendHistory still works.
 func (c *Client) KeepHistory(keep bool) { c.histories.Withhold(keep) }
 
 // HistoryFiles is the default for LimitHistoryFiles.

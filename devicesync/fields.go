@@ -94,6 +94,8 @@ var (
 	PushTagKey       = Field{Push, 2, Latest} // of a muted or blocked account
 
 	HistorySender = Field{Histories, 1, Latest} // the ID of the device that sends the subject its history
+	// the largest int64, less the time in Unix milliseconds from which the subject may have messages
+	HistoryLimit = Field{Histories, 2, Highest}
 
 	SettingReceipts = Field{Settings, 1, Latest}
 	SettingTyping   = Field{Settings, 2, Latest}

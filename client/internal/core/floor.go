@@ -1,36 +1,63 @@
 package core
 
 import (
+	"math"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// linkMargin keeps the messages from just before a link below the floor, although clocks differ.
-const linkMargin = time.Second
+// LinkMargin keeps the messages from just before a link below the floor, although clocks differ.
+const LinkMargin = time.Second
 
-// Floor returns the time from which this device is to have the account's messages: that of its link, or 0 after
-// RemoveFloor.
+// Floor returns the time from which this device asks for the account's messages: that of its link, and after
+// LowerFloor its history limit, or 0 if it has none. Call it only inside a transaction.
 func (c *Core) Floor(tx *store.Tx) unixms.Time {
-	me := c.Keys.Device()
-	if string(tx.Meta(store.MetaNoFloor)) == string(me[:]) {
-		return 0
+	link := c.AddedAt().Add(LinkMargin)
+	if !c.FloorLowered(tx) {
+		return link
 	}
-	return c.AddedAt().Add(linkMargin)
+	limit, _ := c.HistoryLimit(c.Keys.Device())
+	return min(limit, link)
 }
 
-// Withheld reports whether a time is before this device's link, and the device was offered no history.
+// Withheld reports whether a time is before the link that this device's floor stands for.
 func (c *Core) Withheld(tx *store.Tx, at unixms.Time) bool {
-	return at < c.AddedAt() && c.Floor(tx) != 0
+	floor := c.Floor(tx)
+	return floor != 0 && at.Add(LinkMargin) < floor
 }
 
-// RemoveFloor records that no message is too old for this device: it created or recovered the account, or another
-// device began to send it a history.
-func (c *Core) RemoveFloor(tx *store.Tx) {
+// LowerFloor records that this device is to have messages from before it joined: it created or recovered the account,
+// or another device began to send it a history.
+func (c *Core) LowerFloor(tx *store.Tx) {
 	me := c.Keys.Device()
 	tx.SetMeta(store.MetaNoFloor, me[:])
+}
+
+// FloorLowered reports whether LowerFloor was called.
+func (c *Core) FloorLowered(tx *store.Tx) bool {
+	me := c.Keys.Device()
+	return string(tx.Meta(store.MetaNoFloor)) == string(me[:])
+}
+
+// HistoryLimit returns the time from which a device may have the account's messages, and whether the shared documents
+// record one. Call it only inside a transaction.
+func (c *Core) HistoryLimit(d ident.DeviceID) (limit unixms.Time, recorded bool) {
+	n := c.Docs.Number(devicesync.HistoryLimit, string(d[:]))
+	if n == 0 {
+		return 0, false
+	}
+	return unixms.Time(math.MaxInt64 - min(n, math.MaxInt64)), true
+}
+
+// GrantHistory records that a device may have the messages from a time on. The field counts down from the largest
+// time, so that the earliest grant wins a merge. The caller saves the documents.
+func (c *Core) GrantHistory(d ident.DeviceID, from unixms.Time) error {
+	return c.Docs.Raise(devicesync.HistoryLimit, string(d[:]), uint64(math.MaxInt64-from))
 }
 
 // AddedAt returns when this device joined the account.

@@ -185,7 +185,7 @@ func (c *Manager) create(ctx context.Context, root *account.Root, name string) e
 				return err
 			}
 		}
-		c.core.RemoveFloor(tx)
+		c.core.LowerFloor(tx)
 		err := c.docs.RenewAccess(tx, fx)
 		delta = c.core.Docs.Delta()
 		return err

@@ -147,8 +147,7 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 	if err != nil {
 		return id, err
 	}
-	// The new device loads the documents from the mailbox, so store local changes first.
-	if err := c.docs.Flush(ctx); err != nil {
+	if err := c.prepareLink(ctx, offer.Device); err != nil {
 		return id, err
 	}
 	in := func(s *account.State) bool {

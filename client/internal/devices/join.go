@@ -250,7 +250,7 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 		return shown, err
 	}
 	if c.core.WasCopied() {
-		c.histories.HandOver(ctx, c.otherDevices())
+		c.histories.Share(ctx)
 	}
 	return shown, c.core.Profile.Joiner().Remove()
 }

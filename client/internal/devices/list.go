@@ -17,18 +17,6 @@ import (
 // linkLife is how long a link request is listed, which is the lifetime of its envelope.
 const linkLife = content.MailTTL * time.Second
 
-func (c *Manager) otherDevices() (out []ident.DeviceID) {
-	me := c.core.Keys.Device()
-	c.core.Keys.Read(func(s *account.State) {
-		for _, d := range s.Devices() {
-			if d.ID != me {
-				out = append(out, d.ID)
-			}
-		}
-	})
-	return out
-}
-
 // PendingLinks returns the requests that can still be granted.
 func (c *Manager) PendingLinks(tx *store.Tx) (out []store.Link) {
 	oldest := unixms.Of(c.core.Net.Now().Add(-linkLife))
@@ -132,8 +120,7 @@ func (c *Manager) Approve(ctx context.Context, code string) (id ident.DeviceID, 
 	if err != nil {
 		return id, err
 	}
-	// The new device loads the documents from the mailbox, so store local changes first.
-	if err := c.docs.Flush(ctx); err != nil {
+	if err := c.prepareLink(ctx, req.Device); err != nil {
 		return id, err
 	}
 	if err := c.Rotate(ctx, account.Rotation{Add: []*account.LinkRequest{req}}, func(s *account.State) bool {

@@ -11,6 +11,15 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
+// prepareLink records the history limit of a new device, and stores the local changes to the documents, which that
+// device loads from the mailbox.
+func (c *Manager) prepareLink(ctx context.Context, d ident.DeviceID) error {
+	if err := c.histories.RecordLimit(d); err != nil {
+		return err
+	}
+	return c.docs.Flush(ctx)
+}
+
 // provision sends newly linked devices the group keys, the journal and the history.
 func (c *Manager) provision(ctx context.Context, r account.Rotation) {
 	var added []ident.DeviceID

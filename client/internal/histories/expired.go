@@ -16,7 +16,8 @@ import (
 func (c *Histories) missedOffer(d ident.DeviceID) (missed bool) {
 	_ = c.core.View(func(tx *store.Tx) error { // the comparison that follows reports a failure
 		summary, err := history.DecodeSummary(loadSibling(tx, d).Summary)
-		if err != nil || summary.Floor == 0 {
+		limit, _ := c.limitOf(tx, d)
+		if err != nil || summary.Floor <= limit {
 			return nil
 		}
 		for _, h := range tx.HistoriesOut() {

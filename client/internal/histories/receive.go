@@ -53,7 +53,7 @@ func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, stor
 	if !m.Repair {
 		t := inTransfer(m, &store.HistoryIn{})
 		fx.Emit(core.Event{Kind: core.EventHistory, History: &t})
-		c.core.RemoveFloor(tx)
+		c.core.LowerFloor(tx)
 		c.core.Doubt(tx, fx)
 	}
 	return tx.Err()

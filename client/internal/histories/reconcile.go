@@ -208,7 +208,7 @@ func (c *Histories) summarize(tx *store.Tx, fx *core.Effects, maySend bool) (don
 		if !maySend {
 			return false
 		}
-		c.core.RemoveFloor(tx)
+		c.core.LowerFloor(tx)
 		s.Next, s.Force = now, true
 	}
 	summary := history.Summary{Device: c.core.Keys.Device(), Floor: c.core.Floor(tx), At: now}

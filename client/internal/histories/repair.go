@@ -87,7 +87,8 @@ func (c *Histories) compare(d ident.DeviceID, maySend bool) (done bool, err erro
 		due = c.comparisonDue(tx, d) <= now
 		if due {
 			s = loadSibling(tx, d)
-			spans, refs = s.differences(tx, now)
+			limit, _ := c.limitOf(tx, d)
+			spans, refs = s.differences(tx, limit, now)
 		}
 		return tx.Err()
 	})
@@ -117,8 +118,8 @@ func (c *Histories) compare(d ident.DeviceID, maySend bool) (done bool, err erro
 	})
 }
 
-// differences returns the spans and records to send to the sibling, and marks them as sent.
-func (s *sibling) differences(tx *store.Tx, now unixms.Time) (spans []history.Span, refs []store.Ref) {
+// differences returns the spans and records from limit on to send to the sibling, and marks them as sent.
+func (s *sibling) differences(tx *store.Tx, limit, now unixms.Time) (spans []history.Span, refs []store.Ref) {
 	summary, err := history.DecodeSummary(s.Summary)
 	if err != nil {
 		return nil, nil
@@ -127,9 +128,10 @@ func (s *sibling) differences(tx *store.Tx, now unixms.Time) (spans []history.Sp
 	oldest := history.WindowStart(now)
 	tx.RefreshSums(oldest)
 	compare := func(span history.Span, theirs uint64) {
-		if span.From < oldest {
+		if span.From < oldest || span.To <= limit {
 			return
 		}
+		span.From = max(span.From, limit)
 		if own := tx.Sum(span.From, span.To); own != 0 && own != theirs && s.markSent(span.From, own, theirs, now) {
 			spans = append(spans, span)
 			refs = append(refs, tx.PlanSpan(span.From, span.To)...)
@@ -146,8 +148,9 @@ func (s *sibling) differences(tx *store.Tx, now unixms.Time) (spans []history.Sp
 	for _, span := range history.Spans(max(summary.Floor, summary.At, oldest), unconfirmed) {
 		compare(span, 0)
 	}
-	if own := tx.SumExtras(summary.Floor); own != summary.Extras && s.markSent(0, own, summary.Extras, now) {
-		refs = append(refs, tx.PlanExtras(summary.Floor)...)
+	floor := max(summary.Floor, limit)
+	if own := tx.SumExtras(floor); own != summary.Extras && s.markSent(0, own, summary.Extras, now) {
+		refs = append(refs, tx.PlanExtras(floor)...)
 	}
 	return spans, refs
 }

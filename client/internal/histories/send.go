@@ -81,6 +81,25 @@ func (c *Histories) HandOver(ctx context.Context, added []ident.DeviceID) {
 	}
 }
 
+// Share starts sending this device's history to the other devices that may have all of it. The rest get their part
+// by repairs.
+func (c *Histories) Share(ctx context.Context) {
+	var unlimited []ident.DeviceID
+	err := c.core.View(func(tx *store.Tx) error {
+		for _, d := range c.siblings() {
+			if limit, _ := c.limitOf(tx, d.ID); limit == 0 {
+				unlimited = append(unlimited, d.ID)
+			}
+		}
+		return tx.Err()
+	})
+	if err != nil {
+		c.core.Log.Error("history not sent", "error", err)
+		return
+	}
+	c.HandOver(ctx, unlimited)
+}
+
 // toSend adds a job for each outgoing history that is not done.
 func (c *Histories) toSend(tx *store.Tx, all jobs) error {
 	for _, h := range tx.HistoriesOut() {

@@ -10,7 +10,8 @@ import (
 // A history's sender can be removed before its offer arrives. The shared documents, which do not expire, therefore
 // name the sender, so that the recipient knows that it may ask the other devices for the earlier messages.
 
-// recordSender names this device as the sender of another one's history, and deletes the entries of removed devices.
+// recordSender names this device as the sender of another one's history, passes on its limit, and deletes the entries
+// of removed devices.
 func (c *Histories) recordSender(tx *store.Tx, to ident.DeviceID, now unixms.Time) error {
 	for _, subject := range c.core.Docs.Subjects(devicesync.Histories) {
 		if c.inAccount(subject) {
@@ -19,6 +20,9 @@ func (c *Histories) recordSender(tx *store.Tx, to ident.DeviceID, now unixms.Tim
 		if err := c.core.Docs.Remove(now, devicesync.Histories, subject); err != nil {
 			return err
 		}
+	}
+	if err := c.shareLimit(tx, to); err != nil {
+		return err
 	}
 	me := c.core.Keys.Device()
 	if err := c.core.Docs.Set(now, devicesync.HistorySender, string(to[:]), me[:]); err != nil {
@@ -31,7 +35,7 @@ func (c *Histories) recordSender(tx *store.Tx, to ident.DeviceID, now unixms.Tim
 func (c *Histories) awaitsRemovedSender(tx *store.Tx) bool {
 	me := c.core.Keys.Device()
 	sender, ok := c.core.Docs.Get(devicesync.HistorySender, string(me[:]))
-	return ok && c.core.Floor(tx) != 0 && !c.inAccount(string(sender))
+	return ok && !c.core.FloorLowered(tx) && !c.inAccount(string(sender))
 }
 
 // inAccount reports whether id holds the bytes of the ID of one of the account's devices.
