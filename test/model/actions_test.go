@@ -109,6 +109,7 @@ var actions = []*action{
 
 	operation("link", classLink, 5, linkDevice, onlineDevice, newDevice,
 		oneOf("history", "history", "history", "no-history")),
+	operation("history", scriptsOnly, 0, sendHistory, anyDevice, sibling),
 	operation("relink", scriptsOnly, 0, relinkDevice, onlineDevice, sibling, newDevice),
 	operation("revoke", classRevoke, 3, revokeDevice, onlineDevice, sibling),
 	operation("expel", scriptsOnly, 0, revokeLostDevice, onlineDevice, sibling),

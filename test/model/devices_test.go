@@ -26,7 +26,9 @@ type device struct {
 	born       time.Time
 	parent     *device // the device that linked it, or nil
 	noHistory  bool
+	limitedBy  *device           // the device without history whose limit it has: itself, an ancestor, or nil
 	tooOld     map[*message]bool // the history that it was linked without
+	excluded   bool              // a recovery removed it
 	removedAt  time.Time         // never while it belongs to the account
 	mayBeGone  bool              // an attempt to remove it failed, possibly after taking effect
 	connected  spans             // it ran and was not cut off
@@ -40,6 +42,14 @@ func (d *device) String() string { return d.name }
 func (d *device) removed() bool { return !d.removedAt.Equal(never) }
 
 func (d *device) markRemoved() { d.removedAt = earlier(d.removedAt, time.Now()) }
+
+// floor returns the time from which d is to have all messages of its account.
+func (d *device) floor() time.Time {
+	if d.limitedBy == nil {
+		return time.Time{}
+	}
+	return d.limitedBy.born.Add(linkMargin)
+}
 
 // wrote records that d set a fact of its account.
 func (d *device) wrote(key, value string) {
@@ -197,8 +207,9 @@ func (m *model) mayRepeat(x *message) bool {
 }
 
 func (m *model) link(ctx context.Context, parent, d *device) error {
-	d.parent = parent
+	d.parent, d.limitedBy = parent, parent.limitedBy
 	if d.noHistory {
+		d.limitedBy = d
 		d.tooOld = map[*message]bool{}
 		for _, x := range m.messages {
 			stored := m.journal.storedBy(x).Before(time.Now())
@@ -225,6 +236,18 @@ func (m *model) link(ctx context.Context, parent, d *device) error {
 		m.adopt(d)
 	}
 	return errors.Join(linkErr, joinErr)
+}
+
+// sendHistory gives the other device of a call the longer of the two histories.
+func sendHistory(ctx context.Context, _ *model, c *call) error {
+	from, to := c.device, c.other
+	if err := from.Device(to.Account().Device).SendHistory(ctx); err != nil {
+		return err
+	}
+	if from.floor().Before(to.floor()) {
+		to.noHistory, to.limitedBy = false, from.limitedBy
+	}
+	return nil
 }
 
 func revokeDevice(ctx context.Context, m *model, c *call) error {
@@ -261,6 +284,7 @@ func recoverAccount(ctx context.Context, m *model, c *call) (err error) {
 	d := m.newDevice(c.account, c.name)
 	d.Client, _, err = client.Restore(ctx, d.config, c.account.phrase, client.RestoreOptions{NoWait: true})
 	for _, old := range c.account.devices {
+		old.excluded = old.excluded || !old.removed()
 		if err == nil {
 			old.markRemoved()
 		} else {

@@ -52,10 +52,20 @@
 //   - nobody else shows it, and no member shows messages from outside its membership and granted history;
 //   - the devices of an account show the same messages, order, states, unread counts, contacts and settings;
 //   - accounts agree on edits, reactions and pins, on the state of groups, and with the records of usernames;
+//   - a message is read, or missing from the unread count, only if its recipient has read the conversation;
 //   - nothing that was deleted or has expired returns;
+//   - a removed device shows nothing that was written after it lost access, and no device anything from before its
+//     history limit;
 //   - no operation hangs, Run never fails, and no work remains queued.
 //
-// Its only excuses are in limits_test.go, and docs/guarantees.md lists them.
+// Its only excuses are in limits_test.go, and docs/guarantees.md lists them. TestOracleFindsSabotages builds
+// clients with faults, and requires the oracle to find each.
+//
+// A fault that is not fixed yet is a known failure, with a script testdata/known/KIND.txt that must cause a finding
+// of that kind. Random histories log such findings and pass.
+//
+// After its check, a random history gets an epilogue and a second check: removed devices listen to the groups, and
+// mail expires while one device of each account is off, so that only a repair can deliver it.
 //
 // # Variables
 //

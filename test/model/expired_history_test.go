@@ -15,10 +15,7 @@ func TestExpiredHistoryIsSentAgain(t *testing.T) {
 			out := withModel(t, 1, func(m *model) {
 				m.playText(`account A; account B; contacts A1 B1; send B1 A old; sleep 10s
 link A1 A2 no-history; link A1 A3 no-history; sleep 10s; ` + before)
-				from, to := m.deviceNamed("A1"), m.deviceNamed("A2")
-				m.must("send history", from.Device(to.Account().Device).SendHistory(m.t.Context()))
-				to.noHistory, to.tooOld = false, nil
-				m.playText("sleep 1m; downtime 31d; check; expect A2 has old; expect A3 lacks old")
+				m.playText("history A1 A2; sleep 1m; downtime 31d; check; expect A2 has old; expect A3 lacks old")
 			})
 			if len(out.findings) > 0 {
 				t.Errorf("got %v, want no finding", out.findings)
@@ -33,10 +30,7 @@ func TestSiblingReplacesTheHistoryOfARevokedDevice(t *testing.T) {
 	out := withModel(t, 1, func(m *model) {
 		m.playText(`account A; account B; contacts A1 B1; send B1 A old; sleep 10s
 link A1 A2 no-history; link A1 A3 no-history; link A1 A4 history; sleep 10s; off A2`)
-		from, to := m.deviceNamed("A1"), m.deviceNamed("A2")
-		m.must("send history", from.Device(to.Account().Device).SendHistory(m.t.Context()))
-		to.noHistory, to.tooOld = false, nil
-		m.playText(`sleep 1m; off A1; downtime 31d; on A2; sleep 1m; expect A2 lacks old
+		m.playText(`history A1 A2; sleep 1m; off A1; downtime 31d; on A2; sleep 1m; expect A2 lacks old
 revoke A2 A1; check; expect A2 has old; expect A3 lacks old`)
 	})
 	if len(out.findings) > 0 {

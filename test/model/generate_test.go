@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/starling-swarm/starling/client"
 )
 
 // A history describes a random history.
@@ -73,7 +76,43 @@ func (h history) play(t *testing.T) outcome {
 			}
 		}
 		m.playText("check")
+		if len(unknown(m.found())) == 0 {
+			m.playText(m.epilogue(h.classes))
+		}
 	})
+}
+
+// epilogue returns a script for two situations that take longer than random steps leave them: removed devices listen
+// after the keys have changed, and mail expires while one device of each account is off.
+func (m *model) epilogue(classes []string) string {
+	var steps []string
+	write := func(from *device, to string) {
+		steps = append(steps, fmt.Sprintf("try send %s %s last%d", from, to, len(steps)))
+	}
+	current := filter(m.devices(), func(d *device) bool { return !d.removed() })
+	if m.hasRemovedDevice() {
+		steps = append(steps, fmt.Sprint("sleep ", opportunity+rekeyTime))
+		for _, g := range m.groups {
+			if d := find(current, func(d *device) bool { return m.groupOn(d, g).Status == client.GroupJoined }); d != nil {
+				write(d, g.name)
+			}
+		}
+		steps = append(steps, "sleep 10s")
+	}
+	if slices.Contains(classes, classMonths) {
+		for _, a := range m.accounts {
+			sender := find(current, func(d *device) bool { return d.account != a })
+			if devices := a.current(); len(devices) > 1 && sender != nil {
+				steps = append(steps, "off "+devices[len(devices)-1].name)
+				write(sender, a.name)
+			}
+		}
+		steps = append(steps, "sleep 70s", "downtime 15d")
+	}
+	if len(steps) == 0 {
+		return ""
+	}
+	return strings.Join(append(steps, "check"), "\n")
 }
 
 // draw chooses arguments for an action, and reports whether there are any that fit.

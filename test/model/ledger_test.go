@@ -98,6 +98,7 @@ type message struct {
 	changes     []write
 	deletions   []write           // of the message in one account; only by and at are set
 	cleared     map[*account]bool // the account may have removed it with others
+	readBy      map[*account]bool // the account has read the conversation since it was written
 	underWay    bool              // its device was running when it was queued, and so began to send it
 	withdrawn   bool              // its author removed it before it was acknowledged
 }

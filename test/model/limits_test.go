@@ -238,7 +238,7 @@ func couldFetch(d *device, t transfer, deadline time.Time) bool {
 
 // historyLimit returns the limit by which d may lack x although a sibling has it.
 func historyLimit(d *device, x *message) limit {
-	if d.noHistory && x.queued.Before(d.born.Add(linkMargin)) {
+	if x.queued.Before(d.floor()) {
 		return limitNoHistory
 	}
 	return noLimit
@@ -258,7 +258,7 @@ func missedChangeLimit(d *device, x *message, w write) limit {
 func (o *oracle) hiddenLimit(d, sibling *device, fact string) limit {
 	conversation, ok := strings.CutPrefix(fact, "hidden ")
 	last := o.views[sibling].lastAt[conversation]
-	if ok && d.noHistory && o.views[d].facts[fact] != "" && !last.IsZero() && last.Before(d.born.Add(linkMargin)) {
+	if ok && o.views[d].facts[fact] != "" && !last.IsZero() && last.Before(d.floor()) {
 		return limitNoHistory
 	}
 	return noLimit
@@ -329,8 +329,8 @@ func (m *model) resendLimit(x *message, t transfer) limit {
 
 // draftLimit returns the limit by which d may lack a draft that a sibling has.
 func draftLimit(d *device, text string) limit {
-	before := func(w write) bool { return w.value == text && w.at.Before(d.born.Add(linkMargin)) }
-	if d.noHistory && slices.ContainsFunc(d.account.drafts, before) {
+	before := func(w write) bool { return w.value == text && w.at.Before(d.floor()) }
+	if slices.ContainsFunc(d.account.drafts, before) {
 		return limitNoHistory
 	}
 	return noLimit

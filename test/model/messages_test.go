@@ -17,7 +17,7 @@ func (m *model) messageWithID(id client.MessageID) *message {
 
 // compose returns the ledger's entry for a message that the call is about to send.
 func (m *model) compose(ctx context.Context, c *call) *message {
-	x := &message{label: c.name, from: c.device, to: c.peer, queued: time.Now(), cleared: map[*account]bool{}}
+	x := &message{label: c.name, from: c.device, to: c.peer, queued: time.Now(), cleared: map[*account]bool{}, readBy: map[*account]bool{}}
 	x.underWay = c.device.stop != nil
 	if row, err := c.device.Conversation(c.peer.id()).Get(ctx); err == nil {
 		x.timer = row.Timer
@@ -216,7 +216,13 @@ func clearConversation(ctx context.Context, m *model, c *call) error {
 	return m.clearing(ctx, c.device, c.peer, c.conversation().Clear)
 }
 
-func markRead(ctx context.Context, _ *model, c *call) error {
+func markRead(ctx context.Context, m *model, c *call) error {
+	reader := c.device.account
+	for _, x := range m.messages {
+		if x.involves(reader) && x.conversation(reader) == c.peer && !x.queued.After(time.Now()) {
+			x.readBy[reader] = true
+		}
+	}
 	_, err := c.conversation().MarkRead(ctx)
 	return err
 }

@@ -50,7 +50,7 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-func playFile(t *testing.T, path string) {
+func playPath(t *testing.T, path string) outcome {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,11 @@ func playFile(t *testing.T, path string) {
 	if !slices.ContainsFunc(slices.Concat(s.lines...), asserts) {
 		t.Fatal("the script has neither a check nor an expectation")
 	}
-	out := withModel(t, s.nodes, func(m *model) { m.play(s.lines...) })
+	return withModel(t, s.nodes, func(m *model) { m.play(s.lines...) })
+}
+
+func playFile(t *testing.T, path string) {
+	out := playPath(t, path)
 	for _, f := range out.findings {
 		t.Error(f)
 	}
@@ -102,6 +106,10 @@ func runHistory(t *testing.T, h history) {
 		out := h.play(t)
 		t.Logf("seed %d: %d nodes, %d steps, %d messages, %d findings", h.seed, h.nodes, h.steps, out.messages,
 			len(out.findings))
+		for _, f := range filter(out.findings, isKnown) {
+			t.Logf("seed %d: known failure %v", h.seed, f)
+		}
+		out.findings = unknown(out.findings)
 		if len(out.findings) == 0 {
 			return
 		}

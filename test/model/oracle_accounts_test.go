@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -12,6 +13,7 @@ func (o *oracle) judgeAccount(a *account) {
 	devices := o.devicesOf(a)
 	for i, d := range devices {
 		o.judgeListing(d)
+		o.judgeUnread(d)
 		for _, sibling := range devices[:i] {
 			o.compareSiblings(sibling, d)
 		}
@@ -46,6 +48,19 @@ func (o *oracle) judgeListing(d *device) {
 			if conversation != x.conversation(d.account).String() {
 				o.fail("misplaced", "%s shows %v in the conversation with %s", d, x, conversation)
 			}
+		}
+	}
+}
+
+// judgeUnread requires that d counts the messages that its account has not read.
+func (o *oracle) judgeUnread(d *device) {
+	v := o.views[d]
+	for _, conversation := range sortedKeys(v.order) {
+		unread := filter(v.order[conversation], func(x *message) bool {
+			return v.readable(x) && x.from.account != d.account && !x.readBy[d.account] && !x.cleared[d.account]
+		})
+		if got, _ := strconv.Atoi(v.facts[factUnread+conversation]); got < len(unread) { // absent is 0
+			o.fail("false-unread-count", "%s counts %d unread in %s, but nobody has read %v", d, got, conversation, unread)
 		}
 	}
 }

@@ -11,9 +11,9 @@ import (
 
 const soundHistory = `
 account A; account B; account C; contacts A1 B1; contacts A1 C1
-link A1 A2 history
+link A1 A2 history; link B1 B2 history; revoke B1 B2
 group A1 G1 shared; add A1 G1 B 0; add A1 G1 C 0; sleep 20s
-remove A1 G1 C; sleep 10s
+remove A1 G1 C; sleep 6m
 send A1 B first; send A1 B second; send B1 A deleted; send A1 G1 grouped; sleep 10s
 edit A1 second edited; delete A1 deleted; set A1 typing off
 check`
@@ -43,26 +43,30 @@ var falsifications = map[string]func(s scene){
 		s.drop("B1", "first")
 		delete(s.journal.shown, sighting{s.deviceNamed("B1"), s.messageNamed("first").id})
 	},
-	"vanished":          func(s scene) { s.drop("B1", "grouped") },
-	"leak":              func(s scene) { s.copy("first", "B1", "C1") },
-	"leak-group":        func(s scene) { s.copy("grouped", "B1", "C1") },
-	"undeleted":         func(s scene) { s.copy("deleted", "B1", "A2") },
-	"duplicate":         func(s scene) { s.view("B1").order["A"] = slices.Repeat(s.view("B1").order["A"], 2) },
-	"diverged-message":  func(s scene) { s.drop("A2", "grouped") },
-	"diverged-order":    func(s scene) { slices.Reverse(s.view("A2").order["B"]) },
-	"diverged-state":    func(s scene) { s.shown("A2", "first").state = client.StateStored },
-	"diverged-content":  func(s scene) { s.shown("A2", "first").fields[fieldPinned] = yes },
-	"diverged-unread":   func(s scene) { s.view("A2").facts[factUnread+"B"] = "7" },
-	"diverged-hidden":   func(s scene) { s.view("A2").facts["hidden B"] = yes },
-	"forgotten-setting": func(s scene) { s.view("A1").facts[factSetting+"typing"] = yes },
-	"wrong-text":        func(s scene) { s.shown("B1", "second").fields[fieldText] = "second" },
-	"accounts-disagree": func(s scene) { s.shown("B1", "first").fields[fieldPinned] = yes },
-	"stuck":             func(s scene) { s.shown("A1", "first").state = client.StateQueued },
-	"false-failure":     func(s scene) { s.shown("A1", "first").state = client.StateFailed },
-	"standing":          func(s scene) { s.view("A2").out = errors.New("revoked") },
-	"group-fork":        func(s scene) { s.changeGroup("B1", func(g *client.Group) { g.Commits++ }) },
-	"group-limbo":       func(s scene) { s.changeGroup("B1", func(g *client.Group) { g.Status = client.GroupRemoved }) },
-	"group-intruder":    func(s scene) { s.changeGroup("C1", func(g *client.Group) { g.Status = client.GroupJoined }) },
+	"vanished":                   func(s scene) { s.drop("B1", "grouped") },
+	"leak":                       func(s scene) { s.copy("first", "B1", "C1") },
+	"leak-group":                 func(s scene) { s.copy("grouped", "B1", "C1") },
+	"undeleted":                  func(s scene) { s.copy("deleted", "B1", "A2") },
+	"duplicate":                  func(s scene) { s.view("B1").order["A"] = slices.Repeat(s.view("B1").order["A"], 2) },
+	"diverged-message":           func(s scene) { s.drop("A2", "grouped") },
+	"diverged-order":             func(s scene) { slices.Reverse(s.view("A2").order["B"]) },
+	"diverged-state":             func(s scene) { s.shown("A2", "first").state = client.StateStored },
+	"diverged-content":           func(s scene) { s.shown("A2", "first").fields[fieldPinned] = yes },
+	"diverged-unread":            func(s scene) { s.view("A2").facts[factUnread+"B"] = "7" },
+	"diverged-hidden":            func(s scene) { s.view("A2").facts["hidden B"] = yes },
+	"forgotten-setting":          func(s scene) { s.view("A1").facts[factSetting+"typing"] = yes },
+	"wrong-text":                 func(s scene) { s.shown("B1", "second").fields[fieldText] = "second" },
+	"accounts-disagree":          func(s scene) { s.shown("B1", "first").fields[fieldPinned] = yes },
+	"stuck":                      func(s scene) { s.shown("A1", "first").state = client.StateQueued },
+	"false-failure":              func(s scene) { s.shown("A1", "first").state = client.StateFailed },
+	"false-read":                 func(s scene) { s.shown("A1", "first").state = client.StateRead },
+	"false-unread-count":         func(s scene) { delete(s.view("B1").facts, factUnread+"A") },
+	"removed-device-reads":       func(s scene) { s.copy("first", "B1", "B2") },
+	"removed-device-reads-group": func(s scene) { s.copy("grouped", "B1", "B2") },
+	"standing":                   func(s scene) { s.view("A2").out = errors.New("revoked") },
+	"group-fork":                 func(s scene) { s.changeGroup("B1", func(g *client.Group) { g.Commits++ }) },
+	"group-limbo":                func(s scene) { s.changeGroup("B1", func(g *client.Group) { g.Status = client.GroupRemoved }) },
+	"group-intruder":             func(s scene) { s.changeGroup("C1", func(g *client.Group) { g.Status = client.GroupJoined }) },
 }
 
 func hasKind(findings []finding, kind string) bool {

@@ -58,11 +58,16 @@ func entitled(t transfer, a *account) bool {
 		!author.blockedSince(other, t.stored.from) && !other.blockedSince(author, t.stored.from)
 }
 
+// judgeHistory requires that x, which d shows, is not from before its history limit.
+func (o *oracle) judgeHistory(x *message, t transfer, d *device) {
+	if l := d.limitedBy; l != nil && l.tooOld[x] && x.resent.Before(l.born) && o.resentLimit(t) == noLimit {
+		o.fail("unwanted-history", "%s shows %v, although %s was linked without history", d, x, l)
+	}
+}
+
 // judgeAccess requires that d, which shows x, is allowed to.
 func (o *oracle) judgeAccess(x *message, t transfer, d *device) {
-	if d.tooOld[x] && x.resent.Before(d.born) && o.resentLimit(t) == noLimit {
-		o.fail("unwanted-history", "%s was linked without history and shows %v", d, x)
-	}
+	o.judgeHistory(x, t, d)
 	if x.queued.After(time.Now()) {
 		o.fail("early", "%s shows %v before it is due", d, x)
 	}
@@ -195,6 +200,8 @@ func (o *oracle) judgeState(x *message, t transfer) {
 			continue
 		}
 		switch s := o.views[d].messages[x]; {
+		case s.state == client.StateRead && !x.readBy[x.to.account]:
+			o.fail("false-read", "%v is read on %s, but its recipient has not read it", x, d)
 		case s.state == client.StateQueued && ageLimit(author, x) != noLimit && o.missedOutcome(x, d):
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)

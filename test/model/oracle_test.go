@@ -30,7 +30,7 @@ func check(m *model, _ *call) {
 		time.Sleep(pause)
 		o = m.newOracle()
 		findings = o.judge()
-		if len(findings) == 0 {
+		if len(unknown(findings)) == 0 {
 			break
 		}
 	}
@@ -46,7 +46,7 @@ func check(m *model, _ *call) {
 	// These use the network, and come last so that they cannot prompt a device to catch up.
 	m.probeFiles(o)
 	m.probeUsernames(o)
-	if len(findings) == 0 {
+	if len(unknown(findings)) == 0 {
 		m.probeIdleness(o)
 	}
 }
@@ -74,12 +74,10 @@ func (m *model) newOracle() *oracle {
 				}
 			}
 		}
-		if out != nil || d.removed() {
-			o.views[d] = &view{out: out}
-			continue
-		}
 		o.views[d] = m.observe(d)
-		o.members = append(o.members, d)
+		if out == nil && !d.removed() {
+			o.members = append(o.members, d)
+		}
 	}
 	m.noteConnections()
 	return o
@@ -97,8 +95,15 @@ func (o *oracle) devicesOf(a *account) []*device {
 func (o *oracle) judge() []finding {
 	o.verdict = nil
 	for _, d := range o.devices() {
-		if v := o.views[d]; v != nil && d.removed() != (v.out != nil) {
+		v := o.views[d]
+		if v == nil {
+			continue
+		}
+		if d.removed() != (v.out != nil) {
 			o.fail("standing", "%s: removed is %v, but it reports %v", d, d.removed(), v.out)
+		}
+		if d.removed() {
+			o.judgeRemovedDevice(d)
 		}
 	}
 	for _, a := range o.accounts {

@@ -1,0 +1,75 @@
+package model
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+// A sabotage is a fault that is built into the client to show that the oracle finds it.
+type sabotage struct {
+	name           string
+	file, from, to string // the change, in a file below the module's root
+	script         string // has no expectations, so only the oracle can fail it
+	finding        string
+}
+
+var sabotages = []sabotage{
+	{"no repairs", "client/internal/histories/repair.go", "if len(refs) == 0 {", "if len(refs) >= 0 {",
+		"repair-after-expiry", "diverged-message"},
+	{"delivered is read", "client/internal/conv/receipts.go", "unixms.Of(fx.Now), store.ChangeDelivered",
+		"unixms.Of(fx.Now), store.ChangeRead", "unread", "false-read"},
+	{"everything is read", "client/internal/conv/messages.go",
+		"envelope.Seq(c.core.Docs.Number(devicesync.ConvReadUpTo, subject))", "envelope.Seq(math.MaxInt64)",
+		"unread", "false-unread-count"},
+}
+
+// apply returns the path of a build overlay with the sabotage.
+func (s sabotage) apply(t *testing.T) string {
+	original, err := filepath.Abs(filepath.Join("../..", s.file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := os.ReadFile(original)
+	if err != nil || strings.Count(string(source), s.from) != 1 {
+		t.Fatalf("find %q once in %s: %v", s.from, s.file, err)
+	}
+	dir := t.TempDir()
+	changed, overlay := filepath.Join(dir, "changed.go"), filepath.Join(dir, "overlay.json")
+	replacements, _ := json.Marshal(map[string]any{"Replace": map[string]string{original: changed}}) // only strings
+	for path, content := range map[string]string{
+		changed: strings.Replace(string(source), s.from, s.to, 1),
+		overlay: string(replacements),
+	} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return overlay
+}
+
+func TestSabotagesStillApply(t *testing.T) {
+	for _, s := range sabotages {
+		s.apply(t)
+	}
+}
+
+func TestOracleFindsSabotages(t *testing.T) {
+	testenv.Long(t)
+	for _, s := range sabotages {
+		t.Run(s.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-vet=off", "-overlay", s.apply(t),
+				"-run", "^TestScripts$", ".")
+			cmd.Env = append(os.Environ(), "MODEL_SCRIPTS=testdata/"+s.script+".txt")
+			out, err := cmd.CombinedOutput()
+			if err == nil || !strings.Contains(string(out), s.finding+": ") {
+				t.Errorf("got %v, want a finding of the kind %s:\n%s", err, s.finding, out)
+			}
+		})
+	}
+}
