@@ -72,8 +72,8 @@ type JoinOptions struct {
 // [Client.LinkDevice] on another device, and waits for the answer until ctx ends. A later call continues with
 // the same invitation. A profile that was revoked or copied joins as a new device and keeps its history.
 //
-// With Config.DeviceLink, the device joins the account of whoever made the link, so ask the user first. Cancelling ctx
-// then discards the invitation, which the link's author could otherwise answer during a later call.
+// With Config.DeviceLink, the device joins the account of whoever made the link, so ask the user first. Only a
+// later call with the same link continues that invitation. Cancelling ctx removes a new profile.
 //
 // Errors: Exists (the directory holds a working account), Denied (another account than the profile's
 // answered), Unavailable.

@@ -6,11 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -311,5 +313,34 @@ func TestCrashAfterTheAnswerResumes(t *testing.T) {
 			t.Errorf("got a device of %s, want of Alice", c.Account().ID)
 		}
 		c.Close()
+	})
+}
+
+func TestExpiredWaitLeavesNoDeviceLinkBehind(t *testing.T) {
+	onNodes(t, func(t *testing.T, w *swarmtest.World) {
+		mallory := createIn(t, w, "Mallory")
+		link, err := mallory.NewDeviceLink(patient(t))
+		must(t, err)
+		cfg := mallory.cfg
+		cfg.Dir = t.TempDir()
+		join := func(link string) (invite string, err error) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			cfg.DeviceLink = link
+			c, err := client.Join(ctx, cfg, client.JoinOptions{OnInvite: func(s string, _ ident.DeviceID) { invite = s }})
+			if err == nil {
+				must(t, c.Close())
+			}
+			return invite, err
+		}
+		invite, _ := join(link)
+		_, err = mallory.LinkDevice(patient(t), invite)
+		must(t, err)
+		if _, err := join(""); err == nil {
+			t.Fatal("the device joined the account of an earlier link's author")
+		}
+		if _, err := join(link); err != nil {
+			t.Errorf("with the link again: got %v, want to join", err)
+		}
 	})
 }

@@ -65,6 +65,10 @@ func (a *app) join(cmd *cobra.Command, link string) error {
 	if link != "" && errors.Is(err, context.Canceled) {
 		return cli.Fail("device link: this device was not linked", err)
 	}
+	if link != "" && errors.Is(err, context.DeadlineExceeded) {
+		return cli.Fail("device link: the other device has not confirmed the code yet", err,
+			a.Self()+" device link "+render.Quote(link)+"   # continues")
+	}
 	if err != nil {
 		return a.joinError(err)
 	}

@@ -27,10 +27,8 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 		return err
 	}
 	if o.Pairing != nil {
+		// It is stored only once it is answered. Its author could otherwise answer a later call without the link.
 		j.Pair(o.Pairing)
-		if err := c.core.Profile.Joiner().Replace(j.Marshal()); err != nil {
-			return err
-		}
 	}
 	c.core.SetIdentity(core.Identity{Key: j.Invite().GuestKey()})
 	c.core.Mailbox = j.Invite().Rendezvous().Mailbox
@@ -49,6 +47,11 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 			return fault.New(fault.Denied, "join account",
 				"account %s accepted the invitation, but this profile belongs to %s",
 				core.Short(a.Account), core.Short(of))
+		}
+		if o.Pairing != nil {
+			if err := c.core.Profile.Joiner().Replace(j.Marshal()); err != nil {
+				return err
+			}
 		}
 		if c.core.Mailbox, err = account.MailboxOf(a.Account, c.core.Cluster.ID); err != nil {
 			return err
