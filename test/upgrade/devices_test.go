@@ -5,14 +5,16 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // link adds the profile added to the account of the profile existing.
-func (l *lab) link(re release, existing string, ra release, added, wordsFile string) {
+func (l *lab) link(re release, existing string, ra release, added, wordsFile string, flags ...string) {
 	l.Helper()
 	var restoring sync.WaitGroup
 	defer restoring.Wait()
@@ -27,21 +29,35 @@ func (l *lab) link(re release, existing string, ra release, added, wordsFile str
 		listed := l.ok(re, "sessionctl", "--json", "-p", existing, "device", "list")
 		return json.Unmarshal([]byte(listed), &list) == nil && len(list.Pending) > 0
 	})
-	l.ok(re, "sessionctl", "--yes", "-p", existing, "device", "approve", list.Pending[0].Code)
+	approve := []string{"--yes", "-p", existing, "device", "approve", list.Pending[0].Code}
+	l.ok(re, "sessionctl", append(approve, flags...)...)
+}
+
+// createAlice makes an account in the profile "first". It returns the output of init and the file with the phrase.
+func (l *lab) createAlice(r release) (created, wordsFile string) {
+	l.Helper()
+	created = l.ok(r, "sessionctl", "--json", "-p", "first", "init", "--name", "alice")
+	wordsFile = filepath.Join(l.dir, "words")
+	if err := os.WriteFile(wordsFile, regexp.MustCompile(`([a-z]+ ){23}[a-z]+`).Find([]byte(created)), 0o600); err != nil {
+		l.Fatal(err)
+	}
+	return created, wordsFile
 }
 
 // People upgrade their devices one at a time. Each release links a device of the other here.
 func TestDevicesOfTwoReleasesShareAnAccount(t *testing.T) {
 	testenv.Long(t)
-	old, current := build(t, ThirdRelease), build(t, "")
+	for _, commit := range []string{ThirdRelease, FourthRelease} {
+		t.Run(commit, func(t *testing.T) { shareAccount(t, commit) })
+	}
+}
+
+func shareAccount(t *testing.T, commit string) {
+	old, current := build(t, commit), build(t, "")
 	l := newLab(t, current)
 	accountID := regexp.MustCompile(`05[0-9a-f]{64}`)
 	bob := accountID.FindString(l.ok(current, "sessionctl", "--json", "-p", "bob", "init", "--name", "bob"))
-	created := l.ok(current, "sessionctl", "--json", "-p", "first", "init", "--name", "alice")
-	words := filepath.Join(l.dir, "words")
-	if err := os.WriteFile(words, regexp.MustCompile(`([a-z]+ ){23}[a-z]+`).Find([]byte(created)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	created, words := l.createAlice(current)
 	l.ok(current, "sessionctl", "-p", "bob", "contact", "add", accountID.FindString(created), "--nick", "alice")
 	l.ok(current, "sessionctl", "-p", "first", "contact", "add", bob, "--nick", "bob")
 	l.ok(current, "sessionctl", "-p", "first", "group", "create", "team", "bob")
@@ -66,4 +82,27 @@ func TestDevicesOfTwoReleasesShareAnAccount(t *testing.T) {
 	l.hasOnce(old, "second", texts)
 	l.hasOnce(current, "third", texts)
 	l.hasOnce(current, "second", texts)
+}
+
+// The earlier release records no limit for the device that it links, and that device asks for everything.
+func TestHistoryLimitHoldsForDevicesOfAnEarlierRelease(t *testing.T) {
+	testenv.Long(t)
+	old, current := build(t, FourthRelease), build(t, "")
+	l := newLab(t, current)
+	created, words := l.createAlice(current)
+	alice := regexp.MustCompile(`05[0-9a-f]{64}`).FindString(created)
+	l.ok(current, "sessionctl", "-p", "first", "send", alice, "earlier")
+	l.link(current, "first", old, "second", words, "--no-history")
+	l.link(old, "second", old, "third", words)
+
+	// Devices compare their conversations 15 s after a link, and again 45 s later.
+	for end := time.Now().Add(75 * time.Second); time.Now().Before(end); time.Sleep(2 * time.Second) {
+		l.ok(old, "sessionctl", "-p", "third", "sync", "pull")
+		l.ok(current, "sessionctl", "-p", "first", "sync", "pull")
+	}
+	l.ok(current, "sessionctl", "-p", "first", "send", alice, "later")
+	l.hasOnce(old, "third", []string{"later"})
+	if log := l.ok(old, "sessionctl", "--json", "-p", "third", "log"); strings.Contains(log, `"earlier"`) {
+		t.Errorf("the third device has a message from before the limit:\n%s", log)
+	}
 }

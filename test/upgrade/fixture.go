@@ -23,6 +23,7 @@ const (
 	FirstRelease  = "f878cd8"
 	SecondRelease = "82236e3"
 	ThirdRelease  = "51a4ce5"
+	FourthRelease = "a7eee73"
 )
 
 // fixtureDir returns the directory of the fixtures. They are not embedded, because they are not part of the module.

@@ -24,7 +24,7 @@ func TestFixturesOpenWholeAndPeopleTalkOn(t *testing.T) {
 }
 
 func TestFixtureKeepsItsContactChanges(t *testing.T) {
-	inFixture(t, "schema-27", func(w *world) {
+	inFixture(t, FourthRelease, func(w *world) {
 		alice, dave := w.open("alice"), w.open("dave")
 		for c, peer := range map[*client.Client]*client.Client{alice: dave, dave: alice} {
 			got, err := c.Conversation(peer.Account().ID).ContactChanges(w.ctx())
@@ -39,7 +39,7 @@ func TestFixtureKeepsItsContactChanges(t *testing.T) {
 
 // Alice's first device sent the laptop its history. Dave has one device.
 func TestFixtureKeepsItsHistorySenders(t *testing.T) {
-	inFixture(t, "history-senders", func(w *world) {
+	inFixture(t, FourthRelease, func(w *world) {
 		versions := map[string]string{}
 		for _, name := range []string{"alice", "laptop", "dave"} {
 			status, err := w.open(name).SyncStatus(w.ctx())

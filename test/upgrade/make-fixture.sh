@@ -20,10 +20,10 @@ mkdir "$work/src" "$work/fixture"
 git -C "$here/../.." archive "$commit" | tar -x -C "$work/src"
 (
   cd "$work/src"
-  go build -o ../bin/ ./cmd/...
+  go build -trimpath -o ../bin/ ./cmd/...
   # A node takes its first snapshot after an hour. The first phase runs a build that does so after 5 s.
   sed -i.bak 's/SnapshotAge, time.Hour/SnapshotAge, 5*time.Second/' cluster/internal/consensus/consensus.go
-  go build -o ../bin/swarmd-snapshots ./cmd/swarmd
+  go build -trimpath -o ../bin/swarmd-snapshots ./cmd/swarmd
 )
 cd "$work/fixture"
 PATH=$work/bin:$PATH

@@ -19,7 +19,7 @@ mkdir "$work/src" "$work/fixture"
 git -C "$here/../.." archive "$commit" | tar -x -C "$work/src"
 cd "$work/src"
 if [ -f client/webpush.go ]; then cp -r "$here/internal/subscribe" cmd/; fi
-go build -o ../bin/ ./cmd/...
+go build -trimpath -o ../bin/ ./cmd/...
 cd "$work/fixture"
 PATH=$work/bin:$PATH
 export SESSIONCTL_HOME=$PWD/home

@@ -27,7 +27,8 @@ type release string
 func build(t *testing.T, commit string) release {
 	t.Helper()
 	bin, source := t.TempDir(), filepath.Join("..", "..")
-	script := `go build -o "$1/" ./cmd/...`
+	// With -trimpath the build cache serves a commit in any directory.
+	script := `go build -trimpath -o "$1/" ./cmd/...`
 	if commit != "" {
 		script = `git archive "$2" | tar -x -C "$3" && cd "$3" && ` + script
 	}
@@ -176,7 +177,7 @@ func (l *lab) hasOnce(r release, profile string, texts []string) {
 
 func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 	testenv.Long(t)
-	for _, commit := range []string{SecondRelease, ThirdRelease} {
+	for _, commit := range []string{SecondRelease, ThirdRelease, FourthRelease} {
 		t.Run(commit, func(t *testing.T) { upgradeUnderLoad(t, commit) })
 	}
 }
