@@ -165,7 +165,8 @@ func (a *app) historySendCommand() *cobra.Command {
 		Long: `history-send copies all conversations to another device, with their states, reactions and
 edits. The other device keeps what it has. A new device gets this automatically from the
 device that links it; use the command if that was declined or interrupted for more than
-two weeks, or if another device has more.
+two weeks, or if another device has more. A device that was linked with --no-history, and
+any that it has linked, can pass on only the messages since then.
 
 Files that the nodes no longer store, or will drop within a week, are included if this
 device has them: the smallest first, up to --files-limit.
