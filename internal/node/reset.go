@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -73,6 +74,9 @@ func (r *Remains) Reset(now time.Time) (aside []string, err error) {
 			return nil, fault.Wrap(fault.Exists, op, ErrRunning)
 		}
 		defer lock.Close()
+		if runtime.GOOS == "windows" { // it renames no open file, which also protects a node that starts meanwhile
+			_ = lock.Close()
+		}
 	}
 	for _, path := range r.Files {
 		// Staying in the same directory also stays on the same disk.

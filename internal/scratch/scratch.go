@@ -26,34 +26,48 @@ type Dir struct {
 // limited to some 100 bytes. Errors: those of package os.
 func Make(purpose string) (*Dir, error) {
 	sweep()
-	path, err := os.MkdirTemp("", prefix+purpose)
-	if err != nil {
-		return nil, err
+	for {
+		path, err := os.MkdirTemp("", prefix+purpose)
+		if err != nil {
+			return nil, err
+		}
+		d := &Dir{Path: path, lock: flock.New(filepath.Join(path, alive))}
+		locked, err := d.lock.TryLock()
+		if err != nil {
+			return nil, errors.Join(err, d.Remove())
+		}
+		// Another process's sweep may have come between the creation of the file and the lock. The file cannot be
+		// locked under another name first, because Windows does not rename an open file.
+		if _, err := os.Stat(d.lock.Path()); locked && err == nil {
+			return d, nil
+		}
+		_ = d.lock.Close() // that sweep removes the directory
 	}
-	// Locked under another name first, or somebody else's sweep could come between.
-	name := filepath.Join(path, alive)
-	d := &Dir{Path: path, lock: flock.New(name + ".new")}
-	locked, err := d.lock.TryLock()
-	if err == nil && locked {
-		err = os.Rename(name+".new", name)
-	}
-	if err != nil {
-		return nil, errors.Join(err, d.Remove())
-	}
-	return d, nil
 }
 
 // Remove removes the directory and all that is in it.
-func (d *Dir) Remove() error { return errors.Join(os.RemoveAll(d.Path), d.lock.Close()) }
+func (d *Dir) Remove() error {
+	err := os.RemoveAll(d.Path)
+	if closeErr := d.lock.Close(); err == nil {
+		return closeErr
+	}
+	// Windows has kept the lock's file while it was open. Nothing else is removed without the lock.
+	if left, _ := os.ReadDir(d.Path); len(left) > 1 || len(left) == 1 && left[0].Name() != alive {
+		return err
+	}
+	_ = os.Remove(d.lock.Path()) // if a sweep has opened it meanwhile, that one removes it
+	_ = os.Remove(d.Path)
+	return nil
+}
 
 // sweep removes the directories of processes that are gone. What cannot be removed stays for the next.
 func sweep() {
 	locks, _ := filepath.Glob(filepath.Join(os.TempDir(), prefix+"*", alive))
 	for _, name := range locks {
-		lock := flock.New(name)
-		if free, err := lock.TryLock(); err == nil && free {
-			_ = os.RemoveAll(filepath.Dir(name))
+		d := &Dir{Path: filepath.Dir(name), lock: flock.New(name, flock.SetFlag(os.O_RDONLY))} // it may be gone
+		if free, err := d.lock.TryLock(); err == nil && free {
+			_ = d.Remove()
 		}
-		_ = lock.Close()
+		_ = d.lock.Close()
 	}
 }

@@ -1,13 +1,41 @@
 package scratch
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 )
 
+func useTempDir(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	t.Setenv("TMP", dir) // for Windows
+}
+
+func TestSweepTakesNoDirectoryThatIsBeingMade(t *testing.T) {
+	useTempDir(t)
+	var makers sync.WaitGroup
+	for range 4 {
+		makers.Go(func() {
+			for range 20 {
+				d, err := Make("dev")
+				if err == nil {
+					err = errors.Join(os.WriteFile(filepath.Join(d.Path, "log"), nil, 0o600), d.Remove())
+				}
+				if err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	makers.Wait()
+}
+
 func TestDirectoriesOfTheDeadAreRemoved(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
+	useTempDir(t)
 	mine, err := Make("dev")
 	if err != nil {
 		t.Fatal(err)

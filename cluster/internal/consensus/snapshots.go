@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -267,7 +268,8 @@ func (s *snapshotStore) reap(keep int) error {
 		return err
 	}
 	for _, m := range metas[keep:] {
-		if err := os.Remove(filepath.Join(s.dir, m.ID+snapshotSuffix)); err != nil {
+		// Windows keeps a snapshot that is being read. The next call removes it.
+		if err := os.Remove(filepath.Join(s.dir, m.ID+snapshotSuffix)); err != nil && runtime.GOOS != "windows" {
 			return err
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
-	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
@@ -35,7 +34,7 @@ func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 		return nil, err
 	}
 	if vfs == nil {
-		vfs = fs.New()
+		vfs = machineFiles()
 	}
 	meta := &walMeta{disk: d}
 	vfs = privateFiles{vfs, meta}

@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"runtime"
 	"slices"
 
 	"go.etcd.io/bbolt"
@@ -195,6 +196,9 @@ func (s *Store) Restore(r io.Reader) error {
 
 // swap renames the file next to the store's path and opens it.
 func (s *Store) swap(next string) (*database, error) {
+	if runtime.GOOS == "windows" { // it replaces no open file
+		_ = s.db.Close()
+	}
 	if err := safefile.Rename(next, s.path); err != nil {
 		return nil, err
 	}
