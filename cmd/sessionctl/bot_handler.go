@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -33,7 +32,7 @@ func (a *app) handlerOf(hook sessionapi.KeptHook) bot.Handler[json.RawMessage] {
 		defer cancel()
 		out := &process.LimitedBuffer{Max: client.MaxText + 1, Truncate: true}
 		if hook.Exec != "" {
-			cmd := exec.CommandContext(ctx, "sh", "-c", hook.Exec)
+			cmd := process.Shell(ctx, hook.Exec)
 			cmd.Dir, cmd.Stdout, cmd.Stderr = hook.Dir, out, a.Err
 			// One write, so that concurrent commands which append their input to a file keep their lines apart.
 			cmd.Stdin = strings.NewReader(string(event) + "\n")

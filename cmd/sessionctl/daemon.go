@@ -6,16 +6,15 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/desktop"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/proxy"
-	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -30,7 +29,7 @@ line, on the socket in the profile's directory. "sessionctl schema" lists the me
 		GroupID: "bots",
 		Example: `  sessionctl daemon run
   sessionctl --profile alice,bob daemon run      # two profiles, one process
-  sessionctl daemon install                      # a systemd unit that starts it at login`,
+  sessionctl daemon install                      # start it at login`,
 	}
 	stdio, httpAddr := false, ""
 	run := &cobra.Command{
@@ -65,26 +64,12 @@ func (a *app) writeDaemonStatus(w io.Writer, st render.Style, s sessionapi.Daemo
 	fmt.Fprintf(w, "%s, process %d, since %s\n", state, s.PID, render.Minute(time.Time(s.Since), a.zone))
 }
 
-// unit is the template of a daemon's systemd unit.
-const unit = `[Unit]
-Description=Starling profile %s
-After=network-online.target
-
-[Service]
-ExecStart=%s
-Restart=on-failure
-RestartSec=5
-NoNewPrivileges=true
-
-[Install]
-WantedBy=default.target
-`
-
 func (a *app) daemonInstallCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "install",
-		Short: "Write a systemd user unit that starts the daemon at login",
-		Long: `install writes a systemd user unit for the profile and prints how to start it. The unit
+		Short: "Make the daemon start at login",
+		Long: `install writes a unit for the profile and prints how to start it: a systemd user unit on
+Linux, a launch agent on macOS, and a script in the Startup folder on Windows. The unit
 runs this program from its current path. A profile with a password needs --password-file,
 because the unit cannot prompt.`,
 		Example: "  sessionctl -p bot daemon install",
@@ -115,33 +100,21 @@ because the unit cannot prompt.`,
 				}
 				line = append(line, "--password-file", file)
 			}
-			config, err := os.UserConfigDir()
+			unit, err := desktop.InstallDaemon(a.Profile, append(line, "daemon", "run"))
 			if err != nil {
 				return cli.Fail("daemon install", err)
 			}
-			dir, name := filepath.Join(config, "systemd", "user"), "starling-"+a.Profile+".service"
-			text := fmt.Sprintf(unit, a.Profile, unitLine(append(line, "daemon", "run")))
-			doc := sessionapi.DaemonUnit{File: filepath.Join(dir, name)}
-			err = os.MkdirAll(dir, 0o755)
-			if err = errors.Join(err, safefile.ReplaceMode(doc.File, []byte(text), 0o644)); err != nil {
-				return cli.Fail("daemon install", err)
+			if unit.Caveat != "" {
+				a.Warn("%s", unit.Caveat)
 			}
+			doc := sessionapi.DaemonUnit{File: unit.Path}
 			if err := a.Answer("daemon.unit", doc, func(w io.Writer, st render.Style) {
 				fmt.Fprintf(w, "%s %s\n", st.Green("✓"), render.Printable(doc.File))
 			}); err != nil {
 				return err
 			}
-			a.Next("systemctl --user enable --now %s", name)
+			a.Next("%s", unit.Start)
 			return nil
 		},
 	}
-}
-
-// unitLine quotes a command line for systemd.
-func unitLine(words []string) string {
-	for i, w := range words {
-		w = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%", "$", "$$").Replace(w)
-		words[i] = `"` + w + `"`
-	}
-	return strings.Join(words, " ")
 }

@@ -16,6 +16,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -24,11 +26,23 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C kills the process
+	cobra.MousetrapHelpText = "" // or Cobra exits if Explorer has started the program: by a click, a link or at login
 	args := os.Args[1:]
 	if launcherBuild != "" && len(args) == 0 {
 		args = []string{"desktop"}
 	}
-	os.Exit(run(ctx, args, os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(run(ctx, args, os.Stdin, orDiscard(os.Stdout), orDiscard(os.Stderr)))
+}
+
+// orDiscard replaces an output that Starling.exe lacks because it has no console. A command fails if it cannot write.
+func orDiscard(output *os.File) io.Writer {
+	if launcherBuild == "" {
+		return output
+	}
+	if _, err := output.Stat(); err != nil {
+		return io.Discard
+	}
+	return output
 }
 
 // run executes one command line and returns the exit code.

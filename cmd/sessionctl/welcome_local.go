@@ -6,11 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
+	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/desktop"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -44,16 +46,10 @@ func (a *app) startLocalCluster(ctx context.Context) error {
 	if err := os.MkdirAll(a.Home, 0o700); err != nil {
 		return err
 	}
-	start := exec.CommandContext(ctx, "sh", "-c",
-		"nohup "+a.localClusterCommand()+" >"+render.Quote(log)+" 2>&1 </dev/null & echo $!")
-	started, err := start.Output()
+	process, ended, err := startDetached(append(cli.Program("swarmd"), "dev", "--data-dir", a.localClusterDir()), log)
 	if err != nil {
 		return cli.Fail("start a local cluster", err,
 			a.localClusterCommand()+"   # in another terminal, then try again")
-	}
-	process, err := strconv.Atoi(strings.TrimSpace(string(started)))
-	if err != nil {
-		return cli.Fail("start a local cluster", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, localClusterTimeout)
 	defer cancel()
@@ -67,7 +63,7 @@ func (a *app) startLocalCluster(ctx context.Context) error {
 		if ready {
 			poll.Stop()
 			stopWaiting()
-			a.Say("It runs in the background. To stop it: kill %d\nTo start it again: %s", process,
+			a.Say("It runs in the background. To stop it: %s\nTo start it again: %s", killCommand(process),
 				a.localClusterCommand())
 			return a.useCluster(ctx, filepath.Join(a.localClusterDir(), "cluster.json"))
 		}
@@ -77,7 +73,7 @@ func (a *app) startLocalCluster(ctx context.Context) error {
 			return ctx.Err()
 		}
 		said, _ := os.ReadFile(log)
-		if !isAlive(process) || bytes.Contains(said, []byte("error: ")) {
+		if ended.Load() || bytes.Contains(said, []byte("error: ")) {
 			why := strings.TrimSpace(string(said[max(0, len(said)-500):]))
 			return cli.Fail("start a local cluster", fault.New(fault.Unavailable, "", "%s", why),
 				a.localClusterCommand()+"   # in another terminal")
@@ -85,7 +81,32 @@ func (a *app) startLocalCluster(ctx context.Context) error {
 	}
 }
 
-func isAlive(process int) bool {
-	p, err := os.FindProcess(process)
-	return err == nil && p.Signal(syscall.Signal(0)) == nil
+// startDetached starts a command that outlives this process and writes to the file log. It returns the ID of the
+// process, and a flag that is set when it has ended.
+func startDetached(words []string, log string) (process int, ended *atomic.Bool, err error) {
+	out, err := os.Create(log)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer out.Close()
+	cmd := exec.Command(words[0], words[1:]...)
+	cmd.Stdout, cmd.Stderr = out, out
+	desktop.Detach(cmd)
+	if err := cmd.Start(); err != nil {
+		return 0, nil, err
+	}
+	ended = new(atomic.Bool)
+	go func() {
+		_ = cmd.Wait() // the log has the reason
+		ended.Store(true)
+	}()
+	return cmd.Process.Pid, ended, nil
+}
+
+// killCommand returns the command that stops a process.
+func killCommand(process int) string {
+	if runtime.GOOS == "windows" {
+		return "taskkill /f /pid " + strconv.Itoa(process)
+	}
+	return "kill " + strconv.Itoa(process)
 }

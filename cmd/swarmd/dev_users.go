@@ -2,10 +2,12 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/internal/cli"
@@ -60,12 +62,9 @@ func (p *devUsers) remove(ctx context.Context) error {
 
 // ask has sessionctl do something in a profile, and reads its answer.
 func (p *devUsers) ask(ctx context.Context, profile string, answer any, args ...string) error {
-	line := cli.Typed("sessionctl")
-	args = append([]string{"--json", "--home", p.home, "--cluster", p.clusterFile, "-p", profile}, args...)
-	for _, arg := range args {
-		line += " " + plain.Arg(arg)
-	}
-	cmd := exec.CommandContext(ctx, "sh", "-c", line)
+	words := slices.Concat(cli.Program("sessionctl"),
+		[]string{"--json", "--home", p.home, "--cluster", p.clusterFile, "-p", profile}, args)
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	if err := cmd.Run(); err != nil {
@@ -76,7 +75,7 @@ func (p *devUsers) ask(ctx context.Context, profile string, answer any, args ...
 		if json.Unmarshal(errs.Bytes(), &said) == nil && said.What != "" {
 			return fault.New(fault.Unavailable, "", "%s: %s", said.What, said.Cause)
 		}
-		return fault.New(fault.Unavailable, "run sessionctl", "%s", strings.TrimSpace(errs.String()))
+		return fault.New(fault.Unavailable, "run sessionctl", "%s", cmp.Or(strings.TrimSpace(errs.String()), err.Error()))
 	}
 	if answer == nil {
 		return nil

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
@@ -19,6 +21,10 @@ func main() {
 		return slices.Contains([]string{"run", "dev", "create", "join"}, arg)
 	}) {
 		raiseTimerSlack()
+	}
+	if len(os.Args) > 1 {
+		// Cobra exits if Explorer has started the program. That is right for a double click, but not for a shortcut.
+		cobra.MousetrapHelpText = ""
 	}
 	os.Exit(run(os.Args[1:], os.Environ(), os.Stdin, os.Stdout, os.Stderr))
 }

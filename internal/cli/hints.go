@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -36,19 +38,38 @@ func Words(all ...string) (out []Meant) {
 // Typed returns how to start the Starling program called name in the way this process was started: with go
 // run, by its path or by its name.
 func Typed(name string) string {
-	started := os.Args[0]
+	words := Program(name)
+	if runtime.GOOS == "windows" && len(words) == 1 { // its shells share no way to quote a program
+		if path := filepath.ToSlash(words[0]); plain.Arg(path) != path {
+			return name
+		}
+		return words[0]
+	}
+	for i, word := range words {
+		words[i] = plain.Arg(word)
+	}
+	return strings.Join(words, " ")
+}
+
+// Program is Typed as the arguments of a process, for starting the program without a shell.
+func Program(name string) []string {
 	exe, _ := os.Executable()
 	if strings.Contains(exe, "go-build") && !strings.HasSuffix(exe, ".test") {
-		return "go run ./cmd/" + name
+		return []string{"go", "run", "./cmd/" + name}
 	}
-	dir, _ := filepath.Split(started)
-	if found, err := exec.LookPath(name); dir == "" || err == nil && sameFile(found, dir+name) {
-		return name
+	dir, _ := filepath.Split(os.Args[0])
+	found, err := exec.LookPath(name)
+	if dir == "" && errors.Is(err, exec.ErrDot) { // on Windows, shells search the working directory too
+		dir = "." + string(filepath.Separator)
 	}
-	if _, err := os.Stat(dir + name); err != nil {
-		return name
+	beside := dir + name
+	if runtime.GOOS == "windows" {
+		beside += ".exe"
 	}
-	return plain.Arg(dir + name)
+	if _, missing := os.Stat(beside); dir == "" || missing != nil || err == nil && sameFile(found, beside) {
+		return []string{name}
+	}
+	return []string{beside}
 }
 
 func sameFile(a, b string) bool {

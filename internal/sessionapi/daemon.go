@@ -42,7 +42,7 @@ type DaemonStatus struct {
 	Since     Millis `json:"since"`
 }
 
-// DaemonUnit is the systemd unit that starts a daemon; kind daemon.unit.
+// DaemonUnit is the file that starts a daemon at login; kind daemon.unit.
 type DaemonUnit struct {
 	File string `json:"file"`
 }

@@ -27,7 +27,7 @@ func (a App) OpenWindow(ctx context.Context, address string) error {
 		command = append(command, address)
 	}
 	cmd := a.program(command...)
-	detach(cmd)
+	Detach(cmd)
 	if err := cmd.Start(); err != nil {
 		return err
 	}

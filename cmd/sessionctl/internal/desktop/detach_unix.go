@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// detach makes a command outlive the terminal or the launcher that starts it.
-func detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
+// Detach makes a command outlive the terminal or the launcher that starts it.
+func Detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 
 func hideConsole(*exec.Cmd) {}

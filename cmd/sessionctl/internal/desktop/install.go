@@ -4,7 +4,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"html"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -145,12 +144,8 @@ func (a App) loginFile() file {
 	case "windows":
 		return file{path: a.shortcut("Programs", "Startup")}
 	case "darwin":
-		words := ""
-		for _, word := range command {
-			words += "<string>" + html.EscapeString(word) + "</string>"
-		}
 		return file{filepath.Join(a.Getenv("HOME"), "Library", "LaunchAgents", a.id()+".plist"),
-			fmt.Appendf(nil, launchAgent, a.id(), words), 0o644}
+			fmt.Appendf(nil, launchAgent, a.id(), plistStrings(command)), 0o644}
 	}
 	entry := fmt.Sprintf("[Desktop Entry]\nType=Application\nName=%s\nIcon=%s\nExec=%s\n", a.title(), a.id(),
 		execLine(command))

@@ -131,7 +131,7 @@ func (in Instance) Launch(ctx context.Context, app App, flags []string, r Reques
 	defer log.Close()
 	cmd := app.program(app.command(append([]string{"run"}, flags...)...)...)
 	cmd.Stdout, cmd.Stderr = log, log
-	detach(cmd)
+	Detach(cmd)
 	if err := cmd.Start(); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package process
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -39,10 +40,10 @@ func (l Local) Pipe(program string, play bool) (io.ReadWriteCloser, error) {
 	p := &pipe{stderr: LimitedBuffer{Max: 4096, Truncate: true}}
 	if play {
 		ours, theirs = theirs, ours
-		p.cmd = exec.Command("sh", "-c", "exec "+program+" -")
+		p.cmd = single(context.Background(), program+" -")
 		p.cmd.Stdin = theirs
 	} else {
-		p.cmd = exec.Command("sh", "-c", "exec "+program)
+		p.cmd = single(context.Background(), program)
 		p.cmd.Stdout = theirs
 	}
 	defer theirs.Close()

@@ -107,8 +107,7 @@ func (l Local) Launch(ctx context.Context, program, path string) error {
 	cmd := exec.CommandContext(ctx, "xdg-open", path)
 	switch {
 	case program != "":
-		// The path is passed as an argument so that the shell does not interpret it.
-		cmd = exec.CommandContext(ctx, "sh", "-c", program+` "$1"`, "sh", path)
+		cmd = withFile(ctx, program, path)
 		if in, ok := l.In.(*os.File); ok { // players take keys, such as pause
 			cmd.Stdin, cmd.Stdout, cmd.Stderr = in, os.Stderr, os.Stderr
 		}

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"time"
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
@@ -30,13 +28,13 @@ func (l Local) Record(ctx context.Context, recorder string, prompt bool) (_ *Fil
 			_ = out.Close()
 		}
 	}()
-	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+recorder)
+	cmd := single(ctx, recorder)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = l.Dir, stopOnError{out, stop}, stderr
 	cmd.Cancel = func() error {
 		if errors.Is(context.Cause(ctx), fault.Limited) {
 			return cmd.Process.Kill()
 		}
-		return cmd.Process.Signal(os.Interrupt)
+		return interrupt(cmd.Process)
 	}
 	cmd.WaitDelay = stopTimeout
 	if err := cmd.Start(); err != nil {
@@ -46,7 +44,7 @@ func (l Local) Record(ctx context.Context, recorder string, prompt bool) (_ *Fil
 		fmt.Fprint(l.Err, "recording: press Enter to send, Ctrl-C to cancel ")
 		go func() {
 			if _, err := bufio.NewReader(l.In).ReadString('\n'); err == nil {
-				_ = cmd.Process.Signal(os.Interrupt)
+				_ = interrupt(cmd.Process)
 			}
 		}()
 	}
