@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 func TestOtherBytesUnderTheKeyOfAFileDoNotSpoilIt(t *testing.T) {
@@ -21,6 +22,7 @@ func TestOtherBytesUnderTheKeyOfAFileDoNotSpoilIt(t *testing.T) {
 		"longer, with its digest": {2 * genuine.size, true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			testenv.LongExcept(t, "same_size")
 			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				alice, words := create(t, m, "Alice")
 				bob, _ := create(t, m, "Bob")

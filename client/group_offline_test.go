@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // slowClock is a network on which checking the time takes ten seconds. A device checks it for a group's daily
@@ -58,6 +59,7 @@ func TestDeviceThatWasOffEndsWithItsSiblingsStatus(t *testing.T) {
 			"late": func(n client.Network) client.Network { return lateMail{n} },
 		} {
 			t.Run(name+"/"+line, func(t *testing.T) {
+				testenv.LongExcept(t, "removed_and_invited/late", "left_and_invited/slow", "invited_twice/fast")
 				inFakeTime(t, func(t *testing.T, cluster mailboxes) {
 					alice, _ := create(t, cluster, "Alice")
 					bob, _ := create(t, cluster, "Bob")

@@ -188,6 +188,7 @@ func TestDeviceThatLiesIsRemovedAndForgotten(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			testenv.LongExcept(t, "deltas", "copies", "a_generation_for_nobody")
 			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				alice, words := create(t, m, "Alice")
 				bob, _ := create(t, m, "Bob")

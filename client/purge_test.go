@@ -122,6 +122,7 @@ func TestDeletedContentLeavesEveryProfile(t *testing.T) {
 	} {
 		for _, where := range []string{"direct", "group"} {
 			t.Run(name+"/"+where, func(t *testing.T) {
+				testenv.LongExcept(t, "for_everyone/group", "for_each_account/direct", "cleared/direct", "expired/group")
 				inFakeTime(t, func(t *testing.T, m mailboxes) {
 					phone, tablet, bob := couple(t, m, new(atomic.Bool))
 					s := scene{phone: phone, bob: bob, peerOf: map[*device]ident.Peer{phone: bob.id(), bob: phone.id()}}

@@ -75,6 +75,7 @@ func TestWrongClocks(t *testing.T) {
 		{"all", func(c *testCluster, _ *mailbox) []*testNode { return c.nodes }},
 	} {
 		t.Run(who.name, func(t *testing.T) {
+			testenv.LongExcept(t, "leader", "majority")
 			t.Parallel()
 			inFakeTime(t, nil, func(t *testing.T, c *testCluster) {
 				m := newMailbox("alice")

@@ -160,6 +160,7 @@ func TestFlippedBitsInALogLoseNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			testenv.LongExcept(t, "0", "1")
 			t.Parallel()
 			testenv.Bubble(t, func(t *testing.T) {
 				c := newDamagedCluster(t)

@@ -63,6 +63,7 @@ func TestFalseExportsOfOneReplicaOnlyDelay(t *testing.T) {
 		"highest index":    func(r *pb.ExportResponse) { r.Index = math.MaxUint64 },
 	} {
 		t.Run(name, func(t *testing.T) {
+			testenv.LongExcept(t, "other_rows", "malformed_rows", "endless_cursors")
 			t.Parallel()
 			testenv.Bubble(t, func(t *testing.T) { moveBesideAFalseExporter(t, alter) })
 		})

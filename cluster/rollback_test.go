@@ -174,6 +174,7 @@ func TestMailSurvivesARollbackThatNoPeerKnowsOf(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			testenv.LongExcept(t, "applied", "compacted", "has_a_higher_term")
 			t.Parallel()
 			testenv.Bubble(t, func(t *testing.T) {
 				r := newRollback(t, 3, func(r *rollback) {

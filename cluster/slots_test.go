@@ -114,6 +114,7 @@ func TestSlotsMoveWhicheverNodeCrashes(t *testing.T) {
 				continue
 			}
 			t.Run(victim+" "+step, func(t *testing.T) {
+				testenv.LongExcept(t, "source_before", "target_frozen", "directory_given")
 				t.Parallel()
 				inFakeTime(t, nil, func(t *testing.T, c *testCluster) { c.splitAndKill(t, reached, picks) })
 			})

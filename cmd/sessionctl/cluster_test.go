@@ -75,12 +75,13 @@ func stopShared() {
 }
 
 // TestOnCluster runs the scripts that talk to a cluster.
-func TestOnCluster(t *testing.T) { runScripts(t, "") }
+func TestOnCluster(t *testing.T) { runScripts(t, "", nil) }
 
 // TestScriptsPassThroughADaemon runs them with a daemon that runs the commands.
-func TestScriptsPassThroughADaemon(t *testing.T) { runScripts(t, "yes") }
+func TestScriptsPassThroughADaemon(t *testing.T) { runScripts(t, "yes", []string{"first", "files", "json"}) }
 
-func runScripts(t *testing.T, beside string) {
+// runScripts runs the scripts on the shared cluster. If inGate is not nil, all other scripts are long.
+func runScripts(t *testing.T, beside string, inGate []string) {
 	testenv.NoRace(t)
 	file := testCluster(t)
 	testscript.Run(t, testscript.Params{
@@ -94,6 +95,9 @@ func runScripts(t *testing.T, beside string) {
 			return beside == "", nil
 		},
 		Setup: func(env *testscript.Env) error {
+			if inGate != nil {
+				testenv.LongExcept(env.T().(testing.TB), inGate...)
+			}
 			if err := setup(env); err != nil {
 				return err
 			}

@@ -35,7 +35,7 @@ func Slow(t testing.TB) {
 // root, mounts or Docker, inject faults in real time, or take too long for the gate.
 func Long(t testing.TB) {
 	t.Helper()
-	if os.Getenv("STARLING_LONG") != "1" {
+	if !isLong() {
 		t.Skip("long: run with STARLING_LONG=1, or through .ci/long")
 	}
 	Slow(t)

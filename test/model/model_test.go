@@ -17,13 +17,13 @@ const (
 	defaultShrinkRuns = 40
 )
 
-// gateHistories are played by every run of the tests.
-var gateHistories = []history{
-	{seed: 21, steps: defaultSteps, nodes: 1, classes: gateClasses},
+// fixedHistories are played by every long run of the tests, and the first two by the gate.
+var fixedHistories = []history{
 	{seed: 4, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
+	{seed: 27, steps: defaultSteps, nodes: 3, classes: gateClasses},
+	{seed: 21, steps: defaultSteps, nodes: 1, classes: gateClasses},
 	{seed: 8, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
 	{seed: 14, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
-	{seed: 27, steps: defaultSteps, nodes: 3, classes: gateClasses},
 	{seed: 29, steps: defaultSteps, nodes: 5, classes: gateClasses},
 }
 
@@ -80,7 +80,15 @@ func asserts(c command) bool { return c.words[0] == "check" || c.words[0] == "ex
 func TestFixedHistories(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, h := range gateHistories {
+	for _, h := range fixedHistories[:2] {
+		runHistory(t, h)
+	}
+}
+
+func TestFurtherFixedHistories(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	for _, h := range fixedHistories[2:] {
 		runHistory(t, h)
 	}
 }

@@ -82,7 +82,7 @@ func TestNodeThatLiesAboutAnAccountOnlyDelays(t *testing.T) {
 				t.Errorf("%s: the devices have %+v and %+v", label, a, b)
 			}
 		}
-		for i, lie := range append(reads(), answers()...) {
+		for i, lie := range testenv.Sample(append(reads(), answers()...), 4) {
 			liar.Lie(alice.storageOf(t, "inbox"), lie)
 			rename(fmt.Sprintf("during %d: %s", i, lie.Name))
 			if liar.Told() == 0 {

@@ -157,6 +157,7 @@ func TestFilesInGroupsAndNotes(t *testing.T) {
 	t.Parallel()
 	for _, form := range formsOfGroups {
 		t.Run(string(form), func(t *testing.T) {
+			testenv.LongExcept(t, "shared")
 			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 				alice, bob := create(t, w, "alice"), create(t, w, "bob")
 				phone := alice.link(t, w, "alice-phone")

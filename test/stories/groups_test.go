@@ -108,6 +108,7 @@ func TestInvitedFriendSpeaksWithNoAdminOnline(t *testing.T) {
 	t.Parallel()
 	for _, form := range formsOfGroups {
 		t.Run(string(form), func(t *testing.T) {
+			testenv.LongExcept(t, "own-keys")
 			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 				alice, bob, carol := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "carol")
 				bob.knows(t, alice)
@@ -144,6 +145,7 @@ func TestRemovedAndAddedAgainOnTwoDevices(t *testing.T) {
 				continue
 			}
 			t.Run(string(form)+" "+first, func(t *testing.T) {
+				testenv.LongExcept(t, "shared_phone")
 				swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 					alice, laptop := create(t, w, "alice"), create(t, w, "bob")
 					laptop.knows(t, alice)

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // shape describes a cluster as its first node sees it.
@@ -126,6 +127,7 @@ func TestThreeNodesWorkThroughEachReboot(t *testing.T) {
 func TestRestoreOnOneMachineHasEverythingAcknowledged(t *testing.T) {
 	for name, host := range map[string]string{"same address": "node-0", "new address": "elsewhere"} {
 		t.Run(name, func(t *testing.T) {
+			testenv.LongExcept(t, "new_address")
 			club(t, func(t *testing.T, w *swarmtest.World) {
 				w.Honest = false // alice notices that her last messages are gone
 				s := &stream{alice: invited(t, w, "alice"), bob: invited(t, w, "bob")}

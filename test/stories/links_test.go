@@ -35,6 +35,7 @@ func TestPeopleTalkOverPoorLinks(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			testenv.LongExcept(t, "tunnels")
 			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 				w.Net.Shape(tc.quality, "alice")
 				alice, bob := create(t, w, "alice"), create(t, w, "bob")

@@ -24,6 +24,7 @@ func TestMailArrivesAfterARestore(t *testing.T) {
 		days     int  // that the copy is old, with a new directory on each
 	}{"running": {}, "commands": {commands: true}, "old copy": {days: 3}} {
 		t.Run(name, func(t *testing.T) {
+			testenv.LongExcept(t, "commands")
 			swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 				w.Honest = false // devices may notice that what was acknowledged is gone
 				alice, bob := create(t, w, "alice"), create(t, w, "bob")
@@ -232,6 +233,7 @@ func TestRevokedDeviceStaysOutAfterARestore(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			testenv.LongExcept(t, "revoked")
 			restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 				alice, bob := create(t, w, "alice"), create(t, w, "bob")
 				lost := alice.link(t, w, "lost")
@@ -262,6 +264,7 @@ func second[T any](_ T, err error) error { return err }
 func TestGroupsComeBackAfterARestore(t *testing.T) {
 	for _, form := range []client.GroupForm{client.GroupShared, client.GroupOwnKeys} {
 		t.Run(fmt.Sprint(form), func(t *testing.T) {
+			testenv.LongExcept(t, "shared")
 			restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 				alice, bob := create(t, w, "alice"), create(t, w, "bob")
 				carol, dave := create(t, w, "carol"), create(t, w, "dave")

@@ -40,6 +40,7 @@ func TestFilesCrossASlowLineOnce(t *testing.T) {
 		{memnet.Mbit / 15, 500_000},
 	} {
 		t.Run(fmt.Sprint(c.rate/125, "kbit"), func(t *testing.T) {
+			testenv.LongExcept(t, "250kbit")
 			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 				alice, bob := create(t, w, "alice"), create(t, w, "bob")
 				file := noise(1, c.size)

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // transfers is an account with two devices. The first has messages and a file that only a history can bring to
@@ -62,7 +63,7 @@ func (s *transfers) history(t *testing.T, what string) {
 func TestEveryLieInATransferOnlyDelays(t *testing.T) {
 	t.Parallel()
 	manyLies(t)
-	all := slices.Concat(hostile.Every(), hostile.Omissions())
+	all := testenv.Sample(slices.Concat(hostile.Every(), hostile.Omissions()), 4)
 	const shares = 2
 	for share := range shares {
 		t.Run(fmt.Sprint(share+1), func(t *testing.T) {
@@ -105,7 +106,7 @@ func TestHistoryArrivesWholeBesideOmissions(t *testing.T) {
 		w.Off(t, 15*24*time.Hour)
 		s.old.reopen(t)
 		s.old.KeepHistory(true)
-		for i, lie := range hostile.Omissions() {
+		for i, lie := range testenv.Sample(hostile.Omissions(), 3) {
 			liar.Lie(ident.NodeID{}, hostile.Lie{})
 			s.new = s.old.link(t, w, fmt.Sprint("alice-", i))
 			liar.LieWhenAsked(hostile.AboutTransfers(lie))

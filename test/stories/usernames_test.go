@@ -23,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/username"
 )
 
@@ -78,7 +79,7 @@ func TestLiesAboutANameOnlyDelay(t *testing.T) {
 		holder, other := create(t, w, "alice"), create(t, w, "bob")
 		mailbox := username.Name("mary").Keys(holder.Account().Cluster).Mailbox
 		told := 0
-		for _, lie := range slices.Concat(hostile.Every(), hostile.Omissions()) {
+		for _, lie := range testenv.Sample(slices.Concat(hostile.Every(), hostile.Omissions()), 4) {
 			t.Log(lie.Name)
 			step := func() {
 				told += liar.Told()
