@@ -68,7 +68,7 @@ func (n *Names) Lookup(ctx context.Context, name username.Name) (*username.Recor
 	return e.record, nil
 }
 
-// read returns a name's current entry as two replicas agree on it. Holders and strangers send the same unsigned
+// read returns a name's entry as two replicas agree on it. Holders and strangers send the same unsigned
 // requests, so replicas cannot lie to strangers alone. minSeq is as in core.Range.
 func (n *Names) read(ctx context.Context, name username.Name, minSeq envelope.Seq) (e entry, err error) {
 	keys := n.keysOf(name)
@@ -90,8 +90,13 @@ func (n *Names) read(ctx context.Context, name username.Name, minSeq envelope.Se
 			background.Go(func() { earlyValid <- n.verifyQuickly(ctx, keys, r) })
 		}
 	}
-	all, _, err := n.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: keys.Mailbox,
-		Namespaces: []envelope.Namespace{envelope.Name}, MinSeq: minSeq, Current: true, Peek: peek})
+	records := core.Range{Purpose: core.PurposeFetch, Mailbox: keys.Mailbox,
+		Namespaces: []envelope.Namespace{envelope.Name}, MinSeq: minSeq, Peek: peek}
+	all, _, err := n.core.ReadAll(ctx, records)
+	if err == nil && len(all) == 0 { // callers act on a missing record
+		records.Current = true
+		all, _, err = n.core.ReadAll(ctx, records)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return e, context.Cause(ctx)
