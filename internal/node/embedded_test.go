@@ -118,6 +118,10 @@ func TestOpsListenerReportsTheStateOfTheNode(t *testing.T) {
 	t.Parallel()
 	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: 3, Name: "ops <test>"})
 	self := c.Nodes()[0]
+	record := fmt.Appendf(nil, `{"saved_at":%d}`, time.Now().UnixMilli()) // without a backup, its age has no metric
+	if err := os.WriteFile(filepath.Join(c.Dir(), "node-1", "data", "backup.json"), record, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, tt := range []struct {
 		path  string
 		wants []string
