@@ -38,6 +38,7 @@ func (n lateMail) Subscribe(ctx context.Context, m ident.MailboxID, build func()
 
 // Each history changes Bob's membership while his second device is off. The first is off when it returns.
 func TestDeviceThatWasOffEndsWithItsSiblingsStatus(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		member bool // before the device goes off
 		steps  []string
@@ -200,6 +201,7 @@ func (n noMail) Do(ctx context.Context, purpose string, m ident.MailboxID, b []b
 }
 
 func TestInvitationOfALostDeviceIsMadeAgain(t *testing.T) {
+	testenv.Slow(t)
 	for _, how := range []string{"revoked", "recovered"} {
 		t.Run(how, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, cluster mailboxes) {

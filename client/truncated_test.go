@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 // TestRepairOfATruncatedStore wants as much from a store that was cut short as from one whose end is zeros.
 func TestRepairOfATruncatedStore(t *testing.T) {
+	testenv.Slow(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")
 		for i := range 40 {

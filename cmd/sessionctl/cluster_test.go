@@ -78,7 +78,9 @@ func stopShared() {
 func TestOnCluster(t *testing.T) { runScripts(t, "", nil) }
 
 // TestScriptsPassThroughADaemon runs them with a daemon that runs the commands.
-func TestScriptsPassThroughADaemon(t *testing.T) { runScripts(t, "yes", []string{"first", "files", "json"}) }
+func TestScriptsPassThroughADaemon(t *testing.T) {
+	runScripts(t, "yes", []string{"first", "files", "json"})
+}
 
 // runScripts runs the scripts on the shared cluster. If inGate is not nil, all other scripts are long.
 func runScripts(t *testing.T, beside string, inGate []string) {

@@ -39,7 +39,7 @@ func TestGroupScenarios(t *testing.T) {
 // or is cut off.
 func TestGroupScenariosWhileLeadersDie(t *testing.T) {
 	t.Parallel()
-	all := find(t, "group-talk", "group-two-admins", "group-kill-in-rekey", "group-public")
+	all := testenv.Sample(find(t, "group-two-admins", "group-talk", "group-kill-in-rekey", "group-public"), 4)
 	t.Run("dies", func(t *testing.T) { playInFakeTime(t, all, 2, scenario.KillLeader) })
 	t.Run("is cut off", func(t *testing.T) { playInFakeTime(t, all, 2, scenario.CutLeader) })
 }
@@ -47,8 +47,9 @@ func TestGroupScenariosWhileLeadersDie(t *testing.T) {
 // TestScenariosWhileLeadersDie kills the node that leads the account's swarm in the middle, and moves its
 // leadership.
 func TestScenariosWhileLeadersDie(t *testing.T) {
-	playInFakeTime(t, find(t, "link-by-code", "link-by-phrase", "restore-and-return", "revoke", "petname",
-		"read", "both-offline", "kill-in-push", "file"), 2, scenario.KillLeader)
+	all := find(t, "link-by-code", "link-by-phrase", "restore-and-return", "revoke", "petname", "read", "both-offline",
+		"kill-in-push", "file")
+	playInFakeTime(t, testenv.Sample(all, 3), 2, scenario.KillLeader)
 }
 
 func find(t *testing.T, names ...string) (all []scenario.Scenario) {

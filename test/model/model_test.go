@@ -36,6 +36,16 @@ func TestScripts(t *testing.T) {
 	if patterns == nil {
 		patterns = []string{"testdata/*.txt"}
 	}
+	playFiles(t, patterns...)
+}
+
+// TestScriptVariants plays the scripts that vary a situation of TestScripts. The gate runs it as a step of its own.
+func TestScriptVariants(t *testing.T) {
+	testenv.Long(t)
+	playFiles(t, "testdata/variants/*.txt")
+}
+
+func playFiles(t *testing.T, patterns ...string) {
 	for _, pattern := range patterns {
 		paths, err := filepath.Glob(pattern)
 		if err != nil || len(paths) == 0 {

@@ -61,6 +61,7 @@ func TestSabotagesStillApply(t *testing.T) {
 
 func TestOracleFindsSabotages(t *testing.T) {
 	testenv.Long(t)
+	testenv.NoRace(t)
 	for _, s := range sabotages {
 		t.Run(s.name, func(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-vet=off", "-overlay", s.apply(t),

@@ -251,6 +251,7 @@ func TestLookupTakesTwoRoundTrips(t *testing.T) {
 }
 
 func TestNodesLearnNoNameOrAccount(t *testing.T) {
+	testenv.Slow(t)
 	var log lockedBuffer
 	cfg := node.EmbeddedConfig{Nodes: 3, Swarms: 1, Dir: t.TempDir(),
 		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
@@ -335,6 +336,7 @@ func TestOperatorSetsTheCostOfNamesAndTurnsThemOff(t *testing.T) {
 }
 
 func TestNamesSurviveSlotMovesAndNewNodes(t *testing.T) {
+	testenv.Slow(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 2}, func(t *testing.T, w *swarmtest.World) {
 		alice := create(t, w, "alice")
 		alice.claims(t, "mary")
