@@ -62,7 +62,8 @@
 // clients with faults, and requires the oracle to find each.
 //
 // A fault that is not fixed yet is a known failure, with a script testdata/known/KIND.txt that must cause a finding
-// of that kind. Random histories log such findings and pass.
+// of that kind. Random histories log such findings and pass. The scripts in testdata/known/intermittent fail only in
+// some runs; they excuse nothing, and are played with MODEL_SCRIPTS.
 //
 // After its check, a random history gets an epilogue and a second check: removed devices listen to the groups, and
 // mail expires while one device of each account is off, so that only a repair can deliver it.
