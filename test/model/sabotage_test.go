@@ -64,12 +64,18 @@ func TestOracleFindsSabotages(t *testing.T) {
 	testenv.NoRace(t)
 	for _, s := range sabotages {
 		t.Run(s.name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-vet=off", "-overlay", s.apply(t),
-				"-run", "^TestScripts$", ".")
-			cmd.Env = append(os.Environ(), "MODEL_SCRIPTS=testdata/"+s.script+".txt")
-			out, err := cmd.CombinedOutput()
-			if err == nil || !strings.Contains(string(out), s.finding+": ") {
-				t.Errorf("got %v, want a finding of the kind %s:\n%s", err, s.finding, out)
+			binary := filepath.Join(t.TempDir(), "model.test")
+			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", s.apply(t), "-o", binary)
+			if out, err := build.CombinedOutput(); err != nil {
+				t.Fatalf("build: %v\n%s", err, out)
+			}
+			for _, test := range []string{"^TestScripts$", "^TestFixedHistories$"} {
+				cmd := exec.CommandContext(t.Context(), binary, "-test.run", test)
+				cmd.Env = append(os.Environ(), "MODEL_SCRIPTS=testdata/"+s.script+".txt", "MODEL_SHRINK=0")
+				out, err := cmd.CombinedOutput()
+				if err == nil || !strings.Contains(string(out), s.finding+": ") {
+					t.Errorf("%s: got %v, want a finding of the kind %s:\n%s", test, err, s.finding, out)
+				}
 			}
 		})
 	}
