@@ -31,8 +31,8 @@ func (c *Client) purgeLoop(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// purge removes the deliveries, cached files and index keys of deleted messages, if there were deletions since it
-// last did.
+// purge removes the deliveries and cached files of deleted messages, if there were deletions since it last did. It
+// then has their neighbours indexed again.
 func (c *Client) purge(running bool) error {
 	deletions := c.core.Number(store.MetaUnpurged)
 	if deletions == 0 {
@@ -42,7 +42,6 @@ func (c *Client) purge(running bool) error {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		tx.PurgeIndex()
 		tx.SetNumber(store.MetaUnpurged, tx.Number(store.MetaUnpurged)-deletions)
 		fx.Then(c.unindexed.Fire)
 		return tx.Err()

@@ -24,7 +24,7 @@ import (
 // reactionMarker has 11 bytes, because the 4 of a single emoji also occur in ciphertext by chance.
 const reactionMarker = "🧑\u200d🚀"
 
-// markers are planted in each kind of content. The text's is one piece of the search index.
+// markers are planted in each kind of content.
 var markers = []string{"鿠鿡鿢", "ZEDITED", "ZDRAFT", "ZFILENAME", "ZPREVIEW", "ZTITLE", "ZPICTURE", reactionMarker}
 
 // remains returns the markers that the files of a profile hold once they are decrypted, and "file" if it has a
@@ -44,7 +44,8 @@ func remains(t *testing.T, dir string) (found []string) {
 		b, err := os.ReadFile(path)
 		b = append(b, storetest.Decrypt(b, keys.Store)...)
 		for _, marker := range markers {
-			if bytes.Contains(b, []byte(marker)) {
+			// The text index has words in lower case.
+			if bytes.Contains(b, []byte(marker)) || bytes.Contains(b, bytes.ToLower([]byte(marker))) {
 				found = append(found, marker)
 			}
 		}

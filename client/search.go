@@ -102,7 +102,7 @@ func has(m *store.Message, kind Content) bool {
 const (
 	indexAfter = 2 * time.Second
 	indexMany  = 2_000
-	indexBatch = 32                     // messages per transaction, which blocks others for about 10 ms
+	indexBatch = 512                    // messages per transaction, which blocks others for about 10 ms
 	indexPause = 200 * time.Millisecond // between two batches in a browser
 )
 

@@ -159,13 +159,7 @@ func (tx *Tx) Reactions(message ident.MessageID, author ident.AccountID, convers
 }
 
 // RemoveMessage deletes the row of a message. Call NoteGone too, unless the message is added again.
-func (tx *Tx) RemoveMessage(m *Message) {
-	tx.removed++
-	if tx.removed == maxUnindex {
-		tx.resetIndex()
-	}
-	tx.Exec("DELETE FROM messages WHERE seq = ?", m.Seq)
-}
+func (tx *Tx) RemoveMessage(m *Message) { tx.Exec("DELETE FROM messages WHERE seq = ?", m.Seq) }
 
 // RemoveForGood deletes a message and records a removal, so that no other device of the account restores the
 // message. All devices record the same one.
@@ -207,9 +201,6 @@ func (tx *Tx) forget(which string, args ...any) int64 {
 		return 0
 	}
 	tx.erased = true
-	if n >= maxUnindex {
-		tx.resetIndex()
-	}
 	for _, table := range []string{"reactions", "changes"} {
 		tx.Exec("DELETE FROM "+table+" WHERE (message, author) IN (SELECT id, sender FROM messages WHERE "+
 			which+")", args...)

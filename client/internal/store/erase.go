@@ -1,8 +1,6 @@
 package store
 
 import (
-	"unicode/utf8"
-
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/starling-swarm/starling/client/internal/content"
@@ -12,7 +10,8 @@ import (
 
 // Deleting a row is not enough to erase its content. SQLite zeroes the space that it frees (open.go), pages lose
 // the stale copies that rebalancing leaves in them (pages.go), and the write-ahead log is emptied soon after
-// every write (checkpoint.go). This file covers the other rows that repeat a message's content.
+// every write (checkpoint.go). Triggers delete a text from the index (text_index.go). This file covers the other rows
+// that repeat a message's content.
 
 // firstErasing is the first schema whose files hold nothing but live rows.
 const firstErasing = 25
@@ -106,47 +105,6 @@ func (tx *Tx) DropEarlyEdits(now unixms.Time) {
 	tx.Exec("DELETE FROM changes WHERE kind = 1 AND (message, author) IN "+
 		"(SELECT message, author FROM early_edits WHERE expires_at <= ?) AND "+withoutMessage, now)
 	tx.Exec("DELETE FROM early_edits WHERE expires_at <= ?", now)
-}
-
-// maxUnindex is the number of messages from which rebuilding the text index in the background is better than
-// blocking the store to delete each from it.
-const maxUnindex = 100
-
-// resetIndex empties the text index. IndexTexts fills it again.
-func (tx *Tx) resetIndex() {
-	tx.Exec("INSERT INTO messages_text (messages_text) VALUES ('delete-all')")
-	tx.Exec("UPDATE messages_text_upto SET seq = 0")
-}
-
-// PurgeIndex empties the text index if it still names a piece of a deleted text. FTS5 removes a piece from its
-// page, but keeps it as that page's key if it was the first.
-func (tx *Tx) PurgeIndex() {
-	var keys []string
-	// The first byte of a key is the number of the index.
-	tx.Query("SELECT DISTINCT substr(term, 2) FROM messages_text_idx WHERE length(term) > 1", nil,
-		func(s *sqlite3.Stmt) bool {
-			keys = append(keys, string(s.ColumnRawBlob(0)))
-			return true
-		})
-	for _, key := range keys {
-		query := quoted(key)
-		switch {
-		case utf8.RuneCountInString(key) < pieceSize: // too little to tell anything, and slow to look up
-			continue
-		case !utf8.ValidString(key): // it ends within a character
-			query += "*"
-		}
-		used := false
-		tx.Query("SELECT 1 FROM messages_text WHERE messages_text MATCH ? LIMIT 1", []any{query},
-			func(*sqlite3.Stmt) bool {
-				used = true
-				return false
-			})
-		if !used {
-			tx.resetIndex()
-			return
-		}
-	}
 }
 
 // EachDelivery calls f for every row of the outbox, including held and acknowledged ones. f must not change it.

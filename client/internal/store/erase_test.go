@@ -7,11 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/ncruces/go-sqlite3"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/store/storetest"
@@ -36,7 +38,7 @@ func decrypted(t *testing.T, path string) []byte {
 // rareWord returns a word of one piece that no other n gives.
 func rareWord(n int) string { return string([]rune{0x4e00 + rune(n), 0x6e00 + rune(n%7), 0x7e00}) }
 
-// Random insertions and deletions make SQLite move cells between pages, and split the text index into many.
+// Random insertions and deletions make SQLite move cells between pages.
 func TestFilesHoldOnlyLiveMessages(t *testing.T) {
 	testenv.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -63,7 +65,6 @@ func TestFilesHoldOnlyLiveMessages(t *testing.T) {
 						delete(live, n)
 					}
 				}
-				tx.PurgeIndex()
 				return tx.Err()
 			}))
 			time.Sleep(logLife)
@@ -89,47 +90,95 @@ func TestFilesHoldOnlyLiveMessages(t *testing.T) {
 	})
 }
 
+// indexRows returns the contents of the text index.
+func indexRows(t *testing.T, db *DB) (rows [][]byte) {
+	must(t, db.View(func(tx *Tx) error {
+		tx.Query("SELECT words FROM messages_text_words UNION ALL "+
+			"SELECT filter FROM messages_text_filters WHERE filter IS NOT NULL", nil, func(s *sqlite3.Stmt) bool {
+			rows = append(rows, s.ColumnBlob(0, nil))
+			return true
+		})
+		return tx.Err()
+	}))
+	return rows
+}
+
+// The index of a profile that had a text must not differ from that of one that never had it.
 func TestIndexKeepsNoPieceOfADeletedText(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		// The pieces differ only in their last character, so the keys of the index's pages are whole pieces.
-		var words [2][]string
-		for n := range 6000 {
-			text := min(n%5, 1)
-			words[text] = append(words[text], string([]rune{0x4e00 + rune(n/20), 'q', 'a' + rune(n%20)}))
-		}
-		for n := range 1000 { // keys that end within a character
-			words[0] = append(words[0], "qz"+string(rune(0x4e00+64*(n%300)+n/300)))
-		}
-		db := fresh(t)
-		kept, deleted := newMessage(1, strings.Join(words[0], " ")), newMessage(1, strings.Join(words[1], " "))
-		must(t, db.Update(func(tx *Tx) error {
-			tx.AddMessage(kept)
-			tx.AddMessage(deleted)
-			tx.IndexTexts(2)
-			return tx.Err()
-		}))
-		must(t, db.Update(func(tx *Tx) error {
-			tx.SetText(deleted.Seq, "", nil)
-			tx.PurgeIndex()
-			tx.IndexTexts(2)
-			return tx.Err()
-		}))
-		time.Sleep(logLife)
-		synctest.Wait()
-		files := decrypted(t, db.path)
-		for _, word := range words[1] {
-			if bytes.Contains(files, []byte(word)) {
-				t.Errorf("the files hold the piece %q of a deleted text", word)
+	for name, erase := range map[string]func(*Tx, *Message){
+		"edit":    func(tx *Tx, m *Message) { tx.SetText(m.Seq, "", nil) },
+		"removal": (*Tx).RemoveMessage,
+		"clear":   func(tx *Tx, m *Message) { tx.Clear(m.Conversation, 1, 1) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			indexed := func(m *Message) *DB {
+				db := fresh(t)
+				must(t, db.Update(func(tx *Tx) error {
+					tx.AddMessage(m)
+					for n := range blockSize {
+						tx.AddMessage(newMessage(1, rareWord(n)))
+					}
+					tx.IndexTexts(1)
+					return tx.Err()
+				}))
+				return db
 			}
-		}
-		must(t, db.Update(func(tx *Tx) error {
-			tx.PurgeIndex()
-			if tx.Unindexed(1) != 0 {
-				t.Error("an index without deleted pieces was emptied")
+			m := newMessage(2, "SECRET WORDS")
+			db, innocent := indexed(m), indexed(newMessage(2, ""))
+			traces := indexRows(t, db)
+			if len(traces) != 2 || !bytes.Contains(traces[0], []byte("secret")) {
+				t.Fatalf("got the index %q, want the words and their filter", traces)
 			}
-			return tx.Err()
-		}))
-	})
+			must(t, db.Update(func(tx *Tx) error {
+				erase(tx, m)
+				return tx.Err()
+			}))
+			time.Sleep(logLife)
+			synctest.Wait()
+			files := decrypted(t, db.path)
+			for _, trace := range [][]byte{[]byte("SECRET"), []byte("secret"), traces[1]} {
+				if bytes.Contains(files, trace) {
+					t.Errorf("%s: the files hold %q", name, trace)
+				}
+			}
+			indexAll(t, db)
+			if got, want := indexRows(t, db), indexRows(t, innocent); !slices.EqualFunc(got, want, bytes.Equal) {
+				t.Errorf("%s: got the index %q, want %q", name, got, want)
+			}
+		})
+	}
+}
+
+// plantInFTS writes a term into the FTS5 index of an earlier schema.
+func plantInFTS(tx *Tx, term string) {
+	tx.Exec("INSERT INTO messages_text_idx VALUES (1, ?, 2)", []byte(term))
+}
+
+func TestMigrationErasesTheEarlierIndex(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "store.db")
+	old, err := openAs(path, testKey, 27)
+	must(t, err)
+	must(t, old.Update(func(tx *Tx) error {
+		for range 2 * blockSize {
+			tx.AddMessage(newMessage(1, "kept"))
+		}
+		tx.Exec("UPDATE messages_text_upto SET seq = ?", tx.LastSeq())
+		plantInFTS(tx, "INDEXED")
+		return tx.Err()
+	}))
+	must(t, old.Close())
+	db := open(t, path)
+	must(t, db.KeepUpgrade())
+	for range 2 {
+		if got := found(t, db, Search{Text: "kept"}); len(got) != 2*blockSize {
+			t.Errorf("found %d messages, want %d", len(got), 2*blockSize)
+		}
+		indexAll(t, db)
+	}
+	must(t, db.Close())
+	if bytes.Contains(decrypted(t, path), []byte("INDEXED")) {
+		t.Error("the files hold a term of the earlier index")
+	}
 }
 
 func TestMigrationErasesLeftoversOfEarlierReleases(t *testing.T) {
@@ -148,7 +197,7 @@ func TestMigrationErasesLeftoversOfEarlierReleases(t *testing.T) {
 			tx.AddMessage(m)
 		}
 		tx.SetText(reply.Seq, "kept", quoting)
-		tx.IndexTexts(10)
+		plantInFTS(tx, rareWord(1))
 		tx.Exec("INSERT INTO changes VALUES (?, ?, 1, ?, 1, ?, ?, 1)", edited.ID[:], edited.Sender[:],
 			edited.Conversation, long.ID[:], []byte("EDITED"))
 		return tx.Err()

@@ -204,13 +204,7 @@ func (tx *Tx) InsertHistory(m *Message) bool {
 		m.SentAt, m.ReceivedAt, m.Edited, m.Deleted, reply,
 		int(m.State), m.StoredAt, m.DeliveredAt, m.ReadAt, m.MailboxSeq, m.ExpiresAt, m.ExpireAfter, m.Notice,
 		m.Mentioned, m.Cause)
-	if n == 0 {
-		return false
-	}
-	// IndexTexts may have passed this seq, and the triggers assume that the index has every such message.
-	tx.Exec("INSERT INTO messages_text (rowid, text) SELECT ?1, ?2 WHERE ?1 <= (SELECT seq FROM messages_text_upto)",
-		m.Seq, m.Text)
-	return true
+	return n > 0
 }
 
 // MessageAt returns the message with a seq.

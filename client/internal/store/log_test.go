@@ -69,6 +69,9 @@ type full struct{ vfs.VFS }
 
 var room atomic.Int64
 
+// written counts the bytes written to all databases and their logs.
+var written atomic.Int64
+
 func init() {
 	room.Store(-1)
 	vfs.Register(TestVFS, full{vfs.Find("")})
@@ -94,6 +97,7 @@ func (f fullFile) WriteAt(b []byte, off int64) (n int, err error) {
 			return n, err
 		}
 		n += len(block)
+		written.Add(int64(len(block)))
 	}
 	return n, nil
 }

@@ -175,7 +175,12 @@ func (db *DB) setup(want int) error {
 			return err
 		}
 	}
-	if err := errors.Join(registerSearch(db.conn), registerErasure(db.conn), registerJournal(db.conn)); err != nil {
+	if version < firstWithoutFTS {
+		if err := registerFTS(db.conn); err != nil {
+			return classify("open store", err)
+		}
+	}
+	if err := errors.Join(registerErasure(db.conn), registerJournal(db.conn)); err != nil {
 		return classify("open store", err)
 	}
 	if err := db.migrate(version, want); err != nil {

@@ -115,7 +115,7 @@ func (tx *Tx) CountMessages() (n int) {
 // contentsOf returns a database's schema version and its base tables. Indexes, counts and the text index are
 // derived from those.
 func contentsOf(c *sqlite3.Conn) (version int, names []string, err error) {
-	if err := registerSearch(c); err != nil {
+	if err := registerFTS(c); err != nil {
 		return 0, nil, err
 	}
 	s, _, err := c.Prepare("SELECT name, (SELECT user_version FROM pragma_user_version) FROM sqlite_schema " +

@@ -54,22 +54,9 @@ CREATE INDEX messages_by_mailbox ON messages (conversation, mailbox_seq, deleted
 CREATE INDEX messages_with_timer ON messages (conversation, mailbox_seq)
   WHERE mine = 0 AND expire_after > 0 AND expires_at = 0; -- timerWaits
 
--- Parts of words: see words.go. The index has the messages up to messages_text_upto: see IndexTexts.
--- Damaged databases are copied without what begins with its name.
-CREATE VIRTUAL TABLE messages_text USING fts5 (text, content = 'messages', content_rowid = 'seq',
-  tokenize = 'pieces', detail = none, columnsize = 0);
-INSERT INTO messages_text (messages_text, rank) VALUES ('secure-delete', 1);
+-- The last seq that the text index covers: see text_index.go.
 CREATE TABLE messages_text_upto (seq INTEGER NOT NULL);
 INSERT INTO messages_text_upto VALUES (0);
-CREATE TRIGGER messages_text_update AFTER UPDATE OF text ON messages
-  WHEN old.seq <= (SELECT seq FROM messages_text_upto) BEGIN
-  INSERT INTO messages_text (messages_text, rowid, text) VALUES ('delete', old.seq, old.text);
-  INSERT INTO messages_text (rowid, text) VALUES (new.seq, new.text);
-END;
-CREATE TRIGGER messages_text_delete AFTER DELETE ON messages
-  WHEN old.seq <= (SELECT seq FROM messages_text_upto) BEGIN
-  INSERT INTO messages_text (messages_text, rowid, text) VALUES ('delete', old.seq, old.text);
-END;
 
 -- What changes a message, whether the message has come or not. The newest change counts, by (at, change).
 CREATE TABLE reactions (

@@ -50,8 +50,7 @@ func contents(t *testing.T, db *DB) (all []string) {
 		})
 	}
 	must(t, db.View(func(tx *Tx) error {
-		// The words to search are the index's own: it writes that there are none, or nothing.
-		tx.Query("SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> 'messages_text_data'", nil, func(s *sqlite3.Stmt) bool {
+		tx.Query("SELECT name FROM sqlite_schema WHERE type = 'table'", nil, func(s *sqlite3.Stmt) bool {
 			tables = append(tables, s.ColumnText(0))
 			return true
 		})

@@ -34,11 +34,10 @@ type Search struct {
 func (tx *Tx) Search(s Search) []Message {
 	words := wordsOf(s.Text + " " + s.Part)
 	all := source{from: "messages", order: "placed DESC, mailbox_seq DESC, id DESC"}
-	match := matchOf(words)
-	if match == "" {
+	if len(words) == 0 {
 		return tx.read(&s, words, all)
 	}
-	out := tx.searchIndex(&s, words, match)
+	out := tx.searchIndex(&s, words)
 	if s.FileNames == nil {
 		return out
 	}
@@ -56,16 +55,17 @@ func (tx *Tx) Search(s Search) []Message {
 // searchIndex reads the index's hits lazily, in reverse order of arrival, so that it reads no more messages
 // than the limit however many match. The few that arrived earlier but are placed later are found through
 // messages_placed without reading any others.
-func (tx *Tx) searchIndex(s *Search, words []string, match string) []Message {
+func (tx *Tx) searchIndex(s *Search, words []string) []Message {
 	out := tx.read(s, words, source{from: "messages", order: "seq DESC",
 		where: "seq > (SELECT seq FROM messages_text_upto)"})
 	if s.Limit == 0 || len(out) < s.Limit {
-		hits := source{order: "hit DESC", args: []any{match}}
-		hits.from = "(SELECT rowid AS hit FROM messages_text WHERE messages_text MATCH ?" + hits.among(s) +
-			") CROSS JOIN messages ON seq = hit"
-		rest := *s
-		rest.Limit -= min(len(out), s.Limit)
-		out = append(out, tx.read(&rest, words, hits)...)
+		tx.eachHit(words, tx.among(s), func(first, last int64) bool {
+			rest := *s
+			rest.Limit -= min(len(out), s.Limit)
+			out = append(out, tx.read(&rest, words, source{from: "messages NOT INDEXED", order: "seq DESC",
+				where: "seq BETWEEN ? AND ?", args: []any{first, last}})...)
+			return s.Limit == 0 || len(out) < s.Limit
+		})
 	}
 	if s.Limit > 0 && len(out) == s.Limit {
 		oldest := slices.MinFunc(out, byPlace)
@@ -82,20 +82,28 @@ func (tx *Tx) searchIndex(s *Search, words []string, match string) []Message {
 	return out
 }
 
-// among restricts the hits using other indexes, since reading a row costs more than all its index entries.
-func (f *source) among(s *Search) (where string) {
-	if s.Conversation != "" {
-		where += " AND +rowid IN (SELECT seq FROM messages WHERE conversation = ?)"
-		f.args = append(f.args, s.Conversation)
+// among returns the set of each block's messages that pass one of the restrictions of s, or nil if it has none.
+// It uses only indexes, since reading a row costs more than all its index entries.
+func (tx *Tx) among(s *Search) map[int64]uint64 {
+	var where string
+	var args []any
+	switch {
+	case s.Files:
+		where = mayHaveFiles
+	case s.Sender != nil:
+		where, args = "sender = ?", []any{s.Sender[:]}
+	case s.Conversation != "":
+		where, args = "conversation = ?", []any{s.Conversation}
+	default:
+		return nil
 	}
-	if s.Sender != nil {
-		where += " AND +rowid IN (SELECT seq FROM messages WHERE sender = ?)"
-		f.args = append(f.args, s.Sender[:])
-	}
-	if s.Files {
-		where += " AND +rowid IN (SELECT seq FROM messages WHERE " + mayHaveFiles + ")"
-	}
-	return where
+	sets := map[int64]uint64{}
+	tx.Query("SELECT seq FROM messages WHERE "+where, args, func(row *sqlite3.Stmt) bool {
+		seq := row.ColumnInt64(0)
+		sets[seq/blockSize] |= 1 << (seq % blockSize)
+		return true
+	})
+	return sets
 }
 
 // byPlace compares messages in the order in which all devices show them.
@@ -145,35 +153,6 @@ func (tx *Tx) read(s *Search, words []string, f source) (out []Message) {
 			return s.Limit == 0 || len(out) < s.Limit
 		})
 	return out
-}
-
-// Unindexed returns the number of messages that are not indexed yet, up to most. Search finds them by
-// scanning.
-func (tx *Tx) Unindexed(most int) (n int) {
-	tx.Query("SELECT count(*) FROM (SELECT 1 FROM messages WHERE seq > (SELECT seq FROM messages_text_upto) LIMIT ?)",
-		[]any{most},
-		func(s *sqlite3.Stmt) bool {
-			n = s.ColumnInt(0)
-			return false
-		})
-	return n
-}
-
-// IndexTexts indexes up to most of the oldest unindexed messages. Indexing is slower than storing a message,
-// so it runs in the background.
-func (tx *Tx) IndexTexts(most int) {
-	var last int64
-	tx.Query("SELECT coalesce(max(seq), 0) FROM (SELECT seq FROM messages WHERE seq > "+
-		"(SELECT seq FROM messages_text_upto) ORDER BY seq LIMIT ?)", []any{most}, func(s *sqlite3.Stmt) bool {
-		last = s.ColumnInt64(0)
-		return false
-	})
-	if last == 0 {
-		return
-	}
-	tx.Exec("INSERT INTO messages_text (rowid, text) SELECT seq, text FROM messages "+
-		"WHERE seq > (SELECT seq FROM messages_text_upto) AND seq <= ?", last)
-	tx.Exec("UPDATE messages_text_upto SET seq = ?", last)
 }
 
 // says reports whether a text matches the search.

@@ -102,7 +102,7 @@ func TestSearchFollowsEditsAndDeletions(t *testing.T) {
 	}
 }
 
-// FuzzEveryPartIsInTheIndex: what the query asks the index for, a text with that part has.
+// FuzzEveryPartIsInTheIndex: the index leads to every text that a search for a part of it must find.
 func FuzzEveryPartIsInTheIndex(f *testing.F) {
 	f.Add("the quick brown fox", uint8(5), uint8(3))
 	f.Add("今日は午餐を", uint8(3), uint8(2))
@@ -111,22 +111,25 @@ func FuzzEveryPartIsInTheIndex(f *testing.F) {
 		folded := []rune(naming.Fold(text))
 		from = min(from, uint8(min(len(folded), 255)))
 		part := string(folded[from:min(int(from)+int(n), len(folded))])
-		has := pieces(string(folded))
-		for _, p := range strings.Split(matchOf(wordsOf(part)), " AND ") {
-			want, beginning := strings.CutSuffix(p, "*")
-			want = strings.ReplaceAll(strings.Trim(want, `"`), `""`, `"`)
-			if !slices.ContainsFunc(has, func(s string) bool {
-				return s == want || beginning && strings.HasPrefix(s, want)
-			}) && want != "" && !strings.Contains(part, `"`) {
-				t.Errorf("%q is in %q, but %q is not in its pieces %q", part, folded, want, has)
-			}
+		var terms [][]byte
+		for _, word := range wordsOf(part) {
+			terms = append(terms, []byte(word))
+		}
+		if s := (Search{}); len(terms) == 0 || !s.says(text, wordsOf(part)) {
+			return
+		}
+		words := []byte("\n\n" + strings.Join(wordsOf(text), " ") + "\n")
+		if got := linesWith(words, terms); got != 1<<2 || !filterOf(words).mayHave(terms) {
+			t.Errorf("%q is in %q, but the filter lacks it or it is in the lines %b", part, folded, got)
 		}
 	})
 }
 
 // fill adds 100,000 messages of 3 to 27 words, few of which are common, and returns the words, the most
 // common first. Two of three of the oldest 60,000 have the word bygone, as has one of the newest.
-func fill(b *testing.B, db *DB) []string {
+func fill(b testing.TB, db *DB) []string { return fillThousands(b, db, 100) }
+
+func fillThousands(b testing.TB, db *DB, thousands int) []string {
 	r := rand.New(rand.NewPCG(1, 2))
 	words := make([]string, 20_000)
 	for i := range words {
@@ -134,7 +137,7 @@ func fill(b *testing.B, db *DB) []string {
 			words[i] += string("bcdfghjklmnprstvwz"[r.IntN(18)]) + string("aeiou"[r.IntN(5)])
 		}
 	}
-	for i := range 100 {
+	for i := range thousands {
 		must(b, db.UpdateLazy(func(tx *Tx) error {
 			for j := range 1_000 {
 				text := ""
@@ -178,7 +181,7 @@ func TestNewestAreFoundInAnyArrivalOrder(t *testing.T) {
 			for _, limit := range []int{1, 7, 50, 500, 0} {
 				s.Limit = limit
 				want := tx.read(&s, words, source{from: "messages", order: "placed DESC, mailbox_seq DESC, id DESC"})
-				got := tx.searchIndex(&s, words, matchOf(words))
+				got := tx.searchIndex(&s, words)
 				if !slices.EqualFunc(got, want, func(a, b Message) bool { return a.Seq == b.Seq }) {
 					t.Errorf("%+v: got %d messages, want %d others", s, len(got), len(want))
 				}
@@ -188,27 +191,30 @@ func TestNewestAreFoundInAnyArrivalOrder(t *testing.T) {
 	}))
 }
 
-// BenchmarkIndex puts 100,000 texts into the index: 32 at a time as they come, and all at once as for a
-// profile of an earlier version.
+// BenchmarkIndex puts 100,000 texts into the index, as many at a time as a client does.
 func BenchmarkIndex(b *testing.B) {
 	db := fresh(b)
 	fill(b, db)
-	b.Run("as they come", func(b *testing.B) {
-		n := 0
-		for b.Loop() {
-			must(b, db.UpdateLazy(func(tx *Tx) error {
-				n += tx.Unindexed(32)
-				tx.IndexTexts(32)
-				return tx.Err()
-			}))
-		}
-		b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(max(n, 1)), "us/message")
-	})
-	b.Run("all anew", func(b *testing.B) {
-		for b.Loop() {
-			must(b, db.conn.Exec("INSERT INTO messages_text (messages_text) VALUES ('rebuild')"))
-		}
-	})
+	for b.Loop() {
+		must(b, db.UpdateLazy(func(tx *Tx) error {
+			tx.Exec("DELETE FROM messages_text_words")
+			tx.Exec("DELETE FROM messages_text_filters")
+			tx.Exec("UPDATE messages_text_upto SET seq = 0")
+			return tx.Err()
+		}))
+		indexAll(b, db)
+	}
+	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(100_000*b.N), "us/message")
+}
+
+func indexAll(t testing.TB, db *DB) {
+	for left := 1; left > 0; {
+		must(t, db.UpdateLazy(func(tx *Tx) error {
+			tx.IndexTexts(512)
+			left = tx.Unindexed(1)
+			return tx.Err()
+		}))
+	}
 }
 
 // BenchmarkSearch searches 100,000 messages for words that a third, a hundredth, some tens and none of them
@@ -219,7 +225,7 @@ func BenchmarkSearch(b *testing.B) {
 	must(b, db.UpdateLazy(func(tx *Tx) error { tx.IndexTexts(math.MaxInt32); return tx.Err() }))
 	me, in := newMessage(7, "").Sender, newMessage(7, "").Conversation
 	for name, s := range map[string]Search{"common": {Text: words[0]}, "less common": {Text: words[20]},
-		"rare": {Text: words[5_000]}, "none": {Text: "gone-by"}, "bygone": {Text: "bygone"}, "two words": {Text: "bygone " + words[0]},
+		"rare": {Text: words[5_000]}, "none": {Text: "gone-by"}, "short": {Text: "qq"}, "bygone": {Text: "bygone"}, "two words": {Text: "bygone " + words[0]},
 		"bygone of one": {Text: "bygone", Sender: &me}, "bygone files": {Text: "bygone", Files: true},
 		"bygone of nobody": {Text: "bygone", Sender: new(ident.AccountID)},
 		"bygone elsewhere": {Text: "bygone", Conversation: "05"}, "bygone in one": {Text: "bygone", Conversation: in}} {
@@ -242,7 +248,7 @@ func TestTextsAreFoundBeforeTheyAreIndexed(t *testing.T) {
 	random := testenv.Rand(t)
 	for round := range 40 {
 		must(t, db.Update(func(tx *Tx) error {
-			for i := range 5 {
+			for i := range 15 {
 				text := fmt.Sprintf("word%d-%d", round, i)
 				tx.AddMessage(newMessage(1, text))
 				want[text] = true
@@ -284,7 +290,7 @@ func TestTextsAreFoundBeforeTheyAreIndexed(t *testing.T) {
 		must(t, db.View(func(tx *Tx) error {
 			for text := range want {
 				s := Search{Text: text}
-				if n := len(tx.searchIndex(&s, wordsOf(text), matchOf(wordsOf(text)))); n < 1 {
+				if n := len(tx.searchIndex(&s, wordsOf(text))); n < 1 {
 					t.Errorf("%s: %q is not found", when, text)
 				}
 			}
@@ -296,7 +302,6 @@ func TestTextsAreFoundBeforeTheyAreIndexed(t *testing.T) {
 		for tx.Unindexed(1) > 0 {
 			tx.IndexTexts(7)
 		}
-		tx.Exec("INSERT INTO messages_text (messages_text, rank) VALUES ('integrity-check', 1)")
 		return tx.Err()
 	}))
 	check("all indexed")
@@ -306,9 +311,11 @@ func TestHistoryBelowTheIndexIsFoundAndCanBeDeleted(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "store.db"))
 	old := newMessage(1, "an imported message")
 	must(t, db.Update(func(tx *Tx) error {
-		first, live := newMessage(1, "x"), newMessage(1, "y")
+		first := newMessage(1, "x")
 		tx.AddMessage(first)
-		tx.AddMessage(live)
+		for range blockSize {
+			tx.AddMessage(newMessage(1, "y"))
+		}
 		tx.RemoveMessage(first)
 		tx.IndexTexts(10)
 		old.Seq = first.Seq
@@ -322,4 +329,7 @@ func TestHistoryBelowTheIndexIsFoundAndCanBeDeleted(t *testing.T) {
 		tx.RemoveMessage(old)
 		return nil
 	}))
+	if got := found(t, db, Search{Text: "imported"}); len(got) != 0 {
+		t.Errorf("search after the deletion: got %q", got)
+	}
 }

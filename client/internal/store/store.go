@@ -92,10 +92,9 @@ func (db *DB) SetHook(f func(point string) error) {
 // Tx is a transaction. It records the first error of its statements, which Err, Update and View return, so a
 // sequence of statements needs only one check.
 type Tx struct {
-	db      *DB
-	err     error
-	erased  bool // it has deleted messages
-	removed int  // calls of RemoveMessage
+	db     *DB
+	err    error
+	erased bool // it has deleted messages
 }
 
 // Update runs f in a transaction. When it returns nil, that transaction and all earlier ones are on disk,

@@ -61,6 +61,7 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 			"TABLE pictures", "TABLE events", "TABLE consumers", "TABLE aside",
 			"INDEX outbox_to_leave", "INDEX outbox_of_message", "INDEX messages_with_timer",
 			"TRIGGER messages_text_update", "TRIGGER messages_text_delete", "TABLE messages_text_upto",
+			"TRIGGER messages_text_insert", "TABLE messages_text_words", "TABLE messages_text_filters",
 			"TRIGGER message_counts_insert", "TRIGGER message_counts_delete", "TRIGGER message_counts_update",
 			"TABLE message_counts", "TRIGGER message_times_insert", "TRIGGER message_times_update",
 			"TRIGGER message_times_delete", "TABLE message_times", "TABLE journal", "TABLE undelivered",
@@ -76,6 +77,7 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 			"history_in DROP COLUMN files"} {
 			tx.Exec("ALTER TABLE " + later)
 		}
+		tx.Exec("CREATE TABLE messages_text (text)")
 		tx.Exec("CREATE TABLE unverified (seq INTEGER PRIMARY KEY, sender BLOB NOT NULL, envelope BLOB NOT NULL)")
 		tx.Exec("INSERT INTO unverified VALUES (7, ?, x'01'), (8, ?, x'02')", m.Sender[:], m.Sender[:])
 		return tx.Err()
