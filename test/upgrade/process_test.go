@@ -244,9 +244,8 @@ func upgradeUnderLoad(t *testing.T, commit string) {
 			l.ok(current, "swarmd", "web", "enable", "--config", l.config(n), "--no-app", "--host", "localhost", "--port",
 				fmt.Sprint(testenv.Ports(t, 1)))
 		}
-		behind := commit != FourthRelease // which has the current protocol
-		if s := status(n); i < 4 && strings.Contains(s, "upgrade swarmd on node") != behind {
-			t.Errorf("status must name the nodes that are left if, and only if, their protocol is older:\n%s", s)
+		if s := status(n); i < 4 && !strings.Contains(s, "upgrade swarmd on node") {
+			t.Errorf("status does not name the nodes that are left:\n%s", s)
 		}
 	}
 	underLoad()
