@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -37,6 +38,7 @@ type Config struct {
 	Swarms          int              // swarms to create at bootstrap (max(3, nodes))
 	Replication     int              // replicas of a swarm (3, or all nodes if there are fewer)
 	Params          directory.Params // of a new cluster (DefaultParams)
+	KeepDays        int              // keep-days of a new cluster, 14 to 365 (90)
 	Incarnation     uint32           // rises when the node lost all its data
 	WALSegmentBytes int              // preallocated size of a log segment (32 MiB; 4 MiB suits tests)
 	Faults          *netfault.Switch // nil: none
@@ -70,6 +72,7 @@ type DiskConfig = disk.Config
 
 // Defaults of the zero Params.
 const (
+	// Deprecated: DefaultQuotaBytes is the quota while a node of protocol 4 or lower is left. It is 512 MiB afterwards.
 	DefaultQuotaBytes      = 32 << 20
 	DefaultCircuitsPerConn = 64
 	DefaultMaxFileBytes    = 100 << 20
@@ -123,8 +126,9 @@ func (c Config) withDefaults() (Config, error) {
 		c.Replication = 3
 	}
 	p := &c.Params
-	if p.QuotaBytes == 0 {
-		p.QuotaBytes = DefaultQuotaBytes
+	p.SetMailboxBytes(cmp.Or(p.QuotaBytes, directory.DefaultMailboxBytes))
+	if err := directory.FindLimit("keep-days").Set(p, uint64(cmp.Or(c.KeepDays, directory.DefaultKeepDays))); err != nil {
+		return c, err
 	}
 	if p.CircuitsPerConn == 0 {
 		p.CircuitsPerConn = DefaultCircuitsPerConn

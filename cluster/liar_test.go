@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus/liar"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -386,7 +387,7 @@ func TestDirectoryLeaderAloneChangesNothing(t *testing.T) {
 		bad.start()
 		c.waitReady()
 		got, _ := honest[0].node.Directory()
-		if got.Params != want.Params || want.Params.QuotaBytes != DefaultQuotaBytes ||
+		if got.Params != want.Params || want.Params.QuotaBytes != directory.DefaultMailboxBytes ||
 			got.IssuedAt > unixms.Of(time.Now()) {
 			t.Errorf("got parameters %+v, issued at %d, want %+v, not ahead", got.Params, got.IssuedAt,
 				want.Params)

@@ -244,6 +244,35 @@ func (m *Mailboxes) Want(bits uint8) {
 	m.state.Apply(statemachine.EncodeCommand(&config))
 }
 
+// SetLimit changes one of directory.Limits, as on a cluster whose nodes all have the current protocol. Until the
+// first call they have the oldest one. Errors: Invalid (the name or the value).
+func (m *Mailboxes) SetLimit(name string, value uint64) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	limit := directory.FindLimit(name)
+	if limit == nil {
+		return fault.New(fault.Invalid, "set limit", "%q is unknown", name)
+	}
+	dir := *m.Directory()
+	old := dir.Params
+	if err := limit.Set(&dir.Params, value); err != nil {
+		return err
+	}
+	dir.IssuedAt = unixms.Of(time.Now())
+	dir.Params = dir.Params.Replacing(old, dir.IssuedAt)
+	dir.Nodes = slices.Clone(dir.Nodes)
+	for i := range dir.Nodes {
+		dir.Nodes[i].Rebuilt = nil
+		dir.Nodes[i].Announce(directory.CurrentProtocol)
+	}
+	m.dir.Store(&dir)
+	config := statemachine.NewView(&m.state).Config()
+	config.Stamp, config.Number, config.QuotaBytes = stamp(), config.Number+1, dir.MailboxBytes()
+	config.MemoryDays, config.IdleYears = uint16(dir.MemoryDays()), uint8(dir.Params.IdleYears())
+	m.state.Apply(statemachine.EncodeCommand(&config))
+	return nil
+}
+
 // Held returns the envelopes in a namespace of a mailbox, without checking access rights.
 func (m *Mailboxes) Held(mailbox ident.MailboxID, ns envelope.Namespace) []envelope.Envelope {
 	page, _, err := m.page(mailbox, &envelope.Subscribe{Namespaces: []envelope.Namespace{ns}}, 0,

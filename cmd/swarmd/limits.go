@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -89,6 +90,14 @@ func (v *orderVerb) limits(s *node.Status, args []string) (p directory.Params, e
 			return p, cli.Fail("read the limits", err, v.commandLine("status"))
 		}
 	}
+	if _, current := s.Limits["keep-days"]; !current {
+		// Such a node does not tell its default from a choice, so the value stays as it has it.
+		p.SetMailboxBytes(0)
+		p.QuotaBytes = s.Limits["mailbox-bytes"]
+	}
+	// file-days is compared with the keep-days that results.
+	args = slices.Clone(args)
+	slices.SortStableFunc(args, func(a, b string) int { return keepDaysFirst(a) - keepDaysFirst(b) })
 	for _, arg := range args {
 		name, value, _ := strings.Cut(arg, "=")
 		l := directory.FindLimit(name)
@@ -108,4 +117,11 @@ func (v *orderVerb) limits(s *node.Status, args []string) (p directory.Params, e
 		}
 	}
 	return p, nil
+}
+
+func keepDaysFirst(arg string) int {
+	if strings.HasPrefix(arg, "keep-days=") {
+		return 0
+	}
+	return 1
 }

@@ -136,7 +136,7 @@ type SlotMove struct {
 // Params are the cluster's parameters that clients need.
 type Params struct {
 	StampDifficulty uint8  // bits of the proof-of-work stamp on requests without authority
-	QuotaBytes      uint64 // of one mailbox
+	QuotaBytes      uint64 // see Directory.MailboxBytes
 	CircuitsPerConn uint16 // circuits that a client may hold on one guard
 	MaxFileBytes    uint64
 	Bounds

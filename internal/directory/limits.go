@@ -16,7 +16,7 @@ type Bounds struct {
 	Subscriptions   uint32 // concurrent, per circuit
 	Mailboxes       uint32 // distinct mailboxes over the life of one circuit
 	UnreadBytes     uint32 // of responses that clients have not read, per node
-	FileDays        uint32 // longest time that nodes keep a file
+	FileDays        uint32 // see Directory.FileDays
 }
 
 func (b *Bounds) fields() [7]*uint32 {
@@ -62,15 +62,24 @@ var Limits = []Limit{
 	limit(Limit{Name: "stamp-bits", What: "proof of work for a stranger's message, in bits",
 		Cost: "each extra bit doubles the sender's computing time", Default: 8, Most: 32},
 		func(p *Params) *uint8 { return &p.StampDifficulty }),
-	limit(Limit{Name: "mailbox-bytes", What: "size of a mailbox, in bytes",
-		Cost: "the same on each replica's disk", Default: 32 << 20, Least: 1 << 20, Most: 1 << 40},
-		func(p *Params) *uint64 { return &p.QuotaBytes }),
+	option(Limit{Name: "keep-days", What: "time for which mail and files wait for a device, in days",
+		Cost: "that many days of files and group messages on each replica's disk", Default: DefaultKeepDays,
+		Least: MinKeepDays, Most: MaxKeepDays},
+		optionKeepDays, Params.keepDays),
+	{Name: "mailbox-bytes", What: "size of a mailbox, in bytes", Cost: "the same on each replica's disk",
+		Default: DefaultMailboxBytes, Least: 1 << 20, Most: 1 << 40,
+		get: (*Params).mailboxBytes, set: (*Params).SetMailboxBytes},
 	limit(Limit{Name: "file-bytes", What: "largest file, in bytes", Cost: "the same on each replica's disk",
 		Default: 100 << 20, Least: 1 << 20, Most: 1 << 40},
 		func(p *Params) *uint64 { return &p.MaxFileBytes }),
-	limit(Limit{Name: "file-days", What: "longest time that a file is kept, in days",
-		Cost: "its size on each replica's disk for that long", Default: 30, Least: 1, Most: 30},
-		func(p *Params) *uint32 { return &p.FileDays }),
+	// It comes after keep-days, so that setting all limits to their values in this order changes nothing.
+	{Name: "file-days", What: "longest time that a file is kept, in days; follows keep-days, from 30 on",
+		Cost: "its size on each replica's disk for that long", Default: DefaultKeepDays, Least: 1, Most: MaxKeepDays,
+		get: (*Params).fileDays, set: (*Params).setFileDays},
+	option(Limit{Name: "idle-years", What: "time for which an unused account is kept, in years",
+		Cost: "about 100 KiB per account on each replica's disk, and 16 MiB at most", Default: DefaultIdleYears,
+		Least: 1, Most: 100},
+		optionIdleYears, func(p Params) uint64 { return uint64(p.IdleYears()) }),
 	{Name: "file-space-bytes", What: "stored data above which files are refused, in bytes; 0 for no limit",
 		Cost: "files can take the disks, except for the room kept for messages", Most: (1<<16 - 2) * fileSpaceUnit,
 		get: func(p *Params) uint64 { return p.FileSpace() }, set: (*Params).setFileSpace},

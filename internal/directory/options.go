@@ -22,6 +22,11 @@ const (
 	optionUserInvites
 	optionGraceDays
 	optionFileSpace
+	optionKeepDays
+	optionChosen      // which limits the operator has set to their default of protocol 4, as bits
+	optionLoweredOn   // the day on which keep-days was last lowered, as in unixms.Time.Day
+	optionLoweredFrom // the highest value of keep-days that still mattered on that day
+	optionIdleYears
 )
 
 // optionRestored is the first of the three elements that hold Params.RestoredAt, high bits first.

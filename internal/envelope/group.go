@@ -198,3 +198,9 @@ func InRunning(ns Namespace) bool { return ns == GroupLog || ns == GroupMail || 
 
 // IsGroup reports whether ns belongs to a group's mailbox, which has no other namespaces.
 func (ns Namespace) IsGroup() bool { return ns >= GroupLog && ns <= GroupPush }
+
+// GivesWayAfter is the age from which a group's messages are dropped to make room for new ones.
+const GivesWayAfter = 7 * day
+
+// FullMailbox begins the detail of the error with which nodes refuse a store that exceeds a mailbox's quota.
+const FullMailbox = "the mailbox holds"

@@ -83,9 +83,10 @@ type Rules struct {
 	TTLOnly0    bool          // TTL must be 0
 	MinTTL      time.Duration // minimum of a non-zero TTL
 	MaxTTL      time.Duration
-	MaxBody     int // bytes
-	MaxEntries  int // per mailbox; 0: quota only
-	MaxBytes    int // per mailbox; 0: quota only
+	FormerTTL   time.Duration // MaxTTL while a node of protocol 4 or lower is left; 0: the same
+	MaxBody     int           // bytes
+	MaxEntries  int           // per mailbox; 0: quota only
+	MaxBytes    int           // per mailbox; 0: quota only
 }
 
 const (
@@ -93,28 +94,31 @@ const (
 	second = time.Second
 )
 
+// MaxLife is the longest TTL of mail, files and keys.
+const MaxLife = 400 * day
+
 var rules = map[Namespace]Rules{
-	Inbox: {Name: "inbox", Store: Anyone, Read: Authority, MinTTL: 10 * second, MaxTTL: 14 * day,
+	Inbox: {Name: "inbox", Store: Anyone, Read: Authority, MinTTL: 10 * second, MaxTTL: MaxLife, FormerTTL: 14 * day,
 		MaxBody: MaxBody},
 	Certs: {Name: "certs", Store: Authority | MailboxKey, Read: Anyone, Conditional: true, Permanent: true,
 		TTLOnly0: true, MaxBody: 1 << 10, MaxEntries: 4096},
 	Days: {Name: "days", Store: Authority | MailboxKey, Read: Anyone, Keyed: true, MinTTL: 10 * second,
-		MaxTTL: 30 * day, MaxBody: 2 << 10},
+		MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: 2 << 10},
 	Devices: {Name: "devices", Store: Authority | MailboxKey, Read: Anyone, Keyed: true, Permanent: true,
-		MinTTL: 10 * second, MaxTTL: 60 * day, MaxBody: 64 << 10},
+		MinTTL: 10 * second, MaxTTL: MaxLife, FormerTTL: 60 * day, MaxBody: 64 << 10},
 	Vault: {Name: "vault", Store: Authority | MailboxKey, Read: Authority, Keyed: true, Permanent: true,
 		TTLOnly0: true, MaxBody: 96 << 10, MaxBytes: 8 << 20},
 	Sync: {Name: "sync", Store: Authority, Read: Authority, Permanent: true, MinTTL: 1 * second,
-		MaxTTL: 30 * day, MaxBody: 96 << 10},
+		MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: 96 << 10},
 	Contest: {Name: "contest", Store: Replaced, Read: Anyone, Keyed: true, MinTTL: 90 * day, MaxTTL: 90 * day,
 		MaxBody: 1 << 10},
 	Access: {Name: "access", Store: Authority | MailboxKey, Read: Authority, Keyed: true, Permanent: true,
-		MinTTL: 10 * second, MaxTTL: 30 * day, MaxBody: 32, MaxEntries: 8},
+		MinTTL: 10 * second, MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: 32, MaxEntries: 8},
 	Blobs: {Name: "blobs", Store: Authority, Read: Anyone, Keyed: true, MinTTL: 10 * second,
-		MaxTTL: 30 * day, MaxBody: MaxBody},
+		MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: MaxBody},
 	Name: {Name: "username", Store: Authority | MailboxKey, Read: Anyone, Keyed: true, Conditional: true,
 		MinTTL: 10 * second, MaxTTL: MaxNameLife, MaxBody: 512, MaxEntries: 1},
-	Push: {Name: "push", Store: Authority, Read: Authority, Keyed: true, MinTTL: 10 * second, MaxTTL: 30 * day,
+	Push: {Name: "push", Store: Authority, Read: Authority, Keyed: true, MinTTL: 10 * second, MaxTTL: MaxLife, FormerTTL: 30 * day,
 		MaxBody: MaxRegistration, MaxEntries: 64},
 
 	GroupLog: {Name: "group log", Store: AdminKey | MailboxKey, Read: ReadKey | AdminKey,
@@ -122,19 +126,19 @@ var rules = map[Namespace]Rules{
 	GroupSlots: {Name: "group slots", Store: AdminKey | MailboxKey, Read: ReadKey | AdminKey, Keyed: true,
 		MinTTL: 10 * second, MaxTTL: day, MaxBody: 2 << 10, MaxEntries: 16_384},
 	GroupMail: {Name: "group messages", Store: WriteKey, Read: NewestRead, MinTTL: 10 * second,
-		MaxTTL: 30 * day, MaxBody: MaxBody},
+		MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: MaxBody},
 	GroupLeaves: {Name: "group leaves", Store: WriteKey, Read: AdminKey, MinTTL: 10 * second,
-		MaxTTL: 30 * day, MaxBody: 2 << 10},
+		MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: 2 << 10},
 	GroupNotice: {Name: "group notices", Store: AdminKey, Read: ReadKey | AdminKey, MinTTL: 10 * second,
-		MaxTTL: 30 * day, MaxBody: 2 << 10},
-	GroupAsk: {Name: "group requests", Read: AdminKey, MinTTL: 10 * second, MaxTTL: 14 * day,
+		MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: 2 << 10},
+	GroupAsk: {Name: "group requests", Read: AdminKey, MinTTL: 10 * second, MaxTTL: MaxLife, FormerTTL: 14 * day,
 		MaxBody: 4 << 10, MaxEntries: 1024},
 	GroupPush: {Name: "group push", Store: NewestRead, Read: AdminKey, Keyed: true, MinTTL: 10 * second,
-		MaxTTL: 30 * day, MaxBody: 2 << 10, MaxEntries: 4096},
+		MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: 2 << 10, MaxEntries: 4096},
 }
 
 var application = Rules{Name: "application", Store: Authority, Read: Authority, MinTTL: 10 * second,
-	MaxTTL: 30 * day, MaxBody: MaxBody}
+	MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: MaxBody}
 
 // RulesOf returns the rules of ns, and false for a namespace that this version does not serve.
 func RulesOf(ns Namespace) (Rules, bool) {

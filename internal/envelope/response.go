@@ -39,13 +39,21 @@ type Result struct {
 	Expiry    unixms.Time  // store; 0: permanent
 	Existed   bool         // store, has: the same envelope was already stored
 	Deleted   uint32       // deletes: number of envelopes removed
-	More      bool         // retrieve, digest: there is more after Seq
+	More      bool         // retrieve, digest: there is more after Seq; DeleteBefore: some are left; store: some gave way
 	Envelopes []Envelope   // retrieve, retrieve by key
 	Info      *MailboxInfo // info
 	// info, and a retrieve that reached the mailbox's head: the group's running hash; digest: the Fold of the
 	// envelopes up to Seq
 	Running [32]byte
 }
+
+// Dropped returns, from the result of a member's Info, the sequence number and the storage time of the group's newest
+// message that gave way or was cleared. Both are 0 if there is none. Clients of protocol 4 refuse additional fields,
+// so it travels in two that Info does not otherwise use.
+func (r *Result) Dropped() (seq Seq, storedAt unixms.Time) { return r.Seq, r.Expiry }
+
+// SetDropped sets the results of Dropped.
+func (r *Result) SetDropped(seq Seq, storedAt unixms.Time) { r.Seq, r.Expiry = seq, storedAt }
 
 // MailboxInfo is the result of Info. NextSeq, Bytes, Count and Filled are set only for an account's authority
 // and the holders of a group key. For others they are 0, and StampDifficulty is the swarm's minimum.
@@ -57,7 +65,7 @@ type MailboxInfo struct {
 	StampDifficulty  uint8 // bits of an inbox store's admission stamp
 	Replicas         uint8
 	DirectoryVersion uint64
-	Filled           uint8 // percent used of the quota for messages or for own devices, whichever is fuller
+	Filled           uint8 // percent used of the quota for messages; before protocol 5 also of that for copies
 }
 
 const (

@@ -58,6 +58,7 @@ type Advertise struct {
 // Limits are cluster parameters that the directory publishes. They apply only at bootstrap.
 type Limits struct {
 	MailboxQuota    int  `koanf:"mailbox_quota" doc:"bytes of one mailbox; 0 is the cluster's default"`
+	KeepDays        int  `koanf:"keep_days" doc:"days for which mail and files wait for a device, 14 to 365; 0 is 90"`
 	StampDifficulty int  `koanf:"stamp_difficulty" doc:"bits of the proof-of-work stamp on unsigned requests, 0 to 32"`
 	ClientCircuits  int  `koanf:"client_circuits" doc:"circuits of one client connection; 0 is 64"`
 	MaxFile         int  `koanf:"max_file" doc:"bytes of the largest file; 0 is 104857600"`

@@ -39,6 +39,7 @@ type EmbeddedConfig struct {
 	// Close
 	Dir        string
 	QuotaBytes uint64        // of one mailbox; 0 is the cluster's default
+	KeepDays   int           // keep-days of a new cluster; 0 is the cluster's default
 	Latency    time.Duration // added to what a node sends to other nodes
 	Loss       float64       // share of node-to-node packets lost, 0 to 1
 	NoOps      bool          // leave out the ops listeners (tests)
@@ -120,7 +121,8 @@ func StartEmbedded(ctx context.Context, cfg EmbeddedConfig) (_ *Embedded, err er
 	plan := Plan{
 		Name: cfg.Name, Nodes: cfg.Nodes, Out: e.dir, Shape: Procs, BasePort: clientPort,
 		Swarms: cfg.Swarms, Replication: cfg.Replication, WALSegment: embeddedWAL,
-		Limits: Limits{MailboxQuota: int(cfg.QuotaBytes), StampDifficulty: cfg.StampDifficulty},
+		Limits: Limits{MailboxQuota: int(cfg.QuotaBytes), KeepDays: cfg.KeepDays,
+			StampDifficulty: cfg.StampDifficulty},
 	}
 	for _, h := range cfg.Hosts {
 		plan.addrs = append(plan.addrs, h.IP())

@@ -98,10 +98,11 @@ func (e *Embedded) SetLimit(ctx context.Context, name string, value uint64) erro
 	}
 	d, _ := c.Directory()
 	p := d.Params
-	if err = directory.FindLimit(name).Set(&p, value); err == nil {
+	limit := directory.FindLimit(name)
+	if err = limit.Set(&p, value); err == nil {
 		err = e.Submit(ctx, cluster.Order{Verb: cluster.Limit, Params: p})
 	}
-	for err == nil && d.Params != p {
+	for err == nil && limit.Of(d.Params) != limit.Of(p) {
 		d, _, err = c.WatchDirectory(ctx, d.Version)
 	}
 	return err

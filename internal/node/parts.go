@@ -148,6 +148,7 @@ func (n *Node) clusterConfig(data *dataDir, end *end, onHung func(error)) cluste
 			CircuitsPerConn: uint16(c.Limits.ClientCircuits), MaxFileBytes: uint64(c.Limits.MaxFile),
 			Options: options,
 		},
+		KeepDays:        c.Limits.KeepDays,
 		Incarnation:     data.info.Incarnation,
 		WALSegmentBytes: c.WALSegment,
 		Faults:          n.faults,

@@ -89,6 +89,9 @@ func (c *Config) Validate() Problems {
 	between("replication", c.Replication, 0, 7)
 	between("limits.stamp_difficulty", c.Limits.StampDifficulty, 0, 32)
 	between("limits.client_circuits", c.Limits.ClientCircuits, 0, 65_535)
+	if c.Limits.KeepDays != 0 {
+		between("limits.keep_days", c.Limits.KeepDays, directory.MinKeepDays, directory.MaxKeepDays)
+	}
 	between("limits.mailbox_quota", c.Limits.MailboxQuota, 0, min(1<<40, math.MaxInt))
 	between("limits.max_file", c.Limits.MaxFile, 0, min(1<<40, math.MaxInt))
 	between("calls.max", c.Calls.Max, 1, 100_000)

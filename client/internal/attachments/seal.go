@@ -41,10 +41,7 @@ type SealedFile struct {
 func (t *SealedFile) SetLife(d time.Duration) { t.row.TTL = uint32(d / time.Second) }
 
 // MostDays returns the maximum number of days that nodes keep a file.
-func (c *Attachments) MostDays() int {
-	p := c.params().Full()
-	return int(p.FileDays)
-}
+func (c *Attachments) MostDays() int { return c.core.Net.Directory().FileDays() }
 
 // Limit returns the maximum file size in bytes.
 func (c *Attachments) Limit() int64 {
@@ -137,7 +134,7 @@ func (c *Attachments) mailboxesFor(size uint64) int {
 
 // Share returns how many bytes of files a one-time mailbox can take.
 func (c *Attachments) Share() uint64 {
-	quota := c.params().QuotaBytes
+	quota := c.params().QuotaBytes // all defaults exceed maxShare
 	if quota == 0 {
 		quota = usualQuota
 	}

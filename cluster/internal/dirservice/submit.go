@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
@@ -258,8 +259,15 @@ func (svc *Service) Operate(ctx context.Context, order []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := c.(*dirstate.Operate); !ok {
+	operate, ok := c.(*dirstate.Operate)
+	if !ok {
 		return fault.New(fault.Invalid, op, "is a %T, want an order", c)
+	}
+	// The replicas cannot refuse these limits, because those of earlier releases would accept them.
+	if d, _ := svc.view.Current(); d != nil && operate.NeedsKeepProtocol() {
+		if err := d.Require("keep-days and idle-years", directory.KeepProtocol); err != nil {
+			return err
+		}
 	}
 	ctx, cancel, err := svc.cfg.CallContext(ctx)
 	if err != nil {

@@ -104,6 +104,12 @@ func (o *Order) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
+// NeedsKeepProtocol reports whether c sets a limit that nodes before directory.KeepProtocol would ignore.
+func (c *Operate) NeedsKeepProtocol() bool {
+	o, ok := decodeOrder(c.Order)
+	return ok && o.Verb == Limit && o.Params.NeedsKeepProtocol()
+}
+
 func decodeOrder(p []byte) (*Order, bool) {
 	s := cryptobyte.String(p)
 	o := new(Order)
@@ -204,9 +210,15 @@ func (s *State) operate(c *Operate) Result {
 		if err == nil && o.Params.Options != (directory.Options{}) {
 			err = s.require("this setting", 3)
 		}
+		if err == nil && o.Params.FileDays > directory.FormerFileDays { // earlier replicas refuse that
+			err = s.require("file-days above 30", directory.KeepProtocol)
+		}
 		if err == nil {
 			if o.Params.InviteOnly() && (!s.params.InviteOnly() || o.Params.GraceDays() != s.params.GraceDays()) {
 				s.roster = s.Roster().Closed(o.Params, c.Now)
+			}
+			if s.listing().Protocol() >= directory.KeepProtocol { // earlier replicas take the order as it is
+				o.Params = o.Params.Replacing(s.params, c.Now)
 			}
 			s.params = o.Params
 			s.applyOrder(o, c)

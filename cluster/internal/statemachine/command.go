@@ -23,6 +23,7 @@ const (
 	kindFloor           commandKind = 6
 	kindReplay          commandKind = 7
 	kindConfigWithNames commandKind = 8
+	kindConfigWithDays  commandKind = 9
 )
 
 // Stamp is the timestamp that a swarm's leader puts on a command.
@@ -79,7 +80,14 @@ type Config struct {
 	// Names turns usernames on. It needs protocol 3 on all nodes.
 	Names         bool
 	NameStampBits uint8 // 0 unless Names is set
+	// MemoryDays is for how long superseded keys are kept. If it is not 0, the swarm follows the rules of protocol 5,
+	// which all nodes must have.
+	MemoryDays uint16
+	IdleYears  uint8 // for how long unused accounts are kept; 0 unless MemoryDays is set
 }
+
+// protocol5 reports whether the rules of protocol 5 apply: long TTLs, the quotas of pools.go, and dormant accounts.
+func (v *View) protocol5() bool { return v.config.MemoryDays != 0 }
 
 // DefaultQuota is the mailbox quota in bytes if Config sets none: 32 MiB.
 const DefaultQuota = 32 << 20
@@ -109,6 +117,9 @@ func (c *Request) command() (commandKind, Stamp) {
 }
 
 func (c *Config) command() (commandKind, Stamp) {
+	if c.MemoryDays != 0 {
+		return kindConfigWithDays, c.Stamp
+	}
 	if c.Names {
 		return kindConfigWithNames, c.Stamp
 	}
@@ -137,6 +148,15 @@ func (c *Config) body(b *cryptobyte.Builder) {
 	b.AddUint8(c.StampDifficulty)
 	b.AddUint8(c.Replicas)
 	b.AddBytes(c.Slots[:])
+	if c.MemoryDays != 0 {
+		b.AddUint16(c.MemoryDays)
+		b.AddUint8(c.IdleYears)
+		names := uint8(0)
+		if c.Names {
+			names = 1
+		}
+		b.AddUint8(names)
+	}
 	if c.Names {
 		b.AddUint8(c.NameStampBits)
 	}
@@ -185,10 +205,11 @@ func DecodeCommand(p []byte) (Command, error) {
 		e := &Expire{Stamp: stamp}
 		ok = readTime(&s, &e.UpTo) && s.ReadUint32(&e.Max)
 		c = e
-	case kindConfig, kindConfigWithNames:
+	case kindConfig, kindConfigWithNames, kindConfigWithDays:
 		f := &Config{Stamp: stamp, Names: commandKind(kind) == kindConfigWithNames}
 		ok = s.ReadUint64(&f.Number) && s.ReadUint64(&f.DirectoryVersion) && s.ReadUint64(&f.QuotaBytes) &&
 			s.ReadUint8(&f.StampDifficulty) && s.ReadUint8(&f.Replicas) && s.CopyBytes(f.Slots[:]) &&
+			(commandKind(kind) != kindConfigWithDays || f.readDays(&s)) &&
 			(!f.Names || s.ReadUint8(&f.NameStampBits)) && (s.Empty() || f.Move.read(&s))
 		c = f
 	case kindImport:
@@ -209,6 +230,14 @@ func DecodeCommand(p []byte) (Command, error) {
 		return bad("kind %d is malformed", kind)
 	}
 	return c, nil
+}
+
+// readDays reads the fields that kindConfigWithDays adds.
+func (c *Config) readDays(s *cryptobyte.String) bool {
+	var names uint8
+	ok := s.ReadUint16(&c.MemoryDays) && s.ReadUint8(&c.IdleYears) && s.ReadUint8(&names)
+	c.Names = names == 1
+	return ok && c.MemoryDays != 0 && names <= 1
 }
 
 func decodeRequestCommand(s *cryptobyte.String, stamp Stamp, replay bool) (Command, bool) {

@@ -1,6 +1,8 @@
 package statemachine
 
 import (
+	"slices"
+
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -71,6 +73,12 @@ func (x *run) deleteBefore(op envelope.DeleteBefore) (envelope.Result, *fault.Er
 		return envelope.Result{}, errUndeletable(op.Namespace)
 	}
 	var res envelope.Result
+	switch {
+	case op.Before == 0: // clients send this to reach the leader
+		return res, nil
+	case x.protocol5() && slices.Contains(MailNamespaces, op.Namespace):
+		return x.deleteOldest(op), nil
+	}
 	for from := mailKey(x.box.owner, op.Namespace, 0); ; {
 		k, p := x.r.Next(TableMail, from)
 		o, ns, seq, ok := splitMailKey(k)
@@ -93,4 +101,30 @@ func (x *run) deleteBefore(op envelope.DeleteBefore) (envelope.Result, *fault.Er
 			x.dirty = true
 		}
 	}
+}
+
+// maxDeleteBytes bounds the messages that one operation deletes, and so the time and memory that it takes.
+const maxDeleteBytes = 16 << 20
+
+// deleteOldest is deleteBefore for messages, of which a mailbox can hold hundreds of megabytes. It stops at the first
+// one that is too new, or with More at maxDeleteBytes.
+func (x *run) deleteOldest(op envelope.DeleteBefore) (res envelope.Result) {
+	var bytes uint64
+	for seq, e := range x.envelopes(op.Namespace) {
+		if e.storedAt >= op.Before {
+			break
+		}
+		if x.expired(e.expiry) {
+			continue
+		}
+		if bytes += e.size(); bytes > maxDeleteBytes {
+			res.More = true
+			break
+		}
+		x.noteDropped(op.Namespace, seq, &e)
+		x.m.remove(x.box, op.Namespace, seq, &e)
+		res.Deleted++
+		x.dirty = true
+	}
+	return res
 }

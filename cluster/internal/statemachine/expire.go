@@ -8,8 +8,22 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// idleFor is how long a mailbox is kept after the last write that its authority signed.
+// idleFor is how long a mailbox is kept after the last write that its authority, or a member of its group, signed.
 const idleFor = 400 * dayMS
+
+// maxDormant is the most that an account's mailbox may hold, besides mail and certificates, to be kept for longer than
+// idleFor. A full vault takes 8 MiB.
+const maxDormant = 11 << 20
+
+// keptUntil returns when box is removed unless it is used. A removal that takes several commands begins with the mail
+// and the certificates, so that the result stays the same.
+func (m *Machine) keptUntil(box *mailbox) unixms.Time {
+	certs := box.head(envelope.Certs)
+	if !m.protocol5() || certs.count == 0 || box.bytes-certs.bytes-box.head(envelope.Inbox).bytes > maxDormant {
+		return box.signedAt + idleFor
+	}
+	return box.signedAt + idleFor + unixms.Time(max(m.config.IdleYears, 1)-1)*366*dayMS
+}
 
 // expire removes up to limit rows (at least one) that are due by upTo, earliest first.
 func (m *Machine) expire(upTo unixms.Time, limit int) Result {
@@ -52,7 +66,8 @@ func (m *Machine) expire(upTo unixms.Time, limit int) Result {
 		case box == nil:
 			m.tx.Delete(TableDue, append([]byte(nil), k...)) // Fail was called, so this is discarded
 		case seq == 0:
-			if at = box.signedAt + idleFor; at > upTo {
+			if until := m.keptUntil(box); until > upTo {
+				at = min(until, max(upTo, box.signedAt)+idleFor) // the operator may lower idle-years
 				m.tx.Delete(TableDue, append([]byte(nil), k...))
 				m.tx.Put(TableDue, dueKey(at, o, 0), []byte{})
 				box.idleAt = at

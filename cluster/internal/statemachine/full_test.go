@@ -1,6 +1,7 @@
 package statemachine_test
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"fmt"
 	"testing"
@@ -39,7 +40,7 @@ func TestDeviceThatFillsTheMailboxIsRemoved(t *testing.T) {
 			st.Key = storetest.Key(fmt.Sprint("junk ", n))
 		}
 		if !rules.Permanent {
-			st.TTL = uint32(rules.MaxTTL.Seconds())
+			st.TTL = uint32(cmp.Or(rules.FormerTTL, rules.MaxTTL).Seconds())
 		}
 		return st
 	}

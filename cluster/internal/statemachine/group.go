@@ -11,12 +11,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A key slot included in a commit is kept for retiredFor after its generation ends. Its ttl field holds takenIn
+// A key slot included in a commit is kept for keyLife after its generation ends. Its ttl field holds takenIn
 // and the generation; that of a staged slot holds the TTL in seconds.
-const (
-	takenIn    = 1 << 31
-	retiredFor = 60 * dayMS
-)
+const takenIn = 1 << 31
 
 // keptGenerations is the number of newest generations that keep all their slots, however full the mailbox is. A
 // member that was offline for longer may have to be added again.
@@ -38,6 +35,10 @@ type group struct {
 	ended            bool   // disbanded
 	form             envelope.GroupForm
 	joins            uint32 // commits of kind join in this generation
+
+	// The newest message that gave way or was cleared, and when it had been stored; 0: none.
+	dropped   envelope.Seq
+	droppedAt unixms.Time
 }
 
 func (g *group) encode() []byte {
@@ -57,6 +58,10 @@ func (g *group) encode() []byte {
 	b.AddUint8(ended)
 	b.AddUint8(uint8(g.form))
 	b.AddUint32(g.joins)
+	if g.dropped != 0 {
+		b.AddUint64(uint64(g.dropped))
+		b.AddUint64(uint64(g.droppedAt))
+	}
 	return b.BytesOrPanic()
 }
 
@@ -70,7 +75,10 @@ func decodeGroup(p []byte) (*group, bool) {
 		s.ReadUint64(&g.serial) &&
 		s.ReadUint64(&g.floor) && s.ReadUint32(&g.caps) && s.ReadUint8(&ended) && ended <= 1 &&
 		s.ReadUint8(&form) &&
-		form <= uint8(envelope.FormPublic) && s.ReadUint32(&g.joins) && s.Empty()
+		form <= uint8(envelope.FormPublic) && s.ReadUint32(&g.joins)
+	if ok && !s.Empty() {
+		ok = s.ReadUint64((*uint64)(&g.dropped)) && g.dropped != 0 && readTime(&s, &g.droppedAt) && s.Empty()
+	}
 	g.ended, g.form = ended == 1, envelope.GroupForm(form)
 	return g, ok
 }

@@ -1,6 +1,7 @@
 package statemachine_test
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"fmt"
 	"reflect"
@@ -147,7 +148,7 @@ func (h *history) op(t *rapid.T, a *storetest.Account) envelope.Op {
 		if ns == envelope.Access && rapid.IntRange(0, 4).Draw(t, "damaged") > 0 {
 			st = storetest.AccessEntry(a.Access(rapid.IntRange(1, 2).Draw(t, "access")))
 		}
-		st.TTL = rapid.SampledFrom([]uint32{0, uint32(rules.MinTTL.Seconds()), uint32(rules.MaxTTL.Seconds()),
+		st.TTL = rapid.SampledFrom([]uint32{0, uint32(rules.MinTTL.Seconds()), uint32(cmp.Or(rules.FormerTTL, rules.MaxTTL).Seconds()),
 			1 << 31}).Draw(t, "ttl")
 		if rapid.Bool().Draw(t, "right ttl") {
 			st.TTL = uint32(rules.MinTTL.Seconds())

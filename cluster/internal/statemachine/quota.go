@@ -7,15 +7,17 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
+// limited returns the error for a store that exceeds a limit.
+func limited(format string, args ...any) *fault.Error {
+	err := fault.New(fault.Limited, "check quota", format, args...)
+	err.RetryAfter = limitedFor
+	return err
+}
+
 // room checks that e fits within the mailbox's limits. The envelope that e replaces does not count; expired ones
 // count until Expire removes them. Retired slots are evicted to make room in a group's mailbox, and strangers'
 // messages in an inbox.
 func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.Error {
-	limited := func(format string, args ...any) *fault.Error {
-		err := fault.New(fault.Limited, "check quota", format, args...)
-		err.RetryAfter = limitedFor
-		return err
-	}
 	h := x.box.head(ns)
 	held, quota := x.share(ns)
 	if rules.Keyed {
@@ -53,7 +55,7 @@ func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.
 	if ns == envelope.Inbox {
 		return limited("the inbox is full") // do not reveal usage to the sender
 	}
-	return limited("the mailbox holds %d bytes of %d", held, quota)
+	return limited("%s %d bytes of %d", envelope.FullMailbox, held, quota)
 }
 
 // share returns the bytes in use and the quota of the pool that ns belongs to. In an account's mailbox the
@@ -70,6 +72,9 @@ func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
 		return inbox - x.box.strangers.bytes, quota / 2 // strangers' messages can be evicted
 	case !ns.IsGroup() && ns != envelope.Blobs: // a one-time mailbox holds blobs and nothing else
 		held -= inbox
+		if x.protocol5() {
+			held -= x.box.head(envelope.Sync).bytes // it has a pool of its own
+		}
 		quota -= quota / 2
 		switch {
 		case x.changesKeys():
@@ -117,14 +122,18 @@ func (x *run) dropCerts(n int) {
 	}
 }
 
-// percentFull returns the percentage in use of the fuller quota: that for mail, or that for an account's own
-// devices.
+// percentFull returns the percentage in use of the quota for messages. Before protocol 5, where copies do not give
+// way, it is that of the quota for an account's own devices if that is higher.
 func (x *run) percentFull() (percent uint8) {
 	for _, ns := range []envelope.Namespace{envelope.Inbox, envelope.Sync, envelope.GroupMail} {
-		if x.box.serves(ns) {
-			held, quota := x.share(ns)
-			percent = max(percent, uint8(min(held*100/max(quota, 1), 100)))
+		if !x.box.serves(ns) || ns == envelope.Sync && x.protocol5() {
+			continue
 		}
+		held, quota := x.share(ns)
+		if p, ok := x.pool(ns); ok {
+			held, quota = x.box.head(ns).bytes, p.bytes
+		}
+		percent = max(percent, uint8(min(held*100/max(quota, 1), 100)))
 	}
 	return percent
 }

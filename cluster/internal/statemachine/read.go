@@ -286,6 +286,7 @@ func (x *run) info() envelope.Result {
 	i.Filled = x.percentFull()
 	if x.box.group != nil {
 		res.Running = x.box.group.running
+		res.SetDropped(x.box.group.dropped, x.box.group.droppedAt)
 	}
 	return res
 }

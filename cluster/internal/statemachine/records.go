@@ -40,7 +40,7 @@ type mailbox struct {
 	count     uint64
 	authority [32]byte    // zero only during genesis
 	replaced  [32]byte    // the key that the last recover replaced, which may still contest it; zero: none
-	signedAt  unixms.Time // clock when the authority or the mailbox key last signed a write
+	signedAt  unixms.Time // clock when the authority, the mailbox key or a member last signed a write
 	idleAt    unixms.Time // when Expire next checks whether the mailbox is idle; its time in TableDue
 	heads     []head      // by namespace
 	strangers usage       // inbox messages stored without an access key

@@ -373,7 +373,7 @@ func (x *run) end() {
 	if !x.dirty {
 		return
 	}
-	if x.who == authority || x.who == mailboxKey {
+	if x.who == authority || x.who == mailboxKey || x.protocol5() && (x.who == writer || x.who == delegate) {
 		x.box.signedAt = x.begin()
 	}
 	x.m.save(x.box)

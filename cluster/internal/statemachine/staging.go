@@ -60,11 +60,11 @@ func (x *run) eachSlot(fn func(staged) bool) {
 	}
 }
 
-// retireSlots sets the committed slots of earlier generations to expire after retiredFor.
+// retireSlots sets the committed slots of earlier generations to expire after keyLife.
 func (x *run) retireSlots() {
 	x.eachSlot(func(s staged) bool {
 		if s.e.expiry == 0 {
-			x.m.setExpiry(x.box, envelope.GroupSlots, s.seq, s.e, x.begin()+retiredFor)
+			x.m.setExpiry(x.box, envelope.GroupSlots, s.seq, s.e, x.after(x.keyLife()))
 		}
 		return true
 	})

@@ -13,13 +13,18 @@ import (
 // limitedFor is the retry-after delay for a full mailbox.
 const limitedFor = 10 * time.Minute
 
-// devicesTTL is the default lifetime, in seconds, of a device group after a newer one supersedes it.
-const devicesTTL = 60 * 24 * 3600
+// keyLife returns for how many seconds a device group or a group's key slot is kept after a newer one supersedes it.
+func (v *View) keyLife() uint32 { return max(60, uint32(v.config.MemoryDays)) * 24 * 3600 }
 
 // store stores one envelope. Duplicates are detected before any condition is checked, so that a retry after a
 // lost response gets the same result.
 func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	rules, _ := envelope.RulesOf(op.Namespace)
+	if !x.protocol5() && rules.FormerTTL != 0 && time.Duration(op.TTL)*time.Second > rules.FormerTTL {
+		// The client may have the directory that allows this before the swarm has applied it.
+		return envelope.Result{}, fault.New(fault.Unavailable, "check store",
+			"%s: a ttl above %v needs protocol 5 on all nodes", rules.Name, rules.FormerTTL)
+	}
 	right := x.mayStore(op, rules)
 	if right != nil && right.Kind != fault.Stale {
 		return envelope.Result{}, right
@@ -55,7 +60,8 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	}
 	e := &mail{hash: short(hash), key: op.Key, storedAt: x.now, expiry: x.expiry(op),
 		ttl: op.TTL, body: op.Body}
-	if err := x.room(op.Namespace, rules, e); err != nil {
+	dropped, err := x.makeRoom(op.Namespace, rules, e, commit)
+	if err != nil {
 		return envelope.Result{}, err
 	}
 	if op.Namespace == envelope.Inbox {
@@ -97,7 +103,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 		x.spend()
 		x.appended = added
 	}
-	return x.storeResult(envelope.Result{Seq: seq, Expiry: e.expiry}, op.Namespace), nil
+	return x.storeResult(envelope.Result{Seq: seq, Expiry: e.expiry, More: dropped}, op.Namespace), nil
 }
 
 // number returns the sequence number for a new envelope, normally the next one. Public envelopes in an
@@ -219,7 +225,7 @@ func (x *run) extend(op envelope.Store, seen dup) envelope.Result {
 	}
 	want := x.expiry(op)
 	if op.Namespace == envelope.Devices {
-		want = x.after(orDefault(op.TTL, devicesTTL))
+		want = x.after(orDefault(op.TTL, x.keyLife()))
 	}
 	if want != 0 && want <= e.expiry {
 		return res
@@ -276,6 +282,6 @@ func (x *run) supersedeDevices() {
 		return
 	}
 	if e, ok := x.mail(x.box.owner, envelope.Devices, newest); ok && e.expiry == 0 {
-		x.m.setExpiry(x.box, envelope.Devices, newest, e, x.after(orDefault(e.ttl, devicesTTL)))
+		x.m.setExpiry(x.box, envelope.Devices, newest, e, x.after(orDefault(e.ttl, x.keyLife())))
 	}
 }

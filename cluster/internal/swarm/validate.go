@@ -180,11 +180,14 @@ func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, 
 		return c, fault.New(fault.Unavailable, "configure swarm "+id.String(), "directory does not list it")
 	}
 	c = statemachine.Config{
-		DirectoryVersion: d.Version, QuotaBytes: d.Params.QuotaBytes,
+		DirectoryVersion: d.Version, QuotaBytes: d.MailboxBytes(),
 		StampDifficulty: d.Params.StampDifficulty, Replicas: uint8(len(w.Replicas)),
 	}
 	if d.Protocol() >= 3 && d.Params.Names() {
 		c.Names, c.NameStampBits = true, d.Params.NameStampBits()
+	}
+	if d.Protocol() >= directory.KeepProtocol {
+		c.MemoryDays, c.IdleYears = uint16(d.MemoryDays()), uint8(d.Params.IdleYears())
 	}
 	if m := d.Moving; m != nil && (m.From == id || m.To == id) {
 		c.Move = statemachine.Move{ID: m.ID, Number: m.Number, First: m.First, Last: m.Last,

@@ -143,7 +143,7 @@ func rulesOfNamespacesHold(u *user) {
 	}{
 		{"ttl too short", envelope.Store{Namespace: envelope.Inbox, TTL: 9, Body: []byte("x")},
 			nil, fault.Invalid},
-		{"ttl too long", envelope.Store{Namespace: envelope.Inbox, TTL: 14*day + 1, Body: []byte("x")},
+		{"ttl too long", envelope.Store{Namespace: envelope.Inbox, TTL: 400*day + 1, Body: []byte("x")},
 			nil, fault.Invalid},
 		{"no ttl in the inbox", envelope.Store{Namespace: envelope.Inbox, Body: []byte("x")},
 			nil, fault.Invalid},
