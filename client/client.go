@@ -134,7 +134,6 @@ type Client struct {
 	devices   *devices.Manager    // devices and their keys
 	names     *usernames.Names
 	unindexed notify.Broadcast     // fires when messages await the search index
-	mail      atomic.Int64         // messages since upkeep was last woken for a quota check
 	histories *histories.Histories // history transfers to new devices
 	files     *attachments.Attachments
 	calls     *calls.Calls

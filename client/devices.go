@@ -190,7 +190,8 @@ func (h DeviceHandle) Rename(ctx context.Context, label string) (Device, error) 
 }
 
 // Revoke starts a generation without the device and replaces the documents' data key, so that the device can
-// neither fetch nor decrypt new data. Contacts are not alerted. It needs Run.
+// neither fetch nor decrypt new data. Contacts are not alerted. Groups follow when one of their admins is online:
+// see Group.Exposed. It needs Run.
 //
 // Errors: Invalid (this device), NotFound (no such device), Denied (this device was revoked), Unavailable.
 func (h DeviceHandle) Revoke(ctx context.Context) error {

@@ -95,7 +95,6 @@ func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 	}
 	if came > 0 {
 		c.unindexed.Fire()
-		c.noteMail(came)
 	}
 	return func() { c.bus.publish(events...) }
 }

@@ -74,6 +74,12 @@ type Group struct {
 	// Warning describes a problem with the group's log or mailbox, or is empty. It is published once as an
 	// EventNotice and cleared when the problem ends.
 	Warning string
+	// Full is set while a message of this device waits because the last week's messages fill the group's mailbox.
+	// See GroupHandle.ClearMailbox.
+	Full bool
+	// Exposed is set while a device that was removed from this account can still read the group. That ends when a
+	// device of an admin is online.
+	Exposed bool
 }
 
 // GroupMember is a member or an invitee.
@@ -146,7 +152,8 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		Description: v.Description, Picture: v.Picture,
 		Timer: Timer(v.Timer), Role: GroupRole(v.Role), Generation: v.Generation, Commits: v.Commits,
 		Banned:     v.Banned,
-		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning}
+		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning, Full: v.Full,
+		Exposed: v.Exposed}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
 			Status:     m.Status,
@@ -242,6 +249,13 @@ func (g GroupHandle) SetInfo(ctx context.Context, info GroupInfo) error {
 
 // Rekey starts a new generation of keys. It needs Run. Errors: Denied (not an admin).
 func (g GroupHandle) Rekey(ctx context.Context) error { return g.c.groups.Rekey(ctx, g.id) }
+
+// ClearMailbox deletes the group's messages from the nodes, to make room in a full mailbox. Devices keep the messages
+// that they have, and those that had not fetched some are told. It needs Run. Errors: Denied (not an admin),
+// Unavailable.
+func (g GroupHandle) ClearMailbox(ctx context.Context) error {
+	return g.c.groups.ClearMailbox(ctx, g.id)
+}
 
 // Accept accepts an invitation; the account joins as soon as the cluster answers. Errors: NotFound (no open
 // invitation).

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
-	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -122,14 +121,6 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		}
 		return tx.Err()
 	}))
-}
-
-// noteMail counts messages and wakes upkeep for a quota check after many of them.
-func (c *Client) noteMail(n int) {
-	if c.mail.Add(int64(n)) >= devices.QuotaCheckMessages {
-		c.mail.Store(0)
-		c.upkeep.wake()
-	}
 }
 
 func (c *Client) noteOnline(context.Context) error {

@@ -41,7 +41,12 @@ mentions a member.`,
 	list.Flags().BoolVar(&r.All, "all", false, "include groups that you are no longer in")
 	decline := a.groupVerb("decline G", exactly("G"), "decline team")
 	decline.ValidArgsFunction = a.completeInvitations
-	c.AddCommand(list, a.groupCreateCommand(), a.groupJoinCommand(), a.groupLinkCommand(),
+	clearMailbox := bind(a, a.groupVerb("clear-mailbox G", exactly("G"), "clear-mailbox team", "clear-mailbox team --yes"),
+		(*service.Service).ClearGroupMailbox, groupArg, writeSummary)
+	clearMailbox.Long = `clear-mailbox makes room when the last week's messages fill a group's mailbox. It deletes
+all of them from the nodes. Devices keep the messages that they have, and those that had not
+fetched some are told. Remove whoever filled the mailbox first, with "group remove".`
+	c.AddCommand(list, clearMailbox, a.groupCreateCommand(), a.groupJoinCommand(), a.groupLinkCommand(),
 		bind(a, a.groupVerb("show G", exactly("G"), "show team"), (*service.Service).ShowGroup, groupArg,
 			func(w io.Writer, st render.Style, g view.Group) {
 				a.drawSmall(w, g.Picture, avatarSize)

@@ -27,7 +27,9 @@ type Group struct {
 	Banned      []string              `json:"banned"`
 	Invitation  *GroupInvitation      `json:"invitation,omitempty"`
 	Warning     string                `json:"warning,omitempty"`
-	Cause       string                `json:"cause,omitempty"` // why this account could not join
+	Cause       string                `json:"cause,omitempty"`   // why this account could not join
+	Full        bool                  `json:"full,omitempty"`    // messages wait for room in its mailbox
+	Exposed     bool                  `json:"exposed,omitempty"` // a removed device of this account can still read it
 }
 
 // Groups lists an account's groups; kind group.list.
@@ -98,7 +100,8 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	d := Group{
 		GroupID: g.ID.String(), Name: g.Name, Description: g.Description, Status: string(g.Status),
 		Generation: g.Generation, Commits: g.Commits,
-		Picture: len(g.Picture), Warning: g.Warning, Cause: g.Cause, Members: []GroupMember{},
+		Picture: len(g.Picture), Warning: g.Warning, Cause: g.Cause, Full: g.Full, Exposed: g.Exposed,
+		Members: []GroupMember{},
 		Pending: []GroupPending{}, Links: []GroupLink{}, Banned: []string{},
 	}
 	if g.Role != "" {

@@ -204,6 +204,15 @@ func setRole(ctx context.Context, _ *model, c *call) error {
 
 func rekey(ctx context.Context, _ *model, c *call) error { return c.groupHandle().Rekey(ctx) }
 
+func clearMailbox(ctx context.Context, _ *model, c *call) error {
+	began := time.Now()
+	err := c.groupHandle().ClearMailbox(ctx)
+	if !rejected(err) {
+		c.group.cleared = append(c.group.cleared, span{began, time.Now()})
+	}
+	return err
+}
+
 func renameGroup(ctx context.Context, _ *model, c *call) error {
 	return c.groupHandle().SetInfo(ctx, client.GroupInfo{Name: &c.text})
 }

@@ -132,6 +132,7 @@ type group struct {
 	linkFrom time.Time // the start of the history that the link grants
 	members  map[*account]*membership
 	timer    time.Duration // the last one that was set
+	cleared  spans         // an admin may have cleared its mailbox
 }
 
 func (g *group) member(a *account) *membership {

@@ -19,6 +19,7 @@ const (
 	noLimit limit = ""
 
 	limitExpiry        limit = "Expiry"
+	limitFullMailbox   limit = "Full mailbox"
 	limitRemovedSender limit = "Removed sender"
 	limitWithdrawn     limit = "Withdrawn message" // see message.withdrawn
 	limitLostDevices   limit = "Lost devices"
@@ -31,8 +32,9 @@ const (
 	limitRestore       limit = "Restore"
 )
 
-var limits = []limit{limitExpiry, limitRemovedSender, limitWithdrawn, limitLostDevices, limitFormerMember,
-	limitNoHistory, limitOldMessage, limitSilentDevice, limitRejoin, limitForwardedFile, limitRestore}
+var limits = []limit{limitExpiry, limitFullMailbox, limitRemovedSender, limitWithdrawn, limitLostDevices,
+	limitFormerMember, limitNoHistory, limitOldMessage, limitSilentDevice, limitRejoin, limitForwardedFile,
+	limitRestore}
 
 const (
 	// opportunity is how long a device must have been online before it is blamed for not sending or fetching.
@@ -220,7 +222,22 @@ func transferLimit(t transfer, a *account) limit {
 	if !anyCouldFetch(t.stored.from.Add(retention)) {
 		return limitExpiry
 	}
+	if !anyCouldFetch(clearedAt(t)) {
+		return limitFullMailbox
+	}
 	return noLimit
+}
+
+// clearedAt returns the earliest time at which an admin may have deleted t from the nodes, or never.
+func clearedAt(t transfer) time.Time {
+	if g := t.to.group; g != nil {
+		for _, s := range g.cleared {
+			if s.until.After(t.stored.from) {
+				return s.from
+			}
+		}
+	}
+	return never
 }
 
 // couldFetch reports whether d had the opportunity to get t before a deadline, from the nodes or with the
@@ -248,7 +265,7 @@ func historyLimit(d *device, x *message) limit {
 // repairs for messages from before its link.
 func missedChangeLimit(d *device, x *message, w write) limit {
 	t := transfer{w.by, x.conversation(w.by.account), sendingSpan(w.by, w.at)}
-	if w.by == d || couldFetch(d, t, t.stored.from.Add(retention)) {
+	if w.by == d || couldFetch(d, t, earlier(t.stored.from.Add(retention), clearedAt(t))) {
 		return noLimit
 	}
 	return historyLimit(d, x)

@@ -19,3 +19,15 @@ func (c *Core) Doubt(tx *store.Tx, fx *Effects) {
 	}
 	fx.Then(c.Doubted.Fire)
 }
+
+// droppedEvery limits the doubts of NoteDropped: in a full mailbox something gives way at every store.
+const droppedEvery = time.Hour
+
+// NoteDropped records that mail or copies gave way in the own mailbox, which another device may not have fetched.
+func (c *Core) NoteDropped(tx *store.Tx, fx *Effects) {
+	now := unixms.Of(fx.Now)
+	tx.SetNumber(store.MetaDroppedAt, uint64(now))
+	if now.Sub(unixms.Time(tx.Number(store.MetaDoubtAt))).Abs() >= droppedEvery {
+		c.Doubt(tx, fx)
+	}
+}

@@ -156,3 +156,7 @@ func (c *Core) generation() (g ident.Generation) {
 	c.Keys.Read(func(s *account.State) { g = s.G() })
 	return g
 }
+
+// MaxDeleteRounds bounds the repetitions of a DeleteBefore that reports More, which a dishonest node could do forever.
+// Each deletes 16 MiB.
+const MaxDeleteRounds = 256

@@ -102,3 +102,9 @@ func earlier(a, b time.Time) time.Time {
 	}
 	return a
 }
+
+// Period formats the time between two instants for a notice.
+func Period(from, to time.Time) string {
+	const layout = "2006-01-02 15:04"
+	return "from " + from.UTC().Format(layout) + " to " + to.UTC().Format(layout) + " UTC"
+}

@@ -35,6 +35,9 @@ type Unconfirmed struct {
 // but not yet on another.
 const minComparedLife = 15 * time.Minute
 
+// IsCompared reports whether e lives long enough for a second replica to confirm it.
+func IsCompared(e *envelope.Envelope) bool { return e.Lasts(minComparedLife.Milliseconds()) }
+
 // maxSources limits the replicas that an Unconfirmed records.
 const maxSources = 16
 
@@ -83,7 +86,7 @@ func (t *Unconfirmed) Encode() []byte {
 
 // Add adds an envelope received from replica by.
 func (t *Unconfirmed) Add(m ident.MailboxID, by ident.NodeID, e envelope.Envelope) {
-	if e.Lasts(minComparedLife.Milliseconds()) {
+	if IsCompared(&e) {
 		t.sum, t.after = envelope.Fold(t.sum, m, &e), envelope.Fold(t.after, m, &e)
 	}
 	for _, givers := range []*[]ident.NodeID{&t.by, &t.afterBy} {

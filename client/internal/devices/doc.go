@@ -35,6 +35,8 @@ func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h
 	docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
 	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, docs: docs, wakeUpkeep: wakeUpkeep,
 		syncAll: syncAll}
+	in.OnFilling(wakeUpkeep)
+	h.OnMissed(g.ShareInvitations)
 	in.OnLink(m.handleLinkRequest)
 	in.OnCopy(account.CopyFetched, m.applyFetched)
 	in.OnUnverifiedMail((*bodyv1.Body_Contest)(nil), m.handleContest)

@@ -9,18 +9,20 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// The mailbox's quota is checked periodically, and after many messages, which can arrive within minutes.
-const (
-	quotaCheckEvery    = 6 * time.Hour
-	QuotaCheckMessages = 1_000
-)
+// quotaCheckEvery is how often the mailbox's quota is checked, unless much mail arrives: see inbox.Inbox.Filling.
+const quotaCheckEvery = 6 * time.Hour
 
-// crowded is the fill level in percent from which mail that all devices have is deleted early. It would only
-// serve to repair a damaged profile, and room for new mail matters more.
-const crowded = 50
+// Fill levels of the inbox in percent.
+const (
+	// From crowded on, mail that all devices have is deleted early. It would only serve to repair a damaged profile.
+	crowded = 50
+	// From overcrowded on, so is mail that this device has. The others get it when they compare their conversations.
+	overcrowded = 75
+)
 
 // clockSkew is the allowed difference between the devices' fetch times and the nodes' clocks.
 const clockSkew = 5 * time.Minute
@@ -36,84 +38,101 @@ func (c *Manager) erasableBefore() (unixms.Time, error) {
 	return at, nil
 }
 
-// fetchedByAll fetches new mail, and returns an instant before which all devices have all mail.
-func (c *Manager) fetchedByAll(ctx context.Context) (at unixms.Time, err error) {
+// fetchMail fetches new mail, and returns instants before which this device, and all devices, have all mail.
+func (c *Manager) fetchMail(ctx context.Context) (own, all unixms.Time, err error) {
 	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
+	// Unseen mail is newer than seen mail, whatever the clocks say. fetchUpTo confirms what was seen before it, or
+	// reads it again, and puts it on disk.
+	own = unixms.Time(c.core.Number(store.MetaNewestMail))
 	if err := c.fetchUpTo(ctx, t); err != nil {
-		return 0, err
+		return 0, 0, err
+	}
+	own = min(own, unixms.Time(c.core.Number(store.MetaNewestMail)), unixms.Of(t.Add(clockSkew)))
+	if !c.core.Keys.ManyDevices() {
+		return own, own, nil
 	}
 	acked, err := c.ackedTime()
 	if err != nil || acked.IsZero() {
-		return 0, err
+		return own, 0, err
 	}
-	// Unseen mail is newer than seen mail, whatever the clocks say. The Update also syncs the mail that
-	// arrived since the fetch, before the nodes delete it.
-	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		confirmed, _ := core.UnconfirmedOf(tx)
-		at = tx.NewestMail(confirmed.From)
-		return tx.Err()
-	})
-	if c.core.Keys.ManyDevices() {
-		at = min(at, unixms.Of(acked.Add(-clockSkew)))
-	}
-	return at, err
+	return own, min(own, unixms.Of(acked.Add(-clockSkew))), nil
 }
 
 // emptyInbox deletes the inbox's mail before an instant, unless that is done already, and returns the
 // mailbox's info, which may be nil.
 func (c *Manager) emptyInbox(ctx context.Context, before unixms.Time) (*envelope.MailboxInfo, error) {
-	emptied := unixms.Time(0)
-	if err := c.core.View(func(tx *store.Tx) error {
-		emptied = unixms.Time(tx.Number(store.MetaSpent))
-		return tx.Err()
-	}); err != nil {
-		return nil, err
-	}
 	ops := []envelope.Op{envelope.Info{}}
-	if before > emptied {
+	if before > unixms.Time(c.core.Number(store.MetaSpent)) {
 		ops = []envelope.Op{envelope.DeleteBefore{Namespace: envelope.Inbox, Before: before}, envelope.Info{}}
 	}
-	resp, _, err := c.core.OwnRequest(ctx, &envelope.Request{Ops: ops})
+	for range core.MaxDeleteRounds {
+		resp, _, err := c.core.OwnRequest(ctx, &envelope.Request{Ops: ops})
+		if err != nil {
+			return nil, err
+		}
+		if !resp.Results[0].More {
+			return resp.Results[len(ops)-1].Info, c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+				tx.Advance(store.MetaSpent, uint64(max(before, 0)))
+				return tx.Err()
+			})
+		}
+	}
+	return nil, fault.New(fault.Unavailable, "empty inbox", "mail is left after %d requests", core.MaxDeleteRounds)
+}
+
+// makeRoom deletes as much of the inbox as its fill level requires, and returns the mailbox's info, which may be nil.
+func (c *Manager) makeRoom(ctx context.Context) (*envelope.MailboxInfo, error) {
+	before, err := c.erasableBefore()
 	if err != nil {
 		return nil, err
 	}
-	return resp.Results[len(ops)-1].Info, c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		tx.Advance(store.MetaSpent, uint64(max(before, 0)))
-		return tx.Err()
-	})
+	info, err := c.emptyInbox(ctx, before)
+	if err != nil || info == nil || info.Filled < crowded {
+		return info, err
+	}
+	own, all, err := c.fetchMail(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if info, err = c.emptyInbox(ctx, all); err != nil || info == nil || info.Filled < overcrowded || own == all {
+		return info, err
+	}
+	// The other devices are provided for first, so that a crash cannot lose that step.
+	if err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		c.core.NoteDropped(tx, fx)
+		c.core.Doubt(tx, fx)
+		fx.Kick(c.core.Me)
+		return c.groups.ShareInvitations(tx)
+	}); err != nil {
+		return nil, err
+	}
+	return c.emptyInbox(ctx, own)
 }
 
-// CheckQuota deletes mail that no device needs, and warns the user if the mailbox still fills up. Otherwise
+// CheckQuota deletes mail from a mailbox that fills up, and warns the user if that does not help. Otherwise
 // only senders would notice a full mailbox.
 func (c *Manager) CheckQuota(ctx context.Context) error {
-	now, due, cursor := c.core.NowMS(), false, uint64(c.core.Cursor())
+	now, due := c.core.NowMS(), false
+	var fetched uint64
 	err := c.core.View(func(tx *store.Tx) error {
-		due = now.Sub(unixms.Time(tx.Number(store.MetaRoomAt))) >= quotaCheckEvery ||
-			cursor >= tx.Number(store.MetaRoomSeq)+QuotaCheckMessages
+		due = now.Sub(unixms.Time(tx.Number(store.MetaRoomAt))) >= quotaCheckEvery || c.in.Filling(tx)
+		fetched = tx.Number(store.MetaRoomBytes)
 		return tx.Err()
 	})
 	if err != nil || !due {
 		return err
 	}
-	before, err := c.erasableBefore()
-	if err != nil {
-		return err
-	}
-	info, err := c.emptyInbox(ctx, before)
-	if err == nil && info != nil && info.Filled >= crowded {
-		if before, err = c.fetchedByAll(ctx); err == nil {
-			info, err = c.emptyInbox(ctx, before)
-		}
-	}
+	info, err := c.makeRoom(ctx)
 	if err != nil {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		tx.SetNumber(store.MetaRoomAt, uint64(now))
-		tx.SetNumber(store.MetaRoomSeq, cursor)
+		counted := tx.Number(store.MetaRoomBytes)
+		tx.SetNumber(store.MetaRoomBytes, counted-min(fetched, counted))
 		if info == nil {
 			return tx.Err() // the node gave no info; another may next time
 		}
@@ -124,10 +143,24 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 			tx.SetNumber(store.MetaRoomTold, 1)
 			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text: fmt.Sprintf("this account's mailbox is %d %% full. When it is full, messages to you "+
-					"stay queued with their senders. Messages are removed after 14 days, or once all "+
-					"your devices have them; the cluster's operator can raise the quota",
+					"stay queued with their senders. The cluster's operator can raise the quota",
 					info.Filled)})
 		}
 		return tx.Err()
 	})
+}
+
+// CheckQuotaIfFilling calls CheckQuota if much mail has arrived. Upkeep repeats it after a failure.
+func (c *Manager) CheckQuotaIfFilling(ctx context.Context) {
+	filling := false
+	err := c.core.View(func(tx *store.Tx) error {
+		filling = c.in.Filling(tx)
+		return tx.Err()
+	})
+	if err == nil && filling {
+		err = c.CheckQuota(ctx)
+	}
+	if err != nil {
+		c.core.Log.Debug("quota not checked", "error", err)
+	}
 }

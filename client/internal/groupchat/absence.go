@@ -117,6 +117,12 @@ func markCurrent(tx *store.Tx, id ident.GroupID, at unixms.Time) {
 		Note: binary.BigEndian.AppendUint64(nil, uint64(at))})
 }
 
+// lastCurrent returns the time that markCurrent has recorded, or 0.
+func lastCurrent(tx *store.Tx, id ident.GroupID) unixms.Time {
+	e, _ := tx.GroupTask(id, taskCurrent)
+	return unixms.Time(devicesync.AsUint(e.Note))
+}
+
 // currentPrecision is how old the record of markCurrent may get, so that not every sync writes it.
 const currentPrecision = time.Hour
 
@@ -139,7 +145,6 @@ func (w *worker) caughtUp() error {
 // noticeMissed notifies the user that the messages of a period cannot be fetched. Nodes keep no trace of them,
 // so there may have been none.
 func (c *Groups) noticeMissed(fx *core.Effects, g *group, from, to time.Time) {
-	const layout = "2006-01-02 15:04"
-	c.emitNotice(fx, g, "this device was offline for too long: messages sent from "+from.UTC().Format(layout)+
-		" to "+to.UTC().Format(layout)+" UTC have expired and may be missing")
+	c.emitNotice(fx, g, "this device was offline for too long: messages sent "+core.Period(from, to)+
+		" have expired and may be missing")
 }

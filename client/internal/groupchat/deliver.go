@@ -14,9 +14,18 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// deliver stores a message in a group's mailbox. If a newer generation has started, it catches up with the
-// log and encrypts the message again under the same ID.
-func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+// deliver is storeMessage that also notes whether the mailbox is full.
+func (c *Groups) deliver(ctx context.Context, leg store.Delivery) (ident.Path, error) {
+	path, err := c.storeMessage(ctx, leg)
+	if failed := c.noteRoom(ident.GroupID(leg.Peer), err); failed != nil {
+		c.core.Log.Debug("state of a group's mailbox not recorded", "error", failed)
+	}
+	return path, err
+}
+
+// storeMessage stores a message in a group's mailbox. If a newer generation has started, it catches up with
+// the log and encrypts the message again under the same ID.
+func (c *Groups) storeMessage(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	checked, restored := false, false
 	build := func(tx *store.Tx, g *group) (envelope.Op, account.Signer, error) {
 		if err := c.checkRepaired(tx, g); err != nil {

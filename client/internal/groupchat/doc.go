@@ -13,6 +13,7 @@
 //	follow.go, log.go, mail.go, catchup.go       reading the mailbox in order
 //	forkcheck.go, left_out.go                    findings that several replicas must confirm
 //	absence.go                                   catching up after slots or messages have expired
+//	room.go, leaves.go                           a full mailbox, and the growth of the log
 //	restored.go, rebase.go, lost.go              continuing after a restore of the cluster
 //	changes.go, commit.go, steps.go, backoff.go  this device's pending changes
 //	admin.go, requests.go                        requests to the admins

@@ -41,6 +41,9 @@ func (w *worker) follow(ctx context.Context) error {
 				return err
 			}
 		}
+		if err := w.checkDropped(ctx, seedKey{p.key}, batch); err != nil {
+			return err
+		}
 		return w.applyBatch(ctx, batch)
 	}, w.scout)
 }

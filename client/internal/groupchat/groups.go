@@ -84,6 +84,8 @@ type View struct {
 	// Warning describes a problem with the group's log or mailbox, or is empty. It is emitted once as a
 	// notice and cleared when it no longer holds.
 	Warning string
+	Full    bool // a message of this device waits for room in the mailbox
+	Exposed bool // a device that was removed from the account has the current keys
 }
 
 // Member is a member or an invitee.

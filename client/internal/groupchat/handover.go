@@ -39,7 +39,7 @@ func (c *Groups) HandOver() error {
 				c.shareReturns(tx, id)
 			}
 		}
-		return c.shareInvitations(tx)
+		return c.ShareInvitations(tx)
 	})
 }
 
@@ -67,7 +67,7 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 	here := g != nil && g.state != nil && Status(g.Status) == Joined
 	switch {
 	case cp.Kind == account.GroupMissed:
-		return c.shareInvitations(tx)
+		return c.ShareInvitations(tx)
 	case cp.Kind == account.GroupInvited:
 		return c.applyPackedInvitation(tx, fx, cp.Group, cp.Body)
 	case cp.Kind == account.GroupRejoin:

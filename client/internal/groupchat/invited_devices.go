@@ -20,8 +20,8 @@ func (c *Groups) AskForInvitations(tx *store.Tx) {
 		Group: ident.GroupID{ident.GroupType}})
 }
 
-// shareInvitations calls shareInvitation for each invitation that awaits an answer.
-func (c *Groups) shareInvitations(tx *store.Tx) error {
+// ShareInvitations calls shareInvitation for each invitation that awaits an answer.
+func (c *Groups) ShareInvitations(tx *store.Tx) error {
 	for _, id := range tx.GroupIDs() {
 		g, err := c.get(tx, id)
 		if err != nil {

@@ -44,8 +44,8 @@ func (w *worker) scoutedSlot(at groups.Locator) []byte {
 	return w.ahead.slots[at]
 }
 
-// heldLog is a log in memory. Two years of leaf keys and a few changes a day for a thousand members take less
-// than 200 MB, so a log beyond Tunables.GroupLog was fabricated by the nodes or an admin.
+// heldLog is a log in memory. Ten years of a thousand members take less than 200 MB, and nodes then refuse most
+// commits, so a log beyond Tunables.GroupLog was fabricated by the nodes or an admin.
 type heldLog struct {
 	commits []envelope.Envelope
 	size    int
@@ -300,6 +300,7 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.E
 	if g.state.Generation() != was.Generation {
 		c.resendAfterReplay(tx, fx, g, e)
 	}
+	c.countLeaves(tx, g, was, e.StoredAt)
 	tx.ConfirmJournal(w.mailbox, index, e.Body)
 	tx.DropProposals(w.mailbox) // they have lost the race
 	if err := c.completeChanges(tx, fx, g, envelope.CommitHash(e.Body)); err != nil {

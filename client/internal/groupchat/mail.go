@@ -56,6 +56,12 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 		return 0, nil, err
 	}
 	_, quiet := tx.GroupTask(g.ID, taskQuiet)
+	var read readMark
+	defer func() {
+		if read.seq != 0 {
+			markRead(tx, g.ID, read)
+		}
+	}()
 	for ; n < len(batch); n++ {
 		e := batch[n]
 		if e.Seq <= g.Cursor {
@@ -85,6 +91,11 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 					return n, nil, err
 				}
 			}
+		}
+		if e.Namespace == envelope.GroupNotice {
+			c.cleared(tx, fx, g.ID)
+		} else {
+			read = readMark{e.Seq, e.StoredAt}
 		}
 		w.advanceCursor(g, e)
 	}

@@ -39,6 +39,9 @@ func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {
 	if _, ok := tx.GroupTask(g.ID, taskCurrent); !ok {
 		markCurrent(tx, g.ID, c.core.NowMS())
 	}
+	if _, ok := lastRead(tx, g.ID); !ok {
+		markRead(tx, g.ID, readMark{g.Cursor, lastCurrent(tx, g.ID)})
+	}
 	if _, ok := tx.GroupTask(g.ID, taskRekey); !ok {
 		c.scheduleRekey(tx, g)
 	}
@@ -152,7 +155,7 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 		}
 		key, generation = seedKey{g.state.WriteKey()}, g.state.Generation()
 		seal := g.state.SealLeaf
-		if e.Kind == taskUrgent {
+		if e.Kind == taskUrgent || c.exposed(tx, g) { // the admins may not have got the first note
 			seal = g.state.SealUrgentLeaf
 		}
 		word, err = seal(rand.Reader, u)

@@ -67,6 +67,10 @@ const (
 	taskQuiet = "quiet"
 	// marker: Note is when this device last had all of the group's messages (absence.go)
 	taskCurrent = "current"
+	taskRead    = "read" // marker: Note is a readMark (room.go)
+	taskFull    = "full" // marker: a message of this device waits for room in the mailbox (room.go)
+	// marker: Due is when the leaf keys in the log no longer exceed their rate (leaves.go)
+	taskRation = "ration"
 
 	taskCompare = "compare" // compare the log with that of a restored cluster; Note is a lag (restored.go)
 	taskRedo    = "redo"    // repeat the changes in taskLost
@@ -231,6 +235,8 @@ func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 		return c.compareLogs(ctx, e)
 	case taskRedo:
 		return c.redo(ctx, e)
+	case taskExposed:
+		return c.renewExposed(e)
 	case taskErase:
 		return c.eraseGroup(ctx, e)
 	}

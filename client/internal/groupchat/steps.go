@@ -3,7 +3,6 @@ package groupchat
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -219,36 +218,6 @@ func (w *worker) change(ctx context.Context, ch store.GroupChange) error {
 		return nil
 	}
 	return w.recordAttempt(ctx, ch, w.commitChange(ctx, t))
-}
-
-// addLeaves puts the leaf keys that members sent into a change that begins a generation.
-func (w *worker) addLeaves(tx *store.Tx, g *group, ch *groups.Change) error {
-	if ch.Kind != groups.KindRemove && ch.Kind != groups.KindRekey && (ch.Kind != groups.KindRole ||
-		!lowers(g.state, ch)) {
-		return nil
-	}
-	for _, ask := range leavesAsked(tx, g.ID) {
-		if len(ch.Leaves) == groups.MaxLeaves {
-			break
-		}
-		u, err := groups.DecodeLeafUpdate(ask.Body)
-		if m := g.state.Member(ask.Account); err != nil || m == nil || u.Number <= m.LeafNumber {
-			tx.DropGroupAsk(ask.N)
-			continue
-		}
-		if g.locksOut(u) {
-			continue
-		}
-		// A member's devices may have generated two; a commit takes one.
-		i := slices.IndexFunc(ch.Leaves, func(o groups.LeafUpdate) bool { return o.Account == u.Account })
-		switch {
-		case i < 0:
-			ch.Leaves = append(ch.Leaves, *u)
-		case ch.Leaves[i].Number < u.Number:
-			ch.Leaves[i] = *u
-		}
-	}
-	return tx.Err()
 }
 
 // locksOut reports whether committing u would lock this device out: u is a leaf key of its own account that it

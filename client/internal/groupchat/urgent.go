@@ -53,6 +53,28 @@ func (c *Groups) urgent(tx *store.Tx, when func(*group) (wait time.Duration, kno
 	c.WakeScheduler()
 }
 
+// exposed reports whether a device that was removed from this account still has g's current keys.
+func (c *Groups) exposed(tx *store.Tx, g *group) bool {
+	e, ok := tx.GroupTask(g.ID, taskExposed)
+	if !ok || !g.opens() {
+		return false
+	}
+	me := g.state.Member(c.core.Me)
+	return me != nil && uint64(me.LeafNumber) <= devicesync.AsUint(e.Note)
+}
+
+// renewExposed keeps the marker taskExposed until the group has new keys.
+func (c *Groups) renewExposed(e store.GroupTask) error {
+	return c.task(e, func(tx *store.Tx, g *group) error {
+		if c.exposed(tx, g) {
+			c.setTask(tx, g.ID, taskExposed, core.JournalLife, e.Note)
+		} else {
+			tx.DropGroupTasks(g.ID, taskExposed)
+		}
+		return tx.Err()
+	})
+}
+
 // knownLeaf returns the number of the newest leaf key at the time a taskUrgent was scheduled, or false if
 // this device must generate a key regardless.
 func knownLeaf(note []byte) (number uint32, ok bool) {
@@ -184,17 +206,3 @@ func (c *Groups) saveLeaf(tx *store.Tx, leaf *store.GroupAsk) bool {
 }
 
 func ofLeaf(ask *store.GroupAsk) bool { return ask.Kind == askLeaf || ask.Kind == askUrgent }
-
-// leavesAsked returns the leaf keys that members sent, the urgent ones before the others.
-func leavesAsked(tx *store.Tx, id ident.GroupID) (out []store.GroupAsk) {
-	late := []store.GroupAsk{}
-	for _, ask := range tx.GroupAsks(id) {
-		switch ask.Kind {
-		case askUrgent:
-			out = append(out, ask)
-		case askLeaf:
-			late = append(late, ask)
-		}
-	}
-	return append(out, late...)
-}

@@ -94,6 +94,7 @@ func (c *Groups) viewState(tx *store.Tx, g *group, asks []store.GroupAsk, out *V
 	out.Timer = conv.Timer{After: time.Duration(info.Timer) * time.Second}
 	out.Generation, out.Banned = s.Generation(), s.Banned()
 	out.Commits, _ = s.Head()
+	out.Full, out.Exposed = g.opens() && isFull(tx, g.ID), c.exposed(tx, g)
 	if me := s.Member(c.core.Me); me != nil && out.Status == Joined {
 		out.Role = roleOf(me.Role)
 	}

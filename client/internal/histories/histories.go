@@ -49,6 +49,8 @@ type Histories struct {
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress
 
+	missed func(*store.Tx) error // see OnMissed; may be nil
+
 	summarized  notify.Broadcast // another device's summary arrived
 	reconciling chan struct{}    // held during Reconcile
 	receivedAt  atomic.Int64     // when an incoming transfer last began or made progress, in Unix milliseconds
@@ -66,6 +68,10 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.A
 	c.OnRestored(h.repairAgain)
 	return h
 }
+
+// OnMissed registers f to be called when another device returns that may have missed mail or copies. It sends what
+// repairs do not carry. Call it before Run.
+func (c *Histories) OnMissed(f func(*store.Tx) error) { c.missed = f }
 
 // boxOf returns the one-time mailbox of a history.
 func boxOf(m *history.Manifest) onetime.Box {

@@ -256,6 +256,15 @@ func (c *Histories) applySummary(tx *store.Tx, fx *core.Effects, body []byte, st
 	if summary.At <= s.SummaryAt && s.SummaryAt <= storedAt {
 		return nil // the mailbox is being read again
 	}
+	if dropped := unixms.Time(tx.Number(store.MetaDroppedAt)); s.SummaryAt < dropped {
+		s.Sent = nil // the offers of earlier repairs may have given way
+		if c.missed != nil {
+			if err := c.missed(tx); err != nil {
+				return err
+			}
+			fx.Kick(c.core.Me)
+		}
+	}
 	s.Summary, s.SummaryAt, s.ComparedAt = body, summary.At, 0
 	saveJSON(tx, siblingKey(summary.Device), s)
 	if !summary.Answer {

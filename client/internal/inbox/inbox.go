@@ -43,6 +43,7 @@ type Inbox struct {
 	hidden    func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
 	accepted  func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
 	missing   func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID) // see OnMissing
+	filling   func()                                                             // see OnFilling; may be nil
 
 	ahead   func(context.Context) error // see OnAhead; may be nil
 	aheadAt time.Time                   // time of the last successful call
@@ -285,6 +286,7 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 			}
 		}
 		c.advanceCursor(tx, envs)
+		c.countMail(tx, fx, all)
 		return c.queueReceipts(tx, fx)
 	})
 }

@@ -193,7 +193,14 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 			}
 		}
 		put := envelope.Store{Namespace: envelope.Sync, TTL: life(leg), Body: leg.Sealed}
-		_, path, err = o.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{put}})
+		var resp *envelope.Response
+		resp, path, err = o.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{put}})
+		if err == nil && resp.Results[0].More {
+			return path, o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+				o.core.NoteDropped(tx, fx)
+				return tx.Err()
+			})
+		}
 		if !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Denied) {
 			return path, err
 		}

@@ -182,6 +182,12 @@ func (o *Outbox) RetryNow(tx *store.Tx, id ident.MessageID, now unixms.Time) {
 	o.retries.Add(1) // before the commit, so that a worker which reads the delivery also sees this
 }
 
+// RetryAll is RetryNow for all messages to a mailbox.
+func (o *Outbox) RetryAll(tx *store.Tx, peer ident.PeerKey, now unixms.Time) {
+	tx.HurryPeer(peer, now)
+	o.retries.Add(1)
+}
+
 // retire unregisters a worker, unless it has a pending kick, and reports whether it did.
 func (o *Outbox) retire(peer ident.PeerKey, wake chan struct{}) bool {
 	o.mu.Lock()

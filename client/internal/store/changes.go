@@ -249,17 +249,6 @@ func (tx *Tx) HasReceived(conversation string) (found bool) {
 	return found
 }
 
-// NewestMail returns when the own mailbox stored one of the newest received messages up to a sequence number,
-// or 0 if there is none. All mail that has not been fetched was stored at that time or later.
-func (tx *Tx) NewestMail(upTo envelope.Seq) (storedAt unixms.Time) {
-	tx.Query("SELECT stored_at FROM messages WHERE mine = 0 AND stored_at > 0 AND conversation >= '05' AND "+
-		"mailbox_seq <= ? ORDER BY placed DESC LIMIT 1", []any{upTo}, func(s *sqlite3.Stmt) bool {
-		storedAt = timeOf(s, 0)
-		return false
-	})
-	return storedAt
-}
-
 // After returns now or, if that is later, a time just after the conversation's newest message, so that the
 // next message sorts last regardless of clock skew.
 func (tx *Tx) After(conversation string, now unixms.Time) (at unixms.Time) {

@@ -40,7 +40,9 @@ const (
 	MetaAccess         = "access"          // the public access key that the own mailbox is known to have
 	MetaRecordsUntil   = "records_until"   // generation and day up to which day records are published
 	MetaRoomAt         = "room_at"         // when the own mailbox's usage was last checked
-	MetaRoomSeq        = "room_seq"        // the cursor at that time
+	MetaRoomBytes      = "room_bytes"      // of the mail that was fetched since
+	MetaNewestMail     = "newest_mail"     // when the own inbox stored the mail that was fetched last
+	MetaDroppedAt      = "dropped_at"      // when mail or copies last gave way that another device may lack
 	MetaSpent          = "spent"           // the time up to which the own inbox was emptied
 	MetaRoomTold       = "room_told"       // 1: the user was warned that the mailbox is nearly full
 

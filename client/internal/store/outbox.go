@@ -170,6 +170,22 @@ func (tx *Tx) HurryDeliveries(message ident.MessageID, due unixms.Time) {
 	tx.Exec("UPDATE outbox SET due = ? WHERE message = ? AND due > ? AND due < ?", due, message[:], due, Held)
 }
 
+// HurryPeer makes the postponed deliveries to a mailbox due.
+func (tx *Tx) HurryPeer(peer ident.PeerKey, due unixms.Time) {
+	tx.Exec("UPDATE outbox SET due = ? WHERE "+postponed, due, peer[:], due, Held)
+}
+
+// HasPostponed reports whether a delivery to a mailbox waits for another attempt after now.
+func (tx *Tx) HasPostponed(peer ident.PeerKey, now unixms.Time) (has bool) {
+	tx.Query("SELECT 1 FROM outbox WHERE "+postponed+" LIMIT 1", []any{peer[:], now, Held}, func(*sqlite3.Stmt) bool {
+		has = true
+		return false
+	})
+	return has
+}
+
+const postponed = "peer = ? AND attempts > 0 AND due > ? AND due < ?"
+
 // ReleaseDeliveries gives the held deliveries of kind that belong to message a due time.
 func (tx *Tx) ReleaseDeliveries(message ident.MessageID, kind DeliveryKind, due unixms.Time) (released bool) {
 	return tx.Exec("UPDATE outbox SET due = ? WHERE message = ? AND kind = ? AND due = ?", due, message[:],

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -133,8 +134,38 @@ func (s *Service) RevokeDevice(ctx context.Context, r sessionapi.DeviceRequest) 
 		return DeviceChange{}, s.sess.WrapError("device revoke", err)
 	}
 	d.Status = "revoked"
+	s.warnOfExposedGroups(ctx, c)
 	s.lingerLater(c)
 	return deviceChanged("removed", d)
+}
+
+// followWait is how long a revocation waits for the groups' new keys. An admin who is online needs about a second.
+const followWait = 3 * time.Second
+
+// warnOfExposedGroups names the groups that a removed device can still read.
+func (s *Service) warnOfExposedGroups(ctx context.Context, c *client.Client) {
+	all, err := c.Groups(context.WithoutCancel(ctx))
+	if err != nil {
+		s.ui.Warn("the removed device may still read your groups: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, followWait)
+	defer cancel()
+	// Without keys, this device cannot ask for new ones: the admins change them when they admit it again.
+	followed := func(g client.Group) bool { return !g.Exposed && g.Status != client.GroupReturning }
+	var names []string
+	for _, g := range all {
+		if followed(g) {
+			continue
+		}
+		_, _ = c.Group(g.ID).Wait(ctx, followed) // Get tells the outcome, also once ctx has ended
+		if now, err := c.Group(g.ID).Get(context.WithoutCancel(ctx)); err != nil || !followed(now) {
+			names = append(names, refs.SayGroup(g))
+		}
+	}
+	if len(names) > 0 {
+		s.ui.Warn("the removed device can still read %s: a group gets new keys when one of its admins is online",
+			strings.Join(names, ", "))
+	}
 }
 
 // RevokeLostDevice removes a device with the authority of the recovery phrase. It also works on a device that
@@ -162,6 +193,7 @@ func (s *Service) RevokeLostDevice(ctx context.Context, r sessionapi.DeviceReque
 		return DeviceChange{}, s.sess.WrapError("device revoke", err)
 	}
 	d.Status = "revoked"
+	s.warnOfExposedGroups(ctx, c)
 	s.lingerLater(c)
 	return changed(d, "removed %s  %s; contacts see that the account was restored", d.Label, d.ID)
 }

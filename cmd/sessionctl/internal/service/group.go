@@ -244,6 +244,32 @@ func (s *Service) RekeyGroup(ctx context.Context, r sessionapi.GroupRequest) (Gr
 		})
 }
 
+// ClearGroupMailbox deletes a group's messages from the nodes, if the user agrees.
+func (s *Service) ClearGroupMailbox(ctx context.Context, r sessionapi.GroupRequest) (GroupChange, error) {
+	c, err := s.sess.OpenSynced(ctx)
+	if err != nil {
+		return GroupChange{}, err
+	}
+	g, err := s.find(c).Group(ctx, r.Group)
+	if err != nil {
+		return GroupChange{}, err
+	}
+	if g.Role == client.RoleAdmin { // others are refused without a question
+		question := "Clear the mailbox of " + refs.SayGroup(g) + "? Members lose the messages that they have not fetched."
+		if err := s.ui.Agree(question); err != nil {
+			return GroupChange{}, err
+		}
+	}
+	return s.changeGroup(ctx, "group clear-mailbox", g.ID.String(),
+		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
+			err := h.ClearMailbox(ctx)
+			if errors.Is(err, context.DeadlineExceeded) { // unlike a change, it is not queued
+				err = cli.Fail("group clear-mailbox: some messages may be left", err, s.groupHint("clear-mailbox", g, ""))
+			}
+			return "the mailbox of " + refs.SayGroup(g) + " is empty", err
+		})
+}
+
 // LeaveGroup leaves a group. Its only admin must first promote someone or disband it.
 func (s *Service) LeaveGroup(ctx context.Context, r sessionapi.GroupRequest) (GroupChange, error) {
 	return s.changeGroup(ctx, "group leave", r.Group,

@@ -172,6 +172,8 @@ func groupMethods() []*Method {
 		method("group.decline", (*Service).DeclineInvitation,
 			change(document("group.declined", itself[sessionapi.GroupDeclined])),
 			"Decline an invitation and notify its sender"),
+		method("group.clear-mailbox", (*Service).ClearGroupMailbox, group,
+			"Delete a group's messages from the nodes, to make room"),
 		method("group.leave", (*Service).LeaveGroup, group, "Leave a group"),
 		method("group.disband", (*Service).DisbandGroup, group, "End a group for all its members"),
 		method("group.pin", (*Service).PinMessage, messageDoc, "Pin a message, as a moderator or an admin"),

@@ -31,6 +31,13 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 	if v.Warning != "" {
 		fmt.Fprintln(w, st.Red("! "+render.Printable(v.Warning)))
 	}
+	if v.Full {
+		fmt.Fprintln(w, st.Red("! messages wait because the mailbox is full. An admin can clear it:"))
+		fmt.Fprintln(w, "  "+v.Command+" clear-mailbox "+render.Quote(refs.GroupArg(v.Group)))
+	}
+	if v.Exposed {
+		fmt.Fprintln(w, st.Red("! a removed device of yours can read this group until an admin is online"))
+	}
 	fmt.Fprintf(w, "%s %s\n", st.Dim("id"), v.ID)
 	if words := formText(v.Form); words != "" {
 		fmt.Fprintln(w, words)

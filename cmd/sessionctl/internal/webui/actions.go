@@ -46,7 +46,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"group.promote": op((*svc).Promote), "group.demote": op((*svc).Demote),
 		"group.approve": op((*svc).ApproveMember), "group.link": (*call).createGroupLink,
 		"group.unlink": op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
-		"group.disband": op((*svc).DisbandGroup),
+		"group.disband": op((*svc).DisbandGroup), "group.clear-mailbox": op((*svc).ClearGroupMailbox),
 
 		"rename": op((*svc).RenameAccount), "avatar.remove": op((*svc).SetAvatar),
 		"name.claim": op((*svc).ClaimName), "name.release": op((*svc).ReleaseName),

@@ -1,0 +1,114 @@
+package groupchat
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Leaf keys make up most of a group's log, which is permanent and which every new device reads. However often
+// generations start, the admins therefore commit groups.MaxLeaves a week, besides the urgent ones. The members of a
+// larger group take turns.
+
+// leafEvery is the time that one leaf key takes of that ration. It is complete again a day before the next generation
+// is due.
+const leafEvery = (generationLife - groupDay) / groups.MaxLeaves
+
+// rationUsed returns how long it takes until the ration is complete.
+func (c *Groups) rationUsed(tx *store.Tx, id ident.GroupID) time.Duration {
+	e, _ := tx.GroupTask(id, taskRation)
+	return max(e.Due.Sub(c.core.NowMS()), 0)
+}
+
+// countLeaves charges the ration with the leaf keys of a commit that was stored at a time. b is the group before it.
+func (c *Groups) countLeaves(tx *store.Tx, g *group, b before, at unixms.Time) {
+	if !g.admin() || g.state.Generation() == b.Generation {
+		return
+	}
+	var used time.Duration
+	for _, old := range b.Members {
+		if m := g.state.Member(old.Account); m != nil && m.LeafNumber > old.LeafNumber {
+			used += leafEvery
+		}
+	}
+	if used > 0 {
+		e, _ := tx.GroupTask(g.ID, taskRation)
+		due := min(max(e.Due, at).Add(used), min(at, c.core.NowMS()).Add(groups.MaxLeaves*leafEvery))
+		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskRation, Due: due})
+	}
+}
+
+// A waitingLeaf is the newest leaf key that a member has sent.
+type waitingLeaf struct {
+	groups.LeafUpdate
+	urgent bool
+	behind uint32 // how many of the member's keys the log lacks
+}
+
+// addLeaves puts the leaf keys that members sent into a change that begins a generation.
+func (w *worker) addLeaves(tx *store.Tx, g *group, ch *groups.Change) error {
+	if ch.Kind != groups.KindRemove && ch.Kind != groups.KindRekey && (ch.Kind != groups.KindRole ||
+		!lowers(g.state, ch)) {
+		return nil
+	}
+	ration := groups.MaxLeaves - int(w.c.rationUsed(tx, g.ID)/leafEvery)
+	ch.Leaves = chooseLeaves(waitingLeaves(tx, g), ration)
+	return tx.Err()
+}
+
+// waitingLeaves returns a leaf key for each member that has sent new ones, and drops those that are obsolete.
+func waitingLeaves(tx *store.Tx, g *group) (all []waitingLeaf) {
+	index := map[ident.AccountID]int{}
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if !ofLeaf(&ask) {
+			continue
+		}
+		u, err := groups.DecodeLeafUpdate(ask.Body)
+		m := g.state.Member(ask.Account)
+		if err != nil || m == nil || u.Number <= m.LeafNumber {
+			tx.DropGroupAsk(ask.N)
+			continue
+		}
+		if g.locksOut(u) {
+			continue
+		}
+		i, seen := index[u.Account]
+		if !seen {
+			i = len(all)
+			index[u.Account] = i
+			all = append(all, waitingLeaf{})
+		}
+		// Two devices may have generated keys with one number. The urgent one is unknown to a revoked device.
+		urgent := ask.Kind == askUrgent
+		if u.Number > all[i].Number || u.Number == all[i].Number && urgent && !all[i].urgent {
+			all[i].LeafUpdate, all[i].behind = *u, u.Number-m.LeafNumber
+		}
+		all[i].urgent = all[i].urgent || urgent
+	}
+	return all
+}
+
+// chooseLeaves returns the urgent keys, and then those that have waited longest while there are fewer than ration.
+func chooseLeaves(all []waitingLeaf, ration int) (out []groups.LeafUpdate) {
+	// Members number their keys themselves, so only a plausible wait counts.
+	const longest = 2 * groups.MaxMembers / groups.MaxLeaves
+	priority := func(l waitingLeaf) uint32 {
+		if l.urgent {
+			return longest + 1
+		}
+		return min(l.behind, longest)
+	}
+	slices.SortStableFunc(all, func(a, b waitingLeaf) int { return cmp.Compare(priority(b), priority(a)) })
+	for _, l := range all {
+		if len(out) == groups.MaxLeaves || !l.urgent && len(out) >= ration {
+			break
+		}
+		out = append(out, l.LeafUpdate)
+	}
+	return out
+}

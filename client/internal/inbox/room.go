@@ -1,0 +1,50 @@
+package inbox
+
+import (
+	"cmp"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
+)
+
+// formerQuota is the size of a mailbox in a cluster whose directory names none.
+const formerQuota = 32 << 20
+
+// OnFilling registers f to be called when Filling becomes true. Call it before Run.
+func (c *Inbox) OnFilling(f func()) { c.filling = f }
+
+// Filling reports whether the mail that was fetched since the last check of the quota takes an eighth of the inbox.
+func (c *Inbox) Filling(tx *store.Tx) bool {
+	var quota uint64
+	if d := c.core.Net.Directory(); d != nil {
+		quota = d.MailboxBytes()
+	}
+	return tx.Number(store.MetaRoomBytes) >= cmp.Or(quota, formerQuota)/2/8
+}
+
+// countMail records the size and the time of fetched mail. All of it takes room, whether it is shown or not.
+func (c *Inbox) countMail(tx *store.Tx, fx *core.Effects, all []opened) {
+	var bytes uint64
+	var newest *envelope.Envelope
+	for i := range all {
+		e := &all[i].env
+		if e.Namespace != envelope.Inbox {
+			continue
+		}
+		bytes += uint64(e.EncodedSize())
+		if core.IsCompared(e) { // no other replica vouches for the time of the rest
+			newest = e
+		}
+	}
+	if newest != nil {
+		tx.SetNumber(store.MetaNewestMail, uint64(newest.StoredAt))
+	}
+	if bytes == 0 {
+		return
+	}
+	tx.SetNumber(store.MetaRoomBytes, tx.Number(store.MetaRoomBytes)+bytes)
+	if c.filling != nil && c.Filling(tx) {
+		fx.Then(c.filling)
+	}
+}
