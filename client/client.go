@@ -79,6 +79,11 @@ type Config struct {
 	Logger   *slog.Logger     // nil: nothing is logged
 	Clock    func() time.Time // this machine's clock; nil: time.Now
 
+	// DownloadSize, if positive, turns on the download queue: Run then fetches the files of contacts, groups and the
+	// account's other devices up to this many bytes each, without their being opened. Strangers' files wait until their
+	// request is accepted. The queue is durable, and pauses before the disk is full. See [DefaultDownloadSize].
+	DownloadSize int64
+
 	// Proxy is the URL of a proxy for all connections, as socks5, socks5h, http or https://[user:password@]host:port,
 	// or ProxyOff. The proxy resolves names, and calls use TLS through it. Create, Restore and Join store it in the
 	// profile. "" means the stored one, or else that of Getenv.
@@ -225,7 +230,10 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 		return c.docs.Push(ctx)
 	})
 	c.groups = groupchat.New(k, c.people, c.convs, c.in, c.out)
-	c.files = attachments.New(k, c.convs, c.out)
+	c.files = attachments.New(k, c.convs, c.out, c.people.Blocked)
+	if cfg.DownloadSize > 0 {
+		c.files.StartQueue(cfg.DownloadSize)
+	}
 	c.histories = histories.New(k, c.people, c.convs, c.files, c.in)
 	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups, c.upkeep.wake, c.scheduled.Fire)
 	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.docs, c.upkeep.wake, c.syncMailboxes)
@@ -319,6 +327,7 @@ func (c *Client) Run(ctx context.Context) error {
 	g.Go(func() error { return c.convs.ExpireLoop(ctx) })
 	g.Go(func() error { return c.groups.Run(ctx) })
 	g.Go(func() error { return c.files.Run(ctx) })
+	g.Go(func() error { return c.files.RunQueue(ctx) })
 	g.Go(func() error { return c.names.Run(ctx) })
 	g.Go(func() error { return c.calls.Run(ctx) })
 	g.Go(func() error { return c.push.Run(ctx) })

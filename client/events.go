@@ -92,6 +92,10 @@ func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 		if f.Kind == core.EventGroup || f.Kind == core.EventContact || f.Kind == core.EventDevice {
 			c.calls.Recheck()
 		}
+		switch f.Kind {
+		case core.EventMessage, core.EventUpdate, core.EventContact, core.EventConversation, core.EventHistory:
+			c.files.WakeQueue()
+		}
 	}
 	if came > 0 {
 		c.unindexed.Fire()

@@ -67,6 +67,14 @@ func (cfg *Config) DelayReceipts(d time.Duration) {
 // SnapshotEvery makes cfg's clients write a snapshot when there are n deltas.
 func (cfg *Config) SnapshotEvery(n int) { cfg.tunables.SnapshotDeltas = n }
 
+// SetDisk makes cfg's clients believe what measure says of their disk.
+func (cfg *Config) SetDisk(measure func(dir string) (free, total int64, err error)) {
+	cfg.tunables.DiskSpace = measure
+}
+
+// SendAhead limits the bytes of a history's files that wait for their receiver.
+func (cfg *Config) SendAhead(bytes uint64) { cfg.tunables.HistoryAhead = bytes }
+
 // SetStoreHook is store.DB.SetHook.
 func (c *Client) SetStoreHook(f func(point string) error) { c.core.Profile.SetHook(f) }
 

@@ -10,10 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -49,6 +52,11 @@ type Attachment struct {
 	Size uint64 // bytes
 	Media
 
+	// Downloaded reports whether the file was on this device when its message was read.
+	Downloaded bool
+	// ExpiresAt is when the nodes drop the file, as far as its sender knew. It cannot be downloaded afterwards.
+	ExpiresAt time.Time
+
 	message Ref
 	file    *bodyv1.Attachment
 }
@@ -67,7 +75,8 @@ type FileTransfer struct {
 	Total    int64
 }
 
-func attachmentsOf(m *Message, files []*bodyv1.Attachment) (out []Attachment) {
+// attachmentsOf returns the files of a message that was stored at a time.
+func (c *Client) attachmentsOf(m *Message, storedAt unixms.Time, files []*bodyv1.Attachment) (out []Attachment) {
 	var id fmt.Stringer = m.ID
 	if m.IDReused {
 		id = m.Ref()
@@ -75,6 +84,7 @@ func attachmentsOf(m *Message, files []*bodyv1.Attachment) (out []Attachment) {
 	for i, f := range files {
 		out = append(out, Attachment{ID: fmt.Sprintf("%s.%d", id, i+1), Name: content.SafeName(f.GetName()),
 			Type: f.GetMediaType(), Size: f.GetSize(), message: m.Ref(), file: f,
+			Downloaded: c.files.Has(f), ExpiresAt: storedAt.Time().Add(content.Kept(f)),
 			Media: Media{Width: int(f.GetWidth()), Height: int(f.GetHeight()),
 				Duration: time.Duration(f.GetDurationMs()) * time.Millisecond,
 				Preview:  f.GetPreview(), Waveform: f.GetWaveform()}})
@@ -138,9 +148,16 @@ func (c *Client) sealFiles(ctx context.Context, m *Outgoing) (taken []attachment
 		m.files = append(m.files, t.File)
 	}
 	for _, a := range m.Forward {
-		m.files = append(m.files, a.file)
+		m.files = append(m.files, c.forwarded(a))
 	}
 	return taken, nil
+}
+
+// forwarded returns the reference to a file for a new message, which states the life that the file has left.
+func (c *Client) forwarded(a Attachment) *bodyv1.Attachment {
+	f := proto.CloneOf(a.file)
+	f.KeepSeconds = uint32(max(1, a.ExpiresAt.Sub(c.core.Net.Now())/time.Second))
+	return f
 }
 
 // OpenAttachment returns the contents of a file, which the caller must close. If the file is not on this

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/histories"
@@ -15,7 +16,7 @@ type HistoryTransfer struct {
 	Messages int // stored or applied so far
 	Total    int
 
-	// Files that have expired on the nodes, or soon will, follow the messages; see Client.LimitHistoryFiles.
+	// The sender's files follow the messages; see Client.LimitHistoryFiles.
 	Files      int64 // bytes stored or applied so far
 	FilesTotal int64
 	FilesLeft  int // files omitted because of the limit
@@ -28,11 +29,15 @@ type HistoryTransfer struct {
 // sends earlier messages to them, or to the devices that they link. DeviceHandle.SendHistory still works.
 func (c *Client) KeepHistory(keep bool) { c.histories.Withhold(keep) }
 
-// HistoryFiles is the default for LimitHistoryFiles.
-const HistoryFiles = histories.FilesLimit
+const (
+	// AllHistoryFiles is the default for LimitHistoryFiles.
+	AllHistoryFiles int64 = math.MaxInt64
+	// HistoryFiles is the most bytes of files that follow the messages which another device has missed.
+	HistoryFiles = histories.RepairFiles
+)
 
-// LimitHistoryFiles sets how many bytes of files this client sends with a history, smallest files first; 0
-// means none.
+// LimitHistoryFiles sets how many bytes of files this client sends with a history, preferring the smallest; 0 means
+// none.
 func (c *Client) LimitHistoryFiles(bytes int64) { c.histories.LimitFiles(bytes) }
 
 // Histories returns this device's running transfers and the histories that it has received.

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/sealedfile"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -22,6 +23,8 @@ type lost struct {
 }
 
 func (f lost) data() []byte { return bytes.Repeat([]byte(f.name), f.size)[:f.size] }
+
+func (f lost) file() client.File { return client.File{Name: f.name, Data: bytes.NewReader(f.data())} }
 
 // losesFiles has Bob send files to Alice, who reads them, and then lets days pass until no node has any.
 func losesFiles(t *testing.T, alice, bob *device, files ...lost) {
@@ -78,7 +81,7 @@ func TestLinkedDeviceGetsFilesThatTheNodesDropped(t *testing.T) {
 			t.Errorf("over the limit: got %v, want that it is gone and how to get it", err)
 		}
 
-		alice.LimitHistoryFiles(client.HistoryFiles)
+		alice.LimitHistoryFiles(client.AllHistoryFiles)
 		must(t, alice.Device(phone.Account().Device).SendHistory(patient(t)))
 		phone.whole(t)
 		must(t, phone.reads(t, large))
@@ -138,5 +141,76 @@ func TestFilesOfAHistoryResumeAfterKills(t *testing.T) {
 		awaitHistory(t, phone)
 		must(t, phone.reads(t, film))
 		must(t, phone.reads(t, large))
+	})
+}
+
+// The new device's queue fetches what the sender lacks, and leaves it the rest.
+func TestLinkedDeviceGetsRecentFilesOnce(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		_, alice, bob, words := keeping(t, m)
+		bob.sendFile(t, alice.id(), lost{"freed", 10})
+		_, err := alice.Conversation(bob.id()).FreeFiles(patient(t), client.Freeing{})
+		must(t, err)
+		bob.sendFile(t, alice.id(), lost{"photo", keptSize})
+		alice.sendFile(t, bob.id(), lost{"film", 2 * keptSize})
+		k := new(keeper)
+		phone := linkWith(t, k.config(t, m, "phone"), alice, words)
+		if h := phone.whole(t); h.Files != h.FilesTotal || h.Files < 3*keptSize || h.FilesLeft > 0 {
+			t.Errorf("got %+v, want both files", h)
+		}
+		phone.wantFiles(t, "after the history", "freed photo film")
+		if got, once := k.chunks.Load(), int64(sealedfile.Chunks(3*keptSize)); got > once*12/10 {
+			t.Errorf("fetched %d chunks, want about %d", got, once)
+		}
+	})
+}
+
+func TestHistoryHasNoLimitForFiles(t *testing.T) {
+	testenv.Long(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, words := create(t, m, "Alice")
+		files := []lost{{"first", 80e6}, {"second", 80e6}, {"third", 80e6}}
+		for _, f := range files {
+			alice.sendFile(t, alice.id(), f)
+		}
+		phone := link(t, m, alice, words, "phone")
+		phone.whole(t)
+		phone.wantFiles(t, "after the history", "first second third")
+		must(t, phone.reads(t, files[0]))
+	})
+}
+
+// A receiver without room gets all messages, and its sender does not fill the nodes meanwhile.
+func TestFilesOfAHistoryWaitForRoom(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		const bundle = 3 << 16
+		m.Directory().Params.QuotaBytes = bundle * 4 / 3
+		cfg := config(t, m, "Alice")
+		cfg.SendAhead(5 * bundle)
+		alice, words := createWith(t, cfg, "Alice")
+		film := lost{"film", 12 * bundle}
+		alice.sendFile(t, alice.id(), film)
+		k := new(keeper)
+		phoneCfg := k.config(t, m, "phone")
+		k.disk.Store(bundle)
+		phone := linkWith(t, phoneCfg, alice, words)
+		phone.next(t, "the notice", func(e client.Event) bool {
+			return e.Kind == client.EventNotice && strings.Contains(e.Text, "out of space")
+		})
+		time.Sleep(10 * time.Minute)
+		sent, err := alice.Histories(patient(t))
+		must(t, err)
+		if h := sent[0]; h.Done || h.Files != 5*bundle {
+			t.Errorf("the sender has %+v, want %d bytes stored", h, 5*bundle)
+		}
+		if phone.attachment(t, film).Downloaded || bytesOfFiles(phoneCfg.Dir) > 0 {
+			t.Errorf("the receiver has %d bytes of files, want none", bytesOfFiles(phoneCfg.Dir))
+		}
+		k.disk.Store(1e9)
+		time.Sleep(10 * time.Minute)
+		phone.wantFiles(t, "with more room", "film")
+		must(t, phone.reads(t, film))
 	})
 }

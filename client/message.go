@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -207,21 +208,21 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 	tx.Reactions(r.ID, r.Sender, r.Conversation, func(sender ident.AccountID, emoji string) {
 		m.Reactions = append(m.Reactions, Reaction{Emoji: emoji, From: sender})
 	})
-	if !c.core.Failures.Try("read message "+r.ID.Short(), func() { c.addBody(tx, &m, r.Body) }) {
+	if !c.core.Failures.Try("read message "+r.ID.Short(), func() { c.addBody(tx, &m, &r) }) {
 		return m.Placeholder()
 	}
 	return m
 }
 
 // addBody fills in the fields of m that its body determines.
-func (c *Client) addBody(tx *store.Tx, m *Message, raw []byte) {
-	body, ok := content.DecodeBody(raw)
+func (c *Client) addBody(tx *store.Tx, m *Message, r *store.Message) {
+	body, ok := content.DecodeBody(r.Body)
 	if !ok {
 		c.core.Failures.Note("read message "+m.ID.Short(), "its body is malformed")
 		m.Unsupported = m.Text == ""
 		return
 	}
-	m.Attachments = attachmentsOf(m, content.Attachments(body))
+	m.Attachments = c.attachmentsOf(m, cmp.Or(r.StoredAt, r.SentAt), content.Attachments(body))
 	m.ReplyToAuthor = content.ReplyToAuthor(body)
 	m.Played = !m.Mine && slices.ContainsFunc(m.Attachments, func(a Attachment) bool { return len(a.Waveform) > 0 }) &&
 		tx.Played(m.ID, m.From)

@@ -38,7 +38,7 @@ func (c *Client) purge(running bool) error {
 	if deletions == 0 {
 		return nil
 	}
-	if err := errors.Join(c.out.Purge(running), c.files.Sweep()); err != nil {
+	if err := errors.Join(c.out.Purge(running), c.files.Purge()); err != nil {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {

@@ -168,8 +168,11 @@ func (c *Client) findFiles(tx *store.Tx, s *Scheduled) {
 	}
 	m, ok := tx.MessageOf(c.core.Me, s.note)
 	if body, readable := content.DecodeBody(m.Body); ok && readable {
-		s.out.files = content.Attachments(body)
-		s.Files = attachmentsOf(&Message{ID: s.note, From: c.core.Me}, s.out.files)
+		s.Files = c.attachmentsOf(&Message{ID: s.note, From: c.core.Me}, m.SentAt, content.Attachments(body))
+		s.out.files = nil
+		for _, f := range s.Files {
+			s.out.files = append(s.out.files, c.forwarded(f))
+		}
 	}
 	s.lost = len(s.Files) == 0
 }

@@ -1,11 +1,13 @@
 // Package attachments uploads and downloads encrypted files through one-time mailboxes.
 //
 // Seal first copies a file into the profile, encrypted, so the original may change afterwards. Its message
-// waits until a majority of replicas has every chunk (upload.go). A received file is downloaded on demand and
-// then cached in the profile, encrypted (fetch.go, download.go); Open and Save can read it during the
-// download. Both directions resume after an interruption.
+// waits until a majority of replicas has every chunk (upload.go). A received file is downloaded on demand
+// or by a durable queue (queue.go), and then kept in the profile, encrypted (fetch.go, download.go), until its messages
+// are deleted or the user frees it (storage.go). Open and Save can read it during the download. Both directions resume
+// after an interruption.
 //
-// The package owns the directory of encrypted files and the rows that track uploads. Run owns the uploads.
+// The package owns the directory of encrypted files and the rows that track transfers. Run owns the uploads, and
+// RunQueue the queue.
 // Formats: docs/formats.md, sections 7.7 and 10.
 package attachments
 
@@ -24,13 +26,17 @@ import (
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // Attachments sends and fetches files.
 type Attachments struct {
-	core *core.Core
-	out  *outbox.Outbox
+	core    *core.Core
+	out     *outbox.Outbox
+	blocked func(ident.AccountID) bool // call it in a transaction
+	measure func(dir string) (free, total int64, err error)
+	queue   queue
 
 	uploads, downloads *lane
 	woken              chan struct{}
@@ -45,14 +51,18 @@ type Attachments struct {
 	unattached map[store.FileID]bool
 }
 
-// New returns an Attachments.
-func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox) *Attachments {
-	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1),
+// New returns an Attachments. blocked reports, in a transaction, whether the user has blocked an account.
+func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox, blocked func(ident.AccountID) bool) *Attachments {
+	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1), blocked: blocked, measure: diskSpace,
+		queue:      queue{woken: make(chan struct{}, 1)},
 		uploads:    &lane{window: func() int { return c.Net.Status().SendWindow }},
 		downloads:  &lane{window: func() int { return c.Net.Status().ReceiveWindow }},
 		unattached: map[store.FileID]bool{},
 		holders:    map[store.FileID]store.FileID{},
 		fetching:   map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileProgress{}}
+	if c.Tunables.DiskSpace != nil {
+		a.measure = c.Tunables.DiskSpace
+	}
 	r.OnDeleted(func() { notify.Wake(a.woken) })
 	return a
 }

@@ -33,6 +33,10 @@ func (d *fetching) run(ctx context.Context) {
 	delete(d.c.fetching, d.id)
 	delete(d.c.moving, d.id)
 	d.c.mu.Unlock()
+	if err == nil { // only now is the file found
+		size := int64(d.file.GetSize())
+		d.c.core.Announce(core.Event{Kind: core.EventFile, File: &core.FileProgress{Message: d.message, Done: size, Total: size}})
+	}
 	close(d.ended)
 }
 

@@ -88,11 +88,20 @@ type fetching struct {
 	fresh   int    // number of chunks downloaded from nodes
 }
 
-// fetch starts or joins the download of a file. The caller must call leave. Errors: those of the file system,
-// ctx's.
+// fetch starts or joins the download of a file. The caller must call leave. Errors: ErrNoRoom, those of the
+// file system and the store, ctx's.
 func (c *Attachments) fetch(ctx context.Context, message ident.MessageID, key private.Key,
 	f *bodyv1.Attachment) (*fetching, error) {
-	id := referenceOf(f)
+	id, missing := referenceOf(f), sealedSize(f.GetSize())
+	if info, err := os.Stat(c.partPath(id)); err == nil {
+		missing -= info.Size()
+	}
+	if !c.fitsOnDemand(missing) {
+		return nil, ErrNoRoom
+	}
+	if err := c.Keep(idOf(key)); err != nil {
+		return nil, err
+	}
 	for {
 		c.mu.Lock()
 		d := c.fetching[id]

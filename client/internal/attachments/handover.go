@@ -2,7 +2,6 @@ package attachments
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"io"
@@ -11,55 +10,41 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// goneWithin is the remaining TTL below which a file is sent along with a history, because the other device
-// might not download it from the nodes in time.
-const goneWithin = content.MailTTL / 2 * time.Second
+// goneWithin is the remaining life below which a file is sent along with a repair, because the other device might not
+// download it from the nodes in time.
+const goneWithin = 7 * 24 * time.Hour
 
-// LocalFile is a sealed file in the profile.
-type LocalFile struct {
-	ID   store.FileID
-	Size int64 // bytes, sealed
+// Whole returns the complete files in the profile that wanted selects, each once, newest first. One that a history has
+// brought is verified only when it is opened. Errors: those of the store.
+func (c *Attachments) Whole(wanted func(StoredFile) bool) ([]StoredFile, error) {
+	all, err := c.Stored()
+	seen := map[store.FileID]bool{}
+	return slices.DeleteFunc(all, func(f StoredFile) bool {
+		if !f.Whole || seen[f.ID] || !wanted(f) {
+			return true
+		}
+		seen[f.ID] = true
+		return false
+	}), err
 }
 
-// Expiring returns the local files of messages that have expired on the nodes or soon will: smallest first, and
-// newest first among equal sizes. It skips the messages for which wanted returns false. Errors: those of the store.
-func (c *Attachments) Expiring(wanted func(*store.Message) bool) (out []LocalFile, err error) {
-	limit := c.core.NowMS().Time().Add(goneWithin - content.MailTTL*time.Second)
-	seen := map[store.FileID]bool{}
-	err = c.core.View(func(tx *store.Tx) error {
+// Expiring is Whole for the files that have expired on the nodes or soon will, and whose messages wanted selects.
+func (c *Attachments) Expiring(wanted func(*store.Message) bool) ([]StoredFile, error) {
+	selected := map[int64]bool{}
+	if err := c.core.View(func(tx *store.Tx) error {
 		tx.Search(store.Search{Files: true, Keep: func(m *store.Message) bool {
-			body, ok := content.DecodeBody(m.Body)
-			if !ok || m.Placed.Time().After(limit) || !wanted(m) {
-				return false
-			}
-			for _, f := range content.Attachments(body) {
-				for _, id := range namesOf(f) {
-					if size := sealedSize(f); !seen[id] && c.has(id, size) {
-						out = append(out, LocalFile{id, size})
-						seen[id] = true
-					}
-				}
-			}
+			selected[m.Seq] = wanted(m)
 			return false
 		}})
 		return tx.Err()
-	})
-	slices.SortStableFunc(out, func(a, b LocalFile) int { return cmp.Compare(a.Size, b.Size) })
-	return out, err
-}
-
-// has reports whether a sealed file of the full size exists. A partial file is verified only when it is opened.
-func (c *Attachments) has(id store.FileID, size int64) bool {
-	for _, path := range []string{c.path(id), c.partPath(id)} {
-		if info, err := os.Stat(path); err == nil && info.Size() == size {
-			return true
-		}
+	}); err != nil {
+		return nil, err
 	}
-	return false
+	soon := c.core.NowMS().Add(goneWithin)
+	return c.Whole(func(f StoredFile) bool { return selected[f.Seq] && f.ExpiresAt <= soon })
 }
 
 // ReadSealed fills p from a sealed file, starting at offset at. Errors: those of the file system.

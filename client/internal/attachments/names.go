@@ -2,12 +2,10 @@ package attachments
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"io"
 	"os"
-	"slices"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/safefile"
@@ -22,35 +20,32 @@ import (
 // and histories use, and any further one keeps the name of its reference. A file under a key's name is verified
 // before it is used for a reference.
 
-const (
-	labelID        = "starling/v1/file-name\x00"
-	labelReference = "starling/v1/file-reference\x00"
-)
-
 func keyOf(f *bodyv1.Attachment) private.Key { return private.KeyOf([private.Size]byte(f.GetKey())) }
 
 // idOf returns the name of a key.
 func idOf(key private.Key) store.FileID {
 	k := key.Reveal()
-	sum := sha256.Sum256(append([]byte(labelID), k[:]...))
-	return store.FileID(sum[:16])
+	return content.KeyName(k[:])
 }
 
 // referenceOf returns the name of a reference.
-func referenceOf(f *bodyv1.Attachment) store.FileID {
-	b := binary.BigEndian.AppendUint64(slices.Concat([]byte(labelReference), f.GetKey(), f.GetDigest()), f.GetSize())
-	sum := sha256.Sum256(append(b, slices.Concat(f.GetMailboxes()...)...))
-	return store.FileID(sum[:16])
+func referenceOf(f *bodyv1.Attachment) store.FileID { return content.ReferenceName(f) }
+
+// sealedSize returns the bytes that a file of size bytes takes in the profile.
+func sealedSize(size uint64) int64 {
+	last := sealedfile.Chunks(size) - 1
+	return int64(last)*sealedfile.SealedSize + int64(sealedfile.Length(size, last))
 }
 
-// namesOf returns both names that the file of f can have, that of the reference first.
-func namesOf(f *bodyv1.Attachment) [2]store.FileID {
-	return [2]store.FileID{referenceOf(f), idOf(keyOf(f))}
+// Has reports whether the profile seems to have the whole file of f. Unlike IsLocal it reads nothing.
+func (c *Attachments) Has(f *bodyv1.Attachment) bool {
+	id, size := idOf(keyOf(f)), sealedSize(f.GetSize())
+	return hasSize(c.path(id), size) || hasSize(c.path(referenceOf(f)), size) || hasSize(c.partPath(id), size)
 }
 
-func sealedSize(f *bodyv1.Attachment) int64 {
-	last := sealedfile.Chunks(f.GetSize()) - 1
-	return int64(last)*sealedfile.SealedSize + int64(sealedfile.Length(f.GetSize(), last))
+func hasSize(path string, size int64) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Size() == size
 }
 
 // locate returns the path of the complete file of f, or "" if the profile has none.
@@ -106,7 +101,7 @@ func matches(ctx context.Context, path string, f *bodyv1.Attachment) bool {
 		return false
 	}
 	defer in.Close()
-	if info, err := in.Stat(); err != nil || info.Size() != sealedSize(f) {
+	if info, err := in.Stat(); err != nil || info.Size() != sealedSize(f.GetSize()) {
 		return false
 	}
 	_, err = io.Copy(io.Discard, reader{ctx, sealedfile.NewReader(keyOf(f), f.GetSize(), [32]byte(f.GetDigest()), in)})

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -38,7 +39,15 @@ type SealedFile struct {
 }
 
 // SetLife sets the file's TTL on the nodes to d instead of its message's, unless that is a disappearing message.
-func (t *SealedFile) SetLife(d time.Duration) { t.row.TTL = uint32(d / time.Second) }
+func (t *SealedFile) SetLife(d time.Duration) {
+	t.row.TTL = uint32(d / time.Second)
+	if d > 0 {
+		t.File.KeepSeconds = t.row.TTL
+	}
+}
+
+// usualLife returns the TTL in seconds of a file whose sender has chosen none, and whose message does not disappear.
+func (c *Attachments) usualLife() uint32 { return min(content.MailTTL, uint32(c.MostDays())*24*3600) }
 
 // MostDays returns the maximum number of days that nodes keep a file.
 func (c *Attachments) MostDays() int { return c.core.Net.Directory().FileDays() }
@@ -66,7 +75,7 @@ func TooLarge(name string, limit int64) error {
 }
 
 // Seal encrypts a file into the profile and syncs it to disk. to describes the file; Seal fills in its
-// mailboxes, key, digest and size. Errors: Invalid (it is too large), Limited (the disk is full), those of r,
+// mailboxes, key, digest, size and life. Errors: Invalid (it is too large), Limited (the disk is full), those of r,
 // ctx's.
 func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachment) (t SealedFile,
 	err error) {
@@ -116,7 +125,7 @@ func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachme
 	t.row = store.SentFile{ID: id, Size: size, Mailboxes: c.mailboxesFor(size)}
 	rand.Read(t.row.Seed[:])
 	k := key.Reveal()
-	to.Key, to.Digest, to.Size = k[:], digest[:], size
+	to.Key, to.Digest, to.Size, to.KeepSeconds = k[:], digest[:], size, c.usualLife()
 	for i := range t.row.Mailboxes {
 		m := sealedfile.MailboxKey(private.KeyOf(t.row.Seed), i).Public()
 		to.Mailboxes = append(to.Mailboxes, m[:])
@@ -172,7 +181,7 @@ func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.Messa
 	})
 }
 
-// release ends the protection of newly sealed files from Sweep.
+// release ends the protection of newly sealed files from a sweep.
 func (c *Attachments) release(files []SealedFile) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -4,24 +4,87 @@ import (
 	"encoding/hex"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// Files that no message refers to are unreadable, as their keys went with the messages. They are removed after a
-// deletion, and every sweepEvery. An incomplete file is kept for sweepAfter, because a history may bring it before
-// its message.
+// Files that no message refers to are unreadable, as their keys went with the messages. Purge removes them after a
+// deletion, and a sweep finds the rest every sweepEvery. It keeps an incomplete file for sweepAfter, because a history
+// may bring it before its message.
 const (
 	sweepEvery = 24 * time.Hour
 	sweepAfter = time.Hour
 )
 
-// Sweep removes the sealed files that no message refers to. Errors: those of the store.
-func (c *Attachments) Sweep() error {
-	all, _ := os.ReadDir(c.dir()) // after an error the next sweep retries
+// Purge removes the files that were freed or have lost their last message. It looks at no others. Errors: those of
+// the store.
+func (c *Attachments) Purge() error {
+	var released []store.FileNames
+	err := c.core.View(func(tx *store.Tx) error {
+		released = tx.ReleasedFiles()
+		return tx.Err()
+	})
+	if err != nil || len(released) == 0 {
+		return err
+	}
+	users := make([]int, len(released))
+	for i, f := range released {
+		if users[i], err = c.removeIfUnused(f); err != nil {
+			return err
+		}
+	}
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		for i, f := range released {
+			if len(tx.KeptFilesNamed(f.Name)) >= users[i] { // otherwise it was released again meanwhile
+				tx.ForgetReleased(f)
+			}
+		}
+		return tx.Err()
+	})
+}
+
+// removeIfUnused removes a file under each of its names that no message needs, and returns how many messages have its
+// key. Errors: those of the store.
+func (c *Attachments) removeIfUnused(f store.FileNames) (int, error) {
+	var users []store.MessageFile
+	if err := c.core.View(func(tx *store.Tx) error {
+		users = tx.KeptFilesNamed(f.Name)
+		return tx.Err()
+	}); err != nil {
+		return 0, err
+	}
+	var unused []store.FileID
+	if len(users) == 0 {
+		unused = append(unused, f.Name)
+	}
+	if !slices.ContainsFunc(users, func(u store.MessageFile) bool { return u.Reference == f.Reference }) {
+		unused = append(unused, f.Reference)
+	}
+	for _, id := range unused {
+		os.Remove(c.path(id)) // after an error a sweep retries
+		os.Remove(c.partPath(id))
+	}
+	return len(users), nil
+}
+
+// listing returns the names in the directory of files. It does not look at the files, which is slow in a browser.
+func (c *Attachments) listing() []string {
+	dir, err := os.Open(c.dir())
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(0) // those that were read are valid
+	return names
+}
+
+// sweep removes the sealed files that no message refers to. Errors: those of the store.
+func (c *Attachments) sweep() error {
+	all := c.listing()
 	if len(all) == 0 {
 		return nil
 	}
@@ -32,26 +95,23 @@ func (c *Attachments) Sweep() error {
 	}
 	c.mu.Unlock()
 	err := c.core.View(func(tx *store.Tx) error {
-		tx.Search(store.Search{Files: true, Keep: func(m *store.Message) bool {
-			if body, ok := content.DecodeBody(m.Body); ok {
-				for _, f := range content.Attachments(body) {
-					for _, id := range namesOf(f) {
-						used[hex.EncodeToString(id[:])] = true
-					}
-				}
-			}
-			return false
-		}})
+		for _, f := range tx.KeptFiles() {
+			used[hex.EncodeToString(f.Name[:])] = true
+			used[hex.EncodeToString(f.Reference[:])] = true
+		}
 		return tx.Err()
 	})
 	if err != nil {
 		return err
 	}
-	for _, f := range all {
-		info, err := f.Info()
-		name, incomplete := strings.CutPrefix(f.Name(), partPrefix)
-		if err == nil && !used[name] && (!incomplete || time.Since(info.ModTime()) > sweepAfter) {
-			os.Remove(filepath.Join(c.dir(), f.Name()))
+	for _, entry := range all {
+		name, incomplete := strings.CutPrefix(entry, partPrefix)
+		if used[name] {
+			continue
+		}
+		path := filepath.Join(c.dir(), entry)
+		if info, err := os.Stat(path); err == nil && (!incomplete || time.Since(info.ModTime()) > sweepAfter) {
+			os.Remove(path)
 		}
 	}
 	return nil

@@ -30,7 +30,7 @@ func (c *Attachments) Run(ctx context.Context) error {
 	working := map[store.FileID]bool{}
 	tidy := time.NewTicker(sweepEvery)
 	defer tidy.Stop()
-	if err := c.Sweep(); err != nil {
+	if err := c.sweep(); err != nil {
 		return err
 	}
 	for {
@@ -65,7 +65,7 @@ func (c *Attachments) Run(ctx context.Context) error {
 		select {
 		case <-c.woken:
 		case <-tidy.C:
-			if err := c.Sweep(); err != nil {
+			if err := c.sweep(); err != nil {
 				return errors.Join(err, g.Wait())
 			}
 		case <-ctx.Done():

@@ -1,6 +1,11 @@
 package content
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"time"
+
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/sealedfile"
@@ -35,4 +40,33 @@ func Attachments(b *bodyv1.Body) []*bodyv1.Attachment {
 		return e.GetText().GetAttachments()
 	}
 	return b.GetText().GetAttachments()
+}
+
+// unstatedKeep is how long the nodes usually keep the files of senders that do not say.
+const unstatedKeep = 14 * 24 * time.Hour
+
+// Kept returns how long the nodes keep a file after its message is stored, as its sender says.
+func Kept(f *bodyv1.Attachment) time.Duration {
+	if f.GetKeepSeconds() == 0 {
+		return unstatedKeep
+	}
+	return time.Duration(f.GetKeepSeconds()) * time.Second
+}
+
+const (
+	labelKeyName   = "starling/v1/file-name\x00"
+	labelReference = "starling/v1/file-reference\x00"
+)
+
+// KeyName returns the name in a profile of the first file with a key.
+func KeyName(key []byte) [16]byte {
+	sum := sha256.Sum256(append([]byte(labelKeyName), key...))
+	return [16]byte(sum[:16])
+}
+
+// ReferenceName returns the name in a profile of exactly the file that f refers to.
+func ReferenceName(f *bodyv1.Attachment) [16]byte {
+	b := binary.BigEndian.AppendUint64(slices.Concat([]byte(labelReference), f.GetKey(), f.GetDigest()), f.GetSize())
+	sum := sha256.Sum256(append(b, slices.Concat(f.GetMailboxes()...)...))
+	return [16]byte(sum[:16])
 }

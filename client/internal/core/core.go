@@ -55,6 +55,10 @@ type Tunables struct {
 	Coalesce       time.Duration
 	SnapshotDeltas int
 	SnapshotBytes  int
+	// bytes of a history's files that its sender stores before the receiver has taken them
+	HistoryAhead uint64
+	// returns the free and the total bytes of a directory's disk; nil: the system's answer
+	DiskSpace func(dir string) (free, total int64, err error)
 }
 
 var DefaultTunables = Tunables{
@@ -64,7 +68,7 @@ var DefaultTunables = Tunables{
 	GroupAsk:   5 * time.Second, GroupAnswer: 5 * time.Second, GroupAlone: time.Minute,
 	GroupPatience: 10 * time.Minute, GroupLog: 256 << 20,
 	MaxSubscriptions: 32, Quiet: 30 * time.Second, Coalesce: 300 * time.Millisecond,
-	SnapshotDeltas: 64, SnapshotBytes: 256 << 10,
+	SnapshotDeltas: 64, SnapshotBytes: 256 << 10, HistoryAhead: 1 << 30,
 }
 
 // SeenFor is how long (sender, message ID) pairs and unverified messages are kept.

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -17,16 +18,18 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// Files that have expired on the nodes, or soon will, are sent after the messages, on file circuits. They are
-// split into bundles, each with its own mailbox, and a chunk of the history announces a bundle once it is fully
-// stored. An interrupted transfer therefore repeats a few bundles at most.
+// Files are sent after the messages, on file circuits. They are split into bundles, each with its own mailbox, and a
+// chunk of the history announces a bundle once it is fully stored. An interrupted transfer therefore repeats a few
+// bundles at most.
 const (
-	// FilesLimit is the default limit, in bytes, of the files sent with a history.
-	FilesLimit   = 200e6
+	// RepairFiles limits the bytes of the files that are sent with a repair.
+	RepairFiles  = 200e6
 	bundleSize   = 4 << 20
 	piecesAtOnce = 16
 	// triesForFiles is the number of attempts to fetch a bundle that the nodes seem not to have.
 	triesForFiles = 3
+	// takenEvery is how often a sender that is too far ahead checks whether the receiver has caught up.
+	takenEvery = 20 * time.Second
 )
 
 // LimitFiles sets how many bytes of files are sent with future histories, 0 for none. The setting lasts until
@@ -63,10 +66,38 @@ func (s *sending) emptyFiles(ctx context.Context) error {
 	return err
 }
 
+// awaitReceiver returns once the receiver is at most Tunables.HistoryAhead bytes behind the bundle of chunk n. Years of
+// files must not fill the nodes while it is offline or out of space.
+func (s *sending) awaitReceiver(ctx context.Context, n int) error {
+	behind := n - int(s.c.core.Tunables.HistoryAhead/min(bundleSize, s.c.files.Share()))
+	if behind < 0 {
+		return nil
+	}
+	if refs, err := s.filesOf(behind); refs == nil || err != nil {
+		return err
+	}
+	for !s.obsolete() {
+		// The receiver empties a bundle that it has taken. It may have failed to, so the next ones count too.
+		for i := behind; i < min(behind+3, n-chunksAtOnce+1) || i == behind; i++ {
+			exists, err := boxOfFiles(s.m.Files(uint32(i))).Exists(ctx, s.c.core)
+			if err != nil || !exists {
+				return err
+			}
+		}
+		if err := retry.Sleep(ctx, takenEvery); err != nil {
+			return err
+		}
+	}
+	return fault.New(fault.Denied, "send history", "it has expired, or device %s has left the account", s.m.To)
+}
+
 // bundle uploads the files of chunk n, if any, and returns their size and the record that announces them.
 func (s *sending) bundle(ctx context.Context, n int) (size int64, record []byte, err error) {
 	refs, err := s.filesOf(n)
 	if err != nil || refs == nil {
+		return 0, nil, err
+	}
+	if err := s.awaitReceiver(ctx, n); err != nil {
 		return 0, nil, err
 	}
 	m, told := s.m.Files(uint32(n)), &history.Files{}
@@ -128,8 +159,16 @@ func filesRecordOf(records []byte) (told *history.Files) {
 }
 
 // fetchFiles downloads the bundle that chunk i announces. A bundle that is gone from the nodes is skipped.
-// Errors: Unavailable, those of the disk, ctx's.
+// Errors: attachments.ErrNoRoom, Unavailable, those of the disk, ctx's.
 func (r *receiving) fetchFiles(ctx context.Context, i uint32, told *history.Files) (err error) {
+	if int64(told.Size) > r.c.files.Room() {
+		if !r.toldFull && !r.m.Repair {
+			r.c.core.Announce(core.Event{Kind: core.EventNotice, Text: "the rest of the history's files waits, " +
+				"because this device is nearly out of space"})
+		}
+		r.toldFull = true
+		return attachments.ErrNoRoom
+	}
 	delay := time.Duration(0)
 	for range triesForFiles {
 		err = r.bundle(ctx, r.m.Files(i), told.Chunks)
@@ -160,7 +199,7 @@ func (r *receiving) bundle(ctx context.Context, m *history.Manifest, chunks uint
 				return err
 			}
 			bad := history.Read(records, func(rec history.Record) {
-				if p, ok := rec.(*history.Piece); ok && err == nil {
+				if p, ok := rec.(*history.Piece); ok && err == nil && !(r.m.Repair && r.c.files.IsFreed(p.File)) {
 					err = r.c.files.WriteSealed(p.File, p.Data, int64(p.At))
 					mu.Lock()
 					came[p.File] = true
@@ -174,7 +213,8 @@ func (r *receiving) bundle(ctx context.Context, m *history.Manifest, chunks uint
 		return err
 	}
 	for id := range came {
-		if err := r.c.files.SyncSealed(id); err != nil {
+		// Someone has asked for a history, so it brings back what was freed.
+		if err := errors.Join(r.c.files.SyncSealed(id), r.c.files.Keep(id)); err != nil {
 			return err
 		}
 	}

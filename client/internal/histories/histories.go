@@ -2,8 +2,7 @@
 //
 // A new device gets contacts and settings from the shared documents, but cannot decrypt earlier messages. The
 // device that linked it therefore sends its own store (send.go) through a one-time mailbox, and the new
-// device applies it while already in use (receive.go, records.go). Files that have expired on the nodes, or soon
-// will, follow the messages (files.go).
+// device applies it while already in use (receive.go, records.go). Its files follow the messages (files.go).
 //
 // A device can also miss messages later: they expire, or the account leaves their group. The devices therefore
 // exchange summaries (reconcile.go), and send each other the records that differ in the same way as a history
@@ -15,6 +14,7 @@ package histories
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -60,7 +60,7 @@ type Histories struct {
 func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.Attachments,
 	in *inbox.Inbox) *Histories {
 	h := &Histories{core: c, people: p, convs: r, files: f, in: in, reconciling: make(chan struct{}, 1)}
-	h.LimitFiles(FilesLimit)
+	h.LimitFiles(math.MaxInt64)
 	in.OnCopy(account.CopyHistory, h.applyOffer)
 	in.OnCopy(account.CopySummary, h.applySummary)
 	in.OnCopy(account.CopyQueued, h.applyQueued)

@@ -1,7 +1,9 @@
 package histories
 
 import (
+	"cmp"
 	"crypto/rand"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -13,7 +15,7 @@ import (
 )
 
 func (c *Histories) planHistory(tx *store.Tx, to ident.DeviceID,
-	files []attachments.LocalFile) (*core.Transfer, error) {
+	files []attachments.StoredFile) (*core.Transfer, error) {
 	refs, messages, conversations, top := tx.PlanHistory()
 	if err := tx.Err(); err != nil {
 		return nil, err
@@ -62,25 +64,44 @@ func chunksOf(refs []store.Ref) [][]store.Ref {
 	return chunks
 }
 
-// planFiles returns the chunks that announce files, and records in m how much is included and left out.
-func (c *Histories) planFiles(m *history.Manifest, files []attachments.LocalFile) (chunks [][]store.Ref) {
-	limit, share := uint64(c.filesLimit.Load()), int64(min(bundleSize, c.files.Share()))
+// planFiles returns the chunks that announce files, in their order, and records in m how much is included and left out.
+func (c *Histories) planFiles(m *history.Manifest, files []attachments.StoredFile) (chunks [][]store.Ref) {
+	limit, share := c.filesLimit.Load(), int64(min(bundleSize, c.files.Share()))
+	if m.Repair {
+		limit = min(limit, RepairFiles)
+	}
 	room := int64(0)
-	for i, f := range files {
-		if m.FileBytes+uint64(f.Size) > limit {
-			m.FilesLeft = uint32(len(files) - i)
-			break
+	included := smallest(files, limit)
+	m.FilesLeft = uint32(len(files) - len(included))
+	for _, f := range files {
+		if !included[f.ID] {
+			continue
 		}
-		m.FileBytes += uint64(f.Size)
-		for at := int64(0); at < f.Size; {
+		m.FileBytes += uint64(f.Bytes)
+		for at := int64(0); at < f.Bytes; {
 			if room == 0 {
 				chunks, room = append(chunks, nil), share
 			}
-			n := min(room, f.Size-at)
+			n := min(room, f.Bytes-at)
 			last := &chunks[len(chunks)-1]
 			*last = append(*last, store.Ref{Kind: store.RefFile, File: f.ID, At: at, Size: int(n)})
 			at, room = at+n, room-n
 		}
 	}
 	return chunks
+}
+
+// smallest returns the smallest files that together have at most limit bytes.
+func smallest(files []attachments.StoredFile, limit int64) map[store.FileID]bool {
+	files = slices.Clone(files)
+	slices.SortStableFunc(files, func(a, b attachments.StoredFile) int { return cmp.Compare(a.Bytes, b.Bytes) })
+	included := map[store.FileID]bool{}
+	for _, f := range files {
+		if f.Bytes > limit {
+			break
+		}
+		limit -= f.Bytes
+		included[f.ID] = true
+	}
+	return included
 }

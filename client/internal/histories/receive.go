@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -127,6 +128,10 @@ func (r *receiving) run(ctx context.Context, w *worker) error {
 	if r.c.overAge(r.m) || r.m.Repair && r.c.removedSince(r.h.ToldAt) {
 		return r.giveUp()
 	}
+	if !r.started {
+		r.started = true
+		r.yieldQueue()
+	}
 	var err error
 	if !r.ended {
 		err = r.follow(ctx)
@@ -213,7 +218,8 @@ func (r *receiving) follow(ctx context.Context) error {
 // fetchMissing asks the replicas for the missing chunks, in order. Errors: errHistoryWhole, NotFound (the next
 // one is not stored yet), those of onetime.Find and applyChunk.
 func (r *receiving) fetchMissing(ctx context.Context) error {
-	for i := uint32(0); ; i++ {
+	var full error
+	for i := uint32(0); full == nil || r.h.Messages < int(r.m.Messages); i++ {
 		if isSet(r.h.Have, int(i)) {
 			continue
 		}
@@ -226,10 +232,13 @@ func (r *receiving) fetchMissing(ctx context.Context) error {
 		if err == nil {
 			err = r.applyChunk(ctx, e)
 		}
-		if err != nil {
+		if errors.Is(err, attachments.ErrNoRoom) { // a later chunk can still have messages
+			full = err
+		} else if err != nil {
 			return err
 		}
 	}
+	return full
 }
 
 // giveUp ends a transfer that has expired or cannot be trusted.
@@ -254,7 +263,17 @@ func (r *receiving) save() error {
 	}))
 }
 
-func (r *receiving) emitProgress() { r.c.transferMoved(inTransfer(r.m, &r.h), r.m.Repair) }
+func (r *receiving) emitProgress() {
+	r.yieldQueue()
+	r.c.transferMoved(inTransfer(r.m, &r.h), r.m.Repair)
+}
+
+// yieldQueue keeps the download queue from fetching the files that this history is about to bring.
+func (r *receiving) yieldQueue() {
+	if r.m.FileBytes > 0 && !r.m.Repair {
+		r.c.files.YieldToHistory(r.m.MadeAt, r.h.Stage >= stageTaken)
+	}
+}
 
 // finish empties the mailbox of a fully received history.
 func (r *receiving) finish(ctx context.Context) error {

@@ -98,7 +98,7 @@ func (c *Histories) compare(d ident.DeviceID, maySend bool) (done bool, err erro
 	if len(refs) > 0 && !maySend {
 		return false, nil
 	}
-	var files []attachments.LocalFile
+	var files []attachments.StoredFile
 	if len(spans) > 0 {
 		files, err = c.files.Expiring(func(m *store.Message) bool {
 			return slices.ContainsFunc(spans, func(s history.Span) bool { return s.From <= m.Placed && m.Placed < s.To })
@@ -157,7 +157,7 @@ func (s *sibling) differences(tx *store.Tx, limit, now unixms.Time) (spans []his
 
 // planRepairs stores the transfers of records and files to another device.
 func (c *Histories) planRepairs(tx *store.Tx, fx *core.Effects, to ident.DeviceID, refs []store.Ref,
-	files []attachments.LocalFile) error {
+	files []attachments.StoredFile) error {
 	if len(refs) == 0 {
 		return tx.Err()
 	}

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
@@ -40,7 +41,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	if _, err := c.otherDevice("send history", to); err != nil {
 		return err
 	}
-	files, err := c.files.Expiring(func(*store.Message) bool { return true })
+	files, err := c.files.Whole(func(attachments.StoredFile) bool { return true })
 	if err != nil {
 		return err
 	}

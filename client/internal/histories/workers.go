@@ -22,6 +22,8 @@ type jobs map[[16]byte]func(context.Context, *worker) error
 type worker struct {
 	advanced atomic.Bool   // the current attempt stored or received a new chunk
 	patience time.Duration // how long a receiver waits for the next push
+	started  bool          // a receiver has made an attempt
+	toldFull bool          // the user knows that files wait for space
 }
 
 // Run sends and receives histories until ctx ends or the local store fails. Each history has its own worker, so

@@ -75,6 +75,15 @@ func (b Box) distrust(c *core.Core, by ident.NodeID) error {
 	return ErrUnconfirmed
 }
 
+// Exists reports whether the mailbox was opened and not emptied, as one replica says. Errors: Unavailable, ctx's.
+func (b Box) Exists(ctx context.Context, c *core.Core) (bool, error) {
+	resp, err := b.do(ctx, c, nil, b.hasMarker())
+	if core.IsGone(err) {
+		return false, nil
+	}
+	return err == nil && allExist(resp.Results), err
+}
+
 func (b Box) hasBlob(key Key, blob []byte) envelope.Op {
 	return envelope.Has{Namespace: envelope.Blobs, Hash: envelope.HashOf(b.Mailbox, envelope.Blobs, key, blob)}
 }

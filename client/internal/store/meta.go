@@ -54,6 +54,9 @@ const (
 	MetaOnlineAt   = "online_at"   // when the device was last known to be online, to the hour
 	MetaReturnedAt = "returned_at" // when it last returned from an absence in which mail could expire
 
+	// package attachments
+	MetaDownloadSize = "download_size" // the user's limit for the download queue, in decimal
+
 	// package histories
 	MetaTellRecovered = "tell_recovered" // 1: the user must be notified of the account's recovery
 	MetaSummary       = "summary"        // when this device last sent a summary, and when it sends the next

@@ -180,7 +180,7 @@ func (db *DB) setup(want int) error {
 			return classify("open store", err)
 		}
 	}
-	if err := errors.Join(registerErasure(db.conn), registerJournal(db.conn)); err != nil {
+	if err := errors.Join(registerErasure(db.conn), registerJournal(db.conn), registerFiles(db.conn)); err != nil {
 		return classify("open store", err)
 	}
 	if err := db.migrate(version, want); err != nil {

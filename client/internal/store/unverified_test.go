@@ -62,6 +62,8 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 			"INDEX outbox_to_leave", "INDEX outbox_of_message", "INDEX messages_with_timer",
 			"TRIGGER messages_text_update", "TRIGGER messages_text_delete", "TABLE messages_text_upto",
 			"TRIGGER messages_text_insert", "TABLE messages_text_words", "TABLE messages_text_filters",
+			"TRIGGER message_files_insert", "TRIGGER message_files_update", "TRIGGER message_files_stored",
+			"TRIGGER message_files_delete", "TABLE message_files", "TABLE released_files",
 			"TRIGGER message_counts_insert", "TRIGGER message_counts_delete", "TRIGGER message_counts_update",
 			"TABLE message_counts", "TRIGGER message_times_insert", "TRIGGER message_times_update",
 			"TRIGGER message_times_delete", "TABLE message_times", "TABLE journal", "TABLE undelivered",

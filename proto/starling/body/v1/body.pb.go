@@ -1127,7 +1127,9 @@ type Attachment struct {
 	// Ignored by clients. Use mailboxes.
 	//
 	// Deprecated: Marked as deprecated in starling/body/v1/body.proto.
-	BlobId        []byte `protobuf:"bytes,12,opt,name=blob_id,json=blobId,proto3" json:"blob_id,omitempty"`
+	BlobId []byte `protobuf:"bytes,12,opt,name=blob_id,json=blobId,proto3" json:"blob_id,omitempty"`
+	// How long the nodes keep it after this message is stored, in seconds, as far as the sender knows. 0 means 14 days.
+	KeepSeconds   uint32 `protobuf:"varint,13,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1245,6 +1247,13 @@ func (x *Attachment) GetBlobId() []byte {
 		return x.BlobId
 	}
 	return nil
+}
+
+func (x *Attachment) GetKeepSeconds() uint32 {
+	if x != nil {
+		return x.KeepSeconds
+	}
+	return 0
 }
 
 // Voice is ignored by clients. Use an Attachment with duration_ms and waveform.
@@ -2883,7 +2892,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
 	"message_id\x18\x01 \x01(\fR\tmessageId\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\fR\x06author\x12\x18\n" +
-	"\aexcerpt\x18\x03 \x01(\tR\aexcerpt\"\xbd\x02\n" +
+	"\aexcerpt\x18\x03 \x01(\tR\aexcerpt\"\xe0\x02\n" +
 	"\n" +
 	"Attachment\x12\x1c\n" +
 	"\tmailboxes\x18\x01 \x03(\fR\tmailboxes\x12\x10\n" +
@@ -2900,7 +2909,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\apreview\x18\n" +
 	" \x01(\fR\apreview\x12\x1a\n" +
 	"\bwaveform\x18\v \x01(\fR\bwaveform\x12\x1b\n" +
-	"\ablob_id\x18\f \x01(\fB\x02\x18\x01R\x06blobId\"|\n" +
+	"\ablob_id\x18\f \x01(\fB\x02\x18\x01R\x06blobId\x12!\n" +
+	"\fkeep_seconds\x18\r \x01(\rR\vkeepSeconds\"|\n" +
 	"\x05Voice\x122\n" +
 	"\x05audio\x18\x01 \x01(\v2\x1c.starling.body.v1.AttachmentR\x05audio\x12\x1f\n" +
 	"\vduration_ms\x18\x02 \x01(\rR\n" +
