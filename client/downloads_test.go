@@ -258,7 +258,7 @@ func TestQueuedFileDisappearsWithItsMessage(t *testing.T) {
 func TestFileExpiresWhenItSays(t *testing.T) {
 	testenv.Slow(t)
 	for _, keep := range []time.Duration{0, 3 * time.Hour} {
-		inFakeTime(t, func(t *testing.T, m mailboxes) {
+		story := func(t *testing.T, m mailboxes) {
 			all := friends(t, m, "Alice", "Bob", "Carol")
 			alice, bob, carol := all[0], all[1], all[2]
 			f := lost{"photo", 10}
@@ -278,10 +278,13 @@ func TestFileExpiresWhenItSays(t *testing.T) {
 			_, err = bob.reopen(t).SaveAttachment(patient(t), original, t.TempDir())
 			must(t, err)
 			time.Sleep(10 * time.Minute)
-			if _, err := carol.reopen(t).OpenAttachment(patient(t), forwarded); !errors.Is(err, client.ErrNotFound) {
+			carol = carol.reopen(t)
+			carol.sendFile(t, bob.id(), lost{"other", 1}) // only writes advance the clock of these mailboxes
+			if _, err := carol.OpenAttachment(patient(t), forwarded); !errors.Is(err, client.ErrNotFound) {
 				t.Errorf("keep %v: after its expiry: got %v, want NotFound", keep, err)
 			}
-		})
+		}
+		t.Run(keep.String(), func(t *testing.T) { inFakeTime(t, story) })
 	}
 }
 

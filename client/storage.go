@@ -44,6 +44,9 @@ func (c *Client) SetDownloadSize(ctx context.Context, bytes int64) error {
 // Run. Errors: Limited (the rest do not fit on the disk), ctx's.
 func (c *Client) WaitDownloads(ctx context.Context) error { return c.files.WaitQueue(ctx) }
 
+// DownloadsPaused reports whether files in the download queue wait for space. An EventNotice tells when they begin to.
+func (c *Client) DownloadsPaused() bool { return c.files.QueueFull() }
+
 // Storage describes the space that a profile takes on its device. Sizes are in bytes.
 type Storage struct {
 	Conversations []ConversationStorage // those with files on this device, largest first
@@ -119,7 +122,7 @@ func (c *Client) Storage(ctx context.Context) (s Storage, err error) {
 	if err != nil {
 		return s, err
 	}
-	s.Queued, s.QueuedBytes, s.Paused = queue.Files, queue.Bytes, queue.Full
+	s.Queued, s.QueuedBytes, s.Paused = queue.Files, queue.Bytes, c.DownloadsPaused()
 	err = c.core.View(func(tx *store.Tx) error {
 		s.Messages = tx.Size()
 		return tx.Err()

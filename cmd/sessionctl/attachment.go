@@ -49,7 +49,7 @@ func (a *app) attachmentListCommand() *cobra.Command {
 			view.WriteAttachmentTable(w, messages, a.now())
 			for _, m := range messages {
 				if r.Pictures {
-					view.WriteAttachments(w, st, m, a.drawPreviews(m))
+					view.WriteAttachments(w, st, m, a.now(), a.drawPreviews(m))
 				}
 			}
 		})

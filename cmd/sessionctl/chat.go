@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/chat"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/picture"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/media"
 )
@@ -83,6 +84,7 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 		}
 		conversation = peer.String()
 	}
+	defer c.StartDownloads(service.MessengerDownloadSize())()
 	screen, ok := a.chatScreen()
 	if plain || !ok {
 		return a.plainChat(ctx, c, conversation)

@@ -106,10 +106,12 @@ func (a *app) startDaemon(ctx context.Context,
 	a.svc = a.newService(a.daemonProcess())
 	a.noteEvents()
 	a.Start(ctx, c)
+	stopDownloads := c.StartDownloads(0) // the setting download-size opts in
 	hooks, hooksErr := a.svc.Hooks(ctx)
 	stopHost, err := a.host()
 	stop = func() {
 		cancel()
+		stopDownloads()
 		stopHost()
 		d.StopHook("")
 	}

@@ -60,18 +60,25 @@ func historyFlags(c *cobra.Command, noHistory *bool, files *sessionapi.HistoryFi
 		c.Flags().BoolVar(noHistory, "no-history", false, "do not transfer this device's messages to the new one")
 	}
 	c.Flags().BoolVar(&files.NoFiles, "no-files", false, "transfer messages only")
-	files.FilesLimit = new(int64(client.HistoryFiles / 1e6))
-	c.Flags().Var((*megabytes)(files.FilesLimit), "files-limit",
-		"transfer at most `MB` of files, smallest first; a size such as 1.5GB works too")
+	c.Flags().Var(megabytes{&files.FilesLimit}, "files-limit",
+		"transfer at most `MB` of files, the smallest ones, instead of all; a size such as 1.5GB works too")
 }
 
 // megabytes is a flag that takes a number of MB, or a size with a unit.
-type megabytes int64
+type megabytes struct {
+	to **int64 // stays nil unless the flag is set
+}
 
-func (m *megabytes) String() string { return strconv.FormatInt(int64(*m), 10) }
-func (m *megabytes) Type() string   { return "int64" }
+func (m megabytes) Type() string { return "int64" }
 
-func (m *megabytes) Set(s string) error {
+func (m megabytes) String() string {
+	if *m.to == nil {
+		return ""
+	}
+	return strconv.FormatInt(**m.to, 10)
+}
+
+func (m megabytes) Set(s string) error {
 	n, err := strconv.ParseInt(s, 0, 64)
 	if err != nil {
 		if _, notBare := strconv.ParseFloat(s, 64); notBare == nil {
@@ -80,7 +87,7 @@ func (m *megabytes) Set(s string) error {
 		n, err = input.Size(s)
 		n /= 1e6
 	}
-	*m = megabytes(n)
+	*m.to = &n
 	return err
 }
 
@@ -102,8 +109,8 @@ link, and the new one scans it or runs link LINK. Both then show a code to compa
 An invitation is valid for one device and one use. Keep it private: the new device joins
 the account of whoever uses it first, and then shows which account that is.
 
-The new device receives this device's messages, and any files that the nodes no longer
-store or will soon drop, unless you pass --no-history or --no-files.`,
+The new device receives this device's messages, and then its files, unless you pass
+--no-history or --no-files.`,
 		Example: `  sessionctl -p tablet device link                      # on the new device
   sessionctl device link STARLING-LINK-04H2-...         # on a device of the account
   sessionctl device link --qr                           # link a phone`,
@@ -149,8 +156,8 @@ func (a *app) deviceApproveCommand() *cobra.Command {
 		Long: `approve admits a device to the account. Read CODE from the new device's own screen, never
 from a message: anyone else who has the recovery phrase could send you their code.
 
-The new device receives this device's messages, and any files that the nodes no longer
-store or will soon drop, unless you pass --no-history or --no-files.`,
+The new device receives this device's messages, and then its files, unless you pass
+--no-history or --no-files.`,
 		Example: "  sessionctl device approve 7K2M-9QXD",
 		Args:    exactly("CODE"),
 	}, (*service.Service).ApproveDevice, withArgs(&r, &r.Code), writeSummary)
@@ -168,8 +175,8 @@ device that links it; use the command if that was declined or interrupted for mo
 two weeks, or if another device has more. A device that was linked with --no-history, and
 any that it has linked, can pass on only the messages since then.
 
-Files that the nodes no longer store, or will drop within a week, are included if this
-device has them: the smallest first, up to --files-limit.
+All files that this device has follow the messages, newest first. The nodes hold about 1 GB
+of them at a time, so for more both devices must be online, together or in turns.
 
 DEVICE is an ID, an ID prefix or a label; the default is the newest other device. The
 cluster stores the encrypted history until that device fetches it, for two weeks at most.

@@ -23,7 +23,7 @@ func (a *app) writeMessage(w io.Writer, st render.Style, m client.Message) {
 	}
 	a.tryWriting(w, st, m, func() {
 		view.WriteMessage(w, st, m, a.placeOf(m), a.now())
-		view.WriteAttachments(w, st, m, a.drawPreviews(m))
+		view.WriteAttachments(w, st, m, a.now(), a.drawPreviews(m))
 		view.WriteReactions(w, st, m, a.displayName)
 	})
 }

@@ -125,7 +125,7 @@ Without a command it shows what is unread, or helps you create an account.`,
 	for _, c := range []*cobra.Command{
 		a.initCommand(), a.restoreCommand(), a.demoCommand(), a.uiCommand(), a.desktopCommand(), a.chatCommand(),
 		a.sendCommand(), a.receiveCommand(), a.listenCommand(), a.logCommand(), a.searchCommand(),
-		a.convCommand(), a.attachmentCommand(), a.fileCommand(),
+		a.convCommand(), a.attachmentCommand(), a.fileCommand(), a.storageCommand(),
 		a.groupCommand(), a.callCommand(),
 		a.replyCommand(), a.forwardCommand(), a.messageCommand(), a.readCommand(),
 		a.scheduleCommand(), a.typingCommand(),

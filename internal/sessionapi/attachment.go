@@ -12,11 +12,17 @@ type Attachment struct {
 	Height     int    `json:"height,omitempty"`      // pixels
 	DurationMS int64  `json:"duration_ms,omitempty"` // of audio and video
 	Voice      bool   `json:"voice,omitempty"`       // a voice message
+	// ExpiresAt is when the nodes drop a file that is not on this device. It is left out for one that is.
+	ExpiresAt *Millis `json:"expires_at,omitempty"`
 }
 
 func attachmentOf(a client.Attachment) Attachment {
-	return Attachment{ID: a.ID, Name: a.Name, Type: a.Type, Size: a.Size, Width: a.Width, Height: a.Height,
+	out := Attachment{ID: a.ID, Name: a.Name, Type: a.Type, Size: a.Size, Width: a.Width, Height: a.Height,
 		DurationMS: a.Duration.Milliseconds(), Voice: len(a.Waveform) > 0}
+	if !a.Downloaded && !a.ExpiresAt.IsZero() {
+		out.ExpiresAt = new(Millis(a.ExpiresAt))
+	}
+	return out
 }
 
 // Attachments are the files of a conversation; kind attachment.list.
@@ -48,5 +54,6 @@ type SavedAttachment struct {
 
 // SavedOf returns the document for an attachment that was saved at path.
 func SavedOf(a client.Attachment, path string) SavedAttachment {
+	a.Downloaded = true // by saving it
 	return SavedAttachment{attachmentOf(a), path}
 }

@@ -120,7 +120,7 @@ type DeviceRenameRequest struct {
 // HistoryFiles selects the files that are transferred with a message history.
 type HistoryFiles struct {
 	NoFiles    bool   `json:"no_files" help:"transfer messages only"`
-	FilesLimit *int64 `json:"files_limit" help:"MB of files, smallest first (default 200)"`
+	FilesLimit *int64 `json:"files_limit" help:"MB of files, the smallest ones (default: all files)"`
 }
 
 // DeviceApproveRequest links a device that was restored from the recovery phrase.

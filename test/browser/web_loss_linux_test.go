@@ -117,6 +117,26 @@ func TestWebAppWaitsForSpace(t *testing.T) {
 	p.until(fmt.Sprintf(`document.querySelectorAll('#list .row').length === %d`, messages))
 }
 
+func TestWebAppStopsDownloadsBeforeItsQuotaIsFull(t *testing.T) {
+	testenv.Long(t)
+	s, bob, p := phoneAndFriend(t)
+	origin := s.web.URL()
+	quota := call(p, storage.GetUsageAndQuota, storage.GetUsageAndQuotaParams{Origin: origin}).Usage + 3e6
+	call(p, storage.OverrideQuotaForOrigin, storage.OverrideQuotaForOriginParams{Origin: origin, QuotaSize: &quota})
+	bob.run("send", "Alice", "-f", randomFile(t, "film.bin", 5e6))
+	p.awaits("Files are not downloaded")
+	bob.run("send", "Alice", "Texts still fit")
+	p.awaits("Texts still fit")
+	p.seesNo("storage is full")
+	p.press("Free space")
+	p.awaits("Waiting for space: 1 file")
+	p.phoneScreen("storage-paused")
+	call(p, storage.OverrideQuotaForOrigin, storage.OverrideQuotaForOriginParams{Origin: origin})
+	bob.run("send", "Alice", "Try again") // otherwise the queue measures again within a minute
+	p.awaits("· 1 file")
+	p.seesNo("Files are not downloaded")
+}
+
 func TestWebAppRunsInOneTabAtATime(t *testing.T) {
 	testenv.Long(t)
 	s, bob, first := phoneAndFriend(t)

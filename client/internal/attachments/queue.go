@@ -145,7 +145,6 @@ func (c *Attachments) queued() (files []store.MessageFile, err error) {
 type QueueStatus struct {
 	Files int
 	Bytes int64
-	Full  bool // some wait for room on the disk
 }
 
 // QueueStatus returns the state of the queue, without the files that have expired. Errors: those of the store.
@@ -158,10 +157,14 @@ func (c *Attachments) QueueStatus() (s QueueStatus, err error) {
 			s.Bytes += int64(f.Size)
 		}
 	}
+	return s, err
+}
+
+// QueueFull reports whether queued files wait for room on the disk.
+func (c *Attachments) QueueFull() bool {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
-	s.Full = c.queue.full
-	return s, err
+	return c.queue.full
 }
 
 // WaitQueue returns once the queue has tried each of its files. Errors: ErrNoRoom, those of the store, ctx's.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -77,8 +78,12 @@ func (s *sending) awaitReceiver(ctx context.Context, n int) error {
 		return err
 	}
 	for !s.obsolete() {
+		unsent, _, err := s.unsent()
+		if err != nil {
+			return err
+		}
 		// The receiver empties a bundle that it has taken. It may have failed to, so the next ones count too.
-		for i := behind; i < min(behind+3, n-chunksAtOnce+1) || i == behind; i++ {
+		for i := behind; i < behind+3 && !slices.Contains(unsent, i); i++ {
 			exists, err := boxOfFiles(s.m.Files(uint32(i))).Exists(ctx, s.c.core)
 			if err != nil || !exists {
 				return err
@@ -230,4 +235,11 @@ func (r *receiving) leaveFiles(ctx context.Context, i uint32) error {
 		r.c.core.Log.Debug("files not deleted", "error", err) // they expire
 	}
 	return nil
+}
+
+// yieldQueue keeps the download queue from fetching the files that this history is about to bring.
+func (r *receiving) yieldQueue() {
+	if r.m.FileBytes > 0 && !r.m.Repair {
+		r.c.files.YieldToHistory(r.m.MadeAt, r.h.Stage >= stageTaken)
+	}
 }

@@ -268,13 +268,6 @@ func (r *receiving) emitProgress() {
 	r.c.transferMoved(inTransfer(r.m, &r.h), r.m.Repair)
 }
 
-// yieldQueue keeps the download queue from fetching the files that this history is about to bring.
-func (r *receiving) yieldQueue() {
-	if r.m.FileBytes > 0 && !r.m.Repair {
-		r.c.files.YieldToHistory(r.m.MadeAt, r.h.Stage >= stageTaken)
-	}
-}
-
 // finish empties the mailbox of a fully received history.
 func (r *receiving) finish(ctx context.Context) error {
 	if err := boxOf(r.m).Empty(ctx, r.c.core); err != nil {

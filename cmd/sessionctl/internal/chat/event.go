@@ -1,11 +1,13 @@
 package chat
 
 import (
+	"slices"
 	"time"
 
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -34,8 +36,13 @@ func (m *Model) event(e client.Event) tea.Cmd {
 			m.offline = e.Cause.Error()
 		}
 		return nil
-	case client.EventFile, client.EventHistory:
+	case client.EventFile:
+		if f := e.File; !f.Outgoing && f.Done == f.Total && m.thread.has(f.Message) {
+			return m.refresh()
+		}
 		return nil
+	case client.EventHistory:
+		return m.applyHistory(*e.History)
 	case client.EventCall:
 		return m.applyCall(e)
 	case client.EventMessage:
@@ -56,6 +63,20 @@ func (m *Model) event(e client.Event) tea.Cmd {
 		cmds = append(cmds, m.menu.refill())
 	}
 	return tea.Batch(cmds...)
+}
+
+// applyHistory shows the progress of the files that another device sends.
+func (m *Model) applyHistory(t client.HistoryTransfer) tea.Cmd {
+	if t.Outgoing || t.Files == 0 {
+		return nil
+	}
+	note := noteMsg("history: received " + render.Size(t.Files) + " of " + render.Size(t.FilesTotal) + " of files")
+	return tea.Batch(m.refresh(), func() tea.Msg { return note })
+}
+
+// has reports whether a message is among the loaded ones.
+func (t *thread) has(id ident.MessageID) bool {
+	return slices.ContainsFunc(t.messages, func(m client.Message) bool { return m.ID == id })
 }
 
 // showAlert shows the event's warning, if it has one.

@@ -99,6 +99,9 @@ func (p *painter) draw(before, m *client.Message) (lines []string, pictures []te
 		}
 		lines = append(lines, p.gutter(sign, m)+p.fit(p.theme.paint(paintDim, p.line(view.File(a))),
 			p.width-gutter))
+		if !a.Downloaded && !a.ExpiresAt.IsZero() {
+			lines = append(lines, p.remark(" ", "not downloaded, "+view.Availability(a, p.now), paintDim)...)
+		}
 		if len(a.Preview) == 0 || m.Request || m.Unverified { // pictures from strangers are not shown
 			continue
 		}

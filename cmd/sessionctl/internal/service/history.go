@@ -25,7 +25,7 @@ const (
 
 // configureHistory sets what c transfers to other devices from now on. Errors: Invalid.
 func (s *Service) configureHistory(c *client.Client, noHistory bool, files sessionapi.HistoryFiles) error {
-	limit := int64(client.HistoryFiles)
+	limit := client.AllHistoryFiles
 	if mb := files.FilesLimit; mb != nil {
 		if *mb < 0 || *mb > 1e6 {
 			return fault.New(fault.Invalid, "transfer history", "%s is %d MB, want 0 to 1000000",
@@ -57,6 +57,9 @@ func (s *Service) SendHistory(ctx context.Context,
 	}
 	if err := c.Device(d.ID).SendHistory(ctx); err != nil {
 		return out, s.sess.WrapError("device history-send", err)
+	}
+	if s.interactive { // the client keeps running, and years of files can take hours
+		return changed(client.HistoryTransfer{Device: d.ID, Outgoing: true}, "sending the history to %s", d.Label)
 	}
 	t, err := s.awaitHistoryUpload(ctx, c, d.ID)
 	if err != nil {

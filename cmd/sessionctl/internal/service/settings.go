@@ -37,6 +37,8 @@ var preferences = []preference{
 	{"links", "off", "add link previews to your messages; the site learns your IP address and when you " +
 		"write: on, off", []string{"on", "off"}},
 	{proxySetting, "off", "connect only through this socks5, socks5h, http or https proxy: a URL, off", nil},
+	{downloadSetting, "", `largest file that "chat" and "ui" download unasked, and a daemon or bot once this is set: ` +
+		"a size, off, default", nil},
 	{"recorder", "", `command for "record" and calls; it writes Ogg Opus to stdout until interrupted`,
 		nil},
 }
@@ -51,8 +53,11 @@ func findPreference(name string) (preference, bool) {
 
 func (p preference) read(ctx context.Context, c *client.Client) (sessionapi.Setting, error) {
 	value, err := c.Preference(ctx, p.name)
-	if p.name == proxySetting {
+	switch p.name {
+	case proxySetting:
 		value, err = c.KeptProxy()
+	case downloadSetting:
+		value, err = downloadSizeText(ctx, c)
 	}
 	value = cmp.Or(value, p.fallback)
 	return sessionapi.Setting{Name: p.name, On: value != "" && value != "off", Value: value, Here: true,
@@ -152,21 +157,25 @@ func (s *Service) setPreference(ctx context.Context, p preference,
 	if p.values != nil && !slices.Contains(p.values, value) {
 		return out, cli.Usage("settings set %s %s: want one of %s", p.name, value, strings.Join(p.values, ", "))
 	}
-	if p.name == proxySetting {
+	save := func(c *client.Client) error { return c.SetPreference(ctx, p.name, value) }
+	switch p.name {
+	case proxySetting:
 		if _, err := proxy.Parse(value); err != nil {
 			return out, cli.Usage("settings set: %v", err)
 		}
+		save = func(c *client.Client) error { return c.SetProxy(ctx, value) }
+	case downloadSetting:
+		bytes, err := parseDownloadSize(value)
+		if err != nil {
+			return out, err
+		}
+		save = func(c *client.Client) error { return c.SetDownloadSize(ctx, bytes) }
 	}
 	c, err := s.sess.Open(ctx)
 	if err != nil {
 		return out, err
 	}
-	if p.name == proxySetting {
-		err = c.SetProxy(ctx, value)
-	} else {
-		err = c.SetPreference(ctx, p.name, value)
-	}
-	if err != nil {
+	if err := save(c); err != nil {
 		return out, wrap("settings set", err)
 	}
 	v, err := p.read(ctx, c)

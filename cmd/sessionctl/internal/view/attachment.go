@@ -20,7 +20,7 @@ func shortFileID(m client.Message, i int) string {
 
 // WriteAttachments prints a message's link preview and attachments, in lines that message text cannot
 // imitate. If draw is not nil, it draws the preview pictures.
-func WriteAttachments(w io.Writer, st render.Style, m client.Message, draw func(io.Writer, []byte)) {
+func WriteAttachments(w io.Writer, st render.Style, m client.Message, now time.Time, draw func(io.Writer, []byte)) {
 	if m.Link != nil {
 		title := render.Printable(refs.Say(render.Shorten(m.Link.Title, 80)))
 		fmt.Fprintln(w, "  "+st.Dim("· link "+title+"  according to the sender"))
@@ -30,6 +30,9 @@ func WriteAttachments(w io.Writer, st render.Style, m client.Message, draw func(
 	}
 	for i, a := range m.Attachments {
 		line := st.Dim("· file " + File(a) + "  #" + shortFileID(m, i))
+		if !a.Downloaded && !a.ExpiresAt.IsZero() {
+			line += "  " + st.Dim(Availability(a, now))
+		}
 		if len(a.Waveform) > 0 && !m.Mine && !m.Played {
 			line += " " + st.Yellow("not played")
 		}
@@ -55,6 +58,17 @@ func File(a client.Attachment) string {
 	return render.Printable(line)
 }
 
+// Availability says whether a file is on this device, or else when it expires on the nodes.
+func Availability(a client.Attachment, now time.Time) string {
+	switch {
+	case a.Downloaded:
+		return "downloaded"
+	case a.ExpiresAt.After(now):
+		return "expires " + render.Until(a.ExpiresAt, now)
+	}
+	return "expired"
+}
+
 // waveform draws loudness, 0 to 255, with a cell for two values.
 func waveform(values []byte) string {
 	var b strings.Builder
@@ -66,7 +80,7 @@ func waveform(values []byte) string {
 
 // WriteAttachmentTable prints the files of messages.
 func WriteAttachmentTable(w io.Writer, of []client.Message, now time.Time) {
-	t := render.NewTable("ID", "SENT", "FROM", "SIZE", "NAME")
+	t := render.NewTable("ID", "SENT", "FROM", "SIZE", "NAME", "STATE")
 	for _, m := range of {
 		from := refs.Cell(m.FromName)
 		switch {
@@ -76,7 +90,8 @@ func WriteAttachmentTable(w io.Writer, of []client.Message, now time.Time) {
 			from = refs.ShortAccount(m.From)
 		}
 		for i, a := range m.Attachments {
-			t.Row(shortFileID(m, i), render.Clock(m.SentAt, now), from, render.Size(int64(a.Size)), a.Name)
+			t.Row(shortFileID(m, i), render.Clock(m.SentAt, now), from, render.Size(int64(a.Size)), a.Name,
+				Availability(a, now))
 		}
 	}
 	t.Write(w)

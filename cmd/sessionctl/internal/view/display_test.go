@@ -25,7 +25,7 @@ func TestAnyTextIsPrintedAsText(t *testing.T) {
 		if _, rest, _ := strings.Cut(out.String(), "\n"); strings.Count("\n"+rest, "\n    ") != strings.Count(rest, "\n") {
 			t.Errorf("%q: got %q, want every further line indented", text, out.String())
 		}
-		WriteAttachments(&out, render.Style{}, m, nil)
+		WriteAttachments(&out, render.Style{}, m, time.Time{}, nil)
 		WriteReactions(&out, render.Style{}, m, called)
 		WriteAttachmentTable(&out, []client.Message{m}, now)
 		WriteConversations(&out, []client.Conversation{{ID: bob.ID.String(), Name: text, LastText: text}}, now)

@@ -2,8 +2,8 @@ package webui
 
 import (
 	"context"
-	"io"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,7 +36,6 @@ type account struct {
 	users    sync.WaitGroup
 	stopHost func()
 	events   <-chan client.Event
-	prefetch chan client.Attachment
 
 	phone       phone
 	burst       burst
@@ -57,7 +56,7 @@ type account struct {
 
 func newAccount(s *Server, c *client.Client) *account {
 	a := &account{srv: s, c: c, me: c.Account().ID,
-		prefetch: make(chan client.Attachment, 256), typing: map[string]time.Time{},
+		typing:   map[string]time.Time{},
 		pictures: map[string][]byte{}, names: map[string]namesakes{}, places: map[place]string{}, usedAt: time.Now()}
 	a.burst.redraw = s.redraw
 	a.ctx, a.cancel = context.WithCancel(s.ctx)
@@ -73,30 +72,7 @@ func (a *account) run() {
 			a.srv.failures.Try("announce an event", func() { a.apply(e) })
 		}
 	})
-	a.users.Go(func() {
-		for {
-			select {
-			case f := <-a.prefetch:
-				a.srv.failures.Try("download a file", func() { a.download(f) })
-			case <-a.ctx.Done():
-				return
-			}
-		}
-	})
-}
-
-// maxPrefetch is the size of the largest picture, voice message or video without a preview that is downloaded
-// when it arrives. Drawing a conversation downloads nothing, so that nodes do not learn when the user reads.
-const maxPrefetch = 10 << 20
-
-func (a *account) download(f client.Attachment) {
-	ctx, cancel := context.WithTimeout(a.ctx, 5*time.Minute)
-	defer cancel()
-	if in, err := a.c.OpenAttachment(ctx, f); err == nil { // a failure shows when the user opens the file
-		_, _ = io.Copy(io.Discard, in)
-		in.Close()
-		a.srv.redraw()
-	}
+	context.AfterFunc(a.ctx, a.c.StartDownloads(service.MessengerDownloadSize()))
 }
 
 const (
@@ -134,7 +110,8 @@ func (a *account) apply(e client.Event) {
 	case client.EventMessage:
 		delete(a.typing, conversation)
 	case client.EventNotice:
-		if text := plain.Text(e.Text); e.Message == nil && !slices.Contains(a.notices, text) {
+		if text := plain.Text(e.Text); e.Message == nil && !slices.Contains(a.notices, text) &&
+			!strings.HasPrefix(text, pausedNotice) {
 			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], text)
 		}
 	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap:
@@ -154,7 +131,6 @@ func (a *account) apply(e client.Event) {
 	}
 	switch m := e.Message; {
 	case m != nil && (e.Kind == client.EventMessage || e.Kind == client.EventNotice):
-		a.arrived(m)
 		a.announce(m)
 	case m != nil && m.Deleted:
 		a.withdraw(conversation)
@@ -174,22 +150,8 @@ func (a *account) showProgress() {
 	}
 	time.AfterFunc(progressEvery, func() {
 		a.progressDue.Store(false)
-		a.srv.each(func(t *tab) { t.invalidate(thread) })
+		a.srv.each(func(t *tab) { t.invalidate(frame | thread) })
 	})
-}
-
-// arrived starts the downloads of a new message.
-func (a *account) arrived(m *client.Message) {
-	for _, f := range m.Attachments {
-		kind := kindOf(f)
-		shown := kind == "picture" || kind == "voice" || kind == "video" && len(f.Preview) == 0
-		if shown && !m.Request && f.Size <= maxPrefetch {
-			select {
-			case a.prefetch <- f:
-			default: // it is downloaded when the user opens it
-			}
-		}
-	}
 }
 
 func (a *account) preference(name string) string {

@@ -53,6 +53,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"name.show": op((*svc).ShowName),
 		"name.hide": op((*svc).HideName), "name.repin": all(op((*svc).LookUpName), (*call).write),
 		"setting": (*call).set, "setup": (*call).advanceSetup, "dismiss": (*call).dismiss,
+		"storage.free":   (*call).freeStorage,
 		"start-at-login": (*call).setStartAtLogin, "invite": (*call).invite, "proxy": (*call).setProxy,
 
 		"device.pair": (*call).pairDevice, "saved": func(*call) error { return nil },

@@ -20,7 +20,7 @@ func (k *call) set() error {
 	case slices.Contains([]string{prefTheme, prefNotify, prefSpelling, prefTone, prefLock}, name):
 		defer k.srv.redraw()
 		return k.c.SetPreference(k.ctx, name, value)
-	case name == "links" || slices.Contains(client.SettingNames(), name):
+	case name == "links" || name == "download-size" || slices.Contains(client.SettingNames(), name):
 		return op((*svc).SetSetting)(k)
 	}
 	return fault.New(fault.Denied, "", "the setting %q can be changed only on the command line", name)

@@ -104,7 +104,7 @@ func TestAnyTextIsShownEverywhere(t *testing.T) {
 			for _, text := range testenv.Texts(t, 300) {
 				m := &client.Message{Conversation: bob.id(), From: to, Text: text, Mentions: []ident.AccountID{to},
 					Link:        &client.Link{URL: text, Title: text, About: text},
-					Attachments: []client.Attachment{{Name: text, Type: text, Size: maxPrefetch + 1}},
+					Attachments: []client.Attachment{{Name: text, Type: text, Size: maxInline + 1}},
 					Reactions:   []client.Reaction{{Emoji: text}}}
 				p.tab.execute(&one, "bubble", p.bubble(m, nil))
 				all.Write(one.Bytes())

@@ -25,7 +25,7 @@ func (p *page) readGallery(messages int) (g gallery, err error) {
 	g.More = len(all) == messages
 	for _, m := range all {
 		for i, a := range slices.Backward(m.Attachments) {
-			f := file{Attachment: a, ID: fileID(&m, i), Kind: kindOf(a), Base: p.base(), Percent: -1}
+			f := file{Attachment: a, ID: fileID(&m, i), Kind: kindOf(a), Base: p.base(), Percent: -1, Expiry: p.expiry(a)}
 			switch {
 			case m.Request:
 			case f.Kind == "picture" || f.Kind == "video":
@@ -51,7 +51,7 @@ func (p *page) Viewer(id string) (v viewer, err error) {
 	if err != nil {
 		return v, err
 	}
-	v.file = file{Attachment: a, ID: id, Kind: kindOf(a), Base: p.base()}
+	v.file = file{Attachment: a, ID: id, Kind: kindOf(a), Base: p.base(), Expiry: p.expiry(a)}
 	v.Author, v.When = p.Name(m.From), p.Moment(m.SentAt)
 	for messages := galleryPage; ; messages *= 4 {
 		g, err := p.readGallery(messages)

@@ -23,7 +23,8 @@ import (
 var functions = template.FuncMap{
 	"line": oneLine, "text": plain.Text, "sentence": sentence, "count": render.Count,
 	"fields": strings.Fields, "inBrowser": func() bool { return inBrowser },
-	"size": func(n uint64) string { return render.Size(int64(n)) },
+	"bytes": render.Size,
+	"size":  func(n uint64) string { return render.Size(int64(n)) },
 	"length": func(d time.Duration) string {
 		return fmt.Sprintf("%d:%02d", d/time.Minute,
 			d/time.Second%60)

@@ -59,9 +59,13 @@ type file struct {
 	ID, Kind        string
 	Base            string // of its URLs
 	Local, Withheld bool
-	BoxW, BoxH      int // pixels reserved for a picture
-	Percent         int // of a download; -1: none
+	BoxW, BoxH      int           // pixels reserved for a picture
+	Percent         int           // of a download; -1: none
+	Expiry          template.HTML // empty if it is on this device
 }
+
+// maxInline is the size of the largest picture or video that a conversation shows instead of its preview.
+const maxInline = 10 << 20
 
 // URL returns the address of the file's preview, its content, or its download.
 func (f file) URL(kind string) string { return f.Base + kind + "/" + f.ID }
@@ -215,7 +219,7 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 	}
 	for i := range m.Attachments {
 		f := p.file(m, i)
-		if !f.Local {
+		if !f.Downloaded {
 			f.Percent = downloading
 		}
 		b.Files = append(b.Files, f)
@@ -232,9 +236,11 @@ func (p *page) base() string { return "/f/" + p.tab.key + "/" }
 func (p *page) file(m *client.Message, i int) file {
 	a := m.Attachments[i]
 	f := file{Attachment: a, ID: fileID(m, i), Kind: kindOf(a), Base: p.base(), Withheld: m.Request,
-		Percent: -1}
-	// Finding a large file can mean reading it, and only what is shown inline needs the answer.
-	f.Local = !m.Request && a.Size <= maxPrefetch && p.c.HasAttachment(p.ctx, a)
+		Percent: -1, Expiry: p.expiry(a)}
+	// Drawing a conversation must download nothing, so that nodes do not learn when the user reads. Making sure of
+	// that can mean reading the file.
+	inline := f.Kind == "picture" || f.Kind == "video" && len(a.Preview) == 0
+	f.Local = !m.Request && a.Downloaded && inline && a.Size <= maxInline && p.c.HasAttachment(p.ctx, a)
 	if f.Kind == "picture" {
 		const side, least = 320.0, 96
 		scale := min(1, side/float64(a.Width), side/float64(a.Height))
