@@ -75,6 +75,12 @@ func (p Peer) StatusOfEntry(ctx context.Context, group ident.SwarmID, index uint
 	return p.status(ctx, &pb.StatusRequest{Brief: true, Group: uint32(group), Index: index})
 }
 
+// DigestSnapshot is BriefStatus that also makes the peer compute the digest of its snapshot that ends at an entry. A
+// later status has the result.
+func (p Peer) DigestSnapshot(ctx context.Context, group ident.SwarmID, index uint64) (*NodeStatus, error) {
+	return p.status(ctx, &pb.StatusRequest{Brief: true, Group: uint32(group), Index: index, DigestSnapshot: true})
+}
+
 // Probe is BriefStatus for a node that calls its own address. It identifies the calling process.
 func (p Peer) Probe(ctx context.Context, instance uint64, peerAddr string) (*NodeStatus, error) {
 	return p.status(ctx, &pb.StatusRequest{Brief: true, Instance: instance, PeerAddr: peerAddr})

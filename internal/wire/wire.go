@@ -270,6 +270,7 @@ type GroupStatus struct {
 	Last               uint64          // the newest entry that it has; 0: it is empty
 	LastTerm           uint64          // term of that entry; 0: it knows a leader, or its version does not say
 	Snapshot           *SnapshotStatus // nil: the node's version has none to compare
+	SnapshotChecksum   uint64          // equal for equal snapshots; 0: there is none
 	Full               bool            // its disk is full
 	Tight              bool            // its disk has no space for more files
 	State              *SnapshotStatus // at the last consistency check, with Size 0; nil as above
@@ -280,9 +281,9 @@ type GroupStatus struct {
 
 // SnapshotStatus summarizes a replica's newest snapshot. Index is 0 if it has none.
 type SnapshotStatus struct {
-	Index, Term uint64 // the last entry in it
-	Size        uint64 // bytes
-	Digest      [32]byte
+	Index, Term uint64   // the last entry in it
+	Size        uint64   // bytes
+	Digest      [32]byte // zero: not computed, see Peer.DigestSnapshot
 }
 
 // Limits of a status.
@@ -320,7 +321,7 @@ func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
 			Last: g.Last, LastTerm: g.LastTerm, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
-			EntryTerm: g.EntryTerm, Receipt: g.Receipt}
+			EntryTerm: g.EntryTerm, Receipt: g.Receipt, SnapshotChecksum: g.SnapshotChecksum}
 		if !g.Leader.IsZero() {
 			m.LeaderNode = g.Leader[:]
 		}
@@ -353,7 +354,7 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 	for _, m := range p.GetGroups() {
 		g := GroupStatus{Group: ident.SwarmID(m.GetGroup()), Leads: m.GetLeader(), Applied: m.GetApplied(),
 			Last: m.GetLast(), Committed: m.GetCommitted(), Full: m.GetFull(), Tight: m.GetTight(),
-			LastTerm: m.GetLastTerm(), EntryTerm: m.GetEntryTerm()}
+			LastTerm: m.GetLastTerm(), EntryTerm: m.GetEntryTerm(), SnapshotChecksum: m.GetSnapshotChecksum()}
 		if b := m.GetReceipt(); len(b) == ReceiptSize {
 			g.Receipt = b
 		} else if len(b) > 0 {

@@ -850,10 +850,12 @@ type StatusRequest struct {
 	Group uint32 `protobuf:"varint,2,opt,name=group,proto3" json:"group,omitempty"`
 	Index uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	// Set when a node calls its own address to look for a clone of itself: its instance and its peer address.
-	Instance      uint64 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"`
-	PeerAddr      string `protobuf:"bytes,5,opt,name=peer_addr,json=peerAddr,proto3" json:"peer_addr,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Instance uint64 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"`
+	PeerAddr string `protobuf:"bytes,5,opt,name=peer_addr,json=peerAddr,proto3" json:"peer_addr,omitempty"`
+	// Start to compute the digest of the group's newest snapshot, if that ends at the entry. Needs protocol 5.
+	DigestSnapshot bool `protobuf:"varint,6,opt,name=digest_snapshot,json=digestSnapshot,proto3" json:"digest_snapshot,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusRequest) Reset() {
@@ -919,6 +921,13 @@ func (x *StatusRequest) GetPeerAddr() string {
 		return x.PeerAddr
 	}
 	return ""
+}
+
+func (x *StatusRequest) GetDigestSnapshot() bool {
+	if x != nil {
+		return x.DigestSnapshot
+	}
+	return false
 }
 
 type StatusResponse struct {
@@ -1084,9 +1093,11 @@ type GroupStatus struct {
 	Receipt []byte `protobuf:"bytes,13,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	// Term of the entry that last names, from a replica that knows no leader. Zero on nodes of an earlier version, which
 	// give it only as entry_term.
-	LastTerm      uint64 `protobuf:"varint,14,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastTerm uint64 `protobuf:"varint,14,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
+	// Sum over the rows of the newest snapshot, which replicas that are in order agree on. Zero: there is none.
+	SnapshotChecksum uint64 `protobuf:"fixed64,15,opt,name=snapshot_checksum,json=snapshotChecksum,proto3" json:"snapshot_checksum,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GroupStatus) Reset() {
@@ -1217,12 +1228,20 @@ func (x *GroupStatus) GetLastTerm() uint64 {
 	return 0
 }
 
+func (x *GroupStatus) GetSnapshotChecksum() uint64 {
+	if x != nil {
+		return x.SnapshotChecksum
+	}
+	return 0
+}
+
 // SnapshotStatus says what a replica's state was after an entry of its log. Replicas that are in order agree.
 type SnapshotStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Index uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	// Bytes of the state as it travels, and their SHA-256.
+	// Bytes of the state as it travels, and their SHA-256. Once all nodes have protocol 5, the digest of a large
+	// snapshot is all zeros until it has been requested and computed (StatusRequest.digest_snapshot).
 	Size          uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	Digest        []byte `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1892,13 +1911,14 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\benvelope\x18\x02 \x01(\fH\x00R\benvelope\x12&\n" +
 	"\x03end\x18\x03 \x01(\v2\x12.starling.v1.FaultH\x00R\x03endB\a\n" +
-	"\x05event\"\x8a\x01\n" +
+	"\x05event\"\xb3\x01\n" +
 	"\rStatusRequest\x12\x14\n" +
 	"\x05brief\x18\x01 \x01(\bR\x05brief\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\x04R\binstance\x12\x1b\n" +
-	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\"\x80\x03\n" +
+	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\x12'\n" +
+	"\x0fdigest_snapshot\x18\x06 \x01(\bR\x0edigestSnapshot\"\x80\x03\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x11directory_version\x18\x01 \x01(\x04R\x10directoryVersion\x12\x1d\n" +
 	"\n" +
@@ -1914,7 +1934,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\n" +
 	" \x01(\x04R\tfreeBytes\x12$\n" +
-	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\"\xaa\x03\n" +
+	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\"\xd7\x03\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
@@ -1932,7 +1952,8 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\n" +
 	"entry_term\x18\f \x01(\x04R\tentryTerm\x12\x18\n" +
 	"\areceipt\x18\r \x01(\fR\areceipt\x12\x1b\n" +
-	"\tlast_term\x18\x0e \x01(\x04R\blastTerm\"f\n" +
+	"\tlast_term\x18\x0e \x01(\x04R\blastTerm\x12+\n" +
+	"\x11snapshot_checksum\x18\x0f \x01(\x06R\x10snapshotChecksum\"f\n" +
 	"\x0eSnapshotStatus\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
