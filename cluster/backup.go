@@ -21,9 +21,9 @@ import (
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
-// A backup consists of Raft snapshots, which are files: a slow reader delays no writes. Each is taken after
-// the backup began, so it has every write that was acknowledged before. The exception is a swarm without a
-// majority, of which the backup has the best remaining copy.
+// A backup consists of Raft snapshots, which outlast later ones while they are read: a slow reader delays no
+// writes. Each is taken after the backup began, so it has every write that was acknowledged before. The exception is
+// a swarm without a majority, of which the backup has the best remaining copy.
 
 // Permit is the admin key's authorization for one node to read all swarms. If none were required, any node
 // could read mailboxes that it does not host.
@@ -169,7 +169,7 @@ func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Ba
 	// The other replicas may be a few times as slow as the leader.
 	for until := time.Now().Add(backupPatience + 3*time.Since(began)); time.Now().Before(until); {
 		if local != nil && local.Raft().Snapshot().Index >= sum.Index {
-			if own, r, err := local.Raft().OpenSnapshot(); err == nil {
+			if own, r, err := local.Raft().OpenSnapshot(ctx); err == nil {
 				end()
 				b.add(w.ID, wire.SnapshotStatus(own), r, func() { _ = r.Close() })
 				return nil
@@ -229,7 +229,7 @@ func (n *Node) addLastCopy(ctx context.Context, p Permit, w *directory.Swarm, st
 
 // confirmed reports whether a replica other than the leader has the snapshot sum, or there is only one replica.
 func (n *Node) confirmed(w *directory.Swarm, leader ident.NodeID, sum wire.SnapshotStatus) bool {
-	for _, g := range n.peers.GroupStatuses(w.ID, w.Replicas, leader, wire.Peer.BriefStatus) {
+	for _, g := range n.sup.AskForDigests(w.ID, w.Replicas, leader, sum.Index) {
 		if g.Snapshot != nil && *g.Snapshot == sum {
 			return true
 		}
@@ -264,6 +264,6 @@ func (n *Node) leaderSnapshot(ctx context.Context, from ident.NodeID, id ident.S
 		return wire.SnapshotStatus{}, nil, fault.New(fault.Unavailable, "take snapshot",
 			"it is not written yet")
 	}
-	sum, state, err := r.Raft().OpenSnapshot()
+	sum, state, err := r.Raft().OpenSnapshot(ctx)
 	return wire.SnapshotStatus(sum), state, err
 }

@@ -157,8 +157,12 @@ func (s nodeServer) Status(ctx context.Context, q *pb.StatusRequest) (*pb.Status
 	if q.GetBrief() {
 		status := s.n.briefStatus()
 		status.CallerReceipts = s.n.peerCache.Receipts(from)
-		if q.GetIndex() > 0 {
-			s.n.addEntry(status, ident.SwarmID(q.GetGroup()), q.GetIndex())
+		group := ident.SwarmID(q.GetGroup())
+		switch r := s.n.swarms.Replica(group); {
+		case q.GetDigestSnapshot() && r != nil:
+			r.Raft().RequestDigest(q.GetIndex())
+		case q.GetIndex() > 0:
+			s.n.addEntry(status, group, q.GetIndex())
 		}
 		return wire.StatusProto(status), nil
 	}

@@ -6,9 +6,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -265,18 +264,19 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 		for honest.node.swarms.Replica(1).Raft().Snapshot() != sum {
 			retry.Wait(t.Context(), nil, 10*time.Millisecond)
 		}
+		thief := keyOf("thief")
+		forged := bad.forge(t, publicOf(m.own), publicOf(thief))
 		bad.crash()
 		behind.start()
 		for behind.node.swarms.Replica(1) == nil {
 			retry.Wait(t.Context(), nil, 10*time.Millisecond)
 		}
 
-		thief := keyOf("thief")
 		r := behind.node.swarms.Replica(1)
 		term := honest.node.swarms.Replica(1).Raft().Stats().Term + laterTerms
 		ok, err := bad.lie(t, 1).Install(nameOf(behind.node.ID()), term,
 			sum.Index, sum.Term, liar.Members(nameOf(c.nodes[0].cfg.id()), nameOf(c.nodes[1].cfg.id()),
-				nameOf(c.nodes[2].cfg.id())), bad.forge(t, publicOf(m.own), publicOf(thief)))
+				nameOf(c.nodes[2].cfg.id())), forged)
 		if ok || err == nil || !strings.Contains(err.Error(), "as other replicas have it") {
 			t.Errorf("snapshot with another authority: got installed %v, %v, want it refused", ok, err)
 		}
@@ -333,17 +333,16 @@ func TestSnapshotOfALeaderThatLiesIsNotInstalled(t *testing.T) {
 // another.
 func (n *testNode) forge(t *testing.T, key, other [32]byte) []byte {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(n.cfg.Dir, "swarms", "1", "raft", "snapshots", "*.snap"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("got snapshots %v, %v", files, err)
-	}
-	b, err := os.ReadFile(files[len(files)-1])
+	_, r, err := n.node.swarms.Replica(1).Raft().OpenSnapshot(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := len("starling/v1/snapshot") + 1 + 1 // then the length of a header
-	at += 3 + int(b[at])<<16 + int(b[at+1])<<8 + int(b[at+2])
-	state := bytes.ReplaceAll(b[at:len(b)-sha256.Size], key[:], other[:])
+	defer r.Close()
+	state, err := io.ReadAll(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	state = bytes.ReplaceAll(state, key[:], other[:])
 	const prefix = 4 * 8
 	end := len(state) - sha256.Size
 	sum := sha256.Sum256(state[prefix:end])

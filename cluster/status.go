@@ -166,7 +166,7 @@ func groupStatus(id ident.SwarmID, members []ident.NodeID,
 	answers map[ident.NodeID]*wire.NodeStatus) SwarmStatus {
 	w := SwarmStatus{ID: id}
 	furthest := uint64(0)
-	states := make(map[uint64]wire.SnapshotStatus) // by index
+	var seen []wire.GroupStatus
 	for _, node := range members {
 		r := ReplicaStatus{Node: node}
 		if a := answers[node]; a != nil {
@@ -179,13 +179,8 @@ func groupStatus(id ident.SwarmID, members []ident.NodeID,
 				if g.Leads {
 					w.Leader = node
 				}
-				for _, s := range []*wire.SnapshotStatus{g.Snapshot, g.State} {
-					if s != nil && s.Index > 0 {
-						other, ok := states[s.Index]
-						w.Differ = w.Differ || ok && other != *s
-						states[s.Index] = *s
-					}
-				}
+				w.Differ = w.Differ || slices.ContainsFunc(seen, func(other wire.GroupStatus) bool { return differ(g, other) })
+				seen = append(seen, g)
 			}
 		}
 		w.Replicas = append(w.Replicas, r)
@@ -196,6 +191,22 @@ func groupStatus(id ident.SwarmID, members []ident.NodeID,
 		}
 	}
 	return w
+}
+
+// differ reports whether two replicas have different states after the same entry.
+func differ(a, b wire.GroupStatus) bool {
+	sameEntry := func(a, b *wire.SnapshotStatus) bool { return a != nil && b != nil && a.Index > 0 && a.Index == b.Index }
+	if sameEntry(a.State, b.State) && *a.State != *b.State {
+		return true
+	}
+	if !sameEntry(a.Snapshot, b.Snapshot) {
+		return false
+	}
+	x, y := *a.Snapshot, *b.Snapshot
+	if x.Digest == [32]byte{} || y.Digest == [32]byte{} {
+		return x.Term != y.Term || x.Size != y.Size || a.SnapshotChecksum != b.SnapshotChecksum
+	}
+	return x != y
 }
 
 // ownStatus returns this node's own status.

@@ -21,6 +21,7 @@ func TestStatusNamesReplicasThatDiffer(t *testing.T) {
 		"one is behind":             {at(5, 1), at(4, 2), false},
 		"none yet":                  {at(0, 0), at(5, 1), false},
 		"one of an earlier version": {at(5, 1), nil, false},
+		"one has no digest yet":     {at(5, 1), at(5, 0), false},
 	} {
 		answer := func(s *wire.SnapshotStatus) *wire.NodeStatus {
 			return &wire.NodeStatus{Groups: []wire.GroupStatus{{Group: 1, Snapshot: s}}}
@@ -30,6 +31,15 @@ func TestStatusNamesReplicasThatDiffer(t *testing.T) {
 		if got.Differ != test.want {
 			t.Errorf("%s: got %t, want %t", name, got.Differ, test.want)
 		}
+	}
+}
+
+func TestSnapshotsWithoutDigestsAreComparedByChecksum(t *testing.T) {
+	with := func(checksum uint64) wire.GroupStatus {
+		return wire.GroupStatus{Snapshot: &wire.SnapshotStatus{Index: 5, Term: 1, Size: 9}, SnapshotChecksum: checksum}
+	}
+	if same, other := differ(with(1), with(1)), differ(with(1), with(2)); same || !other {
+		t.Errorf("got a difference of %t for equal checksums and %t for others", same, other)
 	}
 }
 

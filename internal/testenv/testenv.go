@@ -14,7 +14,9 @@ package testenv
 import (
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -78,6 +80,34 @@ func Written(b *testing.B) (n float64) {
 		b.Skip("only Linux says what a process writes")
 	}
 	return n
+}
+
+// Transferred returns how many bytes this process has passed to the system's calls that read and write, whether or
+// not they reached a disk. It skips t where the system does not say.
+func Transferred(t testing.TB) (read, written int64) {
+	counts, _ := os.ReadFile("/proc/self/io")
+	if _, err := fmt.Sscanf(string(counts), "rchar: %d\nwchar: %d", &read, &written); err != nil {
+		t.Skip("only Linux says what a process reads and writes")
+	}
+	return read, written
+}
+
+// DiskUsage returns the bytes of the files below dir. A file with several names counts once.
+func DiskUsage(dir string) (total int64) {
+	bySize := make(map[int64][]fs.FileInfo)
+	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return nil // files may be deleted during the walk
+		}
+		info, err := e.Info()
+		if err != nil || slices.ContainsFunc(bySize[info.Size()], func(o fs.FileInfo) bool { return os.SameFile(o, info) }) {
+			return nil
+		}
+		bySize[info.Size()] = append(bySize[info.Size()], info)
+		total += info.Size()
+		return nil
+	})
+	return total
 }
 
 // room is how many bytes must be free in memory: far more than the tests of all packages use at a time.

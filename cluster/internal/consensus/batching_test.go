@@ -38,7 +38,7 @@ func TestCommandsWaitOnlyWhereOthersAreLikely(t *testing.T) {
 
 func TestLargeStateWaitsForAsMuchLog(t *testing.T) {
 	log, _ := openTestLog(t, nil)
-	g := &Group{log: log, snaps: &snapshotStore{sum: Sum{Size: 15_000}}, snapshotDue: make(chan struct{}, 1)}
+	g := &Group{log: log, snaps: &snapshotStore{latest: summary{Sum: Sum{Size: 15_000}}}, snapshotDue: make(chan struct{}, 1)}
 	for i := range 2 {
 		if err := log.StoreLog(logEntry(uint64(i+1), 10_000)); err != nil {
 			t.Fatal(err)

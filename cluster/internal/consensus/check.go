@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -56,15 +57,24 @@ func CheckLog(dir string, read func(bytes int) error) error {
 // CheckSnapshots verifies a running replica's snapshots. A damaged one is set aside, and the leader takes a
 // new one. Errors: Corrupt, and those of read.
 func (g *Group) CheckSnapshots(read func(bytes int) error) error {
-	return checkSnapshots(g.snaps.dir, read, func(id string) {
+	err := checkSnapshots(g.snaps.dir, read, func(id string) {
 		if _, r, err := g.snaps.Open(id); err == nil { // which sets it aside
 			_ = r.Close()
 		}
 	})
+	headers, listErr := g.snaps.headers() // which sets one aside whose header is damaged
+	if err != nil || len(headers) == 0 || headers[0].kept == nil || headers[0].kept.Name == "" {
+		return cmp.Or(err, listErr)
+	}
+	err = g.snaps.checkKept(headers[0], read)
+	if errors.Is(err, fault.Corrupt) && !g.snaps.damaged(headers[0].kept.Name, err) {
+		return nil // a newer one has replaced it
+	}
+	return err
 }
 
-// CheckSnapshots verifies the snapshots of a stopped replica, and changes nothing. Errors: Corrupt, and those
-// of read.
+// CheckSnapshots verifies the snapshots of a stopped replica, except for what a Keeper has of them, and changes
+// nothing. Errors: Corrupt, and those of read.
 func CheckSnapshots(dir string, read func(bytes int) error) error {
 	return checkSnapshots(filepath.Join(dir, "snapshots"), read, func(string) {})
 }
@@ -92,7 +102,7 @@ func checkSnapshot(path string, read func(bytes int) error) error {
 	}
 	defer f.Close()
 	meta, err := readSnapshotHeader(f)
-	if err == nil {
+	if err == nil && meta.kept == nil {
 		var bodyAt int64
 		if bodyAt, err = f.Seek(0, io.SeekCurrent); err == nil {
 			err = verifySnapshot(f, bodyAt+meta.Size, read)

@@ -36,8 +36,11 @@ const renewAfter = time.Minute
 type Sum struct {
 	Index, Term uint64   // the last entry in it
 	Size        uint64   // the size of the state
-	Digest      [32]byte // its SHA-256
+	Digest      [32]byte // its SHA-256; zero if that is computed on request, see RequestDigest
 }
+
+// HasDigest reports whether the digest was computed.
+func (s Sum) HasDigest() bool { return s.Digest != [32]byte{} }
 
 // unconfirmed is the error of a replica that cannot compare a snapshot. Leaders match this text, so it is
 // part of the protocol.
@@ -136,7 +139,7 @@ func (g *Group) confirm(c *raft.InstallSnapshotRequest) error {
 	if g.cfg.Validator == nil {
 		return nil
 	}
-	if own := g.snaps.newest(); own.Index == c.LastLogIndex && own.Term == c.LastLogTerm {
+	if own := g.Snapshot(); own.Index == c.LastLogIndex && own.Term == c.LastLogTerm && own.HasDigest() {
 		g.snaps.expect(&own) // the answer to an earlier call was lost, or the file was copied by hand
 		return nil
 	}
@@ -194,9 +197,9 @@ func (g *Group) snapshotFailuresLocked() (out []error) {
 	return out
 }
 
-// lostSnapshot records that a damaged snapshot was set aside.
+// lostSnapshot records that a snapshot is damaged.
 func (g *Group) lostSnapshot(err error) {
-	g.cfg.Logger.Warn("damaged snapshot is set aside, the leader will take another", "err", err)
+	g.cfg.Logger.Warn("snapshot is damaged, the leader will take another", "err", err)
 	g.missing.Store(true)
 	g.spawn(func() {
 		select {
@@ -214,24 +217,38 @@ func (g *Group) replaceSnapshot() {
 	}
 }
 
-// Snapshot returns the Sum of the newest snapshot. It is zero if there is none or it has not been read yet.
-func (g *Group) Snapshot() Sum { return g.snaps.newest() }
+// Snapshot returns the Sum of the newest snapshot. It is zero if there is none, it has no usable state, or it has not
+// been read yet.
+func (g *Group) Snapshot() Sum {
+	sum, _ := g.SnapshotChecksum()
+	return sum
+}
 
-// OpenSnapshot returns the Sum and the state of the newest snapshot. The state stays readable after a newer
-// snapshot has replaced it. Errors: Unavailable (there is none, or it has just been replaced), Corrupt.
-func (g *Group) OpenSnapshot() (Sum, io.ReadCloser, error) {
-	sum := g.snaps.newest()
-	metas, err := g.snaps.List()
-	if err != nil {
+// SnapshotChecksum returns Snapshot and its Kept.Checksum, which is 0 for a copy.
+func (g *Group) SnapshotChecksum() (Sum, uint64) {
+	if s := g.snaps.newest(); s.Size > 0 {
+		return s.Sum, s.kept.Checksum
+	}
+	return Sum{}, 0
+}
+
+// OpenSnapshot returns the Sum, with its digest, and the state of the newest snapshot. The state stays readable after
+// a newer snapshot has replaced it. Errors: Unavailable (there is none, or it has just been replaced), Corrupt, ctx's.
+func (g *Group) OpenSnapshot(ctx context.Context) (Sum, io.ReadCloser, error) {
+	sum := g.Snapshot()
+	id := snapshotID(&raft.SnapshotMeta{Index: sum.Index, Term: sum.Term})
+	_, r, err := g.snaps.Open(id)
+	if errors.Is(err, fault.NotFound) || err != nil && g.Snapshot().Index != sum.Index {
+		err = fault.New(fault.Unavailable, g.op("read snapshot of"), "there is none")
+	}
+	if err != nil || sum.HasDigest() {
+		return sum, r, err
+	}
+	if sum.Digest, err = g.snaps.computeDigest(ctx, sum); err != nil {
+		_ = r.Close()
 		return sum, nil, err
 	}
-	for _, m := range metas {
-		if m.Index == sum.Index && m.Term == sum.Term {
-			_, r, err := g.snaps.Open(m.ID)
-			return sum, r, err
-		}
-	}
-	return sum, nil, fault.New(fault.Unavailable, g.op("read snapshot of"), "there is none")
+	return sum, r, nil
 }
 
 // Confirm returns the Sum that a majority has for a snapshot, or nil if any snapshot is acceptable. others
@@ -247,7 +264,7 @@ func Confirm(index, term uint64, others []*Sum, members int) (*Sum, error) {
 		switch {
 		case s == nil:
 			need--
-		case s.Index == index && s.Term == term:
+		case s.Index == index && s.Term == term && s.HasDigest():
 			if count[*s]++; count[*s] > most {
 				found, most = s, count[*s]
 			}

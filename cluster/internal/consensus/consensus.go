@@ -13,6 +13,7 @@
 //   - slow elections in a new group or after a leader has exited (bootstrap.go, failover.go);
 //   - a leader whose disk hangs (diskwatch.go), and writes after a failed fsync (logstore.go);
 //   - retention in bytes instead of entries (logstore.go, retention.go);
+//   - snapshots of a large state that are not copies of it (keeper.go, schedule.go);
 //   - the cost of idle groups (quiescence.go);
 //   - faulty peers (validate.go, checkpoint.go, terms.go) and rolled-back disks (history.go).
 //
@@ -111,7 +112,7 @@ type FSM interface {
 	Restore(io.Reader) error
 }
 
-// Snapshot is a captured state. Persist is called at most once, Release exactly once.
+// Snapshot is a captured state. Persist is called at most once, Release exactly once. See also Keeper.
 type Snapshot interface {
 	Persist(io.Writer) error
 	Release()
@@ -152,6 +153,12 @@ type Config struct {
 	OnWrite func() error
 	// Required is passed to Group.RequireEntry before the replica can vote.
 	Required Position
+	// AllKeep reports whether every replica runs a release in which the FSM is a Keeper. Until then each snapshot
+	// costs the others its whole size, and needs its digest. Nil counts as false.
+	AllKeep func() bool
+	// BeforeSend, if not nil, is called before a large snapshot is sent to a follower, and can postpone that with
+	// an error. See ReadyToConfirm.
+	BeforeSend func(to ident.NodeID, index, term uint64) error
 
 	// a follower starts an election after 1 to 2 times this (1.5 s)
 	HeartbeatTimeout time.Duration
@@ -165,8 +172,8 @@ type Config struct {
 	CacheBytes      int // newest log entries kept in memory for followers (4 MiB)
 	// log kept after compaction for lagging followers (32 MiB)
 	RetainBytes   int64
-	SnapshotBytes int64         // log growth that triggers a snapshot (64 MiB); see onLogGrowth
-	SnapshotAge   time.Duration // snapshot age at which any growth triggers one (1 h)
+	SnapshotBytes int64         // log growth that triggers a snapshot (32 MiB); see schedule.go
+	SnapshotAge   time.Duration // age at which any growth replaces a small snapshot (1 h)
 	CheckInterval time.Duration // between two consistency checks (1 min)
 
 	unclamped bool     // tests only: disable the fix in clamp.go
@@ -192,6 +199,9 @@ func (c Config) withDefaults() (Config, error) {
 	if c.OnFatal == nil {
 		c.OnFatal = func(error) {}
 	}
+	if c.AllKeep == nil {
+		c.AllKeep = func() bool { return false }
+	}
 	or(&c.HeartbeatTimeout, 1500*time.Millisecond)
 	or(&c.ElectionTimeout, max(2*time.Second, c.HeartbeatTimeout))
 	or(&c.LeaseTimeout, min(time.Second, c.HeartbeatTimeout))
@@ -201,7 +211,7 @@ func (c Config) withDefaults() (Config, error) {
 	or(&c.WALSegmentBytes, DefaultSegmentBytes)
 	or(&c.CacheBytes, 4<<20)
 	or(&c.RetainBytes, 32<<20)
-	or(&c.SnapshotBytes, 64<<20)
+	or(&c.SnapshotBytes, 32<<20)
 	or(&c.SnapshotAge, time.Hour)
 	or(&c.CheckInterval, time.Minute)
 	return c, nil

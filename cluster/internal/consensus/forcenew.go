@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"crypto/sha256"
 	"io"
 	"math"
 	"os"
@@ -36,8 +35,7 @@ func ForceNewGroup(cfg Config) error {
 // RestoreGroup creates a replica in cfg.Dir from the state that OpenSnapshot returned, as the only member of
 // its group. Errors: Corrupt, and those of ForceNewGroup.
 func RestoreGroup(cfg Config, state io.Reader) error {
-	a := &adapter{fsm: cfg.FSM, restored: func(uint64, uint64) error { return nil }}
-	if err := a.Restore(io.NopCloser(state)); err != nil {
+	if err := restore(cfg.FSM, io.NopCloser(state)); err != nil {
 		return err
 	}
 	cfg.Mux = new(Mux) // nothing is sent
@@ -53,6 +51,9 @@ func ReplayLog(cfg Config, uncommitted bool) (commands [][]byte, err error) {
 	if !uncommitted {
 		limit = readCommitFile(cfg.Dir)
 	}
+	if err := restoreIfEmpty(cfg); err != nil {
+		return nil, err
+	}
 	entries, err := (&Group{cfg: cfg}).replayLog(limit)
 	for _, l := range entries {
 		if l.Type == raft.LogCommand {
@@ -63,47 +64,37 @@ func ReplayLog(cfg Config, uncommitted bool) (commands [][]byte, err error) {
 	return commands, err
 }
 
-// ExportLog applies the snapshot and the whole log in cfg.Dir to cfg.FSM, which must be empty, and writes the result
-// to w as OpenSnapshot would return it. It does not change the replica. Errors: Corrupt, and those of the disk.
-func ExportLog(cfg Config, w io.Writer) (sum Sum, err error) {
-	if _, err := (&Group{cfg: cfg}).replayLog(math.MaxUint64); err != nil {
-		return sum, err
+// ExportLog applies the rest of the log in cfg.Dir to cfg.FSM, which is a Keeper with a copy of the replica's state,
+// and returns the result as OpenSnapshot would. It does not change the replica, which may be running.
+// Errors: Corrupt, and those of the disk.
+func ExportLog(cfg Config) (sum Sum, _ io.ReadCloser, err error) {
+	g := &Group{cfg: cfg, snaps: &snapshotStore{keeper: cfg.FSM.(Keeper)}}
+	if _, err := g.replayLog(math.MaxUint64); err != nil {
+		return sum, nil, err
 	}
 	state, err := cfg.FSM.Snapshot()
 	if err != nil {
-		return sum, err
+		return sum, nil, err
 	}
 	defer state.Release()
 	sum.Index, sum.Term = cfg.FSM.Applied()
-	digest := sha256.New()
-	var size byteCount
-	err = captured{Snapshot: state, index: sum.Index, term: sum.Term}.write(io.MultiWriter(w, digest, &size))
-	sum.Size, sum.Digest = uint64(size), [32]byte(digest.Sum(nil))
-	return sum, err
-}
-
-// byteCount is a writer that counts.
-type byteCount uint64
-
-func (c *byteCount) Write(p []byte) (int, error) {
-	*c += byteCount(len(p))
-	return len(p), nil
+	kept, err := g.snaps.keep(captured{Snapshot: state, index: sum.Index, term: sum.Term})
+	if err != nil {
+		return sum, nil, err
+	}
+	sum.Size, sum.Digest = snapshotPrefix+kept.Size, kept.digest
+	r, err := g.snaps.openKept(kept)
+	if err != nil {
+		return sum, nil, err
+	}
+	return sum, r, nil
 }
 
 // replayLog applies the readable entries up to limit to the FSM, and returns all readable entries.
 func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err error) {
-	if g.snaps, err = openSnapshots(filepath.Join(g.cfg.Dir, "snapshots"), g.cfg.Disk); err != nil {
-		return nil, err
-	}
-	a := &adapter{fsm: g.cfg.FSM,
-		restored: func(uint64, uint64) error { return nil }, onUndecodable: g.skipUndecodable,
+	a := &adapter{fsm: g.cfg.FSM, onUndecodable: g.skipUndecodable,
 		halted: func() bool { return false }, onCheck: func(*raft.Log) {},
 		captured: func(chan error) {}}
-	if applied, _ := a.fsm.Applied(); applied == 0 {
-		if err := g.restoreNewest(a); err != nil {
-			return nil, err
-		}
-	}
 	if readable, err = readIntactEntries(filepath.Join(g.cfg.Dir, "log")); err != nil {
 		return nil, err
 	}
@@ -122,6 +113,9 @@ func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err erro
 func (g *Group) forceNewGroup() (err error) {
 	dirs := []string{filepath.Join(g.cfg.Dir, "snapshots"), filepath.Join(g.cfg.Dir, "log"),
 		filepath.Join(g.cfg.Dir, commitFileName)}
+	if err := restoreIfEmpty(g.cfg); err != nil {
+		return err
+	}
 	if _, err := g.replayLog(math.MaxUint64); err != nil {
 		return err
 	}
@@ -134,7 +128,7 @@ func (g *Group) forceNewGroup() (err error) {
 	if err := os.RemoveAll(next); err != nil {
 		return err
 	}
-	if g.snaps, err = openSnapshots(next, g.cfg.Disk); err != nil {
+	if g.snaps, err = g.cfg.openSnapshots(filepath.Base(next)); err != nil {
 		return err
 	}
 	if err := g.snapshotAlone(index, term); err != nil {
@@ -156,21 +150,34 @@ func (g *Group) forceNewGroup() (err error) {
 	return w.SetUint64([]byte("CurrentTerm"), term+newGroupTermJump)
 }
 
-// restoreNewest restores the newest intact snapshot, if there is one.
-func (g *Group) restoreNewest(a *adapter) error {
-	if err := g.snaps.findIntact(); err != nil {
+// restoreIfEmpty restores an empty FSM from the newest intact snapshot, if there is one.
+func restoreIfEmpty(cfg Config) error {
+	if applied, _ := cfg.FSM.Applied(); applied > 0 {
+		return nil
+	}
+	snaps, err := cfg.openSnapshots("snapshots")
+	if err != nil {
 		return err
 	}
-	metas, err := g.snaps.List()
+	if err := snaps.findIntact(0); err != nil {
+		return err
+	}
+	metas, err := snaps.List()
 	if err != nil || len(metas) == 0 {
 		return err
 	}
-	_, r, err := g.snaps.Open(metas[0].ID)
+	_, r, err := snaps.Open(metas[0].ID)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	return a.Restore(r)
+	return restore(cfg.FSM, r)
+}
+
+// restore restores an FSM whose replica is not running.
+func restore(fsm FSM, state io.ReadCloser) error {
+	a := &adapter{fsm: fsm, restored: func(uint64, uint64) error { return nil }}
+	return a.Restore(state)
 }
 
 // snapshotAlone writes a snapshot of the state whose only member is this replica.

@@ -116,26 +116,26 @@ type captured struct {
 	index, term uint64
 }
 
-// Persist streams the snapshot into a file of the snapshot store, which the caller closes or cancels.
+// Persist writes the snapshot to a sink of the snapshot store, which the caller closes or cancels.
 func (c captured) Persist(to raft.SnapshotSink) error {
-	file, ok := to.(*sink)
-	if !ok {
-		return fault.New(fault.Internal, "write snapshot", "into a %T", to)
+	switch to := to.(type) {
+	case *keptSink:
+		return to.keep(c)
+	case *sink:
+		to.endAt(c.index, c.term)
+		if _, err := to.Write(c.prefix()); err != nil {
+			return err
+		}
+		return c.Snapshot.Persist(to)
 	}
-	file.endAt(c.index, c.term)
-	return c.write(file)
+	return fault.New(fault.Internal, "write snapshot", "into a %T", to)
 }
 
-// write writes the prefix and the state.
-func (c captured) write(file io.Writer) error {
-	var prefix []byte
+func (c captured) prefix() (prefix []byte) {
 	for _, n := range []uint64{c.index, c.term, c.index, c.term} {
 		prefix = binary.BigEndian.AppendUint64(prefix, n)
 	}
-	if _, err := file.Write(prefix); err != nil {
-		return err
-	}
-	return c.Snapshot.Persist(file)
+	return prefix
 }
 
 // Restore replaces the state with a snapshot's.
@@ -146,7 +146,16 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 		return fault.New(fault.Corrupt, op, "ends within its prefix")
 	}
 	number := func(i int) uint64 { return binary.BigEndian.Uint64(prefix[8*i:]) }
-	if err := a.fsm.Restore(r); err != nil {
+	if wrapper, ok := r.(raft.ReadCloserWrapper); ok {
+		r = wrapper.WrappedReadCloser()
+	}
+	var err error
+	if kept, ok := r.(*keptReader); ok {
+		err = kept.store.keeper.RestoreKept(kept.name)
+	} else {
+		err = a.fsm.Restore(r)
+	}
+	if err != nil {
 		return err
 	}
 	if index, term := a.fsm.Applied(); index != number(0) || term != number(1) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -64,7 +63,8 @@ type Group struct {
 
 	commands, entries atomic.Uint64
 	snapshotting      atomic.Bool
-	missing           atomic.Bool // a damaged snapshot was set aside and not yet replaced
+	digesting         atomic.Bool // see RequestDigest
+	missing           atomic.Bool // the newest snapshot is damaged or has no state, and was not yet replaced
 	stopOnce          sync.Once
 	stopErr           error
 }
@@ -109,14 +109,13 @@ func (g *Group) open() (err error) {
 			g.commits.close()
 		}
 	}()
-	if g.snaps, err = openSnapshots(filepath.Join(g.cfg.Dir, "snapshots"), g.cfg.Disk); err != nil {
+	if g.snaps, err = g.cfg.openSnapshots("snapshots"); err != nil {
 		return err
 	}
 	g.snaps.added, g.snaps.lost = g.log.addPoint, g.lostSnapshot
-	if applied, _ := g.cfg.FSM.Applied(); applied == 0 { // its state comes from a snapshot
-		if err := g.snaps.findIntact(); err != nil {
-			return err
-		}
+	applied, _ := g.cfg.FSM.Applied()
+	if err := g.snaps.findIntact(applied); err != nil {
+		return err
 	}
 	metas, err := g.snaps.List()
 	if err != nil {
@@ -142,6 +141,11 @@ func (g *Group) open() (err error) {
 	if err := g.checkHistory(snapshot); err != nil {
 		return err
 	}
+	if conf.NoSnapshotRestoreOnStart {
+		if err := g.snaps.dropCopies(); err != nil {
+			return err
+		}
+	}
 	last, err := g.log.LastIndex()
 	if err != nil {
 		return err
@@ -152,8 +156,9 @@ func (g *Group) open() (err error) {
 	}
 	g.trans = startTransport(g.stream, hlog, filters{clamp: !g.cfg.unclamped, quiet: 10 * g.cfg.CommitTimeout,
 		committed: g.committedIn, busy: g.busy, bootstrap: g.bootstrap, preVote: g.answerPreVote,
-		validate: g.validate,
-		sent:     g.sentSnapshot, onBadAnswer: g.recordBadAnswer, quiesced: g.quiesced,
+		validate:   g.validate,
+		beforeSend: g.beforeSend,
+		sent:       g.sentSnapshot, onBadAnswer: g.recordBadAnswer, quiesced: g.quiesced,
 		sendHeartbeat: g.sendHeartbeat,
 		adoptTerm:     func(term uint64) { g.spawn(func() { g.advanceTerm(term - 1) }) },
 		checkOwnLog:   g.checkCandidateLog})
@@ -181,7 +186,11 @@ func (g *Group) open() (err error) {
 	g.background.Go(g.watchDisk)
 	g.background.Go(g.runQuiescence)
 	g.background.Go(func() {
-		if err := g.snaps.read(); err != nil {
+		switch err := g.snaps.read(); {
+		case errors.Is(err, errNoState):
+			g.missing.Store(true)
+			g.replaceSnapshot()
+		case err != nil:
 			g.cfg.Logger.Warn("newest snapshot is not readable", "err", err)
 		}
 	})
@@ -328,51 +337,4 @@ func (g *Group) await(ctx context.Context, verb string, f raft.Future) error {
 		return &fault.Error{Kind: fault.Unavailable, Op: g.op(verb), Detail: ctx.Err().Error(),
 			Cause: ErrOutcomeUnknown}
 	}
-}
-
-// Compact frees disk space by making all replicas take a snapshot. It does so only if this replica leads and
-// at least one log segment can then be deleted.
-func (g *Group) Compact() {
-	if g.log.grown() >= int64(g.cfg.WALSegmentBytes) {
-		notify.Wake(g.snapshotDue)
-	}
-}
-
-// onLogGrowth requests a snapshot once the log has also grown by the size of the last one. A snapshot writes
-// the whole state, so at fixed intervals a large one would saturate the disk (D. Ongaro, "Consensus: Bridging
-// Theory and Practice", 5.1.2).
-func (g *Group) onLogGrowth() {
-	if uint64(g.log.grown()) >= g.snaps.newest().Size {
-		notify.Wake(g.snapshotDue)
-	}
-}
-
-// watch turns Raft's observations into LeaderChanges and takes snapshots when the log has grown.
-func (g *Group) watch() {
-	age := time.NewTicker(g.cfg.SnapshotAge)
-	defer age.Stop()
-	for {
-		select {
-		case <-g.ctx.Done():
-			return
-		case <-g.wake:
-			g.roleChanged()
-			continue
-		case <-g.snapshotDue:
-		case <-age.C:
-		}
-		if g.log.grown() == 0 || !g.IsLeader() {
-			continue // only the leader starts snapshots
-		}
-		g.spawn(g.snapshot)
-	}
-}
-
-// snapshot takes a snapshot on behalf of watch; one at a time.
-func (g *Group) snapshot() {
-	if !g.snapshotting.CompareAndSwap(false, true) {
-		return
-	}
-	defer g.snapshotting.Store(false)
-	_ = g.TakeSnapshot(g.ctx) // a failure was logged, or another replica leads
 }

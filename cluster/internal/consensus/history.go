@@ -70,7 +70,7 @@ func (g *Group) EntryTerm(index uint64) uint64 {
 // LastPosition returns the end of this replica's log or snapshot. The term is 0 if the entry cannot be read.
 func (g *Group) LastPosition() Position {
 	index := g.raft.LastIndex()
-	if snapshot := g.Snapshot(); snapshot.Index == index {
+	if snapshot := g.snaps.newest(); snapshot.Index == index {
 		return Position{Term: snapshot.Term, Index: index}
 	}
 	return Position{Term: g.EntryTerm(index), Index: index}

@@ -36,10 +36,10 @@ func verifySnapshot(f *os.File, n int64, read func(bytes int) error) error {
 
 // encodeSnapshotHeader returns magic | version u8 | bytes[u24] of { raft version u8 | index u64 | term u64 |
 // configuration index u64 | count u16 | count times (suffrage u8 | bytes[u8] server ID) }.
-func encodeSnapshotHeader(m *raft.SnapshotMeta) ([]byte, error) {
+func encodeSnapshotHeader(version uint8, m *raft.SnapshotMeta) ([]byte, error) {
 	b := cryptobyte.NewBuilder(nil)
 	b.AddBytes([]byte(snapshotMagic))
-	b.AddUint8(snapshotVersion)
+	b.AddUint8(version)
 	b.AddUint24LengthPrefixed(func(b *cryptobyte.Builder) {
 		b.AddUint8(uint8(m.Version))
 		b.AddUint64(m.Index)
@@ -54,8 +54,14 @@ func encodeSnapshotHeader(m *raft.SnapshotMeta) ([]byte, error) {
 	return b.Bytes()
 }
 
-// readSnapshotHeader reads a header and fills in the size of the state that follows it.
-func readSnapshotHeader(f *os.File) (*raft.SnapshotMeta, error) {
+// header is what a snapshot's file says of it.
+type header struct {
+	*raft.SnapshotMeta
+	kept *keptState // nil: the state follows in the file
+}
+
+// readSnapshotHeader reads a header and fills in the size of the state. It verifies the file of a kept snapshot.
+func readSnapshotHeader(f *os.File) (*header, error) {
 	var fixed [len(snapshotMagic) + 4]byte
 	if _, err := io.ReadFull(f, fixed[:]); err != nil {
 		return nil, err
@@ -64,22 +70,22 @@ func readSnapshotHeader(f *os.File) (*raft.SnapshotMeta, error) {
 	if !ok {
 		return nil, fault.New(fault.Corrupt, "", "is not a snapshot")
 	}
-	if info, err := f.Stat(); err == nil && rest[0] > snapshotVersion &&
+	if info, err := f.Stat(); err == nil && rest[0] > keptVersion &&
 		verifySnapshot(f, info.Size()-sha256.Size, nil) == nil { // the version is not a flipped bit
-		return nil, fault.Newer("read snapshot "+filepath.Base(f.Name()), int(rest[0]), snapshotVersion)
+		return nil, fault.Newer("read snapshot "+filepath.Base(f.Name()), int(rest[0]), keptVersion)
 	}
-	if rest[0] != snapshotVersion {
-		return nil, fault.New(fault.Corrupt, "", "version %d, want %d", rest[0], snapshotVersion)
+	if rest[0] != copyVersion && rest[0] != keptVersion {
+		return nil, fault.New(fault.Corrupt, "", "version %d, want %d or %d", rest[0], copyVersion, keptVersion)
 	}
 	n := int(rest[1])<<16 | int(rest[2])<<8 | int(rest[3])
 	if n > maxSnapshotHeader {
 		return nil, fault.New(fault.Corrupt, "", "header of %d bytes, limit is %d", n, maxSnapshotHeader)
 	}
-	header := make([]byte, n)
-	if _, err := io.ReadFull(f, header); err != nil {
+	encoded := make([]byte, n)
+	if _, err := io.ReadFull(f, encoded); err != nil {
 		return nil, err
 	}
-	meta, err := decodeSnapshotHeader(header)
+	meta, err := decodeSnapshotHeader(encoded)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +97,62 @@ func readSnapshotHeader(f *os.File) (*raft.SnapshotMeta, error) {
 	if meta.Size < 0 {
 		return nil, fault.New(fault.Corrupt, "", "ends before its digest")
 	}
-	return meta, nil
+	if rest[0] == copyVersion {
+		return &header{SnapshotMeta: meta}, nil
+	}
+	if meta.Size > maxSnapshotHeader {
+		return nil, fault.New(fault.Corrupt, "", "reference of %d bytes, limit is %d", meta.Size, maxSnapshotHeader)
+	}
+	encoded = make([]byte, meta.Size)
+	if _, err := io.ReadFull(f, encoded); err != nil {
+		return nil, err
+	}
+	if err := verifySnapshot(f, info.Size()-sha256.Size, nil); err != nil {
+		return nil, err
+	}
+	kept, err := decodeKeptState(encoded)
+	if err != nil {
+		return nil, err
+	}
+	meta.Size = int64(snapshotPrefix + kept.Size)
+	return &header{meta, kept}, nil
+}
+
+// keptState takes the place of the state in the file of a kept snapshot.
+type keptState struct {
+	Kept   // with no name if the snapshot has no state
+	prefix [snapshotPrefix]byte
+	digest [sha256.Size]byte // of prefix and state; zero if it was not computed
+}
+
+// encodeKeptSnapshot returns the file of a kept snapshot: header | prefix | size u64 | bytes u64 | checksum u64 |
+// digest | bytes[u8] name | SHA-256 of all that.
+func encodeKeptSnapshot(m *raft.SnapshotMeta, k *keptState) ([]byte, error) {
+	head, err := encodeSnapshotHeader(keptVersion, m)
+	if err != nil {
+		return nil, err
+	}
+	b := cryptobyte.NewBuilder(head)
+	b.AddBytes(k.prefix[:])
+	b.AddUint64(k.Size)
+	b.AddUint64(k.Bytes)
+	b.AddUint64(k.Checksum)
+	b.AddBytes(k.digest[:])
+	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(k.Name)) })
+	file, err := b.Bytes()
+	sum := sha256.Sum256(file)
+	return append(file, sum[:]...), err
+}
+
+func decodeKeptState(b []byte) (*keptState, error) {
+	s, k := cryptobyte.String(b), new(keptState)
+	var name cryptobyte.String
+	if !s.CopyBytes(k.prefix[:]) || !s.ReadUint64(&k.Size) || !s.ReadUint64(&k.Bytes) || !s.ReadUint64(&k.Checksum) ||
+		!s.CopyBytes(k.digest[:]) || !s.ReadUint8LengthPrefixed(&name) || !s.Empty() {
+		return nil, fault.New(fault.Corrupt, "decode snapshot", "its reference to the state is malformed")
+	}
+	k.Name = string(name)
+	return k, nil
 }
 
 func decodeSnapshotHeader(header []byte) (*raft.SnapshotMeta, error) {

@@ -158,7 +158,7 @@ func TestDamagedSnapshotIsCorrupt(t *testing.T) {
 }
 
 func FuzzDecodeSnapshotHeader(f *testing.F) {
-	good, err := encodeSnapshotHeader(&raft.SnapshotMeta{Version: 1, Index: 7, Term: 3,
+	good, err := encodeSnapshotHeader(copyVersion, &raft.SnapshotMeta{Version: 1, Index: 7, Term: 3,
 		Configuration: testConfiguration(), ConfigurationIndex: 2})
 	if err != nil {
 		f.Fatal(err)
@@ -171,7 +171,7 @@ func FuzzDecodeSnapshotHeader(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := encodeSnapshotHeader(meta)
+		again, err := encodeSnapshotHeader(copyVersion, meta)
 		if err != nil || !bytes.Equal(again[fixed:], data) {
 			t.Errorf("got %x, %v after a round trip, want %x", again, err, data)
 		}
@@ -285,6 +285,24 @@ func TestSnapshotThatIsDamagedAfterItsCheckIsNotReadToItsEnd(t *testing.T) {
 		}
 		if n, err := io.Copy(io.Discard, state); n == meta.Size || fault.KindOf(err) != fault.Corrupt {
 			t.Errorf("got %d of %d bytes and %v, want fewer and corrupt", n, meta.Size, err)
+		}
+	})
+}
+
+func FuzzDecodeKeptState(f *testing.F) {
+	meta := &raft.SnapshotMeta{Version: 1, Index: 7, Term: 3, Configuration: testConfiguration()}
+	head, err := encodeSnapshotHeader(keptVersion, meta)
+	if err != nil {
+		f.Fatal(err)
+	}
+	encode := func(k *keptState) []byte {
+		b, _ := encodeKeptSnapshot(meta, k) // the comparison fails on an error
+		return b[len(head) : len(b)-sha256.Size]
+	}
+	f.Add(encode(&keptState{Kept: Kept{Name: "a", Size: 1, Bytes: 2, Checksum: 3}}))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if k, err := decodeKeptState(data); err == nil && !bytes.Equal(encode(k), data) {
+			t.Errorf("got %x after a round trip, want %x", encode(k), data)
 		}
 	})
 }

@@ -9,11 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// sink writes one snapshot.
+// sink writes one snapshot as a copy of the state.
 type sink struct {
 	store      *snapshotStore
 	meta       raft.SnapshotMeta
@@ -25,7 +24,9 @@ type sink struct {
 	done       bool
 }
 
-func (k *sink) ID() string { return fmt.Sprintf("%020d-%020d", k.meta.Index, k.meta.Term) }
+func snapshotID(m *raft.SnapshotMeta) string { return fmt.Sprintf("%020d-%020d", m.Index, m.Term) }
+
+func (k *sink) ID() string { return snapshotID(&k.meta) }
 
 // endAt sets the last entry of a snapshot that this replica takes itself.
 func (k *sink) endAt(index, term uint64) { k.meta.Index, k.meta.Term, k.sent = index, term, false }
@@ -58,22 +59,11 @@ func (k *sink) begin() error {
 		return nil
 	}
 	k.begun = true
-	header, err := encodeSnapshotHeader(&k.meta)
+	header, err := encodeSnapshotHeader(copyVersion, &k.meta)
 	if err == nil {
 		_, err = k.write(header)
 	}
 	return err
-}
-
-// check compares a snapshot from the leader with the expected Sum.
-func (k *sink) check(got Sum) error {
-	k.store.mu.Lock()
-	defer k.store.mu.Unlock()
-	if want := k.store.expected; k.sent && want != nil && got != *want {
-		return fault.New(fault.Denied, "install snapshot", "has digest %x, want %x as other replicas have it",
-			got.Digest[:4], want.Digest[:4])
-	}
-	return nil
 }
 
 // Close syncs the snapshot and gives it its final name. It does nothing after Cancel or Close.
@@ -84,8 +74,8 @@ func (k *sink) Close() error {
 	sum := Sum{Index: k.meta.Index, Term: k.meta.Term, Size: uint64(k.meta.Size),
 		Digest: [32]byte(k.state.Sum(nil))}
 	err := k.begin()
-	if err == nil {
-		err = k.check(sum)
+	if err == nil && k.sent {
+		err = k.store.checkReceived(sum)
 	}
 	if err == nil {
 		_, err = k.file.Write(k.sum.Sum(nil))
@@ -104,11 +94,7 @@ func (k *sink) Close() error {
 	if err := safefile.Rename(k.file.Name(), filepath.Join(k.store.dir, k.ID()+snapshotSuffix)); err != nil {
 		return err
 	}
-	k.store.recordSum(sum)
-	if k.store.added != nil {
-		k.store.added(sum.Index, sum.Term)
-	}
-	return k.store.reap(retainedSnapshots)
+	return k.store.add(sum, Kept{})
 }
 
 // Cancel drops the snapshot.

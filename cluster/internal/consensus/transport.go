@@ -56,6 +56,8 @@ type filters struct {
 	preVote func(*raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse
 	// returns why a call is rejected; nil accepts all calls
 	validate func(call any) error
+	// returns why a snapshot is not sent yet, if not nil
+	beforeSend func(to raft.ServerID, req *raft.InstallSnapshotRequest) error
 	// called with the result of sending a snapshot, if not nil
 	sent func(to raft.ServerID, err error)
 	// called when an answer's term was lowered, if not nil; see terms.go
@@ -240,6 +242,11 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 // InstallSnapshot sends a snapshot to a follower.
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if t.beforeSend != nil {
+		if err := t.beforeSend(id, req); err != nil {
+			return err
+		}
+	}
 	err := t.NetworkTransport.InstallSnapshot(id, to, req, resp, data)
 	if err == nil {
 		err = t.checkAnswerTerm(id, req.Term, resp.Term, true)

@@ -173,7 +173,7 @@ func upgradeSnapshots(from, to string, emptyState func(index, term uint64) []byt
 	}
 	store, err := openSnapshots(filepath.Join(to, "snapshots"), nil)
 	if err == nil {
-		err = old.findIntact()
+		err = old.findIntact(0)
 	}
 	if err != nil {
 		return err

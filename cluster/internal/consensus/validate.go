@@ -134,7 +134,7 @@ func (g *Group) validate(call any) error {
 		if err := g.validateLeader(raft.ServerID(c.ID), c.Term); err != nil {
 			return err
 		}
-		if !g.cfg.Disk.Spares(2 * uint64(c.Size)) { // the snapshot, and the state restored from it
+		if !g.cfg.Disk.Spares(g.snaps.spaceToInstall(uint64(c.Size))) {
 			return disk.NoRoom(g.op("install snapshot in"))
 		}
 		err := g.validateSnapshot(c)

@@ -246,7 +246,7 @@ func TestDiscardedStoreIsReplaced(t *testing.T) {
 	if _, err := mailstore.Open(dir, mailstore.Options{}); !errors.Is(err, fault.Corrupt) {
 		t.Fatalf("got %v, want corrupt", err)
 	}
-	if err := mailstore.Discard(dir); err != nil {
+	if _, err := mailstore.Repair(dir, mailstore.Sources{Log: true}); err != nil {
 		t.Fatal(err)
 	}
 	if index, _ := open(t, dir).Applied(); index != 0 {

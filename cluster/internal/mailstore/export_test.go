@@ -131,3 +131,12 @@ func ReadRecords(b []byte) (n int) {
 		n += recordHeader + len(key) + len(stored)
 	}
 }
+
+// ReadTrailer decodes the end of an outline, and encodes it again.
+func ReadTrailer(b []byte) ([]byte, error) {
+	o, err := readTrailer(bytes.NewReader(b), int64(len(b)))
+	if err != nil {
+		return nil, err
+	}
+	return o.encode(), nil
+}

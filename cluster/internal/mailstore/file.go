@@ -1,15 +1,12 @@
 package mailstore
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
 	"io/fs"
-	"maps"
 	"math"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"time"
 
@@ -72,7 +69,8 @@ type database struct {
 	file *os.File
 	page int // page size in bytes
 
-	segments *segments // the segments that the tree points into
+	segments *segments        // the segments that the tree points into
+	tails    map[uint8]uint32 // see appender
 }
 
 // begin starts a transaction. It checks the file size first, because bbolt reads the first two pages while
@@ -95,9 +93,9 @@ func (d *database) view(fn func(*bbolt.Tx) error) error {
 	return fn(tx)
 }
 
-// openFile verifies all rows and pages of a file (see pages) and opens it for writing.
+// openFile verifies all rows and pages of a file (see pages) and opens it for writing. It reads no segment.
 func openFile(path string, in *segments) (*database, error) {
-	if err := checkFile(path, func(int) error { return nil }); err != nil {
+	if _, err := checkTree(path, unmetered); err != nil {
 		return nil, err
 	}
 	return openBolt(path, os.O_RDWR, in)
@@ -106,7 +104,7 @@ func openFile(path string, in *segments) (*database, error) {
 // openBolt opens the file with os.O_RDWR or os.O_RDONLY. Only the latter is safe for an unverified file,
 // because bbolt then reads only the first two pages.
 func openBolt(path string, access int, in *segments) (*database, error) {
-	d := &database{segments: in}
+	d := &database{segments: in, tails: make(map[uint8]uint32)}
 	err := guard("open mailbox store", func() (err error) {
 		d.DB, err = bbolt.Open(path, 0o600, &bbolt.Options{
 			Timeout: lockWait, ReadOnly: access == os.O_RDONLY,
@@ -132,89 +130,6 @@ func openBolt(path string, access int, in *segments) (*database, error) {
 		return nil, fault.Wrap(fault.Corrupt, "open mailbox store", err)
 	}
 	return nil, classified("open mailbox store", err)
-}
-
-// CheckFile verifies the closed store in dir as Check does, without changing it. Errors: Corrupt, Unavailable
-// (in use), and those of read.
-func CheckFile(dir string, read func(bytes int) error) error {
-	return checkFile(filepath.Join(dir, fileName), read)
-}
-
-// checkFile verifies a file that no process has open for writing. It calls read with the size of each read; an
-// error from read ends the check. Errors: Corrupt, Unavailable (in use), and those of read.
-func checkFile(path string, read func(bytes int) error) error {
-	if size := fileSize(path); size < uint64(2*os.Getpagesize()) {
-		return fault.New(fault.Corrupt, "open mailbox store", "%s has %d bytes", path, size)
-	}
-	if err := checkFormat(path); err != nil { // a later layout would fail the checks below
-		return err
-	}
-	d, err := openBolt(path, os.O_RDONLY, &segments{dir: filepath.Join(filepath.Dir(path), segmentsDir)})
-	if err != nil {
-		return err
-	}
-	return errors.Join(guard("open mailbox store", func() error { return d.check(read) }), d.Close())
-}
-
-// check reads all pages and segments of the newest committed state, verifies each row's checksum, and compares
-// the sum of all rows with the stored sum.
-func (d *database) check(read func(bytes int) error) error {
-	defer d.segments.pin()()
-	var table segmentTable
-	err := d.view(func(tx *bbolt.Tx) (err error) {
-		end := uint64(tx.Size()) / uint64(d.page)
-		if st, err := d.file.Stat(); err != nil || st.Size() < tx.Size() {
-			return fault.New(fault.Corrupt, "read mailbox store", "%s ends before byte %d (%v)",
-				d.file.Name(),
-				tx.Size(), err)
-		}
-		p := &pages{file: d.file, before: read, size: d.page, end: end, seen: make([]bool, end)}
-		table, err = checkRows(p, uint64(tx.Cursor().Bucket().Root()))
-		return err
-	})
-	for id, s := range table {
-		if err == nil {
-			err = d.segments.scan(id, s.size,
-				func(at pointer, _, _ []byte) error { return read(int(at.length)) })
-		}
-	}
-	return err
-}
-
-// checkRows checks the tree, and returns the segments that it points to.
-func checkRows(p *pages, root uint64) (segmentTable, error) {
-	var sum uint64
-	var applied position
-	table, pointed := make(segmentTable), make(map[uint32]uint32)
-	err := p.buckets(root, func(bucket, key, stored []byte) error {
-		t := metaTable
-		if len(bucket) == 1 {
-			t = statemachine.Table(bucket[0])
-			sum += weight(stored)
-		}
-		switch {
-		case bytes.Equal(bucket, bucketSegments):
-			return table.add(key, stored)
-		case isPointer(t, stored):
-			to, err := decodePointer(key, stored)
-			pointed[to.segment] += to.length
-			return err
-		}
-		value, err := verifyChecksum(t, key, stored)
-		if t == metaTable && bytes.Equal(key, keyApplied) && len(value) == positionSize {
-			applied = decodePosition(value)
-		}
-		return err
-	})
-	switch {
-	case err != nil:
-	case sum != applied.sum:
-		err = fault.New(fault.Corrupt, "read mailbox store", "rows are missing or outdated: their "+
-			"checksum is %x, want %x", sum, applied.sum)
-	case !maps.EqualFunc(table, pointed, func(s segment, bytes uint32) bool { return s.live == bytes }):
-		err = fault.New(fault.Corrupt, "read mailbox store", "rows point to other segments than it lists")
-	}
-	return table, err
 }
 
 // initialise creates the buckets of a new file in one transaction.
@@ -247,8 +162,8 @@ func checkSchema(tx *bbolt.Tx) error {
 	return nil
 }
 
-// reload loads the cached state from the file and removes the segments that it does not list. The caller must
-// exclude a concurrent Restore.
+// reload loads the cached state from the file and removes the segments that nothing lists. No write may be in
+// progress.
 func (s *Store) reload() error {
 	return guard("open mailbox store", func() error {
 		return s.db.view(func(tx *bbolt.Tx) error {
@@ -268,7 +183,7 @@ func (s *Store) reload() error {
 			if err = cmp.Or(r.err, err); err != nil {
 				return err
 			}
-			return s.segments.sweep(table)
+			return s.segments.load(table)
 		})
 	})
 }
@@ -340,22 +255,6 @@ func removeIfThere(path string) error {
 		return err
 	}
 	return nil
-}
-
-// Discard renames the damaged store in dir to mailboxes.db.damaged and segments.damaged, for inspection. Open
-// then creates an empty one, which the replica fills from a snapshot and its log.
-func Discard(dir string) error {
-	for _, name := range []string{fileName, segmentsDir} {
-		path := filepath.Join(dir, name)
-		err := os.RemoveAll(path + ".damaged")
-		if err == nil {
-			err = os.Rename(path, path+".damaged")
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fault.Wrap(fault.Internal, "discard mailbox store", err)
-		}
-	}
-	return classified("discard mailbox store", safefile.SyncDir(dir))
 }
 
 func fileSize(path string) uint64 {

@@ -10,7 +10,7 @@ import (
 // changes are in the log, and a failed write would fail the store. The caller holds pending.mu.
 func (s *Store) flushIfDue() {
 	p := &s.pending
-	due := float64(p.fresh.bytes+p.fresh.freed) >= p.dueAt*float64(s.share()) || p.sparse
+	due := float64(p.fresh.bytes+p.fresh.freed) >= p.dueAt*float64(s.share())
 	if due && p.leaving == nil && p.disk.Fits(2*uint64(p.fresh.bytes)) {
 		s.beginFlush(func(error) {})
 	}
@@ -27,11 +27,11 @@ func (s *Store) beginFlush(then func(error)) {
 	s.flushing.Store(&now)
 	go func() {
 		defer close(written)
-		var out flushed
+		var table segmentTable
 		err := guard("write mailbox store", func() error {
-			return db.update(func(w *writer) (err error) {
-				out, err = s.write(w, m)
-				return err
+			return db.update(func(w *writer) error {
+				table = w.after
+				return s.write(w, m)
 			})
 		})
 		s.flushing.Store(nil)
@@ -43,11 +43,12 @@ func (s *Store) beginFlush(then func(error)) {
 			return
 		}
 		p.mu.Unlock() // readers of the old tree have finished or have pinned its segments
-		s.segments.remove(out.dead)
+		s.segments.setTree(table)
+		s.Compact()
 		then(nil)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.leaving, p.sparse = nil, out.sparse
+		p.leaving = nil
 		s.onDisk.Store(m.at.index)
 		m.release()
 	}()
@@ -70,46 +71,21 @@ func (s *Store) flush() error {
 	return nil
 }
 
-// flushed is the work that remains after a flush.
-type flushed struct {
-	dead   []uint32 // segments to delete
-	sparse bool     // more segments need compaction
-}
-
-// A segment is compacted when its live fraction drops below these values, which trade writes for space.
-const (
-	sparseShare      = 0.3
-	sparseShareTight = 0.8 // when disk space is tight
-)
-
-// maxCopied limits the bytes that one flush copies for compaction.
-const maxCopied = 8 << 20
-
 // write writes a memtable to disk in one synced transaction.
-func (s *Store) write(w *writer, m *memtable) (out flushed, err error) {
+func (s *Store) write(w *writer, m *memtable) error {
 	for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
 		b, err := w.table(t)
 		if err != nil {
-			return out, err
+			return err
 		}
 		for c := range m.inOrder(t) {
 			if err := w.put(b, t, c); err != nil {
-				return out, err
+				return err
 			}
 		}
 	}
-	d, share, copied := s.pending.disk, sparseShare, min(s.share(), maxCopied)
-	if d.Room().Tight {
-		share = sparseShareTight
-	}
-	if d.Spares(uint64(m.bytes+copied) + uint64(s.segments.full)) {
-		if out.sparse, err = w.compact(share, copied); err != nil {
-			return out, err
-		}
-	}
-	err = d.Write("mailboxes", func() (err error) {
-		out.dead, err = w.commit(m.at)
+	if err := w.compact(s.sparse(w.after, m.bytes), min(s.share(), maxCopied)); err != nil {
 		return err
-	})
-	return out, err
+	}
+	return s.pending.disk.Write("mailboxes", func() error { return w.commit(m.at) })
 }

@@ -7,13 +7,14 @@
 // takes further entries. Each transaction includes the applied index, so after a crash the file is the exact
 // state at some entry, and the log supplies the rest.
 //
-// Damaged data is never served. Open and Check read all files, every read verifies the row's checksum, and a
-// panic or fault in bbolt counts as damage. Open and Restore return Corrupt; a store in use calls
-// Options.OnFatal and then fails every call with Corrupt. The Raft log is not affected, so the replica keeps
-// its vote. It can call Discard and refill an empty store from its snapshot and log, or Restore another
-// replica's snapshot.
+// A snapshot is kept as an outline: the rows of the tree, with pointers into the segments in place of the
+// envelopes. Each envelope is thus on disk once. A segment stays until neither the tree nor an outline lists it.
 //
-// Rows and the snapshot stream: docs/formats.md, section 8.
+// Damaged data is never served. Open reads the tree and the newest segments, Check reads everything, every read
+// verifies the row's checksum, and a panic or fault in bbolt counts as damage. Open and Restore return Corrupt; a
+// store in use calls Options.OnFatal and then fails every call with Corrupt. See Repair.
+//
+// Rows, outlines and the snapshot stream: docs/formats.md, section 8.
 package mailstore
 
 import (
@@ -60,6 +61,8 @@ type Options struct {
 	// Signatures, if not nil, caches the requests that were verified before they entered the log.
 	Signatures *Signatures
 	Disk       *disk.Disk // monitor of the store's disk; may be nil
+	// Thorough makes Open read all segments. Set it after the store has reported damage.
+	Thorough bool
 }
 
 // Store is one replica's mailboxes. All methods may be called concurrently, but ApplyBatch and Restore only
@@ -77,6 +80,8 @@ type Store struct {
 	pending  pending
 	segments segments
 
+	compacting  atomic.Bool                 // a step of compaction is scheduled
+	salvaging   bool                        // segments may be damaged, so none is compacted
 	leaving     atomic.Bool                 // Restore or Close needs the file, so Check must abort
 	flushing    atomic.Pointer[time.Time]   // start of the running flush; nil: none
 	onDisk      atomic.Uint64               // the last entry in the file
@@ -86,16 +91,30 @@ type Store struct {
 	index, term atomic.Uint64
 }
 
-// Open opens or creates the store in dir, which must exist. It reads every row, to find damage before the
-// replica serves.
+// Open opens or creates the store in dir, which must exist. It reads the tree and the newest segments, where a
+// crash is most likely to have done damage.
 //
-// Errors: Invalid (ErrNewer), Corrupt (see Discard), Unavailable (in use by another process), Internal.
+// Errors: Invalid (ErrNewer), Corrupt (see Repair), Unavailable (in use by another process), Internal.
 func Open(dir string, o Options) (*Store, error) {
+	s, err := openTree(dir, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.segments.checkAtOpen(o.Thorough); err != nil {
+		_ = s.Crash() // nothing was written
+		return nil, err
+	}
+	s.Compact()
+	return s, nil
+}
+
+// openTree is Open without the check of segments.
+func openTree(dir string, o Options) (*Store, error) {
 	s := &Store{dir: dir, path: filepath.Join(dir, fileName), onFatal: o.OnFatal, signatures: o.Signatures,
 		budget: cmp.Or(o.Budget, &Budget{Bytes: 8 << 20}), pending: pending{disk: o.Disk}}
 	s.segments.dir, s.segments.full = filepath.Join(dir, segmentsDir), cmp.Or(o.SegmentBytes, 16<<20)
 	if err := errors.Join(removeIfThere(s.path+".restore"), os.MkdirAll(s.segments.dir, 0o700),
-		safefile.SyncDir(dir)); err != nil {
+		os.MkdirAll(filepath.Join(dir, outlinesDir), 0o700), safefile.SyncDir(dir)); err != nil {
 		return nil, fault.Wrap(fault.Internal, "open mailbox store", err)
 	}
 	if _, err := os.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
@@ -107,7 +126,10 @@ func Open(dir string, o Options) (*Store, error) {
 	if s.db, err = openFile(s.path, &s.segments); err != nil {
 		return nil, err
 	}
-	if err := s.reload(); err != nil {
+	if err = s.loadOutlines(); err == nil {
+		err = s.reload()
+	}
+	if err != nil {
 		_ = s.db.Close() // nothing was written
 		return nil, err
 	}
@@ -204,57 +226,6 @@ func (s *Store) note(clock unixms.Time, config statemachine.Config, index, term 
 	s.config.Store(&config)
 	s.term.Store(term)
 	s.index.Store(index)
-}
-
-// A long reader such as Check prevents the mapping from growing. A Check that has blocked a flush for giveWay
-// restarts, up to checkTries times.
-const (
-	giveWay    = 500 * time.Millisecond
-	checkTries = 10
-)
-
-var errGaveWay = fault.New(fault.Unavailable, "check mailbox store", "it is too busy: try again later")
-
-// Check verifies the whole store while it is in use. It calls read with the size of each read; read may block
-// to limit the rate, and its error ends the check. Errors: Corrupt (the store has then failed), Unavailable
-// (closed, being restored, or too busy), and those of read.
-func (s *Store) Check(read func(bytes int) error) (err error) {
-	for range checkTries {
-		if err = s.check(read); !errors.Is(err, errGaveWay) {
-			break
-		}
-	}
-	switch {
-	case errors.Is(err, berrors.ErrDatabaseNotOpen):
-		return errLeaving()
-	case errors.Is(err, fault.Corrupt):
-		_ = s.fail(err)
-	}
-	return err
-}
-
-func (s *Store) check(read func(bytes int) error) error {
-	if err := s.failed.Load(); err != nil {
-		return err
-	}
-	s.mu.RLock()
-	db := s.db
-	s.mu.RUnlock()
-	return guard("check mailbox store", func() error {
-		return db.check(func(n int) error {
-			if s.leaving.Load() {
-				return errLeaving()
-			}
-			if since := s.flushing.Load(); since != nil && time.Since(*since) > giveWay {
-				return errGaveWay
-			}
-			return read(n)
-		})
-	})
-}
-
-func errLeaving() error {
-	return fault.New(fault.Unavailable, "check mailbox store", "it is closed, or being restored")
 }
 
 // view runs fn on a consistent state.

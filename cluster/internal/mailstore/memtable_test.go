@@ -20,9 +20,7 @@ import (
 func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
-		if err := mailstore.Discard(dir); err != nil {
-			t.Fatal(err)
-		}
+		files{}.writeTo(t, dir)
 		small := mailstore.Options{Budget: &mailstore.Budget{Bytes: 500}, SegmentBytes: 1000}
 		s, err := mailstore.Open(dir, small)
 		if err != nil {

@@ -19,7 +19,6 @@ type pending struct {
 	leaving *memtable     // the memtable being flushed; nil: none
 	written chan struct{} // closed when the flush of leaving has succeeded or failed
 	lost    error         // why the flush failed; leaving is kept because it has the only copy of its rows
-	sparse  bool          // the last flush has left segments to compact
 	gone    [statemachine.TableCount]*spans
 }
 

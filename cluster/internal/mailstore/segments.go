@@ -3,27 +3,19 @@ package mailstore
 import (
 	"bufio"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
-	"sync"
-	"sync/atomic"
-	"syscall"
-	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // A B-tree rewrites a row whenever a neighbour changes, and its file never shrinks. So envelopes are stored in
 // segments, append-only files that are deleted as a whole, and the tree has a pointer to each (Lu and others,
-// "WiscKey: Separating Keys from Values in SSD-conscious Storage", FAST 2016). The tree is authoritative for
-// which segments exist and how long they are. Layouts: docs/formats.md, section 8.6.
+// "WiscKey: Separating Keys from Values in SSD-conscious Storage", FAST 2016). The tree and the outlines
+// of snapshots list the segments that they point into, and how far. Layouts: docs/formats.md, section 8.6.
 const (
 	segmentsDir   = "segments"
 	segmentFormat = "%010d.seg"
@@ -58,9 +50,12 @@ func (t segmentTable) add(key, stored []byte) error {
 	if err != nil || len(key) != 4 || len(b) != segmentSize {
 		return fault.New(fault.Corrupt, "read mailbox store", "the row of segment %x is damaged", key)
 	}
-	u32 := binary.BigEndian.Uint32
-	t[u32(key)] = segment{class: b[0], size: u32(b[1:]), live: u32(b[5:])}
+	t[binary.BigEndian.Uint32(key)] = decodeSegment(b)
 	return nil
+}
+
+func decodeSegment(b []byte) segment {
+	return segment{class: b[0], size: binary.BigEndian.Uint32(b[1:]), live: binary.BigEndian.Uint32(b[5:])}
 }
 
 func (s segment) encode() []byte { return appendU32([]byte{s.class}, s.size, s.live) }
@@ -75,9 +70,19 @@ func appendU32(b []byte, numbers ...uint32) []byte {
 // pointer is the location of a row's record in a segment.
 type pointer struct{ segment, offset, length uint32 }
 
+// valueSize returns the size of the value in the record of the row with a key.
+func (p pointer) valueSize(key []byte) int {
+	return int(p.length) - recordHeader - len(key) - crc32Size
+}
+
 // isPointer reports whether a value in the tree is a pointer. Rows of that size are never stored inline.
 func isPointer(t statemachine.Table, stored []byte) bool {
 	return t == statemachine.TableMail && len(stored) == pointerSize
+}
+
+// staysInline reports whether a row with its checksum is stored in the tree instead of a segment.
+func staysInline(t statemachine.Table, stored []byte) bool {
+	return t != statemachine.TableMail || len(stored) <= maxInline && !isPointer(t, stored)
 }
 
 // encode returns the stored form of p. It ends in the row's checksum, so that both have the same weight.
@@ -98,86 +103,18 @@ func decodePointer(key, stored []byte) (p pointer, err error) {
 	return p, nil
 }
 
-// segments is the directory of a store's segments.
-type segments struct {
-	dir  string
-	full uint32        // size in bytes at which a segment is full
-	last atomic.Uint32 // the highest number so far
-
-	mu   sync.Mutex
-	pins int      // running snapshots and checks, whose trees may point to dead segments
-	dead []uint32 // segments that the newest tree does not have
-}
-
-func (s *segments) path(id uint32) string {
-	return filepath.Join(s.dir, fmt.Sprintf(segmentFormat, id))
-}
-
-// open opens a segment. If the process is out of file descriptors, it retries for several seconds.
-func (s *segments) open(id uint32, flags int) (*os.File, error) {
-	const maxPause = 5 * time.Second
-	for pause := time.Millisecond; ; pause = retry.Double(pause, 0, maxPause) {
-		f, err := os.OpenFile(s.path(id), flags, 0o600)
-		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) || pause == maxPause {
-			return f, err
-		}
-		time.Sleep(pause)
-	}
-}
-
-// pin prevents the deletion of segments until unpin is called.
-func (s *segments) pin() (unpin func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.pins++
-	return sync.OnceFunc(func() {
-		s.mu.Lock()
-		s.pins--
-		s.mu.Unlock()
-		s.remove(nil)
-	})
-}
-
-// remove deletes segments as soon as nothing is pinned.
-func (s *segments) remove(ids []uint32) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.dead = append(s.dead, ids...)
-	if s.pins > 0 {
-		return
-	}
-	for _, id := range s.dead {
-		_ = os.Remove(s.path(id)) // on failure, the next sweep removes it
-	}
-	s.dead = nil
-}
-
-// sweep removes the segments that are not in keep, left by a crash or restore. No write may be in progress.
-func (s *segments) sweep(keep segmentTable) error {
-	files, err := os.ReadDir(s.dir)
-	for _, f := range files {
-		var id uint32
-		if _, err := fmt.Sscanf(f.Name(), segmentFormat, &id); err != nil {
-			continue
-		}
-		s.last.Store(max(s.last.Load(), id))
-		if _, ok := keep[id]; !ok {
-			s.remove([]uint32{id})
-		}
-	}
-	return err
-}
-
-// unreadable classifies an error from a segment file. Running out of descriptors or memory is not damage.
+// unreadable classifies an error from a segment file.
 func unreadable(id uint32, err error) error {
-	kind := fault.Internal
-	for _, damage := range []error{fs.ErrNotExist, io.EOF, io.ErrUnexpectedEOF, syscall.EIO, fault.Corrupt} {
-		if errors.Is(err, damage) {
-			kind = fault.Corrupt
-		}
-	}
-	return fault.Wrap(kind, fmt.Sprintf("read segment %d of the mailbox store", id), err)
+	return fault.Wrap(kindOfReadError(err), fmt.Sprintf("read segment %d of the mailbox store", id), err)
 }
+
+// verify reads a whole segment. It calls read with the size of each record. Errors: those of scan.
+func (s *segments) verify(id, size uint32, read func(bytes int) error) error {
+	return s.scan(id, size, func(at pointer, _, _ []byte) error { return read(int(at.length)) })
+}
+
+// unmetered is the read function of a check that runs at full speed.
+func unmetered(int) error { return nil }
 
 // scan verifies each record of a segment and passes it to record. Errors: Corrupt, Internal, and those of
 // record.

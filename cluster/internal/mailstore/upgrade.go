@@ -1,13 +1,13 @@
 package mailstore
 
 import (
-	"bufio"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"go.etcd.io/bbolt"
 
@@ -72,7 +72,48 @@ func writeLegacy(tx *bbolt.Tx, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	out := &snapshotWriter{w: bufio.NewWriterSize(w, 64<<10), sum: sha256.New()}
-	out.write([]byte(snapshotMagic), []byte{1}, applied)
-	return out.tables(tx, statemachine.TableGroupKey+1, verifyChecksum)
+	at := position{index: binary.BigEndian.Uint64(applied), term: binary.BigEndian.Uint64(applied[8:])}
+	first := snapshotFormat
+	first.version = 1
+	return first.writeTables(w, tx, at, statemachine.TableGroupKey+1, verifyChecksum)
+}
+
+// maxUpgraded limits the bytes of TableOwn in a snapshot of version 1: about a million mailboxes.
+const maxUpgraded = 256 << 20
+
+// eachUpgraded calls row with each row of a snapshot as the current version has it, in order. In version 1 the keys
+// of TableOwn have another order, so that table is sorted in memory.
+func (i *streamReader) eachUpgraded(row rowFunc) error {
+	own, size := make(map[string][]byte), 0
+	for {
+		t, key, value, err := i.row()
+		if err != nil {
+			return err
+		}
+		if i.format.version == 1 {
+			key, value = statemachine.UpgradeRow(t, key, value)
+		}
+		if i.format.version == 1 && t == statemachine.TableOwn {
+			own[string(key)] = value
+			size += len(key) + len(value)
+			if size > maxUpgraded {
+				return damagedStream("has more than %d bytes of mailboxes", maxUpgraded)
+			}
+			continue
+		}
+		if len(own) > 0 {
+			for _, key := range slices.Sorted(maps.Keys(own)) {
+				if err := row(statemachine.TableOwn, []byte(key), own[key]); err != nil {
+					return err
+				}
+			}
+			clear(own)
+		}
+		if t == 0 {
+			return nil
+		}
+		if err := row(t, key, value); err != nil {
+			return err
+		}
+	}
 }

@@ -8,8 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/safefile"
@@ -73,14 +75,38 @@ func setAside(dir string, unfinished bool, now time.Time) (aside string, err err
 	return aside, nil
 }
 
-// pruneAside deletes all but the newest damaged copy of the replica in dir. Call it only once the replica has
+// pruneAside deletes all but the newest keep damaged copies of the replica in dir. Call it only once the replica has
 // recovered.
-func pruneAside(dir string) (err error) {
+func pruneAside(dir string, keep int) (err error) {
 	names, _ := fs.Glob(os.DirFS(filepath.Dir(dir)), filepath.Base(dir)+".damaged-*")
-	for _, name := range names[:max(len(names)-1, 0)] {
+	for _, name := range names[:max(len(names)-keep, 0)] {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(filepath.Dir(dir), name)))
 	}
 	return err
+}
+
+// pruneDamagedCopies deletes the damaged copies of a replica that has recovered. The newest stays for inspection
+// until mail needs its space.
+func (sv *Supervisor) pruneDamagedCopies(group ident.SwarmID) {
+	keep := 1
+	if sv.cfg.Disk.Room().Level >= disk.Low {
+		keep = 0
+	}
+	if err := pruneAside(sv.ReplicaDir(group), keep); err != nil {
+		sv.cfg.Logger.Warn("cannot delete damaged copies", "swarm", group, "err", err)
+	}
+}
+
+// LastCopyAside returns the directory of the replica's copy that was set aside last, for any reason, or "".
+func (sv *Supervisor) LastCopyAside(id ident.SwarmID) string {
+	dir := sv.ReplicaDir(id)
+	names, _ := fs.Glob(os.DirFS(filepath.Dir(dir)), filepath.Base(dir)+".*-*")
+	if len(names) == 0 {
+		return ""
+	}
+	timeOf := func(name string) string { return name[strings.Index(name, "-"):] }
+	last := slices.MaxFunc(names, func(a, b string) int { return cmp.Compare(timeOf(a), timeOf(b)) })
+	return filepath.Join(filepath.Dir(dir), last)
 }
 
 // LastDamagedCopy returns the directory of the replica's newest damaged copy, or "".

@@ -29,7 +29,7 @@ func TestDamagedCopiesStayUntilTheReplicaIsWhole(t *testing.T) {
 	if got := copies(); len(got) != 3 {
 		t.Errorf("got %v, want both replicas and one unfinished rebuild", got)
 	}
-	if err := pruneAside(dir); err != nil || len(copies()) != 1 || copies()[0] != newest {
+	if err := pruneAside(dir, 1); err != nil || len(copies()) != 1 || copies()[0] != newest {
 		t.Errorf("got %v, %v, want only %s", copies(), err, newest)
 	}
 }

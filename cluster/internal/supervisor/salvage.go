@@ -26,6 +26,8 @@ const (
 	forkedInfix, suspectInfix = ".forked-", ".suspect-"
 	// reportFile marks a copy as salvaged. Status shows its text for as long as the copy exists.
 	reportFile = "report.txt"
+	// lossFile is the report of ReportLoss, in the replica's directory.
+	lossFile = "lost.txt"
 
 	salvageRetry = time.Minute
 )
@@ -68,8 +70,23 @@ func (sv *Supervisor) retiredCopies() (out []string) {
 	return out
 }
 
-// SalvageProblems reports the copies that had entries which the cluster lost.
+// ReportLoss records that damage has destroyed envelopes of which a swarm had no other copy. Status shows that until
+// the operator dismisses it.
+func (sv *Supervisor) ReportLoss(id ident.SwarmID, envelopes int) error {
+	report := fmt.Sprintf("swarm %s: on %s, envelopes were lost to a damaged disk: %d; check the disk", id,
+		sv.cfg.Clock.Now().UTC().Format(time.DateOnly), envelopes)
+	sv.cfg.Logger.Error("damaged envelopes are lost", "swarm", id, "envelopes", envelopes)
+	return safefile.Replace(filepath.Join(sv.ReplicaDir(id), lossFile), []byte(report))
+}
+
+// SalvageProblems reports lost envelopes, and the copies that had entries which the cluster lost.
 func (sv *Supervisor) SalvageProblems() (out []string) {
+	losses, _ := fs.Glob(os.DirFS(sv.cfg.Dir), "swarms/*/"+lossFile) // fails only for a malformed pattern
+	for _, name := range losses {
+		if report, err := os.ReadFile(filepath.Join(sv.cfg.Dir, name)); err == nil {
+			out = append(out, fmt.Sprintf("%s; to dismiss this, delete %s in the data directory", report, name))
+		}
+	}
 	for _, dir := range sv.retiredCopies() {
 		name, _ := filepath.Rel(sv.cfg.Dir, dir) // cannot fail: dir is below it
 		report, err := os.ReadFile(filepath.Join(dir, reportFile))

@@ -71,11 +71,6 @@ func stateStatus(g *consensus.Group) *wire.SnapshotStatus {
 	return &s
 }
 
-func snapshotStatus(g *consensus.Group) *wire.SnapshotStatus {
-	s := wire.SnapshotStatus(g.Snapshot())
-	return &s
-}
-
 // GroupStatus returns what any replica reports in the node's status, and its problems.
 func (sv *Supervisor) GroupStatus(id ident.SwarmID, g *consensus.Group,
 	fsm consensus.FSM) (_ wire.GroupStatus, problems []string) {
@@ -94,7 +89,9 @@ func (sv *Supervisor) GroupStatus(id ident.SwarmID, g *consensus.Group,
 	if st.Leader.IsZero() { // only then are logs compared, and the term costs a read of the entry
 		last = g.LastPosition()
 	}
+	snapshot, checksum := g.SnapshotChecksum()
 	return wire.GroupStatus{Group: statusGroup(id), Leads: g.IsLeader(), Leader: st.Leader,
 		Applied: st.Applied, Committed: st.CommitIndex, Last: last.Index, LastTerm: last.Term,
-		Snapshot: snapshotStatus(g), State: stateStatus(g), Receipt: sv.issueReceipt(id, fsm)}, problems
+		Snapshot: (*wire.SnapshotStatus)(&snapshot), SnapshotChecksum: checksum,
+		State: stateStatus(g), Receipt: sv.issueReceipt(id, fsm)}, problems
 }

@@ -107,13 +107,15 @@ func (sv *Supervisor) runReplica(ctx context.Context, group ident.SwarmID, r Rep
 			if sv.clearDegraded(group) {
 				sv.cfg.Changed.Fire()
 				sv.cfg.Logger.Info("replica has recovered", "swarm", group)
-				if err := pruneAside(sv.ReplicaDir(group)); err != nil {
-					sv.cfg.Logger.Warn("cannot delete damaged copies", "swarm", group, "err", err)
-				}
 			}
+		}
+		diskChanges := sv.cfg.Disk.Changes()
+		if whole && sv.cfg.Disk.Hung() == nil {
+			sv.pruneDamagedCopies(group)
 		}
 		select {
 		case <-look.C:
+		case <-diskChanges:
 		case err := <-r.Failed():
 			r.Crash()
 			return err

@@ -99,7 +99,7 @@ func (sv *Supervisor) ConfirmSnapshot(id ident.SwarmID, own *consensus.Group, re
 	leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
 	var sums []*consensus.Sum
 	members := len(replicas)
-	answers := sv.cfg.Peers.GroupStatuses(id, replicas, leader, wire.Peer.BriefStatus)
+	answers := sv.AskForDigests(id, replicas, leader, index)
 	if d, _ := sv.cfg.View.Current(); d != nil && id != ident.DirectoryGroup {
 		// Lost replicas cannot confirm. This node counts, even while it joins.
 		left := slices.DeleteFunc(slices.Clone(replicas), func(r ident.NodeID) bool {
@@ -118,4 +118,31 @@ func (sv *Supervisor) ConfirmSnapshot(id ident.SwarmID, own *consensus.Group, re
 		sums = append(sums, (*consensus.Sum)(g.Snapshot))
 	}
 	return consensus.Confirm(index, term, sums, members)
+}
+
+// AskForDigests returns the status of the replicas other than this one and except, and makes them compute the digest
+// of their snapshot that ends at an entry.
+func (sv *Supervisor) AskForDigests(id ident.SwarmID, replicas []ident.NodeID, except ident.NodeID,
+	index uint64) map[ident.NodeID]wire.GroupStatus {
+	others := slices.DeleteFunc(slices.Clone(replicas), func(node ident.NodeID) bool { return node == except })
+	return sv.cfg.Peers.GroupStatuses(id, others, except,
+		func(p wire.Peer, ctx context.Context) (*wire.NodeStatus, error) {
+			return p.DigestSnapshot(ctx, id, index)
+		})
+}
+
+// PrepareTransfer returns nil once a follower can confirm this leader's snapshot that ends at an entry. It implements
+// consensus.Config.BeforeSend. Errors: Unavailable.
+func (sv *Supervisor) PrepareTransfer(id ident.SwarmID, replicas []ident.NodeID, to ident.NodeID, index,
+	term uint64) error {
+	if !sv.cfg.Peers.Reachable(context.Background(), to) { // so that the others compute no digests for it
+		return fault.New(fault.Unavailable, "send snapshot", "node %s does not answer", to.Short())
+	}
+	var sums []*consensus.Sum
+	for _, g := range sv.AskForDigests(id, replicas, to, index) {
+		if g.Last >= index {
+			sums = append(sums, (*consensus.Sum)(g.Snapshot))
+		}
+	}
+	return consensus.ReadyToConfirm(index, term, sums, len(replicas))
 }

@@ -73,7 +73,7 @@ func (svc *Service) forceNewSwarm(id ident.SwarmID) error {
 	if err := svc.sup.Meta().Put(supervisor.Record{Group: id, Times: k.Times + 1, Voter: true}); err != nil {
 		return err
 	}
-	store, err := svc.openStore(id, mailstore.Options{})
+	store, err := svc.openStore(id, mailstore.Options{Thorough: true}, true)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func (r *Replica) watchCapacity(ctx context.Context) {
 		r.overLimit.Store(r.exceedsFileSpace(d))
 		successor, any, full, tight := r.pollCapacity(ctx, w.Replicas)
 		r.filesFull.Store(tight)
-		if any || r.svc.disk.Room().Level >= disk.Low {
+		if any || tight || r.svc.disk.Room().Level >= disk.Low {
 			r.group.Compact()
 		}
 		if was := r.swarmFull.Swap(full); was != full && ctx.Err() == nil {
@@ -57,6 +57,21 @@ func (r *Replica) watchCapacity(ctx context.Context) {
 		r.waitForNextPoll(ctx, changes, func() bool {
 			return !any && !tight && r.group.Stats().LastIndex == polled && r.svc.view.Version() == d.Version
 		})
+	}
+}
+
+// compactWhenTight frees the space of deleted mail whenever the disk becomes tight, until ctx ends.
+func (r *Replica) compactWhenTight(ctx context.Context) {
+	for {
+		changes := r.svc.disk.Changes()
+		if r.svc.disk.Room().Tight {
+			r.store.Compact()
+		}
+		select {
+		case <-changes:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

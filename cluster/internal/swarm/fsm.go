@@ -16,6 +16,7 @@ import (
 
 // FSM adapts a mailbox store to package consensus, and notifies the hub of changed mailboxes.
 type FSM struct {
+	keptSnapshots
 	store   *mailstore.Store
 	hub     *hub
 	signals *signals
@@ -27,7 +28,8 @@ type FSM struct {
 
 // NewFSM returns the state machine over store. now is the node's clock.
 func NewFSM(store *mailstore.Store, now func() time.Time) *FSM {
-	return &FSM{store: store, hub: newHub(), signals: newSignals(), now: now, pace: clock.NewPace(store.Clock())}
+	return &FSM{keptSnapshots: store, store: store, hub: newHub(), signals: newSignals(), now: now,
+		pace: clock.NewPace(store.Clock())}
 }
 
 // Digest implements consensus.Hasher.
@@ -93,6 +95,36 @@ func (f *FSM) Snapshot() (consensus.Snapshot, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+var _ consensus.Keeper = (*FSM)(nil)
+
+// Keep implements consensus.Keeper.
+func (f *FSM) Keep(s consensus.Snapshot) (consensus.Kept, error) {
+	kept, err := s.(*mailstore.Snapshot).Keep()
+	return consensus.Kept(kept), err
+}
+
+// Receive implements consensus.Keeper.
+func (f *FSM) Receive(r io.Reader) (consensus.Kept, error) {
+	kept, err := f.store.Receive(r)
+	return consensus.Kept(kept), err
+}
+
+// RestoreKept implements consensus.Keeper.
+func (f *FSM) RestoreKept(name string) error {
+	defer f.notifyMove()
+	return f.store.RestoreKept(name)
+}
+
+// keptSnapshots is the part of consensus.Keeper that a store implements as it is.
+type keptSnapshots interface {
+	OpenKept(name string) (io.ReadCloser, error)
+	CheckKept(name string, read func(bytes int) error) error
+	Drop(name string) error
+	Prune(keep string) error
+	Freed() uint64
+	Reusable() uint64
 }
 
 // hub wakes the subscriptions of a mailbox. It carries no envelopes: each subscription reads the store from

@@ -3,6 +3,7 @@ package swarm
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -17,34 +18,55 @@ import (
 // Errors: Unavailable, Corrupt, and those of the disk.
 func (r *Replica) OpenLastCopy() (sum consensus.Sum, _ io.ReadCloser, err error) {
 	op := "read the copy of swarm " + r.id.String()
-	r.copying.Lock()
-	defer r.copying.Unlock()
-	scratch := filepath.Join(r.svc.sup.ReplicaDir(r.id), "last-copy")
-	if err := errors.Join(os.RemoveAll(scratch), os.Mkdir(scratch, 0o700)); err != nil {
+	c := new(lastCopy)
+	if c.dir, err = os.MkdirTemp(r.svc.sup.ReplicaDir(r.id), lastCopyDir); err != nil {
 		return sum, nil, fault.Wrap(fault.Internal, op, err)
 	}
-	defer os.RemoveAll(scratch) // the open file outlives its name
-	store, err := mailstore.Open(scratch, mailstore.Options{Disk: r.svc.disk})
+	defer func() {
+		if err != nil {
+			_ = c.Close()
+		}
+	}()
+	if c.store, err = r.store.Clone(c.dir); err != nil {
+		return sum, nil, err
+	}
+	sum, c.ReadCloser, err = consensus.ExportLog(consensus.Config{Group: r.id, Dir: r.svc.sup.RaftDir(r.id),
+		FSM: NewFSM(c.store, r.svc.now), Logger: r.svc.cfg.Logger})
 	if err != nil {
 		return sum, nil, err
 	}
-	defer store.Close()
-	file, err := os.Create(filepath.Join(scratch, "state"))
-	if err != nil {
-		return sum, nil, fault.Wrap(fault.Internal, op, err)
+	if sum.Index == 0 {
+		return sum, nil, fault.New(fault.Unavailable, op, "it is empty")
 	}
-	applied, _ := r.store.Applied()
-	sum, err = consensus.ExportLog(consensus.Config{Group: r.id, Dir: r.svc.sup.RaftDir(r.id),
-		FSM: NewFSM(store, r.svc.now), Logger: r.svc.cfg.Logger}, file)
-	if err == nil && (sum.Index == 0 || sum.Index < applied) {
-		err = fault.New(fault.Unavailable, op, "its log ends at entry %d, want %d", sum.Index, max(applied, 1))
+	return sum, c, nil
+}
+
+// lastCopyDir is the prefix of the directories of OpenLastCopy.
+const lastCopyDir = "last-copy"
+
+// lastCopy reads a state from a temporary store.
+type lastCopy struct {
+	io.ReadCloser
+	store *mailstore.Store
+	dir   string
+}
+
+// Close deletes the store.
+func (c *lastCopy) Close() (err error) {
+	if c.ReadCloser != nil {
+		err = c.ReadCloser.Close()
 	}
-	if err == nil {
-		_, err = file.Seek(0, io.SeekStart)
+	if c.store != nil {
+		err = errors.Join(err, c.store.Crash())
 	}
-	if err != nil {
-		_ = file.Close()
-		return sum, nil, err
+	return errors.Join(err, os.RemoveAll(c.dir))
+}
+
+// removeLastCopies deletes the temporary stores that a crash has left in a replica's directory.
+func removeLastCopies(dir string) (err error) {
+	names, _ := fs.Glob(os.DirFS(dir), lastCopyDir+"*") // fails only for a malformed pattern
+	for _, name := range names {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
 	}
-	return sum, file, nil
+	return err
 }

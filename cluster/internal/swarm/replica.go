@@ -3,8 +3,7 @@ package swarm
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,7 +27,6 @@ type Replica struct {
 	// limits the requests in flight through the log
 	signatures *mailstore.Signatures
 	order      ordering
-	copying    sync.Mutex // held by OpenLastCopy
 
 	mu            sync.Mutex
 	leadership    chan struct{}    // non-nil while this replica serves as leader; closed after
@@ -60,15 +58,26 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	}
 	r := &Replica{svc: svc, id: id, signatures: new(mailstore.Signatures), damage: make(chan error, 1),
 		watches: make(map[*leaderWatch]struct{}), done: make(chan struct{})}
-	if r.store, err = svc.openStore(id,
-		mailstore.Options{OnFatal: r.Fail, Signatures: r.signatures}); err != nil {
+	_, suspect := svc.suspect.Load(id)
+	onFatal := func(err error) {
+		if errors.Is(err, fault.Corrupt) {
+			svc.suspect.Store(id, true)
+		}
+		r.Fail(err)
+	}
+	options := mailstore.Options{OnFatal: onFatal, Signatures: r.signatures, Thorough: suspect}
+	if r.store, err = svc.openStore(id, options, slices.Equal(w.Replicas, []ident.NodeID{svc.id})); err != nil {
 		return nil, err
 	}
 	r.fsm = NewFSM(r.store, svc.now)
 	self := svc.sup.ServerID(id)
+	v := &validator{svc: svc, id: id, store: r.store, signatures: r.signatures}
 	r.group, err = consensus.Open(consensus.Config{
-		Group: id, Self: self, Dir: svc.sup.RaftDir(id), FSM: r.fsm,
-		Validator:     &validator{svc: svc, id: id, store: r.store, signatures: r.signatures},
+		Group: id, Self: self, Dir: svc.sup.RaftDir(id), FSM: r.fsm, Validator: v,
+		AllKeep: func() bool { return svc.view.RequireProtocol("", outlineProtocol) == nil },
+		BeforeSend: func(to ident.NodeID, index, term uint64) error {
+			return svc.sup.PrepareTransfer(id, v.replicas(), to, index, term)
+		},
 		RetainBytes:   svc.cfg.RetainBytes,
 		CheckInterval: svc.cfg.CheckInterval,
 		Mux:           svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger,
@@ -100,26 +109,6 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	}
 	svc.cfg.Changed.Fire()
 	return r, nil
-}
-
-// openStore opens a replica's mailbox store. A damaged store is recreated and refilled from the replica's own
-// snapshot and log. If those do not reach back far enough, the whole replica is rebuilt.
-func (svc *Service) openStore(id ident.SwarmID, o mailstore.Options) (*mailstore.Store, error) {
-	dir := filepath.Join(svc.sup.ReplicaDir(id), "mail")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fault.Wrap(fault.Internal, "open replica of swarm "+id.String(), err)
-	}
-	o.Disk, o.Budget = svc.disk, &svc.memtables
-	store, err := mailstore.Open(dir, o)
-	if !errors.Is(err, fault.Corrupt) {
-		return store, err
-	}
-	svc.cfg.Logger.Error("mailbox store is damaged, rebuilding it from the log", "swarm", id, "err", err)
-	svc.sup.SetDegraded(id, "its mailboxes here were damaged and are rebuilt from its log: "+err.Error())
-	if err := mailstore.Discard(dir); err != nil {
-		return nil, err
-	}
-	return mailstore.Open(dir, o)
 }
 
 // Fail handles an error from the replica's log or store. A failed write stops the node.
@@ -195,6 +184,7 @@ func (r *Replica) Run(ctx context.Context) {
 	others.Go(func() { r.catchUp(ctx) })
 	others.Go(func() { r.reportDigests(ctx) })
 	others.Go(func() { r.surviveRemovals(ctx) })
+	others.Go(func() { r.compactWhenTight(ctx) })
 	for ctx.Err() == nil {
 		changes, diskChanges := r.group.LeaderChanges(), r.svc.disk.Changes()
 		if r.group.IsLeader() {

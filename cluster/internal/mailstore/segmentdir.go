@@ -1,0 +1,171 @@
+package mailstore
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/retry"
+)
+
+// segments is the directory of a store's segments. It deletes those that neither the tree nor an outline lists.
+type segments struct {
+	dir  string
+	full uint32 // size in bytes at which a segment is full
+
+	mu       sync.Mutex
+	last     uint32              // the highest number so far
+	pins     int                 // running readers and writers of snapshots, which may use any segment
+	tree     segmentTable        // of the newest tree; replaced, never changed
+	outlines map[string]*outline // by name
+	retired  map[uint32]bool     // files that are not in tree, and that no flush is writing
+}
+
+func (s *segments) path(id uint32) string {
+	return filepath.Join(s.dir, fmt.Sprintf(segmentFormat, id))
+}
+
+// open opens a segment. If the process is out of file descriptors, it retries for several seconds.
+func (s *segments) open(id uint32, flags int) (*os.File, error) {
+	const maxPause = 5 * time.Second
+	for pause := time.Millisecond; ; pause = retry.Double(pause, 0, maxPause) {
+		f, err := os.OpenFile(s.path(id), flags, 0o600)
+		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) || pause == maxPause {
+			return f, err
+		}
+		time.Sleep(pause)
+	}
+}
+
+// next returns the number of a new segment.
+func (s *segments) next() uint32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last++
+	return s.last
+}
+
+// update calls change with the lock held, and then deletes the segments that nothing uses.
+func (s *segments) update(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.retired == nil {
+		s.retired, s.outlines = make(map[uint32]bool), make(map[string]*outline)
+	}
+	change()
+	if s.pins > 0 {
+		return
+	}
+	for id := range s.retired {
+		if s.outlined(id) == 0 {
+			_ = os.Remove(s.path(id)) // on failure, the next Open removes it
+			delete(s.retired, id)
+		}
+	}
+}
+
+// outlined returns how many bytes of a segment the outlines list. s.mu is held.
+func (s *segments) outlined(id uint32) (size uint32) {
+	for _, o := range s.outlines {
+		size = max(size, o.segments[id].size)
+	}
+	return size
+}
+
+// pin prevents the deletion of segments until unpin is called.
+func (s *segments) pin() (unpin func()) {
+	s.update(func() { s.pins++ })
+	return sync.OnceFunc(func() { s.update(func() { s.pins-- }) })
+}
+
+// load is setTree for a file that was just opened. It also retires the files that a crash has left. No write may be
+// in progress.
+func (s *segments) load(tree segmentTable) error {
+	files, err := os.ReadDir(s.dir)
+	if err != nil {
+		return err
+	}
+	s.update(func() {
+		for _, f := range files {
+			var id uint32
+			if _, err := fmt.Sscanf(f.Name(), segmentFormat, &id); err == nil {
+				s.last, s.retired[id] = max(s.last, id), true
+			}
+		}
+		s.setTreeLocked(tree)
+	})
+	return nil
+}
+
+// setTree records the segments of a tree that is on disk.
+func (s *segments) setTree(tree segmentTable) { s.update(func() { s.setTreeLocked(tree) }) }
+
+func (s *segments) setTreeLocked(tree segmentTable) {
+	for id := range s.tree {
+		s.retired[id] = true
+	}
+	for id := range tree {
+		s.last = max(s.last, id) // also if its file is missing
+		delete(s.retired, id)
+	}
+	s.tree = tree
+}
+
+// retire marks segments that were written for a snapshot, and not for the tree.
+func (s *segments) retire(ids []uint32) {
+	s.update(func() {
+		for _, id := range ids {
+			s.retired[id] = true
+		}
+	})
+}
+
+// addOutline keeps the segments of an outline until dropOutline.
+func (s *segments) addOutline(o *outline) {
+	s.update(func() {
+		s.outlines[o.Name] = o
+		for id := range o.segments {
+			s.last = max(s.last, id)
+		}
+	})
+}
+
+func (s *segments) dropOutline(name string) { s.update(func() { delete(s.outlines, name) }) }
+
+// newestOutline returns the outline of the latest entry, or nil.
+func (s *segments) newestOutline() (newest *outline) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, o := range s.outlines {
+		if newest == nil || name > newest.Name {
+			newest = o
+		}
+	}
+	return newest
+}
+
+// treeTable returns the segments of the newest tree. The caller must not change it.
+func (s *segments) treeTable() segmentTable {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tree
+}
+
+func (s *segments) inTree(id uint32) bool {
+	_, ok := s.treeTable()[id]
+	return ok
+}
+
+// held returns the bytes of the segments that only outlines list.
+func (s *segments) held() (bytes uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id := range s.retired {
+		bytes += uint64(s.outlined(id))
+	}
+	return bytes
+}

@@ -1,0 +1,91 @@
+package statemachine
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Lost is a row of TableMail whose value a disk has destroyed.
+type Lost struct {
+	Key  []byte
+	Size int // of its value
+}
+
+// Forget removes envelopes as if they had never been stored, without reading them. lost is in the order of its keys.
+// It is no command, so only the last copy of a swarm may call it.
+func (m *Machine) Forget(lost []Lost) {
+	slots := make(map[ident.Slot]bool)
+	for len(lost) > 0 {
+		o, n := ownerOf(lost[0].Key), 0
+		for n < len(lost) && hasPrefix(lost[n].Key, o) {
+			n++
+		}
+		box := m.mailboxOf(o)
+		if box == nil {
+			return // Fail was called
+		}
+		m.forgetIn(box, lost[:n])
+		slots[box.id.Slot()] = true
+		lost = lost[n:]
+	}
+	for slot := range slots {
+		m.recomputeDigest(slot)
+	}
+}
+
+// forgetIn removes lost envelopes of one mailbox. The other tables have what remove needs of them.
+func (m *Machine) forgetIn(box *mailbox, lost []Lost) {
+	known := make(map[string]*mail, len(lost)) // by key in TableMail
+	for _, l := range lost {
+		known[string(l.Key)] = new(mail)
+	}
+	m.eachIn(TableDup, box.owner.key(), func(k, v []byte) {
+		d, _ := decodeDup(v)
+		if e := known[string(mailKey(box.owner, d.ns, d.seq))]; e != nil {
+			e.hash, e.expiry = shortHash(k[ownerSize:]), d.until
+		}
+	})
+	m.eachIn(TableKey, box.owner.key(), func(k, v []byte) {
+		ns, seq := envelope.Namespace(binary.BigEndian.Uint16(k[ownerSize:])), binary.BigEndian.Uint64(v)
+		if e := known[string(mailKey(box.owner, ns, envelope.Seq(seq)))]; e != nil {
+			copy(e.key[:], k[ownerSize+2:])
+		}
+	})
+	body := make([]byte, envelope.MaxBody) // only its length counts
+	for _, l := range lost {
+		_, ns, seq, _ := splitMailKey(l.Key)
+		e := known[string(l.Key)]
+		e.body = body[:l.Size-mailHeader]
+		m.remove(box, ns, seq, e)
+		if d, ok := m.dup(box.owner, e.hash); ok {
+			m.forget(box, e.hash, d) // so that a device can store it again
+		}
+	}
+	m.save(box)
+}
+
+// recomputeDigest sets a slot's digest from its envelopes. That of a lost envelope cannot be subtracted, because no
+// other row has its time.
+func (m *Machine) recomputeDigest(slot ident.Slot) {
+	var sum SlotState
+	var box ident.MailboxID
+	m.eachIn(TableOwn, slotKey(slot), func(k, v []byte) {
+		box = ident.MailboxID(k[2:])
+		m.eachIn(TableMail, ownerOf(v).key(), func(k, v []byte) {
+			_, ns, seq, _ := splitMailKey(k)
+			e, _ := decodeMail(v)
+			sum.add(e.digest(box, ns, seq), 0, 0)
+		})
+	})
+	m.addSlot(box, func(s *SlotState) { s.Digest = sum.Digest })
+}
+
+// eachIn calls fn with each row of a table whose key has a prefix.
+func (m *Machine) eachIn(t Table, prefix []byte, fn func(k, v []byte)) {
+	for k, v := m.r.NextIn(t, prefix, prefix); k != nil; k, v = m.r.NextIn(t, prefix, append(bytes.Clone(k), 0)) {
+		fn(k, v)
+	}
+}
