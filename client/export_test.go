@@ -250,3 +250,6 @@ func (c *Client) HasTombstone(id ident.AccountID) (has bool) {
 	})
 	return has
 }
+
+// PurgeFiles removes the files of deleted messages now.
+func (c *Client) PurgeFiles() error { return c.files.Purge() }

@@ -61,6 +61,7 @@ var actions = []*action{
 
 	operation("send", classMessages, 44, sendText, anyDevice, anyPeer, newLabel),
 	operation("file", classMessages, 4, sendFile, anyDevice, anyPeer, newLabel),
+	operation("free", scriptsOnly, 0, freeFiles, anyDevice, anyPeer),
 	operation("reply", classMessages, 4, sendReply, anyDevice, shownMessage, newLabel),
 	operation("forward", classMessages, 2, forward, anyDevice, fileMessage, anyPeer, newLabel),
 	operation("schedule", classMessages, 3, schedule, anyDevice, anyPeer, newLabel, duration("20s", "2m", "20h")),

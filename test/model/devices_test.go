@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -58,10 +59,14 @@ func (d *device) wrote(key, value string) {
 
 // newDevice returns a device without a profile.
 func (m *model) newDevice(a *account, name string) *device {
-	return &device{name: name, account: a, removedAt: never, config: client.Config{
+	d := &device{name: name, account: a, removedAt: never, config: client.Config{
 		Dir: m.t.TempDir(), Cluster: m.world.ClusterFile(), Label: name, Logger: m.transcript.logger(name),
 		Dial: m.world.Dialer(name), DialUDP: m.world.UDPDialer(name),
 	}}
+	if strings.HasSuffix(name, "2") { // the others depend on the nodes' copies of files
+		d.config.DownloadSize = client.DefaultDownloadSize
+	}
+	return d
 }
 
 // adopt adds a device that has got its profile to the model, and starts it.

@@ -56,6 +56,15 @@ func sendFile(ctx context.Context, m *model, c *call) error {
 	return m.send(ctx, x, client.Outgoing{Files: []client.File{{Name: "file.txt", Data: strings.NewReader(x.file)}}})
 }
 
+// freeFiles removes the files that can be downloaded again, so that the oracle must still be able to open them.
+func freeFiles(ctx context.Context, _ *model, c *call) error {
+	freed, err := c.device.Conversation(c.peer.id()).FreeFiles(ctx, client.Freeing{})
+	if err == nil && freed.Files == 0 {
+		return client.ErrNotFound
+	}
+	return err
+}
+
 func sendReply(ctx context.Context, m *model, c *call) error {
 	c.peer = c.message.conversation(c.device.account)
 	x := m.compose(ctx, c)
