@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -13,11 +14,13 @@ import (
 
 // Compaction trades writes for space. Mail that expires in the order of its arrival needs next to none.
 const (
-	// A segment is compacted when its live fraction is below sparseShare, or sparseShareTight on a tight disk.
-	sparseShare      = 0.3
-	sparseShareTight = 0.8
-	// Further ones are, sparsest first, while the store has more than this many dead bytes per live byte.
-	maxDeadShare = 0.2
+	// A segment is compacted when its live fraction is below sparseShare.
+	sparseShare = 0.3
+	// Those below denseShare are too, sparsest first, while dead records exceed a share of the live ones or of the
+	// disk's free space.
+	denseShare  = 0.9
+	deadPerLive = 0.2
+	deadPerFree = 0.1
 
 	// maxCopied limits the bytes that one flush copies.
 	maxCopied = 8 << 20
@@ -31,11 +34,11 @@ const (
 // sparse returns the segments of table that should be compacted now, sparsest first. writing is the size of the
 // changes that need disk space too.
 func (s *Store) sparse(table segmentTable, writing int) []uint32 {
-	d, share := s.pending.disk, sparseShare
-	if d.Room().Tight {
-		share = sparseShareTight
+	d, free := s.pending.disk, math.Inf(1)
+	if room := d.Room(); room.Total > 0 {
+		free = float64(room.Free)
 	}
-	ids := table.sparse(share, s.segments.full)
+	ids := table.sparse(free, s.segments.full)
 	if len(ids) == 0 || s.salvaging || !d.Spares(uint64(writing+maxCopied)+uint64(s.segments.full)) {
 		return nil
 	}
@@ -45,15 +48,16 @@ func (s *Store) sparse(table segmentTable, writing int) []uint32 {
 	return ids
 }
 
-// sparse returns the segments whose live fraction is below share, and as many more as maxDeadShare requires, sparsest
-// first. It allows slack dead bytes in addition.
-func (t segmentTable) sparse(share float64, slack uint32) (ids []uint32) {
-	excess := -float64(slack)
+// sparse returns the segments to compact on a disk with free bytes, sparsest first. It allows slack dead bytes more
+// than the shares do.
+func (t segmentTable) sparse(free float64, slack uint32) (ids []uint32) {
+	var live, dead float64
 	for _, s := range t {
 		if s.live > 0 {
-			excess += float64(s.size-s.live) - maxDeadShare*float64(s.live)
+			live, dead = live+float64(s.live), dead+float64(s.size-s.live)
 		}
 	}
+	excess := dead - min(deadPerLive*live, deadPerFree*free) - float64(slack)
 	fraction := func(id uint32) float64 { return float64(t[id].live) / float64(t[id].size) }
 	sparsestFirst := func(a, b uint32) int { return cmp.Or(cmp.Compare(fraction(a), fraction(b)), cmp.Compare(a, b)) }
 	for _, id := range slices.SortedFunc(maps.Keys(t), sparsestFirst) {
@@ -61,7 +65,7 @@ func (t segmentTable) sparse(share float64, slack uint32) (ids []uint32) {
 		if s.live == 0 {
 			continue // the commit removes it
 		}
-		if !s.isSparse(share) && excess <= 0 {
+		if !s.isSparse(denseShare) || !s.isSparse(sparseShare) && excess <= 0 {
 			break
 		}
 		ids, excess = append(ids, id), excess-float64(s.size-s.live)
