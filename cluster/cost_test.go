@@ -89,18 +89,23 @@ func TestCostOfANodeWithManyFiles(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)
 	t.Setenv("TMPDIR", "") // too much for memory
+	defer logPeakMemory(t)
 	testenv.Bubble(t, func(t *testing.T) {
 		c := measureCost(t, *photosMB, 24*time.Hour, func(_ int, cfg *Config) { cfg.WALSegmentBytes, cfg.retainBytes = 0, 0 })
-		// The reserve and the preallocated logs take about 270 MB. A restart reads the index, which grows with the files.
-		c.check(t, 300*mb, 300*mb+max(c.data-2000*mb, 0)/50)
+		// The reserve and the preallocated logs take up to 270 MB. The index never shrinks, and a restart reads it.
+		index := max(c.data-2000*mb, 0) / 100
+		c.check(t, 300*mb+index, 300*mb+index)
 		if c.disk > c.data*13/10+200*mb && c.data >= 1000*mb {
 			t.Errorf("got %d MB of disk, want 1.3 times the data and 200 MB", c.disk/mb)
 		}
 	})
+}
+
+func logPeakMemory(t *testing.T) {
 	status, _ := os.ReadFile("/proc/self/status")
 	for line := range strings.Lines(string(status)) {
-		if strings.HasPrefix(line, "VmHWM") {
-			t.Log("peak memory of the process:", strings.Join(strings.Fields(line)[1:], " "))
+		if size, ok := strings.CutPrefix(line, "VmHWM:"); ok {
+			t.Log("peak memory of the process:", strings.TrimSpace(size))
 		}
 	}
 }
