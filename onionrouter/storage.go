@@ -32,10 +32,11 @@ type storageEnd struct {
 
 	large chan struct{} // full while a large answer waits for the client
 
-	asm  onion.Reassembler // owned by the reader
-	last uint16            // highest stream number so far; owned by the reader
-	led  []ident.MailboxID // mailboxes accessed on this circuit; guarded by mu
-	resp *credit
+	asm      onion.Reassembler // owned by the reader
+	last     uint16            // highest stream number so far; owned by the reader
+	personal bool              // it has had a subscription that is not to a group; guarded by mu
+	led      []ident.MailboxID // mailboxes accessed on this circuit; guarded by mu
+	resp     *credit
 
 	pushLimit atomic.Int32 // see pushes.limit
 
@@ -62,7 +63,7 @@ func (c *circuit) store(tag [onion.TagSize]byte, forward chan<- func(cellstream.
 	defer c.r.running.Go(e.end)
 	defer c.cancel()
 	forward <- e.handle
-	for {
+	for turn := 1; ; turn++ {
 		pad := time.NewTimer(padMin + rand.N(padMax-padMin))
 		select {
 		case <-c.ctx.Done():
@@ -71,7 +72,7 @@ func (c *circuit) store(tag [onion.TagSize]byte, forward chan<- func(cellstream.
 		case <-pad.C:
 		}
 		e.mu.Lock()
-		pushes := e.subscriptions() > 0
+		pushes := e.subscriptions() > 0 && (e.personal || turn%onion.GroupSlowdown == 0)
 		e.mu.Unlock()
 		if !pushes { // padding is plausible only as a push
 			continue
@@ -151,6 +152,7 @@ func (e *storageEnd) start(m onion.Received) bool {
 	refused := e.admit(m)
 	if refused == nil && !e.ended {
 		e.streams[m.Stream] = s
+		e.personal = e.personal || m.Command == onion.Sub && !followsGroup(m.Body)
 		e.work.Go(func() {
 			defer cancel()
 			defer e.forget(m.Stream)
@@ -200,6 +202,16 @@ func (e *storageEnd) forget(stream uint16) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.streams, stream)
+}
+
+// followsGroup reports whether a signed subscription is to a group's mailbox.
+func followsGroup(signed []byte) bool {
+	s, err := envelope.DecodeSigned(signed)
+	if err != nil {
+		return false
+	}
+	sub, err := envelope.DecodeSubscribe(s.Bytes)
+	return err == nil && slices.ContainsFunc(sub.Namespaces, envelope.Namespace.IsGroup)
 }
 
 // writes reports whether a signed request can change a mailbox.

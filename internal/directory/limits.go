@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"slices"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -96,10 +97,10 @@ var Limits = []Limit{
 		Cost: "4 % of a core", Default: 200, Least: 5, Most: 100_000},
 		func(p *Params) *uint32 { return &p.CreatesPerAddr }),
 	limit(Limit{Name: "subscriptions-per-circuit", What: "open subscriptions of one circuit",
-		Cost: "one push for each incoming envelope", Default: 4, Least: 2, Most: 1024},
+		Cost: "one push for each incoming envelope", Default: 8, Least: 2, Most: 1024},
 		func(p *Params) *uint32 { return &p.Subscriptions }),
 	limit(Limit{Name: "mailboxes-per-circuit", What: "mailboxes that one circuit may access in total",
-		Cost: "a node can link mailboxes that share a circuit", Default: 4, Least: 2, Most: 1024},
+		Cost: "a node can link mailboxes that share a circuit", Default: 64, Least: 2, Most: 1024},
 		func(p *Params) *uint32 { return &p.Mailboxes }),
 	limit(Limit{Name: "unread-bytes", What: "unread responses buffered at a node, in bytes",
 		Cost: "the same in the node's memory", Default: 64 << 20, Least: 8 << 20, Most: 1<<32 - 1},
@@ -162,6 +163,22 @@ func (p Params) Full() Params {
 		Limits[i].set(&p, Limits[i].Of(p))
 	}
 	return p
+}
+
+// sharingProtocol raised the defaults of Bounds.Subscriptions and Bounds.Mailboxes from formerPerCircuit.
+const (
+	sharingProtocol  Protocol = 5
+	formerPerCircuit          = 4
+)
+
+// PerCircuit returns how many subscriptions and mailboxes every node allows a circuit.
+func (d *Directory) PerCircuit() (subscriptions, mailboxes int) {
+	p := d.Params
+	if d.Protocol() < sharingProtocol {
+		return int(cmp.Or(p.Subscriptions, formerPerCircuit)), int(cmp.Or(p.Mailboxes, formerPerCircuit))
+	}
+	p = p.Full()
+	return int(p.Subscriptions), int(p.Mailboxes)
 }
 
 // Check returns an error if a value is out of range. Errors: Invalid.

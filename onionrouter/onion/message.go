@@ -10,6 +10,10 @@ const lengthSize = 4
 // MaxMessage is the largest body of one message, in bytes, in cells of either class.
 const MaxMessage = maxCells*DataSize - lengthSize
 
+// GroupSlowdown is how many times rarer PINGs and DROPs are on a circuit that follows only groups, of which a device
+// has many.
+const GroupSlowdown = 6
+
 // MaxStreams is the number of streams whose cells may interleave on a circuit.
 const MaxStreams = 8
 
