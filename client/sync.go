@@ -9,6 +9,11 @@ import (
 	"github.com/starling-swarm/starling/client/internal/histories"
 )
 
+// DeferGroups makes Run follow only the groups in which this device has something to do, which saves a short-lived
+// program the traffic of the others. A message to a group, a change of it, or [Client.SyncToHeads] ends that for the
+// groups concerned. Call it before Run.
+func (c *Client) DeferGroups() { c.groups.Defer() }
+
 // SyncToHeads fetches and applies everything that the mailboxes of the account and its groups held when it
 // was called, including the messages that other devices of the account have sent to fill its gaps. It needs Run.
 func (c *Client) SyncToHeads(ctx context.Context) error {

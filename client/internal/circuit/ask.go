@@ -12,6 +12,10 @@ import (
 // PurposeCheck is the purpose of circuits for second opinions.
 const PurposeCheck = "check"
 
+func checkKey(mailbox ident.MailboxID, replica ident.NodeID) key {
+	return key{purpose: PurposeCheck, mailbox: mailbox, storage: replica}
+}
+
 // Ask sends one encoded request, on a dedicated circuit, to a replica of mailbox's swarm that is not in
 // besides, and returns its response as a second opinion. Each replica is tried once, those with a circuit
 // first and the rest in random order; sign is called for each attempt.
@@ -34,7 +38,7 @@ func (n *Network) Ask(ctx context.Context, mailbox ident.MailboxID, request []by
 	for _, id := range others {
 		var resp *envelope.Response
 		var c *openCircuit
-		resp, c, err = n.attempt(ctx, key{purpose: PurposeCheck, mailbox: mailbox, storage: id}, request, sign)
+		resp, c, err = n.attempt(ctx, n.route(checkKey(mailbox, id)), request, sign)
 		if err == nil {
 			err = n.answered(c, resp)
 		}
@@ -67,7 +71,7 @@ func (n *Network) others(mailbox ident.MailboxID, replicas, besides []ident.Node
 
 // checkRank orders replicas by how soon they can give a second opinion. The caller holds mu.
 func (n *Network) checkRank(mailbox ident.MailboxID, id ident.NodeID) int {
-	switch s := n.pool[key{purpose: PurposeCheck, mailbox: mailbox, storage: id}]; {
+	switch s := n.pool[n.routeLocked(checkKey(mailbox, id))]; {
 	case s != nil && s.current() != nil:
 		return 0
 	case s != nil && len(s.lock) > 0: // its circuit is being built

@@ -72,7 +72,7 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...n
 		return nil, err
 	}
 	d := p.view.dir
-	swarm, ok := d.SwarmOf(k.mailbox)
+	swarm, ok := k.swarmIn(d)
 	if !ok {
 		n.refetch()
 		return nil, fault.New(fault.Unavailable, "choose path", "the cluster has no swarms yet")

@@ -29,6 +29,8 @@ const (
 type openCircuit struct {
 	n       *Network
 	purpose string
+	group   bool // see key
+	lane    lane
 	path    paths.Path
 	via     *plan // the plan that it was built from
 	born    time.Time
@@ -87,7 +89,7 @@ func (r result) answer() ([]byte, error) {
 func (n *Network) newOpenCircuit(ctx context.Context, cancel context.CancelFunc, k key, p *plan,
 	s cellstream.Stream, circ *onion.Circuit) (*openCircuit, error) {
 	c := &openCircuit{
-		n: n, purpose: k.purpose, path: p.path, via: p, best: p.took, born: time.Now(),
+		n: n, purpose: k.purpose, group: k.group, lane: k.shared, path: p.path, via: p, best: p.took, born: time.Now(),
 		stream: s, cancel: cancel, circ: circ,
 		slots: make(chan struct{}, onion.MaxStreams), done: make(chan struct{}), owed: make(chan struct{}, 1),
 		calls: map[uint16]*call{}, life: sendLife, send: cellstream.NewLock(),
@@ -154,13 +156,14 @@ func (c *openCircuit) idle() bool {
 	return len(c.calls) == 0
 }
 
-// retire stops accepting new streams and ends the circuit once the open ones have ended.
+// retire stops accepting new streams and ends the circuit once the open ones have ended. A lane of subscriptions
+// ends at once: its last group would otherwise hold on to a whole circuit.
 func (c *openCircuit) retire() {
 	c.mu.Lock()
 	c.retired = true
 	idle := len(c.calls) == 0
 	c.mu.Unlock()
-	if idle {
+	if idle || c.lane.subscriptions {
 		c.end(nil)
 	}
 }

@@ -3,8 +3,8 @@
 //
 // A Network serves one profile. New loads the saved guards and directory, and Run owns every goroutine. Do
 // and Subscribe wait for the first directory and use a circuit to a replica of the mailbox's swarm;
-// destinations never share a circuit. Every operation is idempotent, so a request with an unknown outcome is
-// retried on another circuit until its context ends.
+// destinations never share a circuit, except the groups of a device that has many (groups.go). Every operation is
+// idempotent, so a request with an unknown outcome is retried on another circuit until its context ends.
 //
 // The package trusts only the cluster file and directories signed as it requires, and never accepts an older
 // directory than the newest it has seen. Formats: docs/formats.md, section 2. Path rules: package paths.
@@ -131,6 +131,7 @@ type Network struct {
 	clockSamples map[ident.NodeID]clockSample  // the nodes' clocks
 	admission    admissionState
 	pool         map[key]*slot
+	groups       map[ident.MailboxID]*followedGroup
 	early        []func(context.Context) // see warm
 	making       int                     // circuits being built
 	recent       []key                   // destinations of the last sending circuits, newest first
@@ -157,6 +158,7 @@ func New(cfg Config) (*Network, error) {
 		losses:       map[ident.NodeID]*losses{},
 		clockSamples: map[ident.NodeID]clockSample{},
 		pool:         map[key]*slot{},
+		groups:       map[ident.MailboxID]*followedGroup{},
 		admission:    admissionState{refused: map[ident.NodeID]time.Time{}},
 	}
 	var err error
@@ -229,9 +231,8 @@ const (
 // errors, are in the response.
 func (n *Network) Do(ctx context.Context, purpose string, mailbox ident.MailboxID, request []byte,
 	sign SignFunc) (*envelope.Response, ident.Path, error) {
-	k := n.keyFor(purpose, mailbox)
 	for wait := retryMin; ; wait = retry.Double(wait, retryMin, retryMax) {
-		resp, c, err := n.attempt(ctx, k, request, sign)
+		resp, c, err := n.attempt(ctx, n.keyFor(purpose, mailbox), request, sign)
 		if err == nil {
 			err = n.answered(c, resp)
 			if err == nil {
@@ -253,9 +254,13 @@ func (n *Network) Do(ctx context.Context, purpose string, mailbox ident.MailboxI
 // subscriptions are not moved.
 func (n *Network) Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID) {
 	n.mu.Lock()
+	if g := n.groups[mailbox]; g != nil {
+		g.shun = g.storage
+	}
 	var asked []*openCircuit
 	for k, s := range n.pool {
-		if k.mailbox == mailbox && s.current() != nil && (slices.Contains(doubted, s.c.path.Storage) ||
+		requests := k.mailbox == mailbox || s.mailboxes[mailbox] && !k.shared.subscriptions
+		if requests && s.current() != nil && (slices.Contains(doubted, s.c.path.Storage) ||
 			len(doubted) == 0 && k.purpose != PurposeCheck) {
 			asked = append(asked, s.c)
 		}
@@ -283,7 +288,7 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 	if err != nil {
 		return nil, nil, err
 	}
-	if t != nil && k.storage.IsZero() {
+	if t != nil && k.storage.IsZero() && k.shared == (lane{}) {
 		var done func()
 		c, done = n.spread(ctx, k, c)
 		defer done()

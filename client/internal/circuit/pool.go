@@ -31,13 +31,15 @@ type key struct {
 	storage  ident.NodeID // the replica to end at; zero: any
 	bulk     bool         // it has large cells
 	parallel int          // above 0: one of spread's additional circuits
+	shared   lane         // not zero: groups share the circuit, and mailbox is zero
+	group    bool         // its mailboxes are groups'
 }
 
 // keyFor returns the key of the circuit that Do uses. Large cells save processor time, which is the limit only
 // next to the nodes. Elsewhere they cost more: a whole one for each short request or answer adds a quarter to a
 // file's traffic, and does not fit TCP's first window.
 func (n *Network) keyFor(purpose string, mailbox ident.MailboxID) key {
-	return key{purpose: purpose, mailbox: mailbox, bulk: purpose == PurposeFile && n.line.trip() < localTrip}
+	return n.route(key{purpose: purpose, mailbox: mailbox, bulk: purpose == PurposeFile && n.line.trip() < localTrip})
 }
 
 // class returns the cell class of k's circuits.
@@ -53,7 +55,9 @@ type slot struct {
 	lock chan struct{}
 	c    *openCircuit // guarded by Network.mu
 	used time.Time
-	load int // unfinished transfers that spread has assigned to it
+	load int // unfinished transfers that spread has assigned to it, or the subscriptions of a lane
+	// the mailboxes that were assigned to a lane
+	mailboxes map[ident.MailboxID]bool
 
 	heading ident.NodeID // the replica of the circuit that is being built; zero: its path is not chosen yet
 }
@@ -143,14 +147,9 @@ func (n *Network) remember(k key) {
 func (n *Network) maintainPool(ctx context.Context) error {
 	for sleep(ctx, maintainEvery) {
 		n.recoverFromJump()
-		ready := map[key]*slot{}
 		var retired []*openCircuit
 		n.mu.Lock()
-		for _, k := range n.recent {
-			if s := n.pool[k]; s != nil && s.current() == nil && time.Since(s.used) < readyFor {
-				ready[k] = s
-			}
-		}
+		ready := n.toRebuild()
 		var short []*openCircuit
 		for k, s := range n.pool {
 			switch {
@@ -160,7 +159,7 @@ func (n *Network) maintainPool(ctx context.Context) error {
 			case s.c != nil && !s.c.usable():
 				retired = append(retired, s.c)
 				s.c = nil
-			case s.c == nil && len(s.lock) == 0 && time.Since(s.used) >= readyFor:
+			case s.c == nil && len(s.lock) == 0 && s.load == 0 && time.Since(s.used) >= readyFor:
 				delete(n.pool, k)
 			}
 		}
@@ -185,6 +184,18 @@ func (n *Network) maintainPool(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// toRebuild returns the slots of recent destinations that have no circuit, as far as the pool has room: surplus would
+// otherwise retire each at once. n.mu is held.
+func (n *Network) toRebuild() map[key]*slot {
+	ready, room := map[key]*slot{}, maxPool-n.circuitsLocked()
+	for _, k := range n.recent {
+		if s := n.pool[k]; s != nil && s.current() == nil && time.Since(s.used) < readyFor && len(ready) < room {
+			ready[k] = s
+		}
+	}
+	return ready
 }
 
 // makeRoom reserves room in the pool for a circuit that is about to be built, retiring others if necessary.

@@ -192,11 +192,19 @@ const (
 	missedMax = 2
 )
 
+func (c *openCircuit) pingPause() time.Duration {
+	pause := pingMin + rand.N(pingMax-pingMin)
+	if c.group {
+		return pause * onion.GroupSlowdown
+	}
+	return pause
+}
+
 // runKeepalive sends credit when it is due, and periodic PINGs. It ends the circuit after missedMax PINGs
 // without any incoming cell.
 func (c *openCircuit) runKeepalive(ctx context.Context) {
 	unanswered, heard := 0, int64(0)
-	timer := time.NewTimer(pingMin + rand.N(pingMax-pingMin))
+	timer := time.NewTimer(c.pingPause())
 	defer timer.Stop()
 	for {
 		select {
@@ -215,7 +223,7 @@ func (c *openCircuit) runKeepalive(ctx context.Context) {
 			switch now := c.heard.Load(); {
 			case unanswered > 0 && now != heard, unanswered == 0 && !c.subscribed():
 				unanswered = 0
-				timer.Reset(pingMin + rand.N(pingMax-pingMin))
+				timer.Reset(c.pingPause())
 			case unanswered == missedMax:
 				c.end(fault.New(fault.Unavailable, "use circuit", "%d PINGs without an answer", unanswered))
 				return

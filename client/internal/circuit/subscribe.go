@@ -18,11 +18,14 @@ import (
 // then resubscribes from its stored cursor.
 func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build func() []byte, sign SignFunc,
 	handle func(envelope.Envelope) error) error {
-	c, err := n.circuit(ctx, key{purpose: PurposeInbox, mailbox: mailbox})
+	k, release := n.subscriptionKey(mailbox)
+	defer release()
+	c, err := n.circuit(ctx, k)
 	if err != nil {
 		n.note(err)
 		return err
 	}
+	n.noteSubscription(mailbox, c.path.Storage)
 	if err := c.acquireStream(ctx); err != nil {
 		return err
 	}

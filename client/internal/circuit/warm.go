@@ -19,7 +19,7 @@ func (n *Network) Warm(purpose string, mailbox ident.MailboxID, check bool, besi
 		n.warm(func(ctx context.Context) { _, _ = n.circuit(ctx, k) })
 	}
 	if check {
-		n.warm(func(ctx context.Context) { n.warmCheck(ctx, k, besides) })
+		n.warm(func(ctx context.Context) { n.warmCheck(ctx, k, mailbox, besides) })
 	}
 }
 
@@ -54,17 +54,17 @@ func (n *Network) warmEarly() {
 }
 
 // warmCheck builds the circuits for Ask in addition to that of k, as soon as the path of k is chosen.
-func (n *Network) warmCheck(ctx context.Context, k key, besides []ident.NodeID) {
+func (n *Network) warmCheck(ctx context.Context, k key, mailbox ident.MailboxID, besides []ident.NodeID) {
 	for {
 		planned := n.planned.Watch()
 		if first, ok := n.storageOf(k); ok {
-			swarm, _ := n.Directory().SwarmOf(k.mailbox)
-			others := n.others(k.mailbox, swarm.Replicas, []ident.NodeID{first})
+			swarm, _ := n.Directory().SwarmOf(mailbox)
+			others := n.others(mailbox, swarm.Replicas, []ident.NodeID{first})
 			if i := slices.IndexFunc(others, func(id ident.NodeID) bool { return !slices.Contains(besides, id) }); i >= 0 {
 				others = others[i : i+1]
 			}
 			for _, id := range others {
-				check := key{purpose: PurposeCheck, mailbox: k.mailbox, storage: id}
+				check := n.route(checkKey(mailbox, id))
 				n.warm(func(ctx context.Context) { _, _ = n.circuit(ctx, check) })
 			}
 			return

@@ -27,6 +27,8 @@ type Followed struct {
 	// Unproven marks a mailbox whose initial cursor came from a single node. If no other replica has reached
 	// that cursor, the mailbox is read from the beginning.
 	Unproven bool
+	// Alike, if not nil, returns how many mailboxes of this kind are followed. They share the traffic of idle checks.
+	Alike func() int
 }
 
 // Confirmer checks the envelopes from a mailbox's subscriptions against other replicas. On a mismatch it
@@ -115,6 +117,9 @@ func (f *Confirmer) Run(ctx context.Context) {
 	for quiet := idleCheckFirst; ctx.Err() == nil; {
 		moved := f.of.Moved.Watch()
 		if f.unconfirmed() == 0 {
+			if f.of.Alike != nil {
+				quiet = max(quiet, min(time.Duration(f.of.Alike())*idleCheckFirst, idleCheckMax))
+			}
 			t := time.NewTimer(retry.Jitter(quiet/2, quiet))
 			select {
 			case <-moved:

@@ -48,7 +48,7 @@ type Tunables struct {
 	GroupPatience time.Duration // likewise for one of several devices
 	// maximum size in bytes of a group's log in memory
 	GroupLog         int
-	MaxSubscriptions int // maximum number of groups followed at once
+	MaxSubscriptions int // groups followed at once if the network does not say; see GroupCapacity
 	// idle time after which a group yields its subscription to another
 	Quiet time.Duration
 	// how long document changes are batched after a delta; the first change is sent immediately

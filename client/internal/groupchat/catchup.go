@@ -136,8 +136,11 @@ func (c *Groups) CatchUpAll(ctx context.Context, current Current) error {
 	if err != nil {
 		return err
 	}
+	if c.deferred {
+		c.kickEach(ids)
+	}
 	var g errgroup.Group // one group's failure must not cancel the others
-	g.SetLimit(catchUpAtOnce)
+	g.SetLimit(catchUpAtOnce(len(ids)))
 	for _, id := range ids {
 		g.Go(func() error {
 			if w := c.worker(id); w != nil && current.covers(w) {
@@ -157,4 +160,10 @@ func (c *Groups) CatchUpAll(ctx context.Context, current Current) error {
 	return g.Wait()
 }
 
-const catchUpAtOnce = 4 // groups
+// catchUpAtOnce returns how many of n groups are fetched at a time. One that shares no circuit may need a second.
+func catchUpAtOnce(n int) int {
+	if n > core.MaxUnshared {
+		return 32
+	}
+	return 12
+}

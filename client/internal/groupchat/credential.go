@@ -20,6 +20,20 @@ import (
 // the newest certificates before admitting the account. Other members fetch the certificates and verify it
 // when the member's first message arrives.
 
+// verifiedAtOnce is the largest group whose members are also verified before they write. The traffic of that grows
+// with the square of the group's size.
+const verifiedAtOnce = 20
+
+// isVerified reports whether a member's account is known to vouch for its signing key. It starts no verification.
+func (c *Groups) isVerified(tx *store.Tx, g *group, m *groups.Member) bool {
+	good, known := tx.GroupVouched(g.ID, m.Account, m.Joined)
+	if !known {
+		chain, _, _ := c.groupChain(tx, m.Account) // without a chain nothing is known
+		good, _ = vouched(chain, g.ID, m)
+	}
+	return good
+}
+
 // vouchKey identifies one period of membership.
 type vouchKey struct {
 	group   ident.GroupID

@@ -21,7 +21,7 @@ func (c *Groups) FindCurrent(ctx context.Context) Current {
 	var mu sync.Mutex
 	current := Current{}
 	var g errgroup.Group
-	g.SetLimit(catchUpAtOnce)
+	g.SetLimit(catchUpAtOnce(len(ids)))
 	for _, id := range ids {
 		w := c.worker(id)
 		if w == nil {

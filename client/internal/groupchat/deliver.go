@@ -31,26 +31,11 @@ func (c *Groups) storeMessage(ctx context.Context, leg store.Delivery) (path ide
 		if err := c.checkRepaired(tx, g); err != nil {
 			return nil, nil, err
 		}
-		leg.Sealed = tx.DeliverySealed(leg.ID) // a rebase discards it
-		if leg.Sealed == nil || leg.Certs != uint64(g.state.Generation()) ||
-			core.SealExpired(leg, c.core.Net.Now()) {
-			if !checked && c.mayBeStored(tx, g, leg) {
-				restored = c.core.SuspectsRestore(tx)
-				return nil, nil, errMayBeStored
-			}
-			s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
-			if err != nil {
-				return nil, nil, err
-			}
-			leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
-			tx.SealDelivery(leg.ID, leg.Sealed, leg.Certs)
+		if err := c.reseal(tx, g, &leg, checked); err != nil {
+			restored = c.core.SuspectsRestore(tx)
+			return nil, nil, err
 		}
-		tx.DropGroupTasks(g.ID, taskQuiet) // the message may be stored long before it is read back
-		generation := g.state.Generation()
-		put := envelope.Store{Namespace: envelope.GroupMail, TTL: mailTTL, IfGeneration: &generation,
-			Body: leg.Sealed}
-		c.markForPush(&put, g.ID, leg.Body)
-		return put, seedKey{g.state.WriteKey()}, nil
+		return c.storeOf(tx, g, leg), seedKey{g.state.WriteKey()}, nil
 	}
 	path, err = c.toGroup(ctx, &leg, build)
 	if errors.Is(err, errMayBeStored) {
@@ -77,6 +62,35 @@ func (c *Groups) storeMessage(ctx context.Context, leg store.Delivery) (path ide
 		}
 	}
 	return path, err
+}
+
+// reseal encrypts a message again unless its ciphertext is current. Errors: errMayBeStored, unless checked is set,
+// and those of sealGroup.
+func (c *Groups) reseal(tx *store.Tx, g *group, leg *store.Delivery, checked bool) error {
+	leg.Sealed = tx.DeliverySealed(leg.ID) // a rebase discards it
+	if leg.Sealed != nil && leg.Certs == uint64(g.state.Generation()) && !core.SealExpired(*leg, c.core.Net.Now()) {
+		return nil
+	}
+	if !checked && c.mayBeStored(tx, g, *leg) {
+		return errMayBeStored
+	}
+	s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
+	if err != nil {
+		return err
+	}
+	leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
+	tx.SealDelivery(leg.ID, leg.Sealed, leg.Certs)
+	return nil
+}
+
+// storeOf returns the operation that stores a sealed message.
+func (c *Groups) storeOf(tx *store.Tx, g *group, leg store.Delivery) envelope.Store {
+	tx.DropGroupTasks(g.ID, taskQuiet) // the message may be stored long before it is read back
+	generation := g.state.Generation()
+	put := envelope.Store{Namespace: envelope.GroupMail, TTL: mailTTL, IfGeneration: &generation,
+		Body: leg.Sealed}
+	c.markForPush(&put, g.ID, leg.Body)
+	return put
 }
 
 var errMayBeStored = errors.New("an earlier attempt may have stored the message")

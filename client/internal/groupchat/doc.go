@@ -9,7 +9,8 @@
 //
 // Files:
 //
-//	engine.go, failure.go, pool.go, request.go   workers, the limit on subscriptions, requests
+//	engine.go, failure.go, request.go            the stored groups, and requests
+//	worker.go, pool.go                           workers, and the limit on subscriptions
 //	follow.go, log.go, mail.go, catchup.go       reading the mailbox in order
 //	forkcheck.go, left_out.go                    findings that several replicas must confirm
 //	absence.go                                   catching up after slots or messages have expired

@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -55,6 +52,7 @@ type Groups struct {
 	waiters  map[int64]int   // number of waiters by change
 	failures map[int64]error // why changes were abandoned, for their waiters
 
+	deferred  bool          // see Defer
 	started   chan struct{} // closed once workers can be started
 	startOnce sync.Once
 
@@ -70,7 +68,7 @@ type Groups struct {
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox) *Groups {
 	e := &Groups{core: c, people: p, convs: r, out: out, syncOwn: in.Sync, known: map[ident.GroupID]*group{},
 		workers: map[ident.GroupID]*worker{}, started: make(chan struct{}),
-		pool: circuitPool{most: c.Tunables.MaxSubscriptions, least: c.Tunables.Quiet,
+		pool: circuitPool{most: c.GroupCapacity, least: c.Tunables.Quiet,
 			held: map[ident.GroupID]*lease{}},
 		waiters: map[int64]int{}, failures: map[int64]error{}, failed: make(chan error, 1)}
 	e.scheduler.init()
@@ -79,7 +77,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), e.handleInvitationMail)
 	in.OnReceipt(e.invitationsDelivered)
 	out.OnLost(e.invitationLost)
-	out.Register(store.DeliveryGroup, outbox.Deliverer{Try: e.deliver, DeniedForGood: true,
+	out.Register(store.DeliveryGroup, outbox.Deliverer{Try: e.deliver, TryAll: e.deliverAll, DeniedForGood: true,
 		Namespace: envelope.GroupMail})
 	out.Register(store.DeliveryErase, outbox.Deliverer{Try: e.deliverErase})
 	out.Register(store.DeliveryGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.handoverStored,
@@ -89,168 +87,6 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	c.OnRestored(e.onRestored)
 	c.OnAdopted(func(tx *store.Tx, _ *core.Effects, _ *account.Adoption) error { return e.renewAsks(tx) })
 	return e
-}
-
-// Run owns every goroutine of the groups until ctx ends or the local store fails.
-func (c *Groups) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return c.runWorkers(ctx) })
-	g.Go(func() error { return c.runScheduler(ctx) })
-	return g.Wait()
-}
-
-// runWorkers starts a worker for each active group. It returns when ctx ends and all workers have stopped.
-func (c *Groups) runWorkers(ctx context.Context) error {
-	c.mu.Lock()
-	c.ctx = ctx
-	c.mu.Unlock()
-	c.startOnce.Do(func() { close(c.started) })
-	defer func() {
-		c.mu.Lock()
-		c.ctx = nil
-		c.mu.Unlock()
-		c.wg.Wait()
-	}()
-	var ids []ident.GroupID
-	err := c.core.View(func(tx *store.Tx) error {
-		for _, id := range tx.GroupIDs() {
-			if g, err := c.get(tx, id); err == nil && (g.lives() || g.cancelsJoin()) {
-				ids = append(ids, id)
-			}
-		}
-		return tx.Err()
-	})
-	if err != nil {
-		return err
-	}
-	for _, id := range ids {
-		c.kick(id)
-	}
-	select {
-	case err := <-c.failed:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// kick wakes the worker of a group, starting one if necessary.
-func (c *Groups) kick(id ident.GroupID) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ctx == nil {
-		return
-	}
-	w := c.workers[id]
-	if w == nil {
-		mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
-		if err != nil {
-			return // invalid group ID
-		}
-		w = &worker{c: c, id: id, mailbox: mailbox, wake: make(chan struct{}, 1),
-			backoffs: map[int64]backoff{},
-			learnt:   map[ident.AccountID]int{}, suspect: map[ident.AccountID]int{}}
-		w.confirmer = c.core.Confirmer(w.followed())
-		c.workers[id] = w
-		ctx := c.ctx
-		c.wg.Go(func() { w.run(ctx) })
-		return
-	}
-	w.kick()
-}
-
-// kickAll makes every worker retry immediately when the network is back.
-func (c *Groups) kickAll() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, w := range c.workers {
-		w.kick()
-	}
-}
-
-func (w *worker) kick() {
-	w.changed.Fire()
-	notify.Wake(w.wake)
-}
-
-// worker runs the loops of one group.
-type worker struct {
-	c       *Groups
-	id      ident.GroupID
-	mailbox ident.MailboxID
-	changed notify.Broadcast // status, role or generation may have changed
-	wake    chan struct{}    // there is work for runChanges
-
-	mu    sync.Mutex
-	ahead *scouted // result of scout; nil: nothing beyond the state
-
-	early atomic.Pointer[subscription] // see followEarly
-	stuck atomic.Bool                  // the follow loop has refused the nodes' log
-
-	confirmer *core.Confirmer // confirms the envelopes that the follow loop applies
-	asks      sync.Mutex      // held while requests to the admins are read
-
-	log          heldLog      // read while joining; the follow loop owns it and unopenedSlot
-	unopenedSlot envelope.Seq // commit whose slot failed to decrypt; the own mailbox was synced since
-
-	lost     int         // races lost in a row; runChanges owns this and the following fields
-	recent   []time.Time // times of this device's latest commits
-	askedAt  time.Time   // when the join request was last stored
-	selfJoin *selfJoin   // nil: no self-join in progress
-	backoffs map[int64]backoff
-	renewal  [32]byte // hash of the commit that started a generation for the next admission
-
-	recheck backoff // when to recheck the warning
-
-	noise time.Time // last log read for an undecryptable message; owned by the follow loop
-
-	learnt map[ident.AccountID]int // certificate fetches per requester
-	grant  int                     // how many requests the next commit may grant; 0: as many as fit
-	// rejections of commits that added only this account
-	suspect map[ident.AccountID]int
-}
-
-// worker returns the worker of a group, or nil.
-func (c *Groups) worker(id ident.GroupID) *worker {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.workers[id]
-}
-
-// run runs the worker's loops until ctx ends or the group is deleted.
-func (w *worker) run(ctx context.Context) {
-	all, stop := context.WithCancel(ctx)
-	defer stop()
-	var wg sync.WaitGroup
-	wg.Go(func() { w.confirmer.Run(all) })
-	wg.Go(func() { w.runAskReader(all) })
-	for _, loop := range []func(context.Context) error{w.follow, w.administer, w.runChanges} {
-		wg.Go(func() {
-			defer stop()
-			err := loop(all)
-			if cause := storeFailure(err); cause != nil {
-				w.c.fail(cause)
-			} else if err != nil && all.Err() == nil {
-				w.c.core.Log.Error("group not followed", "error", err)
-			}
-		})
-	}
-	wg.Wait()
-	w.c.ended(ctx, w)
-}
-
-// ended unregisters a stopped worker, and starts a new one if it was kicked in the meantime.
-func (c *Groups) ended(ctx context.Context, w *worker) {
-	c.mu.Lock()
-	delete(c.workers, w.id)
-	c.mu.Unlock()
-	if ctx.Err() != nil {
-		return
-	}
-	c.Moved.Fire() // release the group's waiters
-	if len(w.wake) > 0 {
-		c.kick(w.id)
-	}
 }
 
 // lives reports whether the group can still change.

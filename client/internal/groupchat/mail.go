@@ -105,7 +105,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 // followed describes the follow loop's position to the Confirmer, which checks it against a second replica.
 func (w *worker) followed() core.Followed {
 	return core.Followed{Mailbox: func() ident.MailboxID { return w.mailbox }, Moved: &w.c.Moved,
-		Unproven: true,
+		Unproven: true, Alike: w.c.followed,
 		Reader: func() (core.Reader, error) {
 			p, err := w.subscription(w.memberSubscription)
 			if err != nil || len(p.namespaces) < len(memberNamespaces) {

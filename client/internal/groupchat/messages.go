@@ -48,7 +48,7 @@ func (c *Groups) groupBody(tx *store.Tx, fx *core.Effects, g *group, m *groups.M
 	if body == nil {
 		return tx.Err()
 	}
-	verified, err := c.verifyMember(tx, fx, g, m.Sender)
+	verified, err := c.verifyMember(tx, g, m.Sender, body.GetKind() == nil && !content.IsPlaceholder(body))
 	if err != nil {
 		c.core.Log.Debug("group message dropped", "error", err)
 		return tx.Err()
@@ -107,20 +107,24 @@ func (c *Groups) memberProfile(tx *store.Tx, fx *core.Effects, g *group, id iden
 	}
 	if name := profile.GetName(); p.Name == "" && name != "" {
 		p.Name, p.NameAt = naming.Clean(name), provisionalNameAt
+		tx.SetPicture(id, profile.GetPicture().GetPreview(), provisionalNameAt) // the held profile ends with the process
 		c.people.Save(tx, p)
 	}
 }
 
 // verifyMember reports whether a member's account is known to vouch for its signing key. An error means that
-// the member is an impostor.
-func (c *Groups) verifyMember(tx *store.Tx, fx *core.Effects, g *group,
-	id ident.AccountID) (verified bool, err error) {
+// the member is an impostor. silent is set if the member has only introduced itself.
+func (c *Groups) verifyMember(tx *store.Tx, g *group, id ident.AccountID, silent bool) (verified bool, err error) {
 	m := g.state.Member(id)
 	if id == c.core.Me {
 		return true, nil
 	}
 	if m == nil {
 		return false, nil // no longer a member
+	}
+	_, known := tx.GroupVouched(g.ID, id, m.Joined)
+	if silent && !known && len(g.state.Members()) > verifiedAtOnce {
+		return c.isVerified(tx, g, m), nil
 	}
 	err = c.checkGroupCredential(tx, g.ID, m)
 	if errors.Is(err, fault.Denied) {

@@ -9,16 +9,16 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Each group is followed over its own circuit, so that no node learns which groups a device is in, but a
-// guard limits the circuits per client. A device with more groups follows them in rotation: the longest idle
-// group yields to the longest waiting one. If all are busy, the group with the oldest lease yields.
+// A guard limits the circuits per client, and a circuit the subscriptions. A device with more groups than those allow
+// follows them in rotation: the longest idle group yields to the longest waiting one. If all are busy, the group with
+// the oldest lease yields.
 
 // maxLease is the multiple of circuitPool.least after which even a busy group yields.
 const maxLease = 10
 
 // circuitPool leases circuits to groups.
 type circuitPool struct {
-	most  int           // maximum number of groups followed at once
+	most  func() int    // maximum number of groups followed at once
 	least time.Duration // idle time after which a group yields
 
 	mu      sync.Mutex
@@ -125,12 +125,12 @@ func (t *circuitPool) due(h *lease) time.Time {
 // arrange grants free leases to waiters and, if waiters remain, ends the lease that is due first. t.mu must
 // be held.
 func (t *circuitPool) arrange() {
-	now := time.Now()
+	now, most := time.Now(), t.most()
 	var rest []*waiter
 	for _, w := range t.waiting {
 		h := t.held[w.id]
 		switch {
-		case h != nil && h.ended, h == nil && len(t.held) >= t.most:
+		case h != nil && h.ended, h == nil && len(t.held) >= most:
 			rest = append(rest, w)
 			continue
 		case h == nil:

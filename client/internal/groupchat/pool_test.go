@@ -10,7 +10,7 @@ import (
 )
 
 func testTurns(most int) *circuitPool {
-	return &circuitPool{most: most, least: 30 * time.Second, held: map[ident.GroupID]*lease{}}
+	return &circuitPool{most: func() int { return most }, least: 30 * time.Second, held: map[ident.GroupID]*lease{}}
 }
 
 func groupNo(n byte) ident.GroupID { return ident.GroupID{ident.GroupType, n} }

@@ -128,6 +128,9 @@ func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	}
 	c.convs.EndDraft(tx, row.Conversation, ms)
 	c.pool.hurry(id) // a reply may follow
+	if c.deferred {
+		fx.Then(func() { c.kick(id) })
+	}
 	c.convs.EmitQueued(fx, &row)
 	return conv.Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}, tx.Err()
 }

@@ -47,6 +47,6 @@ func (c *Groups) IsVerified(tx *store.Tx, id ident.GroupID, account ident.Accoun
 	if err != nil || !g.opens() {
 		return false
 	}
-	verified, _ := c.verifyMember(tx, nil, g, account)
+	verified, _ := c.verifyMember(tx, g, account, false)
 	return verified
 }

@@ -102,7 +102,8 @@ func (c *Groups) viewState(tx *store.Tx, g *group, asks []store.GroupAsk, out *V
 	for _, ask := range asks {
 		leaving[ask.Account] = leaving[ask.Account] || ask.Kind == askLeave
 	}
-	for _, m := range s.Members() {
+	members := s.Members()
+	for _, m := range members {
 		v := Member{Account: m.Account, Name: c.people.Name(tx, m.Account), Role: roleOf(m.Role),
 			Status: "member", Joined: m.Joined}
 		if m.Joined > 1 {
@@ -111,7 +112,13 @@ func (c *Groups) viewState(tx *store.Tx, g *group, asks []store.GroupAsk, out *V
 		if leaving[m.Account] {
 			v.Status = "removing"
 		}
-		v.Unverified = m.Account != c.core.Me && c.checkGroupCredential(tx, g.ID, m) != nil
+		switch {
+		case m.Account == c.core.Me:
+		case len(members) > verifiedAtOnce:
+			v.Unverified = !c.isVerified(tx, g, m)
+		default:
+			v.Unverified = c.checkGroupCredential(tx, g.ID, m) != nil
+		}
 		out.Members = append(out.Members, v)
 	}
 	for _, id := range s.Invited() {

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -17,10 +18,10 @@ import (
 // Messages queued for one mailbox, for example after an hour offline, are sent in one request: the nodes store
 // all of them in order, or none. Special cases are left to deliver.
 
-// batchable reports whether a delivery can be sent in a batch: it is sealed direct mail with no failed attempt.
+// batchable reports whether a delivery can be sent in a batch: it is sealed mail with no failed attempt.
 func batchable(leg store.Delivery, now time.Time) bool {
-	return (leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt) && leg.Sealed != nil &&
-		leg.Attempts <= 0 && !core.SealExpired(leg, now)
+	mail := leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt || leg.Kind == store.DeliveryGroup
+	return mail && leg.Sealed != nil && leg.Attempts <= 0 && !core.SealExpired(leg, now)
 }
 
 // fitBatch returns the longest prefix of legs that can be sent together. A batch is no larger than the largest
@@ -58,22 +59,22 @@ func (o *Outbox) batchAfter(first, last store.Delivery) (legs []store.Delivery, 
 // envelope is. If launch sends nothing, alone is the number of deliveries to try individually.
 func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []store.Delivery,
 	after *envelope.Hash) (f *flight, alone int, err error) {
-	p, err := o.people.Lookup(ident.AccountID(legs[0].Peer))
-	if err != nil || p.AccessKey() == nil { // without an access key, each message needs a proof of work
+	send, err := o.senderOf(legs[0], after)
+	if err != nil {
 		return nil, len(legs), nil //nolint:nilerr // the attempt at the first reports the error
 	}
-	o.core.Warm(core.PurposeSend, p.Mailbox())
+	mailbox, _ := o.core.MailboxOf(legs[0].Peer) // the request fails without one
+	o.core.Warm(core.PurposeSend, mailbox)
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	f = &flight{done: make(chan struct{})}
-	var mail []envelope.Store
 	for _, leg := range legs {
 		var ok bool
 		if ok, err = o.checkSendable(ctx, leg); !ok { // withdrawing it may have dropped later ones too
 			break
 		}
-		f.legs, f.size, mail = append(f.legs, leg), f.size+len(leg.Sealed), append(mail, o.mailOf(&p, leg))
+		f.legs, f.size = append(f.legs, leg), f.size+len(leg.Sealed)
 	}
-	if err == nil && len(mail) > 0 { // withdraw must know which messages may have been stored
+	if err == nil && len(f.legs) > 0 { // withdraw must know which messages may have been stored
 		err = o.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 			for _, leg := range f.legs {
 				tx.NoteBatched(leg.ID)
@@ -81,18 +82,41 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 			return tx.Err()
 		})
 	}
-	if err != nil || len(mail) == 0 {
+	if err != nil || len(f.legs) == 0 {
 		stop()
 		return nil, 0, err
 	}
-	if n := len(mail); n > 1 && n == len(legs) {
-		f.last = new(envelope.HashOf(p.Mailbox(), envelope.Inbox, [envelope.KeySize]byte{}, mail[n-1].Body))
+	if n := len(f.legs); n > 1 && n == len(legs) && o.deliverers[legs[0].Kind].TryAll == nil {
+		f.last = new(envelope.HashOf(mailbox, envelope.Inbox, [envelope.KeySize]byte{}, f.legs[n-1].Sealed))
 	}
 	requests.Go(func() {
 		defer close(f.done)
 		defer stop()
-		f.path, f.err = o.core.MailAfter(core.NoteStorage(ctx, &f.by), core.PurposeSend, p.Mailbox(),
-			p.AccessKey(), after, mail...)
+		f.path, f.err = send(core.NoteStorage(ctx, &f.by), f.legs)
 	})
 	return f, 0, nil
+}
+
+var errNeedsWork = errors.New("without an access key, each message needs a proof of work")
+
+// senderOf returns the function that sends a batch which begins with first. after is as for launch.
+func (o *Outbox) senderOf(first store.Delivery,
+	after *envelope.Hash) (func(context.Context, []store.Delivery) (ident.Path, error), error) {
+	if all := o.deliverers[first.Kind].TryAll; all != nil {
+		return all, nil
+	}
+	p, err := o.people.Lookup(ident.AccountID(first.Peer))
+	if err != nil {
+		return nil, err
+	}
+	if p.AccessKey() == nil {
+		return nil, errNeedsWork
+	}
+	return func(ctx context.Context, legs []store.Delivery) (ident.Path, error) {
+		var mail []envelope.Store
+		for _, leg := range legs {
+			mail = append(mail, o.mailOf(&p, leg))
+		}
+		return o.core.MailAfter(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), after, mail...)
+	}, nil
 }

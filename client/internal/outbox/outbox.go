@@ -96,6 +96,9 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 type Deliverer struct {
 	// Try makes one attempt and returns the path of the acknowledged store.
 	Try func(context.Context, store.Delivery) (ident.Path, error)
+	// TryAll, if not nil, stores several sealed deliveries with one request, in order, or none. After an error each
+	// is tried by itself.
+	TryAll func(context.Context, []store.Delivery) (ident.Path, error)
 	// Done, if not nil, runs in the transaction that records the acknowledgement.
 	Done func(*store.Tx, store.Delivery)
 	// DeniedForGood makes Denied a permanent failure.

@@ -72,7 +72,7 @@ func (s *Service) Send(ctx context.Context, r sessionapi.SendRequest) ([]Sent, e
 		return nil, err
 	}
 	out.Files = set.files
-	c, err := s.sess.Online(ctx)
+	c, err := s.sess.OnlineToSend(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -66,6 +66,20 @@ func (s *Session) Online(ctx context.Context) (*client.Client, error) {
 	return c, nil
 }
 
+// OnlineToSend is Online for a command that shows nothing new. If it starts the client, that follows no group without
+// need.
+func (s *Session) OnlineToSend(ctx context.Context) (*client.Client, error) {
+	c, err := s.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !s.Forwarded && !s.LongRunning && s.stopRun == nil {
+		c.DeferGroups()
+	}
+	s.Start(ctx, c)
+	return c, nil
+}
+
 // Linger waits briefly until receipts and copies for the account's other devices have been sent. Anything
 // left stays in the outbox. A forwarded command does not wait, because its client keeps running.
 func (s *Session) Linger(ctx context.Context, c *client.Client) {
