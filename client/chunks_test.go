@@ -123,7 +123,7 @@ func (d *device) file(t *testing.T, id ident.MessageID) client.Attachment {
 	return client.Attachment{}
 }
 
-// TestFilesAreKeptAsLongAsAsked: 14 days, or as long as their sender wants and the cluster allows.
+// TestFilesAreKeptAsLongAsAsked: keep-days and a spare day, or as long as their sender wants and the cluster allows.
 func TestFilesAreKeptAsLongAsAsked(t *testing.T) {
 	testenv.Slow(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
@@ -147,9 +147,9 @@ func TestFilesAreKeptAsLongAsAsked(t *testing.T) {
 		must(t, err)
 		long, err := send(20 * day)
 		must(t, err)
-		time.Sleep(15 * day)
+		time.Sleep(16 * day)
 		if _, err := bob.OpenAttachment(patient(t), short); !errors.Is(err, client.ErrNotFound) {
-			t.Errorf("after 15 days: got %v, want NotFound", err)
+			t.Errorf("after 16 days: got %v, want NotFound", err)
 		}
 		in, err := bob.OpenAttachment(patient(t), long)
 		must(t, err)

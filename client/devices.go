@@ -33,6 +33,10 @@ type Device struct {
 	// change of the device list that the cluster has lost. Linking, revoking or renaming a device now would
 	// conflict with that change, which only Restore with NoWait repairs. Warn the user before doing so.
 	Awaited bool
+
+	// RemovalAt is set from a week before a device is removed for having been offline for longer than KeepDays. It
+	// stays in the account if it comes online before then.
+	RemovalAt time.Time
 }
 
 // PendingLink is a device that has the recovery phrase and requests to be linked. Code is shown on its
@@ -51,6 +55,10 @@ type DeviceEvent struct {
 	At     time.Time
 	By     *ident.DeviceID // the device that made it; nil if the phrase did, or if it is not known
 }
+
+// KeepDays returns for how many days the cluster keeps mail and files, as far as this device knows. A device that
+// comes online within that time has missed nothing.
+func (c *Client) KeepDays() int { return c.core.KeepDays() }
 
 // Devices returns the account's devices, pending link requests and past changes from local state. Call
 // SyncToHeads first for current data.
@@ -80,9 +88,12 @@ func (c *Client) Devices(ctx context.Context) (Devices, error) {
 		}
 	})
 	err := c.core.View(func(tx *store.Tx) error {
-		awaited := c.devices.Awaited(tx)
+		awaited, removals := c.devices.Awaited(tx), c.devices.Removals(tx)
 		for i := range out.Devices {
 			out.Devices[i].Awaited = slices.Contains(awaited, out.Devices[i].ID)
+			if at, ok := removals[out.Devices[i].ID]; ok {
+				out.Devices[i].RemovalAt = at.Time()
+			}
 		}
 		for _, l := range c.devices.PendingLinks(tx) {
 			out.Pending = append(out.Pending, pendingLink(l))

@@ -278,6 +278,9 @@ func TestFileExpiresWhenItSays(t *testing.T) {
 			_, err = bob.reopen(t).SaveAttachment(patient(t), original, t.TempDir())
 			must(t, err)
 			time.Sleep(10 * time.Minute)
+			if keep == 0 {
+				time.Sleep(day) // the upload's spare time
+			}
 			carol = carol.reopen(t)
 			carol.sendFile(t, bob.id(), lost{"other", 1}) // only writes advance the clock of these mailboxes
 			if _, err := carol.OpenAttachment(patient(t), forwarded); !errors.Is(err, client.ErrNotFound) {

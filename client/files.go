@@ -135,6 +135,9 @@ func (c *Client) sealFiles(ctx context.Context, m *Outgoing) (taken []attachment
 			Preview:    f.Preview, Waveform: f.Waveform})
 		if err == nil {
 			t.SetLife(m.Keep)
+			if m.Keep == 0 && m.wait > 0 {
+				c.files.Prolong(&t, m.wait)
+			}
 			taken = append(taken, t)
 			if f.Size != 0 && t.File.GetSize() != uint64(f.Size) {
 				err = fault.New(fault.Invalid, "send file", "%q changed while it was read: it had %d bytes, then %d",

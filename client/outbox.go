@@ -38,6 +38,9 @@ func (c *Client) Idle(ctx context.Context) error {
 		}
 		if busy == 0 {
 			c.push.Flush(ctx)
+			if online, _ := c.core.Link.Get(); online && c.core.Keys.CheckActive("") == nil {
+				c.devices.TryPublishDayKeys(ctx)
+			}
 			return c.histories.WaitRepairs(ctx, histories.Outgoing)
 		}
 		select {

@@ -30,8 +30,7 @@ import (
 // The files of a scheduled message are attached to a note to self, which uploads them and reaches all devices
 // and their event subscribers. The message forwards the files, and the note is then deleted.
 
-// filesWithin is how far ahead a message with files can be scheduled. Nodes keep files for 14 days, and the
-// recipients need time to download them.
+// filesWithin is how far ahead a message with files can be scheduled. They wait on the nodes meanwhile.
 const filesWithin = 7 * 24 * time.Hour
 
 // othersAfter is how long other devices wait for the creating device to send a message.
@@ -65,7 +64,7 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 		return Scheduled{}, fault.New(fault.Invalid, op, "%s has passed", at.Format(time.RFC3339))
 	case files && at.Sub(now) > filesWithin:
 		return Scheduled{}, fault.New(fault.Invalid, op,
-			"a message with files can be scheduled at most 7 days ahead, because nodes keep files for 14")
+			"a message with files can be scheduled at most 7 days ahead, because its files wait on the nodes")
 	case files && m.Keep != 0 && at.Sub(now) >= m.Keep:
 		return Scheduled{}, fault.New(fault.Invalid, op, "the message's files would have expired by then")
 	}
@@ -150,6 +149,7 @@ func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
 // noteFiles puts the files of a message into a note to self.
 func (c *Client) noteFiles(ctx context.Context, s *Scheduled) error {
 	sent, err := c.Send(ctx, c.core.Me, Outgoing{Files: s.out.Files, Forward: s.out.Forward, Keep: s.out.Keep,
+		wait: s.At.Sub(c.core.Net.Now()),
 		Text: "files for a message scheduled at " + s.At.UTC().Format("2006-01-02 15:04 MST")})
 	if err != nil {
 		return err

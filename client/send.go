@@ -39,7 +39,7 @@ type Outgoing struct {
 	Files   []File       // uploaded before the message is sent
 	Forward []Attachment // files of other messages; at most MaxFiles in all, whose previews are shrunk to fit
 	// Keep is how long nodes keep Files, from a minute to the cluster's limit. 0 means as long as the
-	// message, 14 days.
+	// message: see Client.KeepDays.
 	Keep time.Duration
 
 	Link *Link // preview of a link in Text, or nil
@@ -48,6 +48,7 @@ type Outgoing struct {
 	Automatic bool
 
 	files []*bodyv1.Attachment // as encoded in the body
+	wait  time.Duration        // until the message that forwards Files is due
 }
 
 // Sent identifies a message that Send has stored in the outbox.

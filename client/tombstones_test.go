@@ -2,12 +2,8 @@ package client_test
 
 import (
 	"testing"
-	"time"
 
-	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 func TestTombstoneIsDroppedOnceAllDevicesHaveFetched(t *testing.T) {
@@ -34,7 +30,10 @@ func TestTombstoneIsDroppedOnceAllDevicesHaveFetched(t *testing.T) {
 		}
 		alice2 = alice2.reopen(t)
 		must(t, alice2.SyncToHeads(patient(t)))
-		settle(t, alice2, alice1)
+		for range 4 {
+			settle(t, alice2, alice1, alice2)
+			k.pass(day)
+		}
 		for _, d := range []*device{alice1, alice2} {
 			if d.HasTombstone(contact) {
 				t.Errorf("%s keeps the tombstone after all devices have fetched", d.cfg.Label)
@@ -43,39 +42,19 @@ func TestTombstoneIsDroppedOnceAllDevicesHaveFetched(t *testing.T) {
 	})
 }
 
-// interrupted is a network whose cluster signs a directory every hour since start, except during one outage.
-type interrupted struct {
-	client.Network
-	start        time.Time
-	from, length time.Duration
-}
-
-func (n interrupted) Directory() *directory.Directory {
-	elapsed := n.Now().Sub(n.start).Truncate(time.Hour)
-	down := min(max(elapsed-n.from, 0), n.length)
-	return &directory.Directory{
-		Version:  1 + uint64((elapsed-down)/time.Hour),
-		IssuedAt: unixms.Of(n.start.Add(elapsed)),
-	}
-}
-
-func TestTombstoneIsKeptFor32DaysAfterAnOutage(t *testing.T) {
+func TestTombstoneOutlastsKeepDays(t *testing.T) {
 	testenv.Slow(t)
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
-		const outage = 100 * day
-		k, start := &clock{}, time.Now()
-		cfg := k.config(t, cluster, "alice")
-		cfg.SetNetwork(func(inner client.Network) client.Network {
-			return interrupted{Network: inner, start: start, from: day, length: outage}
-		})
-		alice, _ := createWith(t, cfg, "Alice")
+		cluster.SetLimit("keep-days", 90)
+		k := &clock{}
+		alice, _ := createWith(t, k.config(t, cluster, "alice"), "Alice")
 		bob, _ := createWith(t, k.config(t, cluster, "bob"), "Bob")
 		befriend(t, alice, bob)
 		contact := bob.id()
 		bob.stop()
 		must(t, alice.Contact(contact).Remove(t.Context()))
 		settle(t, alice)
-		k.pass(day + outage)
+		k.pass(113 * day)
 		run := func(days int) {
 			for range days { // in longer steps, this clock loses the keys that prompt a report
 				settle(t, alice)
@@ -83,13 +62,13 @@ func TestTombstoneIsKeptFor32DaysAfterAnOutage(t *testing.T) {
 			}
 			settle(t, alice)
 		}
-		run(31)
+		run(6)
 		if !alice.HasTombstone(contact) {
-			t.Error("the tombstone is gone 31 days after the outage")
+			t.Error("the tombstone is gone after 119 days")
 		}
-		run(4)
+		run(6)
 		if alice.HasTombstone(contact) {
-			t.Error("the tombstone remains 35 days after the outage")
+			t.Error("the tombstone remains after 125 days")
 		}
 	})
 }

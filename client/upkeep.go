@@ -95,10 +95,10 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	// A failing task does not stop the others.
 	var failed error
 	for _, task := range []func(context.Context) error{
-		c.noteOnline, c.devices.NoteOutage, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
+		c.noteOnline, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
 		c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
-		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.SnapshotIfDue, c.devices.RotateIfDue,
-		c.devices.EraseSeeds, c.devices.CollectTombstones, c.devices.CheckQuota,
+		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.SnapshotIfDue,
+		c.devices.WarnOfSilence, c.devices.RotateIfDue, c.devices.EraseSeeds, c.devices.CollectTombstones, c.devices.CheckQuota,
 		func(ctx context.Context) error { return c.out.FailExpired(ctx, c.in.Sync) },
 	} {
 		failed = errors.Join(failed, task(ctx))
@@ -108,10 +108,10 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	}
 	return errors.Join(failed, c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		c.core.NoteTime(tx, c.core.EstimatedTime())
-		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-core.SeenFor)))
-		// Deletions must outlast the window in which devices compare their records.
-		tx.ForgetChanges(history.WindowStart(c.core.NowMS()).Add(-24 * time.Hour))
-		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-core.SeenFor)))
+		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
+		// Deletions must outlast the window in which devices compare their records, and any absence.
+		tx.ForgetChanges(min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory())))
+		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		tx.PruneJournal(unixms.Of(c.core.Net.Now().Add(-core.JournalLife)))
 		if n := tx.Number(store.MetaUnreadable); n > 0 {
 			tx.SetNumber(store.MetaUnreadable, 0)

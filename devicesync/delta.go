@@ -30,8 +30,8 @@ const maxPacked = 4 * MaxDelta
 // maxAheadMS is how far a device's timestamp may be ahead of the time at which the node stored it.
 const maxAheadMS = 10 * 60_000
 
-// tombLifeMS is the lifetime of a tombstone. It exceeds the longest time that a device can be offline and stay in its
-// account while the cluster runs.
+// tombLifeMS is the lifetime of a tombstone. Where devices may be offline for longer, the caller of
+// Collect passes an earlier time.
 const tombLifeMS = 45 * 86_400_000
 
 func encodeEntries(version uint8, entries []entry) []byte {

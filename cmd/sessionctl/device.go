@@ -171,15 +171,15 @@ func (a *app) historySendCommand() *cobra.Command {
 		Use: "history-send [DEVICE]",
 		Long: `history-send copies all conversations to another device, with their states, reactions and
 edits. The other device keeps what it has. A new device gets this automatically from the
-device that links it; use the command if that was declined or interrupted for more than
-two weeks, or if another device has more. A device that was linked with --no-history, and
+device that links it; use the command if that was declined or interrupted for too
+long, or if another device has more. A device that was linked with --no-history, and
 any that it has linked, can pass on only the messages since then.
 
 All files that this device has follow the messages, newest first. The nodes hold about 1 GB
 of them at a time, so for more both devices must be online, together or in turns.
 
 DEVICE is an ID, an ID prefix or a label; the default is the newest other device. The
-cluster stores the encrypted history until that device fetches it, for two weeks at most.
+cluster stores the encrypted history until that device fetches it, as long as it keeps mail.
 After Ctrl-C, the next command or the daemon resumes the transfer.`,
 		Example: `  sessionctl device history-send
   sessionctl device history-send "kitchen tablet" --files-limit 2000`,

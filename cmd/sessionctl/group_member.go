@@ -40,9 +40,9 @@ func (a *app) groupAddCommand() *cobra.Command {
 		}, writeSummary)
 	c.Long = `add invites people, including anyone who was banned or who lost or declined an invitation.
 Someone who has you as a contact joins as soon as one of their devices is online, even if
-none of yours is. Others must accept the invitation, which is valid once and for 14 days.
---history lets them read recent messages, as far back as this device has keys: about 16
-days.`
+none of yours is. Others must accept the invitation, which is valid once and as long as the
+cluster keeps mail. --history lets them read recent messages, as far back as this device
+has keys: about 16 days.`
 	historyFlag(c, &r.History)
 	c.Flags().StringVar(&r.Wait, "wait", "invited", "wait until they are `STATE`: invited or joined")
 	choices(c, "wait", "invited", "joined")

@@ -58,7 +58,7 @@ and 7 if the keys are lost.`,
 			}
 			if r.Lost {
 				a.Warn("part of the profile could not be read, so messages may be lost: the cluster keeps " +
-					"only the last two weeks, and nothing that was only on this device")
+					"only recent mail, and nothing that was only on this device")
 			}
 			if told := a.Answer("profile.repair", doc, func(w io.Writer, st render.Style) {
 				writeRepair(w, st, doc)

@@ -176,6 +176,9 @@ func printStatus(w io.Writer, s *node.Status) error {
 	if len(s.Caveats) > 0 {
 		fmt.Fprintf(w, "\nuntil more nodes join:\n  %s\n", strings.Join(s.Caveats, "\n  "))
 	}
+	for _, p := range s.Suggestions {
+		fmt.Fprintf(w, "\nsuggestion: %s\n  try: %s\n", p.What, p.Try)
+	}
 	return printProblems(w, s.Problems)
 }
 

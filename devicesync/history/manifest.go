@@ -34,7 +34,7 @@ const (
 	repair = 3
 )
 
-// TTL is how long the mailbox, its chunks and the manifest live, in seconds.
+// TTL is how long the mailbox, its chunks and the manifest live at least, in seconds.
 const TTL = 14 * 24 * 3600
 
 // Manifest locates and decrypts a history. It must be sent only to the account's own devices.

@@ -13,12 +13,16 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// RecordsAhead is how many days' records are published, today's included; below RecordsLow a device publishes
-// more.
 const (
-	RecordsAhead = 16
-	RecordsLow   = 14
+	// FirstRecords is the number of day records that a new generation is stored with.
+	FirstRecords = 16
+	// RecordsPerRequest is the maximum number of days for Publish.
+	RecordsPerRequest = 19
 )
+
+// RecordsAhead returns how many days' records are published, today's included, where mail waits for keepDays. A
+// device publishes more when the last is less than keepDays ahead.
+func RecordsAhead(keepDays int) int { return keepDays + 2 }
 
 // Change is a generation change as one atomic batch (docs/formats.md, section 5.9).
 type Change struct {
@@ -357,8 +361,14 @@ func (s *State) changeOps(rng io.Reader, plan *changePlan, cert *Cert, gen *gene
 		}
 		ops = append(ops, envelope.Store{Namespace: envelope.Vault, Key: WrapKey(plan.g), Body: wrap})
 	}
-	for i := range uint32(RecordsAhead) {
-		day := cert.Day() + i
+	records, err := firstRecordOps(rng, gen, cert, 0, FirstRecords)
+	return append(ops, records...), err
+}
+
+// firstRecordOps returns the operations that store the records of a new generation's days from one offset up to another.
+func firstRecordOps(rng io.Reader, gen *generation, cert *Cert, from, to int) (ops []envelope.Op, err error) {
+	for i := from; i < to; i++ {
+		day := cert.Day() + uint32(i)
 		seed, _ := gen.ck.seedOf(day)
 		op, err := recordOp(rng, gen, cert, day, expandDay(seed), cert.Created)
 		if err != nil {
@@ -384,20 +394,19 @@ func recordOp(rng io.Reader, gen *generation, cert *Cert, day uint32, keys *dayK
 	return envelope.Store{Namespace: envelope.Days, Key: DayKey(day), TTL: uint32(ttl), Body: body}, nil
 }
 
-// Publish builds the batch that publishes the day records, from today on, for which have returns false; it is
-// nil if none is missing. Each store is conditional on the certificate log, so a superseded generation publishes
+// Publish builds the batch that publishes the records of days, except those before the generation; it is nil if
+// none is left. Each store is conditional on the certificate log, so a superseded generation publishes
 // nothing. Errors: Stale (a newer generation is known, or this device is not part of the account), Invalid (the
 // clock is far off), Internal (rng failed).
-func (s *State) Publish(rng io.Reader, have func(day uint32) bool, now time.Time) (*envelope.Request, error) {
+func (s *State) Publish(rng io.Reader, days []uint32, now time.Time) (*envelope.Request, error) {
 	if s.gen == nil || s.revoked || s.chain.G() != s.gen.g {
 		return nil, fault.New(fault.Stale, "publish day records",
 			"this device is not at the newest generation")
 	}
 	req := &envelope.Request{Mailbox: s.mailbox, Authority: s.gen.auth.Public(), Mode: envelope.All}
 	cert := s.chain.Head()
-	for i := range uint32(RecordsAhead) {
-		day := max(Day(now), cert.Day()) + i
-		if have(day) {
+	for _, day := range days {
+		if day < cert.Day() {
 			continue
 		}
 		keys, ok := s.dayKeys(DayVersion{s.gen.g, day})

@@ -546,12 +546,12 @@ func TestMissingRecordsArePublished(t *testing.T) {
 	now := testStart
 	alice := newPerson(t, 1, now)
 	s := alice.devices[0]
-	if req, err := s.Publish(rand.Reader, func(uint32) bool { return true }, now); err != nil || req != nil {
+	if req, err := s.Publish(rand.Reader, nil, now); err != nil || req != nil {
 		t.Fatalf("nothing is missing: got %v, %v", req, err)
 	}
 	now = now.Add(10 * 24 * time.Hour)
 	last := Day(now) + 5
-	req, err := s.Publish(rand.Reader, func(d uint32) bool { return d <= last }, now)
+	req, err := s.Publish(rand.Reader, daysFrom(last+1, 10), now)
 	if err != nil || len(req.Ops) != 10 {
 		t.Fatalf("got %v, %v, want 10 records", req, err)
 	}
@@ -564,4 +564,11 @@ func TestMissingRecordsArePublished(t *testing.T) {
 	if in, err := s.Open(e, nobody); err != nil || !in.Verified {
 		t.Errorf("note to self: got %+v, %v", in, err)
 	}
+}
+
+func daysFrom(first uint32, n int) (days []uint32) {
+	for i := range uint32(n) {
+		days = append(days, first+i)
+	}
+	return days
 }

@@ -38,7 +38,7 @@ type TombReason uint8
 const (
 	TombRevoked   TombReason = 1
 	TombRecovered TombReason = 2 // dropped by a recovery from the phrase
-	TombSilent    TombReason = 3 // inactive for SilentDays
+	TombSilent    TombReason = 3 // inactive for SilentDays or more
 )
 
 // Tombstone records a device that was removed.

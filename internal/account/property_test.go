@@ -55,7 +55,7 @@ func (w *world) pass(d time.Duration) {
 		if _, err := p.catchUp(s, w.now); err != nil {
 			w.t.Fatal(err)
 		}
-		req, err := s.Publish(rand.Reader, func(uint32) bool { return false }, w.now)
+		req, err := s.Publish(rand.Reader, daysFrom(Day(w.now), FirstRecords), w.now)
 		if err != nil {
 			w.t.Fatal(err)
 		}

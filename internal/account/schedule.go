@@ -22,8 +22,9 @@ const (
 	rotateSpread = 20 * time.Hour
 )
 
-// SilentDays is how many days a device may be inactive before the next generation excludes it.
-const SilentDays = 16
+// SilentDays returns after how many days of inactivity a device may be removed where mail waits for keepDays. The
+// margin covers the rounding of Device.LastSeen, and a device's last hours without a report.
+func SilentDays(keepDays int) int { return keepDays + 2 }
 
 // RotationDue returns when this device creates the next generation, unless another does first. ok is false if
 // the device is not part of the account, or knows of a newer generation.
@@ -48,29 +49,23 @@ func turn(id ident.AccountID, g ident.Generation, device ident.DeviceID) time.Du
 	return time.Duration(ms) * time.Millisecond
 }
 
-// Silent returns the other devices that have been inactive for SilentDays at t. It never includes this device.
-func (s *State) Silent(t time.Time) (out []ident.DeviceID) {
-	for _, d := range s.devices {
-		if d.ID != s.device && Day(t) >= d.LastSeen && Day(t)-d.LastSeen >= SilentDays {
-			out = append(out, d.ID)
-		}
-	}
-	return out
-}
-
-// RemovedAsSilent reports whether this device was revoked after it had been inactive for SilentDays. It cannot read
-// its tombstone, so it compares the day on which it was last seen with that of the generation that left it out.
-func (s *State) RemovedAsSilent() bool {
+// SilentBeforeRemoval returns for how many days this device had been inactive when it was revoked, or 0 if it was
+// not or a recovery replaced it. It cannot read its tombstone, so it compares the day on which it was last seen with
+// that of the generation that left it out.
+func (s *State) SilentBeforeRemoval() int {
 	i := slices.IndexFunc(s.devices, func(d Device) bool { return d.ID == s.device })
 	if s.gen == nil || !s.revoked || i < 0 {
-		return false
+		return 0
 	}
 	for _, l := range s.log {
 		if l.Cert.G > s.gen.g {
-			return l.Cert.Kind != CertRecover && l.Cert.Day() >= s.devices[i].LastSeen+SilentDays
+			if l.Cert.Kind == CertRecover {
+				return 0
+			}
+			return max(int(l.Cert.Day())-int(s.devices[i].LastSeen), 0)
 		}
 	}
-	return false
+	return 0
 }
 
 // SealFetched seals a CopyFetched, which tells the other devices that this one has fetched and opened all mail

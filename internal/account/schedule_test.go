@@ -83,13 +83,10 @@ func TestGenerationsFallDueWithinAWeekOneDeviceAtATime(t *testing.T) {
 	}
 }
 
-func TestSilentDevicesAreLeftOutAndASoleDeviceNever(t *testing.T) {
+func TestSilentDevicesAreLeftOut(t *testing.T) {
 	now := testStart
 	alice := newPerson(t, 1, now)
 	sole := alice.devices[0]
-	if got := sole.Silent(now.Add(400 * 24 * time.Hour)); len(got) != 0 {
-		t.Errorf("a sole device is silent to itself: %v", got)
-	}
 	second, third := alice.link("second", now), alice.link("third", now)
 	for _, s := range alice.devices {
 		if _, err := alice.catchUp(s, now); err != nil {
@@ -105,15 +102,15 @@ func TestSilentDevicesAreLeftOutAndASoleDeviceNever(t *testing.T) {
 	}
 	alice.acknowledge(third, now, now)
 	alice.acked(sole, now)
-	if got := sole.Silent(testStart.Add(15 * 24 * time.Hour)); len(got) != 0 {
-		t.Errorf("after 15 days: got %v, want nobody", got)
+	for _, d := range reload(t, sole).Devices() {
+		want := map[ident.DeviceID]uint32{second.Device(): Day(testStart), third.Device(): Day(now)}[d.ID]
+		if d.ID != sole.Device() && d.LastSeen != want {
+			t.Errorf("%s was last seen on day %d, want %d", d.Label, d.LastSeen, want)
+		}
 	}
-	at := testStart.Add(SilentDays * 24 * time.Hour)
-	if got := reload(t, sole).Silent(at); !slices.Equal(got, []ident.DeviceID{second.Device()}) {
-		t.Fatalf("after 16 days: got %v, want the second device", got)
-	}
+	at := testStart.Add(16 * 24 * time.Hour)
 	old := sole.VaultGen()
-	a := alice.rotate(sole, Rotation{Silent: sole.Silent(at)}, at)
+	a := alice.rotate(sole, Rotation{Silent: []ident.DeviceID{second.Device()}}, at)
 	if !slices.Equal(a.Removed, []ident.DeviceID{second.Device()}) || sole.VaultGen() == old {
 		t.Errorf("got %v removed and data key of generation %d, want the second device and a new key",
 			a.Removed, sole.VaultGen())
@@ -124,6 +121,9 @@ func TestSilentDevicesAreLeftOutAndASoleDeviceNever(t *testing.T) {
 	}
 	if _, err := alice.catchUp(second, at); !errors.Is(err, fault.Denied) || !second.Revoked() {
 		t.Errorf("the silent device: got %v, revoked %v", err, second.Revoked())
+	}
+	if days := second.SilentBeforeRemoval(); days != 16 {
+		t.Errorf("the silent device was away for %d days, want 16", days)
 	}
 	if _, err := alice.catchUp(third, at); err != nil || third.Revoked() {
 		t.Errorf("the third device: got %v", err)

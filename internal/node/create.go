@@ -26,8 +26,9 @@ const founderFile = "founder-invitation"
 // Founding configures Create.
 type Founding struct {
 	Site
-	Cluster string // its name
-	Open    bool   // users need no invitation
+	Cluster  string // its name
+	Open     bool   // users need no invitation
+	KeepDays int    // 0 is the default
 }
 
 // Founded describes the node that Create or Restore has written.
@@ -55,6 +56,7 @@ func Create(ctx context.Context, f Founding) (*Founded, error) {
 		c.Advertise.Client = withLANAddress(ctx, c)
 	}
 	c.BootstrapExpect, c.Swarms, c.Limits.InviteOnly = 1, 1, !f.Open
+	c.Limits.KeepDays = f.KeepDays
 	var seeds [3]private.Key
 	for i := range seeds {
 		if seeds[i], err = private.Draw(rand.Reader); err != nil {

@@ -28,7 +28,7 @@ func foundEmbedded(ctx context.Context, cfg EmbeddedConfig, plan Plan) (*directo
 	var h *backup.Header
 	var err error
 	if cfg.Backup == nil {
-		made, err = Create(ctx, Founding{Site: site, Cluster: cfg.Name, Open: !cfg.InviteOnly})
+		made, err = Create(ctx, Founding{Site: site, Cluster: cfg.Name, Open: !cfg.InviteOnly, KeepDays: cfg.KeepDays})
 	} else if h, err = backup.ReadHeader(cfg.Backup); err == nil {
 		made, err = Restore(ctx, site, h, cfg.Backup)
 	}

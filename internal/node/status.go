@@ -36,10 +36,11 @@ type Status struct {
 
 	Limits map[string]uint64 `json:"limits"` // directory.Limits, by their names
 
-	Users   int         `json:"users"`   // known to the cluster, and not revoked
-	Caveats []string    `json:"caveats"` // what the cluster is too small to provide
-	Ports   []PortCheck `json:"ports"`
-	Blocked int         `json:"blocked_ports"` // on running nodes
+	Users       int             `json:"users"`       // known to the cluster, and not revoked
+	Caveats     []string        `json:"caveats"`     // what the cluster is too small to provide
+	Suggestions []StatusProblem `json:"suggestions"` // improvements of a cluster that works
+	Ports       []PortCheck     `json:"ports"`
+	Blocked     int             `json:"blocked_ports"` // on running nodes
 
 	// The newest backup that a node which answers has recorded. Both are absent if there is none.
 	LastBackup  int64  `json:"last_backup,omitempty"`
@@ -126,7 +127,8 @@ func (n *Node) Status(ctx context.Context) Status {
 		Node: n.id.String(), Name: n.cfg.Name, Cluster: n.file.Name,
 		UptimeMS: time.Since(n.started).Milliseconds(),
 		Cut:      n.faults.IsCut(), Nodes: []NodeStatus{}, Swarms: []SwarmStatus{},
-		Problems: []StatusProblem{}, Moves: []string{}, Limits: map[string]uint64{},
+		Problems: []StatusProblem{}, Suggestions: []StatusProblem{},
+		Moves: []string{}, Limits: map[string]uint64{},
 		Caveats: []string{}, Ports: []PortCheck{},
 	}
 	c, err := n.running()
@@ -156,16 +158,18 @@ func (n *Node) Status(ctx context.Context) Status {
 // that selects the node, such as "--ops 127.0.0.1:7703". An ops listener is read-only, so commands that
 // change the cluster get the node's configuration instead.
 func (s *Status) Whole(program, target string) {
-	for i := range s.Problems {
-		rest, ok := strings.CutPrefix(s.Problems[i].Try, "swarmd ")
-		if !ok {
-			continue
+	for _, list := range [][]StatusProblem{s.Problems, s.Suggestions} {
+		for i := range list {
+			rest, ok := strings.CutPrefix(list[i].Try, "swarmd ")
+			if !ok {
+				continue
+			}
+			at := target
+			if strings.HasPrefix(target, "--ops ") && !shows.MatchString(rest) {
+				at = ""
+			}
+			list[i].Try = strings.TrimSpace(program + " " + rest + " " + at)
 		}
-		at := target
-		if strings.HasPrefix(target, "--ops ") && !shows.MatchString(rest) {
-			at = ""
-		}
-		s.Problems[i].Try = strings.TrimSpace(program + " " + rest + " " + at)
 	}
 }
 
@@ -230,6 +234,24 @@ func (s *Status) add(c cluster.Status) {
 			m.First, m.Last, m.From, m.To, m.Behind))
 	}
 	s.countRelays(c.ShortestPath)
+	s.suggestKeepDays()
+}
+
+// suggestKeepDays proposes the default of new clusters to an upgraded one. The estimate assumes that all data is
+// mail and files of the last keep-days, and so errs on the high side.
+func (s *Status) suggestKeepDays() {
+	if s.DirectoryVersion == 0 || s.Limits["keep-days"] != directory.MinKeepDays {
+		return
+	}
+	fullest := s.DiskBytes
+	for _, n := range s.Nodes {
+		fullest = max(fullest, n.DiskBytes)
+	}
+	s.Suggestions = append(s.Suggestions, StatusProblem{
+		What: fmt.Sprintf("people who are away for more than %d days miss messages and files; to keep them for %d "+
+			"days, a node needs up to %s of disk instead of %s", directory.MinKeepDays, directory.DefaultKeepDays,
+			Bytes(fullest*directory.DefaultKeepDays/directory.MinKeepDays), Bytes(fullest)),
+		Try: fmt.Sprintf("swarmd limit set keep-days=%d", directory.DefaultKeepDays)})
 }
 
 // move describes the progress of a swarm's replica move, or returns "" if there is none.

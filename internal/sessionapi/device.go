@@ -17,6 +17,8 @@ type Device struct {
 	AddedAt  Millis `json:"added_at"`
 	LastSeen Millis `json:"last_seen"`
 	Status   string `json:"status"`
+	// RemovalAt is set from a week before a device is removed for having been offline for too long.
+	RemovalAt *Millis `json:"removal_at,omitempty"`
 }
 
 // PendingLink is a device that asks to be linked. A person compares its code with the screen of that device.
@@ -36,8 +38,12 @@ type DeviceEvent struct {
 
 // DeviceOf returns the document for a device.
 func DeviceOf(d client.Device) Device {
-	return Device{ID: d.ID.String(), Label: d.Label, This: d.This, AddedAt: Millis(d.AddedAt),
+	out := Device{ID: d.ID.String(), Label: d.Label, This: d.This, AddedAt: Millis(d.AddedAt),
 		LastSeen: Millis(d.LastSeen), Status: d.Status}
+	if !d.RemovalAt.IsZero() {
+		out.RemovalAt = new(Millis(d.RemovalAt))
+	}
+	return out
 }
 
 // DevicesOf returns the document for all devices of an account.

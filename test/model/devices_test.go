@@ -24,18 +24,16 @@ type device struct {
 	stop func() // ends Run; nil while the device is off
 	heal func() // reconnects it; nil unless it is cut off
 
-	born       time.Time
-	parent     *device // the device that linked it, or nil
-	noHistory  bool
-	limitedBy  *device           // the device without history whose limit it has: itself, an ancestor, or nil
-	tooOld     map[*message]bool // the history that it was linked without
-	excluded   bool              // a recovery removed it
-	removedAt  time.Time         // never while it belongs to the account
-	mayBeGone  bool              // an attempt to remove it failed, possibly after taking effect
-	connected  spans             // it ran and was not cut off
-	online     spans             // it was connected, and the cluster had no fault
-	silence    time.Duration     // uptime of the cluster since it was last online
-	maxSilence time.Duration
+	born      time.Time
+	parent    *device // the device that linked it, or nil
+	noHistory bool
+	limitedBy *device           // the device without history whose limit it has: itself, an ancestor, or nil
+	tooOld    map[*message]bool // the history that it was linked without
+	excluded  bool              // a recovery removed it
+	removedAt time.Time         // never while it belongs to the account
+	mayBeGone bool              // an attempt to remove it failed, possibly after taking effect
+	connected spans             // it ran and was not cut off
+	online    spans             // it was connected, and the cluster had no fault
 }
 
 func (d *device) String() string { return d.name }
@@ -156,9 +154,6 @@ func (m *model) reconnect(d *device) {
 // noteConnections brings the devices' spans up to date.
 func (m *model) noteConnections() {
 	for _, d := range m.devices() {
-		if _, ok := d.online.covering(span{time.Now().Add(-opportunity), time.Now()}); ok {
-			d.silence = 0
-		}
 		d.connected.set(d.stop != nil && d.heal == nil)
 		d.online.set(d.connected.isOpen() && m.faults.none() && !d.removed())
 	}

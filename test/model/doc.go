@@ -18,7 +18,8 @@
 //	check
 //
 // Newlines and semicolons separate commands, # starts a comment, and a word with spaces is quoted as in Go.
-// The optional first line sets the number of nodes: 1 (the default), 3 or 5. Accounts are capital letters
+// Optional first lines set the number of nodes, 1 (the default), 3 or 5, and the cluster's keep-days: "keep 14"
+// (90 by default; the command "keep-days" changes it later). Accounts are capital letters
 // other than G, and "account A" creates the device A1. Groups are G1, G2 and so on. A message has a lower-case
 // label, which is also its text. Nodes are numbered from 0. Durations are Go's, or days such as 15d.
 //
@@ -26,14 +27,15 @@
 // device that acts, which may be off. A command that fails is a finding, unless it is written after "try".
 // "repeat 3 send A1 B x$, sleep 1s" repeats commands, with the round's number for $.
 //
-// Time passes in three ways. With "sleep" everything runs, which costs a second or more of a processor per
-// hour. With "downtime" devices and nodes are off, which is free. "uptime" is downtime that devices take for
-// time in which the cluster ran. Afterwards the devices that ran before run again.
+// Time passes in two ways. With "sleep" everything runs, which costs a second or more of a processor per
+// hour. With "downtime" devices and nodes are off, which is free. "uptime" is the same, because devices do not
+// tell the two apart. Afterwards the devices that ran before run again.
 //
 // "check" ends all faults, turns all devices on, and gives them up to twelve minutes to satisfy the oracle.
 // Expectations do not wait. Their patterns are regular expressions:
 //
 //	expect A1 has x                     A1 shows the message x
+//	expect A1 opens x                   it can read the file of x
 //	expect A1 lacks x                   it does not, or shows only a deletion mark
 //	expect A1 state x "stored|read"     the delivery state matches
 //	expect A1 field x "reaction B" 👍   a field of the message matches; "" if it is absent
@@ -75,6 +77,7 @@
 //	MODEL_COUNT     instead, how many seeds to play from STARLING_SEED on
 //	MODEL_STEPS     steps of a history (120)
 //	MODEL_NODES     nodes at its start (by the seed's last digit: 3 for 3 and 7, 5 for 9, otherwise 1)
+//	MODEL_KEEP      its keep-days (14 for every third seed, otherwise 90)
 //	MODEL_CLASSES   classes of actions, such as messages,link; or changes to the default, such as
 //	                +restores,-months (all but restores)
 //	MODEL_SHRINK    runs to spend on shrinking a failing history (40); 0 turns shrinking off

@@ -24,6 +24,16 @@ func expectHas(m *model, c *call) {
 	m.expect(m.observe(c.device).readable(c.message), c, "lacks %v", c.message)
 }
 
+func expectOpens(m *model, c *call) {
+	s := m.observe(c.device).messages[c.message]
+	if s == nil || len(s.files) == 0 {
+		m.expect(false, c, "lacks the file of %v", c.message)
+		return
+	}
+	got, err := m.open(c.device, c.message, s.files[0])
+	m.expect(err == nil && got == c.message.file, c, "opens %v: got %q, %v", c.message, got, err)
+}
+
 func expectLacks(m *model, c *call) {
 	m.expect(!m.observe(c.device).readable(c.message), c, "has %v", c.message)
 }

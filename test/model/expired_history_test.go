@@ -12,7 +12,7 @@ func TestExpiredHistoryIsSentAgain(t *testing.T) {
 	t.Parallel()
 	for name, before := range map[string]string{"unsent": "off A1; off A2", "unread": "off A2"} {
 		t.Run(name, func(t *testing.T) {
-			out := withModel(t, 1, func(m *model) {
+			out := withModel(t, shortSetup, func(m *model) {
 				m.playText(`account A; account B; contacts A1 B1; send B1 A old; sleep 10s
 link A1 A2 no-history; link A1 A3 no-history; sleep 10s; ` + before)
 				m.playText("history A1 A2; sleep 1m; downtime 31d; check; expect A2 has old; expect A3 lacks old")
@@ -27,7 +27,7 @@ link A1 A2 no-history; link A1 A3 no-history; sleep 10s; ` + before)
 func TestSiblingReplacesTheHistoryOfARevokedDevice(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	out := withModel(t, 1, func(m *model) {
+	out := withModel(t, shortSetup, func(m *model) {
 		m.playText(`account A; account B; contacts A1 B1; send B1 A old; sleep 10s
 link A1 A2 no-history; link A1 A3 no-history; link A1 A4 history; sleep 10s; off A2`)
 		m.playText(`history A1 A2; sleep 1m; off A1; downtime 31d; on A2; sleep 1m; expect A2 lacks old

@@ -17,7 +17,6 @@ type clusterFaults struct {
 	vanished   []func() // each reconnects the host of a lost machine, whose name a restored cluster uses again
 	restore    func()   // returns the cluster to its backup; nil without one
 	backedUp   time.Time
-	versions   int // of the directory that passUptime has made
 }
 
 func (f *clusterFaults) none() bool { return len(f.crashed) == 0 && len(f.partitions) == 0 }
@@ -96,26 +95,11 @@ func passDowntime(m *model, c *call) {
 	m.withDevicesOff(func() { m.world.Off(m.t, c.duration) })
 }
 
-// passUptime is passDowntime that devices take for uptime of the cluster. They tell the two apart by the
-// directory, which has a version for each hour of uptime.
-func passUptime(m *model, c *call) {
-	m.withDevicesOff(func() {
-		m.world.Off(m.t, c.duration)
-		time.Sleep(electionTime)
-		for range int(c.duration.Hours()) {
-			m.must("make a version of the directory", m.touchDirectory())
-		}
-	})
-	for _, d := range m.devices() {
-		d.silence += c.duration
-		d.maxSilence = max(d.maxSilence, d.silence)
-	}
-}
-
-// touchDirectory toggles a limit that has no effect on an open cluster.
-func (m *model) touchDirectory() error {
+// setKeepDays changes the limit.
+func setKeepDays(m *model, c *call) {
+	time.Sleep(electionTime)
 	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
 	defer cancel()
-	m.faults.versions++
-	return m.world.SetLimit(ctx, "grace-days", uint64(10+m.faults.versions%2))
+	m.must("set keep-days", m.world.SetLimit(ctx, "keep-days", uint64(c.number)))
+	m.keep = min(m.keep, time.Duration(c.number)*day)
 }

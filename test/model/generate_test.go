@@ -12,9 +12,9 @@ import (
 
 // A history describes a random history.
 type history struct {
-	seed    uint64
-	steps   int
-	nodes   int
+	seed  uint64
+	steps int
+	setup
 	classes []string
 }
 
@@ -58,7 +58,7 @@ func (h history) play(t *testing.T) outcome {
 			bag = append(bag, slices.Repeat([]*action{a}, a.weight)...)
 		}
 	}
-	return withModel(t, h.nodes, func(m *model) {
+	return withModel(t, h.setup, func(m *model) {
 		m.playText(opening)
 		if slices.Contains(h.classes, classGroups) || slices.Contains(h.classes, classMembers) {
 			m.playText(fmt.Sprintf(groupOpening, choose(rand.New(rand.NewPCG(h.seed, 0)), sortedKeys(forms))))
@@ -107,7 +107,7 @@ func (m *model) epilogue(classes []string) string {
 				write(sender, a.name)
 			}
 		}
-		steps = append(steps, "sleep 70s", "downtime 15d")
+		steps = append(steps, "sleep 70s", fmt.Sprint("downtime ", m.keep+day))
 	}
 	if len(steps) == 0 {
 		return ""

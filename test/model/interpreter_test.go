@@ -48,6 +48,7 @@ type model struct {
 	claimed  []string // usernames; looking up the others would only cost their slow hash
 	journal  *journal
 	faults   clusterFaults
+	keep     time.Duration // the lowest keep-days so far
 
 	rollbacks []rollback
 
@@ -64,13 +65,14 @@ type outcome struct {
 }
 
 // withModel runs story on a new cluster in fake time.
-func withModel(t *testing.T, nodes int, story func(m *model)) (out outcome) {
+func withModel(t *testing.T, s setup, story func(m *model)) (out outcome) {
 	t.Helper()
 	log := newTranscript(t)
 	// One swarm per cluster is the cheapest; on five nodes a second one separates the accounts.
-	cfg := node.EmbeddedConfig{Nodes: nodes, Swarms: 1 + nodes/5, Logger: log.logger("nodes")}
+	cfg := node.EmbeddedConfig{Nodes: s.nodes, Swarms: 1 + s.nodes/5, KeepDays: s.keepDays, Logger: log.logger("nodes")}
 	swarmtest.SerialBubble(t, cfg, func(t *testing.T, w *swarmtest.World) {
-		m := &model{t: t, world: w, transcript: log, journal: newJournal(), played: script{nodes: nodes}}
+		m := &model{t: t, world: w, transcript: log, journal: newJournal(), played: script{setup: s},
+			keep: time.Duration(s.keepDays) * day}
 		w.Net.Shape(memnet.Quality{Delay: linkDelay})
 		// The default proof of work for a username takes seconds of a processor.
 		m.must("set the cost of usernames", w.SetLimit(t.Context(), "name-stamp-bits", 1))

@@ -90,17 +90,17 @@ type message struct {
 	unseenTimer time.Duration
 	resent      time.Time // when it was last resent; zero: never
 	resentBy    *device
-	replyTo     string    // a label
-	file        string    // the contents of its file, or ""
-	uploaded    time.Time // when the file was first sent
-	original    *message  // the message whose file it forwards, or nil
-	blocked     bool      // all devices of the recipient had blocked the author when it was written
-	changes     []write
-	deletions   []write           // of the message in one account; only by and at are set
-	cleared     map[*account]bool // the account may have removed it with others
-	readBy      map[*account]bool // the account has read the conversation since it was written
-	underWay    bool              // its device was running when it was queued, and so began to send it
-	withdrawn   bool              // its author removed it before it was acknowledged
+	replyTo     string // a label
+	file        string // the contents of its file, or ""
+
+	original  *message // the message whose file it forwards, or nil
+	blocked   bool     // all devices of the recipient had blocked the author when it was written
+	changes   []write
+	deletions []write           // of the message in one account; only by and at are set
+	cleared   map[*account]bool // the account may have removed it with others
+	readBy    map[*account]bool // the account has read the conversation since it was written
+	underWay  bool              // its device was running when it was queued, and so began to send it
+	withdrawn bool              // its author removed it before it was acknowledged
 }
 
 func (x *message) ref() client.Ref { return client.Ref{Author: x.from.account.id, ID: x.id} }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -26,25 +27,18 @@ const (
 	limitFormerMember  limit = "Former member"
 	limitNoHistory     limit = "No history"
 	limitOldMessage    limit = "Old message"
-	limitSilentDevice  limit = "Silent device"
 	limitRejoin        limit = "Rejoin"
 	limitForwardedFile limit = "Forwarded file"
 	limitRestore       limit = "Restore"
 )
 
 var limits = []limit{limitExpiry, limitFullMailbox, limitRemovedSender, limitWithdrawn, limitLostDevices,
-	limitFormerMember, limitNoHistory, limitOldMessage, limitSilentDevice, limitRejoin, limitForwardedFile,
+	limitFormerMember, limitNoHistory, limitOldMessage, limitRejoin, limitForwardedFile,
 	limitRestore}
 
 const (
 	// opportunity is how long a device must have been online before it is blamed for not sending or fetching.
 	opportunity = time.Minute
-	// retention is how long nodes keep messages and files.
-	retention = 14 * day
-	// maxSilence is the 16 days after which a device is omitted, less the day to which its last visit is known.
-	maxSilence = 15 * day
-	// receiptMemory is how long a recipient can tell whether a message has arrived.
-	receiptMemory = 60 * day
 	// linkMargin is how long after a link a message still counts as history, because clocks differ.
 	linkMargin = time.Second
 	// rejoinInterval is the longest time after which a member repeats its request to rejoin.
@@ -180,17 +174,21 @@ func attemptLimit(x *message, t transfer) limit {
 	return noLimit
 }
 
-// groupRetention is how long nodes keep group messages.
-const groupRetention = 30 * day
+// retention returns how long nodes keep the messages to a peer.
+func (m *model) retention(to peer) time.Duration {
+	if to.group != nil {
+		return max(m.keep, 30*day)
+	}
+	return m.keep
+}
+
+// receiptMemory returns how long a recipient can tell whether a message has arrived.
+func (m *model) receiptMemory() time.Duration { return max(m.keep+30*day, 60*day) }
 
 // repetitionLimit returns the limit by which x was stored a second time when it was acknowledged: its sender had
 // missed the first acknowledgement, and the nodes had dropped the message since.
 func repetitionLimit(x *message, stored, acknowledged time.Time) limit {
-	kept := retention
-	if x.to.group != nil {
-		kept = groupRetention
-	}
-	if acknowledged.Sub(stored) >= kept {
+	if acknowledged.Sub(stored) >= x.from.model.retention(x.to) {
 		return limitExpiry
 	}
 	return noLimit
@@ -219,7 +217,7 @@ func transferLimit(t transfer, a *account) limit {
 			return limitFormerMember
 		}
 	}
-	if !anyCouldFetch(t.stored.from.Add(retention)) {
+	if !anyCouldFetch(t.stored.from.Add(t.from.model.keep)) {
 		return limitExpiry
 	}
 	if !anyCouldFetch(clearedAt(t)) {
@@ -265,7 +263,7 @@ func historyLimit(d *device, x *message) limit {
 // repairs for messages from before its link.
 func missedChangeLimit(d *device, x *message, w write) limit {
 	t := transfer{w.by, x.conversation(w.by.account), sendingSpan(w.by, w.at)}
-	if w.by == d || couldFetch(d, t, earlier(t.stored.from.Add(retention), clearedAt(t))) {
+	if w.by == d || couldFetch(d, t, earlier(t.stored.from.Add(t.from.model.keep), clearedAt(t))) {
 		return noLimit
 	}
 	return historyLimit(d, x)
@@ -283,8 +281,8 @@ func (o *oracle) hiddenLimit(d, sibling *device, fact string) limit {
 
 // receiptLimit returns the limit by which x may count as failed although it arrived.
 func receiptLimit(x *message) limit {
-	age, to := time.Since(x.queued), x.to.account
-	if to != nil && age >= retention && (!to.trusts[x.from.account] || age >= receiptMemory) {
+	age, to, retention := time.Since(x.queued), x.to.account, x.from.model.keep
+	if to != nil && age >= retention && (!to.trusts[x.from.account] || age >= x.from.model.receiptMemory()) {
 		return limitExpiry
 	}
 	if to != nil && age >= retention && x.from.account.blockedSince(to, x.queued.Add(retention)) {
@@ -355,15 +353,15 @@ func draftLimit(d *device, text string) limit {
 
 // fileLimit returns the limit by which the file of x may be gone from the nodes.
 func fileLimit(x *message) limit {
-	if time.Since(x.uploaded) >= retention {
-		return limitExpiry
-	}
 	upload := x
 	for upload.original != nil {
 		upload = upload.original
 		if upload.deletedForEveryone() || upload.mayHaveExpired(time.Now()) {
 			return limitForwardedFile
 		}
+	}
+	if time.Since(sendingSpan(upload.from, upload.queued).from) >= x.from.model.keep {
+		return limitExpiry
 	}
 	for _, r := range x.from.model.rollbacks {
 		lost := (spans{sendingSpan(upload.from, upload.queued)}).overlaps(r.lost)
@@ -376,14 +374,26 @@ func fileLimit(x *message) limit {
 
 // standingLimit returns the limit by which d may be out of its account although no user removed it.
 func standingLimit(d *device) limit {
-	if d.maxSilence >= maxSilence {
-		return limitSilentDevice
+	warning := fmt.Sprintf("your device %q has been offline", d.name)
+	warned := slices.ContainsFunc(d.account.devices, func(e *device) bool {
+		return slices.ContainsFunc(d.model.journal.noticesOf(e), func(n string) bool { return strings.Contains(n, warning) })
+	})
+	if warned && d.longestAbsence() > d.model.keep {
+		return limitExpiry
 	}
 	return noLimit
 }
 
-// leaveTTL is the time to live of a leave request on the nodes.
-const leaveTTL = 30 * day
+// longestAbsence returns the longest time in which d has had no opportunity to fetch.
+func (d *device) longestAbsence() (longest time.Duration) {
+	last := d.born
+	for _, s := range d.online {
+		if until := earlier(s.until, time.Now()); until.Sub(s.from) >= opportunity {
+			longest, last = max(longest, s.from.Sub(last)), until
+		}
+	}
+	return max(longest, time.Since(last))
+}
 
 // departureLimit returns the limit by which a group may still list an account that has left it. views holds the
 // group as each device shows it that has its keys.
@@ -392,7 +402,7 @@ func departureLimit(s *membership, views []client.Group) limit {
 		return noLimit
 	}
 	hasAdmin := slices.ContainsFunc(views, func(v client.Group) bool { return v.Role == client.RoleAdmin })
-	if !hasAdmin || s.left.by.removed() && time.Since(s.left.at) >= leaveTTL {
+	if !hasAdmin || s.left.by.removed() && time.Since(s.left.at) >= max(s.left.by.model.keep, 30*day) {
 		return limitFormerMember
 	}
 	return noLimit

@@ -52,7 +52,6 @@ func sendText(ctx context.Context, m *model, c *call) error {
 func sendFile(ctx context.Context, m *model, c *call) error {
 	x := m.compose(ctx, c)
 	x.file = "the file of " + x.label
-	x.uploaded = x.queued
 	return m.send(ctx, x, client.Outgoing{Files: []client.File{{Name: "file.txt", Data: strings.NewReader(x.file)}}})
 }
 
@@ -82,7 +81,6 @@ func forward(ctx context.Context, m *model, c *call) error {
 	}
 	x := m.compose(ctx, c)
 	x.file = c.message.file
-	x.uploaded = c.message.uploaded
 	x.original = c.message
 	return m.send(ctx, x, client.Outgoing{Forward: found[0].Attachments})
 }

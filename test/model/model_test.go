@@ -19,12 +19,12 @@ const (
 
 // fixedHistories are played by every long run of the tests, and the first two by the gate.
 var fixedHistories = []history{
-	{seed: 4, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
-	{seed: 27, steps: defaultSteps, nodes: 3, classes: gateClasses},
-	{seed: 21, steps: defaultSteps, nodes: 1, classes: gateClasses},
-	{seed: 8, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
-	{seed: 14, steps: defaultSteps, nodes: 1, classes: defaultClasses()},
-	{seed: 29, steps: defaultSteps, nodes: 5, classes: gateClasses},
+	{seed: 4, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: defaultClasses()},
+	{seed: 27, steps: defaultSteps, setup: setup{nodes: 3, keepDays: 90}, classes: gateClasses},
+	{seed: 21, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: gateClasses},
+	{seed: 8, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: defaultClasses()},
+	{seed: 14, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: defaultClasses()},
+	{seed: 29, steps: defaultSteps, setup: setup{nodes: 5, keepDays: 90}, classes: gateClasses},
 }
 
 var gateClasses = []string{classMessages, classChanges, classSettings, classContacts, classTimers, classGroups,
@@ -72,7 +72,7 @@ func playPath(t *testing.T, path string) outcome {
 	if !slices.ContainsFunc(slices.Concat(s.lines...), asserts) {
 		t.Fatal("the script has neither a check nor an expectation")
 	}
-	return withModel(t, s.nodes, func(m *model) { m.play(s.lines...) })
+	return withModel(t, s.setup, func(m *model) { m.play(s.lines...) })
 }
 
 func playFile(t *testing.T, path string) {
@@ -114,7 +114,9 @@ func TestRandomHistories(t *testing.T) {
 	for _, seed := range seeds {
 		// Most histories run on one node, which is the cheapest and shows most faults of clients.
 		nodes := []int{1, 1, 1, 3, 1, 1, 1, 3, 1, 5}[seed%10]
-		runHistory(t, history{seed, number(t, "MODEL_STEPS", defaultSteps), number(t, "MODEL_NODES", nodes), selected})
+		keepDays := []int{90, 14, 90}[seed%3]
+		cluster := setup{number(t, "MODEL_NODES", nodes), number(t, "MODEL_KEEP", keepDays)}
+		runHistory(t, history{seed, number(t, "MODEL_STEPS", defaultSteps), cluster, selected})
 	}
 }
 
@@ -136,8 +138,8 @@ func runHistory(t *testing.T, h history) {
 		for _, f := range out.findings {
 			t.Logf("seed %d: %v", h.seed, f)
 		}
-		t.Logf("repeat with: MODEL_SEEDS=%d MODEL_NODES=%d MODEL_STEPS=%d MODEL_CLASSES=%s", h.seed, h.nodes, h.steps,
-			strings.Join(h.classes, ","))
+		t.Logf("repeat with: MODEL_SEEDS=%d MODEL_NODES=%d MODEL_KEEP=%d MODEL_STEPS=%d MODEL_CLASSES=%s", h.seed,
+			h.nodes, h.keepDays, h.steps, strings.Join(h.classes, ","))
 		runs := number(t, "MODEL_SHRINK", defaultShrinkRuns)
 		text := annotate(shrinkOutcome(t, out, runs))
 		if runs > 0 {

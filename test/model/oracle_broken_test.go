@@ -76,7 +76,7 @@ func hasKind(findings []finding, kind string) bool {
 func TestOracleRejectsFalsifiedViews(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	out := withModel(t, 1, func(m *model) {
+	out := withModel(t, shortSetup, func(m *model) {
 		m.playText(soundHistory)
 		for _, kind := range sortedKeys(falsifications) {
 			o := m.newOracle()
@@ -95,7 +95,7 @@ func TestOracleRejectsFalsifiedViews(t *testing.T) {
 func TestOracleRequiresAScheduledMessageThatASiblingSent(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	out := withModel(t, 1, func(m *model) {
+	out := withModel(t, shortSetup, func(m *model) {
 		m.playText(`account A; account B; contacts A1 B1; link A1 A2 history; sleep 10s
 schedule A2 B m1 20s; sleep 2s; off A2; sleep 4m
 on A2; sleep 2m; revoke A2 A1; check`)
@@ -115,7 +115,7 @@ on A2; sleep 2m; revoke A2 A1; check`)
 func TestCheckFindsTamperedProfiles(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	out := withModel(t, 1, func(m *model) {
+	out := withModel(t, shortSetup, func(m *model) {
 		m.playText("account A; account B; account C; contacts A1 B1; send A1 B lost; send A1 B secret; sleep 10s")
 		ctx, b := m.t.Context(), m.deviceNamed("B1")
 		_, err := b.Message(m.messageNamed("lost").ref()).Delete(ctx)

@@ -193,7 +193,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		audience = author
 	}
 	untilNow := transfer{t.from, t.to, span{x.queued, time.Now()}}
-	mayFail := !entitled(untilNow, audience) || x.withdrawn || x.from.removed() || time.Since(x.queued) >= retention
+	mayFail := !entitled(untilNow, audience) || x.withdrawn || x.from.removed() || time.Since(x.queued) >= o.keep
 
 	for _, d := range o.devicesOf(author) {
 		if !o.views[d].readable(x) {

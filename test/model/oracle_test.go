@@ -126,23 +126,29 @@ func (m *model) probeFiles(o *oracle) {
 			if s == nil || len(s.files) == 0 || m.journal.storedBy(x).Equal(never) || x.timer.After > 0 {
 				continue
 			}
-			var got []byte
-			err := m.operate(d.name+" opens "+x.label, d, func(ctx context.Context) error {
-				r, err := d.OpenAttachment(ctx, s.files[0])
-				if err != nil {
-					return err
-				}
-				got, err = io.ReadAll(r)
-				return errors.Join(err, r.Close())
-			})
+			got, err := m.open(d, x, s.files[0])
 			if errors.Is(err, client.ErrNotFound) && (fileLimit(x) != noLimit || x.deletedForEveryone()) {
 				continue
 			}
-			if err != nil || string(got) != x.file {
+			if err != nil || got != x.file {
 				m.report("file", "%v on %s: got %q, %v, want %q", x, d, got, err, x.file)
 			}
 		}
 	}
+}
+
+// open returns the contents of a file of x.
+func (m *model) open(d *device, x *message, file client.Attachment) (string, error) {
+	var got []byte
+	err := m.operate(d.name+" opens "+x.label, d, func(ctx context.Context) error {
+		r, err := d.OpenAttachment(ctx, file)
+		if err != nil {
+			return err
+		}
+		got, err = io.ReadAll(r)
+		return errors.Join(err, r.Close())
+	})
+	return string(got), err
 }
 
 // probeUsernames compares the holders of usernames with the records on the nodes.

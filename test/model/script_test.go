@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/directory"
 )
 
 const day = 24 * time.Hour
@@ -43,14 +45,27 @@ func (l line) String() string {
 	return strings.Join(commands, "; ")
 }
 
+// A setup describes the cluster at the start of a script.
+type setup struct {
+	nodes    int
+	keepDays int
+}
+
+// usualSetup is a new cluster of one node.
+var usualSetup = setup{nodes: 1, keepDays: directory.DefaultKeepDays}
+
+// shortSetup keeps mail as briefly as an upgraded cluster.
+var shortSetup = setup{nodes: 1, keepDays: directory.MinKeepDays}
+
 type script struct {
-	nodes int
+	setup
 	lines []line
 }
 
 func (s script) String() string {
 	var b strings.Builder
 	fmt.Fprintln(&b, "nodes", s.nodes)
+	fmt.Fprintln(&b, "keep", s.keepDays)
 	for _, l := range s.lines {
 		fmt.Fprintln(&b, l)
 	}
@@ -61,14 +76,15 @@ func (s script) String() string {
 var token = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|#.*|[;,]|[^\s;,#]+`)
 
 func parseScript(text string) (script, error) {
-	s := script{nodes: 1}
+	s := script{setup: usualSetup}
+	headers := map[string]*int{"nodes": &s.nodes, "keep": &s.keepDays}
 	for i, source := range strings.Split(text, "\n") {
 		l, err := parseLine(source)
 		if err != nil {
 			return s, fmt.Errorf("line %d: %w", i+1, err)
 		}
-		if len(s.lines) == 0 && len(l) == 1 && len(l[0].words) == 2 && l[0].words[0] == "nodes" {
-			s.nodes, err = strconv.Atoi(l[0].words[1])
+		if len(s.lines) == 0 && len(l) == 1 && len(l[0].words) == 2 && headers[l[0].words[0]] != nil {
+			*headers[l[0].words[0]], err = strconv.Atoi(l[0].words[1])
 			if err != nil {
 				return s, fmt.Errorf("line %d: %w", i+1, err)
 			}
@@ -172,6 +188,7 @@ try send A1 B x;  expect A1 notice "a; b # c" # Another.
 
 repeat 2 send A1 B x$, sleep 1s; check`
 	const want = `nodes 3
+keep 90
 try send A1 B x; expect A1 notice "a; b # c"
 send A1 B x1; sleep 1s; send A1 B x2; sleep 1s; check
 `

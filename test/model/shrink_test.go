@@ -17,7 +17,7 @@ func shrink(s script, maxRuns int, fails func(script) (script, bool)) script {
 				return s
 			}
 			maxRuns--
-			candidate := script{s.nodes, slices.Concat(s.lines[:max(0, end-size)], s.lines[end:])}
+			candidate := script{s.setup, slices.Concat(s.lines[:max(0, end-size)], s.lines[end:])}
 			if played, ok := fails(candidate); ok {
 				s = played
 			}
@@ -30,7 +30,7 @@ func shrink(s script, maxRuns int, fails func(script) (script, bool)) script {
 func shrinkOutcome(t *testing.T, out outcome, maxRuns int) outcome {
 	kind := out.findings[0].kind
 	shrink(out.script, maxRuns, func(candidate script) (script, bool) {
-		got := withModel(t, candidate.nodes, func(m *model) {
+		got := withModel(t, candidate.setup, func(m *model) {
 			m.lenient = true
 			m.play(candidate.lines...)
 		})
@@ -54,7 +54,7 @@ func TestShrinkingKeepsTheLinesThatMatter(t *testing.T) {
 		culprits := filter(s.lines, func(l line) bool { return l.String() == "c" || l.String() == "j" })
 		return s, len(culprits) == 2
 	}
-	if got, want := shrink(long, 100, fails).String(), "nodes 1\nc\nj\ncheck\n"; got != want {
+	if got, want := shrink(long, 100, fails).String(), "nodes 1\nkeep 90\nc\nj\ncheck\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	runs = 0

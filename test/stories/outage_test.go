@@ -19,7 +19,7 @@ func TestDowntimeOfTheClusterIsNoSilenceOfADevice(t *testing.T) {
 		phone.stop()
 		laptop.stop()
 
-		w.Off(t, 20*24*time.Hour)
+		w.Off(t, 100*24*time.Hour)
 		phone.reopen(t)
 		time.Sleep(6 * time.Minute)
 		if phone.Account().Generation == before {

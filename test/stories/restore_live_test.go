@@ -95,7 +95,7 @@ func TestQueuedMessageWithAFileStaysQueuedAfterARestore(t *testing.T) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		b := bob.id()
 		quit(t, alice, bob)
-		w.Off(t, 20*24*time.Hour) // Bob's day keys expire
+		w.Off(t, 100*24*time.Hour) // Bob's day keys expire
 		restore := w.Backup(t)
 		alice.reopen(t)
 		sent, err := alice.Send(patient(t), b, client.Outgoing{

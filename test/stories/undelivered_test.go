@@ -28,10 +28,10 @@ func TestExpiredMessageFailsAndCanBeResent(t *testing.T) {
 		must(t, "send", err)
 		quit(t, alice)
 
-		w.Off(t, 20*24*time.Hour)
+		w.Off(t, 100*24*time.Hour)
 		notices, err := alice.pull(t)
-		if err != nil || len(notices) != 1 || !strings.Contains(notices[0], "a message to bob expired") {
-			t.Errorf("got notices %q, %v; want one about the expired message", notices, err)
+		if err != nil || len(notices) != 2 || !strings.Contains(notices[1], "a message to bob expired") {
+			t.Errorf("got notices %q, %v; want one about the absence and one about the expired message", notices, err)
 		}
 		alice.reopen(t)
 		for s, want := range map[client.Sent]client.State{request: client.StateDelivered,

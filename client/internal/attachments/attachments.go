@@ -63,6 +63,7 @@ func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox, blocked func(i
 	if c.Tunables.DiskSpace != nil {
 		a.measure = c.Tunables.DiskSpace
 	}
+	out.OnAged(a.renew)
 	r.OnDeleted(func() { notify.Wake(a.woken) })
 	return a
 }

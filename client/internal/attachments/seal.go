@@ -7,9 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -37,20 +35,6 @@ type SealedFile struct {
 	File *bodyv1.Attachment
 	row  store.SentFile
 }
-
-// SetLife sets the file's TTL on the nodes to d instead of its message's, unless that is a disappearing message.
-func (t *SealedFile) SetLife(d time.Duration) {
-	t.row.TTL = uint32(d / time.Second)
-	if d > 0 {
-		t.File.KeepSeconds = t.row.TTL
-	}
-}
-
-// usualLife returns the TTL in seconds of a file whose sender has chosen none, and whose message does not disappear.
-func (c *Attachments) usualLife() uint32 { return min(content.MailTTL, uint32(c.MostDays())*24*3600) }
-
-// MostDays returns the maximum number of days that nodes keep a file.
-func (c *Attachments) MostDays() int { return c.core.Net.Directory().FileDays() }
 
 // Limit returns the maximum file size in bytes.
 func (c *Attachments) Limit() int64 {
@@ -125,7 +109,7 @@ func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachme
 	t.row = store.SentFile{ID: id, Size: size, Mailboxes: c.mailboxesFor(size)}
 	rand.Read(t.row.Seed[:])
 	k := key.Reveal()
-	to.Key, to.Digest, to.Size, to.KeepSeconds = k[:], digest[:], size, c.usualLife()
+	to.Key, to.Digest, to.Size, to.KeepSeconds = k[:], digest[:], size, seconds(c.usualLife())
 	for i := range t.row.Mailboxes {
 		m := sealedfile.MailboxKey(private.KeyOf(t.row.Seed), i).Public()
 		to.Mailboxes = append(to.Mailboxes, m[:])

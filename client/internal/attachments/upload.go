@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -37,7 +36,7 @@ func (c *Attachments) Run(ctx context.Context) error {
 		var files []store.SentFile
 		err := c.core.View(func(tx *store.Tx) error {
 			for _, f := range tx.SentFiles() {
-				if f.StoredAt == 0 || c.over(f) || c.wanted(tx, f) != wanted {
+				if f.StoredAt == 0 || c.wanted(tx, f) != wanted {
 					files = append(files, f)
 				}
 			}
@@ -77,18 +76,13 @@ func (c *Attachments) Run(ctx context.Context) error {
 // Reupload verifies the files that were uploaded for current messages, and uploads what the nodes have lost.
 func (c *Attachments) Reupload(tx *store.Tx, fx *core.Effects) {
 	for _, f := range tx.SentFiles() {
-		over := c.over(f)
+		expired := c.expired(f)
 		f.StoredAt = 0
-		if _, err := os.Stat(c.path(f.ID)); err == nil && !over && c.wanted(tx, f) == wanted {
+		if _, err := os.Stat(c.path(f.ID)); err == nil && !expired && c.wanted(tx, f) == wanted {
 			tx.SaveSentFile(f)
 		}
 	}
 	fx.Then(func() { notify.Wake(c.woken) })
-}
-
-// over reports whether a file has expired on the nodes.
-func (c *Attachments) over(f store.SentFile) bool {
-	return f.StoredAt != 0 && c.core.NowMS() > f.StoredAt+1000*unixms.Time(f.TTL)
 }
 
 // fileStatus says whether a file is still needed on the nodes.
@@ -98,10 +92,14 @@ const (
 	wanted  fileStatus = iota // a recipient may fetch it
 	unsent                    // its message was withdrawn before it was sent
 	deleted                   // its message was deleted for everyone
+	over                      // it has expired on the nodes
 )
 
 // wanted derives a file's status from its messages. A message removed only locally still needs the file.
 func (c *Attachments) wanted(tx *store.Tx, f store.SentFile) fileStatus {
+	if c.over(tx, f) {
+		return over
+	}
 	out := deleted
 	for _, id := range tx.SentFileUses(f.ID) {
 		forAll := false
@@ -160,7 +158,7 @@ func (c *Attachments) attempt(ctx context.Context, id store.FileID) (before int,
 	switch {
 	case !ok:
 		return 0, nil
-	case c.over(f):
+	case what == over:
 		return 0, c.drop(f)
 	case what != wanted:
 		for i := range f.Mailboxes {
@@ -239,9 +237,10 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 		return onDisk("send file", err)
 	}
 	defer in.Close()
-	if life := c.life(f); f.TTL == 0 || life < content.MailTTL {
-		f.TTL = life
+	if f.BegunAt == 0 {
+		f.TTL = c.firstTTL(f)
 	}
+	f.TTL = min(f.TTL, seconds(c.longestUpload()))
 	if now := c.core.NowMS(); f.BegunAt == 0 || now.Sub(f.BegunAt) > time.Duration(f.TTL)*time.Second/4 {
 		f.BegunAt, f.Stored = now, 0 // upload old chunks again, so that they last as long as the rest
 	}
@@ -301,17 +300,4 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 		}
 		return tx.Err()
 	}))
-}
-
-// life returns a file's TTL in seconds: that of its longest-lived message, within the cluster's limit.
-func (c *Attachments) life(f store.SentFile) (seconds uint32) {
-	c.core.View(func(tx *store.Tx) error {
-		for _, id := range tx.SentFileUses(f.ID) {
-			if m, ok := tx.MessageOf(c.core.Me, id); ok {
-				seconds = max(seconds, content.Life(m.Body, content.MailTTL))
-			}
-		}
-		return nil
-	})
-	return min(max(seconds, 60), uint32(c.MostDays())*24*3600)
 }

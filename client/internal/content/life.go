@@ -8,8 +8,9 @@ import (
 
 // How long nodes keep mail, in seconds.
 const (
-	// MailTTL is the TTL of a message. A device that is offline for longer has to be linked again.
-	MailTTL = 14 * 24 * 3600
+	// ShortestTTL is the TTL of a message where keep-days is lowest, and of any message from a release without that
+	// limit.
+	ShortestTTL = 14 * 24 * 3600
 	// A typing indicator is soon out of date.
 	typingTTL = 60
 	// A message with an after-send timer is useless once that has run out. The slack covers clock skew and

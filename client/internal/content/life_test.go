@@ -34,7 +34,7 @@ func TestLifetimeFitsTheContent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := Life(b, MailTTL); got != c.want {
+		if got := Life(b, ShortestTTL); got != c.want {
 			t.Errorf("%s: got a life of %d s, want %d", name, got, c.want)
 		}
 	}

@@ -71,9 +71,6 @@ var DefaultTunables = Tunables{
 	SnapshotDeltas: 64, SnapshotBytes: 256 << 10, HistoryAhead: 1 << 30,
 }
 
-// SeenFor is how long (sender, message ID) pairs and unverified messages are kept.
-const SeenFor = 60 * 24 * time.Hour
-
 // Config configures a Core.
 type Config struct {
 	Profile *Profile

@@ -216,9 +216,9 @@ func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error
 
 type onBegun struct{}
 
-// OnBegun returns a context with which Begin calls f each time that a node has acknowledged the change, before it is
+// OnBegun returns a context with which Begin calls f with each node that has acknowledged the change, before it is
 // confirmed.
-func OnBegun(ctx context.Context, f func()) context.Context {
+func OnBegun(ctx context.Context, f func(by ident.NodeID)) context.Context {
 	return context.WithValue(ctx, onBegun{}, f)
 }
 
@@ -249,8 +249,8 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 		at := HeadOf(err)
 		if err == nil {
 			at = resp.Results[0].Seq
-			if begun, ok := ctx.Value(onBegun{}).(func()); ok {
-				begun()
+			if begun, ok := ctx.Value(onBegun{}).(func(ident.NodeID)); ok {
+				begun(by)
 			}
 		}
 		news, cerr := c.catchUp(ctx, at)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/secrets"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -156,9 +157,9 @@ func (k *Keyring) CheckActive(op string) (err error) {
 }
 
 func errRevoked(op string, s *account.State) error {
-	if s.RemovedAsSilent() {
-		return fault.New(fault.Denied, op, "this device was revoked because it was offline for %d days or more: "+
-			"link it again with \"sessionctl device link\", which keeps its messages", account.SilentDays)
+	if days := s.SilentBeforeRemoval(); days >= account.SilentDays(directory.MinKeepDays) {
+		return fault.New(fault.Denied, op, "this device was revoked after it had been offline for %d days: "+
+			"link it again with \"sessionctl device link\", which keeps its messages", days)
 	}
 	return fault.New(fault.Denied, op, "this device was revoked")
 }

@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -109,7 +108,7 @@ func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, k *accoun
 			return err
 		}
 		_, err = c.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), envelope.Store{
-			Namespace: envelope.Inbox, TTL: content.MailTTL, IfCerts: &p.CertsHead, Body: blob})
+			Namespace: envelope.Inbox, TTL: c.core.KeepTTL(), IfCerts: &p.CertsHead, Body: blob})
 		if !errors.Is(err, fault.Stale) {
 			return err
 		}

@@ -14,7 +14,9 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // probeTimeout bounds the first circuit when an account is created or restored. If the nodes then take
@@ -34,6 +36,9 @@ func (c *Manager) markReady() error {
 		tx.SetMeta(store.MetaStage, []byte(core.StageReady))
 		tx.SetMeta(store.MetaAccount, c.core.Me[:])
 		c.RecordChanges(tx, fx, nil)
+		if tx.Number(store.MetaOnlineAt) == 0 {
+			c.in.MarkOnline(tx, unixms.Of(fx.Now))
+		}
 		return nil
 	})
 }
@@ -212,23 +217,37 @@ func (c *Manager) beginCreate(root *account.Root) error {
 	return c.core.SetKeys(state)
 }
 
-// submitGenesis is submitPending for a new account. It also stores the first delta of the documents, so that the
-// phrase restores the name even if this device never runs. That overlaps with the confirmation of the genesis. The
-// delta stays pending, so a failure only postpones it to the first Run.
+// submitGenesis is submitPending for a new account. It also stores the first delta of the documents and the remaining
+// day records, so that the phrase restores the name and others can write even if this device never runs. That overlaps
+// with the confirmation of the genesis. A failure only postpones them to the first Run.
 func (c *Manager) submitGenesis(ctx context.Context, delta []byte) (err error) {
-	var request *envelope.Request
+	var first *envelope.Request
+	var records []*envelope.Request
 	var signer account.Signer
-	c.core.Keys.Read(func(s *account.State) { request, signer, err = s.PendingDelta(rand.Reader, delta) })
+	days := account.RecordsAhead(c.core.KeepDays())
+	c.core.Keys.Read(func(s *account.State) {
+		if first, signer, err = s.PendingDelta(rand.Reader, delta); err == nil {
+			records, err = s.PendingRecords(rand.Reader, days)
+		}
+	})
 	if err != nil {
 		return err
 	}
 	var storing sync.WaitGroup
 	defer storing.Wait()
-	return c.submitPending(core.OnBegun(ctx, func() {
-		storing.Go(func() {
-			if _, _, err := c.core.Request(ctx, core.PurposeInbox, request, signer); err != nil {
-				c.core.Log.Debug("first delta not stored", "error", err)
-			}
-		})
+	return c.submitPending(core.OnBegun(ctx, func(by ident.NodeID) {
+		for i, request := range append([]*envelope.Request{first}, records...) {
+			storing.Go(func() {
+				// Together they exceed a new circuit's window, so half take the circuit that confirms the genesis.
+				if i%2 == 1 {
+					if _, _, err := c.core.Ask(ctx, request, signer, by); err == nil {
+						return
+					}
+				}
+				if _, _, err := c.core.Request(ctx, core.PurposeInbox, request, signer); err != nil {
+					c.core.Log.Debug("first delta or day records not stored", "error", err)
+				}
+			})
+		}
 	}))
 }

@@ -3,43 +3,105 @@ package devices
 import (
 	"context"
 	"crypto/rand"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// PublishDayKeys keeps day records published in advance, because senders have no other key to encrypt to.
-func (c *Manager) PublishDayKeys(ctx context.Context) error {
-	now := c.core.Net.Now()
-	today := account.Day(now)
+// A device that stays away for keep-days must have published a day record for each of them, because senders have no
+// other key to encrypt to. A new generation brings only the first account.FirstRecords.
+
+// publishPatience limits how long TryPublishDayKeys delays its caller without progress.
+const publishPatience = 5 * time.Second
+
+// publishedUntil returns the last day of which this device knows that its generation has a record, or 0.
+func (c *Manager) publishedUntil() uint32 {
 	_, g, _ := c.core.Keys.Summary()
-	var until uint64
-	c.core.View(func(tx *store.Tx) error {
-		until = tx.Number(store.MetaRecordsUntil)
-		return nil
-	})
-	if until>>32 == uint64(g) && uint32(until) >= today+account.RecordsLow {
-		return nil
+	if until := c.core.Number(store.MetaRecordsUntil); until>>32 == uint64(g) {
+		return uint32(until)
 	}
-	_, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
-		have, err := c.publishedDays(ctx)
-		if err != nil {
-			return nil, err
+	return 0
+}
+
+// TryPublishDayKeys is PublishDayKeys for a caller that may stop before the periodic call. That call repairs a failure.
+func (c *Manager) TryPublishDayKeys(ctx context.Context) {
+	if account.RecordsAhead(c.core.KeepDays()) <= account.FirstRecords {
+		return
+	}
+	ctx, stop := stall.WithTimeout(ctx, publishPatience)
+	defer stop()
+	if err := c.PublishDayKeys(ctx); err != nil {
+		c.core.Log.Debug("day records not published", "error", err)
+	}
+}
+
+// PublishDayKeys keeps day records published in advance.
+func (c *Manager) PublishDayKeys(ctx context.Context) error {
+	select {
+	case c.publishing <- struct{}{}:
+		defer func() { <-c.publishing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for range 4 {
+		today, keep := account.Day(c.core.Net.Now()), c.core.KeepDays()
+		if c.publishedUntil() >= today+uint32(keep) {
+			return nil
 		}
-		var r *envelope.Request
-		c.core.Keys.Read(func(s *account.State) {
-			g = s.G()
-			r, err = s.Publish(rand.Reader, func(day uint32) bool { return have[day] }, now)
+		if err := c.publishDays(ctx, account.RecordsAhead(keep)); err != nil {
+			return err
+		}
+	}
+	return fault.New(fault.Unavailable, "publish day records", "the account's keys keep changing")
+}
+
+// publishDays stores the missing records of a number of days from today on. It stops if the generation changes.
+func (c *Manager) publishDays(ctx context.Context, days int) error {
+	now := c.core.Net.Now()
+	_, g, _ := c.core.Keys.Summary()
+	until := c.publishedUntil()
+	var have map[uint32]bool
+	if until == 0 {
+		var err error
+		if have, err = c.publishedDays(ctx); err != nil {
+			return err
+		}
+	}
+	var missing []uint32
+	last := account.Day(now) + uint32(days) - 1
+	for day := max(account.Day(now), until+1); day <= last; day++ {
+		if !have[day] {
+			missing = append(missing, day)
+		}
+	}
+	requests, ctx := errgroup.WithContext(ctx)
+	requests.SetLimit(4)
+	for batch := range slices.Chunk(missing, account.RecordsPerRequest) {
+		requests.Go(func() error {
+			_, err := c.core.OwnRequestRetry(ctx, func() (r *envelope.Request, err error) {
+				c.core.Keys.Read(func(s *account.State) {
+					if s.G() == g {
+						r, err = s.Publish(rand.Reader, batch, now)
+					}
+				})
+				return r, err
+			})
+			return err
 		})
-		return r, err
-	})
-	if err != nil {
+	}
+	if err := requests.Wait(); err != nil {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(today+account.RecordsAhead-1))
+		tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(last))
 		return nil
 	})
 }

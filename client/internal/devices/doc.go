@@ -27,6 +27,7 @@ type Manager struct {
 
 	wakeUpkeep func()
 	syncAll    func(context.Context) error
+	publishing chan struct{} // held by PublishDayKeys
 }
 
 // New returns a Manager. It calls wakeUpkeep when one of its periodic jobs has work, and syncAll to apply
@@ -34,7 +35,7 @@ type Manager struct {
 func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h *histories.Histories,
 	docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
 	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, docs: docs, wakeUpkeep: wakeUpkeep,
-		syncAll: syncAll}
+		syncAll: syncAll, publishing: make(chan struct{}, 1)}
 	in.OnFilling(wakeUpkeep)
 	h.OnMissed(g.ShareInvitations)
 	in.OnLink(m.handleLinkRequest)

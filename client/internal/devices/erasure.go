@@ -42,19 +42,17 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 	if err := c.syncAll(ctx); err != nil || !due(t) {
 		return err
 	}
-	if err := c.NoteOutage(ctx); err != nil || c.awaitsReplay() {
+	if c.awaitsReplay() {
+		return nil
+	}
+	silent, err := c.removable(t)
+	if err != nil {
 		return err
 	}
-	var until time.Time
-	if err := c.core.View(func(tx *store.Tx) error {
-		until = silenceEnd(tx, t)
-		return tx.Err()
-	}); err != nil {
+	if err := c.Rotate(ctx, account.Rotation{Silent: silent}, func(s *account.State) bool { return s.G() > was }); err != nil {
 		return err
 	}
-	var r account.Rotation
-	c.core.Keys.Read(func(s *account.State) { r.Silent = s.Silent(until) })
-	return c.Rotate(ctx, r, func(s *account.State) bool { return s.G() > was })
+	return c.PublishDayKeys(ctx)
 }
 
 // EraseSeeds erases day keys by the rule in docs/formats.md, section 5.10. It first fetches and stores all

@@ -3,9 +3,7 @@ package devices
 import (
 	"context"
 	"slices"
-	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
@@ -14,12 +12,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// linkLife is how long a link request is listed, which is the lifetime of its envelope.
-const linkLife = content.MailTTL * time.Second
-
 // PendingLinks returns the requests that can still be granted.
 func (c *Manager) PendingLinks(tx *store.Tx) (out []store.Link) {
-	oldest := unixms.Of(c.core.Net.Now().Add(-linkLife))
+	oldest := unixms.Of(c.core.Net.Now().Add(-c.core.Keep()))
 	for _, l := range tx.Links() {
 		if l.AskedAt >= oldest {
 			out = append(out, l)
@@ -56,6 +51,7 @@ func (c *Manager) RecordChanges(tx *store.Tx, fx *core.Effects, by *account.Adop
 	}
 	for _, t := range tombs {
 		tx.DropLink(t.ID)
+		tx.DropMeta(warnedKey(t.ID))
 		who := t.By
 		e := store.DeviceEvent{Kind: "revoked", Device: t.ID, At: t.At}
 		if who != (ident.DeviceID{}) {

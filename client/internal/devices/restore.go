@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -170,7 +169,7 @@ func (c *Manager) storeLinkRequest(ctx context.Context, root *account.Root,
 			return nil, err
 		}
 		_, err = c.core.Mail(ctx, core.PurposeInbox, c.core.Mailbox, nil, envelope.Store{
-			Namespace: envelope.Inbox, TTL: content.MailTTL, IfCerts: &head, Body: blob})
+			Namespace: envelope.Inbox, TTL: c.core.KeepTTL(), IfCerts: &head, Body: blob})
 		if !errors.Is(err, fault.Stale) {
 			return req, err
 		}
@@ -196,8 +195,8 @@ func (c *Manager) ownRecipient(ctx context.Context) (to account.Recipient, head 
 	}
 	if to.Record = people.BestRecord(c.core.Me, to.Chain, pub.Days, pub.Now); to.Record == nil {
 		return to, 0, fault.New(fault.Stale, "ask to join",
-			"no device of the account has been online for two weeks, so none can approve: recover the "+
-				"account instead (--no-wait)")
+			"no device of the account has been online for %d days, so none can approve: recover the "+
+				"account instead (--no-wait)", c.core.KeepDays())
 	}
 	return to, pub.Head, nil
 }
@@ -314,6 +313,7 @@ func (c *Manager) Restore(ctx context.Context, root *account.Root, o RestoreOpti
 		case err != nil:
 			return err
 		case recovered:
+			c.TryPublishDayKeys(ctx)
 			return c.reclaim(ctx, root)
 		}
 		return c.publishKeeper(ctx, root)

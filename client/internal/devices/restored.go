@@ -1,6 +1,7 @@
 package devices
 
 import (
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -10,8 +11,11 @@ import (
 // A restore of the cluster can undo generations that this device has never seen. If it started one before their
 // author has stored them again, the account's chain would fork, and only the recovery phrase repairs that.
 
+// replayWindow is how long after a restore the weekly generations pause. It does not follow keep-days, because keys
+// are not renewed meanwhile.
+const replayWindow = 16 * core.Day
+
 // awaitsReplay reports whether a restore is so recent that a device with a lost generation may still return.
-// The wait lasts as long as a device may be silent.
 func (c *Manager) awaitsReplay() (waits bool) {
 	c.core.View(func(tx *store.Tx) error {
 		waits = c.inReplayWindow(tx)
@@ -22,7 +26,7 @@ func (c *Manager) awaitsReplay() (waits bool) {
 
 func (c *Manager) inReplayWindow(tx *store.Tx) bool {
 	restored := c.core.RestoreTime(tx)
-	return restored != 0 && silenceEnd(tx, c.core.Net.Now()).Sub(restored.Time()) < silenceWindow
+	return restored != 0 && c.core.NowMS().Sub(restored) < replayWindow
 }
 
 // Awaited returns the other devices that have not been online since a recent restore, and so may hold a

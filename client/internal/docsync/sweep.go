@@ -20,8 +20,11 @@ import (
 // wrapSize is an upper bound on the size of a wrapped data key.
 const wrapSize = 2 << 10
 
-// groupsKept is the number of generations whose device groups are kept for offline devices.
-const groupsKept = 16
+// groupsKept returns the number of generations whose device groups are kept for offline devices: one for every six
+// days of an absence, and some for changes of the devices.
+func (c *Syncer) groupsKept() ident.Generation {
+	return ident.Generation(9 + c.core.Memory()/(6*core.Day))
+}
 
 // NoteRemoval schedules a sweep if this device removed others or recovered the account. Call it inside a
 // transaction.
@@ -96,7 +99,7 @@ func (c *Syncer) sweepRest(ctx context.Context, upTo envelope.Seq) error {
 // KeepAfterSnapshot returns the predicate for the envelopes that sweepRest keeps.
 func (c *Syncer) KeepAfterSnapshot(upTo envelope.Seq) func(*envelope.Envelope) bool {
 	g, last := c.newest()
-	first := max(g, groupsKept) - groupsKept + 1
+	first := max(g, c.groupsKept()) - c.groupsKept() + 1
 	return func(e *envelope.Envelope) bool {
 		switch e.Namespace {
 		case envelope.Devices:

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Nodes keep a group's messages for mailTTL and its old key slots for slotLife. A device that was away for
+// Nodes keep a group's messages for core.LongKeep and its old key slots for longer. A device that was away for
 // longer continues with the slots that remain, and tells the user what it may have missed.
 
 // resume skips to the oldest generation of which the nodes still have a slot for this account. Errors: those
@@ -61,7 +61,7 @@ func (w *worker) resume(ctx context.Context, key account.Signer) error {
 		w.c.saveState(tx, g)
 		w.c.changed(fx, g.ID)
 		skipped := generationStart(log, was.Generation+1)
-		if skipped.Seq < start.Seq && fx.Now.Sub(start.StoredAt.Time()) < mailTTL*time.Second {
+		if skipped.Seq < start.Seq && fx.Now.Sub(start.StoredAt.Time()) < w.c.core.LongKeep() {
 			w.c.noticeMissed(fx, g, skipped.StoredAt.Time(), start.StoredAt.Time())
 		}
 		if g.Leaving {
@@ -135,7 +135,7 @@ func (w *worker) caughtUp() error {
 		if !ok || !g.opens() || fx.Now.Sub(last) < currentPrecision {
 			return
 		}
-		if oldest := fx.Now.Add(-mailTTL * time.Second); last.Before(oldest) {
+		if oldest := fx.Now.Add(-w.c.core.LongKeep()); last.Before(oldest) {
 			w.c.noticeMissed(fx, g, last, oldest)
 		}
 		markCurrent(tx, g.ID, unixms.Of(fx.Now))

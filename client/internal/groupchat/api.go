@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
-	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -14,9 +13,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 )
-
-// inviteLife is how long an account's invitation is valid.
-const inviteLife = 14 * 24 * time.Hour
 
 // maxHistory is the maximum number of days of history that a new member can get.
 const maxHistory = 30

@@ -87,7 +87,7 @@ func (c *Groups) reseal(tx *store.Tx, g *group, leg *store.Delivery, checked boo
 func (c *Groups) storeOf(tx *store.Tx, g *group, leg store.Delivery) envelope.Store {
 	tx.DropGroupTasks(g.ID, taskQuiet) // the message may be stored long before it is read back
 	generation := g.state.Generation()
-	put := envelope.Store{Namespace: envelope.GroupMail, TTL: mailTTL, IfGeneration: &generation,
+	put := envelope.Store{Namespace: envelope.GroupMail, TTL: c.core.LongTTL(), IfGeneration: &generation,
 		Body: leg.Sealed}
 	c.markForPush(&put, g.ID, leg.Body)
 	return put

@@ -374,7 +374,7 @@ func (d *device) sayAhead(ctx context.Context, t testing.TB, id ident.GroupID, c
 	if err != nil {
 		t.Fatal(err)
 	}
-	put := envelope.Store{Namespace: envelope.GroupMail, TTL: mailTTL, Body: blob}
+	put := envelope.Store{Namespace: envelope.GroupMail, TTL: 3600, Body: blob}
 	if _, _, err := d.request(ctx, id, seedKey{s.WriteKey()}, put); err != nil {
 		t.Fatal(err)
 	}

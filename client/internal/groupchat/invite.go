@@ -22,7 +22,7 @@ import (
 // wantInvitations returns the changes that invite accounts.
 func (c *Groups) wantInvitations(history uint16, accounts []ident.AccountID) (out []pendingChange, err error) {
 	for some := range slices.Chunk(accounts, groups.MaxGuests) {
-		ch, seed, err := groups.NewBoundInvite(rand.Reader, c.core.Net.Now().Add(inviteLife), history, some)
+		ch, seed, err := groups.NewBoundInvite(rand.Reader, c.core.Net.Now().Add(c.core.Keep()), history, some)
 		if err != nil {
 			return nil, err
 		}

@@ -18,9 +18,6 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// requestTTL is how long a request to join waits for an admin, in seconds.
-const requestTTL = 14 * 24 * 3600
-
 // requestInterval is the interval at which a pending join request is resent, to extend its TTL and to detect a revoked
 // or expired invitation.
 const requestInterval = time.Hour
@@ -106,7 +103,7 @@ func (w *worker) ask(ctx context.Context, row store.Group) error {
 // storeRequest stores a join request, and reports whether its invitation was revoked or has expired. A single
 // node could claim that, so several must agree.
 func (w *worker) storeRequest(ctx context.Context, in *groups.Invitation, request []byte) (gone bool, err error) {
-	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: requestTTL, Body: request}
+	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: w.c.core.KeepTTL(), Body: request}
 	for range slotWitnesses {
 		_, _, err := w.c.request(ctx, w.id, seedKey{in.RequestSigner()}, put)
 		expired := errors.Is(err, fault.Denied) && w.c.core.NowMS() >= in.NotAfter

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// slotLife is how long nodes keep a generation's slots after the next one starts, space permitting.
+	// slotLife is how long nodes at least keep a generation's slots after the next one starts, space permitting.
 	slotLife = 60 * 24 * time.Hour
 	// slotGenerations is the number of recent generations whose slots nodes never evict.
 	slotGenerations = 4

@@ -214,7 +214,7 @@ func (c *Groups) strandWithoutKeys(tx *store.Tx, g *group, in *groups.Invitation
 	}
 	subject := string(g.ID[:])
 	// The margin allows for clocks: the invitation with which the account joined may be sent again too.
-	if in.NotAfter.Add(-inviteLife).Sub(c.core.Millis(devicesync.GroupJoinedAt, subject)) < time.Minute {
+	if in.NotAfter.Add(-c.core.Keep()).Sub(c.core.Millis(devicesync.GroupJoinedAt, subject)) < time.Minute {
 		return nil
 	}
 	c.setTask(tx, g.ID, taskStranded, core.JournalLife, nil)

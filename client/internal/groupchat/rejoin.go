@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -29,8 +30,6 @@ import (
 const (
 	// returnAgain is how long an account waits before it asks the admins once more.
 	returnAgain = 24 * time.Hour
-	// askedLife is how long a rejoin request and its welcome may together wait on the nodes.
-	askedLife = 2 * requestTTL * time.Second
 	// maxWelcomes limits the pending welcomes per group.
 	maxWelcomes = 8
 )
@@ -62,8 +61,9 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 				"other admin: only a device that still has the keys can restore access"
 		}
 		// If a welcome may have expired, the keys may have been admitted and replaced, and they admit only once.
+		askedLife := 2 * c.core.Keep() // of a request and then of its welcome
 		asked, ok := tx.GroupTask(e.Group, taskAsked)
-		if !ok || c.core.NowMS().Sub(asked.Due.Add(-askedLife)) >= requestTTL*time.Second {
+		if !ok || c.core.NowMS().Sub(asked.Due.Add(-askedLife)) >= content.ShortestTTL*time.Second {
 			g.Keys = nil
 		}
 		keys, err := g.returnKeys()

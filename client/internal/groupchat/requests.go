@@ -56,7 +56,7 @@ func (c *Groups) answered(tx *store.Tx, fx *core.Effects, ask *store.GroupAsk) {
 // hopeless reports whether a request can be discarded because it has expired or its account does not exist.
 func (a *answers) hopeless(tx *store.Tx, ask *store.GroupAsk) bool {
 	age := a.Now.Sub(ask.At.Time())
-	if age > requestTTL*time.Second {
+	if age > a.w.c.core.Keep() {
 		return true
 	}
 	p, err := a.w.c.people.Get(tx, ask.Account)

@@ -268,7 +268,7 @@ func (d *device) askAs(t testing.TB, in *groups.Invitation, id ident.AccountID, 
 	ok(t, "make credential", err)
 	request, err := in.Request(id, keys, credential)
 	ok(t, "make request", err)
-	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: requestTTL, Body: request}
+	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: 14 * 24 * 3600, Body: request}
 	_, _, err = d.request(patient(t), in.Group, seedKey{in.RequestSigner()}, put)
 	ok(t, "store request", err)
 }

@@ -65,7 +65,7 @@ func (c *Groups) ClearMailbox(ctx context.Context, id ident.GroupID) error {
 			return err
 		}
 		// The notice makes members send what is waiting, and look for what they have missed.
-		notice := envelope.Store{Namespace: envelope.GroupNotice, TTL: mailTTL, Body: []byte(rand.Text())}
+		notice := envelope.Store{Namespace: envelope.GroupNotice, TTL: c.core.LongTTL(), Body: []byte(rand.Text())}
 		resp, _, err := c.request(ctx, id, key, all, notice)
 		if !core.Superseded(err) && (err != nil || !resp.Results[0].More) {
 			return err

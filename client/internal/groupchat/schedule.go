@@ -25,11 +25,9 @@ const (
 	// generationLife is the age at which a generation is replaced. The admins try in turn, rekeyTurn apart.
 	generationLife = 7 * groupDay
 	rekeyTurn      = 6 * time.Hour
-	// groupKeyDays is for how many days messages can be decrypted: longer than any message waits for a
-	// device.
+	// groupKeyDays is for how many days messages can be decrypted. A device that was away for longer fetches them
+	// before it erases the keys.
 	groupKeyDays = 16
-	// leafTTL is how long a leaf key is stored for offline admins, in seconds.
-	leafTTL = 30 * 24 * 3600
 )
 
 // scheduleGroup ensures that the group's periodic tasks exist.
@@ -171,7 +169,7 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 		})
 	}
 	if word != nil {
-		put := envelope.Store{Namespace: envelope.GroupLeaves, TTL: leafTTL, IfGeneration: &generation,
+		put := envelope.Store{Namespace: envelope.GroupLeaves, TTL: c.core.LongTTL(), IfGeneration: &generation,
 			Body: word}
 		if _, _, err := c.request(ctx, e.Group, key, put); err != nil {
 			return err

@@ -24,9 +24,6 @@ import (
 // write key. The account's other devices read it from the group's mailbox, so it needs no copies. Only the
 // nodes acknowledge it.
 
-// mailTTL is how long a group's mailbox keeps messages, in seconds.
-const mailTTL = 30 * 24 * 3600
-
 // Moderates reports whether this account may change other members' messages. An unknown group is not an
 // error, so that its leftover messages can still be removed locally.
 func (c *Groups) Moderates(tx *store.Tx, id ident.GroupID) (bool, error) {

@@ -54,7 +54,7 @@ func (w *worker) fetchSpares(ctx context.Context) error {
 		g, err := w.c.get(tx, w.id)
 		now := w.c.core.NowMS()
 		online, returned := unixms.Time(tx.Number(store.MetaOnlineAt)), unixms.Time(tx.Number(store.MetaReturnedAt))
-		wasAway := online != 0 && now.Sub(online) >= content.MailTTL*time.Second || now.Sub(returned) < time.Hour
+		wasAway := online != 0 && now.Sub(online) >= content.ShortestTTL*time.Second || now.Sub(returned) < time.Hour
 		needed = err == nil && g.admin() && wasAway
 		return orNoGroup(err)
 	})

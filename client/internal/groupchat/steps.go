@@ -259,7 +259,7 @@ func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 	if word == nil {
 		return nil
 	}
-	put := envelope.Store{Namespace: envelope.GroupLeaves, TTL: leaveTTL, IfGeneration: &generation,
+	put := envelope.Store{Namespace: envelope.GroupLeaves, TTL: w.c.core.LongTTL(), IfGeneration: &generation,
 		Body: word}
 	if _, _, err := w.c.request(ctx, w.id, key, put); err != nil {
 		return err
@@ -282,7 +282,7 @@ func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 			return err
 		}
 		// The note expires if no admin comes online, and the comparison sends it again.
-		w.c.setTask(tx, g.ID, taskCompare, leaveTTL*time.Second/2, nil)
+		w.c.setTask(tx, g.ID, taskCompare, w.c.core.LongKeep()/2, nil)
 		return tx.Err()
 	})
 	if err != nil {
@@ -290,5 +290,3 @@ func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 	}
 	return nil
 }
-
-const leaveTTL = 30 * 24 * 3600

@@ -102,7 +102,7 @@ func TestOwnLeafKeyThatTheDeviceLacksIsNotCommitted(t *testing.T) {
 		note, err := sibling.SealUrgentLeaf(rand.Reader, u)
 		ok(t, "seal note", err)
 		_, _, err = alice.request(patient(t), id, seedKey{sibling.WriteKey()},
-			envelope.Store{Namespace: envelope.GroupLeaves, TTL: leafTTL, Body: note})
+			envelope.Store{Namespace: envelope.GroupLeaves, TTL: 30 * 24 * 3600, Body: note})
 		ok(t, "store note", err)
 		time.Sleep(10 * time.Minute)
 		ok(t, "rekey", alice.Rekey(patient(t), id))

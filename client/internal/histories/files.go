@@ -37,8 +37,8 @@ const (
 // the client is closed.
 func (c *Histories) LimitFiles(bytes int64) { c.filesLimit.Store(bytes) }
 
-func boxOfFiles(m *history.Manifest) onetime.Box {
-	box := boxOf(m)
+func (c *Histories) boxOfFiles(m *history.Manifest) onetime.Box {
+	box := c.boxOf(m)
 	box.Purpose = core.PurposeFile
 	return box
 }
@@ -61,7 +61,7 @@ func (s *sending) emptyFiles(ctx context.Context) error {
 	for n := 0; n < all && err == nil; n++ {
 		var refs []store.Ref
 		if refs, err = s.filesOf(n); refs != nil && err == nil {
-			err = boxOfFiles(s.m.Files(uint32(n))).Empty(ctx, s.c.core)
+			err = s.c.boxOfFiles(s.m.Files(uint32(n))).Empty(ctx, s.c.core)
 		}
 	}
 	return err
@@ -84,7 +84,7 @@ func (s *sending) awaitReceiver(ctx context.Context, n int) error {
 		}
 		// The receiver empties a bundle that it has taken. It may have failed to, so the next ones count too.
 		for i := behind; i < behind+3 && !slices.Contains(unsent, i); i++ {
-			exists, err := boxOfFiles(s.m.Files(uint32(i))).Exists(ctx, s.c.core)
+			exists, err := s.c.boxOfFiles(s.m.Files(uint32(i))).Exists(ctx, s.c.core)
 			if err != nil || !exists {
 				return err
 			}
@@ -106,7 +106,7 @@ func (s *sending) bundle(ctx context.Context, n int) (size int64, record []byte,
 		return 0, nil, err
 	}
 	m, told := s.m.Files(uint32(n)), &history.Files{}
-	box := boxOfFiles(m)
+	box := s.c.boxOfFiles(m)
 	if err := box.Open(ctx, s.c.core); err != nil {
 		return 0, nil, err
 	}
@@ -231,7 +231,7 @@ func (r *receiving) leaveFiles(ctx context.Context, i uint32) error {
 	if err := r.save(); err != nil {
 		return err
 	}
-	if err := boxOfFiles(r.m.Files(i)).Empty(ctx, r.c.core); err != nil {
+	if err := r.c.boxOfFiles(r.m.Files(i)).Empty(ctx, r.c.core); err != nil {
 		r.c.core.Log.Debug("files not deleted", "error", err) // they expire
 	}
 	return nil

@@ -31,6 +31,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // PurposeHistory is the purpose of circuits to the one-time mailboxes of histories.
@@ -74,9 +75,9 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.A
 func (c *Histories) OnMissed(f func(*store.Tx) error) { c.missed = f }
 
 // boxOf returns the one-time mailbox of a history.
-func boxOf(m *history.Manifest) onetime.Box {
+func (c *Histories) boxOf(m *history.Manifest) onetime.Box {
 	return onetime.Box{Mailbox: m.Mailbox(), Key: m.MailboxKey(), Authority: m.Authority(),
-		Purpose: PurposeHistory, TTL: history.TTL}
+		Purpose: PurposeHistory, TTL: c.core.KeepTTL()}
 }
 
 // Direction selects incoming or outgoing histories.
@@ -182,8 +183,11 @@ func (c *Histories) transferMoved(t core.Transfer, repair bool) {
 }
 
 // overAge reports whether the mailboxes of m have expired.
-func (c *Histories) overAge(m *history.Manifest) bool {
-	return c.core.NowMS()-m.MadeAt > history.TTL*1000
+func (c *Histories) overAge(m *history.Manifest) bool { return c.expiredSince(m.MadeAt) }
+
+// expiredSince reports whether what was stored at a time has expired.
+func (c *Histories) expiredSince(at unixms.Time) bool {
+	return c.core.NowMS().Sub(at) > time.Duration(c.core.Net.Directory().AwayDays(at.Day()))*core.Day
 }
 
 // otherDevice returns another active device of the account.

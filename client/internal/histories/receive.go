@@ -170,7 +170,7 @@ func (r *receiving) follow(ctx context.Context) error {
 	// Giving up too early is costly: the chunks in flight are dropped and sent again.
 	sending := func() { stalled.Reset(patience + time.Since(began)) }
 	subscription.Go(func() {
-		ended <- boxOf(r.m).Subscribe(watch, r.c.core, cursor, sending, func(e envelope.Envelope) error {
+		ended <- r.c.boxOf(r.m).Subscribe(watch, r.c.core, cursor, sending, func(e envelope.Envelope) error {
 			select {
 			case chunks <- e:
 				return nil
@@ -270,7 +270,7 @@ func (r *receiving) emitProgress() {
 
 // finish empties the mailbox of a fully received history.
 func (r *receiving) finish(ctx context.Context) error {
-	if err := boxOf(r.m).Empty(ctx, r.c.core); err != nil {
+	if err := r.c.boxOf(r.m).Empty(ctx, r.c.core); err != nil {
 		return err
 	}
 	r.h.Stage = store.HistoryDone
@@ -367,7 +367,7 @@ func (r *receiving) deleteStale(ctx context.Context) error {
 	}
 	ctx, stop := stall.WithTimeout(ctx, 5*time.Second)
 	defer stop()
-	if err := boxOf(r.m).Delete(ctx, r.c.core, r.stale); err != nil {
+	if err := r.c.boxOf(r.m).Delete(ctx, r.c.core, r.stale); err != nil {
 		r.c.core.Log.Debug("chunks not deleted", "error", err)
 	}
 	r.stale = nil

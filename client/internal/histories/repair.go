@@ -18,14 +18,12 @@ import (
 )
 
 // A repair is a transfer of the records of the spans in which another device's summary differs. That device may
-// never be online at the same time as this one. If it stays silent after a doubt, or for so long that its mail may
-// expire, it is therefore also sent the records since its last summary.
+// never be online at the same time as this one. If it stays silent after a doubt, it is therefore also sent the
+// records since its last summary.
 const (
-	// silentFor is the age of a summary from which its device is sent newer records: half the life of mail.
-	silentFor = 7 * 24 * time.Hour
-	// resendAfter is when a span that still differs is sent again: half the life of a transfer. It also limits the
-	// cost of a difference that merging cannot remove.
-	resendAfter = history.TTL * time.Second / 2
+	// resendAfter is when a span that still differs in a newer summary is sent again. It limits the cost of a difference
+	// that merging cannot remove.
+	resendAfter = 7 * core.Day
 	// repairChunks limits the chunks of one repair, which must fit into the smallest mailbox at once.
 	repairChunks = 8
 )
@@ -67,12 +65,11 @@ func (c *Histories) comparisonDue(tx *store.Tx, d ident.DeviceID) unixms.Time {
 	if s.ComparedAt == 0 {
 		return 0
 	}
-	due := max(s.SummaryAt.Add(silentFor), s.ComparedAt.Add(maxInterval))
 	doubt := unixms.Time(tx.Number(store.MetaDoubtAt))
 	if overdue := doubt.Add(core.DoubtLasts); s.SummaryAt < doubt && s.ComparedAt < overdue {
-		due = min(due, overdue)
+		return overdue
 	}
-	return due
+	return math.MaxInt64
 }
 
 // compare plans the repairs for another device, if a comparison is due. If any are needed and maySend is false, it
@@ -88,7 +85,7 @@ func (c *Histories) compare(d ident.DeviceID, maySend bool) (done bool, err erro
 		if due {
 			s = loadSibling(tx, d)
 			limit, _ := c.limitOf(tx, d)
-			spans, refs = s.differences(tx, limit, now)
+			spans, refs = s.differences(tx, limit, now, c.core.Keep())
 		}
 		return tx.Err()
 	})
@@ -119,12 +116,16 @@ func (c *Histories) compare(d ident.DeviceID, maySend bool) (done bool, err erro
 }
 
 // differences returns the spans and records from limit on to send to the sibling, and marks them as sent.
-func (s *sibling) differences(tx *store.Tx, limit, now unixms.Time) (spans []history.Span, refs []store.Ref) {
+// Transfers last for keep.
+func (s *sibling) differences(tx *store.Tx, limit, now unixms.Time, keep time.Duration) (spans []history.Span,
+	refs []store.Ref) {
 	summary, err := history.DecodeSummary(s.Summary)
 	if err != nil {
 		return nil, nil
 	}
-	maps.DeleteFunc(s.Sent, func(_ uint64, at unixms.Time) bool { return now.Sub(at) >= resendAfter })
+	maps.DeleteFunc(s.Sent, func(_ uint64, at unixms.Time) bool {
+		return now.Sub(at) >= keep/2 || now.Sub(at) >= resendAfter && summary.At > at
+	})
 	oldest := history.WindowStart(now)
 	tx.RefreshSums(oldest)
 	compare := func(span history.Span, theirs uint64) {
@@ -140,13 +141,11 @@ func (s *sibling) differences(tx *store.Tx, limit, now unixms.Time) (spans []his
 	for i, span := range history.Spans(summary.Floor, summary.At) {
 		compare(span, summary.Sums[i])
 	}
-	unconfirmed := now.Add(-silentFor)
 	doubt := unixms.Time(tx.Number(store.MetaDoubtAt))
 	if overdue := doubt.Add(core.DoubtLasts); summary.At < doubt && overdue <= now {
-		unconfirmed = max(unconfirmed, overdue)
-	}
-	for _, span := range history.Spans(max(summary.Floor, summary.At, oldest), unconfirmed) {
-		compare(span, 0)
+		for _, span := range history.Spans(max(summary.Floor, summary.At, oldest), overdue) {
+			compare(span, 0)
+		}
 	}
 	floor := max(summary.Floor, limit)
 	if own := tx.SumExtras(floor); own != summary.Extras && s.markSent(0, own, summary.Extras, now) {
@@ -187,7 +186,7 @@ func (c *Histories) planRepairs(tx *store.Tx, fx *core.Effects, to ident.DeviceI
 func (c *Histories) dropOldRepairs(tx *store.Tx) {
 	for _, h := range tx.HistoriesIn() {
 		if m, err := history.DecodeManifest(h.Manifest); err == nil && m.Repair && h.Stage == store.HistoryDone &&
-			c.core.NowMS()-h.ToldAt > history.TTL*1000 {
+			c.expiredSince(h.ToldAt) {
 			tx.DropHistoryIn(h.Transfer)
 		}
 	}

@@ -141,7 +141,7 @@ func (s *sending) run(ctx context.Context, w *worker) error {
 		return s.drop(ctx)
 	}
 	// Every attempt opens the mailbox: the reader may have emptied it before the last chunk was noted as sent.
-	confirm, err := boxOf(s.m).OpenUnconfirmed(ctx, s.c.core)
+	confirm, err := s.c.boxOf(s.m).OpenUnconfirmed(ctx, s.c.core)
 	if err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ func (s *sending) obsolete() bool {
 // drop abandons a history and empties its mailboxes.
 func (s *sending) drop(ctx context.Context) error {
 	if !s.c.overAge(s.m) {
-		if err := boxOf(s.m).Empty(ctx, s.c.core); err != nil {
+		if err := s.c.boxOf(s.m).Empty(ctx, s.c.core); err != nil {
 			return err
 		}
 		if err := s.emptyFiles(ctx); err != nil {
@@ -274,7 +274,7 @@ func (s *sending) offer(ctx context.Context) error {
 			body, err = st.SealCopy(rand.Reader, account.CopyHistory,
 				s.m.Encode(), now)
 		})
-		return &envelope.Request{Ops: []envelope.Op{envelope.Store{Namespace: envelope.Sync, TTL: history.TTL,
+		return &envelope.Request{Ops: []envelope.Op{envelope.Store{Namespace: envelope.Sync, TTL: s.c.core.KeepTTL(),
 			Body: body}}}, err
 	})
 	return err
@@ -309,9 +309,9 @@ func (s *sending) chunk(ctx context.Context, n, all int) error {
 	if err != nil {
 		return err
 	}
-	last, put := n == all-1 && !spilled, boxOf(s.m).PutConfirmed
+	last, put := n == all-1 && !spilled, s.c.boxOf(s.m).PutConfirmed
 	if last {
-		put = boxOf(s.m).PutLast
+		put = s.c.boxOf(s.m).PutLast
 	}
 	body, err := s.m.Seal(rand.Reader, s.c.core.Me, history.Chunk{Index: uint32(n),
 		Last: last, Records: append(records, told...)})

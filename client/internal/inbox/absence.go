@@ -7,31 +7,43 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// NoteOnline records that the device is online. If it was away for so long that envelopes may have expired unread, it
-// makes the devices compare their conversations, calls askDevices, and tells the user. An only device needs neither:
-// the senders of expired mail are told.
+// NoteOnline records that the device is online. After an absence in which envelopes may have expired unread, if only
+// those of older releases, it makes the devices compare their conversations and calls askDevices. After one that
+// exceeds keep-days, it tells the user.
 func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
 	if c.core.NowMS().Sub(unixms.Time(c.core.Number(store.MetaOnlineAt))).Abs() < time.Hour {
 		return nil
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		now, last := unixms.Of(fx.Now), unixms.Time(tx.Number(store.MetaOnlineAt))
-		tx.SetNumber(store.MetaOnlineAt, uint64(now))
-		away := now.Sub(last)
-		if last == 0 || away < content.MailTTL*time.Second {
+		// Mail lives as long as keep-days said when it was stored.
+		days := min(max(int(tx.Number(store.MetaOnlineKeep)), directory.MinKeepDays), c.core.KeepDays())
+		c.MarkOnline(tx, now)
+		if last == 0 || now.Sub(last) < content.ShortestTTL*time.Second {
 			return tx.Err()
 		}
 		tx.SetNumber(store.MetaReturnedAt, uint64(now))
 		c.core.Doubt(tx, fx)
+		remedy := "their senders see that they were not delivered, and can resend them"
 		if c.core.Keys.ManyDevices() {
 			askDevices(tx)
+			remedy = "your other devices send it those that they have when they are online"
+		}
+		if oldest := now.Add(-time.Duration(days) * core.Day); last < oldest {
 			fx.Emit(core.Event{Kind: core.EventNotice, Text: fmt.Sprintf("this device was offline for %d days, "+
-				"and messages expire after %d: your other devices send it those that they have when they are online",
-				away/(24*time.Hour), content.MailTTL/(24*3600))})
+				"and messages expire after %d: those sent %s may be missing; %s",
+				now.Sub(last)/core.Day, days, core.Period(last.Time(), oldest.Time()), remedy)})
 		}
 		return tx.Err()
 	})
+}
+
+// MarkOnline records that an absence starts no earlier than now.
+func (c *Inbox) MarkOnline(tx *store.Tx, now unixms.Time) {
+	tx.SetNumber(store.MetaOnlineAt, uint64(now))
+	tx.SetNumber(store.MetaOnlineKeep, uint64(c.core.KeepDays()))
 }

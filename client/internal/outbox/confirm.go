@@ -88,7 +88,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	var there, missing []store.Delivery
 	for _, l := range legs {
 		// Skip the check after half of the TTL: the envelope may be about to expire.
-		if half := time.Duration(life(l)) * time.Second / 2; o.core.Net.Now().Sub(l.Due.Time()) < half {
+		if half := time.Duration(o.life(l)) * time.Second / 2; o.core.Net.Now().Sub(l.Due.Time()) < half {
 			missing = append(missing, l)
 		} else {
 			there = append(there, l)

@@ -118,7 +118,7 @@ func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ide
 
 // mailOf returns the operation that stores a sealed delivery in the recipient's inbox.
 func (o *Outbox) mailOf(p *people.Person, leg store.Delivery) envelope.Store {
-	return envelope.Store{Namespace: envelope.Inbox, TTL: life(leg), IfCerts: (*envelope.Seq)(&leg.Certs),
+	return envelope.Store{Namespace: envelope.Inbox, TTL: o.life(leg), IfCerts: (*envelope.Seq)(&leg.Certs),
 		Body: leg.Sealed, Wake: o.people.Tag(p, leg.Body)}
 }
 
@@ -177,8 +177,8 @@ func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err err
 
 func errNoDayKey(peer ident.AccountID) error {
 	return fault.New(fault.Unavailable, "send to "+core.Short(peer),
-		"the account has no valid day key: none of its devices was online for two weeks; the message stays "+
-			"queued")
+		"the account has no valid day key: its devices have been offline for longer than the cluster keeps mail; "+
+			"the message stays queued")
 }
 
 // DeliverOwn stores a copy or an announcement in the account's own mailbox.
@@ -192,7 +192,7 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 				return path, err
 			}
 		}
-		put := envelope.Store{Namespace: envelope.Sync, TTL: life(leg), Body: leg.Sealed}
+		put := envelope.Store{Namespace: envelope.Sync, TTL: o.life(leg), Body: leg.Sealed}
 		var resp *envelope.Response
 		resp, path, err = o.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{put}})
 		if err == nil && resp.Results[0].More {
@@ -215,20 +215,20 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 }
 
 // life returns the TTL of a delivery's envelope, in seconds.
-func life(leg store.Delivery) uint32 {
+func (o *Outbox) life(leg store.Delivery) uint32 {
 	switch leg.Kind {
 	case store.DeliveryMessage, store.DeliveryReceipt:
-		return content.Life(leg.Body, content.MailTTL)
+		return content.Life(leg.Body, o.core.KeepTTL())
 	case store.DeliveryQueued:
 		return queuedTTL
 	case store.DeliverySummary:
-		return content.MailTTL
+		return o.core.KeepTTL()
 	case store.DeliveryCopy:
 		if sent, err := account.DecodeSentCopy(leg.Body); err == nil {
-			return content.Life(sent.Body, copyTTL)
+			return content.Life(sent.Body, o.core.LongTTL())
 		}
 	}
-	return copyTTL
+	return o.core.LongTTL()
 }
 
 var copyKinds = map[store.DeliveryKind]account.CopyKind{store.DeliveryCopy: account.CopySent,

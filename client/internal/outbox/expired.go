@@ -95,7 +95,7 @@ func (o *Outbox) failOrQuery(tx *store.Tx, fx *core.Effects, now unixms.Time) {
 	o.failUndelivered(tx, fx, failed, causeExpired)
 }
 
-// hasDayKey reports whether an account can be written to: one of its devices was online in the last two weeks.
+// hasDayKey reports whether an account can be written to: one of its devices was online within keep-days.
 func (o *Outbox) hasDayKey(ctx context.Context, id ident.AccountID) bool {
 	if o.people.Fetch(ctx, id, 0) != nil {
 		return false
@@ -113,7 +113,7 @@ func (o *Outbox) ask(tx *store.Tx, fx *core.Effects, now unixms.Time, present ma
 		switch {
 		case !ok || m.Deleted || m.State != store.StateStored && m.State != store.StateFailed:
 			tx.DropReceiptQuery(q.Message)
-		case q.Asked || now.Sub(m.SentAt) > core.SeenFor:
+		case q.Asked || now.Sub(m.SentAt) > o.core.SeenFor():
 			tx.DropReceiptQuery(q.Message)
 			failed = append(failed, q.Message)
 		case present[q.Peer]:
@@ -140,11 +140,16 @@ func (o *Outbox) ask(tx *store.Tx, fx *core.Effects, now unixms.Time, present ma
 
 // applyMissing fails the expired messages that their recipient reports as missing.
 func (o *Outbox) applyMissing(tx *store.Tx, fx *core.Effects, from ident.AccountID, ids []ident.MessageID) {
+	now := unixms.Of(fx.Now)
+	waiting := map[ident.MessageID]bool{}
+	for _, u := range tx.UndeliveredTo(from.Key(), now) {
+		waiting[u.Message] = true
+	}
 	var failed []ident.MessageID
 	for _, id := range ids {
 		// The answer may be late, and the message resent since.
-		if m, ok := tx.MessageOf(o.core.Me, id); ok && m.Conversation == from.String() &&
-			unixms.Of(fx.Now).Sub(m.SentAt) >= content.MailTTL*time.Second {
+		if m, ok := tx.MessageOf(o.core.Me, id); ok && m.Conversation == from.String() && !waiting[id] &&
+			now.Sub(m.SentAt) >= content.ShortestTTL*time.Second {
 			tx.DropReceiptQuery(id)
 			failed = append(failed, id)
 		}

@@ -1,8 +1,10 @@
 package outbox
 
 import (
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -43,4 +45,34 @@ func (o *Outbox) Fail(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause 
 	tx.DropHeld(id)
 	fx.Then(o.Removed.Fire)
 	o.noteAttempt(tx, fx, store.Delivery{Message: id}, store.StateFailed, cause)
+}
+
+// OnAged registers the function that schedules a new upload of those files of a message that would expire too soon
+// after it is sent now, and reports whether there are any. Call it before Run.
+func (o *Outbox) OnAged(renew func(*store.Tx, *core.Effects, ident.MessageID) bool) { o.renew = renew }
+
+// holdForFiles holds a delivery that has waited for so long that its files must be uploaded again.
+func (o *Outbox) holdForFiles(leg store.Delivery) (held bool, err error) {
+	body := leg.Body
+	switch leg.Kind {
+	case store.DeliveryMessage, store.DeliveryGroup:
+	case store.DeliveryCopy:
+		note, err := account.DecodeSentCopy(leg.Body)
+		if err != nil || note.To != o.core.Me.Key() {
+			return false, nil
+		}
+		body = note.Body
+	default:
+		return false, nil
+	}
+	if b, _ := content.DecodeBody(body); len(b.GetText().GetAttachments()) == 0 {
+		return false, nil
+	}
+	err = o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		if held = o.renew(tx, fx, leg.Message); held {
+			tx.ResendDelivery(leg.ID, store.Held)
+		}
+		return tx.Err()
+	})
+	return held, err
 }

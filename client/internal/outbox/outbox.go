@@ -28,8 +28,6 @@ import (
 )
 
 const (
-	copyTTL = 30 * 24 * 3600
-
 	// queuedTTL is the TTL of a store.DeliveryQueued in seconds. It only serves devices that are online.
 	queuedTTL = 600
 
@@ -46,6 +44,7 @@ type Outbox struct {
 	// push stores a delta of the documents, and returns false if there was nothing to share.
 	push       func(context.Context) (bool, error)
 	deliverers map[store.DeliveryKind]Deliverer
+	renew      func(*store.Tx, *core.Effects, ident.MessageID) bool // see OnAged
 
 	mu      sync.Mutex
 	ctx     context.Context                 // nil: not running

@@ -45,7 +45,8 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 		return false, o.refuse(leg, err)
 	}
 	if leg.Peer == o.core.Me.Key() {
-		return true, nil
+		held, err := o.holdForFiles(leg)
+		return !held && err == nil, err
 	}
 	blocked, contested, gone := false, false, false
 	err := o.core.View(func(tx *store.Tx) error {
@@ -70,7 +71,8 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	case contested:
 		return false, o.markDelayed(leg, people.ErrContested(ident.AccountID(leg.Peer)))
 	}
-	return true, nil
+	held, err := o.holdForFiles(leg)
+	return !held && err == nil, err
 }
 
 // refuse handles a delivery of a device that is no longer active. If it was revoked, a text fails, so that the user

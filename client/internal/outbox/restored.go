@@ -21,9 +21,10 @@ import (
 // firstPoll is the shortest interval at which recipients' certificates are read after a restore.
 const firstPoll = time.Minute
 
-// storedAt returns when the cluster acknowledged u.
-func storedAt(u store.Undelivered) unixms.Time {
-	return u.Expires.Add(-time.Duration(life(u.Delivery)) * time.Second)
+// storedAt returns when the cluster acknowledged u. It is an estimate if keep-days has changed since.
+func (o *Outbox) storedAt(u store.Undelivered) unixms.Time {
+	stored := u.Expires.Add(-time.Duration(o.life(u.Delivery)) * time.Second)
+	return min(max(stored, u.SentAt), o.core.NowMS())
 }
 
 // ResendSince sends again the messages to peer that were stored after an instant and have no receipt.
@@ -33,7 +34,7 @@ func (o *Outbox) ResendSince(tx *store.Tx, fx *core.Effects, peer ident.PeerKey,
 
 func (o *Outbox) resendIf(tx *store.Tx, fx *core.Effects, peer ident.PeerKey, lost func(stored unixms.Time) bool) {
 	for _, u := range tx.UndeliveredTo(peer, unixms.Of(fx.Now)) {
-		if lost(storedAt(u)) && tx.DropUndelivered(peer, u.Message) {
+		if lost(o.storedAt(u)) && tx.DropUndelivered(peer, u.Message) {
 			o.requeue(tx, fx, u.Delivery)
 			fx.Then(func() { o.Kick(peer) })
 		}
@@ -104,10 +105,10 @@ func (o *Outbox) PollRecipients(ctx context.Context) (failed error) {
 		if !o.core.SuspectsRestore(tx) {
 			return nil
 		}
-		last := o.core.SuspectedAt(tx).Add(account.SilentDays * 24 * time.Hour)
+		last := o.core.SuspectedAt(tx).Add(time.Duration(account.RecordsAhead(o.core.KeepDays())) * core.Day)
 		for _, peer := range undeliveredAccounts(tx) {
 			if slices.ContainsFunc(tx.UndeliveredTo(peer, o.core.NowMS()),
-				func(u store.Undelivered) bool { return storedAt(u) < last }) {
+				func(u store.Undelivered) bool { return o.storedAt(u) < last }) {
 				peers = append(peers, peer)
 			}
 		}

@@ -38,7 +38,7 @@ func (o *Outbox) track(tx *store.Tx, leg store.Delivery, now time.Time) {
 	} else if edit := body.GetEdit(); edit != nil {
 		edit.Text = &bodyv1.Text{}
 	}
-	u := store.Undelivered{Delivery: leg, Expires: unixms.Of(now).Add(time.Duration(life(leg)) * time.Second)}
+	u := store.Undelivered{Delivery: leg, Expires: unixms.Of(now).Add(time.Duration(o.life(leg)) * time.Second)}
 	if u.Body, err = proto.Marshal(body); err == nil {
 		u.Hash = envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, tx.DeliverySealed(leg.ID))
 		tx.PutUndelivered(u)

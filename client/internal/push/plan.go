@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
@@ -18,8 +19,8 @@ import (
 )
 
 const (
-	// life is how long a registration lasts. It is renewed after renewAfter.
-	life       = 30 * 24 * time.Hour
+	// A registration lasts at least leastLife. It is renewed after renewAfter.
+	leastLife  = 30 * 24 * time.Hour
 	renewAfter = 7 * 24 * time.Hour
 )
 
@@ -96,7 +97,7 @@ func (r *Registrar) plan(tx *store.Tx, match func(ident.PeerKey) bool) *plan {
 			continue
 		}
 		// A device that has lost a group's keys leaves the registrations there to the others.
-		if at.peer == r.core.Me.Key() || rec.withdrawn() || now.Sub(rec.at) > life && rec.at != 0 ||
+		if at.peer == r.core.Me.Key() || rec.withdrawn() || now.Sub(rec.at) > r.life() && rec.at != 0 ||
 			r.groups.Ended(tx, ident.GroupID(at.peer)) {
 			p.obsolete[at] = rec
 		}
@@ -143,7 +144,7 @@ func digest(reg *pushwire.Registration, nodes []*directory.Node, joined uint64) 
 // groupRules returns a group's registration without its subscription, or nil if there should be none.
 func (r *Registrar) groupRules(m groupchat.Membership) *pushwire.Registration {
 	muted := r.core.Millis(devicesync.ConvMuted, string(m.Group[:]))
-	if m.Leaving || muted > r.core.NowMS().Add(life) {
+	if m.Leaving || muted > r.core.NowMS().Add(r.life()) {
 		return nil
 	}
 	rules := &pushwire.Registration{NotBefore: muted, Ignored: []pushwire.Ignored{{Key: r.core.TagKey(m.Group.Key())}}}
@@ -209,7 +210,7 @@ func (r *Registrar) documentEdits(tx *store.Tx) (edits []func() error) {
 		changed := docs.ChangedAt(devicesync.PushSubscription, subject)
 		switch {
 		case sub != nil:
-		case len(b) == 0 && now.Sub(changed) > life:
+		case len(b) == 0 && now.Sub(changed) > r.life():
 			edits = append(edits, func() error { return docs.Remove(now, devicesync.Push, subject) })
 		case len(b) > 0 && !r.linked(id) && changed < r.core.LastCertAt(): // a newer one may be of a new device
 			edits = append(edits, func() error { return docs.Set(now, devicesync.PushSubscription, subject, nil) })
@@ -223,4 +224,9 @@ func (r *Registrar) editDocuments(tx *store.Tx) (err error) {
 		err = errors.Join(err, edit())
 	}
 	return errors.Join(err, r.core.SaveDocuments(tx))
+}
+
+// life returns how long a registration lasts: for keep-days after its device was last online.
+func (r *Registrar) life() time.Duration {
+	return max(leastLife, r.core.Memory()-directory.KeepMargin*core.Day+renewAfter)
 }

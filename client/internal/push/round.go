@@ -95,8 +95,8 @@ func (r *Registrar) store(ctx context.Context, at place, w write, nodes []*direc
 		rand.Read(random[:])
 		put.TTL, put.Body = withdrawalTTL, pushwire.Withdrawal(random)
 	} else {
-		put.TTL = uint32(life / time.Second)
-		put.Body, err = w.registration.Seal(rand.Reader, pushwire.ScopeOf(mailbox, put.Key), now.Add(life), nodes)
+		put.TTL = uint32(r.life() / time.Second)
+		put.Body, err = w.registration.Seal(rand.Reader, pushwire.ScopeOf(mailbox, put.Key), now.Add(r.life()), nodes)
 		if err != nil {
 			return err
 		}

@@ -52,6 +52,7 @@ const (
 	// package inbox
 	MetaUnopened   = "unopened"    // mail that could not be decrypted
 	MetaOnlineAt   = "online_at"   // when the device was last known to be online, to the hour
+	MetaOnlineKeep = "online_keep" // keep-days at that time
 	MetaReturnedAt = "returned_at" // when it last returned from an absence in which mail could expire
 
 	// package attachments

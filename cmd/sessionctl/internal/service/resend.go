@@ -16,9 +16,9 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// reuseFor is the maximum age of a message whose files are forwarded without a new upload. The new recipients
-// then have at least a week to download them.
-const reuseFor = 7 * 24 * time.Hour
+// reuseFor is the maximum age of a message whose files are forwarded without a new upload. An upload has that
+// much time to spare, so the new recipients have as long to download them as the first.
+const reuseFor = 24 * time.Hour
 
 // Forward sends the text and the files of a message to other conversations, without naming its author.
 // It removes the metadata of files as Send does.

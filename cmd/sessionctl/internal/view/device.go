@@ -21,6 +21,12 @@ func WriteDevices(w io.Writer, st render.Style, ds client.Devices, self string, 
 		t.Row(label, d.Status, render.Ago(d.AddedAt, now), render.Day(d.LastSeen, now), d.ID.String())
 	}
 	t.Write(w)
+	for _, d := range ds.Devices {
+		if !d.RemovalAt.IsZero() {
+			fmt.Fprintf(w, "\n%s %s will be removed unless it comes online before %s\n", st.Yellow("!"),
+				refs.Say(d.Label), render.Minute(d.RemovalAt, now.Location()))
+		}
+	}
 	for _, p := range ds.Pending {
 		// The code is left out on purpose: it must come from the new device's own screen.
 		fmt.Fprintf(w, "\n%s %s asks to be linked (%s). Type the code that its screen shows:\n  %s device "+

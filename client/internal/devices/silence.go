@@ -1,0 +1,112 @@
+package devices
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// A device that stays away for longer than keep-days is removed, because it may be lost and still gets the keys of
+// every generation. The device that removes it has warned the user a week before. That week also protects the
+// devices of an account that were all away, or could not reach the cluster.
+const warningTime = 7 * core.Day
+
+// warnedKey is the key in the store's table meta of when the user was warned about a device, in Unix milliseconds.
+func warnedKey(d ident.DeviceID) string { return "silent/" + d.String() }
+
+// silentFrom returns when a device has been away for too long.
+func (c *Manager) silentFrom(d account.Device) unixms.Time {
+	days := account.SilentDays(c.core.Net.Directory().AwayDays(d.LastSeen))
+	return unixms.Time(0).Add(time.Duration(int(d.LastSeen)+days) * core.Day)
+}
+
+// removalOf returns from when a device may be removed, or 0 if the user has not been warned of that.
+func (c *Manager) removalOf(tx *store.Tx, d account.Device) unixms.Time {
+	silent, warned := c.silentFrom(d), unixms.Time(tx.Number(warnedKey(d.ID)))
+	if warned < silent.Add(-warningTime) {
+		return 0
+	}
+	return warned.Add(warningTime)
+}
+
+// others returns the account's other devices.
+func (c *Manager) others() (out []account.Device) {
+	c.core.Keys.Read(func(s *account.State) {
+		for _, d := range s.Devices() {
+			if d.ID != s.Device() {
+				out = append(out, d)
+			}
+		}
+	})
+	return out
+}
+
+// Removals returns from when each device that the user was warned about may be removed.
+func (c *Manager) Removals(tx *store.Tx) map[ident.DeviceID]unixms.Time {
+	out := map[ident.DeviceID]unixms.Time{}
+	for _, d := range c.others() {
+		if at := c.removalOf(tx, d); at != 0 {
+			out[d.ID] = at
+		}
+	}
+	return out
+}
+
+// removable returns the devices that a generation at t leaves out.
+func (c *Manager) removable(t time.Time) (out []ident.DeviceID, err error) {
+	err = c.core.View(func(tx *store.Tx) error {
+		for _, d := range c.others() {
+			if at := c.removalOf(tx, d); at != 0 && at <= unixms.Of(t) {
+				out = append(out, d.ID)
+			}
+		}
+		return tx.Err()
+	})
+	return out, err
+}
+
+// unwarned returns the devices that the user must be warned about at now.
+func (c *Manager) unwarned(tx *store.Tx, now unixms.Time) (out []account.Device) {
+	for _, d := range c.others() {
+		if now >= c.silentFrom(d).Add(-warningTime) && c.removalOf(tx, d) == 0 {
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+// WarnOfSilence tells the user of the devices that will be removed in a week.
+func (c *Manager) WarnOfSilence(ctx context.Context) error {
+	due := false
+	if err := c.core.View(func(tx *store.Tx) error {
+		due = len(c.unwarned(tx, unixms.Of(c.core.EstimatedTime()))) > 0
+		return tx.Err()
+	}); err != nil || !due {
+		return err
+	}
+	t, err := c.core.VerifiedTime(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.in.Sync(ctx); err != nil { // the devices' reports may be waiting
+		return err
+	}
+	now := unixms.Of(t)
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		for _, d := range c.unwarned(tx, now) {
+			tx.SetNumber(warnedKey(d.ID), uint64(now))
+			fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"}, core.Event{Kind: core.EventNotice,
+				Text: fmt.Sprintf("your device %q has been offline for %d days: open Starling on it before %s, "+
+					"or it will be removed from the account", naming.Clean(d.Label), now.Day()-d.LastSeen,
+					t.Add(warningTime).UTC().Format(time.DateOnly))})
+		}
+		return tx.Err()
+	})
+}

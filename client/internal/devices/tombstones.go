@@ -1,0 +1,39 @@
+package devices
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Keys in the store's table meta; the values are Unix milliseconds.
+const (
+	metaCollectUpTo  = "collect/up_to" // how far all devices had fetched at metaCollectAfter
+	metaCollectAfter = "collect/after"
+)
+
+// tombLife is the age at which devicesync.Replica.Collect drops a tombstone.
+const tombLife = 45 * core.Day
+
+// CollectTombstones drops the tombstones of the shared documents that no device can still lack. Their age counts only
+// up to the time that all devices have fetched. A device that returns may store a removal of any age, so the others
+// must also have fetched since.
+func (c *Manager) CollectTombstones(context.Context) error {
+	acked, err := c.ackedTime()
+	if err != nil || acked.IsZero() {
+		return err
+	}
+	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		upTo, after := unixms.Time(tx.Number(metaCollectUpTo)), unixms.Time(tx.Number(metaCollectAfter))
+		now := unixms.Of(fx.Now)
+		if unixms.Of(acked) <= after && after <= now {
+			return tx.Err()
+		}
+		tx.SetNumber(metaCollectUpTo, uint64(unixms.Of(acked)))
+		tx.SetNumber(metaCollectAfter, uint64(now))
+		c.core.Docs.Collect(min(upTo, unixms.Of(acked)).Add(-max(c.core.Memory()-tombLife, 0)))
+		return c.core.SaveDocuments(tx)
+	})
+}
