@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/sealedfile"
+	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -212,5 +213,18 @@ func TestFilesOfAHistoryWaitForRoom(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		phone.wantFiles(t, "with more room", "film")
 		must(t, phone.reads(t, film))
+	})
+}
+
+func TestSenderOfAHistoryLearnsFromTheNodesWhatWasTaken(t *testing.T) {
+	testenv.Long(t)
+	onNodes(t, func(t *testing.T, w *swarmtest.World) {
+		cfg := config(t, w, "Alice")
+		cfg.SendAhead(4 << 20)
+		alice, words := createWith(t, cfg, "Alice")
+		alice.sendFile(t, alice.id(), lost{"film", 9e6})
+		phone := link(t, w, alice, words, "phone")
+		time.Sleep(2 * time.Minute)
+		phone.wantFiles(t, "after the history", "film")
 	})
 }

@@ -130,6 +130,7 @@ func TestWebAppStopsDownloadsBeforeItsQuotaIsFull(t *testing.T) {
 	p.seesNo("storage is full")
 	p.press("Free space")
 	p.awaits("Waiting for space: 1 file")
+	p.until(`/Left in this browser\s+[12]\.\d MB/.test(document.body.innerText)`) // the browser claims 10 GiB
 	p.phoneScreen("storage-paused")
 	call(p, storage.OverrideQuotaForOrigin, storage.OverrideQuotaForOriginParams{Origin: origin})
 	bob.run("send", "Alice", "Try again") // otherwise the queue measures again within a minute

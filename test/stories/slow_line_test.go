@@ -58,6 +58,34 @@ func TestFilesCrossASlowLineOnce(t *testing.T) {
 	}
 }
 
+// The backlog needs about 50 s of the line.
+func TestTextsPassTheDownloadQueueOnASlowLine(t *testing.T) {
+	testenv.Slow(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		w.Net.Shape(memnet.Quality{Delay: 20 * time.Millisecond, Rate: memnet.Mbit}, "bob")
+		befriend(t, alice, bob)
+		for i := range 5 {
+			name := fmt.Sprint("photo-", i)
+			alice.sends(t, bob.id(), name, noise(1, 1_000_000))
+			bob.gets(t, name)
+		}
+		defer bob.StartDownloads(client.DefaultDownloadSize)()
+		for i := range 8 {
+			time.Sleep(3 * time.Second)
+			began, text := time.Now(), fmt.Sprint("text ", i)
+			alice.writes(t, bob.id(), text)
+			bob.gets(t, text)
+			if took := time.Since(began); took > 2*time.Second {
+				t.Errorf("%s took %v beside the queue", text, took)
+			}
+		}
+		if s, err := bob.Storage(patient(t)); err != nil || s.Queued == 0 || s.Files == 0 {
+			t.Errorf("got %+v, %v, want a queue that is at work", s, err)
+		}
+	})
+}
+
 func TestUploadSurvivesALineThatBecomesSlow(t *testing.T) {
 	testenv.Slow(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {

@@ -84,6 +84,33 @@ func shareAccount(t *testing.T, commit string) {
 	l.hasOnce(current, "second", texts)
 }
 
+// A recent file reaches a new device of the earlier release with the history. That release sends none itself, so the
+// device that it links has the file from the nodes.
+func TestFilesReachDevicesOfTwoReleases(t *testing.T) {
+	testenv.Long(t)
+	old, current := build(t, FourthRelease), build(t, "")
+	l := newLab(t, current)
+	_, words := l.createAlice(current)
+	content := strings.Repeat("a photo ", 100_000)
+	photo := filepath.Join(l.dir, "photo.txt")
+	if err := os.WriteFile(photo, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l.ok(current, "sessionctl", "-p", "first", "file", "put", photo)
+	l.link(current, "first", old, "second", words)
+	l.link(old, "second", current, "third", words)
+	for profile, state := range map[string]string{"second": "downloaded", "third": "expires"} {
+		if list := l.ok(current, "sessionctl", "-p", profile, "file", "list"); !strings.Contains(list, state) {
+			t.Errorf("%s lists %s, want a file with %q", profile, list, state)
+		}
+		out := t.TempDir()
+		l.ok(current, "sessionctl", "-p", profile, "file", "get", "photo.txt", "--out", out)
+		if got, err := os.ReadFile(filepath.Join(out, "photo.txt")); err != nil || string(got) != content {
+			t.Errorf("%s: got %d bytes, %v, want the file", profile, len(got), err)
+		}
+	}
+}
+
 // The earlier release records no limit for the device that it links, and that device asks for everything.
 func TestHistoryLimitHoldsForDevicesOfAnEarlierRelease(t *testing.T) {
 	testenv.Long(t)

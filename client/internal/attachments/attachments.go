@@ -54,7 +54,7 @@ type Attachments struct {
 // New returns an Attachments. blocked reports, in a transaction, whether the user has blocked an account.
 func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox, blocked func(ident.AccountID) bool) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1), blocked: blocked, measure: diskSpace,
-		queue:      queue{woken: make(chan struct{}, 1)},
+		queue:      queue{woken: make(chan struct{}, 1), freed: make(chan struct{}, 1)},
 		uploads:    &lane{window: func() int { return c.Net.Status().SendWindow }},
 		downloads:  &lane{window: func() int { return c.Net.Status().ReceiveWindow }},
 		unattached: map[store.FileID]bool{},

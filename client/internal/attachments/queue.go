@@ -33,6 +33,7 @@ const (
 // queue is the part of the download queue that is not stored.
 type queue struct {
 	woken   chan struct{}
+	freed   chan struct{}    // the user has made room
 	changed notify.Broadcast // the queue has looked at its files again
 
 	mu           sync.Mutex

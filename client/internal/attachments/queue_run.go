@@ -25,6 +25,8 @@ const (
 	maxMissingDelay = 24 * time.Hour
 	// roomEvery is how often a queue that waits for room measures it.
 	roomEvery = time.Minute
+	// maxFullDelay bounds the pause after a write has failed for lack of space. Each attempt wastes a part of a file.
+	maxFullDelay = time.Hour
 	// lookPause limits how often a burst of messages makes the queue read its files.
 	lookPause = 20 * time.Millisecond
 	// dequeueBatch bounds the files that one look finds to need no download.
@@ -76,6 +78,8 @@ func (c *Attachments) RunQueue(ctx context.Context) error {
 			if err := r.record(result); err != nil {
 				return err
 			}
+		case <-c.queue.freed:
+			r.fullUntil = 0
 		case <-c.queue.woken:
 			retry.Sleep(ctx, lookPause)
 		case <-link:
@@ -178,7 +182,7 @@ func (r *queueRun) update(write func(*store.Tx)) error {
 		return tx.Err()
 	})
 	if core.IsDiskFull(err) {
-		r.fullUntil = r.c.core.NowMS().Add(roomEvery)
+		r.fullUntil = max(r.fullUntil, r.c.core.NowMS().Add(roomEvery))
 		return nil
 	}
 	return err
@@ -224,9 +228,12 @@ func (r *queueRun) record(result queuedResult) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return nil
-	case core.IsDiskFull(err), errors.Is(err, ErrNoRoom):
+	case errors.Is(err, ErrNoRoom):
 		r.fullUntil = now.Add(roomEvery)
 		return nil
+	case core.IsDiskFull(err):
+		r.fullUntil = now.Add(min(roomEvery<<min(f.Attempts, 20), maxFullDelay))
+		return r.update(func(tx *store.Tx) { tx.PostponeFile(f.FileNames, now) })
 	case err == nil, missing && f.ExpiresAt <= now:
 		return r.update(func(tx *store.Tx) { tx.Dequeue(f.FileNames) })
 	}

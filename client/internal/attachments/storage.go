@@ -109,7 +109,7 @@ func (c *Attachments) Free(files []StoredFile) error {
 	if err != nil {
 		return err
 	}
-	defer notify.Wake(c.queue.woken)
+	defer notify.Wake(c.queue.freed)
 	return c.Purge()
 }
 
