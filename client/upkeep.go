@@ -113,14 +113,22 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		tx.ForgetChanges(min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory())))
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		tx.PruneJournal(unixms.Of(c.core.Net.Now().Add(-core.JournalLife)))
-		if n := tx.Number(store.MetaUnreadable); n > 0 {
-			tx.SetNumber(store.MetaUnreadable, 0)
-			fx.Emit(core.Event{Kind: core.EventNotice,
-				Text: "messages from before this device was linked are available only if another device " +
-					"sends its history"})
-		}
+		c.tellOfEarlierMail(tx, fx)
 		return tx.Err()
 	}))
+}
+
+// tellOfEarlierMail tells a new device's user once that there is mail which it cannot read, unless a history brings it.
+func (c *Client) tellOfEarlierMail(tx *store.Tx, fx *core.Effects) {
+	if tx.Number(store.MetaUnreadable) == 0 {
+		return
+	}
+	tx.SetNumber(store.MetaUnreadable, 0)
+	if c.core.FloorLowered(tx) && !c.core.Keys.WasRecovered() {
+		return
+	}
+	fx.Emit(core.Event{Kind: core.EventNotice,
+		Text: "messages from before this device was linked are available only if another device sends its history"})
 }
 
 func (c *Client) noteOnline(context.Context) error {
