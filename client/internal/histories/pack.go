@@ -73,6 +73,9 @@ func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 		return p.Person(historyPerson(tx.Peer(r.Account), tx.PeerEvents(r.Account)))
 	case store.RefChanges:
 		for _, ch := range tx.Changes(r.ID, r.Account) {
+			if ch.Kind == store.ChangeAcceptedPin {
+				continue
+			}
 			if !p.Change(&history.Change{Message: ch.Message, Author: ch.Author, Kind: uint8(ch.Kind),
 				Conversation: ch.Conversation, At: ch.At, ID: ch.Change, Body: ch.Body}) {
 				return false

@@ -29,7 +29,12 @@ const (
 	// Receipts for an own message that arrived before the message.
 	ChangeDelivered ChangeKind = 5
 	ChangeRead      ChangeKind = 6
+	// The newest ChangePin that a group has accepted. It stays on this device.
+	ChangeAcceptedPin ChangeKind = 7
 )
+
+// isReceipt selects the early receipts, in a form that the index changes_early serves.
+const isReceipt = "kind >= 5 AND kind <= 6"
 
 // Change is a change to a message, which may not have arrived yet.
 type Change struct {
@@ -70,14 +75,14 @@ const maxEarly = 2_000
 // AddEarlyReceipt stores a receipt until its message arrives. The newest maxEarly are kept.
 func (tx *Tx) AddEarlyReceipt(c Change) {
 	if tx.AddChange(c, c.At) {
-		tx.Exec("DELETE FROM changes WHERE kind >= 5 AND noted < (SELECT noted FROM changes WHERE kind >= 5 "+
-			"ORDER BY noted DESC LIMIT 1 OFFSET ?)", maxEarly-1)
+		tx.Exec("DELETE FROM changes WHERE "+isReceipt+" AND noted < (SELECT noted FROM changes WHERE "+isReceipt+
+			" ORDER BY noted DESC LIMIT 1 OFFSET ?)", maxEarly-1)
 	}
 }
 
 // DropReceipts deletes the early receipts for a message.
 func (tx *Tx) DropReceipts(message ident.MessageID, author ident.AccountID) {
-	tx.Exec("DELETE FROM changes WHERE message = ? AND author = ? AND kind >= 5", message[:], author[:])
+	tx.Exec("DELETE FROM changes WHERE message = ? AND author = ? AND "+isReceipt, message[:], author[:])
 }
 
 // Changes returns a message's newest change of each kind, ordered by kind.
