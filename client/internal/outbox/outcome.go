@@ -153,9 +153,14 @@ func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery,
 		return
 	}
 	m.State, m.Cause = state, conv.EncodeCause(cause)
-	if state == store.StateFailed && m.MailboxSeq != 0 {
-		// The message was read back from the group's mailbox: only the acknowledgement was lost.
+	switch readBack := m.MailboxSeq != 0; {
+	case state != store.StateFailed || !readBack:
+	case leg.AckedBy == (ident.NodeID{}): // only the acknowledgement was lost
 		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
+	default:
+		m.StoredAt = unixms.Of(fx.Now) // see conv.Merge
+		m.Cause = conv.EncodeCause(fault.New(fault.KindOf(cause), "send message "+m.ID.Short(),
+			"the cluster lost it, so members who were offline lack it, and it cannot be sent again: %v", cause))
 	}
 	o.convs.SaveState(tx, fx, &m)
 }
