@@ -178,7 +178,7 @@ func (v Group) writeMembers(w io.Writer, st render.Style) {
 	}
 	t.Write(w)
 	if unverified {
-		fmt.Fprintln(w, st.Dim("unverified: their key has not been checked against their account yet; in a large group that waits until they write"))
+		fmt.Fprintln(w, st.Dim("unverified: their key has not been checked against their account yet"))
 	}
 }
 
