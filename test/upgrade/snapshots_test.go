@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -26,13 +26,23 @@ func TestSnapshotsPassBetweenReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.ok(old, "sessionctl", "-p", "sender", "--timeout", "10m", "send", "recipient", "--file", sent)
+	installed := make(map[release]int)
 	rebuild := func(r release, n int) {
 		l.stop(n, syscall.SIGTERM)
-		if err := os.RemoveAll(filepath.Join(filepath.Dir(l.config(n)), "data", "swarms")); err != nil {
+		swarms := filepath.Join(filepath.Dir(l.config(n)), "data", "swarms")
+		if err := os.RemoveAll(swarms); err != nil {
 			t.Fatal(err)
 		}
 		l.start(r, n)
 		l.ready(r, n)
+		time.Sleep(3 * time.Second) // its leaders now remove its former names, which still count as voters
+		logs, _ := filepath.Glob(filepath.Join(swarms, "*", "raft", "log"))
+		for _, log := range logs {
+			// A replica that got the file through its log has several segments.
+			if segments, _ := filepath.Glob(filepath.Join(log, "*.wal")); len(segments) == 1 {
+				installed[r]++
+			}
+		}
 	}
 	for n := 1; n <= 5; n++ {
 		rebuild(old, n)
@@ -41,18 +51,19 @@ func TestSnapshotsPassBetweenReleases(t *testing.T) {
 		l.ready(current, n)
 		rebuild(current, n)
 	}
+	for n := 1; n <= 3; n++ { // one of them has a replica, and now all nodes have protocol 5
+		rebuild(current, n)
+	}
 	l.until("status has no problems", func() bool {
 		_, _, exit := l.run(current, "swarmd", "status", "--config", l.config(1))
 		return exit == 0
 	})
-	rebuilt := 0
 	for n := 1; n <= 5; n++ {
-		log, _ := os.ReadFile(l.config(n) + ".log")
-		rebuilt += strings.Count(string(log), "replica has recovered")
 		l.ok(current, "swarmd", "check", "disk", "--config", l.config(n))
 	}
-	if rebuilt < 12 {
-		t.Errorf("got %d replicas rebuilt, want each of 6 twice", rebuilt)
+	if installed[old] < 3 || installed[current] < 4 {
+		t.Errorf("got %d snapshots installed by a7eee73 and %d by this release, want at least 3 and 4",
+			installed[old], installed[current])
 	}
 	l.ok(current, "sessionctl", "-p", "recipient", "--timeout", "10m", "attachment", "save-all", "sender", "--out", saved)
 	if got, err := os.ReadFile(filepath.Join(saved, "video")); err != nil || !bytes.Equal(got, content) {

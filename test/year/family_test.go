@@ -1,0 +1,249 @@
+package year
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// habit is how a device is used.
+type habit struct {
+	rest   int // days after a visit in which it is not opened
+	visits int // on a day on which it is
+	length time.Duration
+}
+
+var (
+	daily    = habit{0, 1, time.Minute}
+	glances  = habit{0, 3, 8 * time.Second}
+	weekly   = habit{7, 1, time.Minute}
+	monthly  = habit{28, 1, 2 * time.Minute}
+	inDrawer = habit{directory.DefaultKeepDays, 1, 2 * time.Minute}
+)
+
+// family lists each person's devices and holidays.
+var family = []struct {
+	name     string
+	habits   []habit
+	holidays []span
+}{
+	{"mother", []habit{daily, weekly}, []span{{190, 212}}},
+	{"father", []habit{glances}, []span{{190, 212}}},
+	{"daughter", []habit{daily}, []span{{95, 170}}},
+	{"son", []habit{daily, inDrawer}, nil},
+	{"grandmother", []habit{monthly}, nil},
+	{"aunt", []habit{weekly}, []span{{40, 62}, {300, 335}}},
+	{"uncle", []habit{inDrawer}, nil},
+	{"cousin", []habit{daily}, nil},
+}
+
+// span is the days from first to before end.
+type span struct{ first, end int }
+
+type person struct {
+	name     string
+	id       ident.AccountID
+	holidays []span
+	devices  []*device
+}
+
+type device struct {
+	*client.Client // nil while it is closed
+	owner          *person
+	habit          habit
+	cfg            client.Config
+	stop           func()
+
+	lastDay   int           // on which it was open
+	dayBefore int           // the last such day before that
+	opened    time.Time     // when the running visit began
+	online    time.Duration // in all visits that have ended
+}
+
+func (y *year) person(name string) *person {
+	return y.people[slices.IndexFunc(y.people, func(p *person) bool { return p.name == name })]
+}
+
+func (y *year) devices() (all []*device) {
+	for _, p := range y.people {
+		all = append(all, p.devices...)
+	}
+	return all
+}
+
+// patient returns a context for a call that may wait for the cluster.
+func (y *year) patient() context.Context {
+	ctx, cancel := context.WithTimeout(y.t.Context(), 2*time.Minute)
+	y.t.Cleanup(cancel)
+	return ctx
+}
+
+// found creates the accounts and the family's group, on the only day on which everyone is online.
+func (y *year) found() {
+	for _, row := range family {
+		p := &person{name: row.name, holidays: row.holidays}
+		y.people = append(y.people, p)
+		first := y.addDevice(p, row.habits[0])
+		c, _, err := client.Create(y.patient(), first.cfg, p.name)
+		y.must("create "+p.name, err)
+		p.id = c.Account().ID
+		first.run(y, c)
+		for _, h := range row.habits[1:] {
+			y.link(first, h)
+		}
+	}
+	for _, p := range y.people {
+		for _, other := range y.people {
+			if other != p {
+				_, err := p.devices[0].AddContact(y.patient(), other.id, "")
+				y.must("add a contact", err)
+			}
+		}
+	}
+	time.Sleep(time.Minute)
+	y.createGroup(y.people[0].devices[0], "family", "father", "daughter", "son", "grandmother", "aunt", "uncle")
+	time.Sleep(time.Minute)
+	for _, d := range y.devices() {
+		d.close(y)
+	}
+}
+
+func (y *year) addDevice(p *person, h habit) *device {
+	name := p.name + "-" + string(rune('1'+len(p.devices)))
+	d := &device{owner: p, habit: h, lastDay: y.today(), cfg: client.Config{Dir: y.t.TempDir(),
+		Cluster: y.world.ClusterFile(), Label: name, Dial: y.world.Dialer(name), DownloadSize: client.DefaultDownloadSize,
+		Logger: slog.New(slog.NewTextHandler(alarms{y, name}, &slog.HandlerOptions{Level: slog.LevelWarn}))}}
+	p.devices = append(p.devices, d)
+	return d
+}
+
+// alarms fails the test when a device logs a warning.
+type alarms struct {
+	y      *year
+	device string
+}
+
+func (a alarms) Write(p []byte) (int, error) {
+	a.y.t.Errorf("day %d: %s warns: %s", a.y.today(), a.device, p)
+	return len(p), nil
+}
+
+// link links a new device to that of a running one, and leaves it running.
+func (y *year) link(to *device, h habit) *device {
+	d := y.addDevice(to.owner, h)
+	ctx := y.patient()
+	c, err := client.Join(ctx, d.cfg, client.JoinOptions{OnInvite: func(text string, _ ident.DeviceID) {
+		go func() {
+			if _, err := to.LinkDevice(ctx, text); err != nil {
+				y.t.Errorf("link %s: %v", d.cfg.Label, err)
+			}
+		}()
+	}})
+	y.must("link "+d.cfg.Label, err)
+	d.run(y, c)
+	return d
+}
+
+// visitsToday reports whether the device is opened today. It always is if it would otherwise be away for longer than
+// keep-days, counting the hours of both days.
+func (d *device) visitsToday(y *year, next int) bool {
+	today := y.today()
+	if next-d.lastDay >= directory.DefaultKeepDays {
+		return true
+	}
+	away := slices.ContainsFunc(d.owner.holidays, func(s span) bool { return s.first <= today && today < s.end })
+	return !away && today-d.lastDay >= d.habit.rest
+}
+
+// visit opens the device for as long as its habit says, and calls use after a look at the screen.
+func (d *device) visit(y *year, use func()) {
+	d.open(y)
+	time.Sleep(d.habit.length / 4)
+	use()
+	time.Sleep(d.habit.length * 3 / 4)
+	d.close(y)
+}
+
+func (d *device) open(y *year) {
+	if d.Client == nil {
+		c, err := client.Open(d.cfg)
+		y.must("open "+d.cfg.Label, err)
+		d.run(y, c)
+	}
+}
+
+// run runs a client until close, and fails the test for each warning that it shows.
+func (d *device) run(y *year, c *client.Client) {
+	ctx, cancel := context.WithCancel(y.t.Context())
+	events, ended, watched := c.Events(), make(chan error, 1), make(chan struct{})
+	go func() { ended <- c.Run(ctx) }()
+	var notices []string
+	go func() {
+		defer close(watched)
+		for e, err := events.Next(ctx); err == nil; e, err = events.Next(ctx) {
+			if e.Kind == client.EventNotice && e.Message == nil { // not a line of a chat
+				notices = append(notices, e.Text)
+			}
+		}
+	}()
+	d.Client, d.opened = c, time.Now()
+	d.stop = func() {
+		cancel()
+		<-watched
+		for _, text := range notices {
+			if !d.isDueWarning(y, text) {
+				y.t.Errorf("day %d: %s shows a notice: %s", y.today(), d.cfg.Label, text)
+			}
+		}
+		if err := <-ended; err != nil {
+			y.t.Errorf("day %d: %s: %v", y.today(), d.cfg.Label, err)
+		}
+		if err := c.Close(); err != nil {
+			y.t.Errorf("close %s: %v", d.cfg.Label, err)
+		}
+		d.Client, d.stop = nil, func() {}
+	}
+	y.t.Cleanup(func() { d.stop() })
+}
+
+// isDueWarning reports whether a notice warns of another of the owner's devices that is in its last week of absence.
+func (d *device) isDueWarning(y *year, notice string) bool {
+	return slices.ContainsFunc(d.owner.devices, func(other *device) bool {
+		return strings.HasPrefix(notice, fmt.Sprintf("your device %q has been offline", other.cfg.Label)) &&
+			other.absence(y) >= directory.DefaultKeepDays-7
+	})
+}
+
+// absence returns the days for which the device was last away, if it came back today, or has been away so far.
+func (d *device) absence(y *year) int {
+	if d.lastDay == y.today() {
+		return d.lastDay - d.dayBefore
+	}
+	return y.today() - d.lastDay
+}
+
+// close checks what the device shows, and closes it without waiting for anything, as a phone does.
+func (d *device) close(y *year) {
+	d.online += time.Since(d.opened)
+	if d.lastDay != y.today() {
+		d.dayBefore = d.lastDay
+	}
+	d.lastDay, d.opened = y.today(), time.Now()
+	y.observe(d)
+	d.stop()
+}
+
+// onlineSoFar returns the device's time online, including the running visit.
+func (d *device) onlineSoFar() time.Duration {
+	if d.Client == nil {
+		return d.online
+	}
+	return d.online + time.Since(d.opened)
+}
