@@ -73,6 +73,38 @@ func TestRestoredAccountReturnsByItselfOnceTheRecoveryIsOld(t *testing.T) {
 	})
 }
 
+func TestOwnerWhoContestsARecoveryGetsBackIntoTheGroup(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, words := create(t, cluster, "Bob")
+		approve(t, alice, bob)
+		id := alice.group(t, "walkers").ID
+		alice.let(t, id, bob)
+		settleDocuments(t, bob)
+		before := alice.in(t, id, "the group", status(client.GroupJoined))
+		thief := recovered(t, cluster, words, "thief")
+		alice.in(t, id, "new keys", func(g client.Group) bool { return g.Generation > before.Generation })
+		_, err := bob.Contest(patient(t))
+		ok(t, "contest", err)
+
+		owner := recovered(t, cluster, words, "owner")
+		owner.in(t, id, "the request", func(g client.Group) bool { return g.Warning != "" })
+		time.Sleep(time.Minute)
+		safety, err := alice.Contact(bob.id()).Safety(patient(t))
+		ok(t, "safety number", err)
+		_, err = alice.Contact(bob.id()).Verify(patient(t), safety.Number)
+		ok(t, "verify", err)
+		ok(t, "approve", alice.Group(id).Approve(patient(t), bob.id()))
+		owner.in(t, id, "the return", status(client.GroupJoined))
+		alice.say(t, id, "welcome back")
+		owner.message(t, "welcome back")
+		if g, err := thief.Group(id).Get(t.Context()); err != nil || g.Status == client.GroupJoined {
+			t.Errorf("the thief's device: got %s, %v, want it outside the group", g.Status, err)
+		}
+	})
+}
+
 func TestAnyAdminFinishesAReturn(t *testing.T) {
 	testenv.Slow(t)
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {

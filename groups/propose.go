@@ -90,7 +90,7 @@ func Create(rng io.Reader, now time.Time, gen *Genesis, cluster ident.ClusterID,
 	m := &Member{Account: self, Sign: k.sign.public(), Leaf: k.leaf.box().PublicKey().Bytes(),
 		Credential: credential}
 	ch := Change{Kind: KindCreate, Info: info, Adds: []Addition{{Member: m, slot: k.slot}}}
-	p, err := s.propose(rng, now, ch, key.Sign)
+	p, err := s.propose(rng, now, ch, nil, key.Sign)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -102,6 +102,12 @@ func Create(rng io.Reader, now time.Time, gen *Genesis, cluster ident.ClusterID,
 // Errors: Exists (nothing is left to do: drop the change), Denied (this account lacks the right), Limited
 // (too many members or invitations), Invalid.
 func (s *State) Propose(rng io.Reader, now time.Time, ch Change) (*Proposal, error) {
+	return s.ProposeWithout(rng, now, ch, nil)
+}
+
+// ProposeWithout is Propose, except that the members of some memberships cannot decrypt their slots. They stay
+// members, and other members notice nothing. Since a slot locates the next one, they have to rejoin.
+func (s *State) ProposeWithout(rng io.Reader, now time.Time, ch Change, shutOut []Target) (*Proposal, error) {
 	if !s.Admin() {
 		return nil, fault.New(fault.Denied, "change group",
 			"this account is not an admin, or has not received the admin keys")
@@ -111,10 +117,10 @@ func (s *State) Propose(rng io.Reader, now time.Time, ch Change) (*Proposal, err
 	}
 	admin := s.grant.admin()
 	defer admin.wipe()
-	return s.propose(rng, now, ch, func(b []byte) [64]byte { return [64]byte(admin.sign("", b)) })
+	return s.propose(rng, now, ch, shutOut, func(b []byte) [64]byte { return [64]byte(admin.sign("", b)) })
 }
 
-func (s *State) propose(rng io.Reader, now time.Time, ch Change,
+func (s *State) propose(rng io.Reader, now time.Time, ch Change, shutOut []Target,
 	outer func([]byte) [64]byte) (*Proposal, error) {
 	if err := ch.check(); err != nil {
 		return nil, err
@@ -132,6 +138,9 @@ func (s *State) propose(rng io.Reader, now time.Time, ch Change,
 		Form: next.form}
 	p := &content{author: s.self, at: unixms.Of(now), change: c.encode(), state: next.digest()}
 	seal := s.sealer(h.Generation, h.Index, h.PrevHash, &s.sign)
+	if err := seal.withhold(rng, shutOut); err != nil {
+		return nil, err
+	}
 	g, past := s.grant, s.past
 	out := new(Proposal)
 	if fresh {
@@ -203,7 +212,7 @@ func (s *State) sealAll(rng io.Reader, now time.Time, seal *sealer, next *core, 
 		if s.grant != nil {
 			at = s.grant.nextSecret(m)
 		}
-		slot, err := seal.slot(m.Leaf, locate(&at, next.gen, 0), g.forMember(m, next.index))
+		slot, err := seal.slot(seal.leafOf(m), locate(&at, next.gen, 0), g.forMember(m, next.index))
 		if err != nil {
 			return nil, err
 		}
@@ -249,7 +258,7 @@ func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (ou
 			return err
 		}
 		g.day = day
-		slot, err := seal.slot(m.Leaf, at, g)
+		slot, err := seal.slot(seal.leafOf(m), at, g)
 		out = append(out, slot)
 		return err
 	}

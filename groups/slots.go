@@ -80,10 +80,39 @@ type sealer struct {
 	private.Redacted
 	info   []byte
 	author ed25519.PrivateKey // expanded once, since it may sign a thousand slots
+
+	shutOut []Target
+	nobody  []byte // the leaf key that their slots are encrypted to
 }
 
 func (at *place) sealer(g ident.GroupGeneration, index uint64, prev [32]byte, author *secret) *sealer {
 	return &sealer{info: at.slotContext(g, index, prev), author: ed25519.NewKeyFromSeed(author.b[:])}
+}
+
+// withhold makes leafOf return a throwaway key for some memberships.
+func (s *sealer) withhold(rng io.Reader, shutOut []Target) (err error) {
+	if s.shutOut = shutOut; len(shutOut) > 0 {
+		s.nobody, err = throwawayLeaf(rng)
+	}
+	return err
+}
+
+// leafOf returns the key that a member's slot is encrypted to.
+func (s *sealer) leafOf(m *Member) []byte {
+	if slices.Contains(s.shutOut, Target{Account: m.Account, Joined: m.Joined}) {
+		return s.nobody
+	}
+	return m.Leaf
+}
+
+// throwawayLeaf returns a leaf key whose private half nobody has.
+func throwawayLeaf(rng io.Reader) ([]byte, error) {
+	key, err := newSecret(rng)
+	if err != nil {
+		return nil, err
+	}
+	defer key.wipe()
+	return key.box().PublicKey().Bytes(), nil
 }
 
 func (s *sealer) slot(leaf []byte, at Locator, k *grant) (envelope.Slot, error) {
@@ -100,11 +129,10 @@ func (s *sealer) slot(leaf []byte, at Locator, k *grant) (envelope.Slot, error) 
 // decoys are encrypted to one throwaway key: a ciphertext does not reveal its recipient, while random bytes
 // might not be a valid ciphertext.
 func (s *sealer) fill(rng io.Reader, slots []envelope.Slot) ([]envelope.Slot, error) {
-	nobody, err := newSecret(rng)
+	leaf, err := throwawayLeaf(rng)
 	if err != nil {
 		return nil, err
 	}
-	leaf := nobody.box().PublicKey().Bytes()
 	for n := bucketOf(len(slots)); len(slots) < n; {
 		at, err := newSecret(rng)
 		if err != nil {

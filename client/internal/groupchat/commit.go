@@ -45,7 +45,7 @@ func (c *Groups) propose(tx *store.Tx, g *group, ch groups.Change) (*attempt, er
 	if !ok {
 		return nil, fault.New(fault.Denied, "change group", "this account is not an admin")
 	}
-	p, err := g.state.Propose(rand.Reader, c.core.Net.Now(), ch)
+	p, err := g.state.ProposeWithout(rand.Reader, c.core.Net.Now(), ch, shutOut(tx, g))
 	if err != nil {
 		return nil, err
 	}

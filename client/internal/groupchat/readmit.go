@@ -24,10 +24,6 @@ import (
 
 // This file has the admins' side of a rejoin; rejoin.go has the member's.
 
-// recoveryDoubt is how long after a recovery a rejoin needs an admin's approval. The phrase may have been
-// stolen, and the excluded devices have that long to contest the recovery.
-const recoveryDoubt = 72 * time.Hour
-
 // welcomeBack sends a welcome to each account that asked to rejoin and was readmitted by the commit just
 // applied, regardless of which admin made it.
 func (c *Groups) welcomeBack(tx *store.Tx, g *group, b before) error {
@@ -271,12 +267,17 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 		return core.WrapStoreError(err)
 	}
 	next := time.Duration(0)
+	var doubted []ident.AccountID
 	for id := range held {
 		at, err := c.recoveredAt(ctx, id)
 		if err != nil {
 			return err
 		}
-		left := max(at.Add(recoveryDoubt).Sub(c.core.Net.Now()), from[id].Sub(c.core.NowMS()))
+		doubt := at.Add(recoveryDoubt).Sub(c.core.Net.Now())
+		if doubt > 0 {
+			doubted = append(doubted, id)
+		}
+		left := max(doubt, from[id].Sub(c.core.NowMS()))
 		held[id] = left > 0
 		if left > 0 && (next == 0 || left < next) {
 			next = left
@@ -293,7 +294,7 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 		if next > 0 {
 			c.setTask(tx, e.Group, taskJudge, next+time.Second, nil)
 		}
-		return tx.Err()
+		return c.shutOutLostDevices(tx, g, doubted)
 	})
 }
 
@@ -339,23 +340,4 @@ func (c *Groups) dropOutdatedReturns(ctx context.Context, id ident.GroupID) erro
 			}
 		}
 	})
-}
-
-// recoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,
-// because anyone with the phrase controls the time in the certificate.
-func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.Time, err error) {
-	p, err := c.people.Lookup(id)
-	if err != nil {
-		return at, err
-	}
-	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
-		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead, Current: true})
-	for _, e := range certs {
-		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {
-			if l.Cert.Kind == account.CertRecover {
-				at = e.StoredAt.Time()
-			}
-		}
-	}
-	return at, err
 }

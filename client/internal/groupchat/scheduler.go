@@ -56,6 +56,8 @@ const (
 	taskErase = "erase" // erase expired day keys and leaf keys
 	// marker, followed by an account: the member asked to rejoin and gets a welcome once readmitted
 	taskBack = "back/"
+	// marker, followed by an account: Note is the membership whose keys a recovery has left behind (recovered.go)
+	taskShut = "shut/"
 	taskStay = "stay" // marker: Note is the index of the commit that admitted this account
 	// marker, followed by an account: Note is the delivery state of its invitation (sent.go)
 	taskSent = "sent/"

@@ -49,6 +49,12 @@ func (c *Groups) tidyGroup(tx *store.Tx, g *group) error {
 				tx.DropGroupTasks(g.ID, e.Kind)
 			}
 		}
+		if who, ok := strings.CutPrefix(e.Kind, taskShut); ok {
+			id, err := ident.ParseAccountID(who)
+			if m := g.state.Member(id); err != nil || m == nil || !isShutOut(tx, g, m) {
+				tx.DropGroupTasks(g.ID, e.Kind)
+			}
+		}
 		if who, ok := strings.CutPrefix(e.Kind, taskDoubted); ok {
 			if id, err := ident.ParseAccountID(who); err != nil || g.state.Member(id) == nil {
 				tx.DropGroupTasks(g.ID, e.Kind)
