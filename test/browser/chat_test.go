@@ -201,6 +201,14 @@ func TestGroupsAreManaged(t *testing.T) {
 	c.say("back again")
 	a.sees("back again")
 
+	a.press("Clear mailbox")
+	a.sees("Everyone keeps the messages that they have")
+	a.screen("clear-mailbox")
+	a.press("Clear mailbox")
+	a.seesNo("Everyone keeps the messages that they have")
+	c.say("after the clearing")
+	a.sees("after the clearing", "back again")
+
 	// A member who has restored the account from its phrase needs an admin's approval.
 	restored := newDevice(t)
 	cmd := restored.command("--cluster", filepath.Join(shared.cluster.Dir(), "cluster.json"), "restore",

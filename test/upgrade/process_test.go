@@ -175,6 +175,33 @@ func (l *lab) hasOnce(r release, profile string, texts []string) {
 	})
 }
 
+// raiseKeepDays follows the suggestion of an upgraded cluster's status, and checks that both clients still work.
+func (l *lab) raiseKeepDays(old, current release) {
+	status := func(args ...string) string {
+		return l.ok(current, "swarmd", append([]string{"status", "--config", l.config(1)}, args...)...)
+	}
+	if s := status(); !strings.Contains(s, "swarmd limit set keep-days=90") {
+		l.Errorf("status does not suggest more keep-days:\n%s", s)
+	}
+	l.until("keep-days is raised", func() bool {
+		_, _, exit := l.run(current, "swarmd", "limit", "set", "keep-days=90", "--config", l.config(1), "--admin-key",
+			filepath.Join(l.dir, "admin.key"))
+		return exit == 0 && !strings.Contains(status(), "suggestion")
+	})
+	for _, want := range []string{`"file-days":90`, `"mailbox-bytes":536870912`} {
+		if s := status("--json"); !strings.Contains(s, want) {
+			l.Errorf("status lacks %s:\n%s", want, s)
+		}
+	}
+	l.ok(current, "sessionctl", "-p", "new", "sync", "pull")
+	for _, to := range []string{"old", "team"} {
+		l.ok(current, "sessionctl", "-p", "new", "send", to, "kept longer for "+to)
+	}
+	l.ok(old, "sessionctl", "-p", "old", "send", "new", "kept as before")
+	l.hasOnce(old, "old", []string{"kept longer for old", "kept longer for team"})
+	l.hasOnce(current, "new", []string{"kept as before"})
+}
+
 func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 	testenv.Long(t)
 	for _, commit := range []string{SecondRelease, ThirdRelease, FourthRelease} {
@@ -254,6 +281,7 @@ func upgradeUnderLoad(t *testing.T, commit string) {
 	t.Logf("the old client sent %d messages, the new one %d", len(sent[0]), len(sent[1]))
 	l.hasOnce(current, "new", sent[0])
 	l.hasOnce(old, "old", sent[1])
+	l.raiseKeepDays(old, current)
 	l.hasOnce(current, "old", append(sent[0], sent[1]...))
 	l.until("status has no problems", func() bool { return strings.Contains(status(1), "no problems") })
 
