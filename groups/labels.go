@@ -33,12 +33,13 @@ const (
 	labelMessage     = "starling/v1/group-message\x00"
 	labelMessageSign = "starling/v1/group-message-sign\x00"
 
-	labelLeave   = "starling/v1/group-leave\x00"
-	labelInvite  = "starling/v1/group-invite\x00"
-	labelIntake  = "starling/v1/group-intake\x00"
-	labelRequest = "starling/v1/group-request\x00"
-	labelJoin    = "starling/v1/group-join\x00"
-	labelReturn  = "starling/v1/group-return\x00"
+	labelLeave    = "starling/v1/group-leave\x00"
+	labelInvite   = "starling/v1/group-invite\x00"
+	labelIntake   = "starling/v1/group-intake\x00"
+	labelRequest  = "starling/v1/group-request\x00"
+	labelJoin     = "starling/v1/group-join\x00"
+	labelWithdraw = "starling/v1/group-withdraw\x00"
+	labelReturn   = "starling/v1/group-return\x00"
 
 	labelDoor       = "starling/v1/group-door\x00"
 	labelDoorSlot   = "starling/v1/group-door-slot\x00"
@@ -63,7 +64,7 @@ var labels = []string{
 	labelCommitBody, labelAuthor, labelLeaf, labelCredential, labelState, labelMember,
 	labelSlot, labelSlotSign, labelLocator, labelHistory, labelHistorySlot, labelHistorySign, labelMessage,
 	labelMessageSign,
-	labelLeave, labelInvite, labelIntake, labelRequest, labelJoin, labelReturn,
+	labelLeave, labelInvite, labelIntake, labelRequest, labelJoin, labelWithdraw, labelReturn,
 	labelDoor, labelDoorSlot, labelDoorSecret,
 	labelGuest, labelGuestLeaf, labelEntry,
 	labelLinkMailbox, labelLinkAuthority, labelLinkKey, labelLinkBlob, labelLinkPin, labelLinkText,

@@ -107,6 +107,8 @@ func (s *State) Propose(rng io.Reader, now time.Time, ch Change) (*Proposal, err
 
 // ProposeWithout is Propose, except that the members of some memberships cannot decrypt their slots. They stay
 // members, and other members notice nothing. Since a slot locates the next one, they have to rejoin.
+//
+// Errors: Exists, Denied, Limited and Invalid, as for Propose.
 func (s *State) ProposeWithout(rng io.Reader, now time.Time, ch Change, shutOut []Target) (*Proposal, error) {
 	if !s.Admin() {
 		return nil, fault.New(fault.Denied, "change group",

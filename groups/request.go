@@ -30,13 +30,23 @@ func (a *Addition) readNewcomer(s *cryptobyte.String) bool {
 // Request makes a join request for an invitation, padded to a fixed size. Errors: Invalid (the credential is
 // too long).
 func (i *Invitation) Request(self ident.AccountID, k *Keys, credential []byte) ([]byte, error) {
+	return i.request(labelJoin, self, k, credential)
+}
+
+// Withdrawal makes the withdrawal of the earlier requests with k. Only admins can tell it from a request.
+// Errors: Invalid (the invitation's intake key).
+func (i *Invitation) Withdrawal(self ident.AccountID, k *Keys) ([]byte, error) {
+	return i.request(labelWithdraw, self, k, nil)
+}
+
+func (i *Invitation) request(label string, self ident.AccountID, k *Keys, credential []byte) ([]byte, error) {
 	if len(credential) > MaxCredential {
 		return nil, fault.New(fault.Invalid, "make join request", "credential has %d bytes, want at most %d",
 			len(credential), MaxCredential)
 	}
 	plain := k.newcomer(self, credential)
 	c := serialContext(i.Group, i.Serial)
-	plain = append(plain, k.sign.sign(labelJoin, c, plain)...)
+	plain = append(plain, k.sign.sign(label, c, plain)...)
 	plain = append(plain, make([]byte, MaxCredential-len(credential))...)
 	box, err := boxSeal(i.intake, concat(labelRequest, c), plain)
 	if err != nil {
@@ -50,7 +60,18 @@ func (i *Invitation) Request(self ident.AccountID, k *Keys, credential []byte) (
 //
 // Errors: NotFound (no such open invitation), Denied (the invitation is for others, or the request is not
 // encrypted to it), Unauthenticated, Corrupt.
-func (s *State) OpenRequest(b []byte) (Change, error) {
+func (s *State) OpenRequest(b []byte) (Change, error) { return s.openRequest(labelJoin, b) }
+
+// OpenWithdrawal returns the signing key of the requests that b withdraws, or false if b is no withdrawal.
+func (s *State) OpenWithdrawal(b []byte) (sign [32]byte, ok bool) {
+	ch, err := s.openRequest(labelWithdraw, b)
+	if err != nil {
+		return sign, false
+	}
+	return ch.Adds[0].Member.Sign, true
+}
+
+func (s *State) openRequest(label string, b []byte) (Change, error) {
 	bad := fault.New(fault.Corrupt, "open join request", "malformed")
 	if len(b) < 9+encSize || len(b) > maxRequest || b[0] != formatVersion {
 		return Change{}, bad
@@ -77,7 +98,7 @@ func (s *State) OpenRequest(b []byte) (Change, error) {
 	if !rest.ReadBytes(&sig, 64) || !zeros(rest) {
 		return Change{}, bad
 	}
-	if !verify(a.Member.Sign, sig, labelJoin, c, signed) {
+	if !verify(a.Member.Sign, sig, label, c, signed) {
 		return Change{}, fault.New(fault.Unauthenticated, "open join request",
 			"not signed by the key that it names")
 	}

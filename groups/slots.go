@@ -91,7 +91,8 @@ func (at *place) sealer(g ident.GroupGeneration, index uint64, prev [32]byte, au
 
 // withhold makes leafOf return a throwaway key for some memberships.
 func (s *sealer) withhold(rng io.Reader, shutOut []Target) (err error) {
-	if s.shutOut = shutOut; len(shutOut) > 0 {
+	s.shutOut = shutOut
+	if len(shutOut) > 0 {
 		s.nobody, err = throwawayLeaf(rng)
 	}
 	return err

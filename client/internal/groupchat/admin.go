@@ -190,6 +190,7 @@ func (w *worker) answer(ctx context.Context) error {
 		if err != nil || !g.admin() {
 			return err
 		}
+		a.dropWithdrawn(tx, g)
 		if err := a.returns(tx, g); err != nil {
 			return err
 		}

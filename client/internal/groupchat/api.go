@@ -287,10 +287,16 @@ func (c *Groups) decline(tx *store.Tx, fx *core.Effects, id ident.GroupID) error
 	if err != nil {
 		return err
 	}
-	if !g.selfJoining() {
-		g.Keys = nil
+	switch {
+	case g.selfJoining():
+	case Status(g.Status) == Waiting:
+		if err := c.withdraw(tx, g, in); err != nil {
+			return err
+		}
+	default:
+		g.Keys, g.Request = nil, nil
 	}
-	g.Status, g.Request, g.Asked = Declined, nil, false
+	g.Status, g.Asked = Declined, false
 	c.save(tx, g)
 	if in.Bound {
 		if err := c.sendDeclined(tx, in); err != nil {

@@ -267,7 +267,7 @@ func (w *worker) endJoin(why string) error {
 func (w *worker) joining() (in *groups.Invitation, ticket *groups.Ticket, err error) {
 	err = w.c.core.View(func(tx *store.Tx) error {
 		g, err := w.c.get(tx, w.id)
-		if err != nil || Status(g.Status) != Waiting || g.Keys == nil {
+		if err != nil || Status(g.Status) != Waiting && !g.withdraws() || g.Keys == nil {
 			return err
 		}
 		if in, err = groups.DecodeInvitation(g.Invitation); err != nil {

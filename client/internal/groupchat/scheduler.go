@@ -45,6 +45,8 @@ const (
 	taskLeaf   = "leaf"   // rotate the leaf key; Note is the update in flight
 	taskUrgent = "urgent" // rotate the leaf key and rekey now: a device was revoked (urgent.go)
 	taskRekey  = "rekey"  // start a generation
+	// store the withdrawal of a join request, and see that it holds; Note is when it was made (withdraw.go)
+	taskWithdraw = "withdraw"
 	// renew the invitations that a lost device may not have sent (invite.go)
 	taskReinvite = "reinvite"
 	// marker: until it is due, other members' urgent leaf keys start no generation
@@ -227,6 +229,8 @@ func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 		return c.askAdmins(ctx, e)
 	case taskJudge:
 		return c.approveRejoins(ctx, e)
+	case taskWithdraw:
+		return c.followWithdrawal(ctx, e)
 	case taskLeaf, taskUrgent:
 		return c.changeLeaf(ctx, e)
 	case taskRekey:

@@ -25,8 +25,7 @@ func (g *group) selfJoining() bool {
 	return Status(g.Status) == Waiting && g.Keys != nil && g.Request == nil
 }
 
-// cancelsJoin reports whether the account declined during a self-join. If the commit succeeded, it must
-// leave.
+// cancelsJoin reports whether the account declined during a join. If it is admitted anyway, it must leave.
 func (g *group) cancelsJoin() bool {
 	return g.Status == Declined && g.Keys != nil && g.Invitation != nil
 }
@@ -69,7 +68,7 @@ type joinAttempt struct {
 func (w *worker) newJoinAttempt(ctx context.Context) (k *joinAttempt, err error) {
 	err = w.c.core.View(func(tx *store.Tx) error {
 		g, err := w.c.get(tx, w.id)
-		if err != nil || !g.selfJoining() && !g.cancelsJoin() {
+		if err != nil || !g.selfJoining() && !g.cancelsJoin() || g.withdraws() {
 			return orNoGroup(err)
 		}
 		in, err := groups.DecodeInvitation(g.Invitation)

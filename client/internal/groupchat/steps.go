@@ -111,7 +111,7 @@ func (w *worker) nextStep() (t step, err error) {
 		case Status(g.Status) == Waiting && g.Request != nil:
 			row := g.Group
 			t.run = func(ctx context.Context) error { return w.ask(ctx, row) }
-		case g.selfJoining(), g.cancelsJoin():
+		case g.selfJoining(), g.cancelsJoin() && !g.withdraws():
 			t.run = w.trySelfJoin
 		case g.state == nil || Status(g.Status) != Joined:
 		case lagging(tx, g.ID): // the nodes would reject any change
