@@ -251,6 +251,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	k.OnRestored(c.onRestored)
 	k.OnAdopted(func(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 		c.devices.RecordChanges(tx, fx, a)
+		c.devices.NoteFirstRecords(tx, a)
 		c.docs.NoteRemoval(tx, a)
 		fx.Then(c.upkeep.wake)
 		fx.Then(c.names.Wake)

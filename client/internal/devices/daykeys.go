@@ -31,6 +31,14 @@ func (c *Manager) publishedUntil() uint32 {
 	return 0
 }
 
+// NoteFirstRecords records which day records a generation of this device's making has. That saves a request between
+// the generation and its remaining records, during which a user may close the program.
+func (c *Manager) NoteFirstRecords(tx *store.Tx, a *account.Adoption) {
+	if _, g, _ := c.core.Keys.Summary(); a.By == c.core.Keys.Device() && a.G == g && g > 1 {
+		tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(c.core.LastCertAt().Day()+account.FirstRecords-1))
+	}
+}
+
 // TryPublishDayKeys is PublishDayKeys for a caller that may stop before the periodic call. That call repairs a failure.
 func (c *Manager) TryPublishDayKeys(ctx context.Context) {
 	if account.RecordsAhead(c.core.KeepDays()) <= account.FirstRecords {
