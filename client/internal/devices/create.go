@@ -5,8 +5,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -233,21 +234,32 @@ func (c *Manager) submitGenesis(ctx context.Context, delta []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	var storing sync.WaitGroup
-	defer storing.Wait()
-	return c.submitPending(core.OnBegun(ctx, func(by ident.NodeID) {
+	var storing errgroup.Group
+	begun := false
+	err = c.submitPending(core.OnBegun(ctx, func(by ident.NodeID) {
+		begun = true
 		for i, request := range append([]*envelope.Request{first}, records...) {
-			storing.Go(func() {
+			storing.Go(func() error {
 				// Together they exceed a new circuit's window, so half take the circuit that confirms the genesis.
 				if i%2 == 1 {
 					if _, _, err := c.core.Ask(ctx, request, signer, by); err == nil {
-						return
+						return nil
 					}
 				}
-				if _, _, err := c.core.Request(ctx, core.PurposeInbox, request, signer); err != nil {
-					c.core.Log.Debug("first delta or day records not stored", "error", err)
-				}
+				_, _, err := c.core.Request(ctx, core.PurposeInbox, request, signer)
+				return err
 			})
 		}
 	}))
+	failed := storing.Wait()
+	if failed != nil {
+		c.core.Log.Debug("first delta or day records not stored", "error", failed)
+	}
+	if err != nil || failed != nil || !begun {
+		return err
+	}
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		c.notePublished(tx, days)
+		return tx.Err()
+	})
 }

@@ -34,9 +34,15 @@ func (c *Manager) publishedUntil() uint32 {
 // NoteFirstRecords records which day records a generation of this device's making has. That saves a request between
 // the generation and its remaining records, during which a user may close the program.
 func (c *Manager) NoteFirstRecords(tx *store.Tx, a *account.Adoption) {
-	if _, g, _ := c.core.Keys.Summary(); a.By == c.core.Keys.Device() && a.G == g && g > 1 {
-		tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(c.core.LastCertAt().Day()+account.FirstRecords-1))
+	if _, g, _ := c.core.Keys.Summary(); a.By == c.core.Keys.Device() && a.G == g {
+		c.notePublished(tx, account.FirstRecords)
 	}
+}
+
+// notePublished records that the first days of the current generation have records.
+func (c *Manager) notePublished(tx *store.Tx, days int) {
+	_, g, _ := c.core.Keys.Summary()
+	tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(c.core.LastCertAt().Day()+uint32(days)-1))
 }
 
 // TryPublishDayKeys is PublishDayKeys for a caller that may stop before the periodic call. That call repairs a failure.
