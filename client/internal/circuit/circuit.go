@@ -29,8 +29,7 @@ const (
 type openCircuit struct {
 	n       *Network
 	purpose string
-	group   bool // see key
-	lane    lane
+	key     key
 	path    paths.Path
 	via     *plan // the plan that it was built from
 	born    time.Time
@@ -89,7 +88,7 @@ func (r result) answer() ([]byte, error) {
 func (n *Network) newOpenCircuit(ctx context.Context, cancel context.CancelFunc, k key, p *plan,
 	s cellstream.Stream, circ *onion.Circuit) (*openCircuit, error) {
 	c := &openCircuit{
-		n: n, purpose: k.purpose, group: k.group, lane: k.shared, path: p.path, via: p, best: p.took, born: time.Now(),
+		n: n, purpose: k.purpose, key: k, path: p.path, via: p, best: p.took, born: time.Now(),
 		stream: s, cancel: cancel, circ: circ,
 		slots: make(chan struct{}, onion.MaxStreams), done: make(chan struct{}), owed: make(chan struct{}, 1),
 		calls: map[uint16]*call{}, life: sendLife, send: cellstream.NewLock(),
@@ -163,7 +162,7 @@ func (c *openCircuit) retire() {
 	c.retired = true
 	idle := len(c.calls) == 0
 	c.mu.Unlock()
-	if idle || c.lane.subscriptions {
+	if idle || c.key.shared.subscriptions {
 		c.end(nil)
 	}
 }

@@ -40,7 +40,7 @@ func (n *Network) FollowGroups(mailboxes ...ident.MailboxID) {
 	}
 	var unshared []*openCircuit
 	for k, s := range n.pool {
-		if !shared && len(n.groups) > MaxUnshared && k.group && k.shared == (lane{}) && s.c != nil {
+		if !shared && len(n.groups) > MaxUnshared && n.ofGroups(k) && k.shared == (lane{}) && s.c != nil {
 			unshared = append(unshared, s.c)
 		}
 	}
@@ -106,12 +106,17 @@ func (n *Network) noteSubscription(mailbox ident.MailboxID, storage ident.NodeID
 	}
 }
 
-// assign marks the key of a group's circuit. If groups share circuits, it returns that of the first lane that has
-// room and does not end at shun. n.mu is held.
+// ofGroups reports whether the circuit of k follows groups. It is no part of k, because a new group's circuits are built
+// before the group is followed. n.mu is held.
+func (n *Network) ofGroups(k key) bool {
+	return k.shared != (lane{}) || n.groups[k.mailbox] != nil && (k.purpose == PurposeInbox || k.purpose == PurposeCheck)
+}
+
+// assign returns k or, if it is a group's and groups share circuits, the key of the first lane that has room and does
+// not end at shun. n.mu is held.
 func (n *Network) assign(k key, subscription bool, shun ident.NodeID) key {
 	mailbox := k.mailbox
-	k.group = n.groups[mailbox] != nil && (k.purpose == PurposeInbox || k.purpose == PurposeCheck)
-	if !k.group || len(n.groups) <= MaxUnshared || n.view == nil {
+	if !n.ofGroups(k) || len(n.groups) <= MaxUnshared || n.view == nil {
 		return k
 	}
 	swarm, ok := n.view.dir.SwarmOf(mailbox)

@@ -42,7 +42,7 @@ func TestOnlyManyGroupsShareCircuits(t *testing.T) {
 		}
 		subscribed, _ := n.subscriptionKey(own)
 		for _, k := range []key{subscribed, n.keyFor(PurposeInbox, own), n.route(checkKey(own, ident.NodeID{1}))} {
-			if k.mailbox != own || k.group {
+			if k.mailbox != own || k.shared != (lane{}) {
 				t.Errorf("%+v: got key %+v for the account's mailbox", test, k)
 			}
 		}
@@ -53,7 +53,7 @@ func TestGroupLeavesTheLaneOfADoubtedReplica(t *testing.T) {
 	n, mailboxes := following(40, 5)
 	first, release := n.subscriptionKey(mailboxes[0])
 	liar := ident.NodeID{7}
-	c := &openCircuit{done: make(chan struct{}), life: inboxMin, born: n.pool[first].used, lane: first.shared}
+	c := &openCircuit{done: make(chan struct{}), life: inboxMin, born: n.pool[first].used, key: first}
 	c.path.Storage = liar
 	n.pool[first].c = c
 	n.noteSubscription(mailboxes[0], liar)

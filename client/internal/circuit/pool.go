@@ -32,7 +32,6 @@ type key struct {
 	bulk     bool         // it has large cells
 	parallel int          // above 0: one of spread's additional circuits
 	shared   lane         // not zero: groups share the circuit, and mailbox is zero
-	group    bool         // its mailboxes are groups'
 }
 
 // keyFor returns the key of the circuit that Do uses. Large cells save processor time, which is the limit only

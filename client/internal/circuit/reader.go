@@ -194,7 +194,9 @@ const (
 
 func (c *openCircuit) pingPause() time.Duration {
 	pause := pingMin + rand.N(pingMax-pingMin)
-	if c.group {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	if c.n.ofGroups(c.key) {
 		return pause * onion.GroupSlowdown
 	}
 	return pause
