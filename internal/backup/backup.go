@@ -20,7 +20,7 @@ import (
 
 const (
 	magic     = "starling/backup\n"
-	version   = 2 // laid out as 1; its roster and states may hold the records of protocol 4
+	version   = 3 // laid out as 1 and 2; its directory and states may hold the records of protocol 5
 	maxHeader = 64 << 20
 	op        = "read backup"
 )

@@ -24,7 +24,7 @@ const (
 	// schema is the version of the row format. A store with a higher version is refused. Versions from
 	// oldestSchema on are read unchanged; schema 3 has all envelopes in the tree. An older store counts as
 	// damaged and is rebuilt from a snapshot and the log.
-	schema       = 4
+	schema       = 5
 	oldestSchema = 3
 
 	// mapSize is the initial size of the memory mapping: 4 GiB, or 64 MiB on 32-bit systems. Growing a mapping
