@@ -302,7 +302,7 @@ func TestQueueGivesUpOnAnExpiredFile(t *testing.T) {
 		time.Sleep(time.Minute)
 		alice.wantFiles(t, "after one has expired", "fresh")
 		asked := k.chunks.Load()
-		alice = alice.reopen(t)
+		alice.reopen(t)
 		time.Sleep(time.Hour)
 		if again := k.chunks.Load() - asked; again > 0 {
 			t.Errorf("asked %d more times for an expired file", again)

@@ -169,7 +169,7 @@ func TestRevocationChangesTheKeysOfAFullGroup(t *testing.T) {
 		must(t, bob.Device(laptop.Account().Device).Revoke(patient(t)))
 		bob.in(t, id, "the removed device's access", func(g client.Group) bool { return g.Exposed })
 		time.Sleep(time.Minute)
-		alice = alice.reopen(t)
+		alice.reopen(t)
 		time.Sleep(time.Minute)
 		bob.in(t, id, "new keys", func(g client.Group) bool { return g.Generation > before && !g.Exposed })
 	})

@@ -166,10 +166,9 @@ func (p Params) Full() Params {
 }
 
 // sharingProtocol raised the defaults of Bounds.Subscriptions and Bounds.Mailboxes from formerPerCircuit.
-const (
-	sharingProtocol  Protocol = 5
-	formerPerCircuit          = 4
-)
+const sharingProtocol Protocol = 5
+
+const formerPerCircuit = 4
 
 // PerCircuit returns how many subscriptions and mailboxes every node allows a circuit.
 func (d *Directory) PerCircuit() (subscriptions, mailboxes int) {
