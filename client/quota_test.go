@@ -19,7 +19,7 @@ import (
 const (
 	wholeDay     = 24 * time.Hour
 	smallMailbox = 1 << 20
-	// fullGroup is how many long texts fill a group's smallMailbox.
+	// fullGroup is the number of long texts that fill a group's smallMailbox.
 	fullGroup = 11
 )
 

@@ -23,10 +23,10 @@ import (
 const (
 	// urgentWithin is the remaining life from which a file goes before newer ones.
 	urgentWithin = 3 * 24 * time.Hour
-	// hopelessAfter is how long after its stated expiry a file is no longer looked for. Senders that state none can
+	// hopelessAfter is the time after its stated expiry at which the queue abandons a file. Senders that state none can
 	// have kept it for 30 days instead of 14.
 	hopelessAfter = 16 * 24 * time.Hour
-	// historyPause is how long after a history's last progress the queue leaves that history's files to it.
+	// historyPause is the time without progress after which the queue downloads the files of a history itself.
 	historyPause = 2 * time.Minute
 )
 
@@ -115,7 +115,7 @@ func (c *Attachments) queued() (files []store.MessageFile, err error) {
 		return tx.Err()
 	})
 	now := c.core.NowMS()
-	// Newest first is what the user looks at, but a phone that is open for seconds would never reach the oldest.
+	// Users want the newest files first, but a phone that is open for seconds would never reach the oldest.
 	deadline := func(f store.MessageFile) unixms.Time {
 		if left := f.ExpiresAt.Sub(now); left > 0 && left < urgentWithin {
 			return f.ExpiresAt

@@ -23,7 +23,7 @@ const (
 	firstDelay      = 5 * time.Second
 	maxFailedDelay  = 10 * time.Minute
 	maxMissingDelay = 24 * time.Hour
-	// roomEvery is how often a queue that waits for room measures it.
+	// roomEvery is the interval at which a paused queue checks the free space.
 	roomEvery = time.Minute
 	// maxFullDelay bounds the pause after a write has failed for lack of space. Each attempt wastes a part of a file.
 	maxFullDelay = time.Hour

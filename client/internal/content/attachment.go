@@ -42,7 +42,7 @@ func Attachments(b *bodyv1.Body) []*bodyv1.Attachment {
 	return b.GetText().GetAttachments()
 }
 
-// unstatedKeep is how long the nodes usually keep the files of senders that do not say.
+// unstatedKeep is the assumed TTL of a file whose message states none.
 const unstatedKeep = 14 * 24 * time.Hour
 
 // Kept returns how long the nodes keep a file after its message is stored, as its sender says.

@@ -29,7 +29,7 @@ const (
 	piecesAtOnce = 16
 	// triesForFiles is the number of attempts to fetch a bundle that the nodes seem not to have.
 	triesForFiles = 3
-	// takenEvery is how often a sender that is too far ahead checks whether the receiver has caught up.
+	// takenEvery is the interval at which a sender that is too far ahead polls the receiver's progress.
 	takenEvery = 20 * time.Second
 )
 
