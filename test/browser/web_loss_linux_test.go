@@ -123,6 +123,7 @@ func TestWebAppStopsDownloadsBeforeItsQuotaIsFull(t *testing.T) {
 	origin := s.web.URL()
 	quota := call(p, storage.GetUsageAndQuota, storage.GetUsageAndQuotaParams{Origin: origin}).Usage + 3e6
 	call(p, storage.OverrideQuotaForOrigin, storage.OverrideQuotaForOriginParams{Origin: origin, QuotaSize: &quota})
+	p.back()
 	bob.run("send", "Alice", "-f", randomFile(t, "film.bin", 5e6))
 	p.awaits("Files are not downloaded")
 	bob.run("send", "Alice", "Texts still fit")
@@ -186,6 +187,9 @@ func TestWebAppUpdatesAtomically(t *testing.T) {
 	p.sees("A new version of Starling is ready")
 	p.press("Bob")
 	p.fill("Message", "a draft")
+	p.seesNo("A new version of Starling is ready")
+	p.back()
+	p.sees("A new version of Starling is ready")
 	p.phoneScreen("update")
 	p.tap("button", "Restart")
 	p.awaits("Draft")
@@ -235,7 +239,7 @@ func TestWebAppExplainsAnEviction(t *testing.T) {
 	p.fill("Recovery phrase", strings.Join(words, " "))
 	p.click("checkbox", "I have no other device left")
 	p.phoneScreen("restore")
-	p.press("Restore", "Settings")
+	p.press("Restore", "Settings", "Profile")
 	p.sees("Alice")
 }
 

@@ -3,7 +3,6 @@ package browser
 import (
 	"bytes"
 	"crypto/rand"
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -64,6 +63,7 @@ func TestPhoneGestures(t *testing.T) {
 	finger()
 	p.sees("Reply to Bob")
 	p.until(`document.activeElement.id === 'text'`)
+	p.until(`document.activeElement.autocomplete !== 'off'`) // Android would suggest no words
 	p.fill("Message", "Two")
 	p.keys(kb.Enter)
 	call(p, input.InsertText, input.InsertTextParams{Text: "lines"})
@@ -180,7 +180,9 @@ func TestPhoneHasTheOtherFeatures(t *testing.T) {
 	p.phoneScreen("group")
 
 	p.back()
-	p.press("Settings", "Claim a username")
+	p.press("Settings")
+	p.phoneScreen("settings")
+	p.press("Profile", "Claim a username")
 	p.fill("Username", "alice")
 	p.phoneScreen("username")
 	p.press("Claim")
@@ -189,12 +191,15 @@ func TestPhoneHasTheOtherFeatures(t *testing.T) {
 	p.sees("/#starling:05")
 	p.phoneScreen("my-link")
 	p.back()
-	for _, name := range []string{"Profile", "Privacy", "Notifications", "Calls", "Appearance", "Devices", "Network", "Security"} {
-		p.press(name)
-		p.until(fmt.Sprintf(`[...document.querySelectorAll('.tabs [aria-current]')].some(
-			e => e.textContent === %q && e.getBoundingClientRect().right <= innerWidth)`, name))
+	p.until(`!document.querySelector('dialog')`)
+	for _, name := range []string{"Privacy", "Notifications", "Calls", "Appearance", "Storage", "Devices", "Network", "Security"} {
+		p.press("Back to settings", name)
+		p.find("heading", name)
+		p.seesNo("Profile")
 		p.phoneScreen("settings-" + name)
 	}
+	p.back()
+	p.press("Security")
 	p.press("Set a password")
 	p.fill("New password", "correct horse")
 	p.fill("Repeat the new password", "correct horse")

@@ -169,8 +169,11 @@ func (p *page) write(text string) {
 const smallTargets = `[...(document.querySelector('dialog[open]') || document).querySelectorAll('button, a.icon')]
 	.filter((e) => e.checkVisibility({visibilityProperty: true}) && !e.closest('.msg, .staged'))
 	.filter((e) => { const r = e.getBoundingClientRect();
-		return Math.min(r.width, r.height) < 43.5 || r.right > innerWidth + 1 && !e.closest('.tabs, .quick'); })
+		return Math.min(r.width, r.height) < 43.5 || r.right > innerWidth + 1 && !e.closest('.quick'); })
 	.map((e) => e.outerHTML.slice(0, 120))`
+
+const shownBanners = `[...document.querySelectorAll('#banners .banner, #update')]
+	.filter((e) => e.checkVisibility({visibilityProperty: true})).map((e) => e.innerText)`
 
 // phoneScreen checks that a screen suits the narrowest phone. With -shots, it also saves it in two widths.
 func (p *page) phoneScreen(name string) {
@@ -187,6 +190,9 @@ func (p *page) phoneScreen(name string) {
 	}
 	if width := eval[int](p, "document.documentElement.scrollWidth"); width > 360 {
 		p.t.Errorf("screen %s is %d pixels wide, want 360", name, width)
+	}
+	if got := eval[[]string](p, shownBanners); len(got) > 1 {
+		p.t.Errorf("screen %s has the banners %q, want at most one", name, got)
 	}
 	for _, control := range eval[[]string](p, smallTargets) {
 		p.t.Errorf("screen %s: too small for a finger, or cut off: %s", name, control)

@@ -39,6 +39,8 @@ func TestPhoneGoesFromALinkToAFirstMessage(t *testing.T) {
 	p.phoneScreen("list")
 	p.press("Bob")
 	p.until(`document.querySelector('.picture img')?.naturalWidth === 900`)
+	p.seesNo("it is your only device")
+	p.seesNo("Save your recovery phrase")
 	p.write("Hello Bob")
 	bob.eventually("Hello Bob", "log", "Alice")
 	p.find("image", "Delivered")

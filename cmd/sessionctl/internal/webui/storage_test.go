@@ -10,9 +10,6 @@ import (
 	"github.com/starling-swarm/starling/internal/swarmtest"
 )
 
-// transferring is a page whose device takes part in histories.
-type transferring struct{ HistoryProgress []client.HistoryTransfer }
-
 func TestPageWarnsOfFilesThatCannotReturnAndShowsHistories(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := friends(t, w)
@@ -34,12 +31,12 @@ func TestPageWarnsOfFilesThatCannotReturnAndShowsHistories(t *testing.T) {
 		alice.do("storage.free", "peer", bob.id(), "expired", "1")
 		alice.sees("rows", "Expired")
 
-		var out bytes.Buffer
-		alice.inTab(func(p *page) {
-			p.tab.execute(&out, "history-progress", transferring{[]client.HistoryTransfer{{Messages: 1, Total: 2},
-				{Outgoing: true, Messages: 2, Total: 2, Files: 1e6, FilesTotal: 3e6}}})
-		})
-		for _, want := range []string{"1 of 2 messages", "1.0 MB of 3.0 MB of files"} {
+		for want, transfer := range map[string]client.HistoryTransfer{
+			"1 of 2 messages":           {Messages: 1, Total: 2},
+			"1.0 MB of 3.0 MB of files": {Outgoing: true, Messages: 2, Total: 2, Files: 1e6, FilesTotal: 3e6},
+		} {
+			var out bytes.Buffer
+			alice.inTab(func(p *page) { p.tab.execute(&out, "history-progress", transfer) })
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("got %s, want %q", &out, want)
 			}

@@ -87,6 +87,9 @@ byId('composer').addEventListener('keydown', (event) => {
   if (touchOnly.matches && plainEnter && event.target === text && byId('suggestions').hidden) event.stopPropagation();
 }, true);
 
+// The attribute keeps a draft out of the browser's saved session, but on Android it also ends word suggestions.
+if (touchOnly.matches) text.removeAttribute('autocomplete');
+
 // The send button leaves the focus in the text, so that the keyboard stays.
 all('#composer [data-local="send"]').forEach((button) => button.onmousedown = (event) => event.preventDefault());
 
